@@ -62,11 +62,29 @@ pub enum Mistake {
     HalfAtShutdown,
     /// Libraries of functions are not logged.
     UnloggedLibrary,
+    /// A reply that read several shards waits for the log position of the first one only.
+    FirstShardOnly,
+    /// The new file of a rewrite does not select the database again.
+    ForgottenSelect,
+    /// A rewrite from before `appendonly no` counts as the first base of the next `appendonly yes`.
+    StaleRewrite,
+    /// Recovery continues another server's files with a start line that the next start refuses.
+    ForeignStartLine,
+    /// An orderly stop does not wait for the first base after `appendonly yes`.
+    StopWithoutBase,
+    /// WAITAOF answers 1 before the first base is on the disk.
+    EarlyWaitAof,
+    /// Messages and keyspace events do not wait for the log.
+    EarlyPush,
+    /// A restore to a moment that the files do not cover gives later data.
+    LateRestore,
+    /// A start with `appendonly yes` loads old append-only files although the snapshot is newer.
+    StaleLogWins,
 }
 
 impl Mistake {
     /// Each with the word that names it.
-    pub const ALL: [(Self, &'static str); 28] = [
+    pub const ALL: [(Self, &'static str); 37] = [
         (Self::EarlyReply, "early-reply"),
         (Self::UnheldRead, "unheld-read"),
         (Self::EndAnnounced, "end-announced"),
@@ -95,6 +113,15 @@ impl Mistake {
         (Self::KilledWriter, "killed-writer"),
         (Self::HalfAtShutdown, "half-at-shutdown"),
         (Self::UnloggedLibrary, "unlogged-library"),
+        (Self::FirstShardOnly, "first-shard-only"),
+        (Self::ForgottenSelect, "forgotten-select"),
+        (Self::StaleRewrite, "stale-rewrite"),
+        (Self::ForeignStartLine, "foreign-start-line"),
+        (Self::StopWithoutBase, "stop-without-base"),
+        (Self::EarlyWaitAof, "early-waitaof"),
+        (Self::EarlyPush, "early-push"),
+        (Self::LateRestore, "late-restore"),
+        (Self::StaleLogWins, "stale-log-wins"),
     ];
 }
 
