@@ -15,6 +15,7 @@ use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::time;
 use simurgh_storage::Effects;
+use simurgh_storage::aof::seal::TIME_UNKNOWN;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
@@ -230,6 +231,11 @@ impl Log {
         self.tells_time.store(tells, Ordering::Relaxed);
     }
 
+    /// The file that is appended to has timestamps: the next record gets a new one, or the mark that they end.
+    pub fn continue_timestamps(&self) {
+        self.stream().second = TIME_UNKNOWN + 1;
+    }
+
     /// Begins the stream at `position`, which is safe.
     pub(crate) fn begin_at(&self, position: u64) {
         let mut stream = self.stream();
@@ -253,6 +259,10 @@ impl Log {
                     simurgh_storage::aof::seal::write_second(&mut stream.buffer, second);
                     stream.second = second;
                 }
+            } else if stream.second != TIME_UNKNOWN {
+                // Otherwise what follows would pass for a part of the last second that was written.
+                simurgh_storage::aof::seal::write_second(&mut stream.buffer, TIME_UNKNOWN);
+                stream.second = TIME_UNKNOWN;
             }
             for (database, bytes) in effects.runs() {
                 if stream.database != Some(database) {
@@ -280,6 +290,8 @@ impl Log {
         let (answer, switched) = oneshot::channel();
         let mut stream = self.stream();
         let at = stream.buffer.len();
+        // The new file needs a timestamp of its own. If it cannot begin, the old one still needs its timestamps ended.
+        stream.second = stream.second.min(TIME_UNKNOWN + 1);
         // One that the writer has not come to yet ends here: its sender is dropped.
         stream.cut = Some(LogCut { at, starts, answer });
         // The new file's reader begins with no database chosen.

@@ -210,7 +210,7 @@ impl Node {
         Ok(Running { node, cores, listeners, log_core, snapshot_core, _lock: lock })
     }
 
-    fn new(options: Options, config: &Config, core_count: usize) -> Result<Self, StartError> {
+    pub(crate) fn new(options: Options, config: &Config, core_count: usize) -> Result<Self, StartError> {
         let seed = random::entropy_u64();
         let default_shards = if core_count == 1 { 1 } else { core_count * SHARDS_PER_CORE };
         let shard_count = if config.shards == 0 { default_shards } else { config.shards as usize };

@@ -25,6 +25,9 @@ use crate::rdb::crc64::crc64;
 /// Longest annotation line, CR LF included: Redis reads lines into a buffer of 128 bytes with a NUL at its end.
 pub const LINE_BYTES_MAX: usize = 127;
 
+/// The timestamp that ends timestamps: the records after it were written with `aof-timestamp-enabled no`.
+pub const TIME_UNKNOWN: u64 = 0;
+
 /// How every seal begins.
 pub(super) const SEAL_PREFIX: &[u8] = b"#SUM:";
 const START_PREFIX: &[u8] = b"#SIMURGH:1:";

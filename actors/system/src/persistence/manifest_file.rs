@@ -39,6 +39,13 @@ pub(crate) async fn current_manifest(node: &Node, place: &Place) -> Result<Manif
     }
 }
 
+/// Marks the folder as about to get a new manifest. Must precede a base that no manifest names yet: by this mark a start tells
+/// a crash from a lost manifest. The mark is the temporary manifest, so [`install_manifest`] removes it in the same step.
+pub(crate) async fn announce_manifest(disk: &dyn Disk, place: &Place) -> io::Result<()> {
+    disk.create(&place.path(&temporary_name(&manifest_name(&place.prefix)))).await?;
+    disk.sync_directory(&place.folder).await
+}
+
 /// Whether a new manifest is in force.
 pub(crate) enum Installed {
     /// It is, whatever happens.

@@ -17,7 +17,7 @@ pub(crate) mod snapshotter;
 mod state;
 
 pub(crate) use adopt::{adopt_single_file, adopt_snapshot};
-pub(crate) use manifest_file::{Installed, Place, current_manifest, install_manifest, write_new};
+pub(crate) use manifest_file::{Installed, Place, announce_manifest, current_manifest, install_manifest, write_new};
 pub use reload::Reload;
 pub(crate) use rewrite::{Switched, discard_leftovers};
 pub(crate) use state::{Active, State};
