@@ -3,6 +3,9 @@
 //!
 //! Only the simulator's build can plant a mistake; everywhere else [`has`] is a constant `false` and its branch is not compiled.
 
+/// Instructions in one slice of a simulated script. Short slices give as many turns as long ones, for less processor time.
+pub const SLICE: u32 = 2000;
+
 /// A mistake that can be planted in the node. What each one does is said where it is asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mistake {

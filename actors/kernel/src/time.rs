@@ -4,6 +4,12 @@
 
 use std::time::Duration;
 
+#[cfg(madsim)]
+mod timer;
+
+#[cfg(madsim)]
+pub use timer::{sleep, timeout};
+#[cfg(not(madsim))]
 pub use tokio::time::sleep;
 
 /// Nanoseconds since the process (or the simulation) began. Never goes backwards.
@@ -45,6 +51,7 @@ pub async fn moment() {
 pub struct Elapsed;
 
 /// Waits for `future`, at most for `limit`.
+#[cfg(not(madsim))]
 pub async fn timeout<F: Future>(limit: Duration, future: F) -> Result<F::Output, Elapsed> {
     tokio::time::timeout(limit, future).await.map_err(|_| Elapsed)
 }

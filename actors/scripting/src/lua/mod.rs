@@ -156,14 +156,28 @@ impl LuaEngine {
         let libraries = library::Libraries::new(&lua, &shared, parts)?;
         let door = native::Door::new(&lua, &globals, libraries.functions(), locate(&lua, &shared)?)?;
         lua.set_globals(outer)?;
-        let watching = shared.clone();
-        lua.set_global_hook(HookTriggers::new().every_nth_instruction(INSTRUCTIONS_PER_LOOK), move |lua, _| {
+        let engine = Self { lua, shared, redis, door, json, libraries, compiled: BTreeMap::new() };
+        engine.set_hook(INSTRUCTIONS_PER_LOOK)?;
+        Ok(engine)
+    }
+
+    /// The same engine with another number of instructions between two looks at the watch.
+    ///
+    /// # Errors
+    /// When Lua refuses the hook.
+    pub fn with_slice(self, instructions: u32) -> Result<Self, String> {
+        self.set_hook(instructions).map_err(|error| error.to_string())?;
+        Ok(self)
+    }
+
+    fn set_hook(&self, instructions: u32) -> mlua::Result<()> {
+        let watching = self.shared.clone();
+        self.lua.set_global_hook(HookTriggers::new().every_nth_instruction(instructions), move |lua, _| {
             watching.budget.borrow().look(lua, &watching);
             let is_killed = watching.watch.borrow().as_ref().is_some_and(|watch| watch.is_killed());
             watching.is_killed.set(watching.is_killed.get() || is_killed);
             if watching.is_killed.get() { Err(Error::external(Raised::Killed)) } else { Ok(VmState::Continue) }
-        })?;
-        Ok(Self { lua, shared, redis, door, json, libraries, compiled: BTreeMap::new() })
+        })
     }
 
     /// The place of a script in the registry; it is read if it is not there yet.

@@ -23,6 +23,7 @@ pub(crate) use running::{FunctionCall, Kind, NotKilled, Running, Watcher};
 pub(crate) use turns::run_in_turns;
 
 use crate::node::Node;
+use simurgh_kernel::rehearsal;
 use simurgh_protocol::CommandError;
 use simurgh_protocol::command::Command;
 use simurgh_scripting::{LuaEngine, ScriptEngine};
@@ -159,6 +160,8 @@ fn engine(node: &Node, which: Engines) -> Result<Owned, CommandError> {
         Engines::Scripts => LuaEngine::new(),
         Engines::Functions => LuaEngine::for_functions(),
     };
+    let engine =
+        if rehearsal::is_on() { engine.and_then(|engine| engine.with_slice(rehearsal::SLICE)) } else { engine };
     let engine = engine.map_err(|why| CommandError::Owned(format!("ERR no script engine: {why}")))?;
     Ok(Owned { engine: Box::new(engine), which, seed: node.seed, as_of })
 }
