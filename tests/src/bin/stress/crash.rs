@@ -1,0 +1,130 @@
+//! The `kill -9` that ends each round. After the restart the data must be a state that once existed, and the latest
+//! acknowledged one if the append-only file promised that.
+
+use crate::connection::{Connection, numbers, transaction, words};
+use crate::world::{World, lock};
+use anyhow::{Result, ensure};
+use simurgh_tests::server::Server;
+use std::path::PathBuf;
+use std::sync::Mutex;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+
+/// A client that appends 1, 2, 3, ... to two lists, each number in one transaction.
+pub struct Ledger {
+    name: &'static str,
+    /// The length of the lists after each acknowledged number. FLUSHALL makes it begin again at 1.
+    lengths: Mutex<Vec<u64>>,
+    expects_crash: AtomicBool,
+}
+
+impl Ledger {
+    pub fn new(name: &'static str) -> Self {
+        Self { name, lengths: Mutex::default(), expects_crash: AtomicBool::new(false) }
+    }
+
+    pub fn expect_crash(&self) {
+        self.expects_crash.store(true, SeqCst);
+    }
+
+    fn acknowledged(&self) -> u64 {
+        lock(&self.lengths).len() as u64
+    }
+
+    /// Writes until the server is gone.
+    pub fn write(&self, world: &World<'_>) {
+        let mut client = Connection::new(world, self.name);
+        let result = (1..u64::MAX).try_for_each(|number| self.append(&mut client, number));
+        if !self.expects_crash.load(SeqCst) {
+            world.note(self.name, result);
+        }
+    }
+
+    fn append(&self, client: &mut Connection<'_>, number: u64) -> Result<()> {
+        client.pause(20_000);
+        let requests = transaction(["a", "b"].map(|list| words(&format!("RPUSH {}:{list} {number}", self.name))));
+        let lengths = numbers(&client.insist_on(&requests)?)?;
+        ensure!(matches!(lengths[..], [a, b] if a == b), "half a transaction: the lists have lengths {lengths:?}");
+        lock(&self.lengths).push(lengths[0]);
+        Ok(())
+    }
+
+    fn check(&self, client: &mut Connection<'_>, is_durable: bool) -> Result<()> {
+        let name = self.name;
+        let mut read = |list| numbers(&client.insist(&format!("LRANGE {name}:{list} 0 -1"))?);
+        let (list, twin) = (read("a")?, read("b")?);
+        ensure!(list == twin, "half a transaction: {name} has {list:?} and {twin:?}");
+        let (last, acknowledged) = (list.last().copied().unwrap_or(0), self.acknowledged());
+        let length = last.checked_sub(1).and_then(|index| lock(&self.lengths).get(index as usize).copied());
+        let existed = last <= acknowledged + 1
+            && list.windows(2).all(|pair| pair[0] + 1 == pair[1])
+            && length.is_none_or(|length| length == list.len() as u64);
+        ensure!(existed, "a state that never existed: {name} has {list:?}");
+        ensure!(!is_durable || last >= acknowledged, "lost write: {name} ends at {last}, not at {acknowledged}");
+        Ok(())
+    }
+}
+
+/// Chooses the state in which the server is killed. Returns whether all acknowledged writes must survive.
+pub fn prepare(world: &World<'_>, ledgers: &[Ledger]) -> Result<bool> {
+    let mut client = Connection::new(world, "crash");
+    let ending = client.random.below(4);
+    match ending {
+        0 => drop(client.insist_on(&[words("BGREWRITEAOF")])?),
+        1 => fail_to_enable_log(&mut client, ledgers)?,
+        _ => {
+            enable_log(&mut client)?;
+            wait_for_writes(world, ledgers)?;
+        }
+    }
+    client.pause(20_000);
+    Ok(ending > 1)
+}
+
+fn enable_log(client: &mut Connection<'_>) -> Result<()> {
+    let mode = client.random.pick(&["always", "write"]);
+    client.insist(&format!("CONFIG SET appendfsync {mode} appendonly yes"))?;
+    client.wait_for_info(&["aof_enabled:1", "aof_rewrite_in_progress:0", "aof_rewrite_scheduled:0"])
+}
+
+/// Makes `appendonly yes` fail after writes that were not logged: folders take the names of the next files.
+fn fail_to_enable_log(client: &mut Connection<'_>, ledgers: &[Ledger]) -> Result<()> {
+    enable_log(client)?;
+    client.insist("CONFIG SET appendonly no")?;
+    wait_for_writes(client.world, ledgers)?;
+    obstacles(client.world).for_each(|path| drop(std::fs::create_dir(path)));
+    client.insist_on(&[words("CONFIG SET appendonly yes")])?;
+    client.world.tally.add("obstructed appendonly yes", 1);
+    // The server may refuse writes now, so this cannot wait for them.
+    client.pause(500_000);
+    Ok(())
+}
+
+fn obstacles(world: &World<'_>) -> impl Iterator<Item = PathBuf> {
+    (1..64).map(|number| world.folder.join(format!("appendonlydir/appendonly.aof.{number}.incr.aof")))
+}
+
+/// Waits until each ledger has sent a write after this call and got its reply.
+fn wait_for_writes(world: &World<'_>, ledgers: &[Ledger]) -> Result<()> {
+    ledgers.iter().try_for_each(|ledger| {
+        let wanted = ledger.acknowledged() + 2;
+        world.wait_for("a write", || Ok((ledger.acknowledged() >= wanted).then_some(())))
+    })
+}
+
+/// Restarts the killed server and reads the ledgers.
+pub fn check(world: &World<'_>, server: &mut Server, ledgers: &[Ledger], is_durable: bool) -> Result<()> {
+    obstacles(world).for_each(|path| drop(std::fs::remove_dir(path)));
+    let snapshot = world.folder.join("dump.rdb");
+    if !is_durable && snapshot.exists() {
+        // The append-only file is what is checked, and it may be older than the snapshot.
+        std::fs::rename(snapshot, world.folder.join("dump.aside"))?;
+    }
+    match server.launch() {
+        // Another process took the port while the server was down.
+        _ if server.has_logged("Address already in use") => return Ok(()),
+        launched => launched?,
+    }
+    world.tally.add("crashes checked", 1);
+    let mut client = Connection::new(world, "restart");
+    ledgers.iter().try_for_each(|ledger| ledger.check(&mut client, is_durable))
+}
