@@ -16,21 +16,21 @@
 //! Such a job asks again and again for what it lacks, and [`Held::try_borrow`] keeps that from being a deadlock: a job that waits in
 //! the queue of an actor which one holds, directly or behind another that does, has not begun and cannot move before one lets
 //! go. So what it holds is nobody's, and may be used meanwhile. Whoever else holds something never waits for it to be given up.
+//! The queued job records that it has lent, so that [`Mailboxes::turn_away`] leaves it in place.
 //!
 //! Bounded: a sender has at most one job under way, and the queue refuses more than its capacity.
 //!
 //! `tests/mailbox_model.rs` explores the interleavings of this file with shuttle.
 #![allow(unsafe_code)]
 
-#[cfg(feature = "model-check")]
-use shuttle::sync::{Mutex, atomic::AtomicU8};
-#[cfg(not(feature = "model-check"))]
-use std::sync::{Mutex, atomic::AtomicU8};
+mod lane;
+mod occupancy;
 
 use crate::rehearsal::{Point, reached};
+use lane::{Acquired, Lane, Parked};
+use occupancy::{Occupancy, Visits};
 use std::cell::UnsafeCell;
-use std::collections::VecDeque;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 /// A set of mailboxes, one bit each.
 pub type Set = u64;
@@ -39,27 +39,10 @@ pub const MAILBOXES_MAX: usize = Set::BITS as usize - 1;
 /// The gate, as part of a [`Set`].
 pub const GATE: Set = 1 << MAILBOXES_MAX;
 
-const IDLE: u8 = 0;
-const HELD: u8 = 1;
-const QUEUED: u8 = 2;
-
 /// What is sent to one or several actors with state `S`.
 pub trait Job<S: Send>: Send + Sized {
     /// Handles the job; every actor it wants is held. It hands itself back to its sender by a way of its own.
     fn run(self: Box<Self>, held: &mut Held<'_, S, Self>);
-}
-
-/// A job in a queue: what it wants, and what it holds already.
-struct Parked<J> {
-    job: Box<J>,
-    wanted: Set,
-    held: Set,
-}
-
-/// Whether somebody holds an actor, and who waits for it.
-struct Lane<J> {
-    state: AtomicU8,
-    queue: Mutex<VecDeque<Parked<J>>>,
 }
 
 /// One actor's lane and state, on cache lines of its own.
@@ -71,6 +54,9 @@ struct Mailbox<S, J> {
 
 /// The mailboxes of a group of actors.
 pub struct Mailboxes<S, J> {
+    /// Unique in the process. An address would not do: later mailboxes may get the same one.
+    id: u64,
+    occupancy: Occupancy,
     gate: Lane<J>,
     boxes: Box<[Mailbox<S, J>]>,
     capacity: usize,
@@ -93,13 +79,6 @@ pub enum Entered<'a, S: Send, J: Job<S>> {
     Full(Box<J>),
 }
 
-/// What came of taking the rest of what a job wants.
-enum Acquired<J> {
-    All(Parked<J>),
-    Waiting,
-    Full(Parked<J>),
-}
-
 impl<S: Send, J: Job<S>> Mailboxes<S, J> {
     /// One mailbox for each state. At most `capacity` jobs wait in one; a busy actor is tried `spins` times before a job queues.
     ///
@@ -109,7 +88,17 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
     pub fn new(states: Vec<S>, capacity: usize, spins: u32) -> Self {
         assert!(states.len() <= MAILBOXES_MAX, "a set has one bit for each mailbox");
         let boxes = states.into_iter().map(|state| Mailbox { lane: Lane::new(), content: UnsafeCell::new(state) });
-        Self { gate: Lane::new(), boxes: boxes.collect(), capacity, spins, collisions: 0.into() }
+        static NEXT_ID: AtomicU64 = AtomicU64::new(0);
+        let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
+        Self {
+            id,
+            occupancy: Occupancy::new(),
+            gate: Lane::new(),
+            boxes: boxes.collect(),
+            capacity,
+            spins,
+            collisions: 0.into(),
+        }
     }
 
     /// How often a job has found an actor busy since the start, wrapping: whoever sees it unchanged is in nobody's way.
@@ -139,7 +128,7 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
     /// Takes `wanted` for `job`, or leaves the job with the first actor that is busy.
     #[inline]
     pub fn enter(&self, wanted: Set, job: Box<J>) -> Entered<'_, S, J> {
-        match self.acquire(Parked { job, wanted, held: 0 }, self.capacity) {
+        match self.acquire(Parked { job, wanted, held: 0, has_lent: false }, self.capacity) {
             Acquired::All(parked) => Entered::Here(Held::new(self, wanted), parked.job),
             Acquired::Waiting => Entered::Queued,
             Acquired::Full(parked) => {
@@ -154,13 +143,7 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
     #[inline]
     pub fn try_hold(&self, wanted: Set) -> Option<Held<'_, S, J>> {
         let mut held = Held::new(self, 0);
-        for index in members(wanted) {
-            if !self.lane(index).hold() {
-                return None;
-            }
-            held.set |= 1 << index;
-        }
-        Some(held)
+        held.try_extend(wanted).then_some(held)
     }
 
     /// What [`Held::detach`] had taken, held again.
@@ -169,16 +152,16 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
     /// When it is of other mailboxes.
     #[must_use]
     pub fn attach(&self, detached: Detached) -> Held<'_, S, J> {
-        assert!(self.boxes.as_ptr().addr() == detached.owner, "what is attached is of these mailboxes");
-        Held { owner: self, set: detached.set, borrowed: detached.borrowed }
+        assert!(self.id == detached.owner, "what is attached is of these mailboxes");
+        Held { owner: self, set: detached.set, borrowed: detached.borrowed, visits: detached.visits }
     }
 
-    /// Takes out of the queues of `set` those waiting jobs that `pick` picks, and lets go of what they held. Only for who holds
-    /// `set`: they are answered otherwise than by being run. Jobs that have lent something of `borrowed` stay.
-    pub fn turn_away(&self, set: Set, borrowed: Set, mut pick: impl FnMut(&J) -> bool) -> Vec<Box<J>> {
+    /// Takes the jobs that `pick` picks out of the queues of `set`, and releases what they held. The caller answers them
+    /// instead of running them. A job that has lent its actors stays.
+    pub fn turn_away(&self, set: Set, mut pick: impl FnMut(&J) -> bool) -> Vec<Box<J>> {
         let mut jobs = Vec::new();
         for index in members(set) {
-            for parked in self.lane(index).pick(|parked| parked.held & borrowed == 0 && pick(&parked.job)) {
+            for parked in self.lane(index).pick(|parked| !parked.has_lent && pick(&parked.job)) {
                 drop(Held::new(self, parked.held));
                 jobs.push(parked.job);
             }
@@ -186,18 +169,30 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
         jobs
     }
 
-    /// What `set` holds, and what is held by jobs that wait for it, and for what those hold. Only for who holds `set`.
-    fn waiting_behind(&self, set: Set) -> Set {
+    /// Marks as lenders the jobs that wait for `set`, directly or behind another such job. Returns `set` and what those
+    /// jobs hold. The caller holds `set`. A job is marked before the queues of its actors are read, so the whole chain
+    /// stays in place.
+    fn mark_lenders(&self, set: Set) -> Set {
         let (mut seen, mut to_see) = (set, set);
         while to_see != 0 {
             let index = to_see.trailing_zeros() as usize;
             to_see &= to_see - 1;
-            for parked in self.lane(index).queue.lock().expect("no job panics under this lock").iter() {
+            for parked in self.lane(index).queue().iter_mut().filter(|parked| parked.held != 0) {
+                parked.has_lent = true;
                 to_see |= parked.held & !seen;
                 seen |= parked.held;
             }
         }
         seen
+    }
+
+    /// Ends the loans of the jobs that wait for `set`, which the caller holds or has borrowed. Ascending order unmarks a
+    /// job only after the jobs behind it, so each queue still belongs to the caller when it is changed.
+    #[cold]
+    fn unmark_lenders(&self, set: Set) {
+        for index in members(set) {
+            self.lane(index).queue().iter_mut().for_each(|parked| parked.has_lent = false);
+        }
     }
 
     /// Takes what `parked` still lacks, the gate first and then in ascending order.
@@ -233,7 +228,7 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
         self.collisions.fetch_add(1, Ordering::Relaxed);
         (0..self.spins).any(|_| {
             std::hint::spin_loop();
-            lane.state.load(Ordering::Relaxed) == IDLE && lane.hold()
+            lane.is_idle() && lane.hold()
         })
     }
 
@@ -250,7 +245,10 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
                 Acquired::All(parked) => {
                     let mut held = Held::new(self, parked.wanted);
                     parked.job.run(&mut held);
-                    to_release |= std::mem::take(&mut held.set);
+                    // A job can swap its hold for one of other mailboxes, which then releases itself.
+                    if held.owner.id == self.id {
+                        to_release |= held.end();
+                    }
                 }
                 Acquired::Waiting => {}
                 Acquired::Full(_) => unreachable!("without a capacity nothing is full"),
@@ -261,7 +259,7 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
 
 /// The indices in a set: the gate's, then ascending.
 #[inline]
-fn members(mut set: Set) -> impl Iterator<Item = usize> {
+pub fn members(mut set: Set) -> impl Iterator<Item = usize> {
     std::iter::from_fn(move || {
         if set & GATE != 0 {
             set &= !GATE;
@@ -273,75 +271,15 @@ fn members(mut set: Set) -> impl Iterator<Item = usize> {
     })
 }
 
-impl<J> Lane<J> {
-    fn new() -> Self {
-        Self { state: AtomicU8::new(IDLE), queue: Mutex::new(VecDeque::new()) }
-    }
-
-    #[inline]
-    fn hold(&self) -> bool {
-        self.state.compare_exchange(IDLE, HELD, Ordering::Acquire, Ordering::Relaxed).is_ok()
-    }
-
-    /// Queues a job, unless the mailbox has become idle: then it is held, and the job comes back.
-    fn park(&self, parked: Parked<J>, capacity: usize) -> Acquired<J> {
-        let mut queue = self.queue.lock().expect("no job panics under this lock");
-        loop {
-            match self.state.compare_exchange(IDLE, HELD, Ordering::Acquire, Ordering::Relaxed) {
-                Ok(_) => return Acquired::All(parked),
-                Err(_) if queue.len() >= capacity => return Acquired::Full(parked),
-                Err(QUEUED) => break,
-                Err(_) => {
-                    if self.state.compare_exchange(HELD, QUEUED, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
-                        break;
-                    }
-                }
-            }
-        }
-        queue.push_back(parked);
-        Acquired::Waiting
-    }
-
-    /// Lets go, unless a job waits: then the mailbox stays held, for that job.
-    #[inline]
-    fn release(&self) -> Option<Parked<J>> {
-        if self.state.compare_exchange(HELD, IDLE, Ordering::Release, Ordering::Relaxed).is_ok() {
-            return None;
-        }
-        let mut queue = self.queue.lock().expect("no job panics under this lock");
-        let parked = queue.pop_front().expect("QUEUED means that a job waits");
-        if queue.is_empty() {
-            self.state.store(HELD, Ordering::Relaxed);
-        }
-        Some(parked)
-    }
-
-    /// Takes the waiting jobs that `pick` picks; the mailbox is held by the caller.
-    fn pick(&self, mut pick: impl FnMut(&Parked<J>) -> bool) -> Vec<Parked<J>> {
-        let mut queue = self.queue.lock().expect("no job panics under this lock");
-        let mut picked = Vec::new();
-        for parked in std::mem::take(&mut *queue) {
-            if pick(&parked) {
-                picked.push(parked);
-            } else {
-                queue.push_back(parked);
-            }
-        }
-        if queue.is_empty() && !picked.is_empty() {
-            self.state.store(HELD, Ordering::Relaxed);
-        }
-        picked
-    }
-}
-
 /// A hold without the borrow of its mailboxes: it may travel with its job. Dropped, its actors stay held for ever.
 #[derive(Debug)]
 #[must_use = "actors that are detached and not attached again stay held"]
 pub struct Detached {
-    /// Where the mailboxes are, to tell them from others.
-    owner: usize,
+    /// The id of its mailboxes.
+    owner: u64,
     set: Set,
     borrowed: Set,
+    visits: Visits,
 }
 
 impl Detached {
@@ -358,12 +296,13 @@ pub struct Held<'a, S: Send, J: Job<S>> {
     set: Set,
     /// Held by jobs that wait for what is held here, and used meanwhile.
     borrowed: Set,
+    visits: Visits,
 }
 
 impl<'a, S: Send, J: Job<S>> Held<'a, S, J> {
     #[inline]
     fn new(owner: &'a Mailboxes<S, J>, set: Set) -> Self {
-        Self { owner, set, borrowed: 0 }
+        Self { owner, set, borrowed: 0, visits: Visits::default() }
     }
 
     /// The actors that may be used: those held, and those borrowed.
@@ -386,11 +325,17 @@ impl<'a, S: Send, J: Job<S>> Held<'a, S, J> {
         self.borrowed
     }
 
-    /// Takes further actors if all of them are idle; never waits, so the order in which others take theirs does not matter. Whether
-    /// they may be used now.
+    /// Takes further actors up to the first busy one, and returns whether all of `wanted` may be used now. Never waits,
+    /// so the order does not matter. What was taken is kept after a failure too: releasing it would run other jobs in the
+    /// middle of this one.
+    #[inline]
     pub fn try_extend(&mut self, wanted: Set) -> bool {
-        let Some(mut more) = self.owner.try_hold(wanted & !self.set_with_gate()) else { return false };
-        self.set |= std::mem::take(&mut more.set);
+        for index in members(wanted & !self.set_with_gate()) {
+            if !self.owner.lane(index).hold() {
+                return false;
+            }
+            self.set |= 1 << index;
+        }
         true
     }
 
@@ -400,14 +345,14 @@ impl<'a, S: Send, J: Job<S>> Held<'a, S, J> {
         for index in members(wanted & !self.set_with_gate()) {
             self.try_extend(1 << index);
         }
-        self.borrowed |= self.owner.waiting_behind(self.set_with_gate()) & !self.set;
+        self.borrowed |= self.owner.mark_lenders(self.set_with_gate()) & !self.set;
         wanted & !self.set_with_gate() == 0
     }
 
     /// The same hold without its borrow; this value holds nothing any more.
     pub fn detach(&mut self) -> Detached {
         let (set, borrowed) = (std::mem::take(&mut self.set), std::mem::take(&mut self.borrowed));
-        Detached { owner: self.owner.boxes.as_ptr().addr(), set, borrowed }
+        Detached { owner: self.owner.id, set, borrowed, visits: std::mem::take(&mut self.visits) }
     }
 
     /// Holds, besides, what was detached.
@@ -417,13 +362,25 @@ impl<'a, S: Send, J: Job<S>> Held<'a, S, J> {
     pub fn absorb(&mut self, detached: Detached) {
         let mut other = self.owner.attach(detached);
         self.set |= std::mem::take(&mut other.set);
-        self.borrowed |= other.borrowed;
+        self.borrowed |= std::mem::take(&mut other.borrowed);
+        self.visits.absorb(&mut other.visits);
     }
 
     /// Lets go of everything, and runs what waits for it; more can be taken again.
+    #[inline]
     pub fn let_go(&mut self) {
-        self.borrowed = 0;
-        self.owner.release(std::mem::take(&mut self.set));
+        let set = self.end();
+        self.owner.release(set);
+    }
+
+    /// Gives back what was borrowed, and returns the actors that are left to release.
+    #[inline]
+    fn end(&mut self) -> Set {
+        self.owner.occupancy.leave(&mut self.visits);
+        if self.borrowed != 0 {
+            self.owner.unmark_lenders(self.set | std::mem::take(&mut self.borrowed));
+        }
+        std::mem::take(&mut self.set)
     }
 
     /// The state of actor `index`.
@@ -435,9 +392,10 @@ impl<'a, S: Send, J: Job<S>> Held<'a, S, J> {
         // What is beyond the boxes is refused below.
         let bit = 1u64.wrapping_shl(index as u32);
         assert!((self.set | self.borrowed) & !GATE & bit != 0, "actor {index} is not held");
-        // SAFETY: the bit in `set` was put there by winning IDLE -> HELD (or by being handed the mailbox in `release`), and goes only
-        // when this value does. A bit in `borrowed` belongs to a job in the queue of an actor of `set` or of another such job: it is
-        // taken out of there only by this value's end, after it is used. The borrow of `self` keeps it to one reference at a time.
+        self.owner.occupancy.enter(index, &mut self.visits);
+        // SAFETY: one hold at a time may use an actor, and `&mut self` keeps that hold to one reference. A bit enters `set`
+        // by winning IDLE -> HELD or by the hand-over in `release`. A bit in `borrowed` belongs to a queued job that
+        // `mark_lenders` has marked: `turn_away` skips that job, and `release` reaches it only after this hold has ended.
         unsafe { &mut *self.owner.boxes[index].content.get() }
     }
 }
@@ -445,6 +403,9 @@ impl<'a, S: Send, J: Job<S>> Held<'a, S, J> {
 impl<S: Send, J: Job<S>> Drop for Held<'_, S, J> {
     #[inline]
     fn drop(&mut self) {
-        self.owner.release(self.set);
+        self.let_go();
     }
 }
+
+#[cfg(all(test, not(feature = "model-check")))]
+mod tests;

@@ -1,172 +1,235 @@
-//! Model check of the mailbox: random schedules of threads that take one, two or all of three actors, and of threads that come through
-//! the gate, hold one or two, and want the others in the middle.
+//! Model check of the mailbox as the server uses it: commands, pipelines of scripts that borrow and turn others away,
+//! waiting commands that take more actors, and snapshots that take all of them.
 //!
-//! `tests/model/run`, which is `cargo test -p simurgh-kernel --features model-check --test mailbox_model`; `SIMURGH_SCHEDULES` sets how many.
+//! `tests/model/run` runs it; `SIMURGH_SCHEDULES` sets the number of schedules of all tests together.
 #![cfg(feature = "model-check")]
 
+use shuttle::rand::{Rng, thread_rng};
 use shuttle::scheduler::PctScheduler;
-use shuttle::sync::atomic::{AtomicUsize, Ordering};
-use shuttle::sync::{Arc, Condvar, Mutex};
+use shuttle::sync::{Arc, mpsc};
 use shuttle::thread;
-use simurgh_kernel::mailbox::{Detached, Entered, GATE, Held, Job, Mailboxes};
+use simurgh_kernel::mailbox::{Detached, Entered, GATE, Held, Job, Mailboxes, Set};
 
-/// An actor's state. `inside` finds two holders at a time, `seen` the order in which each sender's jobs ran.
-#[derive(Default)]
-struct State {
-    inside: bool,
-    sum: u64,
-    seen: Vec<(usize, usize)>,
-}
-
-struct Add {
-    sender: usize,
-    number: usize,
-    wanted: u64,
-    /// What it wants once it has changed the first.
-    more: u64,
-    done: Arc<AtomicUsize>,
-    back: Arc<Back>,
-}
-
-/// How a sender learns that its job has run.
-#[derive(Default)]
-struct Back {
-    jobs: Mutex<usize>,
-    /// A job that could not be run to its end where it was.
-    begun: Mutex<Option<(Box<Add>, Detached)>>,
-    came: Condvar,
-}
-
-impl Add {
-    /// Changes every actor that it wants, with a chance for others to run in between.
-    fn begin(wanted: u64, held: &mut Held<'_, State, Add>) {
-        for index in indices(wanted) {
-            assert!(!std::mem::replace(&mut held.get(index).inside, true), "two holders of one actor");
-        }
-    }
-
-    fn apply(&self, held: &mut Held<'_, State, Add>) {
-        Self::begin(self.wanted, held);
-        thread::yield_now();
-        while self.more != 0 && !held.try_extend(self.more) && !held.try_borrow(self.more) {
-            thread::yield_now();
-        }
-        Self::begin(self.more, held);
-        thread::yield_now();
-        for index in indices(self.wanted | self.more) {
-            let state = held.get(index);
-            state.sum += 1;
-            state.seen.push((self.sender, self.number));
-            state.inside = false;
-        }
-        self.done.fetch_add(1, Ordering::SeqCst);
-    }
-}
-
-fn indices(set: u64) -> impl Iterator<Item = usize> {
-    (0..3).filter(move |index| set & (1 << index) != 0)
-}
-
-impl Job<State> for Add {
-    fn run(self: Box<Self>, held: &mut Held<'_, State, Self>) {
-        let back = self.back.clone();
-        if self.more == 0 {
-            self.apply(held);
-        } else {
-            // It may have to wait, which who runs it must not: it goes on by itself, with what it holds.
-            *back.begun.lock().expect("not poisoned") = Some((self, held.detach()));
-        }
-        // Only now may the sender send its next job.
-        *back.jobs.lock().expect("not poisoned") += 1;
-        back.came.notify_one();
-    }
-}
-
+const ACTORS: usize = 4;
+const ALL: Set = (1 << ACTORS) - 1;
+/// Jobs of each thread.
 const JOBS: usize = 3;
 
-/// One sender: each job after the one before has come back, as a connection does it.
-fn send(sender: usize, greedy: std::ops::Range<usize>, boxes: &Mailboxes<State, Add>, done: &Arc<AtomicUsize>) {
-    let back = Arc::new(Back::default());
-    for number in 0..JOBS {
-        let choice = sender * JOBS + number;
-        let (wanted, more) = match greedy.contains(&sender) {
-            false => ([0b001, 0b110, 0b111, 0b101, 0b010][choice % 5], 0),
-            true => [(0b100, 0b001), (0b001, 0b110), (0b110, 0b001), (0b010, 0b101)][choice % 4],
+type Boxes = Mailboxes<State, Work>;
+type Hold<'a> = Held<'a, State, Work>;
+/// A thread, and the number of one of its jobs.
+type JobId = (usize, usize);
+
+#[derive(Default)]
+struct State {
+    /// The job that is in the middle of a change.
+    inside: Option<JobId>,
+    /// The jobs that have changed this actor, in order.
+    seen: Vec<JobId>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    /// Changes the actors that it has named.
+    Command,
+    /// Then takes more if they are idle, to serve a waiting command.
+    Waker,
+    /// Two scripts in one hold. Each wants more actors after its first change, and turns waiting jobs away between slices.
+    Scripts,
+    /// Takes the gate and then every actor, without ever queueing.
+    Snapshot,
+    /// Turns jobs away without holding anything, which the safe interface permits.
+    Outsider,
+}
+
+struct Work {
+    id: JobId,
+    role: Role,
+    named: Set,
+    back: mpsc::Sender<Outcome>,
+}
+
+/// How a queued job returns to its thread.
+enum Outcome {
+    /// With the actors that it changed; none if it was turned away.
+    Done(Set),
+    /// With its hold, because it may have to wait and the releasing thread must not.
+    HandedOver(Box<Work>, Detached),
+}
+
+fn indices(set: Set) -> impl Iterator<Item = usize> {
+    (0..ACTORS).filter(move |index| set & (1 << index) != 0)
+}
+
+fn some_actors() -> Set {
+    thread_rng().gen_range(1..=ALL)
+}
+
+fn turn_away(boxes: &Boxes, set: Set) {
+    for work in boxes.turn_away(set, |_| thread_rng().gen_bool(0.5)) {
+        work.back.send(Outcome::Done(0)).expect("its thread waits");
+    }
+}
+
+impl Work {
+    /// Begins to change these actors, and lets other threads run.
+    fn begin(&self, set: Set, held: &mut Hold<'_>) -> Set {
+        for index in indices(set) {
+            let before = held.get(index).inside.replace(self.id);
+            assert!(before.is_none_or(|id| id == self.id), "two holders of one actor");
+        }
+        thread::yield_now();
+        set
+    }
+
+    fn finish(&self, set: Set, held: &mut Hold<'_>) -> Set {
+        for index in indices(set) {
+            let state = held.get(index);
+            assert_eq!(state.inside.take(), Some(self.id), "two holders of one actor");
+            state.seen.push(self.id);
+        }
+        set
+    }
+
+    fn command(&self, held: &mut Hold<'_>) -> Set {
+        let mut changed = self.begin(self.named, held);
+        let more = some_actors();
+        if self.role == Role::Waker && held.try_extend(more) {
+            changed |= self.begin(more, held);
+        }
+        self.finish(changed, held)
+    }
+
+    fn scripts(&self, boxes: &Boxes, held: &mut Hold<'_>) -> Set {
+        let end_slice = |held: &mut Hold<'_>| {
+            let (set, detached) = (held.set_with_gate(), held.detach());
+            turn_away(boxes, set);
+            thread::yield_now();
+            held.absorb(detached);
         };
-        let through = if more == 0 { wanted } else { wanted | GATE };
-        let mut job = Box::new(Add { sender, number, wanted, more, done: done.clone(), back: back.clone() });
-        loop {
-            match boxes.enter(through, job) {
-                Entered::Here(mut held, job) => {
-                    job.apply(&mut held);
-                    break;
-                }
-                Entered::Queued => {
-                    let jobs = back.jobs.lock().expect("not poisoned");
-                    *back.came.wait_while(jobs, |jobs| *jobs == 0).expect("not poisoned") -= 1;
-                    if let Some((job, detached)) = back.begun.lock().expect("not poisoned").take() {
-                        job.apply(&mut boxes.attach(detached));
-                    }
-                    break;
-                }
-                Entered::Full(refused) => {
-                    job = refused;
-                    thread::yield_now();
-                }
+        let mut changed = self.begin(self.named, held);
+        for more in [some_actors(), some_actors()] {
+            while !held.try_extend(more) && !held.try_borrow(more) {
+                end_slice(held);
             }
+            changed |= self.begin(more, held);
+            end_slice(held);
+        }
+        self.finish(changed, held)
+    }
+
+    fn snapshot(&self, boxes: &Boxes) -> Set {
+        let mut held = boxes.try_hold(0).expect("nothing is wanted");
+        while !held.try_extend(GATE | ALL) {
+            thread::yield_now();
+        }
+        self.begin(ALL, &mut held);
+        self.finish(ALL, &mut held)
+    }
+}
+
+impl Job<State> for Work {
+    fn run(self: Box<Self>, held: &mut Hold<'_>) {
+        let back = self.back.clone();
+        let outcome = if self.role == Role::Scripts {
+            Outcome::HandedOver(self, held.detach())
+        } else {
+            Outcome::Done(self.command(held))
+        };
+        back.send(outcome).expect("its thread waits");
+    }
+}
+
+/// Runs one job to its end, as a connection does. Returns the actors that it changed.
+fn perform(boxes: &Boxes, id: JobId, role: Role) -> Set {
+    let (back, outcomes) = mpsc::channel();
+    let named = if role == Role::Scripts { 1 << thread_rng().gen_range(0..ACTORS) } else { some_actors() };
+    let mut work = Box::new(Work { id, role, named, back });
+    let wanted = match role {
+        Role::Command | Role::Waker => named,
+        Role::Scripts => named | GATE,
+        Role::Snapshot => return work.snapshot(boxes),
+        Role::Outsider => {
+            turn_away(boxes, GATE | ALL);
+            return 0;
+        }
+    };
+    loop {
+        match boxes.enter(wanted, work) {
+            Entered::Here(mut held, work) if role == Role::Scripts => return work.scripts(boxes, &mut held),
+            Entered::Here(mut held, work) => return work.command(&mut held),
+            Entered::Queued => break,
+            Entered::Full(refused) => work = refused,
+        }
+        thread::yield_now();
+    }
+    match outcomes.recv().expect("a queued job is never dropped") {
+        Outcome::Done(changed) => changed,
+        Outcome::HandedOver(work, detached) => work.scripts(boxes, &mut boxes.attach(detached)),
+    }
+}
+
+/// One thread for each role. In the end each actor has seen exactly the jobs that report a change, in their order.
+fn scenario(roles: &[Role], capacity: usize, spins: u32) {
+    let boxes = Arc::new(Boxes::new((0..ACTORS).map(|_| State::default()).collect(), capacity, spins));
+    let start = |(sender, &role): (usize, &Role)| {
+        let boxes = boxes.clone();
+        thread::spawn(move || std::array::from_fn(|number| perform(&boxes, (sender, number), role)))
+    };
+    let threads: Vec<_> = roles.iter().enumerate().map(start).collect();
+    let changed: Vec<[Set; JOBS]> = threads.into_iter().map(|thread| thread.join().expect("a thread ends")).collect();
+    let mut held = boxes.try_hold(GATE | ALL).expect("all actors are idle");
+    for index in 0..ACTORS {
+        for (sender, changed) in changed.iter().enumerate() {
+            let seen = held.get(index).seen.iter().filter(|id| id.0 == sender).map(|id| id.1);
+            assert!(seen.eq((0..JOBS).filter(|number| changed[*number] & (1 << index) != 0)));
         }
     }
 }
 
-fn scenario(senders: usize, greedy: std::ops::Range<usize>, capacity: usize, spins: u32) {
-    let states = (0..3).map(|_| State::default()).collect();
-    let boxes = Arc::new(Mailboxes::<State, Add>::new(states, capacity, spins));
-    let done = Arc::new(AtomicUsize::new(0));
-    let threads: Vec<_> = (0..senders)
-        .map(|sender| {
-            let (boxes, done, greedy) = (boxes.clone(), done.clone(), greedy.clone());
-            thread::spawn(move || send(sender, greedy, &boxes, &done))
-        })
-        .collect();
-    for thread in threads {
-        thread.join().expect("a sender ends");
-    }
-    assert_eq!(done.load(Ordering::SeqCst), senders * JOBS, "every job ran once");
-    let mut held = boxes.try_hold(boxes.all()).expect("everybody has let go");
-    for index in 0..3 {
-        let state = held.get(index);
-        assert!(!state.inside);
-        assert_eq!(state.sum as usize, state.seen.len());
-        for sender in 0..senders {
-            let numbers: Vec<usize> = state.seen.iter().filter(|job| job.0 == sender).map(|job| job.1).collect();
-            assert!(numbers.is_sorted(), "a sender's jobs run in the order sent: {numbers:?}");
-        }
-    }
+fn number_from(variable: &str, default: u64) -> u64 {
+    std::env::var(variable).map_or(default, |text| text.parse().expect("a number"))
 }
 
+/// The tests below explore eight scenarios.
 fn schedules() -> usize {
-    std::env::var("SIMURGH_SCHEDULES").ok().and_then(|text| text.parse().ok()).unwrap_or(100_000)
+    number_from("SIMURGH_SCHEDULES", 100_000) as usize / 8
 }
 
-/// The same schedules everywhere, unless SIMURGH_SEED says otherwise.
 fn seed() -> u64 {
-    std::env::var("SIMURGH_SEED").ok().and_then(|text| text.parse().ok()).unwrap_or(2_000_000_000)
+    number_from("SIMURGH_SEED", 2_000_000_000)
+}
+
+fn explore(roles: &'static [Role], capacity: usize, spins: u32) {
+    shuttle::check_random_with_seed(move || scenario(roles, capacity, spins), seed(), schedules());
 }
 
 #[test]
-fn model_every_job_runs_once_alone_and_in_order() {
-    shuttle::check_random_with_seed(|| scenario(3, 0..0, 8, 0), seed(), schedules() / 4);
-    let by_priority = PctScheduler::new_from_seed(seed(), 3, schedules() / 4);
-    shuttle::Runner::new(by_priority, shuttle::Config::default()).run(|| scenario(3, 0..0, 8, 0));
+fn every_job_runs_once_alone_and_in_order() {
+    explore(&[Role::Command; 3], 8, 1);
+    let by_priority = PctScheduler::new_from_seed(seed(), 3, schedules());
+    shuttle::Runner::new(by_priority, shuttle::Config::default())
+        .run(|| scenario(&[Role::Command, Role::Command, Role::Waker], 8, 0));
 }
 
 #[test]
-fn model_a_full_queue_loses_nothing() {
-    shuttle::check_random_with_seed(|| scenario(4, 0..0, 1, 0), seed(), schedules() / 4);
+fn a_full_queue_loses_nothing() {
+    explore(&[Role::Command, Role::Command, Role::Command, Role::Scripts], 1, 0);
 }
 
 #[test]
-fn model_who_wants_more_gets_it_and_nobody_waits_for_ever() {
-    shuttle::check_random_with_seed(|| scenario(3, 0..1, 8, 0), seed(), schedules() / 8);
-    shuttle::check_random_with_seed(|| scenario(4, 1..3, 8, 0), seed(), schedules() / 8);
+fn scripts_keep_what_they_borrow_while_others_are_turned_away() {
+    explore(&[Role::Scripts, Role::Command, Role::Command], 8, 0);
+    explore(&[Role::Scripts, Role::Scripts, Role::Command, Role::Waker], 8, 0);
+}
+
+#[test]
+fn snapshots_and_scripts_never_wait_for_each_other() {
+    explore(&[Role::Snapshot, Role::Scripts, Role::Waker], 8, 0);
+}
+
+#[test]
+fn turning_away_is_safe_from_any_thread() {
+    explore(&[Role::Outsider, Role::Command, Role::Command], 8, 0);
+    explore(&[Role::Outsider, Role::Scripts, Role::Command, Role::Command], 8, 0);
 }

@@ -97,8 +97,11 @@ impl Client {
         }
     }
 
-    /// A batch has ended.
+    /// A batch has ended, or stops for a while: its next request may wait for ever, or never run.
     pub(crate) fn end_batch(&mut self) {
+        if !self.changed_keys.is_empty() {
+            self.broadcast_changes();
+        }
         self.publish_commands();
         self.publish();
         let changes = self.effects.take_changes();

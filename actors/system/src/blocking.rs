@@ -164,7 +164,9 @@ impl Client {
                 if !waiter.awaits.may_be_served_by(found.map(|entry| entry.type_name())) {
                     continue;
                 }
-                if !held.try_extend(waiter.terms.shards) {
+                let has_shards = held.try_extend(waiter.terms.shards);
+                self.notice_trackers();
+                if !has_shards {
                     reached(Point::RetryOfWaiter);
                     if !has(Mistake::ForgottenRetry) {
                         waiter.ask_back();

@@ -170,6 +170,7 @@ pub(crate) fn run(node: &Node, mut client: Box<Client>) -> Ran {
             debug_assert!(is_done, "what walks needs shards");
             incoming.advance();
             client.incoming = incoming;
+            client.settle_messages(None);
             continue;
         }
         match node.shards.enter(wanted, client) {
@@ -287,8 +288,7 @@ impl Client {
         let max = self.live.config.max_memory_bytes as usize;
         // The log is switched on with all shards held: whoever holds one knows whether it is.
         self.effects.recording = self.node.log.mode() != crate::log::Mode::Off;
-        // Who reads a key while holding its shard has said before that it tracks.
-        self.effects.watching = self.node.tracking.is_active();
+        self.notice_trackers();
         if self.blocked.is_some() {
             self.retry(held);
         }
@@ -336,6 +336,7 @@ impl Client {
         self.incoming = lent;
         self.tell_rest(goes_on);
         self.settle(held, reply_start);
+        self.settle_messages(Some(held));
     }
 
     /// Executes one request, the next one, with the shards that it needs.

@@ -7,7 +7,6 @@
 use crate::buffers::{lend_buffers, read_room, take_buffers_back};
 use crate::client::{Client, Close, Ran, Wait, run};
 use crate::clients::{ClientShared, ConnectionMessage};
-use crate::log::Promise;
 use crate::memory;
 use crate::node::Node;
 use crate::persistence::Reload;
@@ -58,7 +57,6 @@ pub(crate) async fn serve(node: Arc<Node>, shared: Arc<ClientShared>, stream: St
         client,
         at_end: false,
         out_total: 0,
-        asked_for: None,
         is_killed: false,
         has_more: false,
         pause: None,
@@ -71,7 +69,7 @@ pub(crate) async fn serve(node: Arc<Node>, shared: Arc<ClientShared>, stream: St
     let registered = Registered { node: connection.node.clone(), shared: connection.shared.clone() };
     connection.run().await;
     if let Some(mut client) = connection.client.take() {
-        if client.sendable().1.is_some() {
+        if client.sendable() < client.output_waiting() {
             reached(Point::UnsentReply);
         }
         registered.node.leave(client).await;
@@ -104,8 +102,6 @@ struct Connection {
     /// The peer has sent everything it will.
     at_end: bool,
     out_total: u64,
-    /// The position of the log that the core's relay has been asked to wake this connection for.
-    asked_for: Option<(u64, Promise)>,
     /// To be closed as soon as the client is here.
     is_killed: bool,
     /// Execution has stopped until what waits has been sent.
@@ -175,7 +171,8 @@ impl Connection {
     /// Takes a message. What its client's wait has come to is kept for a client that is away, to try again by itself say.
     fn accept(&mut self, message: ConnectionMessage) {
         match (message, &mut self.client) {
-            (ConnectionMessage::Back(client), _) => {
+            (ConnectionMessage::Back(mut client), _) => {
+                client.end_batch();
                 self.has_more = client.is_output_due();
                 self.client = Some(client);
                 std::mem::take(&mut self.early).into_iter().for_each(|message| self.accept(message));
@@ -241,20 +238,13 @@ impl Connection {
     fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, ()>> {
         loop {
             let client = self.client.as_mut().expect("the caller has looked");
-            let (sendable, waits_for) = client.sendable();
+            let sendable = client.sendable();
             if sendable == 0 {
-                let Some((position, promise)) = waits_for else {
+                if client.holds.is_empty() {
                     memory::check_output(&self.node, client);
                     return Poll::Ready(Ok(client.close.is_some()));
-                };
-                if self.asked_for != Some((position, promise)) {
-                    self.asked_for = Some((position, promise));
-                    self.node.log.wake_when_kept(self.shared.core, promise, position, cx.waker());
                 }
-                // It may have become safe between the two looks.
-                if self.node.log.kept(promise) < position {
-                    return Poll::Pending;
-                }
+                ready!(client.poll_hold(cx.waker()));
                 continue;
             }
             if client.takes_leave_with(sendable) {
@@ -370,7 +360,8 @@ impl Connection {
             }
             match run(&self.node, client) {
                 Ran::Away => return true,
-                Ran::Busy(client) => {
+                Ran::Busy(mut client) => {
+                    client.end_batch();
                     self.client = Some(client);
                     core::yield_now().await;
                 }

@@ -7,7 +7,7 @@ use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::mailbox::Held;
 use simurgh_kernel::time;
-use simurgh_storage::{Effects, Shard};
+use simurgh_storage::Shard;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -115,22 +115,13 @@ const NOBODY: u64 = 0;
 
 fn expire_step(node: &Node, held: &mut Held<'_, Shard, Client>, index: usize) -> bool {
     let _guard = AbortOnUnwind::new();
-    let mut effects = Effects::new(node.log.mode() != crate::log::Mode::Off);
-    effects.watching = node.tracking.is_active();
-    let shard = held.get(index);
     let live = node.configuration.current();
     let (now_ms, hasher, events) = (time::wall_ms(), &node.layout.hasher, live.storage.events);
-    let are_keys_due = simurgh_storage::expiry::expire_cycle(shard, now_ms, EXPIRE_STEP, events, &mut effects);
-    let are_fields_due = simurgh_storage::hash::expire_fields(shard, hasher, now_ms, EXPIRE_STEP, events, &mut effects);
-    if effects.has_news() {
-        node.tell_touched(&live.config, &mut effects);
-        node.tell_events(&live, &mut effects, NOBODY);
-    }
-    if effects.has_records() {
-        shard.log_position = node.log.append(0, &effects);
-    }
-    node.memory.publish(shard);
-    are_keys_due || are_fields_due
+    node.change_in_background(&live, held.get(index), |shard, effects| {
+        let are_keys_due = simurgh_storage::expiry::expire_cycle(shard, now_ms, EXPIRE_STEP, events, effects);
+        let are_fields_due = simurgh_storage::hash::expire_fields(shard, hasher, now_ms, EXPIRE_STEP, events, effects);
+        are_keys_due || are_fields_due
+    })
 }
 
 /// Closes clients that have been idle for longer than `timeout`.

@@ -11,6 +11,7 @@
 
 mod admission;
 mod ahead;
+mod background;
 mod backoff;
 mod batch;
 mod bind;
@@ -24,6 +25,7 @@ pub mod configuration;
 mod connection;
 mod counted;
 mod cron;
+mod embargo;
 #[cfg(test)]
 mod fixture;
 mod gathering;

@@ -3,31 +3,69 @@
 //! A reply waits for the position of the log that it depends on; those behind it wait with it, so that none overtakes another.
 
 use crate::client::Client;
+use crate::embargo::Embargo;
 use crate::log::Promise;
+use std::sync::Arc;
+use std::task::{Poll, Waker};
 
 /// So many bytes fit into the buffer of any socket that waits for nothing.
 const LAST_BYTES_MAX: usize = 4096;
 
-/// Replies that wait.
-#[derive(Clone, Copy, Debug)]
+/// The position of a hold whose embargo is not settled; no promise is ever kept that far.
+const UNSETTLED: u64 = u64::MAX;
+
+/// Output that waits.
+#[derive(Debug)]
 pub(crate) struct Hold {
-    /// Where they begin.
+    /// Where it begins.
     start: usize,
-    /// The position of the log that they wait for.
+    /// The position of the log that it waits for.
     position: u64,
     /// What must have become of the log up to there.
     promise: Promise,
+    /// Where an unsettled position will come from.
+    embargo: Option<Arc<Embargo>>,
+    /// The connection has left its waker with the embargo or with the log.
+    has_waker: bool,
 }
 
 impl Client {
     /// The replies from byte `start` on wait until a promise is kept up to `position` of the log.
     pub(crate) fn hold_from(&mut self, start: usize, position: u64, promise: Promise) {
         if position > self.node.log.kept(promise) {
-            self.holds.push_back(Hold { start, position, promise });
+            self.add_hold(Hold { start, position, promise, embargo: None, has_waker: false });
             if promise == Promise::Synced {
                 self.node.log.want_synced(self.shared.core, position);
             }
         }
+    }
+
+    /// The message at byte `start` waits for its embargo.
+    pub(crate) fn hold_message(&mut self, start: usize, embargo: &Arc<Embargo>) {
+        let Some(promise) = embargo.promise_with(self.promise()) else { return };
+        if let Some(position) = embargo.position() {
+            return self.hold_from(start, position, promise);
+        }
+        let last = self.holds.back().and_then(|hold| hold.embargo.as_ref());
+        if last.is_none_or(|last| !Arc::ptr_eq(last, embargo)) {
+            self.add_hold(Hold {
+                start,
+                position: UNSETTLED,
+                promise,
+                embargo: Some(embargo.clone()),
+                has_waker: false,
+            });
+        }
+    }
+
+    /// Holds stay sorted by their start. A message is held when it is taken, but the replies before it only when their
+    /// shards are released.
+    #[inline]
+    fn add_hold(&mut self, hold: Hold) {
+        if self.holds.back().is_none_or(|last| last.start <= hold.start) {
+            return self.holds.push_back(hold);
+        }
+        self.holds.insert(self.holds.partition_point(|other| other.start <= hold.start), hold);
     }
 
     /// The replies from byte `start` on are promised what was found before they were made; `change` is the position behind what they changed.
@@ -50,16 +88,43 @@ impl Client {
         self.waits_for = position;
     }
 
-    /// How many bytes of the replies may be sent, and the position that the rest waits for.
-    pub(crate) fn sendable(&mut self) -> (usize, Option<(u64, Promise)>) {
-        let log = &self.node.log;
-        while self.holds.front().is_some_and(|hold| hold.position <= log.kept(hold.promise)) {
-            self.holds.pop_front();
+    /// How many bytes of the replies may be sent.
+    #[inline]
+    pub(crate) fn sendable(&mut self) -> usize {
+        let end = if self.holds.is_empty() { self.reply.len() } else { self.end_of_safe_output() };
+        end - self.sent
+    }
+
+    fn end_of_safe_output(&mut self) -> usize {
+        while let Some(hold) = self.holds.front() {
+            if let Some(position) = hold.embargo.as_ref().and_then(|embargo| embargo.position()) {
+                let (start, promise) = (hold.start, hold.promise);
+                self.holds.pop_front();
+                self.hold_from(start, position, promise);
+            } else if hold.position <= self.node.log.kept(hold.promise) {
+                self.holds.pop_front();
+            } else {
+                return hold.start.min(self.reply.len());
+            }
         }
-        match self.holds.front() {
-            Some(hold) => (hold.start - self.sent, Some((hold.position, hold.promise))),
-            None => (self.reply.len() - self.sent, None),
+        self.reply.len()
+    }
+
+    /// Ready when the first hold may have ended. Always called with the waker of the client's connection.
+    pub(crate) fn poll_hold(&mut self, waker: &Waker) -> Poll<()> {
+        let Some(hold) = self.holds.front_mut() else { return Poll::Ready(()) };
+        if std::mem::replace(&mut hold.has_waker, true) {
+            return Poll::Pending;
         }
+        let has_ended = match &hold.embargo {
+            Some(embargo) => embargo.position_or_wake(waker).is_some(),
+            None => {
+                self.node.log.wake_when_kept(self.shared.core, hold.promise, hold.position, waker);
+                // The position may have become safe before the waker was there.
+                hold.position <= self.node.log.kept(hold.promise)
+            }
+        };
+        if has_ended { Poll::Ready(()) } else { Poll::Pending }
     }
 
     /// Whether the next `count` bytes are the last that it is sent, and few enough for a socket to take them at once.

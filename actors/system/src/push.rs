@@ -10,10 +10,15 @@
 use crate::client::Client;
 use crate::clients::ClientShared;
 use crate::commands::client_list::line;
+use crate::embargo::Embargo;
+use crate::log::Mode;
 use crate::node::Node;
+use crate::pubsub::Publisher;
+use simurgh_kernel::mailbox::{Held, members};
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_protocol::config::{Config, OutputLimit};
 use simurgh_protocol::resp::Protocol;
+use simurgh_storage::Shard;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -22,8 +27,8 @@ use std::sync::atomic::Ordering::Relaxed;
 pub enum Push {
     /// A line of MONITOR, the same in both protocols.
     Line(Arc<[u8]>),
-    /// A message of Pub/Sub.
-    Message(Arc<[u8]>),
+    /// A message of Pub/Sub, and what it waits for.
+    Message(Arc<[u8]>, Option<Arc<Embargo>>),
     /// A key that was read has changed. RESP2 has it as a message for subscribers, where it was redirected.
     Invalidation {
         /// As a push.
@@ -39,7 +44,7 @@ impl Push {
     #[expect(clippy::len_without_is_empty, reason = "no push is empty")]
     pub fn len(&self) -> usize {
         match self {
-            Self::Line(bytes) | Self::Message(bytes) | Self::Invalidation { resp3: bytes, .. } => bytes.len(),
+            Self::Line(bytes) | Self::Message(bytes, _) | Self::Invalidation { resp3: bytes, .. } => bytes.len(),
         }
     }
 
@@ -47,10 +52,10 @@ impl Push {
     fn write(&self, out: &mut Vec<u8>, protocol: Protocol) {
         match (self, protocol) {
             (Self::Line(bytes), _)
-            | (Self::Message(bytes) | Self::Invalidation { resp3: bytes, .. }, Protocol::Resp3)
+            | (Self::Message(bytes, _) | Self::Invalidation { resp3: bytes, .. }, Protocol::Resp3)
             | (Self::Invalidation { resp2: Some(bytes), .. }, Protocol::Resp2) => out.extend_from_slice(bytes),
             (Self::Invalidation { resp2: None, .. }, Protocol::Resp2) => {}
-            (Self::Message(bytes), Protocol::Resp2) => {
+            (Self::Message(bytes, _), Protocol::Resp2) => {
                 out.push(b'*');
                 out.extend_from_slice(bytes.get(1..).unwrap_or_default());
             }
@@ -67,6 +72,8 @@ pub(crate) struct Pushes {
     are_expected: bool,
     /// Taken from the inbox; empty but for a moment, kept for its memory.
     taken: Vec<Push>,
+    /// Of the messages that this client has published in the hold under way.
+    embargo: Option<Arc<Embargo>>,
 }
 
 /// The output limit of somebody who is sent pushes.
@@ -112,7 +119,7 @@ impl Client {
     /// Takes the pushes from the inbox and puts them behind the replies so far. Not within a command.
     pub(crate) fn take_pushes(&mut self) {
         let mut out = std::mem::take(self.reply.buffer());
-        self.write_pushes(&mut out);
+        self.write_pushes(&mut out, 0);
         *self.reply.buffer() = out;
     }
 
@@ -123,33 +130,63 @@ impl Client {
             return self.expect_pushes();
         }
         let mut out = Vec::new();
-        self.write_pushes(&mut out);
+        let aside = if self.reply_mode.is_silent() { self.pushes.aside.len() } else { 0 };
+        self.write_pushes(&mut out, self.reply.len() + aside);
         self.out_of_band(|reply| reply.buffer().append(&mut out));
     }
 
     /// The same, before the reply that begins at `mark`.
     pub(crate) fn take_pushes_at(&mut self, mark: usize) {
         let mut out = Vec::new();
-        self.write_pushes(&mut out);
-        let reply = self.reply.buffer();
-        let mark = mark.min(reply.len());
-        reply.splice(mark..mark, out);
+        let mark = mark.min(self.reply.len());
+        self.write_pushes(&mut out, mark);
+        self.reply.buffer().splice(mark..mark, out);
     }
 
-    fn write_pushes(&mut self, out: &mut Vec<u8>) {
-        self.shared.inbox.take_pushes(&mut self.pushes.taken);
+    /// Appends the pushes to `out`, whose first byte will be byte `offset` of the replies.
+    fn write_pushes(&mut self, out: &mut Vec<u8>, offset: usize) {
+        let mut taken = std::mem::take(&mut self.pushes.taken);
+        self.shared.inbox.take_pushes(&mut taken);
         let (is_leaving, is_shown_lines) = (self.close.is_some(), self.is_monitor && !self.reply_mode.is_silent());
         let (protocol, is_subscriber) = (self.reply.protocol(), self.is_subscriber);
-        for push in self.pushes.taken.drain(..) {
+        for push in taken.drain(..) {
             let is_wanted = match &push {
                 Push::Line(_) => is_shown_lines,
-                Push::Message(_) => true,
+                Push::Message(..) => true,
                 Push::Invalidation { .. } => protocol == Protocol::Resp3 || is_subscriber,
             };
             if is_wanted && !is_leaving {
+                if let Push::Message(_, Some(embargo)) = &push {
+                    self.hold_message(offset + out.len(), embargo);
+                }
                 push.write(out, protocol);
             }
         }
+        self.pushes.taken = taken;
+    }
+
+    /// This client as the source of a message. [`Client::settle_messages`] must follow.
+    pub(crate) fn publisher(&mut self) -> Publisher {
+        if self.pushes.embargo.is_none() && self.node.log.mode() != Mode::Off {
+            self.pushes.embargo = Some(Embargo::new(self.promise()));
+        }
+        Publisher { client: self.shared.id, embargo: self.pushes.embargo.clone() }
+    }
+
+    /// The client's records have joined the stream. Its messages wait for its own changes, and for the last change of
+    /// each shard that it may have read.
+    #[inline]
+    pub(crate) fn settle_messages(&mut self, held: Option<&mut Held<'_, Shard, Self>>) {
+        if self.pushes.embargo.is_some() {
+            self.settle_embargo(held);
+        }
+    }
+
+    #[cold]
+    fn settle_embargo(&mut self, held: Option<&mut Held<'_, Shard, Self>>) {
+        let Some(embargo) = self.pushes.embargo.take() else { return };
+        let read = held.and_then(|held| members(held.set()).map(|index| held.get(index).log_position).max());
+        embargo.settle(self.durability.last_change.max(read.unwrap_or(0)));
     }
 
     /// A command of its own has left something in its inbox: it belongs right behind that command's reply.
@@ -176,7 +213,7 @@ mod tests {
 
     #[test]
     fn a_message_is_an_array_in_resp2() {
-        let push = Push::Message(b">1\r\n$1\r\na\r\n"[..].into());
+        let push = Push::Message(b">1\r\n$1\r\na\r\n"[..].into(), None);
         for (protocol, expected) in [(Protocol::Resp2, "*1\r\n$1\r\na\r\n"), (Protocol::Resp3, ">1\r\n$1\r\na\r\n")] {
             let mut out = Vec::new();
             push.write(&mut out, protocol);

@@ -33,7 +33,7 @@ pub struct Durability {
     /// For its next command or transaction that changes anything.
     next: Option<Mode>,
     /// The position of the log behind its last change.
-    last_change: u64,
+    pub(crate) last_change: u64,
 }
 
 impl Durability {

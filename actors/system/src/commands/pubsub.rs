@@ -5,7 +5,7 @@
 
 use crate::client::Client;
 use crate::node::Node;
-use crate::pubsub::{Kind, Published};
+use crate::pubsub::{Kind, Published, Publisher};
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::command::{Command, ConnectionCommand};
 use simurgh_protocol::glob::Glob;
@@ -135,10 +135,11 @@ pub fn spublish(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     send(client, args, Node::shard_publish)
 }
 
-type Send = fn(&Node, &simurgh_protocol::config::Config, &[u8], &[u8], u64) -> Published;
+type Send = fn(&Node, &simurgh_protocol::config::Config, &[u8], &[u8], &Publisher) -> Published;
 
 fn send(client: &mut Client, args: &Args<'_>, send: Send) -> Result<(), CommandError> {
-    let published = send(&client.node, &client.live().config, args.at(1), args.at(2), client.shared.id);
+    let sender = client.publisher();
+    let published = send(&client.node, &client.live().config, args.at(1), args.at(2), &sender);
     if published.to_sender {
         client.expect_pushes();
     }

@@ -14,7 +14,7 @@ use simurgh_kernel::mailbox::Held;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_storage::eviction::{Eviction, EvictionPolicy};
-use simurgh_storage::{Effects, Random, Shard};
+use simurgh_storage::{Random, Shard};
 use std::sync::atomic::Ordering::{self, Relaxed};
 
 /// Rounds over all shards, some of them busy and the others without a key to give, after which a pass ends.
@@ -150,20 +150,12 @@ fn evict_from_next(node: &Node, live: &Live, terms: &Eviction<'_>, random: &mut 
     let index = gauge.next_shard.fetch_add(1, Relaxed) % node.layout.shards;
     let Some(mut held) = node.shards.try_hold(1 << index) else { return Asked::Busy };
     let _guard = AbortOnUnwind::new();
-    let shard = held.get(index);
-    let mut effects = Effects::new(node.log.mode() != crate::log::Mode::Off);
-    let began_ns = time::monotonic_ns();
-    effects.watching = node.tracking.is_active();
-    let freed = terms.evict_one(shard, random, &mut effects);
-    measured(node, "eviction-del", time::monotonic_ns() - began_ns);
-    if effects.has_records() {
-        shard.log_position = node.log.append(0, &effects);
-    }
-    if effects.has_news() {
-        node.tell_touched(&live.config, &mut effects);
-        node.tell_events(live, &mut effects, 0);
-    }
-    gauge.publish(shard);
+    let freed = node.change_in_background(live, held.get(index), |shard, effects| {
+        let began_ns = time::monotonic_ns();
+        let freed = terms.evict_one(shard, random, effects);
+        measured(node, "eviction-del", time::monotonic_ns() - began_ns);
+        freed
+    });
     match freed {
         Some(_) => {
             node.stats.evicted_keys.add(1);

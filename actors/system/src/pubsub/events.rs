@@ -6,9 +6,10 @@
 //! ```
 //!
 //! Storage has noted events of the classes that are wanted; they are told as soon as the command that caused them has run, while
-//! its shards are still held, so that the events of a key come in the order of its changes. They do not wait for the log: a
-//! subscriber who asks for the key then waits for it.
+//! its shards are still held, so that the events of a key come in the order of its changes. Like a reply, an event is
+//! sent once its change is safe (`embargo.rs`).
 
+use super::Publisher;
 use crate::client::Client;
 use crate::configuration::Live;
 use crate::node::Node;
@@ -17,7 +18,7 @@ use simurgh_storage::{Class, Effects};
 impl Node {
     /// Tells the events that lie in `effects`; whether the client `sender` hears any of them.
     #[cold]
-    pub(crate) fn tell_events(&self, live: &Live, effects: &mut Effects, sender: u64) -> bool {
+    pub(crate) fn tell_events(&self, live: &Live, effects: &mut Effects, sender: &Publisher) -> bool {
         let (wanted, mut to_sender) = (live.storage.events, false);
         for event in effects.events.drain(..) {
             if self.pubsub.is_silent() {
@@ -42,8 +43,8 @@ impl Client {
     /// Tells the events of the command that has just run.
     #[cold]
     pub(crate) fn tell_events(&mut self) {
-        let (node, live, id) = (self.node.clone(), self.live().clone(), self.shared.id);
-        if node.tell_events(&live, self.effects(), id) {
+        let (node, live, sender) = (self.node.clone(), self.live().clone(), self.publisher());
+        if node.tell_events(&live, self.effects(), &sender) {
             self.expect_pushes();
         }
     }

@@ -19,6 +19,7 @@ mod subscriptions;
 pub use subscriptions::Subscriptions;
 
 use crate::clients::ClientShared;
+use crate::embargo::Embargo;
 use crate::node::Node;
 use crate::push::Push;
 use simurgh_protocol::Reply;
@@ -216,6 +217,14 @@ impl PubSub {
     }
 }
 
+/// Where a message comes from.
+pub(crate) struct Publisher {
+    /// The client's id; 0 for the node itself.
+    pub client: u64,
+    /// What the message waits for; none without an append-only file.
+    pub embargo: Option<Arc<Embargo>>,
+}
+
 /// What came of a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Published {
@@ -226,16 +235,16 @@ pub struct Published {
 }
 
 /// Encodes what is pushed, as RESP3.
-fn encode(words: &[&[u8]]) -> Push {
+fn encode(words: &[&[u8]], sender: &Publisher) -> Push {
     let mut reply = Reply::new(Protocol::Resp3);
     reply.push(words.len());
     words.iter().for_each(|word| reply.bulk(word));
-    Push::Message(reply.bytes().into())
+    Push::Message(reply.bytes().into(), sender.embargo.clone())
 }
 
 impl Node {
-    /// Sends a message to all who listen to the channel. `sender` is the client that does, if one does.
-    pub(crate) fn publish(&self, config: &Config, channel: &[u8], message: &[u8], sender: u64) -> Published {
+    /// Sends a message to all who listen to the channel.
+    pub(crate) fn publish(&self, config: &Config, channel: &[u8], message: &[u8], sender: &Publisher) -> Published {
         let (pubsub, mut published) = (&self.pubsub, Published::default());
         if pubsub.is_silent() {
             return published;
@@ -243,12 +252,12 @@ impl Node {
         // Held until everybody has it, patterns included.
         let part = pubsub.channels.part(&self.layout.hasher, channel);
         if let Some(subscribers) = part.get(channel) {
-            let push = encode(&[b"message", channel, message]);
+            let push = encode(&[b"message", channel, message], sender);
             self.tell(config, subscribers, &push, sender, &mut published);
         }
         if pubsub.pattern_count.load(Relaxed) > 0 {
             for (name, pattern) in pubsub.patterns().iter().filter(|(_, pattern)| pattern.glob.matches(channel)) {
-                let push = encode(&[b"pmessage", name, channel, message]);
+                let push = encode(&[b"pmessage", name, channel, message], sender);
                 self.tell(config, &pattern.subscribers, &push, sender, &mut published);
             }
         }
@@ -256,22 +265,35 @@ impl Node {
     }
 
     /// The same for a shard channel.
-    pub(crate) fn shard_publish(&self, config: &Config, channel: &[u8], message: &[u8], sender: u64) -> Published {
+    pub(crate) fn shard_publish(
+        &self,
+        config: &Config,
+        channel: &[u8],
+        message: &[u8],
+        sender: &Publisher,
+    ) -> Published {
         let mut published = Published::default();
         if self.pubsub.count(Kind::ShardChannel) == 0 {
             return published;
         }
         if let Some(subscribers) = self.pubsub.shard_channels.part(&self.layout.hasher, channel).get(channel) {
-            let push = encode(&[b"smessage", channel, message]);
+            let push = encode(&[b"smessage", channel, message], sender);
             self.tell(config, subscribers, &push, sender, &mut published);
         }
         published
     }
 
-    fn tell(&self, config: &Config, receivers: &Subscribers, push: &Push, sender: u64, published: &mut Published) {
+    fn tell(
+        &self,
+        config: &Config,
+        receivers: &Subscribers,
+        push: &Push,
+        sender: &Publisher,
+        published: &mut Published,
+    ) {
         for receiver in receivers.values() {
             published.receivers += 1;
-            published.to_sender |= receiver.id == sender;
+            published.to_sender |= receiver.id == sender.client;
             self.push(config, receiver, push.clone());
         }
     }

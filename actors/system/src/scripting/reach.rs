@@ -30,6 +30,7 @@ impl ScriptHost<'_> {
                     "ERR a key that the script has not declared is in use, and there is no memory to wait".into()
                 );
             }
+            self.watcher.note_held(self.shards.held());
             self.watcher.take_turns();
         }
         self.reached()
@@ -47,11 +48,11 @@ impl ScriptHost<'_> {
     }
 
     fn reached(&mut self) -> Result<(), CallError> {
-        let borrowed = self.shards.borrowed();
-        if borrowed != 0 {
+        if self.shards.borrowed() != 0 {
             reached(Point::ScriptLoan);
         }
-        self.watcher.note_held(self.shards.held(), borrowed);
+        self.watcher.note_held(self.shards.held());
+        self.client.notice_trackers();
         Ok(())
     }
 }

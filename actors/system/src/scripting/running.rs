@@ -54,8 +54,6 @@ pub(crate) struct LongScript {
     slow_after_ns: u64,
     /// The shards that it holds, and the gate.
     held: AtomicU64,
-    /// Those of them that it has borrowed.
-    borrowed: AtomicU64,
     has_written: AtomicBool,
     is_killed: AtomicBool,
     /// It runs for longer than `busy-reply-threshold`.
@@ -70,11 +68,6 @@ impl LongScript {
     /// The shards that it holds.
     pub fn held(&self) -> u64 {
         self.held.load(Ordering::Acquire)
-    }
-
-    /// Those of them that it has borrowed.
-    pub fn borrowed(&self) -> u64 {
-        self.borrowed.load(Ordering::Acquire)
     }
 
     /// Whether it has changed data.
@@ -214,7 +207,6 @@ pub(crate) struct Watcher {
     client: u64,
     call: Option<FunctionCall>,
     held: Cell<u64>,
-    borrowed: Cell<u64>,
     started_ns: u64,
     slow_after_ns: u64,
     has_written: Cell<bool>,
@@ -231,7 +223,6 @@ impl Watcher {
             client: client.shared.id,
             call,
             held: Cell::new(held),
-            borrowed: Cell::new(0),
             started_ns: time::monotonic_ns(),
             slow_after_ns: if slow_after_ms == 0 { u64::MAX } else { slow_after_ms.saturating_mul(1_000_000) },
             has_written: Cell::new(false),
@@ -253,12 +244,10 @@ impl Watcher {
     }
 
     /// The script holds more than before.
-    pub fn note_held(&self, held: u64, borrowed: u64) {
+    pub fn note_held(&self, held: u64) {
         self.held.set(held);
-        self.borrowed.set(borrowed);
         if let Some(long) = self.long.get() {
             long.held.store(held, Ordering::Release);
-            long.borrowed.store(borrowed, Ordering::Release);
         }
     }
 
@@ -271,7 +260,6 @@ impl Watcher {
                 started_ns: self.started_ns,
                 slow_after_ns: self.slow_after_ns,
                 held: AtomicU64::new(self.held.get()),
-                borrowed: AtomicU64::new(self.borrowed.get()),
                 has_written: AtomicBool::new(self.has_written.get()),
                 is_killed: AtomicBool::new(false),
                 is_slow: AtomicBool::new(false),
@@ -375,7 +363,6 @@ mod tests {
             started_ns: 0,
             slow_after_ns: 0,
             held: AtomicU64::new(6),
-            borrowed: AtomicU64::new(0),
             has_written: AtomicBool::new(false),
             is_killed: AtomicBool::new(false),
             is_slow: AtomicBool::new(false),

@@ -5,7 +5,8 @@
 //! their own changes (NOLOOP).
 
 use crate::clients::ClientShared;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -31,7 +32,7 @@ type Clients = BTreeMap<u64, Arc<ClientShared>>;
 
 #[derive(Debug, Default)]
 pub(super) struct Prefixes {
-    prefixes: Mutex<BTreeMap<Box<[u8]>, Clients>>,
+    registry: Mutex<Registry>,
     count: AtomicUsize,
 }
 
@@ -41,9 +42,34 @@ pub(super) struct Told<'a> {
     pub clients: Vec<Arc<ClientShared>>,
 }
 
+#[derive(Debug, Default)]
+struct Registry {
+    by_prefix: BTreeMap<Arc<[u8]>, Clients>,
+    by_client: BTreeMap<u64, BTreeSet<Arc<[u8]>>>,
+}
+
+impl Registry {
+    /// The registered prefixes of `key`, longest first. Each step looks at the nearest prefix that sorts before what is
+    /// left of the key, so unrelated prefixes cost nothing.
+    fn prefixes_of<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = (&'a Arc<[u8]>, &'a Clients)> {
+        let mut end = Bound::Included(key);
+        std::iter::from_fn(move || {
+            loop {
+                let (prefix, clients) = self.by_prefix.range::<[u8], _>((Bound::Unbounded, end)).next_back()?;
+                let common = prefix.iter().zip(key).take_while(|(one, other)| one == other).count();
+                if common == prefix.len() {
+                    end = Bound::Excluded(prefix);
+                    return Some((prefix, clients));
+                }
+                end = Bound::Included(&key[..common]);
+            }
+        })
+    }
+}
+
 impl Prefixes {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<Box<[u8]>, Clients>> {
-        self.prefixes.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Registry> {
+        self.registry.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub fn count(&self) -> usize {
@@ -51,40 +77,44 @@ impl Prefixes {
     }
 
     pub fn add(&self, prefix: &[u8], client: &Arc<ClientShared>) {
-        let mut prefixes = self.lock();
-        if prefixes.entry(prefix.into()).or_default().insert(client.id, client.clone()).is_none() {
+        let registry = &mut *self.lock();
+        let entry = registry.by_prefix.entry(prefix.into());
+        if registry.by_client.entry(client.id).or_default().insert(entry.key().clone()) {
+            entry.or_default().insert(client.id, client.clone());
             client.tracking.add_prefix(prefix);
         }
-        self.count.store(prefixes.len(), Relaxed);
+        self.count.store(registry.by_prefix.len(), Relaxed);
     }
 
-    /// A client broadcasts no longer.
+    /// Removes all prefixes of a client.
     pub fn remove(&self, client: u64) {
-        let mut prefixes = self.lock();
-        prefixes.retain(|_, clients| {
+        let mut registry = self.lock();
+        for prefix in registry.by_client.remove(&client).unwrap_or_default() {
+            let Some(clients) = registry.by_prefix.get_mut(&prefix) else { continue };
             if let Some(client) = clients.remove(&client) {
                 client.tracking.forget_prefixes();
             }
-            !clients.is_empty()
-        });
-        self.count.store(prefixes.len(), Relaxed);
+            if clients.is_empty() {
+                registry.by_prefix.remove(&prefix);
+            }
+        }
+        self.count.store(registry.by_prefix.len(), Relaxed);
     }
 
     /// A client's prefixes, in order.
     pub fn of(&self, client: u64) -> Vec<Box<[u8]>> {
-        let prefixes = self.lock();
-        prefixes.iter().filter(|(_, clients)| clients.contains_key(&client)).map(|(prefix, _)| prefix.clone()).collect()
+        self.lock().by_client.get(&client).into_iter().flatten().map(|prefix| prefix[..].into()).collect()
     }
 
-    /// What is to be told of these keys, which are in order: for each prefix that any of them has.
+    /// One message for each prefix that any of these keys has. The keys are sorted.
     pub fn told<'a>(&self, keys: &'a [Changed]) -> Vec<Told<'a>> {
+        let registry = self.lock();
+        let matching: BTreeMap<_, _> = keys.iter().flat_map(|changed| registry.prefixes_of(&changed.key)).collect();
         let mut told = Vec::new();
-        for (prefix, clients) in &*self.lock() {
+        for (prefix, clients) in matching {
             let start = keys.partition_point(|changed| changed.key[..] < prefix[..]);
-            let count = keys[start..].iter().take_while(|changed| changed.key.starts_with(prefix)).count();
-            if count > 0 {
-                told.push(Told { keys: &keys[start..start + count], clients: clients.values().cloned().collect() });
-            }
+            let count = keys[start..].partition_point(|changed| changed.key.starts_with(prefix));
+            told.push(Told { keys: &keys[start..start + count], clients: clients.values().cloned().collect() });
         }
         told
     }
@@ -119,6 +149,20 @@ mod tests {
         assert_eq!(prefixes.of(1).len(), 3);
         prefixes.remove(1);
         assert_eq!((prefixes.count(), prefixes.of(1).len()), (2, 0));
+    }
+
+    #[test]
+    fn the_search_finds_the_same_prefixes_as_a_scan() {
+        let words = ["", "a", "aa", "aab", "ab", "aba", "b", "ba"].map(str::as_bytes);
+        for choice in 0..1 << words.len() {
+            let chosen = || (0..words.len()).filter(|index| choice & (1 << index) != 0).map(|index| words[index]);
+            let prefixes = Prefixes::default();
+            chosen().for_each(|prefix| prefixes.add(prefix, &client(1)));
+            for key in words {
+                let scanned = chosen().rev().filter(|prefix| key.starts_with(prefix));
+                assert!(prefixes.lock().prefixes_of(key).map(|(prefix, _)| &prefix[..]).eq(scanned));
+            }
+        }
     }
 
     #[test]

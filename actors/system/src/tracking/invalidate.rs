@@ -79,6 +79,7 @@ impl Tracking {
 
     /// A client begins to track, or tracks in another way from now on.
     pub(crate) fn begin(&self, client: &Arc<ClientShared>, mode: Mode, redirect: u64, prefixes: &[&[u8]]) {
+        let _membership = self.lock_membership();
         if !client.tracking.get().has(Mode::ON) {
             self.clients.fetch_add(1, Relaxed);
         }
@@ -92,6 +93,7 @@ impl Tracking {
 
     /// A client tracks no longer.
     pub(crate) fn end(&self, client: &ClientShared) {
+        let _membership = self.lock_membership();
         let mode = client.tracking.get();
         if !mode.has(Mode::ON) {
             return;
@@ -101,7 +103,6 @@ impl Tracking {
             self.prefixes.remove(client.id);
         }
         if self.clients.fetch_sub(1, Relaxed) == 1 {
-            // Nobody is left to be told.
             self.table.clear();
         }
     }
@@ -224,6 +225,13 @@ impl Node {
 }
 
 impl Client {
+    /// Decides whether storage notes changed keys. Call it after every shard that is taken: until that moment another
+    /// client may have begun to track and read a key there.
+    #[inline]
+    pub(crate) fn notice_trackers(&mut self) {
+        self.effects.watching = self.node.tracking.is_active();
+    }
+
     /// A command has read: its keys are tracked, if the client wants that.
     #[cold]
     pub(crate) fn remember_keys(&mut self, command: Command, args: &Args<'_>) {
@@ -323,14 +331,18 @@ impl Client {
             self.tell_news(self.reply.len(), self.shared.id);
         }
         if !self.changed_keys.is_empty() && !goes_on {
-            let (node, live, mut keys) =
-                (self.node.clone(), self.live().clone(), std::mem::take(&mut self.changed_keys));
-            if node.broadcast(&live.config, &mut keys, self.shared.id) {
-                self.expect_pushes();
-            }
-            self.changed_keys = keys;
+            self.broadcast_changes();
         }
         self.follow_up();
+    }
+
+    /// Sends the keys that the batch has changed so far to the clients that track by prefix.
+    #[cold]
+    pub(crate) fn broadcast_changes(&mut self) {
+        let live = self.live().clone();
+        if self.node.broadcast(&live.config, &mut self.changed_keys, self.shared.id) {
+            self.take_pushes();
+        }
     }
 
     /// Tells of what a command of `author` has done, by keyspace events and to those who have read its keys.

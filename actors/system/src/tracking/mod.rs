@@ -22,6 +22,7 @@ pub use mode::{Mode, TrackingMode};
 
 use broadcast::Prefixes;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use table::Table;
 
 /// What a node knows of those who track.
@@ -29,6 +30,8 @@ use table::Table;
 pub struct Tracking {
     /// How many clients track.
     clients: AtomicUsize,
+    /// Held while a client begins or ends. The last one clears the table, and must not erase a newcomer's reads.
+    membership: Mutex<()>,
     table: Table,
     prefixes: Prefixes,
 }
@@ -44,6 +47,10 @@ pub struct TrackingCounts {
 }
 
 impl Tracking {
+    fn lock_membership(&self) -> MutexGuard<'_, ()> {
+        self.membership.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
     /// Whether anybody tracks.
     #[inline]
     pub fn is_active(&self) -> bool {

@@ -1,0 +1,114 @@
+//! The lock of one actor: its state byte, and the queue of the jobs that wait for it.
+
+#[cfg(feature = "model-check")]
+use shuttle::sync::{Mutex, MutexGuard, atomic::AtomicU8};
+#[cfg(not(feature = "model-check"))]
+use std::sync::{Mutex, MutexGuard, atomic::AtomicU8};
+
+use super::Set;
+use std::collections::VecDeque;
+use std::sync::atomic::Ordering;
+
+const IDLE: u8 = 0;
+const HELD: u8 = 1;
+const QUEUED: u8 = 2;
+
+/// A job in a queue: what it wants, and what it holds already.
+pub(super) struct Parked<J> {
+    pub job: Box<J>,
+    pub wanted: Set,
+    pub held: Set,
+    /// Another hold may be using `held`, so the job must stay in its queue.
+    pub has_lent: bool,
+}
+
+/// What came of taking the rest of what a job wants.
+pub(super) enum Acquired<J> {
+    All(Parked<J>),
+    Waiting,
+    Full(Parked<J>),
+}
+
+/// Whether an actor is held, and the jobs that wait for it.
+pub(super) struct Lane<J> {
+    state: AtomicU8,
+    queue: Mutex<VecDeque<Parked<J>>>,
+}
+
+impl<J> Lane<J> {
+    pub fn new() -> Self {
+        Self { state: AtomicU8::new(IDLE), queue: Mutex::new(VecDeque::new()) }
+    }
+
+    pub fn queue(&self) -> MutexGuard<'_, VecDeque<Parked<J>>> {
+        self.queue.lock().expect("no job panics under this lock")
+    }
+
+    pub fn is_idle(&self) -> bool {
+        self.state.load(Ordering::Relaxed) == IDLE
+    }
+
+    #[inline]
+    pub fn hold(&self) -> bool {
+        self.state.compare_exchange(IDLE, HELD, Ordering::Acquire, Ordering::Relaxed).is_ok()
+    }
+
+    /// Queues a job, unless the mailbox has become idle: then it is held, and the job comes back.
+    pub fn park(&self, parked: Parked<J>, capacity: usize) -> Acquired<J> {
+        let mut queue = self.queue();
+        loop {
+            match self.state.compare_exchange(IDLE, HELD, Ordering::Acquire, Ordering::Relaxed) {
+                Ok(_) => return Acquired::All(parked),
+                Err(_) if queue.len() >= capacity => return Acquired::Full(parked),
+                Err(QUEUED) => break,
+                Err(_) => {
+                    if self.state.compare_exchange(HELD, QUEUED, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
+                        break;
+                    }
+                }
+            }
+        }
+        queue.push_back(parked);
+        Acquired::Waiting
+    }
+
+    /// Lets go, unless a job waits: then the mailbox stays held, for that job.
+    #[inline]
+    pub fn release(&self) -> Option<Parked<J>> {
+        if self.state.compare_exchange(HELD, IDLE, Ordering::Release, Ordering::Relaxed).is_ok() {
+            return None;
+        }
+        self.release_queued()
+    }
+
+    #[cold]
+    fn release_queued(&self) -> Option<Parked<J>> {
+        let mut queue = self.queue();
+        let Some(parked) = queue.pop_front() else {
+            // The last waiting job was turned away since the state was read.
+            self.state.store(IDLE, Ordering::Release);
+            return None;
+        };
+        if queue.is_empty() {
+            self.state.store(HELD, Ordering::Relaxed);
+        }
+        Some(parked)
+    }
+
+    /// Takes the waiting jobs that `pick` picks. The mailbox stays held.
+    pub fn pick(&self, mut pick: impl FnMut(&Parked<J>) -> bool) -> Vec<Parked<J>> {
+        let mut queue = self.queue();
+        let mut picked = Vec::new();
+        for parked in std::mem::take(&mut *queue) {
+            if pick(&parked) {
+                picked.push(parked);
+            } else {
+                queue.push_back(parked);
+            }
+        }
+        if queue.is_empty() && !picked.is_empty() {
+            self.state.store(HELD, Ordering::Relaxed);
+        }
+        picked
+    }
+}
