@@ -5,6 +5,7 @@
 use crate::client::Client;
 use crate::embargo::Embargo;
 use crate::log::Promise;
+use simurgh_kernel::rehearsal::{Mistake, has};
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
@@ -42,7 +43,7 @@ impl Client {
 
     /// The message at byte `start` waits for its embargo.
     pub(crate) fn hold_message(&mut self, start: usize, embargo: &Arc<Embargo>) {
-        let Some(promise) = embargo.promise_with(self.promise()) else { return };
+        let Some(promise) = embargo.promise_with(self.promise()).filter(|_| !has(Mistake::EarlyPush)) else { return };
         if let Some(position) = embargo.position() {
             return self.hold_from(start, position, promise);
         }

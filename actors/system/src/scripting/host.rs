@@ -16,6 +16,7 @@ const UNKNOWN: &str = "ERR Unknown Redis command called from script";
 const WRONG_ARITY: &str = "ERR Wrong number of args calling Redis command from script";
 const NOT_ALLOWED: &str = "ERR This Redis command is not allowed from script";
 const READ_ONLY: &str = "ERR Write commands are not allowed from read-only scripts.";
+const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
 const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'maxmemory'.";
 
 const TOO_MANY_CHANGES: &str = "ERR the script has changed too much: what it changes must fit into 512 MiB of the log";
@@ -119,8 +120,8 @@ impl Host for ScriptHost<'_> {
         if lacking != 0 {
             self.reach(lacking)?;
         }
-        if command.spec().flags.contains(CommandFlags::WRITE) {
-            self.watcher.note_write();
+        if command.spec().flags.contains(CommandFlags::WRITE) && !self.watcher.note_write() {
+            return Err(KILLED.into());
         }
         self.has_acted |= crate::admission::may_write(command);
         std::mem::swap(&mut self.client.reply, reply);

@@ -13,7 +13,7 @@ use simurgh_protocol::command::{Command, CommandFlags, Lookup};
 use simurgh_scripting::Watch;
 use std::cell::{Cell, OnceCell};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 const BUSY_EVAL: &str = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.";
 const BUSY_FUNCTION: &str = "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE.";
@@ -43,6 +43,13 @@ impl FunctionCall {
     }
 }
 
+/// A script either changes data or is killed, whichever comes first: half of a script must never stay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Fate {
+    Writes,
+    Killed,
+}
+
 /// A script that has run for longer than a slice.
 #[derive(Debug)]
 pub(crate) struct LongScript {
@@ -54,7 +61,7 @@ pub(crate) struct LongScript {
     slow_after_ns: u64,
     /// The shards that it holds, and the gate.
     held: AtomicU64,
-    has_written: AtomicBool,
+    fate: OnceLock<Fate>,
     is_killed: AtomicBool,
     /// It runs for longer than `busy-reply-threshold`.
     is_slow: AtomicBool,
@@ -72,7 +79,12 @@ impl LongScript {
 
     /// Whether it has changed data.
     pub fn has_written(&self) -> bool {
-        self.has_written.load(Ordering::Acquire)
+        self.fate.get() == Some(&Fate::Writes)
+    }
+
+    /// Whether this is the script's fate; the first call decides.
+    fn decide(&self, fate: Fate) -> bool {
+        *self.fate.get_or_init(|| fate) == fate
     }
 
     /// Whether others are told that it makes the node busy.
@@ -174,7 +186,7 @@ impl Running {
                 if failure == NotKilled::NotBusy && script.is_slow() {
                     failure = NotKilled::OtherKind(script.kind());
                 }
-            } else if script.has_written() && !has(Mistake::KilledWriter) {
+            } else if !script.decide(Fate::Killed) && !has(Mistake::KilledWriter) {
                 failure = NotKilled::HasWritten;
             } else {
                 script.is_killed.store(true, Ordering::Release);
@@ -230,12 +242,12 @@ impl Watcher {
         }
     }
 
-    /// The script changes data.
-    pub fn note_write(&self) {
-        self.has_written.set(true);
-        if let Some(long) = self.long.get() {
-            long.has_written.store(true, Ordering::Release);
-        }
+    /// The script is about to change data. Returns false if it must not, because it has been killed.
+    #[must_use]
+    pub fn note_write(&self) -> bool {
+        let may_write = self.long.get().is_none_or(|long| long.decide(Fate::Writes));
+        self.has_written.set(may_write);
+        may_write
     }
 
     /// Whether it has changed data.
@@ -260,7 +272,7 @@ impl Watcher {
                 started_ns: self.started_ns,
                 slow_after_ns: self.slow_after_ns,
                 held: AtomicU64::new(self.held.get()),
-                has_written: AtomicBool::new(self.has_written.get()),
+                fate: if self.has_written.get() { Fate::Writes.into() } else { OnceLock::new() },
                 is_killed: AtomicBool::new(false),
                 is_slow: AtomicBool::new(false),
             });
@@ -285,8 +297,10 @@ impl Drop for Watcher {
 
 impl Watch for Watcher {
     fn is_killed(&self) -> bool {
-        // A node that stops waits for no script.
-        self.take_turns().is_killed.load(Ordering::Acquire) || self.node.shutdown.is_asked()
+        let script = self.take_turns();
+        // A node that stops waits for no script. One that has changed data is left suspended instead (`turns.rs`).
+        script.is_killed.load(Ordering::Acquire)
+            || (self.node.shutdown.is_asked() && (script.decide(Fate::Killed) || has(Mistake::HalfAtShutdown)))
     }
 
     fn clock_seconds(&self) -> f64 {
@@ -363,7 +377,7 @@ mod tests {
             started_ns: 0,
             slow_after_ns: 0,
             held: AtomicU64::new(6),
-            has_written: AtomicBool::new(false),
+            fate: OnceLock::new(),
             is_killed: AtomicBool::new(false),
             is_slow: AtomicBool::new(false),
         })
@@ -378,7 +392,11 @@ mod tests {
         assert!(running.look(&one));
         assert_eq!((running.busy(), running.kill(Kind::Function)), (6, Err(NotKilled::OtherKind(Kind::Eval))));
         assert_eq!((running.kill(Kind::Eval), one.is_killed.load(Ordering::Relaxed)), (Ok(()), true));
-        one.has_written.store(true, Ordering::Relaxed);
+        assert!(!one.decide(Fate::Writes), "a killed script may not begin to write");
+        running.end(&one);
+        let one = script();
+        running.begin(&one);
+        assert!(one.decide(Fate::Writes));
         assert_eq!(running.kill(Kind::Eval), Err(NotKilled::HasWritten));
         running.end(&one);
         assert_eq!((running.busy(), running.kill(Kind::Eval)), (0, Err(NotKilled::NotBusy)));
