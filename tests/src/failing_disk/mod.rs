@@ -4,12 +4,14 @@
 use anyhow::{Context, Result, ensure};
 use std::path::PathBuf;
 use std::process::Command;
-use std::sync::OnceLock;
+use std::sync::{Mutex, PoisonError};
 
 /// The library; made once a process.
 pub fn shim() -> Result<PathBuf> {
-    static MADE: OnceLock<PathBuf> = OnceLock::new();
-    if let Some(path) = MADE.get() {
+    static MADE: Mutex<Option<PathBuf>> = Mutex::new(None);
+    // Held while compiling, so that no server loads a library that another test is writing.
+    let mut made = MADE.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(path) = &*made {
         return Ok(path.clone());
     }
     let folder = std::env::temp_dir().join(format!("simurgh-failing-disk-{}", std::process::id()));
@@ -20,5 +22,5 @@ pub fn shim() -> Result<PathBuf> {
     let done = compiler.args(["-shared", "-fPIC", "-O1", "-o"]).arg(&library).arg(&source).arg("-ldl").output();
     let done = done.context("cc, which Rust's linker is, makes a library")?;
     ensure!(done.status.success(), "{}", String::from_utf8_lossy(&done.stderr));
-    Ok(MADE.get_or_init(|| library).clone())
+    Ok(made.insert(library).clone())
 }
