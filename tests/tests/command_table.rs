@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 const REDIS: &str = "redis-8.2";
 const VALKEY: &str = "valkey-9.1";
-/// Not everywhere: it is built from source, in the full run only.
+/// Not everywhere: it is built from source, for campaigns only.
 const NEWER: &str = "redis-8.10";
 
 /// Commands of our own.

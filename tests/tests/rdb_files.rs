@@ -1,12 +1,12 @@
-//! RDB files of other servers, with every type in every encoding, load here, and ours load there (RELIABILITY D10): Redis 7.0, 8.2, 8.10
+//! RDB files of other servers, with every type in every encoding, load here, and ours load there (RELIABILITY D10): Redis 7.0, 8.2, 8.8
 //! and Valkey 9.1, as far as they are installed.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::everything::{Abilities, VARIANTS, ask, fill, same};
-use simurgh_tests::server::{Program, Server, is_oracle_installed, is_ours_built, our_tool};
+use simurgh_tests::server::{Program, Server, has_oracle, is_oracle_installed, is_ours_built, our_tool};
 use std::path::Path;
 
-const ORACLES: [&str; 4] = ["redis-7.0", "redis-8.2", "redis-8.10", "valkey-9.1"];
+const ORACLES: [&str; 4] = ["redis-7.0", "redis-8.2", "redis-8.8", "valkey-9.1"];
 const MANIFEST: &str = "file appendonly.aof.1.base.rdb seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n";
 
 fn connect(server: &Server) -> Client {
@@ -67,8 +67,12 @@ fn d10_files_of_redis_8_2_load_here() {
 }
 
 #[test]
-fn d10_files_of_redis_8_10_load_here() {
+fn d10_files_of_the_newest_redis_load_here() {
     from(ORACLES[2]);
+    // Only campaigns compile Redis 8.10.
+    if has_oracle("redis-8.10") {
+        from("redis-8.10");
+    }
 }
 
 #[test]

@@ -10,7 +10,7 @@ use simurgh_tests::resp::Value;
 use simurgh_tests::server::{Program, Server};
 use std::path::{Path, PathBuf};
 
-const SERVERS: [&str; 5] = ["redis-7.0", "redis-8.2", "redis-8.10", "valkey-9.1", "ours"];
+const SERVERS: [&str; 5] = ["redis-7.0", "redis-8.2", "redis-8.8", "valkey-9.1", "ours"];
 /// Longer inputs are cut by the fuzzer.
 const BYTES_MAX: usize = 4096;
 /// Version and sum behind a payload.
