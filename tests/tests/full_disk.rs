@@ -27,8 +27,6 @@ fn fill(client: &mut Client) -> usize {
         }
         assert_eq!(reply, Value::Simple(b"OK".to_vec()));
         assert!(begin.elapsed() < Duration::from_secs(60), "{key} writes were taken, and none refused");
-        // The log is written every 50 ms: what comes meanwhile is taken.
-        std::thread::sleep(Duration::from_millis(1));
     }
     unreachable!("it returns")
 }
@@ -79,7 +77,7 @@ fn d6_on_a_full_disk_always_acknowledges_only_what_is_on_it() {
             }
         });
         let begin = Instant::now();
-        while !server.has_logged("the log cannot be written") {
+        while !server.has_logged("cannot be written") {
             assert!(begin.elapsed() < Duration::from_secs(60), "nothing is refused");
             std::thread::sleep(Duration::from_millis(10));
         }

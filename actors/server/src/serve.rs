@@ -7,7 +7,7 @@ use crate::logging;
 use anyhow::Context as _;
 use simurgh_kernel::core;
 use simurgh_kernel::disk::PlainDisk;
-use simurgh_kernel::signal::Signals;
+use simurgh_kernel::signal::{Signal, Signals};
 use simurgh_protocol::config::{AppendFsync, Config, Supervised};
 use simurgh_system::node::{Node, Options, RecoveryError, StartError};
 use std::future::poll_fn;
@@ -16,6 +16,7 @@ use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::PathBuf;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
 /// Serves until it is told to stop.
@@ -70,19 +71,24 @@ async fn run(loaded: Loaded, config: Config, folder: PathBuf) -> anyhow::Result<
     tracing::info!("Ready to accept connections");
     let _pid_file = PidFile::write(&config)?;
     tell_supervisor(&config, "READY=1");
-    let node = running.node.clone();
-    core::spawn(async move {
-        loop {
-            signals.next().await;
-            // Who counts on snapshots gets the last one, or the server goes on.
-            let has_save_points = !node.configuration.current().config.save_points.is_empty();
-            if !has_save_points || node.save_before_stop().await {
-                return node.shutdown.ask();
-            }
-        }
-    });
-    running.until_shutdown().await;
+    core::spawn(stop_on_signals(running.node.clone(), signals));
+    anyhow::ensure!(running.until_shutdown().await, "the latest writes are missing from the append-only file");
     Ok(())
+}
+
+/// Stops the node at a signal. As in Redis, a SIGINT during a stop ends the process at once.
+async fn stop_on_signals(node: Arc<Node>, mut signals: Signals) {
+    let is_stopping = Arc::new(AtomicBool::new(false));
+    loop {
+        let signal = signals.next().await;
+        if !is_stopping.swap(true, Ordering::Relaxed) && !node.shutdown.is_asked() {
+            let (node, is_stopping) = (node.clone(), is_stopping.clone());
+            core::spawn(async move { is_stopping.store(node.stop_on_signal().await, Ordering::Relaxed) });
+        } else if signal == Signal::Interrupt {
+            tracing::warn!("SIGINT during the shutdown: exiting now. What is not on the disk yet is lost");
+            std::process::exit(1);
+        }
+    }
 }
 
 /// Waits for `start`, unless a signal asks the process to end before that. What is dropped then has told nobody anything.

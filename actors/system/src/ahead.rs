@@ -6,6 +6,7 @@
 //! other's way hold what one request needs.
 
 use crate::client::Client;
+use crate::log::Promise;
 use crate::node::Node;
 use crate::request::{Incoming, all};
 use simurgh_kernel::core::AbortOnUnwind;
@@ -55,8 +56,10 @@ impl Client {
         let collisions = node.shards.collisions();
         // Scripts have to come through their gate, and are left for later.
         let Some(mut held) = node.shards.try_hold(wanted) else { return false };
-        // Where replies wait for the log, a read would wait for the changes of every shard that is held with its own.
-        if self.promise().is_some() || node.company.is_there(collisions, self.ticks) {
+        // Where replies may wait long for the disk, a read would wait for the changes of every shard that is held with its own.
+        if self.promise().is_some_and(|promise| promise != Promise::Attempted)
+            || node.company.is_there(collisions, self.ticks)
+        {
             self.prefetch(&self.incoming, &mut held);
             return false;
         }

@@ -57,6 +57,7 @@ impl Client {
 
     /// What was done joins the log while the shards are still held, and the replies get their condition.
     pub(crate) fn settle(&mut self, held: &mut Held<'_, Shard, Self>, reply_start: usize) {
+        self.settle_flush();
         let mut set = held.set();
         let changed = self.effects.has_records();
         let promise = self.promise().filter(|_| !has(Mistake::EarlyReply));
@@ -85,6 +86,14 @@ impl Client {
         self.deliver_served(if has(Mistake::HastyServing) { 0 } else { needed });
     }
 
+    /// Cancels the snapshot that a FLUSHALL has outdated. The shards are still held, so no newer snapshot has begun.
+    #[inline]
+    pub(crate) fn settle_flush(&mut self) {
+        if self.effects.take_flushed_all() {
+            self.node.flushed_all();
+        }
+    }
+
     /// Adds the commands executed since the last time to the counters that others read.
     pub(crate) fn publish_commands(&mut self) {
         let commands = std::mem::take(&mut self.commands);
@@ -107,9 +116,6 @@ impl Client {
         let changes = self.effects.take_changes();
         if changes > 0 {
             self.node.stats.changes.add(changes);
-        }
-        if self.effects.take_flushed_all() {
-            self.node.flushed_all();
         }
     }
 

@@ -448,9 +448,10 @@ impl Connection {
                     wanted.reply(&self.node, &mut client.reply);
                 }
             }
+            Wait::Aof(wait) => wait.perform(self.client.as_mut().expect("a client waits at its connection")).await,
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
             Wait::Shutdown { saves, forced } => {
-                if saves && !self.node.save_before_stop().await && !forced {
+                if !self.node.prepare_stop(saves, forced).await {
                     if let Some(client) = &mut self.client {
                         client.reply.error("ERR Errors trying to SHUTDOWN. Check logs.");
                     }

@@ -26,7 +26,7 @@ impl Embargo {
 
     /// The stronger of the publisher's promise and a subscriber's.
     pub(crate) fn promise_with(&self, subscriber: Option<Promise>) -> Option<Promise> {
-        if subscriber == Some(Promise::Synced) { subscriber } else { self.promise.or(subscriber) }
+        self.promise.max(subscriber)
     }
 
     pub(crate) fn position(&self) -> Option<u64> {

@@ -9,73 +9,25 @@
 //! carries its condition: the position that must be safe before it leaves. When a sync is due and who waits for it are separate:
 //! the log writer decides the first, each connection the second.
 
+mod life;
+mod promise;
+#[cfg(test)]
+mod tests;
+
+pub(crate) use life::{Event, Life};
+pub use promise::{Mode, Promise};
+
 use crate::backoff::Backoff;
-use crate::persistence::Switched;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::time;
 use simurgh_storage::Effects;
+use simurgh_storage::aof::manifest::ManifestFile;
 use simurgh_storage::aof::seal::TIME_UNKNOWN;
+use simurgh_storage::snapshot::Plan;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
-
-/// What a reply promises about the log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[repr(u8)]
-pub enum Mode {
-    /// There is no log.
-    Off = 0,
-    /// Written soon, synced when the kernel likes.
-    No = 1,
-    /// Written soon, synced within about a second.
-    EverySecond = 2,
-    /// Handed to the kernel before the reply: survives `kill -9`.
-    Write = 3,
-    /// On the disk before the reply: survives power loss.
-    Always = 4,
-}
-
-impl Mode {
-    fn from_bits(bits: u8) -> Self {
-        match bits {
-            1 => Self::No,
-            2 => Self::EverySecond,
-            3 => Self::Write,
-            4 => Self::Always,
-            _ => Self::Off,
-        }
-    }
-
-    /// Whether replies wait for the log.
-    #[must_use]
-    pub fn replies_wait(self) -> bool {
-        matches!(self, Self::Write | Self::Always)
-    }
-}
-
-/// What must have become of a record before a reply that tells of it may leave.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Promise {
-    /// What the mode in force promises: written, in `always` on the disk.
-    InForce,
-    /// On the disk, whatever the mode in force.
-    Synced,
-}
-
-impl Promise {
-    /// What a client is promised that chose a mode for itself; none if its replies need not wait. The stronger of the two counts.
-    #[must_use]
-    pub fn of(in_force: Mode, chosen: Option<Mode>) -> Option<Self> {
-        match (in_force, chosen) {
-            (Mode::Off, _) => None,
-            (Mode::Always, _) => Some(Self::InForce),
-            (Mode::No | Mode::EverySecond | Mode::Write, Some(Mode::Always)) => Some(Self::Synced),
-            (Mode::Write, _) | (Mode::No | Mode::EverySecond, Some(Mode::Write)) => Some(Self::InForce),
-            (Mode::No | Mode::EverySecond, _) => None,
-        }
-    }
-}
 
 /// Bytes in the buffer from which connections stop reading until the writer has caught up: a slow disk is answered with
 /// back-pressure, not with memory.
@@ -84,8 +36,14 @@ pub const CONGESTED_BYTES: usize = 256 << 20;
 pub(crate) const QUICK_NS: u64 = 1_000_000;
 /// At most so many groups are left to the writer's thread before the disk is tried again.
 const LEFT_MAX: u32 = 1024;
-/// Bytes in the buffer from which the writer is woken even where no reply waits.
-const EAGER_BYTES: usize = 1 << 20;
+
+/// The increment that takes the records behind a cut.
+#[derive(Clone, Debug)]
+pub(crate) struct Switched {
+    pub increment: ManifestFile,
+    /// The manifest on the disk names it. Otherwise it still has its temporary name.
+    pub is_named: bool,
+}
 
 /// A position at which the log goes on in a new file.
 #[derive(Debug)]
@@ -96,6 +54,15 @@ pub(crate) struct LogCut {
     pub starts: bool,
     /// Told of the new file.
     pub answer: oneshot::Sender<Result<Switched, String>>,
+    /// The snapshot of the rewrite that made the cut.
+    plan: Arc<Plan>,
+}
+
+impl LogCut {
+    /// Whether its rewrite was cancelled and the records behind it may stay in the old file.
+    pub fn is_needless(&self) -> bool {
+        !self.starts && self.plan.is_cancelled()
+    }
 }
 
 /// What waits to be written.
@@ -150,7 +117,10 @@ fn add(buffer: &mut Vec<u8>, bytes: &[u8]) {
 /// The log as the data path sees it.
 pub struct Log {
     mode: AtomicU8,
+    life: Mutex<Life>,
     stream: Mutex<Stream>,
+    /// Everything before this position is written, or was refused by the disk.
+    attempted: AtomicU64,
     safe: AtomicU64,
     /// Everything before this position is on the disk.
     synced: AtomicU64,
@@ -176,6 +146,7 @@ pub struct Log {
     waiting: Vec<Waiting>,
     refusal: Mutex<Option<String>>,
     refuses: AtomicBool,
+    is_stalled: AtomicBool,
 }
 
 impl std::fmt::Debug for Log {
@@ -190,7 +161,9 @@ impl Log {
     pub fn new(cores: usize) -> Self {
         Self {
             mode: AtomicU8::new(Mode::Off as u8),
+            life: Mutex::new(Life::Loading),
             stream: Mutex::default(),
+            attempted: AtomicU64::new(0),
             safe: AtomicU64::new(0),
             synced: AtomicU64::new(0),
             wanted: AtomicU64::new(0),
@@ -206,11 +179,26 @@ impl Log {
             waiting: (0..cores).map(|_| Waiting::default()).collect(),
             refusal: Mutex::new(None),
             refuses: AtomicBool::new(false),
+            is_stalled: AtomicBool::new(false),
         }
     }
 
     fn stream(&self) -> MutexGuard<'_, Stream> {
         self.stream.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The state of the append-only file.
+    pub(crate) fn life(&self) -> Life {
+        *self.life.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Applies an event to that state, and returns the state before it.
+    pub(crate) fn advance(&self, event: Event) -> Life {
+        let mut life = self.life.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = *life;
+        *life = before.after(event);
+        self.writer.notify_one();
+        before
     }
 
     /// What replies promise now.
@@ -243,6 +231,7 @@ impl Log {
         stream.database = None;
         stream.cut = None;
         stream.buffer.clear();
+        self.attempted.store(position, Ordering::Release);
         self.safe.store(position, Ordering::Release);
         self.synced.store(position, Ordering::Release);
     }
@@ -279,31 +268,42 @@ impl Log {
             (stream.end, stream.buffer.len())
         };
         self.backlog.store(waiting as u64, Ordering::Relaxed);
-        if (self.mode().replies_wait() || waiting > EAGER_BYTES) && !self.told.swap(true, Ordering::AcqRel) {
+        if self.refuses() {
+            // An expiry must not hold up reads until the writer's next attempt.
+            self.attempted.fetch_max(end, Ordering::AcqRel);
+        }
+        if !self.told.swap(true, Ordering::AcqRel) {
             self.waiting[core].appended.notify_one();
         }
         end
     }
 
     /// Everything from here on belongs to a new file; all shards are held. Tells which, once the records before it are on the disk.
-    pub(crate) fn cut(&self, starts: bool) -> oneshot::Receiver<Result<Switched, String>> {
+    pub(crate) fn cut(&self, starts: bool, plan: Arc<Plan>) -> oneshot::Receiver<Result<Switched, String>> {
         let (answer, switched) = oneshot::channel();
         let mut stream = self.stream();
         let at = stream.buffer.len();
         // The new file needs a timestamp of its own. If it cannot begin, the old one still needs its timestamps ended.
         stream.second = stream.second.min(TIME_UNKNOWN + 1);
-        // One that the writer has not come to yet ends here: its sender is dropped.
-        stream.cut = Some(LogCut { at, starts, answer });
+        stream.cut = Some(LogCut { at, starts, answer, plan });
         // The new file's reader begins with no database chosen.
-        stream.database = None;
+        if !has(Mistake::ForgottenSelect) {
+            stream.database = None;
+        }
         drop(stream);
         self.writer.notify_one();
         switched
     }
 
+    /// Drops the cut of a cancelled rewrite, which then stops waiting for the writer.
+    pub(crate) fn drop_needless_cut(&self) {
+        self.stream().cut.take_if(|cut| cut.is_needless());
+    }
+
     /// Takes everything that waits to be written to the file of now, leaving `spare` in its place.
     pub(crate) fn take(&self, spare: Vec<u8>) -> Taken {
-        self.told.store(false, Ordering::Release);
+        // Acquires `wanted` from a caller of `want_synced` that found the flag set.
+        self.told.swap(false, Ordering::AcqRel);
         let mut stream = self.stream();
         let mut group = std::mem::replace(&mut stream.buffer, spare);
         let mut position = stream.end;
@@ -353,10 +353,9 @@ impl Log {
         self.is_disk_quick.store(backoff.is_over(), Ordering::Relaxed);
     }
 
-    /// Position of the end of the stream, and whether it is to go on in a new file.
-    pub(crate) fn outlook(&self) -> (u64, bool) {
-        let stream = self.stream();
-        (stream.end, stream.cut.is_some())
+    /// Whether the stream is about to go on in a new file.
+    pub(crate) fn is_cut(&self) -> bool {
+        self.stream().cut.is_some()
     }
 
     /// Bytes that wait to be written.
@@ -384,11 +383,12 @@ impl Log {
         self.synced.load(Ordering::Acquire)
     }
 
-    /// How far a promise is kept.
+    /// How far a promise is kept. It never goes back.
     #[must_use]
     #[inline]
     pub fn kept(&self, promise: Promise) -> u64 {
         match promise {
+            Promise::Attempted => self.attempted.load(Ordering::Acquire),
             Promise::InForce => self.safe(),
             Promise::Synced => self.synced(),
         }
@@ -397,8 +397,8 @@ impl Log {
     /// Asks for a sync of everything before `position`, without waiting for the mode's own time.
     pub fn want_synced(&self, core: usize, position: u64) {
         self.wanted.fetch_max(position, Ordering::AcqRel);
-        // Who has told the writer already told it before it takes the records, and it looks at `wanted` only then.
-        if !self.told.swap(true, Ordering::AcqRel) {
+        // In `always` the sync is on its way. If the flag is set, the writer reads `wanted` after it has cleared the flag.
+        if self.mode() != Mode::Always && !self.told.swap(true, Ordering::AcqRel) {
             self.waiting[core].appended.notify_one();
         }
     }
@@ -410,6 +410,7 @@ impl Log {
 
     /// Notes that everything before `position` is on the disk; who waits hears of it with what is announced next.
     pub(crate) fn note_synced(&self, position: u64) {
+        let position = if has(Mistake::EndAnnounced) { self.end() } else { position };
         self.synced.fetch_max(position, Ordering::AcqRel);
     }
 
@@ -417,6 +418,12 @@ impl Log {
     pub(crate) fn announce(&self, position: u64) {
         let position = if has(Mistake::EndAnnounced) { self.end() } else { position };
         self.safe.fetch_max(position, Ordering::AcqRel);
+        self.announce_attempt(position);
+    }
+
+    /// Announces that everything before `position` is written or was refused by the disk.
+    pub(crate) fn announce_attempt(&self, position: u64) {
+        self.attempted.fetch_max(position, Ordering::AcqRel);
         // Another thread is dear to wake. Who begins to wait behind this look sees by itself how far it is safe.
         for core in self.waiting.iter().filter(|core| !core.wakers().is_empty()) {
             core.relay.notify_one();
@@ -440,11 +447,9 @@ impl Log {
         let waiting = &self.waiting[core];
         loop {
             waiting.relay.notified().await;
-            let (safe, synced) = (self.safe(), self.synced());
             let mut ready = Vec::new();
             waiting.wakers().retain(|(position, promise, waker)| {
-                let kept = if *promise == Promise::InForce { safe } else { synced };
-                let is_kept = *position <= kept;
+                let is_kept = *position <= self.kept(*promise);
                 if is_kept {
                     ready.push(waker.clone());
                 }
@@ -461,6 +466,16 @@ impl Log {
         self.refuses.load(Ordering::Acquire)
     }
 
+    /// Whether promised records were lost with their file. No position becomes safe until a new base holds them.
+    pub(crate) fn is_stalled(&self) -> bool {
+        self.is_stalled.load(Ordering::Acquire)
+    }
+
+    /// Begins or ends a stall.
+    pub(crate) fn set_stalled(&self, is_stalled: bool) {
+        self.is_stalled.store(is_stalled, Ordering::Release);
+    }
+
     /// Why writes are refused.
     #[must_use]
     pub fn refusal(&self) -> Option<String> {
@@ -471,37 +486,5 @@ impl Log {
     pub(crate) fn set_refusal(&self, refusal: Option<String>) {
         self.refuses.store(refusal.is_some(), Ordering::Release);
         *self.refusal.lock().unwrap_or_else(PoisonError::into_inner) = refusal;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// How many groups a core leaves to the writer after this.
-    fn left(log: &Log) -> u32 {
-        let mut count = 0;
-        while !log.is_disk_quick() {
-            log.note_disk(QUICK_NS * 5, false);
-            count += 1;
-        }
-        count
-    }
-
-    #[test]
-    fn a_slow_disk_holds_up_a_core_ever_more_rarely_and_a_quick_one_is_found_again() {
-        let log = Log::new(1);
-        assert!(log.is_disk_quick());
-        let mut seen = Vec::new();
-        for _ in 0..12 {
-            log.note_disk(QUICK_NS + 1, true);
-            seen.push(left(&log));
-        }
-        assert_eq!(seen, [1, 2, 4, 8, 16, 32, 64, 128, 256, 512, 1024, 1024]);
-        log.note_disk(QUICK_NS + 1, true);
-        log.note_disk(QUICK_NS, false);
-        assert!(log.is_disk_quick(), "what was quick there is quick here");
-        log.note_disk(QUICK_NS + 1, true);
-        assert_eq!(left(&log), 1);
     }
 }

@@ -1,8 +1,10 @@
 //! A node that runs, and how it stops: first no new requests, then the log, then the end.
 
+use crate::log::Life;
 use crate::node::Node;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::disk::DirectoryLock;
+use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
 use std::sync::Arc;
@@ -13,6 +15,7 @@ use std::time::Duration;
 #[derive(Debug, Default)]
 pub struct Shutdown {
     asked: AtomicBool,
+    forced: AtomicBool,
     connections_gone: AtomicBool,
     changed: Notify,
     finished: Notify,
@@ -23,6 +26,11 @@ impl Shutdown {
     pub fn ask(&self) {
         self.asked.store(true, Ordering::Release);
         self.changed.notify_one();
+    }
+
+    /// SHUTDOWN FORCE: the stop does not wait for a base of the append-only file.
+    pub(crate) fn force(&self) {
+        self.forced.store(true, Ordering::Release);
     }
 
     /// Whether it has been asked to.
@@ -55,16 +63,16 @@ pub struct Running {
 }
 
 impl Running {
-    /// Waits until somebody asks the node to stop, then stops it with every acknowledged write on the disk.
-    pub async fn until_shutdown(self) {
+    /// Waits for a request to stop, then stops the node. Returns false if `appendonly` is on and writes are missing from the disk.
+    pub async fn until_shutdown(self) -> bool {
         while !self.node.shutdown.is_asked() {
             self.node.shutdown.changed.notified().await;
         }
-        self.stop().await;
+        self.stop().await
     }
 
     /// Stops: no new connections, no more requests, everything in the log on the disk.
-    async fn stop(self) {
+    async fn stop(self) -> bool {
         tracing::info!("stopping: no more requests");
         // Listeners turn connections away from now on. They end last: with them goes the supervisor, and with that the log
         // writer, which still has work to do.
@@ -75,15 +83,36 @@ impl Running {
         while !self.node.clients.is_empty() && time::monotonic_ns() < patience {
             time::sleep(Duration::from_millis(1)).await;
         }
+        if !self.node.shutdown.forced.load(Ordering::Acquire) && !has(Mistake::StopWithoutBase) {
+            // A client may have switched `appendonly` on since the stop was prepared.
+            self.node.finish_base().await;
+        }
         self.node.shutdown.connections_gone.store(true, Ordering::Release);
         self.node.log.writer.notify_one();
         self.node.log_closed.notified().await;
-        tracing::info!("stopped: everything acknowledged is on the disk");
+        let is_kept = self.report() || has(Mistake::StopWithoutBase);
         self.listeners.stop();
         for core in self.cores.iter() {
             core.stop();
         }
         self.log_core.stop();
         self.snapshot_core.stop();
+        is_kept
+    }
+
+    /// Logs what the next start will find. Returns false if that is less than `appendonly` promises.
+    fn report(&self) -> bool {
+        let (life, live) = (self.node.log.life(), self.node.configuration.current());
+        let (folder, snapshot) = (&live.config.append_dir_name, &live.config.db_file_name);
+        if life.lacks_base() {
+            tracing::error!(
+                "stopped: the latest writes are missing from the append-only file in {folder}; the next start finds older data"
+            );
+        } else if life == Life::On {
+            tracing::info!("stopped: every acknowledged write is in the append-only file in {folder}");
+        } else {
+            tracing::info!("stopped: appendonly is off, so only what was saved to {snapshot} is kept");
+        }
+        !life.lacks_base()
     }
 }

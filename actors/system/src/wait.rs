@@ -1,7 +1,7 @@
 //! How a client comes back to its connection, and what a command leaves to that, since it takes waiting.
 
 use crate::client::Client;
-use crate::commands::durability::Acknowledged;
+use crate::commands::durability::{Acknowledged, AofWait};
 use crate::persistence::Reload;
 use std::time::Duration;
 
@@ -35,6 +35,8 @@ pub enum Wait {
     Snapshot,
     /// WAIT, WAITAOF: the log, or replicas, get as far as is wanted.
     Acknowledged(Acknowledged),
+    /// A reply that depends on the append-only file.
+    Aof(AofWait),
     /// SHUTDOWN: the node stops.
     Shutdown {
         /// After a snapshot.

@@ -1,6 +1,7 @@
 /* A disk that fails when it is told to: stands before libc in a server (LD_PRELOAD). The file that FAILING_DISK names holds lines
  * `write 5`, `sync 5`, `open 24`, `rename 5`: what fails from now on, and with which errno; `sync 5 1.incr`: only for files with that
- * in their path. Without the file nothing fails. Only the log's files and snapshots are concerned, so that the server's own log goes on. */
+ * in their path. Without the file nothing fails. Only the log's files and snapshots are concerned, so that the server's own log goes on.
+ * With errno -1 the call hangs until the line is gone, and says so on standard error. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -15,7 +16,7 @@
 #include <unistd.h>
 
 /* By system calls alone: what is wrapped must not be called from here. */
-static int failure_of(const char *operation, const char *at) {
+static int read_failure(const char *operation, const char *at) {
     char text[256];
     const char *path = getenv("FAILING_DISK");
     if (!path) return 0;
@@ -31,6 +32,14 @@ static int failure_of(const char *operation, const char *at) {
     int failure = strtol(found + strlen(operation), &rest, 10);
     rest[strcspn(rest, "\n")] = 0;
     return *rest != ' ' || strstr(at, rest + 1) ? failure : 0;
+}
+
+static int failure_of(const char *operation, const char *at) {
+    static const char hangs[] = "the disk hangs\n";
+    int failure = read_failure(operation, at);
+    if (failure < 0) syscall(SYS_write, 2, hangs, sizeof hangs - 1);
+    for (; failure < 0; failure = read_failure(operation, at)) usleep(2000);
+    return failure;
 }
 
 static int is_data(const char *path) { return strstr(path, "appendonlydir") || strstr(path, ".rdb"); }
@@ -58,7 +67,8 @@ ssize_t write(int fd, const void *bytes, size_t count) { return fails("write ", 
 ssize_t writev(int fd, const struct iovec *pieces, int count) { return fails("write ", fd) ? -1 : NEXT(writev)(fd, pieces, count); }
 ssize_t pwrite(int fd, const void *bytes, size_t count, off_t at) { return fails("write ", fd) ? -1 : NEXT(pwrite)(fd, bytes, count, at); }
 ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t at) { return fails("write ", fd) ? -1 : NEXT(pwrite64)(fd, bytes, count, at); }
-int fsync(int fd) { return fails("sync ", fd) ? -1 : NEXT(fsync)(fd); }
+/* `folder 22`: fsync alone, which the server uses for folders. */
+int fsync(int fd) { return fails("sync ", fd) || fails("folder ", fd) ? -1 : NEXT(fsync)(fd); }
 int fdatasync(int fd) { return fails("sync ", fd) ? -1 : NEXT(fdatasync)(fd); }
 int rename(const char *from, const char *to) { return fails_at("rename ", to) ? -1 : NEXT(rename)(from, to); }
 

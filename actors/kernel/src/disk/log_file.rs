@@ -63,6 +63,25 @@ pub trait RawFile: Send {
 
     /// Cuts the file (or extends it with zeros). Not durable by itself.
     fn set_length(&mut self, length: u64) -> io::Result<()>;
+
+    /// A second handle of the same file, if this disk has such.
+    fn duplicate(&self) -> io::Result<Box<dyn RawFile>> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+}
+
+/// Syncs a [`LogFile`] from another thread while appends go on. The caller runs no other sync of that file meanwhile, and gives the
+/// file up if this one fails.
+#[derive(Debug)]
+pub struct SyncHandle(LogFile);
+
+impl SyncHandle {
+    /// Makes everything durable that was appended before this call.
+    pub async fn sync(mut self) -> Result<(), Failure> {
+        // Not through `append`, which would cut the file back after a failure.
+        self.0.raw.start(0, Vec::new(), Sync::Data);
+        std::future::poll_fn(|cx| self.0.raw.poll_done(cx)).await.result
+    }
 }
 
 /// An append-only file. See the module for its rules.
@@ -121,6 +140,14 @@ impl LogFile {
     /// Whether a power loss may still undo something of it that a sync would keep: bytes that were appended, or a cut.
     pub fn needs_sync(&self) -> bool {
         self.unsynced && self.poison.is_none()
+    }
+
+    /// A handle for one sync beside the appends.
+    pub fn sync_handle(&self) -> io::Result<SyncHandle> {
+        if self.poison.is_some() {
+            return Err(io::Error::other(self.refusal()));
+        }
+        Ok(SyncHandle(Self::new(self.raw.duplicate()?, self.length)))
     }
 
     /// Why appends are refused, if they are.

@@ -25,7 +25,7 @@ pub mod transfer;
 #[cfg(not(madsim))]
 mod uring;
 
-pub use log_file::{Done, Failure, LogFile, RawDone, RawFile, Sync};
+pub use log_file::{Done, Failure, LogFile, RawDone, RawFile, Sync, SyncHandle};
 #[cfg(not(madsim))]
 pub use plain::PlainDisk;
 #[cfg(not(madsim))]

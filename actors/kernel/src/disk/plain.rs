@@ -11,6 +11,8 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::task::{Context, Poll};
 
+use rustix::io::Errno;
+
 use super::log_file::{Failure, LogFile, RawDone, RawFile, Sync};
 use super::{DirectoryLock, Disk, Operation, transfer, uring};
 
@@ -68,7 +70,11 @@ fn list(directory: &Path) -> io::Result<Vec<String>> {
 fn sync_directory(directory: &Path) -> io::Result<()> {
     // The root may be "", which means here.
     let directory = if directory.as_os_str().is_empty() { Path::new(".") } else { directory };
-    File::open(directory)?.sync_all()
+    match File::open(directory)?.sync_all() {
+        // Some file systems cannot sync a folder at all. Redis goes on there, too.
+        Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::INVAL | Errno::BADF)) => Ok(()),
+        result => result,
+    }
 }
 
 /// Creates from the top down, syncing the parent of each new one, because a directory's name lives in its parent.
@@ -84,9 +90,35 @@ fn create_directory(directory: &Path) -> io::Result<()> {
     }
 }
 
+/// Whether the mount table (`/proc/self/mounts`) puts a folder on a file system that other hosts may share.
+fn is_shared(mounts: &str, directory: &Path) -> bool {
+    let above = mounts.lines().filter_map(|line| {
+        let mut fields = line.split(' ').skip(1);
+        let (point, kind) = (fields.next()?.replace("\\040", " "), fields.next()?);
+        directory.starts_with(&point).then_some((point.len(), kind))
+    });
+    let nearest = above.max_by_key(|(length, _)| *length);
+    nearest.is_some_and(|(_, kind)| ["nfs", "cifs", "smb", "9p", "fuse."].iter().any(|name| kind.starts_with(name)))
+}
+
+fn has_no_locks(error: &io::Error) -> bool {
+    matches!(Errno::from_io_error(error), Some(Errno::NOLCK | Errno::NOSYS | Errno::OPNOTSUPP | Errno::BADF))
+}
+
 fn lock_directory(directory: &Path) -> io::Result<DirectoryLock> {
     let held = File::open(directory)?;
-    held.try_lock()?;
+    let folder = directory.display();
+    let mounts = fs::read_to_string("/proc/self/mounts").unwrap_or_default();
+    match held.try_lock().map_err(io::Error::from) {
+        Ok(()) if is_shared(&mounts, directory) => tracing::warn!(
+            "{folder} is on a network or FUSE file system, where its lock may hold on this host only. Make sure that no \
+             server on another host uses it"
+        ),
+        Err(error) if has_no_locks(&error) => {
+            tracing::warn!("{folder} cannot be locked: {error}. Make sure that no other server uses it");
+        }
+        result => result?,
+    }
     Ok(DirectoryLock::new(held))
 }
 
@@ -172,5 +204,27 @@ impl RawFile for PlainFile {
 
     fn set_length(&mut self, length: u64) -> io::Result<()> {
         self.file.set_len(length)
+    }
+
+    fn duplicate(&self) -> io::Result<Box<dyn RawFile>> {
+        duplicate(&self.file)
+    }
+}
+
+/// A second handle of an open file, used by plain system calls.
+pub(super) fn duplicate(file: &File) -> io::Result<Box<dyn RawFile>> {
+    Ok(Box::new(PlainFile { file: file.try_clone()?, done: None }))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_nearest_mount_says_whether_a_folder_is_shared() {
+        let mounts = "/dev/a / ext4 rw 0 0\nhost:/x /my\\040data nfs4 rw 0 0\n/dev/b /my\\040data/local xfs rw 0 0\n";
+        for (folder, expected) in [("/my data/db", true), ("/my data/local/db", false), ("/my database", false)] {
+            assert_eq!(is_shared(mounts, Path::new(folder)), expected, "{folder}");
+        }
     }
 }

@@ -17,6 +17,7 @@ use std::task::{Context, Poll};
 
 use io_uring::types::{Fd, FsyncFlags};
 use io_uring::{IoUring, Probe, opcode, squeue};
+use rustix::io::Errno;
 
 use super::log_file::{Failure, RawDone, RawFile, Sync};
 
@@ -54,6 +55,21 @@ pub struct RingFile {
 struct Answers {
     written: Option<i32>,
     synced: Option<i32>,
+    /// The kernel took the write without the sync, which breaks their link: the sync may have run first.
+    is_split: bool,
+}
+
+impl Answers {
+    /// Whether the append is on the disk. `is_written` says that none of its bytes are left to write.
+    fn is_durable(&self, is_written: bool) -> Result<bool, Failure> {
+        match self.synced {
+            // A short or failed write cancels the sync that is linked to it.
+            Some(code) if code == -INTERRUPTED || code == -CANCELED && !is_written => Ok(false),
+            Some(code) if code < 0 => Err(Failure::Sync(io::Error::from_raw_os_error(-code))),
+            Some(_) => Ok(is_written && !self.is_split),
+            None => Ok(false),
+        }
+    }
 }
 
 impl RingFile {
@@ -70,19 +86,14 @@ impl RingFile {
                 return Ok(());
             }
             let answers = self.submit(offset, part, with_sync).map_err(Failure::Write)?;
-            let written = written_length(answers.written)?;
+            let written = written_length(answers.written);
+            // A failed sync outranks a failed write, which would be tried again.
+            if answers.is_durable(written.as_ref().is_ok_and(|written| *written == bytes.len()))? {
+                return Ok(());
+            }
+            let written = written?;
             bytes = &bytes[written..];
             offset += written as u64;
-            match answers.synced {
-                // The link broke because the write was short: go on with the rest.
-                Some(code) if code == -CANCELED && !bytes.is_empty() => {}
-                Some(code) if code == -INTERRUPTED => {}
-                Some(code) if code < 0 => {
-                    return Err(Failure::Sync(io::Error::from_raw_os_error(-code)));
-                }
-                Some(_) => return Ok(()),
-                None => {}
-            }
         }
     }
 
@@ -105,7 +116,7 @@ impl RingFile {
     }
 
     /// Waits until all `count` entries are answered. Once the kernel may have taken them there is no way back, so an error
-    /// other than an interruption, which would leave the buffer shared, ends the process.
+    /// that does not mean "try again" ends the process: the buffer would stay shared.
     fn wait_for(&mut self, count: usize) -> io::Result<Answers> {
         let mut answers = Answers::default();
         let mut answered = 0;
@@ -113,11 +124,18 @@ impl RingFile {
             match self.ring.submit_and_wait(count - answered) {
                 Ok(_) => {}
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                // The kernel lacks memory, or wants completions to be taken first.
+                Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::AGAIN | Errno::BUSY)) => {
+                    std::thread::yield_now()
+                }
                 Err(error) => {
-                    tracing::error!(%error, "io_uring_enter failed with a write under way");
+                    tracing::error!(
+                        "io_uring failed during a write: {error}. The server stops; restart it with log-io-uring no"
+                    );
                     std::process::abort();
                 }
             }
+            answers.is_split |= (1..count).contains(&self.ring.submission().len());
             for entry in self.ring.completion() {
                 answered += 1;
                 match entry.user_data() {
@@ -130,8 +148,8 @@ impl RingFile {
     }
 }
 
-const CANCELED: i32 = rustix::io::Errno::CANCELED.raw_os_error();
-const INTERRUPTED: i32 = rustix::io::Errno::INTR.raw_os_error();
+const CANCELED: i32 = Errno::CANCELED.raw_os_error();
+const INTERRUPTED: i32 = Errno::INTR.raw_os_error();
 
 fn written_length(answer: Option<i32>) -> Result<usize, Failure> {
     match answer {
@@ -154,5 +172,24 @@ impl RawFile for RingFile {
 
     fn set_length(&mut self, length: u64) -> io::Result<()> {
         self.file.set_len(length)
+    }
+
+    fn duplicate(&self) -> io::Result<Box<dyn RawFile>> {
+        super::plain::duplicate(&self.file)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_sync_counts_only_if_it_was_linked_to_a_whole_write() {
+        let answers = |synced, is_split| Answers { written: Some(1), synced: Some(synced), is_split };
+        assert!(answers(0, false).is_durable(true).unwrap());
+        assert!(!answers(0, true).is_durable(true).unwrap());
+        assert!(!answers(0, false).is_durable(false).unwrap());
+        assert!(!answers(-CANCELED, false).is_durable(false).unwrap());
+        assert!(answers(-Errno::IO.raw_os_error(), true).is_durable(false).is_err());
     }
 }

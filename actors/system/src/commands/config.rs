@@ -3,11 +3,13 @@
 //! CONFIG SET is all or nothing: what would change is computed first, what cannot change while the server runs is refused, and
 //! only then do the effects happen and the new configuration replace the old one.
 
+use super::durability::{AofWait, may_wait};
 use super::persistence::begin;
-use crate::client::Client;
-use crate::log::Mode;
+use crate::client::{Client, Wait};
+use crate::log::{Life, Mode};
 use crate::node::{Node, mode_of};
 use crate::persistence::Job;
+use crate::shard::hold_all;
 use simurgh_kernel::process;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::config::{Config, Key, SetError, rewrite as rewritten};
@@ -61,7 +63,12 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
     node.configuration.replace(change.settings);
     perform(client, &changed, &config, shards);
     client.refresh();
-    client.reply.ok();
+    // Other changes could not be taken back with it; with those, a failed start is retried in the background.
+    if changed == [Key::AppendOnly] && config.append_only && may_wait(client) {
+        client.wait = Some(Wait::Aof(AofWait::Opened));
+    } else {
+        client.reply.ok();
+    }
     Ok(())
 }
 
@@ -74,7 +81,7 @@ fn why_not(key: Key) -> Option<&'static str> {
 fn perform(client: &mut Client, changed: &[Key], config: &Config, shards: &mut dyn Shards) {
     let node = client.node.clone();
     if changed.contains(&Key::AppendOnly) {
-        if config.append_only { start_log(client, shards) } else { stop_log(&node) }
+        if config.append_only { start_aof(client, shards) } else { stop_aof(client, shards) }
     }
     if changed.contains(&Key::AppendFsync) && node.log.mode() != Mode::Off {
         node.log.set_mode(mode_of(config));
@@ -92,22 +99,39 @@ fn perform(client: &mut Client, changed: &[Key], config: &Config, shards: &mut d
     }
 }
 
-/// The log begins with a base of what there is now, and with every change from now on.
-fn start_log(client: &mut Client, shards: &mut dyn Shards) {
-    client.node.persistence.state().log_starts = true;
+/// The append-only file begins with a base of the current data, and records every change from then on.
+fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
+    client.node.enable_aof();
     // Half of a transaction must not be part of the base.
-    if client.executing.is_some() || begin(client, shards, Job::Rewrite).is_none() {
-        tracing::warn!("the log is to be started, but something else is under way: it begins when that has ended");
+    let may_begin = client.executing.is_none() && client.node.log.life() == Life::Scheduled;
+    if !may_begin || begin(client, shards, Job::Rewrite).is_none() {
+        tracing::info!("The append-only file starts when the running snapshot, transaction or load has ended");
     }
-    // What follows while these shards are held is recorded already.
-    client.effects().recording = client.node.log.mode() != Mode::Off;
 }
 
-/// Nothing is recorded any more; what was, is written.
-fn stop_log(node: &Node) {
-    node.log.set_mode(Mode::Off);
-    node.persistence.state().log_starts = false;
-    node.cancel_snapshot(Job::Rewrite);
+/// The append-only file ends behind the commands that preceded this one.
+fn stop_aof(client: &mut Client, shards: &mut dyn Shards) {
+    if client.executing.is_none() {
+        client.log_so_far(shards);
+    }
+    client.node.disable_aof();
+}
+
+/// Takes `CONFIG SET appendonly yes` back if the file could not be created.
+pub(super) async fn confirm_aof(node: &Node) -> Result<(), SetError> {
+    let has_failed = || node.log.life() == Life::Failed && !node.log.is_stalled();
+    if !has_failed() {
+        return Ok(());
+    }
+    let _held = hold_all(node).await;
+    let _alone = node.setting.lock().unwrap_or_else(PoisonError::into_inner);
+    if !has_failed() {
+        return Ok(());
+    }
+    let words: [&[u8]; 2] = [b"appendonly", b"no"];
+    node.configuration.replace(node.configuration.current().settings.change(&words, true)?.settings);
+    node.disable_aof();
+    Err(SetError::failed(Key::AppendOnly, "Unable to turn on AOF. Check server logs."))
 }
 
 /// CONFIG REWRITE: the file brought up to date, in one step.
@@ -123,7 +147,7 @@ pub fn rewrite(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) 
     };
     let new = rewritten(&old, &client.node.configuration.current().settings);
     process::replace_file(path, &new).map_err(|error| {
-        tracing::warn!(%error, file = %path.display(), "CONFIG REWRITE failed");
+        tracing::warn!("CONFIG REWRITE failed: {}: {error}. The file and its folder must be writable", path.display());
         CommandError::Owned(format!("ERR Rewriting config file: {error}"))
     })?;
     tracing::info!(file = %path.display(), "CONFIG REWRITE executed with success");

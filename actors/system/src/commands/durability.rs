@@ -7,9 +7,10 @@
 
 use crate::client::Client;
 use crate::clients::ClientShared;
-use crate::log::Mode;
+use crate::log::{Life, Mode};
 use crate::node::Node;
 use crate::wait::Wait;
+use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -25,8 +26,14 @@ const MODES: [(&str, Option<Mode>); 5] = [
     ("always", Some(Mode::Always)),
 ];
 
+const NO_AOF: CommandError = CommandError::Text("ERR there is no log: appendonly is off");
+const AOF_NOT_READY: CommandError =
+    CommandError::Text("ERR the append-only file has no base yet; see INFO persistence");
+const WAITAOF_OFF: CommandError =
+    CommandError::Text("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
+
 /// What a client has chosen.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Durability {
     /// For all that it does.
     lasting: Option<Mode>,
@@ -41,6 +48,11 @@ impl Durability {
     #[must_use]
     pub fn in_force(self) -> Option<Mode> {
         self.next.or(self.lasting)
+    }
+
+    /// Whether the choice promises something that only a working append-only file keeps.
+    fn needs_aof(self) -> bool {
+        matches!(self.in_force(), Some(Mode::Write | Mode::Always))
     }
 
     /// As before anything was chosen.
@@ -72,23 +84,81 @@ fn mode_named(args: &Args<'_>, index: usize) -> Result<Option<Mode>, CommandErro
     Ok(*mode)
 }
 
-/// CLIENT DURABILITY [[NEXT] mode]: without a mode, the one chosen.
+/// CLIENT DURABILITY [[NEXT] mode]: without a mode, the one chosen, or `default` while that cannot be kept.
 pub fn durability(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let chosen = match args.len() {
         2 => {
-            client.reply.bulk(name_of(client.durability.in_force()).as_bytes());
+            let is_kept = !client.durability.needs_aof() || client.node.log.life() == Life::On;
+            client.reply.bulk(name_of(client.durability.in_force().filter(|_| is_kept)).as_bytes());
             return Ok(());
         }
         3 => Durability { lasting: mode_named(args, 2)?, next: None, ..client.durability },
         4 if args.is(2, "NEXT") => Durability { next: mode_named(args, 3)?, ..client.durability },
         _ => return Err(CommandError::Syntax),
     };
-    if client.node.log.mode() == Mode::Off && matches!(chosen.in_force(), Some(Mode::Write | Mode::Always)) {
-        return Err(CommandError::Text("ERR there is no log: appendonly is off"));
+    if chosen.needs_aof() && client.node.log.life().lacks_base() && may_wait(client) {
+        client.wait = Some(Wait::Aof(AofWait::Choice(chosen)));
+        return Ok(());
     }
-    client.durability = chosen;
+    choose(client, chosen)
+}
+
+fn choose(client: &mut Client, chosen: Durability) -> Result<(), CommandError> {
+    let life = client.node.log.life();
+    if chosen.needs_aof() && life != Life::On {
+        return Err(if life.lacks_base() { AOF_NOT_READY } else { NO_AOF });
+    }
+    (client.durability.lasting, client.durability.next) = (chosen.lasting, chosen.next);
     client.reply.ok();
     Ok(())
+}
+
+/// A reply that depends on the append-only file, and is finished once the client holds no shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AofWait {
+    /// WAITAOF waits for the position of the writes in its own hold.
+    Position(Acknowledged),
+    /// `CONFIG SET appendonly yes` waits until the increment is created.
+    Opened,
+    /// CLIENT DURABILITY waits for the first base.
+    Choice(Durability),
+}
+
+impl AofWait {
+    /// Waits and replies, or sets the client's next wait.
+    pub(crate) async fn perform(self, client: &mut Client) {
+        let (node, shared) = (client.node.clone(), client.shared.clone());
+        match self {
+            Self::Position(wanted) => {
+                let position = client.durability.last_change;
+                wait_for(client, Acknowledged { position, ..wanted });
+            }
+            Self::Opened => {
+                wait_while(&node, &shared, &[Life::Opening]).await;
+                match super::config::confirm_aof(&node).await {
+                    Ok(()) => client.reply.ok(),
+                    Err(error) => client.reply.error(error),
+                }
+            }
+            Self::Choice(chosen) => {
+                wait_while(&node, &shared, &[Life::Scheduled, Life::Opening, Life::Starting]).await;
+                if let Err(error) = choose(client, chosen) {
+                    error.reply(&mut client.reply);
+                }
+            }
+        }
+    }
+}
+
+async fn wait_while(node: &Node, client: &ClientShared, states: &[Life]) {
+    while states.contains(&node.log.life()) && !client.close_asap.load(Relaxed) && !node.shutdown.is_asked() {
+        time::sleep(Duration::from_millis(1)).await;
+    }
+}
+
+/// Whether the running command may leave its reply to an [`AofWait`].
+pub(super) fn may_wait(client: &Client) -> bool {
+    client.executing.is_none() && !client.reply_mode.is_silent()
 }
 
 /// How often a wait looks again: for the disk, and for replicas that do not exist.
@@ -114,13 +184,24 @@ impl Acknowledged {
     /// Whether the disk has what is wanted of it.
     #[must_use]
     pub fn is_local_met(&self, node: &Node) -> bool {
-        !self.local || node.log.synced() >= self.position
+        !self.local || self.is_on_disk(node)
+    }
+
+    /// The position is read first: it also moves while there is no file, but a base that is installed later covers it.
+    fn is_on_disk(&self, node: &Node) -> bool {
+        node.log.synced() >= self.position
+            && (node.log.life() == Life::On || has(Mistake::EarlyWaitAof) && node.log.mode() != Mode::Off)
+    }
+
+    /// Whether it asks for an append-only file that is switched off.
+    fn is_futile(&self, node: &Node) -> bool {
+        self.local && node.log.life() == Life::Off
     }
 
     /// Whether nothing more is waited for. There are no replicas.
     #[must_use]
     pub fn is_met(&self, node: &Node) -> bool {
-        self.replicas <= 0 && self.is_local_met(node)
+        self.replicas <= 0 && self.is_local_met(node) || self.is_futile(node)
     }
 
     /// Waits until the log is where it is wanted, the time is over, or nobody waits for the answer any more.
@@ -141,10 +222,12 @@ impl Acknowledged {
 
     /// Who has it now.
     pub fn reply(&self, node: &Node, reply: &mut Reply) {
+        if self.is_futile(node) {
+            return WAITAOF_OFF.reply(reply);
+        }
         if self.is_aof {
-            let has = node.log.mode() != Mode::Off && node.log.synced() >= self.position;
             reply.array(2);
-            reply.integer(i64::from(has));
+            reply.integer(i64::from(self.is_on_disk(node)));
         }
         reply.integer(0);
     }
@@ -164,9 +247,16 @@ fn deadline(args: &Args<'_>, index: usize) -> Result<Option<i64>, CommandError> 
 }
 
 /// Answers at once where that can be or nobody may wait, else has the connection wait.
-fn wait_for(client: &mut Client, wanted: Acknowledged) {
+fn wait_for(client: &mut Client, mut wanted: Acknowledged) {
+    // Writes of this hold get their position when it ends.
+    let lacks_position = client.effects.has_records();
+    if lacks_position {
+        wanted.position = u64::MAX;
+    }
     if wanted.is_met(&client.node) || client.executing.is_some() {
         wanted.reply(&client.node, &mut client.reply);
+    } else if lacks_position {
+        client.wait = Some(Wait::Aof(AofWait::Position(wanted)));
     } else {
         client.wait = Some(Wait::Acknowledged(wanted));
     }
@@ -190,8 +280,8 @@ pub fn waitaof(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     let replicas = parse_i64(args.at(2)).filter(|count| *count >= 0);
     let replicas = replicas.ok_or(CommandError::Text("ERR value is out of range, must be positive"))?;
     let deadline_ms = deadline(args, 3)?;
-    if local > 0 && client.node.log.mode() == Mode::Off {
-        return Err(CommandError::Text("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled."));
+    if local > 0 && client.node.log.life() == Life::Off {
+        return Err(WAITAOF_OFF);
     }
     let position = client.durability.last_change;
     wait_for(client, Acknowledged { is_aof: true, local: local > 0, replicas, position, deadline_ms });

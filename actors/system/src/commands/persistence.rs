@@ -2,6 +2,7 @@
 //! written before is part of it; the rest is the snapshotter's.
 
 use crate::client::{Client, Wait};
+use crate::log::Mode;
 use crate::persistence::{Job, Outcome};
 use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::{Args, CommandError};
@@ -18,8 +19,14 @@ const NOTHING_TO_CANCEL: CommandError =
 /// Cuts where the client stands: what it has changed while it held these shards joins the log before the cut, as it is part of the
 /// snapshot.
 pub(super) fn begin(client: &mut Client, shards: &mut dyn Shards, job: Job) -> Option<oneshot::Receiver<Outcome>> {
+    client.settle_flush();
     client.log_so_far(shards);
-    client.node.clone().begin_snapshot(shards, job)
+    // Counted before the cut, or they would pass for changes since the snapshot.
+    client.node.stats.changes.add(client.effects.take_changes());
+    let ended = client.node.clone().begin_snapshot(shards, job);
+    // If this cut starts the append-only file, the rest of the hold belongs in it.
+    client.effects.recording |= client.node.log.mode() != Mode::Off;
+    ended
 }
 
 /// BGSAVE \[SCHEDULE | CANCEL\].
@@ -78,7 +85,7 @@ pub fn lastsave(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards)
 /// BGREWRITEAOF.
 pub fn bgrewriteaof(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
-    if node.persistence.state().is_rewriting() {
+    if node.persistence.state().is_active(Job::Rewrite) {
         return Err(CommandError::Text("ERR Background append only file rewriting already in progress"));
     }
     if client.executing.is_none() && begin(client, shards, Job::Rewrite).is_some() {

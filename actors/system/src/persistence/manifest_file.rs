@@ -26,17 +26,24 @@ impl Place {
     }
 }
 
-/// The manifest in force. A node without a log looks what an earlier one has left.
-pub(crate) async fn current_manifest(node: &Node, place: &Place) -> Result<Manifest, String> {
+/// The manifest in force, or else the one that an earlier run has left. Creates the folder, which may also have been deleted since.
+pub(crate) async fn current_manifest(node: &Node, place: &Place) -> Result<Manifest, RecoveryError> {
+    let created = node.disk.create_directory(&place.folder).await;
+    created.map_err(|error| RecoveryError::Disk { path: place.folder.clone(), error })?;
     if let Some(manifest) = node.persistence.state().manifest.clone() {
         return Ok(manifest);
     }
-    node.disk.create_directory(&place.folder).await.map_err(|error| error.to_string())?;
-    match node.disk.read(&place.path(&manifest_name(&place.prefix))).await {
-        Ok(bytes) => Manifest::parse(&bytes).map_err(|error| error.to_string()),
-        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Manifest::default()),
-        Err(error) => Err(error.to_string()),
+    let path = place.path(&manifest_name(&place.prefix));
+    match node.disk.read(&path).await {
+        Ok(bytes) => Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error }),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Manifest::default()),
+        Err(error) => Err(RecoveryError::Disk { path, error }),
     }
+}
+
+/// The reason for stopping the node after [`Installed::Unknown`].
+pub(crate) fn manifest_unsynced(error: &RecoveryError) -> String {
+    format!("The manifest of the append-only file could not be synced ({error}). Check the disk before a restart")
 }
 
 /// Marks the folder as about to get a new manifest. Must precede a base that no manifest names yet: by this mark a start tells

@@ -8,6 +8,7 @@
 //! At most one is under way. What it is made of is in `storage::snapshot`; the actor that writes it is [`snapshotter`].
 
 mod adopt;
+mod append_only;
 mod manifest_file;
 mod output;
 pub(crate) mod reload;
@@ -15,17 +16,16 @@ mod rewrite;
 mod schedule;
 pub(crate) mod snapshotter;
 mod state;
+mod stop;
 
 pub(crate) use adopt::{adopt_single_file, adopt_snapshot};
-pub(crate) use manifest_file::{Installed, Place, announce_manifest, current_manifest, install_manifest, write_new};
+pub(crate) use manifest_file::{Installed, Place, current_manifest, install_manifest, manifest_unsynced, write_new};
 pub use reload::Reload;
-pub(crate) use rewrite::{Switched, discard_leftovers};
+pub(crate) use rewrite::discard_leftovers;
 pub(crate) use state::{Active, State};
 
-use crate::commands::pause::Paused;
-use crate::log::Mode;
+use crate::log::{Event, Mode, Switched};
 use crate::node::{Node, mode_of};
-use crate::shard::{HeldShards, hold_all};
 use simurgh_kernel::rehearsal;
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::time;
@@ -34,7 +34,6 @@ use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::snapshot::{Format, Hint, Plan};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-use std::time::Duration;
 
 /// What a snapshot is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,7 +51,7 @@ pub(crate) enum SnapshotError {
     Disk { path: String, error: String },
     #[error("it was given up")]
     Cancelled,
-    #[error("the log could not go on in a new file: {0}")]
+    #[error("the next increment could not be created: {0}")]
     Switch(String),
 }
 
@@ -86,6 +85,10 @@ pub struct Persistence {
     pub(crate) wake: Notify,
     save_failed: AtomicBool,
     is_active: AtomicBool,
+    /// A caller waits for the first base, so `rdb-key-save-delay` does not apply.
+    hurries: AtomicBool,
+    /// Held while a stop writes its last files, so that two stops do not cancel each other's.
+    stopping: simurgh_kernel::sync::Mutex<()>,
 }
 
 impl std::fmt::Debug for Persistence {
@@ -163,7 +166,7 @@ impl Node {
         }
         let keys_total = hints.iter().map(|hint| hint.keys).sum();
         let active = Arc::new(Active { job, plan, began_ms: now_ms, keys_total });
-        let starts_log = job == Job::Rewrite && state.log_starts;
+        let starts_log = job == Job::Rewrite && self.log.advance(Event::Cut).lacks_base();
         if starts_log {
             // What was changed without a log is no part of the stream.
             self.replication.begin_anew();
@@ -173,7 +176,7 @@ impl Node {
         let is_logged = self.log.mode() != Mode::Off;
         let position = is_logged.then(|| self.log.end());
         let stream = (self.replication.lineage().id, self.log.database());
-        let switch = (job == Job::Rewrite && is_logged).then(|| self.log.cut(starts_log));
+        let switch = (job == Job::Rewrite && is_logged).then(|| self.log.cut(starts_log, active.plan.clone()));
         let (ended, waits) = oneshot::channel();
         state.active = Some(active.clone());
         self.persistence.is_active.store(true, Ordering::Release);
@@ -200,35 +203,16 @@ impl Node {
         hints
     }
 
-    /// Makes a snapshot, after which nothing is written any more: the node is about to stop. Whether that succeeded; if not, the
-    /// node goes on as before.
-    pub async fn save_before_stop(&self) -> bool {
-        tracing::info!("saving the final snapshot before the end");
-        self.pause.begin(Paused::Writes, i64::MAX, time::wall_ms());
-        let ended = loop {
-            self.cancel_snapshot(Job::Save);
-            self.cancel_snapshot(Job::Rewrite);
-            let mut held = hold_all(self).await;
-            if let Some(ended) = self.begin_snapshot(&mut HeldShards(&mut held), Job::Save) {
-                break ended;
-            }
-            drop(held);
-            time::sleep(Duration::from_millis(1)).await;
-        };
-        let is_saved = matches!(ended.await, Ok(Ok(())));
-        if !is_saved {
-            self.pause.end();
-            tracing::error!("the final snapshot could not be saved; the server goes on");
-        }
-        is_saved
-    }
-
     /// All databases were emptied. A snapshot of what there was would bring it back, so it is given up; who counts on snapshots gets
     /// one of nothing as soon as may be (Redis writes it before it answers).
     pub(crate) fn flushed_all(&self) {
-        self.cancel_snapshot(Job::Save);
-        if !self.configuration.current().config.save_points.is_empty() {
-            self.persistence.state().save_scheduled = true;
+        let has_save_points = !self.configuration.current().config.save_points.is_empty();
+        let mut state = self.persistence.state();
+        if let Some(active) = state.active.as_ref().filter(|active| active.job == Job::Save) {
+            active.plan.cancel();
+        }
+        if has_save_points {
+            state.save_scheduled = true;
             self.persistence.wake.notify_one();
         }
     }

@@ -30,6 +30,9 @@ pub enum Reload {
 
 /// Loads the keyspace anew, with every shard held.
 pub(crate) async fn reload(node: &Arc<Node>, source: Reload) -> Result<(), RecoveryError> {
+    if source == Reload::Log {
+        node.finish_base().await;
+    }
     let mut held = loop {
         node.cancel_snapshot(Job::Save);
         node.cancel_snapshot(Job::Rewrite);
@@ -40,6 +43,8 @@ pub(crate) async fn reload(node: &Arc<Node>, source: Reload) -> Result<(), Recov
         drop(held);
         time::sleep(Duration::from_millis(1)).await;
     };
+    // Dropped before the shards are: after a panic no other client sees a half-changed table.
+    let _guard = core::AbortOnUnwind::new();
     match source {
         Reload::Log => {
             let loaded = reload_log(node).await?;
@@ -109,13 +114,16 @@ fn add(node: &Arc<Node>, held: &mut AllHeld<'_>, loaded: Vec<Shard>, merges: boo
 
 async fn reload_log(node: &Arc<Node>) -> Result<Vec<Shard>, RecoveryError> {
     let end = node.log.end();
-    while node.log.safe() < end {
+    while node.log.safe() < end && !node.log.refuses() {
         node.log.writer.notify_one();
         core::yield_now().await;
     }
     let config = node.configuration.current();
     let (folder, prefix) = (&config.config.append_dir_name, &config.config.append_file_name);
     let path = format!("{folder}/{}", manifest_name(prefix));
+    if node.log.safe() < end || node.log.life().lacks_base() {
+        return Err(disk_error(folder)(std::io::Error::other("the append-only file lacks the latest writes")));
+    }
     let bytes = node.disk.read(&path).await.map_err(disk_error(&path))?;
     let manifest = Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error })?;
     let watched = (&node.loading, &node.shutdown);

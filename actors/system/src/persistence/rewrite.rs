@@ -12,9 +12,12 @@
 //! at the next start. While `appendonly` has been switched on at run time and there is no base yet, the increment is in
 //! no manifest: the data set on the disk stays what it was until the new one is whole.
 
-use super::manifest_file::{Installed, Place, current_manifest, install_manifest};
+use super::manifest_file::{
+    Installed, Place, announce_manifest, current_manifest, install_manifest, manifest_unsynced,
+};
 use super::output::failed;
 use super::{Begun, Outcome, SnapshotError};
+use crate::log::{Event, Switched};
 use crate::node::Node;
 use crate::recovery::RecoveryError;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
@@ -22,71 +25,68 @@ use simurgh_storage::snapshot::Format;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// The log goes on in a new increment.
-#[derive(Clone, Debug)]
-pub(crate) struct Switched {
-    /// The increment.
-    pub increment: ManifestFile,
-    /// The manifest on the disk names it.
-    pub is_named: bool,
+/// Writes the base, installs it, and tells the append-only file's state machine how that went.
+pub(super) async fn rewrite(node: &Arc<Node>, begun: &mut Begun) -> Outcome {
+    let (place, mut created) = (Place::of(node), Vec::new());
+    let outcome = rebase(node, &place, begun, &mut created).await;
+    node.log.advance(match &outcome {
+        Ok(()) => Event::BaseInstalled,
+        Err(SnapshotError::Cancelled) => Event::RewriteCancelled,
+        Err(SnapshotError::Disk { .. } | SnapshotError::Switch(_)) => Event::RewriteFailed,
+    });
+    if outcome.is_ok() {
+        forget_history(node, &place).await;
+    } else {
+        for path in created {
+            let _ = node.disk.unlink(&path).await;
+        }
+    }
+    outcome
 }
 
-/// Writes the base and makes it the log's.
-pub(super) async fn rewrite(node: &Arc<Node>, begun: &mut Begun) -> Outcome {
-    let switched = match begun.switch.take() {
-        Some(switch) => {
-            let answer = switch.await.unwrap_or_else(|_| Err("the log writer has ended".to_owned()));
-            Some(answer.map_err(SnapshotError::Switch)?)
-        }
-        None => None,
-    };
-    let place = Place::of(node);
-    let mut manifest = current_manifest(node, &place).await.map_err(|error| failed(&place.folder, error))?;
+/// Waits until the log writer has gone on in a new increment. There is none with `appendonly no`.
+async fn switched(begun: &mut Begun) -> Result<Option<Switched>, SnapshotError> {
+    let Some(switch) = begun.switch.take() else { return Ok(None) };
+    match switch.await {
+        Ok(Ok(switched)) => Ok(Some(switched)),
+        Ok(Err(error)) if !begun.active.plan.is_cancelled() => Err(SnapshotError::Switch(error)),
+        Ok(Err(_)) | Err(_) => Err(SnapshotError::Cancelled),
+    }
+}
+
+/// The steps from the switch to the new manifest. `created` collects the paths to delete after a failure.
+async fn rebase(node: &Arc<Node>, place: &Place, begun: &mut Begun, created: &mut Vec<String>) -> Outcome {
+    let switched = switched(begun).await?;
+    let first_increment = switched.as_ref().filter(|it| !it.is_named).map(|it| it.increment.name.clone());
+    let temporary = |name: &str| place.path(&temporary_name(name));
+    created.extend(first_increment.as_deref().map(temporary));
+    let mut manifest = current_manifest(node, place).await.map_err(|error| failed(&place.folder, error))?;
     let format = match begun.active.plan.format {
         Format::Rdb => BaseFormat::Rdb,
         Format::Commands => BaseFormat::Aof,
     };
     let mut base = manifest.next_base(&place.prefix, format);
-    let (path, temporary) = (place.path(&base.name), place.path(&temporary_name(&base.name)));
-    let result = match super::snapshotter::write(node, &temporary, begun, None).await {
-        Ok(whole) => match node.disk.rename(&temporary, &path).await {
-            Ok(()) => Ok(whole),
-            Err(error) => Err(failed(&path, error)),
-        },
-        Err(error) => Err(error),
-    };
-    let whole = match result {
-        Ok(whole) => whole,
-        Err(error) => {
-            let _ = node.disk.unlink(&temporary).await;
-            return Err(error);
-        }
-    };
+    created.push(temporary(&base.name));
+    let whole = super::snapshotter::write(node, &temporary(&base.name), begun, None).await?;
     base.whole = Some(whole);
-    // Without a log nobody counts changes, and so no offset says where this stands.
-    manifest.lineage = begun.position.map(|_| node.replication.lineage());
-    let increments_from = replace(&mut manifest, base, switched.as_ref());
-    if increments_from.is_none() {
-        return Err(failed(&path, "its name cannot be in a manifest"));
+    announce_manifest(node.disk.as_ref(), place).await.map_err(|error| failed(&place.folder, error))?;
+    for name in [base.name.clone()].into_iter().chain(first_increment) {
+        let path = place.path(&name);
+        node.disk.rename(&temporary(&name), &path).await.map_err(|error| failed(&path, error))?;
+        created.push(path);
     }
-    match install_manifest(node.disk.as_ref(), &place, &manifest).await {
+    // With `appendonly no` changes are not counted, so the base has no offset.
+    manifest.lineage = begun.position.map(|_| node.replication.lineage());
+    replace(&mut manifest, base, switched.as_ref())
+        .ok_or_else(|| failed(&place.prefix, "a manifest cannot hold this name; change appendfilename"))?;
+    match install_manifest(node.disk.as_ref(), place, &manifest).await {
         Installed::Yes => {}
-        Installed::No(error) => {
-            let _ = node.disk.unlink(&path).await;
-            return Err(failed(&place.folder, error));
-        }
-        Installed::Unknown(error) => node.fail(&format!("the log's manifest could not be synced: {error}")).await,
+        Installed::No(error) => return Err(failed(&place.folder, error)),
+        Installed::Unknown(error) => node.fail(&manifest_unsynced(&error)).await,
     }
     node.aof_earlier_size.store(whole.bytes, Ordering::Relaxed);
     node.aof_base_size.store(whole.bytes + node.aof_size.load(Ordering::Relaxed), Ordering::Relaxed);
-    {
-        let mut state = node.persistence.state();
-        if switched.is_some() {
-            state.log_starts = false;
-        }
-        state.manifest = Some(manifest);
-    }
-    forget_history(node, &place).await;
+    node.persistence.state().manifest = Some(manifest);
     Ok(())
 }
 
@@ -116,16 +116,21 @@ async fn forget_history(node: &Node, place: &Place) {
         if let Err(error) = node.disk.unlink(&place.path(&file.name)).await
             && error.kind() != std::io::ErrorKind::NotFound
         {
-            tracing::warn!(%error, file = %file.name, "a file that is no longer part of the log could not be deleted");
+            tracing::warn!(
+                "{} was replaced by a rewrite but cannot be deleted: {error}. It is safe to delete it",
+                place.path(&file.name)
+            );
             return;
         }
     }
     match install_manifest(node.disk.as_ref(), place, &manifest).await {
         Installed::Yes => node.persistence.state().manifest = Some(manifest),
-        Installed::No(error) => tracing::warn!(%error, "the log's manifest could not be tidied up"),
+        Installed::No(error) => {
+            tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them")
+        }
         // Both hold the same data set: the history is no part of it.
         Installed::Unknown(error) => {
-            tracing::warn!(%error, "the log's manifest could not be tidied up");
+            tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them");
             node.persistence.state().manifest = Some(manifest);
         }
     }

@@ -2,6 +2,7 @@
 
 use super::Job;
 use super::state::{Record, State};
+use crate::log::Life;
 use simurgh_protocol::config::{Config, SavePoint};
 
 /// After a snapshot that failed, so many seconds pass before save points ask for another.
@@ -10,10 +11,17 @@ const SAVE_RETRY_SECONDS: i64 = 5;
 const REWRITE_FAILURES_FREE: u64 = 3;
 const REWRITE_DELAY_MINUTES_MAX: u64 = 60;
 
-/// What is due now, with nothing under way.
+/// Whether the rewrite is due that gives the append-only file its base. Data is at risk until then, so after failures it waits only
+/// 1, 2, 4 ... 64 seconds.
+pub(super) fn is_base_due(life: Life, rewrites: &Record, now_ms: i64) -> bool {
+    let delay_ms = 1000 << rewrites.failures.saturating_sub(1).min(6);
+    life == Life::Scheduled || life == Life::Failed && now_ms.abs_diff(rewrites.tried_ms) >= delay_ms
+}
+
+/// What else is due now, with nothing under way.
 pub(super) fn due(state: &State, config: &Config, changes: u64, log_bytes: (u64, u64), now_ms: i64) -> Option<Job> {
     let may_rewrite = !is_rewrite_limited(&state.rewrites, now_ms);
-    if (state.rewrite_scheduled || state.log_starts) && may_rewrite {
+    if state.rewrite_scheduled && may_rewrite {
         return Some(Job::Rewrite);
     }
     let since_save_s = now_ms / 1000 - state.last_save_s;

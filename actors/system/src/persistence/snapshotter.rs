@@ -81,6 +81,14 @@ fn due(node: &Node) -> Option<Job> {
     let size = node.aof_earlier_size.load(Ordering::Relaxed) + node.aof_size.load(Ordering::Relaxed);
     let log_bytes = (size, node.aof_base_size.load(Ordering::Relaxed));
     let state = node.persistence.state();
+    // A stop that waits for its final snapshot would cancel whatever begins now.
+    let is_stopping = node.persistence.stopping.try_lock().is_err();
+    if is_stopping {
+        return None;
+    }
+    if schedule::is_base_due(node.log.life(), &state.rewrites, time::wall_ms()) {
+        return Some(Job::Rewrite);
+    }
     schedule::due(&state, &live.config, node.stats.changes.get(), log_bytes, time::wall_ms())
 }
 
@@ -105,7 +113,13 @@ async fn perform(node: &Arc<Node>, mut begun: Begun, mut held: Option<&mut AllHe
             tracing::info!(keys = plan.keys(), held_bytes = plan.peak_bytes(), "{} terminated with success", title(job))
         }
         Err(SnapshotError::Cancelled) => tracing::warn!("{} was given up", title(job)),
-        Err(error) => tracing::error!(%error, "{} failed", title(job)),
+        Err(error) => {
+            let command = if job == Job::Save { "BGSAVE" } else { "BGREWRITEAOF" };
+            tracing::error!(
+                "{} failed: {error}. Check the data folder's space and permissions, then run {command}",
+                title(job)
+            );
+        }
     }
     let now_ms = time::wall_ms();
     let is_ok = {
@@ -185,7 +199,7 @@ pub(super) async fn write(
 async fn linger(node: &Node, plan: &Plan, keys: &mut u64) {
     let new = plan.keys() - std::mem::replace(keys, plan.keys());
     let begin_ns = time::monotonic_ns();
-    while !plan.is_cancelled() && !node.shutdown.is_asked() {
+    while !plan.is_cancelled() && !node.shutdown.is_asked() && !node.persistence.hurries.load(Ordering::Relaxed) {
         let owed_us = match node.configuration.current().config.rdb_key_save_delay {
             0 => return,
             delay @ 1.. => new.saturating_mul(delay.unsigned_abs()),

@@ -46,8 +46,6 @@ pub(crate) struct State {
     pub save_scheduled: bool,
     /// A rewrite is.
     pub rewrite_scheduled: bool,
-    /// `appendonly` was switched on, and the log has no base yet.
-    pub log_starts: bool,
     /// The files of the log, as the manifest on the disk has them; nothing while there is no log.
     pub manifest: Option<Manifest>,
     pub saves: Record,
@@ -103,12 +101,7 @@ impl State {
 
     /// The files of the log, unless they are about to change.
     pub fn manifest_at_rest(&self) -> Option<Manifest> {
-        if self.is_rewriting() { None } else { self.manifest.clone() }
-    }
-
-    /// Whether a rewrite is under way, or the log is about to begin with one.
-    pub fn is_rewriting(&self) -> bool {
-        self.is_active(Job::Rewrite) || self.log_starts
+        if self.is_active(Job::Rewrite) { None } else { self.manifest.clone() }
     }
 
     /// Whether one for `job` is under way.

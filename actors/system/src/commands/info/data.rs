@@ -47,7 +47,7 @@ pub(super) fn persistence(source: &mut Source<'_>, lines: &mut Lines) {
     lines.field("rdb_last_load_keys_expired", node.loading.keys_expired.load(Relaxed));
     lines.field("rdb_last_load_keys_loaded", node.loading.keys_loaded.load(Relaxed));
     lines.field("aof_enabled", u8::from(live.config.append_only));
-    lines.field("aof_rewrite_in_progress", u8::from(state.is_rewriting()));
+    lines.field("aof_rewrite_in_progress", u8::from(state.is_active(Job::Rewrite) || node.log.life().lacks_base()));
     lines.field("aof_rewrite_scheduled", u8::from(state.rewrite_scheduled));
     lines.field("aof_last_rewrite_time_sec", state.rewrites.seconds);
     lines.field("aof_current_rewrite_time_sec", seconds_of(Job::Rewrite));

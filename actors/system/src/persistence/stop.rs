@@ -1,0 +1,80 @@
+//! What SHUTDOWN and signals write before the node may stop: the append-only file's first base, and the final snapshot.
+
+use super::{Job, Place};
+use crate::commands::pause::Paused;
+use crate::node::Node;
+use crate::shard::{HeldShards, hold_all};
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+impl Node {
+    /// Handles SIGTERM or SIGINT like SHUTDOWN without options. Returns whether the node stops.
+    pub async fn stop_on_signal(&self) -> bool {
+        let saves = !self.configuration.current().config.save_points.is_empty();
+        let stops = self.prepare_stop(saves, false).await;
+        if stops {
+            self.shutdown.ask();
+        }
+        stops
+    }
+
+    /// Writes what a stop needs. Returns false if that failed and the node must go on serving.
+    pub async fn prepare_stop(&self, saves: bool, forced: bool) -> bool {
+        // A snapshot of a keyspace that is still loading would replace the data with nothing.
+        if self.loading.is_loading.load(Ordering::Acquire) {
+            return true;
+        }
+        if forced {
+            self.shutdown.force();
+        } else if !self.base_before_stop().await {
+            return false;
+        }
+        !saves || self.save_before_stop().await || forced
+    }
+
+    async fn base_before_stop(&self) -> bool {
+        // After a sync on a full disk the old files hold all but the last writes, so the stop is not refused.
+        if !self.log.life().lacks_base() || self.log.is_stalled() || has(Mistake::StopWithoutBase) {
+            return true;
+        }
+        let _alone = self.persistence.stopping.lock().await;
+        let folder = Place::of(self).folder;
+        tracing::info!("Finishing the first base of the append-only file in {folder} before exiting");
+        let is_finished = self.finish_base().await;
+        if !is_finished {
+            tracing::error!(
+                "Not exiting: the append-only file in {folder} has no base, so the data would be lost. Fix the error above, \
+                 or use SHUTDOWN FORCE"
+            );
+        }
+        is_finished
+    }
+
+    /// Pauses writes and saves a snapshot. If that fails, the pause ends and the result is false.
+    pub async fn save_before_stop(&self) -> bool {
+        let _alone = self.persistence.stopping.lock().await;
+        let name = self.configuration.current().config.db_file_name.clone();
+        tracing::info!("Saving the final snapshot to {name} before exiting");
+        self.pause.begin(Paused::Writes, i64::MAX, time::wall_ms());
+        let ended = loop {
+            self.cancel_snapshot(Job::Save);
+            self.cancel_snapshot(Job::Rewrite);
+            let mut held = hold_all(self).await;
+            if let Some(ended) = self.begin_snapshot(&mut HeldShards(&mut held), Job::Save) {
+                break ended;
+            }
+            drop(held);
+            time::sleep(Duration::from_millis(1)).await;
+        };
+        let is_saved = matches!(ended.await, Ok(Ok(())));
+        if !is_saved {
+            self.pause.end();
+            tracing::error!(
+                "The final snapshot could not be saved to {name}. Fix the error above, or use SHUTDOWN NOSAVE to exit without it"
+            );
+        }
+        is_saved
+    }
+}
