@@ -95,3 +95,78 @@ fn slow_writes_and_syncs_of_the_log_are_events() {
         }
     }
 }
+
+fn wait_for_info(client: &mut Client, field: &str, is_right: impl Fn(u64) -> bool) {
+    let begin = Instant::now();
+    while !is_right(info(client, field)) {
+        assert!(begin.elapsed() < Duration::from_secs(30), "{field} stays at {}", info(client, field));
+        std::thread::sleep(Duration::from_millis(5));
+    }
+}
+
+fn ask(client: &mut Client, command: &str) -> Value {
+    client.ask(&command.split(' ').collect::<Vec<_>>()).expect("a reply")
+}
+
+/// A new client, and its address as the server shows it.
+fn connect(server: &Server) -> (Client, String) {
+    let mut client = Client::connect(server.address).expect("it listens");
+    let line = simurgh_tests::text::show(&ask(&mut client, "CLIENT INFO"));
+    (client, line.split(' ').find_map(|field| field.strip_prefix("addr=")).expect("an address").to_owned())
+}
+
+#[test]
+fn an_evicted_key_is_counted_once() {
+    let server = Server::start(&Program::Ours, &["--maxmemory-policy", "allkeys-random"]).expect("it starts");
+    let (mut client, _) = connect(&server);
+    ask(&mut client, "MSET a 1 b 2 c 3");
+    ask(&mut client, "CONFIG SET maxmemory 1");
+    wait_for_info(&mut client, "evicted_keys", |count| count >= 3);
+    assert_eq!((info(&mut client, "evicted_keys"), ask(&mut client, "DBSIZE")), (3, Value::Integer(0)));
+    ask(&mut client, "CONFIG RESETSTAT");
+    assert_eq!(info(&mut client, "evicted_keys"), 0);
+}
+
+#[test]
+fn a_client_is_counted_until_its_state_ends_or_it_leaves_or_is_killed() {
+    let server = Server::start(&Program::Ours, &[]).expect("it starts");
+    let (mut observer, _) = connect(&server);
+    for (field, begin, end) in [
+        ("pubsub_clients", "SUBSCRIBE a b\r\nPSUBSCRIBE c\r\n", "UNSUBSCRIBE\r\nPUNSUBSCRIBE\r\n"),
+        ("pubsub_clients", "SSUBSCRIBE a\r\n", "RESET\r\n"),
+        ("watching_clients", "WATCH a\r\nWATCH b\r\n", "MULTI\r\nEXEC\r\n"),
+        ("watching_clients", "WATCH a\r\n", "RESET\r\n"),
+        ("blocked_clients", "BLPOP list 0\r\n", ""),
+    ] {
+        let mut clients = [(); 3].map(|()| connect(&server));
+        clients.iter_mut().for_each(|(client, _)| client.send(begin.as_bytes()).expect("it is sent"));
+        wait_for_info(&mut observer, field, |count| count == 3);
+        let [(_killed, address), leaving, (mut staying, _)] = clients;
+        ask(&mut observer, &format!("CLIENT KILL {address}"));
+        assert_eq!(info(&mut observer, field), 2, "{begin}");
+        drop(leaving);
+        wait_for_info(&mut observer, "connected_clients", |count| count == 2);
+        wait_for_info(&mut observer, field, |count| count == 1);
+        staying.send(end.as_bytes()).expect("it is sent");
+        ask(&mut observer, if end.is_empty() { "RPUSH list 1" } else { "PING" });
+        wait_for_info(&mut observer, field, |count| count == 0);
+    }
+}
+
+#[test]
+fn the_largest_input_buffer_is_shown() {
+    let server = Server::start(&Program::Ours, &[]).expect("it starts");
+    let [(mut observer, _), (mut sender, _)] = [(); 2].map(|()| connect(&server));
+    sender.send(format!("*2\r\n$4\r\nECHO\r\n$300000\r\n{}", "x".repeat(200_000)).as_bytes()).expect("it is sent");
+    wait_for_info(&mut observer, "client_recent_max_input_buffer", |bytes| bytes >= 100_000);
+}
+
+#[test]
+fn a_client_that_is_found_by_its_address_must_meet_the_other_filters() {
+    let server = Server::start(&Program::Ours, &[]).expect("it starts");
+    let [(mut killer, _), (_first, address), _second] = [(); 3].map(|()| connect(&server));
+    wait_for_info(&mut killer, "connected_clients", |count| count == 3);
+    for (filter, count) in [("DB 1 ADDR", 0), ("NOT-ADDR", 1), ("ADDR", 1), ("ADDR", 0)] {
+        assert_eq!(ask(&mut killer, &format!("CLIENT KILL {filter} {address}")), Value::Integer(count), "{filter}");
+    }
+}

@@ -55,6 +55,7 @@ impl ClientShared {
     fn set_waiter(&self, waiter: Option<Arc<Waiter>>) {
         self.is_blocked.store(waiter.is_some(), Relaxed);
         *self.waiter.lock().unwrap_or_else(PoisonError::into_inner) = waiter;
+        self.recount();
     }
 
     /// Ends the client's wait; whether it waited.

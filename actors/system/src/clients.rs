@@ -3,16 +3,20 @@
 //! A connection owns its [`Client`](crate::client::Client); what others may read or change of it is in [`ClientShared`]: facts
 //! as relaxed atomics that the connection refreshes after each batch, and an inbox for messages.
 
+mod counts;
+
 use crate::blocking::Ending;
 use crate::client::Client;
 use crate::commands::transaction::Transaction;
 use crate::pubsub::Subscriptions;
 use crate::push::Push;
 use crate::tracking::TrackingMode;
-use simurgh_kernel::net::PeerAddress;
+use counts::{Counts, Share, States};
+use simurgh_kernel::net::{Address, PeerAddress};
 use simurgh_storage::WatchFlag;
 use simurgh_storage::blocking::Waiter;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
@@ -179,7 +183,7 @@ pub struct ClientShared {
     /// The most that has waited.
     pub output_peak: AtomicU64,
     /// A request of its waits for the end of a pause.
-    pub is_paused: AtomicBool,
+    is_paused: AtomicBool,
     /// Its part of the memory of all clients.
     pub counted_memory: AtomicU64,
     /// Memory of its buffers when its memory was last looked at; not a size of any when more than buffers may have changed.
@@ -206,6 +210,7 @@ pub struct ClientShared {
     pub subscriptions: Subscriptions,
     /// How it tracks keys.
     pub tracking: TrackingMode,
+    share: Share,
 }
 
 impl ClientShared {
@@ -251,12 +256,30 @@ impl ClientShared {
             close_asap: AtomicBool::new(false),
             subscriptions: Subscriptions::default(),
             tracking: TrackingMode::default(),
+            share: Share::default(),
         }
     }
 
     /// Notes what becomes of the keys that the client watches; none if it watches none.
     pub(crate) fn note_watched(&self, flag: Option<WatchFlag>) {
         *self.watched.lock().unwrap_or_else(PoisonError::into_inner) = flag;
+        self.recount();
+    }
+
+    /// Notes whether a request waits for the end of a pause.
+    pub(crate) fn note_paused(&self, is_paused: bool) {
+        self.is_paused.store(is_paused, Ordering::Relaxed);
+        self.recount();
+    }
+
+    /// Updates the totals of `INFO clients`. Must follow each change of what it reads.
+    pub(crate) fn recount(&self) {
+        self.share.update(|| States {
+            connected: true,
+            blocked: self.waits(),
+            subscribed: self.subscriptions.any(),
+            watching: self.watched.lock().unwrap_or_else(PoisonError::into_inner).is_some(),
+        });
     }
 
     /// Whether a key that the client watches has changed.
@@ -294,6 +317,7 @@ impl ClientShared {
     pub fn kill(&self) {
         self.close_asap.store(true, Ordering::Relaxed);
         self.stop_wait();
+        self.share.end();
         self.inbox.send(ConnectionMessage::Kill);
     }
 }
@@ -335,35 +359,53 @@ impl Client {
 #[derive(Debug, Default)]
 pub struct Clients {
     next_id: AtomicU64,
-    by_id: Mutex<BTreeMap<u64, Arc<ClientShared>>>,
+    registry: Mutex<Registry>,
+    pub(crate) counts: Arc<Counts>,
+}
+
+#[derive(Debug, Default)]
+struct Registry {
+    by_id: BTreeMap<u64, Arc<ClientShared>>,
+    /// Remote addresses and ids of TCP clients. One remote address can be connected to several local ones.
+    by_address: BTreeSet<(SocketAddr, u64)>,
 }
 
 impl Clients {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<u64, Arc<ClientShared>>> {
-        self.by_id.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Registry> {
+        self.registry.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Adds a client if fewer than `limit` are connected.
     pub fn add(&self, address: PeerAddress, core: usize, now_ms: i64, limit: usize) -> Option<Arc<ClientShared>> {
         let mut clients = self.lock();
-        if clients.len() >= limit {
+        if clients.by_id.len() >= limit {
             return None;
         }
         let id = self.next_id.fetch_add(1, Ordering::Relaxed) + 1;
-        let client = Arc::new(ClientShared::new(id, address, core, now_ms));
-        clients.insert(id, client.clone());
+        let client =
+            Arc::new(ClientShared { share: Share::of(&self.counts), ..ClientShared::new(id, address, core, now_ms) });
+        client.recount();
+        if let Address::Tcp(remote) = client.address.remote {
+            clients.by_address.insert((remote, id));
+        }
+        clients.by_id.insert(id, client.clone());
         Some(client)
     }
 
     /// Removes a client that has gone.
     pub fn remove(&self, id: u64) {
-        self.lock().remove(&id);
+        let mut clients = self.lock();
+        let Some(client) = clients.by_id.remove(&id) else { return };
+        client.share.end();
+        if let Address::Tcp(remote) = client.address.remote {
+            clients.by_address.remove(&(remote, id));
+        }
     }
 
     /// How many are connected.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.lock().len()
+        self.lock().by_id.len()
     }
 
     /// Whether nobody is connected.
@@ -376,12 +418,17 @@ impl Clients {
     #[must_use]
     pub fn all(&self) -> Vec<Arc<ClientShared>> {
         let stays = |client: &&Arc<ClientShared>| !client.close_asap.load(Ordering::Relaxed);
-        self.lock().values().filter(stays).cloned().collect()
+        self.lock().by_id.values().filter(stays).cloned().collect()
+    }
+
+    /// The ids of the clients that are connected from `remote`.
+    pub(crate) fn ids_at(&self, remote: SocketAddr) -> BTreeSet<u64> {
+        self.lock().by_address.range((remote, 0)..=(remote, u64::MAX)).map(|(_, id)| *id).collect()
     }
 
     /// One of them.
     #[must_use]
     pub fn get(&self, id: u64) -> Option<Arc<ClientShared>> {
-        self.lock().get(&id).cloned()
+        self.lock().by_id.get(&id).cloned()
     }
 }

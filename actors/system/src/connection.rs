@@ -209,7 +209,7 @@ impl Connection {
         if let Some(pause) = &mut self.pause {
             ready!(pause.as_mut().poll(cx));
             self.pause = None;
-            self.shared.is_paused.store(false, Relaxed);
+            self.shared.note_paused(false);
             return Poll::Ready(Event::Resume);
         }
         if self.poll_timeout(cx).is_ready() {
@@ -414,7 +414,7 @@ impl Connection {
     fn wait_for_end_of_pause(&mut self) {
         if self.pause.is_none() {
             let node = self.node.clone();
-            self.shared.is_paused.store(true, Relaxed);
+            self.shared.note_paused(true);
             self.pause = Some(Box::pin(async move { node.pause.over().await }));
         }
     }

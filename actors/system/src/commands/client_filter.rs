@@ -2,11 +2,13 @@
 //!
 //! A client must meet every filter. Of the same filter given twice the last counts, but for ID.
 
-use crate::clients::ClientShared;
+use crate::clients::{ClientShared, Clients};
 use crate::commands::client_list::{ClientType, flags, unknown_type};
 use simurgh_kernel::net::Address;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
+use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Letters that Valkey knows as flags of a client.
@@ -82,6 +84,17 @@ impl Condition {
             Self::Capabilities(wanted) => wanted.iter().all(|_| client.may_redirect.load(Relaxed)),
             Self::Text(text, wanted) => text.is(client, wanted),
         }
+    }
+
+    /// The only clients that can meet the condition, if an index tells.
+    fn candidates(&self, clients: &Clients) -> Option<BTreeSet<u64>> {
+        if let Self::Ids(ids) = self {
+            return Some(ids.iter().copied().collect());
+        }
+        let Self::Text(Text::Address, text) = self else { return None };
+        let remote: std::net::SocketAddr = str::from_utf8(text).ok()?.parse().ok()?;
+        // Clients of a Unix socket have port 0, and are not in the index.
+        (remote.port() != 0).then(|| clients.ids_at(remote))
     }
 
     fn is_same_kind(&self, other: &Self) -> bool {
@@ -206,8 +219,19 @@ impl Filter {
         self.conditions.push((is_negated, condition));
     }
 
+    /// The clients that are meant, in the order of connecting.
+    pub(super) fn select(&self, clients: &Clients, caller: u64, now_ms: i64) -> Vec<Arc<ClientShared>> {
+        let mut required = self.conditions.iter().filter(|(negated, _)| !negated);
+        let mut selected = match required.find_map(|(_, condition)| condition.candidates(clients)) {
+            Some(ids) => ids.into_iter().filter_map(|id| clients.get(id)).collect(),
+            None => clients.all(),
+        };
+        selected.retain(|client| !client.close_asap.load(Relaxed) && self.applies_to(client, caller, now_ms));
+        selected
+    }
+
     /// Whether a client is meant.
-    pub(super) fn applies_to(&self, client: &ClientShared, caller: u64, now_ms: i64) -> bool {
+    fn applies_to(&self, client: &ClientShared, caller: u64, now_ms: i64) -> bool {
         !(self.keeps_caller && client.id == caller)
             && self.conditions.iter().all(|(negated, condition)| condition.applies_to(client, now_ms) != *negated)
     }

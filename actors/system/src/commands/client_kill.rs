@@ -20,10 +20,7 @@ pub fn kill(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     };
     client.publish();
     let (mut killed, mut kills_itself) = (0, false);
-    for other in client.node.clients.all() {
-        if !filter.applies_to(&other, client.shared.id, client.now_ms) {
-            continue;
-        }
+    for other in filter.select(&client.node.clients, client.shared.id, client.now_ms) {
         killed += 1;
         if other.id == client.shared.id {
             kills_itself = true;

@@ -91,9 +91,7 @@ fn chosen(client: &Client, args: &Args<'_>) -> Result<Vec<Arc<ClientShared>>, Co
     let filter = Filter::of_list(args, client.node.layout.databases);
     let is_no_id = begins_with_ids && (ids.is_empty() || filter == Err(CommandError::Syntax));
     let filter = if is_no_id { Err(CommandError::Text("ERR Invalid client ID")) } else { filter }?;
-    let mut all = clients.all();
-    all.retain(|other| filter.applies_to(other, client.shared.id, client.now_ms));
-    Ok(all)
+    Ok(filter.select(clients, client.shared.id, client.now_ms))
 }
 
 pub(super) fn flags(client: &ClientShared) -> String {

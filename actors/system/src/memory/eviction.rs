@@ -157,10 +157,7 @@ fn evict_from_next(node: &Node, live: &Live, terms: &Eviction<'_>, random: &mut 
         freed
     });
     match freed {
-        Some(_) => {
-            node.stats.evicted_keys.add(1);
-            Asked::Evicted
-        }
+        Some(_) => Asked::Evicted,
         None => Asked::Nothing,
     }
 }

@@ -275,12 +275,17 @@ pub(crate) fn check_all(node: &Arc<Node>) {
     if max > 0 && node.memory.clients.load(Relaxed) > max {
         evict_clients(node, max);
     }
+    let (mut input_max, mut output_max) = (0, 0);
     for shared in node.clients.all() {
+        input_max = shared.query_buffer.load(Relaxed).max(input_max);
+        output_max = shared.output.load(Relaxed).max(output_max);
         let is_waiting = shared.output.load(Relaxed) > 0 || shared.inbox.pushed() > 0;
         if is_waiting && !shared.close_asap.load(Relaxed) && !may_stay(node, &live, &shared) {
             shared.kill();
         }
     }
+    node.clients.counts.input_max.store(input_max, Relaxed);
+    node.clients.counts.output_max.store(output_max, Relaxed);
 }
 
 #[cfg(test)]

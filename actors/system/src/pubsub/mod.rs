@@ -172,6 +172,7 @@ impl PubSub {
             None => self.add_pattern(name, client),
         };
         client.subscriptions.insert(kind, name);
+        client.recount();
         true
     }
 
@@ -190,6 +191,7 @@ impl PubSub {
             return false;
         }
         self.forget(hasher, kind, name, client.id);
+        client.recount();
         true
     }
 
@@ -214,6 +216,7 @@ impl PubSub {
                 self.forget(hasher, kind, &name, client.id);
             }
         }
+        client.recount();
     }
 }
 

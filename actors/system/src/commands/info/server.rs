@@ -49,17 +49,16 @@ pub(super) fn server(source: &mut Source<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn clients(source: &mut Source<'_>, lines: &mut Lines) {
-    let clients = source.node.clients.all();
-    let largest = |of: &dyn Fn(&crate::clients::ClientShared) -> u64| clients.iter().map(|client| of(client)).max();
-    lines.field("connected_clients", clients.len());
+    let counts = &source.node.clients.counts;
+    lines.field("connected_clients", counts.connected.load(Relaxed));
     lines.field("cluster_connections", 0);
     lines.field("maxclients", source.node.configuration.current().config.max_clients);
-    lines.field("client_recent_max_input_buffer", largest(&|client| client.query_buffer.load(Relaxed)).unwrap_or(0));
-    lines.field("client_recent_max_output_buffer", largest(&|client| client.output.load(Relaxed)).unwrap_or(0));
-    lines.field("blocked_clients", clients.iter().filter(|client| client.waits()).count());
+    lines.field("client_recent_max_input_buffer", counts.input_max.load(Relaxed));
+    lines.field("client_recent_max_output_buffer", counts.output_max.load(Relaxed));
+    lines.field("blocked_clients", counts.blocked.load(Relaxed));
     lines.field("tracking_clients", source.node.tracking.counts().clients);
-    lines.field("pubsub_clients", clients.iter().filter(|client| client.subscriptions.any()).count());
-    lines.field("watching_clients", clients.iter().filter(|client| client.watch.load(Relaxed) > 0).count());
+    lines.field("pubsub_clients", counts.subscribed.load(Relaxed));
+    lines.field("watching_clients", counts.watching.load(Relaxed));
     lines.field("clients_in_timeout_table", 0);
     lines.field("total_watched_keys", source.sum(|shard| shard.watched_keys() as u64));
     lines.field("total_blocking_keys", source.sum(|shard| shard.awaited_keys().0 as u64));
