@@ -100,7 +100,8 @@ fn fail_to_enable_log(client: &mut Connection<'_>, ledgers: &[Ledger]) -> Result
 }
 
 fn obstacles(world: &World<'_>) -> impl Iterator<Item = PathBuf> {
-    (1..64).map(|number| world.folder.join(format!("appendonlydir/appendonly.aof.{number}.incr.aof")))
+    let names = |number| ["", "temp-"].map(|start| format!("appendonlydir/{start}appendonly.aof.{number}.incr.aof"));
+    (1..64).flat_map(names).map(|name| world.folder.join(name))
 }
 
 /// Waits until each ledger has sent a write after this call and got its reply.
