@@ -1,37 +1,44 @@
-//! `simurgh convert SOURCE TARGET`: from an RDB file to the folder of a log, or from such a folder to an RDB file.
+//! `simurgh convert [--rdb-version 9] SOURCE TARGET`: from an RDB file to the folder of an append-only file, or from such a folder to
+//! an RDB file. With `--rdb-version 9`, from either to an RDB file for Redis 5 and 6.
 //!
-//! A folder of a log is an RDB file with a manifest, so the first way is a copy, once the file was found to be good. The second loads
-//! the data as the server would, without changing the source, and writes it out.
+//! The first way is a checked copy with a manifest. The others load the data as the server would and write it out.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
-use crate::copy_log::{manifest_of, write_durably};
-use anyhow::{Context as _, bail, ensure};
+use crate::tool::folder::{DEFAULT_PREFIX, Folder, cannot, name_of, parent_of, shell_word, write_durably};
+use anyhow::{Context as _, anyhow, bail, ensure};
 use simurgh_kernel::disk::PlainDisk;
 use simurgh_kernel::{core, random, time};
 use simurgh_protocol::config::Settings;
 use simurgh_storage::Shard;
-use simurgh_storage::aof::manifest::{BaseFormat, Manifest, manifest_name};
+use simurgh_storage::aof::manifest::{BaseFormat, Manifest};
 use simurgh_storage::aof::seal::Sealer;
-use simurgh_storage::rdb::read::{Item, Reader};
 use simurgh_storage::rdb::value::{kind_of, version_of};
 use simurgh_storage::rdb::write::{Access, Origin, Writer};
-use simurgh_system::offline::{Held, load_log};
+use simurgh_system::offline::{Held, load_log, load_snapshot};
 use std::fs::File;
-use std::io::{BufWriter, Read, Write};
+use std::io::{BufWriter, Write};
 use std::path::Path;
 use std::sync::Arc;
 
 /// Bytes that are read or written at once.
 const PIECE: usize = 1 << 20;
-/// `appendfilename`, unless a configuration says otherwise.
-const PREFIX: &str = "appendonly.aof";
 /// What a file says of the server that wrote it.
 const ADVERTISED: &str = "8.2.3";
 
 /// Converts; whether it could be done.
-pub fn convert(source: &Path, target: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
-    ensure!(!target.exists(), "{} is there already", target.display());
-    if source.is_dir() { to_rdb(source, target, out) } else { to_log(source, target, out) }
+pub fn convert(source: &Path, target: &Path, is_version_9: bool, out: &mut impl Write) -> anyhow::Result<bool> {
+    ensure!(!target.exists(), "{} is there already. Name a target that does not exist yet", target.display());
+    let is_log = source.is_dir() || name_of(source).ends_with(".manifest");
+    if !is_log && !is_version_9 {
+        return to_log(source, target, out);
+    }
+    let loaded = if is_log {
+        let folder = Folder::find(source)?;
+        core::run(load_log(Settings::default(), Arc::new(PlainDisk::new(&folder.path)), ".", &folder.manifest()?))?
+    } else {
+        core::run(load_snapshot(Settings::default(), Arc::new(PlainDisk::new(parent_of(source))), &name_of(source)))?
+    };
+    to_rdb(&loaded.with_context(|| cannot("load", source))?, target, is_version_9, out)
 }
 
 fn to_log(source: &Path, target: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
@@ -39,42 +46,52 @@ fn to_log(source: &Path, target: &Path, out: &mut impl Write) -> anyhow::Result<
         bail!("{} is not a good RDB file", source.display());
     }
     let mut manifest = Manifest::default();
-    manifest.replace_base(manifest.next_base(PREFIX, BaseFormat::Rdb), 0)?;
-    manifest.push_increment(manifest.next_increment(PREFIX, None))?;
-    std::fs::create_dir_all(target).with_context(|| format!("{}", target.display()))?;
+    manifest.replace_base(manifest.next_base(DEFAULT_PREFIX, BaseFormat::Rdb), 0)?;
+    manifest.push_increment(manifest.next_increment(DEFAULT_PREFIX, None))?;
+    std::fs::create_dir_all(target).with_context(|| cannot("create", target))?;
     let mut start = Vec::new();
     Sealer::new(0, random::entropy_u64()).write_start(&mut start);
     for file in manifest.data_files() {
         let path = target.join(&file.name);
         if Some(file) == manifest.base() {
-            std::fs::copy(source, &path)?;
+            std::fs::copy(source, &path).with_context(|| cannot("write", &path))?;
             File::open(&path)?.sync_all()?;
         } else {
             write_durably(&path, &start)?;
         }
     }
-    write_durably(&target.join(manifest_name(PREFIX)), &manifest.format())?;
-    File::open(target)?.sync_all()?;
-    writeln!(out, "{} is a log that begins with it", target.display())?;
+    let folder = Folder { path: target.to_owned(), prefix: DEFAULT_PREFIX.to_owned() };
+    // A snapshot loads whatever bytes follow it; in a base they must be records.
+    if crate::check_aof::check_files(&folder, &manifest, false, &mut std::io::sink())?.is_none() {
+        std::fs::remove_dir_all(target)?;
+        bail!("{} has other bytes after its RDB part. Examine it with `simurgh check-aof`", source.display());
+    }
+    folder.install(&manifest)?;
+    folder.tell_how_to_start(out)?;
     Ok(true)
 }
 
-fn to_rdb(source: &Path, target: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
-    let manifest = std::fs::read(manifest_of(source)?)?;
-    let manifest = Manifest::parse(&manifest)?;
-    let folder = source.canonicalize()?;
-    let parent = folder.parent().context("a log is in a folder")?.to_owned();
-    let name = folder.file_name().context("a log is in a folder")?.to_string_lossy().into_owned();
-    let held = core::run(load_log(Settings::default(), Arc::new(PlainDisk::new(&parent)), &name, &manifest))??;
-    let keys = write_rdb(&held, target)?;
+fn to_rdb(held: &Held, target: &Path, is_version_9: bool, out: &mut impl Write) -> anyhow::Result<bool> {
+    ensure!(
+        !is_version_9 || held.libraries.is_empty(),
+        "RDB version 9 cannot hold functions. Run FUNCTION FLUSH first"
+    );
+    for warning in &held.warnings {
+        writeln!(out, "warning: {warning}")?;
+    }
+    let file = File::create_new(target).with_context(|| cannot("create", target))?;
+    let written = write_rdb(held, file, is_version_9).inspect_err(|_| drop(std::fs::remove_file(target)));
+    let keys = written.with_context(|| cannot("write", target))?;
     writeln!(out, "{keys} keys written to {}", target.display())?;
+    let (dir, name) = (shell_word(&parent_of(target).to_string_lossy()), shell_word(&name_of(target)));
+    writeln!(out, "To start a server on it: simurgh --dir {dir} --appendonly no --dbfilename {name}")?;
     Ok(true)
 }
 
 /// Writes all shards into a file; how many keys that was.
-fn write_rdb(held: &Held, target: &Path) -> anyhow::Result<usize> {
+fn write_rdb(held: &Held, file: File, is_version_9: bool) -> anyhow::Result<usize> {
     let shards = held.shards.as_slice();
-    let mut version = 0;
+    let mut version = simurgh_storage::rdb::VERSION_WRITTEN;
     let databases = shards.first().map_or(0, Shard::databases);
     for shard in shards {
         for database in 0..databases {
@@ -88,9 +105,9 @@ fn write_rdb(held: &Held, target: &Path) -> anyhow::Result<usize> {
         is_aof_base: false,
         replicated: None,
     };
-    let mut file = BufWriter::with_capacity(PIECE, File::create_new(target)?);
+    let mut file = BufWriter::with_capacity(PIECE, file);
     let mut bytes = Vec::new();
-    let mut writer = Writer::begin_as(&mut bytes, &origin, version.max(simurgh_storage::rdb::VERSION_WRITTEN));
+    let mut writer = Writer::begin_as(&mut bytes, &origin, if is_version_9 { 9 } else { version });
     for source in &held.libraries {
         writer.library(&mut bytes, source);
     }
@@ -106,9 +123,16 @@ fn write_rdb(held: &Held, target: &Path) -> anyhow::Result<usize> {
         for shard in shards {
             let mut failed = Ok(());
             shard.database(database).for_each(|entry| {
-                writer.key(&mut bytes, entry, Access::Unknown);
+                if !is_version_9 {
+                    writer.key(&mut bytes, entry, Access::Unknown);
+                } else if !writer.key_of_version_9(&mut bytes, entry) {
+                    let key = entry.key().escape_ascii();
+                    failed = Err(anyhow!(
+                        "RDB version 9 cannot hold the expiring fields of '{key}'. Run HPERSIST on them first"
+                    ));
+                }
                 if bytes.len() >= PIECE && failed.is_ok() {
-                    failed = file.write_all(&bytes);
+                    failed = file.write_all(&bytes).map_err(Into::into);
                     bytes.clear();
                 }
             });
@@ -119,26 +143,4 @@ fn write_rdb(held: &Held, target: &Path) -> anyhow::Result<usize> {
     file.write_all(&bytes)?;
     file.into_inner()?.sync_all()?;
     Ok(all)
-}
-
-/// What the front of a base says of it.
-#[derive(Debug, Default, Clone, Copy)]
-pub struct BaseFacts {
-    /// When it was written, in seconds since 1970.
-    pub created_s: Option<u64>,
-}
-
-/// Reads the auxiliary fields of a base; a base of records has none.
-pub fn base_facts(path: &Path) -> anyhow::Result<BaseFacts> {
-    let mut front = Vec::new();
-    File::open(path).with_context(|| format!("{}", path.display()))?.take(4096).read_to_end(&mut front)?;
-    let (mut reader, mut facts) = (Reader::new(), BaseFacts::default());
-    reader.feed(&front);
-    while let Ok(Some(item)) = reader.next_raw(front.len()) {
-        let simurgh_storage::rdb::read::RawItem::Other(Item::Aux { name, value }) = item else { break };
-        if &*name == b"ctime" {
-            facts.created_s = std::str::from_utf8(&value).ok().and_then(|digits| digits.parse().ok());
-        }
-    }
-    Ok(facts)
 }

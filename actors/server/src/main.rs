@@ -9,6 +9,7 @@ mod convert;
 mod copy_log;
 mod load;
 mod logging;
+mod other_server;
 mod print_config;
 mod serve;
 mod tool;

@@ -29,6 +29,7 @@ pub fn serve(sources: &Sources) -> anyhow::Result<()> {
     let folder = data_folder(&config)?;
     loaded.settings.resolve_dir(folder.as_os_str().as_encoded_bytes());
     logging::start(&config)?;
+    crate::other_server::check(&folder, &config)?;
     simurgh_kernel::time::prepare();
     for setting in &loaded.without_meaning {
         tracing::warn!("{setting}");

@@ -1,10 +1,13 @@
 //! The tools beside the server: what each is asked with, and what it does. They work on files, not on a running server.
 
+pub mod folder;
+mod moment;
+mod rebuild_manifest;
+
 use crate::check_aof::check_aof;
 use crate::check_rdb::check_rdb;
 use crate::convert::convert;
 use crate::copy_log::copy_log;
-use simurgh_storage::aof::until::Until;
 use std::ffi::OsString;
 use std::io::Write;
 use std::os::unix::ffi::OsStringExt;
@@ -31,6 +34,8 @@ pub enum Tool {
         source: PathBuf,
         /// What is to be made.
         target: PathBuf,
+        /// Make an RDB file that Redis 5 and 6 read.
+        is_version_9: bool,
     },
     /// A sealed copy of a log, as it is or as it was.
     Copy {
@@ -38,8 +43,13 @@ pub enum Tool {
         source: PathBuf,
         /// The folder that is to be made.
         target: PathBuf,
-        /// How far it is to go.
-        until: Option<Until>,
+        /// The moment up to which it is to go, as it was typed.
+        until: Option<String>,
+    },
+    /// A new manifest for the files in a folder.
+    RebuildManifest {
+        /// The folder.
+        folder: PathBuf,
     },
 }
 
@@ -49,20 +59,18 @@ impl Tool {
         Some(match name {
             b"check-aof" => "check-aof [--fix] FILE",
             b"check-rdb" => "check-rdb FILE",
-            b"convert" => "convert SOURCE TARGET",
+            b"convert" => "convert [--rdb-version 9] SOURCE TARGET",
             b"backup" => "backup FOLDER TARGET",
-            b"restore" => "restore --to SECONDS|@POSITION FOLDER TARGET",
+            b"restore" => "restore --to MOMENT FOLDER TARGET",
+            b"rebuild-manifest" => "rebuild-manifest FOLDER",
             _ => return None,
         })
     }
 
     /// Reads what follows the tool's name.
     pub fn parse(name: &[u8], words: &[Vec<u8>]) -> Option<Self> {
-        if let [to, moment, source, target] = words
-            && name == b"restore"
-            && to == b"--to"
-        {
-            return Some(Self::Copy { source: path(source), target: path(target), until: Some(moment_of(moment)?) });
+        if name == b"restore" {
+            return Self::parse_restore(words);
         }
         let (flags, paths): (Vec<&Vec<u8>>, Vec<&Vec<u8>>) = words.iter().partition(|word| word.starts_with(b"-"));
         let flags: Vec<&[u8]> = flags.into_iter().map(Vec::as_slice).collect();
@@ -71,7 +79,13 @@ impl Tool {
             (b"check-aof", [], [file]) => Self::CheckAof { fix: false, file: file.clone() },
             (b"check-aof", [b"--fix"], [file]) => Self::CheckAof { fix: true, file: file.clone() },
             (b"check-rdb", [], [file]) => Self::CheckRdb { file: file.clone() },
-            (b"convert", [], [source, target]) => Self::Convert { source: source.clone(), target: target.clone() },
+            (b"rebuild-manifest", [], [folder]) => Self::RebuildManifest { folder: folder.clone() },
+            (b"convert", [] | [b"--rdb-version=9"], [source, target]) => {
+                Self::Convert { source: source.clone(), target: target.clone(), is_version_9: !flags.is_empty() }
+            }
+            (b"convert", [b"--rdb-version"], [_, source, target]) if words[1] == b"9" => {
+                Self::Convert { source: source.clone(), target: target.clone(), is_version_9: true }
+            }
             (b"backup", [], [source, target]) => {
                 Self::Copy { source: source.clone(), target: target.clone(), until: None }
             }
@@ -79,28 +93,35 @@ impl Tool {
         })
     }
 
+    /// `--to` stands before or after the folders, and its moment may be several words: a date without quotes.
+    fn parse_restore(words: &[Vec<u8>]) -> Option<Self> {
+        let (option, source, target) = match words {
+            [option @ .., source, target] if words[0].starts_with(b"--to") => (option, source, target),
+            [source, target, option @ ..] => (option, source, target),
+            _ => return None,
+        };
+        let option = String::from_utf8(option.join(&b' ')).ok()?;
+        let until = option.strip_prefix("--to")?.strip_prefix([' ', '='])?;
+        Some(Self::Copy { source: path(source), target: path(target), until: Some(until.to_owned()) })
+    }
+
     /// Does it; whether all is well.
     pub fn run(&self, out: &mut impl Write) -> anyhow::Result<bool> {
         match self {
             Self::CheckAof { fix, file } => check_aof(file, *fix, out),
             Self::CheckRdb { file } => check_rdb(file, out),
-            Self::Convert { source, target } => convert(source, target, out),
-            Self::Copy { source, target, until } => copy_log(source, target, *until, out),
+            Self::Convert { source, target, is_version_9 } => convert(source, target, *is_version_9, out),
+            Self::Copy { source, target, until } => {
+                let until = until.as_ref().map(|text| moment::parse(text, &jiff::ZonedDateTime::now())).transpose()?;
+                copy_log(source, target, until, out)
+            }
+            Self::RebuildManifest { folder } => rebuild_manifest::rebuild_manifest(folder, out),
         }
     }
 }
 
 fn path(word: &[u8]) -> PathBuf {
     OsString::from_vec(word.to_owned()).into()
-}
-
-/// A second since 1970, or a position of the log behind an `@`.
-fn moment_of(word: &[u8]) -> Option<Until> {
-    let number = |digits: &[u8]| std::str::from_utf8(digits).ok()?.parse().ok();
-    match word.strip_prefix(b"@") {
-        Some(digits) => number(digits).map(Until::Position),
-        None => number(word).map(Until::Second),
-    }
 }
 
 #[cfg(test)]
@@ -116,15 +137,17 @@ mod tests {
     fn tools_take_what_they_need_and_nothing_else() {
         let copy = |until| Some(Tool::Copy { source: "a".into(), target: "b".into(), until });
         assert_eq!(parsed(&["backup", "a", "b"]), copy(None));
-        assert_eq!(parsed(&["restore", "--to", "1700000000", "a", "b"]), copy(Some(Until::Second(1_700_000_000))));
-        assert_eq!(parsed(&["restore", "--to", "@77", "a", "b"]), copy(Some(Until::Position(77))));
-        assert_eq!(parsed(&["convert", "a", "b"]), Some(Tool::Convert { source: "a".into(), target: "b".into() }));
+        assert_eq!(parsed(&["restore", "--to", "today", "9:30", "a", "b"]), copy(Some("today 9:30".into())));
+        assert_eq!(parsed(&["restore", "a", "b", "--to=@77"]), copy(Some("@77".into())));
+        assert_eq!(
+            parsed(&["convert", "a", "b"]),
+            Some(Tool::Convert { source: "a".into(), target: "b".into(), is_version_9: false })
+        );
         assert_eq!(parsed(&["check-rdb", "a"]), Some(Tool::CheckRdb { file: "a".into() }));
         for words in [
             &["backup", "a"][..],
             &["restore", "a", "b"],
-            &["restore", "--to", "soon", "a", "b"],
-            &["restore", "--to", "@", "a", "b"],
+            &["restore", "--to", "a", "b"],
             &["convert", "a"],
             &["check-rdb", "--fix", "a"],
         ] {

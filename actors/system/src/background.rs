@@ -20,7 +20,7 @@ impl Node {
         effects.watching = self.tracking.is_active();
         let result = change(shard, &mut effects);
         if effects.has_records() {
-            shard.log_position = self.log.append(0, &effects);
+            shard.log_position = self.log.append(0, &effects, simurgh_kernel::time::wall_ms());
         }
         if effects.has_news() {
             self.tell_touched(&live.config, &mut effects);

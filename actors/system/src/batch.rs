@@ -47,7 +47,7 @@ impl Client {
         if !self.effects.has_records() {
             return;
         }
-        let position = self.node.log.append(self.shared.core, &self.effects);
+        let position = self.node.log.append(self.shared.core, &self.effects, self.now_ms);
         self.effects.clear();
         self.durability.logged(position);
         for index in 0..self.node.layout.shards {
@@ -65,7 +65,7 @@ impl Client {
         if !changed && (promise.is_none() || is_keyless) {
             return self.deliver_served(0);
         }
-        let position = if changed { self.node.log.append(self.shared.core, &self.effects) } else { 0 };
+        let position = if changed { self.node.log.append(self.shared.core, &self.effects, self.now_ms) } else { 0 };
         self.effects.clear();
         let mut needed = position;
         while set != 0 {

@@ -20,7 +20,6 @@ pub use promise::{Mode, Promise};
 use crate::backoff::Backoff;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::sync::{Notify, oneshot};
-use simurgh_kernel::time;
 use simurgh_storage::Effects;
 use simurgh_storage::aof::manifest::ManifestFile;
 use simurgh_storage::aof::seal::TIME_UNKNOWN;
@@ -237,13 +236,13 @@ impl Log {
     }
 
     /// Adds records to the stream, in the order in which they were made; returns the position behind them. The shards that they
-    /// changed must still be held. `core` is the one whose client did it.
-    pub fn append(&self, core: usize, effects: &Effects) -> u64 {
+    /// changed must still be held. `core` is the one whose client did it, `now_ms` the time that its commands saw.
+    pub fn append(&self, core: usize, effects: &Effects, now_ms: i64) -> u64 {
         let (end, waiting) = {
             let mut stream = self.stream();
             let before = stream.buffer.len();
             if self.tells_time.load(Ordering::Relaxed) {
-                let second = u64::try_from(time::wall_ms() / 1000).unwrap_or(0);
+                let second = u64::try_from(now_ms).unwrap_or(0) / 1000;
                 if second > stream.second {
                     simurgh_storage::aof::seal::write_second(&mut stream.buffer, second);
                     stream.second = second;

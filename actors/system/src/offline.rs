@@ -1,30 +1,37 @@
-//! Loading without a node, for tools: the same readers and workers, no clients, and nothing on the disk is changed.
+//! Files without a running server, for tools and the simulator. The server's own loader reads them, so a tool judges as a start would.
 
-use crate::configuration::{Debugged, Live};
-use crate::loading::{Functions, Ground, Loader, Loading};
-use crate::node::Shutdown;
+mod copy;
+
 pub use crate::recovery::RecoveryError;
+pub use copy::{Copied, CopyError, copy_log, date_of};
+
+use crate::loading::{Loader, disk_error};
+use crate::node::{Node, Options};
+use crate::persistence::Place;
+use crate::recovery::Strays;
+use simurgh_kernel::core;
 use simurgh_kernel::disk::Disk;
-use simurgh_protocol::config::Settings;
+use simurgh_protocol::config::{Config, Settings};
+use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::Manifest;
-use simurgh_storage::{KeyHasher, Layout, Shard};
+use std::io;
 use std::sync::Arc;
 
-/// Shards to load into: enough for any number of threads.
-const SHARDS: usize = 32;
-/// More databases than anybody has.
-const DATABASES: usize = 1024;
+/// A tool does not know the server's `databases`, so it has more than are in common use.
+const DATABASES: u16 = 1024;
 
-/// What a log holds.
+/// What files hold.
 #[derive(Debug)]
 pub struct Held {
     /// All shards.
     pub shards: Vec<Shard>,
-    /// The texts of the base's libraries of functions.
+    /// The texts of the libraries of functions.
     pub libraries: Vec<Vec<u8>>,
+    /// What was skipped.
+    pub warnings: Vec<String>,
 }
 
-/// Loads the log in `folder`. Functions that were loaded since its base was written are refused: that takes a node that can run them.
+/// Loads the files that `manifest` names in `folder`.
 ///
 /// # Errors
 /// [`RecoveryError`].
@@ -34,16 +41,47 @@ pub async fn load_log(
     folder: &str,
     manifest: &Manifest,
 ) -> Result<Held, RecoveryError> {
-    let layout = Layout { shards: SHARDS, databases: DATABASES, hasher: KeyHasher::new(0) };
-    let ground = Arc::new(Ground { layout, live: Arc::new(Live::new(settings, Debugged::default())), seed: 0 });
-    let (loading, shutdown) = (Loading::default(), Shutdown::default());
-    let shards = Shard::all(&ground.layout);
-    let mut loader = Loader::start(&ground, &disk, (&loading, &shutdown), folder, shards).await?;
-    loader.mends = false;
-    for file in manifest.data_files() {
-        loader.load(file, manifest.increments().last() == Some(file)).await?;
-    }
+    let node = idle_node(settings, disk)?;
+    let mut loader = Loader::start(&node, Shard::all(&node.layout)).await?;
+    loader.load_all(manifest, |name| format!("{folder}/{name}")).await?;
+    finish(loader).await
+}
+
+/// Loads a snapshot.
+///
+/// # Errors
+/// [`RecoveryError`].
+pub async fn load_snapshot(settings: Settings, disk: Arc<dyn Disk>, path: &str) -> Result<Held, RecoveryError> {
+    let length = disk.length(path).await.map_err(disk_error(path))?;
+    let node = idle_node(settings, disk)?;
+    let mut loader = Loader::start(&node, Shard::all(&node.layout)).await?;
+    loader.load_rdb(path, length).await?;
+    finish(loader).await
+}
+
+/// Checks that the disk's root holds no newer files of `prefix` than `manifest` names. `shown` is its name for messages.
+///
+/// # Errors
+/// What a start would be refused with.
+pub async fn check_folder(
+    disk: &dyn Disk,
+    prefix: &str,
+    manifest: &Manifest,
+    shown: String,
+) -> Result<(), RecoveryError> {
+    let place = Place { folder: ".".to_owned(), prefix: prefix.to_owned() };
+    Strays::find(disk, &place, manifest).await?.check(manifest, shown)
+}
+
+/// A node that is never started: scripts and functions need one to run on.
+fn idle_node(settings: Settings, disk: Arc<dyn Disk>) -> Result<Arc<Node>, RecoveryError> {
+    let config = Config { databases: DATABASES.into(), ..settings.config() };
+    let options = Options { settings, config_file: None, disk, set_log_level: None, allocator: None };
+    let node = Node::new(options, &config, core::available_cores());
+    node.map(Arc::new).map_err(|error| RecoveryError::Thread(io::Error::other(error)))
+}
+
+async fn finish(loader: Loader<'_>) -> Result<Held, RecoveryError> {
     let loaded = loader.finish().await?;
-    let libraries = if let Functions::Kept(sources) = loaded.functions { sources } else { Vec::new() };
-    Ok(Held { shards: loaded.shards, libraries })
+    Ok(Held { shards: loaded.shards, libraries: loaded.functions.sources(), warnings: loaded.warnings })
 }

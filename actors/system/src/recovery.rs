@@ -8,69 +8,34 @@
 //!
 //! `loading` reads the files; records are applied by the same handlers that clients use. A torn tail of the last file is cut by
 //! the rules of `storage::aof::replay` with a warning; damage anywhere else stops the start, with the byte and what to do.
+//! Nothing on the disk changes before all data was read, so the server that wrote a refused folder still starts on it.
 
-use crate::loading::{Functions, Ground, Loaded, Loader, PIECE};
+mod adopt;
+mod strays;
+mod unused;
+
+pub use crate::loading::RecoveryError;
+pub(crate) use crate::loading::disk_error;
+pub(crate) use strays::Strays;
+
+use crate::loading::{Functions, Loaded, Loader, PIECE};
 use crate::node::Node;
-use crate::persistence::{Installed, Place, adopt_single_file, adopt_snapshot, install_manifest, write_new};
+use crate::persistence::{Installed, Place, announce_manifest, install_manifest, write_new};
 use crate::replication::fresh_id;
+use adopt::Source;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
 use simurgh_kernel::{random, time};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
-use simurgh_storage::aof::manifest::{BaseFormat, FileKind, Manifest, ManifestFile, manifest_name};
+use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, manifest_name};
+use simurgh_storage::aof::record;
 use simurgh_storage::aof::replay::End;
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::aof::whole::Whole;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-
-/// Why a node does not start.
-#[derive(Debug, thiserror::Error)]
-#[expect(missing_docs, reason = "each variant is its text")]
-pub enum RecoveryError {
-    #[error("{path}: {error}")]
-    Disk { path: String, error: io::Error },
-    #[error("{path}: {error}")]
-    Manifest { path: String, error: simurgh_storage::aof::manifest::ManifestError },
-    #[error("{path}: {error}")]
-    Log { path: String, error: simurgh_storage::aof::replay::ReplayError },
-    #[error("{path}: {error}")]
-    Base { path: String, error: simurgh_storage::rdb::read::ReadError },
-    #[error("{path}: the command '{name}' at byte {offset} is not one that this server can replay")]
-    UnknownCommand { path: String, name: String, offset: u64 },
-    #[error("{path}: the record at byte {offset} was refused: {reply}")]
-    Refused { path: String, offset: u64, reply: String },
-    #[error("{path}: a library of functions does not load: {error}")]
-    Library { path: String, error: String },
-    #[error("there is no snapshot")]
-    NoSnapshot,
-    #[error("a key of it is there already (MERGE would replace it)")]
-    KeyThere,
-    #[error("the snapshot could not be saved: {0}")]
-    Save(String),
-    #[error("{path} was not found although the manifest names it")]
-    Missing { path: String },
-    #[error(
-        "{path} is damaged: it is {} bytes long with the sum {:016x}, but was written with {} and {:016x} (simurgh-whole in \
-         the manifest). Put a good copy of it there",
-        found.bytes, found.sum, written.bytes, written.sum
-    )]
-    NotWhole { path: String, found: Whole, written: Whole },
-    #[error("{path}: the key at byte {offset} is in a database beyond the {databases} that there are (see databases)")]
-    Databases { path: String, offset: u64, databases: usize },
-    #[error("{path}: the key at byte {offset} stands twice in the file")]
-    Repeated { path: String, offset: u64 },
-    #[error("thread: {0}")]
-    Thread(io::Error),
-    #[error("asked to stop while loading")]
-    Stopped,
-}
-
-pub(crate) fn disk_error(path: &str) -> impl FnOnce(io::Error) -> RecoveryError + '_ {
-    move |error| RecoveryError::Disk { path: path.to_owned(), error }
-}
 
 /// The log, ready to go on.
 pub(crate) struct Recovered {
@@ -135,38 +100,62 @@ pub(crate) fn stream_after(origin: Option<(ReplicationId, u64)>) -> Lineage {
 
 /// Loads the keyspace and opens the log.
 pub(crate) async fn recover(node: &Arc<Node>, shards: &mut Vec<Shard>) -> Result<Recovered, RecoveryError> {
-    let config = node.configuration.current();
-    let folder = config.config.append_dir_name.clone();
-    let prefix = config.config.append_file_name.clone();
-    let manifest_path = format!("{folder}/{}", manifest_name(&prefix));
-    let disk = node.disk.as_ref();
-    disk.create_directory(&folder).await.map_err(disk_error(&folder))?;
-    let mut manifest = match disk.read(&manifest_path).await {
-        Ok(bytes) => {
-            Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path: manifest_path.clone(), error })?
-        }
-        Err(error) if error.kind() == io::ErrorKind::NotFound => Manifest::default(),
-        Err(error) => return Err(disk_error(&manifest_path)(error)),
-    };
-    let place = Place { folder: folder.clone(), prefix: prefix.clone() };
-    adopt_single_file(disk, &place, &mut manifest).await?;
-    if manifest.data_files().next().is_none() {
-        adopt_snapshot(disk, &place, &config.config.db_file_name, &mut manifest).await?;
-    }
-    let total = bytes_of(disk, &folder, manifest.data_files()).await?;
+    let (live, disk, place) = (node.configuration.current(), node.disk.as_ref(), Place::of(node));
+    let snapshot = &live.config.db_file_name;
+    let mut manifest = read_manifest(disk, &place).await?;
+    let strays = Strays::find(disk, &place, &manifest).await?;
+    let folder = format!("{}/{}", String::from_utf8_lossy(&live.config.dir).trim_end_matches('/'), place.folder);
+    strays.check(&manifest, folder)?;
+    let source = Source::find(disk, &place, snapshot, &mut manifest).await?;
+    let path_of = |name: &str| source.path(&place, name);
+    let total = bytes_of(disk, manifest.data_files(), path_of).await?;
     node.loading.total_bytes.store(total, Ordering::Relaxed);
-    let watched = (&node.loading, &node.shutdown);
-    let mut loader = Loader::start(&Ground::of(node), &node.disk, watched, &folder, std::mem::take(shards)).await?;
-    loader.functions = Functions::of(node);
-    for file in manifest.data_files() {
-        // The single file of an old log may be torn at its end; a base that was written as a whole may not.
-        let may_be_torn = file.kind == FileKind::Increment || file.whole.is_none();
-        loader.load(file, may_be_torn && manifest.data_files().last() == Some(file)).await?;
+    let mut loader = Loader::start(node, std::mem::take(shards)).await?;
+    match (&source, manifest.base()) {
+        (Source::Snapshot(path), Some(base)) => loader.load(path.clone(), base, false).await?,
+        _ => loader.load_all(&manifest, path_of).await?,
     }
-    let Loaded { shards: loaded, sealer, end, functions, origin } = loader.finish().await?;
+    let Loaded { shards: loaded, sealer, end, functions, origin, whole, .. } = loader.finish().await?;
     *shards = loaded;
     functions.install();
+
+    disk.create_directory(&place.folder).await.map_err(disk_error(&place.folder))?;
+    strays.set_aside(disk, &place).await?;
+    if let (Some(end), Some(last)) = (&end, manifest.data_files().last()) {
+        cut(disk, &path_of(&last.name), end).await?;
+    }
+    source.adopt(disk, &place, &mut manifest, whole).await?;
+    unused::beside_log(disk, &place, snapshot, &manifest, sealer.map(|sealer| sealer.position())).await?;
+    if end.is_some_and(|end| end.has_timestamps) {
+        node.log.continue_timestamps();
+    }
     open(node, manifest, &place, Found { sealer, end, origin }).await
+}
+
+/// The manifest on the disk, or one without files.
+async fn read_manifest(disk: &dyn Disk, place: &Place) -> Result<Manifest, RecoveryError> {
+    let path = place.path(&manifest_name(&place.prefix));
+    match disk.read(&path).await {
+        Ok(bytes) => Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error }),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Manifest::default()),
+        Err(error) => Err(disk_error(&path)(error)),
+    }
+}
+
+/// Cuts a torn write or unused room off the last file.
+async fn cut(disk: &dyn Disk, path: &str, end: &End) -> Result<(), RecoveryError> {
+    if let Some(cut) = &end.cut {
+        reached(Point::TornTail);
+        tracing::warn!(
+            file = %path, offset = cut.offset, dropped = cut.dropped, reason = %cut.reason,
+            "the end of the append-only file was cut: a write had not finished when the server stopped"
+        );
+    }
+    if Some(end.keep) < length_of(disk, path).await? && !has(Mistake::TailKept) {
+        let too_far = u64::from(has(Mistake::TailCutTooFar));
+        disk.truncate(path, end.keep.saturating_sub(too_far)).await.map_err(disk_error(path))?;
+    }
+    Ok(())
 }
 
 /// What a snapshot has beside the keys.
@@ -184,17 +173,16 @@ pub(crate) async fn load_snapshot(
     functions: Functions,
 ) -> Result<Option<Beside>, RecoveryError> {
     let path = node.configuration.current().config.db_file_name.clone();
-    let length = match node.disk.length(&path).await {
-        Ok(length) => length,
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
-        Err(error) => return Err(disk_error(&path)(error)),
-    };
+    let length = length_of(node.disk.as_ref(), &path).await?;
+    if node.loading.is_loading.load(Ordering::Acquire) {
+        unused::beside_snapshot(node.disk.as_ref(), &Place::of(node), length.map(|_| path.as_str())).await;
+    }
+    let Some(length) = length else { return Ok(None) };
     tracing::info!(file = %path, bytes = length, "reading");
     node.loading.total_bytes.store(length, Ordering::Relaxed);
     node.loading.keys_loaded.store(0, Ordering::Relaxed);
     node.loading.keys_expired.store(0, Ordering::Relaxed);
-    let watched = (&node.loading, &node.shutdown);
-    let mut loader = Loader::start(&Ground::of(node), &node.disk, watched, "", std::mem::take(shards)).await?;
+    let mut loader = Loader::start(node, std::mem::take(shards)).await?;
     loader.functions = functions;
     loader.expired_before_ms = Some(time::wall_ms());
     loader.load_rdb(&path, length).await?;
@@ -206,25 +194,50 @@ pub(crate) async fn load_snapshot(
 /// The length of files of the log together; those that are missing are found when they are loaded.
 async fn bytes_of(
     disk: &dyn Disk,
-    folder: &str,
     files: impl Iterator<Item = &ManifestFile>,
+    path_of: impl Fn(&str) -> String,
 ) -> Result<u64, RecoveryError> {
     let mut bytes = 0;
     for file in files {
-        let path = format!("{folder}/{}", file.name);
-        bytes += match disk.length(&path).await {
-            Ok(length) => length,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
-            Err(error) => return Err(disk_error(&path)(error)),
-        };
+        bytes += length_of(disk, &path_of(&file.name)).await?.unwrap_or(0);
     }
     Ok(bytes)
+}
+
+/// The length of a file, if it exists.
+async fn length_of(disk: &dyn Disk, path: &str) -> Result<Option<u64>, RecoveryError> {
+    match disk.length(path).await {
+        Ok(length) => Ok(Some(length)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(disk_error(path)(error)),
+    }
+}
+
+/// Copies at most `limit` bytes of a file into a new one and syncs that; returns length and sum of the copy.
+pub(crate) async fn copy_file(
+    (source, from): (&dyn Disk, &str),
+    (target, to): (&dyn Disk, &str),
+    limit: u64,
+) -> Result<Whole, RecoveryError> {
+    let mut file = target.create(to).await.map_err(disk_error(to))?;
+    let mut whole = Whole::default();
+    loop {
+        let wanted = (limit - whole.bytes).min(PIECE as u64) as usize;
+        let piece = source.read_range(from, whole.bytes, wanted).await.map_err(disk_error(from))?;
+        if piece.is_empty() {
+            return append_all(&mut file, piece, to).await.map(|()| whole);
+        }
+        whole.absorb(&piece);
+        let done = file.append(piece, Sync::No).await;
+        done.result.map_err(|failure| disk_error(to)(io::Error::other(failure.to_string())))?;
+    }
 }
 
 /// Opens the last increment for appending, or begins the log when there is none.
 async fn open(node: &Node, mut manifest: Manifest, place: &Place, found: Found) -> Result<Recovered, RecoveryError> {
     let (disk, folder, prefix) = (node.disk.as_ref(), place.folder.as_str(), place.prefix.as_str());
     let (is_continued, end, sealer) = (found.is_continued(), found.end, found.sealer(&manifest));
+    let follows_foreign = found.sealer.is_none() && manifest.increments().len() > 1;
     let lineage = found.lineage(&manifest, sealer.position());
     if let Some(last) = manifest.increments().last() {
         let path = place.path(&last.name);
@@ -233,11 +246,17 @@ async fn open(node: &Node, mut manifest: Manifest, place: &Place, found: Found) 
         if let Some(end) = end.filter(|_| !has(Mistake::Unsettled)) {
             settle(disk, &mut file, &path, &end).await?;
         }
+        if follows_foreign && file.length() == 0 && !has(Mistake::ForeignStartLine) {
+            // A start line at the very front claims to continue the increment before, which may be empty.
+            let mut select = Vec::new();
+            record::encode(&mut select, [&b"SELECT"[..], b"0"]);
+            append_all(&mut file, select, &path).await?;
+        }
         if !is_continued {
             write_start(&mut file, &sealer, &path).await?;
         }
         let earlier = manifest.data_files().filter(|file| file.name != last.name);
-        let earlier_bytes = bytes_of(disk, folder, earlier).await?;
+        let earlier_bytes = bytes_of(disk, earlier, |name| place.path(name)).await?;
         let lineage = go_on_as(disk, place, &mut manifest, lineage).await?;
         return Ok(Recovered { file, sealer, earlier_bytes, manifest, lineage });
     }
@@ -246,15 +265,16 @@ async fn open(node: &Node, mut manifest: Manifest, place: &Place, found: Found) 
         let mut base = manifest.next_base(prefix, format);
         let path = place.path(&base.name);
         base.whole = Some(Whole::of(&bytes));
+        announce_manifest(disk, place).await.map_err(disk_error(folder))?;
         write_new(disk, &path, bytes).await?;
-        manifest.replace_base(base, 1).map_err(|_| RecoveryError::Missing { path })?;
+        manifest.replace_base(base, 1).map_err(|_| RecoveryError::Name { path })?;
     }
-    let earlier_bytes = bytes_of(disk, folder, manifest.data_files()).await?;
+    let earlier_bytes = bytes_of(disk, manifest.data_files(), |name| place.path(name)).await?;
     let increment = manifest.next_increment(prefix, Some(sealer.position()));
     let path = place.path(&increment.name);
     let mut file = disk.create(&path).await.map_err(disk_error(&path))?;
     write_start(&mut file, &sealer, &path).await?;
-    manifest.push_increment(increment).map_err(|_| RecoveryError::Missing { path: path.clone() })?;
+    manifest.push_increment(increment).map_err(|_| RecoveryError::Name { path: path.clone() })?;
     manifest.lineage = Some(lineage.clone());
     match install_manifest(disk, place, &manifest).await {
         Installed::Yes => Ok(Recovered { file, sealer, earlier_bytes, manifest, lineage }),
@@ -279,7 +299,7 @@ async fn go_on_as(
     match install_manifest(disk, place, manifest).await {
         Installed::Yes => Ok(lineage),
         Installed::No(error) => {
-            tracing::warn!(%error, "the log's manifest cannot be written: its stream gets an id for this life alone");
+            tracing::warn!(%error, "the manifest cannot be written: the replication id will change again at the next start");
             let lineage = Lineage { id: fresh_id(), ..lineage };
             manifest.lineage = Some(lineage.clone());
             Ok(lineage)
@@ -324,7 +344,8 @@ async fn write_start(file: &mut LogFile, sealer: &Sealer, path: &str) -> Result<
     append_all(file, start, path).await
 }
 
-async fn append_all(file: &mut LogFile, bytes: Vec<u8>, path: &str) -> Result<(), RecoveryError> {
+/// Appends and syncs.
+pub(crate) async fn append_all(file: &mut LogFile, bytes: Vec<u8>, path: &str) -> Result<(), RecoveryError> {
     file.append(bytes, Sync::Data)
         .await
         .result

@@ -9,7 +9,9 @@ pub enum Before {
     /// No increment: a base does not tell where its log goes on.
     #[default]
     Unknown,
-    /// Increments without seals of ours: if we went on behind them, we began a log.
+    /// An increment without records. It may be one of ours that the disk has emptied, so only position 0 may follow.
+    Empty,
+    /// Another server's increment. Any position may follow: we continue at that server's replication offset.
     Foreign,
     /// Increments of ours, which end here.
     At(Sealer),
@@ -20,7 +22,7 @@ impl Before {
     #[must_use]
     pub fn sealer(self) -> Option<Sealer> {
         match self {
-            Self::Unknown | Self::Foreign => None,
+            Self::Unknown | Self::Empty | Self::Foreign => None,
             Self::At(sealer) => Some(sealer),
         }
     }
@@ -32,21 +34,22 @@ impl Before {
         match (end.sealer, self) {
             (Some(sealer), _) => Self::At(sealer),
             (None, Self::At(sealer)) if end.keep == 0 => Self::At(sealer),
-            (None, Self::Unknown | Self::Foreign | Self::At(_)) => Self::Foreign,
+            (None, _) if end.records == 0 => Self::Empty,
+            (None, _) => Self::Foreign,
         }
     }
 
     /// What is wrong with a file that begins so.
     pub(super) fn misplaces(self, start: &Sealer) -> Option<ReplayError> {
         match self {
-            Self::Foreign if start.position() > 0 => Some(ReplayError::Orphaned { found: start.position() }),
+            Self::Empty if start.position() > 0 => Some(ReplayError::Orphaned { found: start.position() }),
             Self::At(wanted) if wanted != *start => Some(ReplayError::Misplaced {
                 found: start.position(),
                 found_chain: start.chain(),
                 wanted: wanted.position(),
                 wanted_chain: wanted.chain(),
             }),
-            Self::Unknown | Self::Foreign | Self::At(_) => None,
+            Self::Unknown | Self::Empty | Self::Foreign | Self::At(_) => None,
         }
     }
 }

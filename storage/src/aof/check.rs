@@ -4,7 +4,7 @@
 use super::replay::{Before, Cut, Options, Reason, Replay, ReplayError};
 use super::whole::Whole;
 use crate::key_hash::KeyHasher;
-use crate::rdb::read::{ReadError, Reader, is_rdb};
+use crate::rdb::read::{ReadError, Reader, compressor, is_rdb};
 use crate::rdb::value::Loading;
 use simurgh_protocol::config::{Packing, Settings};
 use std::fmt;
@@ -154,7 +154,9 @@ impl Check {
     fn leave_front(&mut self) {
         let Stage::Front(front) = &mut self.stage else { return };
         let front = std::mem::take(front);
-        if is_rdb(&front) {
+        if let Some(name) = compressor(&front) {
+            self.stage = Stage::Failed(ReadError::Compressed(name));
+        } else if is_rdb(&front) {
             let mut reader = Reader::default();
             reader.feed(&front);
             self.stage = Stage::Rdb(Box::new(reader));
@@ -172,6 +174,7 @@ impl Check {
             match reader.next_item(&loading) {
                 Ok(Some(_)) => {}
                 Ok(None) => break,
+                Err(error) if error.is_empty_value() => {}
                 Err(error) => {
                     self.stage = Stage::Failed(error);
                     return;
@@ -236,7 +239,7 @@ fn drain(replay: &mut Replay) -> u64 {
 
 impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "file: {} bytes, {} commands in its log part", self.whole.bytes, self.records)?;
+        writeln!(f, "file: {} bytes, {} commands", self.whole.bytes, self.records)?;
         if self.rdb_bytes > 0 {
             writeln!(f, "RDB part: {} bytes, its checksum fits", self.rdb_bytes)?;
         }
@@ -257,12 +260,12 @@ impl fmt::Display for Report {
             Verdict::Damaged { offset, reason } => {
                 write!(
                     f,
-                    "result: DAMAGED at byte {offset}: {reason}\ngood up to byte {}, --fix would lose {lost} bytes after it",
+                    "result: DAMAGED at byte {offset}: {reason}\ngood up to byte {}, the {lost} bytes after it may hold data",
                     self.keep
                 )
             }
             Verdict::Misplaced(error) => write!(f, "result: MISPLACED: {error}"),
-            Verdict::Rdb(error) => write!(f, "result: DAMAGED: {error}; this cannot be mended by cutting the file"),
+            Verdict::Rdb(error) => write!(f, "result: DAMAGED: {error}; cutting the file would not help"),
         }
     }
 }

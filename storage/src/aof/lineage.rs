@@ -68,6 +68,12 @@ impl Lineage {
         }
     }
 
+    /// Whether the stream `id`, up to `offset`, is this one or a part of its past.
+    #[must_use]
+    pub fn contains(&self, id: &ReplicationId, offset: u64) -> bool {
+        self.id == *id || self.before.as_ref().is_some_and(|(before, end)| before == id && offset < *end)
+    }
+
     /// As words of a manifest.
     pub(super) fn words(&self) -> String {
         let mut words = format!(" simurgh-replid {}", self.id.as_str());

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! What is accepted was asked of Redis 8.2.3, 7.0.15 and Valkey 9.1.2: words come in pairs and in any order, keys in any
-//! case, unknown keys are skipped, names may be quoted, `#` in the first column is a comment, the last line must end too
+//! case, unknown keys are skipped, names may be quoted, `#` in the first column is a comment, every other line must end
 //! and none is longer than 1024 bytes. Stricter than they are: a sequence must be a plain positive number (they read
 //! `1x` as 1 and take `-3`), a type must be one letter, a name must not be empty, `.` or `..`, and no key may come twice.
 //!
@@ -67,6 +67,24 @@ pub struct ManifestFile {
     pub end_offset: Option<u64>,
     /// What it must be, if it was written once and by us.
     pub whole: Option<Whole>,
+}
+
+impl ManifestFile {
+    /// The prefix and the entry that a file's name implies, e.g. increment 3 for `appendonly.aof.3.incr.aof`.
+    pub fn from_name(name: &str) -> Option<(&str, Self)> {
+        let suffixes =
+            [(".base.rdb", FileKind::Base), (".base.aof", FileKind::Base), (".incr.aof", FileKind::Increment)];
+        let (rest, kind) = suffixes.into_iter().find_map(|(suffix, kind)| Some((name.strip_suffix(suffix)?, kind)))?;
+        let (prefix, number) = rest.rsplit_once('.')?;
+        let sequence = take_number(number.as_bytes()).filter(|&number| number > 0)?;
+        Some((prefix, Self { kind, sequence, ..Self::first_base(name) }))
+    }
+
+    /// A file of any name as the first base, e.g. the single file of a server before Redis 7.
+    pub fn first_base(name: &str) -> Self {
+        let (name, kind) = (name.to_owned(), FileKind::Base);
+        Self { name, sequence: 1, kind, start_offset: None, end_offset: None, whole: None }
+    }
 }
 
 /// The files of a data set.
@@ -141,9 +159,12 @@ impl Manifest {
             return Err(ManifestError::Empty);
         }
         let (mut manifest, mut claimed) = (Self::default(), Claims::default());
+        // Ours may hold a name of 255 bytes that are all escaped; its sum vouches for it.
+        let is_ours = memchr::memmem::find(bytes, SUM).is_some();
+        let line_bytes_max = if is_ours { 2 * LINE_BYTES_MAX } else { LINE_BYTES_MAX };
         for (index, line) in bytes.split_inclusive(|&byte| byte == b'\n').enumerate() {
             let number = index + 1;
-            if !line.ends_with(b"\n") || line.len() > LINE_BYTES_MAX {
+            if line.len() > line_bytes_max || !line.ends_with(b"\n") && !line.starts_with(b"#") {
                 return Err(ManifestError::LongLine { line: number });
             }
             if line.starts_with(b"#") {
@@ -178,17 +199,21 @@ impl Manifest {
 
     /// The manifest file's content.
     pub fn format(&self) -> Vec<u8> {
-        let mut out = self.lines();
-        let sum = format!(" simurgh-manifest {:016x}", crc64(0, &out));
+        let mut out = self.spelled(quote_ascii_only);
+        let sum = format!(" simurgh-manifest {:016x}", crc64(0, &self.lines()));
         add_to_first_line(&mut out, sum);
         out
     }
 
-    /// The same without the checksum of it.
+    /// The lines that the checksum covers, with names escaped as Redis escapes them.
     pub fn lines(&self) -> Vec<u8> {
+        self.spelled(quote)
+    }
+
+    fn spelled(&self, quote: fn(&[u8]) -> Vec<u8>) -> Vec<u8> {
         let mut out = Vec::new();
         for file in self.base.iter().chain(&self.history).chain(&self.increments) {
-            format_line(&mut out, file);
+            format_line(&mut out, file, quote);
         }
         if let Some(lineage) = &self.lineage {
             add_to_first_line(&mut out, lineage.words());
@@ -216,6 +241,18 @@ impl Manifest {
         self.base.iter().chain(&self.increments)
     }
 
+    /// Whether a line names this file, as data or as history.
+    pub fn names(&self, name: &str) -> bool {
+        self.data_files().chain(&self.history).any(|file| file.name == name)
+    }
+
+    /// How many bytes are missing before the position of an orderly stop, if the files end at `position` by their seals.
+    /// Only our `endoffset` counts bytes of the files: Redis writes a replication offset there.
+    pub fn missing_bytes(&self, position: Option<u64>) -> Option<u64> {
+        let last = self.increments.last().filter(|_| self.lineage.is_some())?;
+        last.end_offset?.checked_sub(position.or(last.start_offset).unwrap_or(0)).filter(|&bytes| bytes > 0)
+    }
+
     /// The next base of the data set called `prefix` (`appendfilename`), not yet part of it.
     pub fn next_base(&self, prefix: &str, format: BaseFormat) -> ManifestFile {
         let sequence = self.base.as_ref().map_or(0, |base| base.sequence) + 1;
@@ -229,7 +266,9 @@ impl Manifest {
 
     /// The next increment of the data set called `prefix`, not yet part of it.
     pub fn next_increment(&self, prefix: &str, start_offset: Option<u64>) -> ManifestFile {
-        let sequence = self.increments.last().map_or(0, |last| last.sequence) + 1;
+        // History is deleted by name, so its numbers are not free yet.
+        let replaced = self.history.iter().filter(|file| file.name.ends_with(".incr.aof"));
+        let sequence = replaced.chain(&self.increments).map(|file| file.sequence).max().unwrap_or(0) + 1;
         let name = format!("{prefix}.{sequence}.incr.aof");
         ManifestFile { name, sequence, kind: FileKind::Increment, start_offset, end_offset: None, whole: None }
     }
@@ -259,7 +298,9 @@ impl Manifest {
 
     /// Forgets the history; returns what to delete once this manifest is on the disk.
     pub fn take_history(&mut self) -> Vec<ManifestFile> {
-        std::mem::take(&mut self.history)
+        let mut history = std::mem::take(&mut self.history);
+        history.retain(|file| !self.names(&file.name));
+        history
     }
 }
 
@@ -371,7 +412,18 @@ fn take_kind(word: &[u8]) -> Result<FileKind, LineFault> {
     }
 }
 
-fn format_line(out: &mut Vec<u8>, file: &ManifestFile) {
+/// Quotes a name and leaves letters beyond ASCII as they are: escaped, a long name would not fit the line that Redis reads.
+fn quote_ascii_only(name: &[u8]) -> Vec<u8> {
+    let mut out = vec![b'"'];
+    for run in name.chunk_by(|one, next| one.is_ascii() == next.is_ascii()) {
+        let quoted = quote(run);
+        out.extend_from_slice(if run.is_ascii() { &quoted[1..quoted.len() - 1] } else { run });
+    }
+    out.push(b'"');
+    out
+}
+
+fn format_line(out: &mut Vec<u8>, file: &ManifestFile, quote: fn(&[u8]) -> Vec<u8>) {
     out.extend_from_slice(b"file ");
     let plain = file.name.bytes().all(|byte| byte.is_ascii_graphic() && byte != b'"' && byte != b'\'');
     if plain {

@@ -14,6 +14,7 @@ pub mod lineage;
 pub mod manifest;
 pub mod record;
 pub mod replay;
+mod role;
 pub mod room;
 pub mod seal;
 mod tail;

@@ -15,13 +15,13 @@ use simurgh_protocol::resp::{Range, encode_command};
 pub struct Limits {
     /// Most arguments of one record.
     pub arguments_max: usize,
-    /// Most bytes of one argument (`proto-max-bulk-len` bounds what can have been written).
+    /// Most bytes of one argument. Independent of `proto-max-bulk-len`, which may have been lowered since.
     pub argument_bytes_max: usize,
 }
 
 impl Default for Limits {
     fn default() -> Self {
-        Self { arguments_max: i32::MAX as usize, argument_bytes_max: 512 * 1024 * 1024 }
+        Self { arguments_max: i32::MAX as usize, argument_bytes_max: crate::LENGTH_MAX }
     }
 }
 

@@ -32,8 +32,9 @@
 
 pub use super::before::Before;
 use super::record::{self, Limits, Parsed};
+use super::role::Role;
 use super::room::RoomLine;
-use super::seal::{self, Annotation, LINE_BYTES_MAX, Seal, Sealer};
+use super::seal::{self, Annotation, Line, Seal, Sealer};
 use super::tail::SealSearch;
 pub use super::verdict::{Cut, End, Reason, ReplayError};
 use simurgh_protocol::resp::{Args, Range};
@@ -111,6 +112,7 @@ pub struct Replay {
     marks: Vec<(u64, u64)>,
     /// The last seal says that everything before it was synced.
     is_vouched: bool,
+    has_timestamps: bool,
     damage: Option<Damage>,
     misplaced: Option<ReplayError>,
     finished: bool,
@@ -194,6 +196,7 @@ impl Replay {
             seal_count: 0,
             marks: Vec::new(),
             is_vouched: false,
+            has_timestamps: false,
             damage: None,
             misplaced: None,
             finished: false,
@@ -279,6 +282,8 @@ impl Replay {
         let arguments = Args::new(&self.buffer[self.scan..], &self.held.ranges[ranges_before..]);
         let role = Role::of(&arguments);
         let wrong = match role {
+            // Old versions of Redis nested the MULTI of a script in that of its client. Redis ignores the surplus ones.
+            Role::Multi | Role::Exec if self.seals.is_none() => None,
             Role::Multi if self.transaction.is_some() => Some(Reason::NestedMulti),
             Role::Exec if self.transaction.is_none() => Some(Reason::ExecWithoutMulti),
             Role::Select(None) => Some(Reason::Select),
@@ -289,7 +294,7 @@ impl Replay {
         }
         self.scan += length;
         match role {
-            Role::Multi => self.transaction = Some(offset),
+            Role::Multi => self.transaction = self.transaction.or(Some(offset)),
             Role::Exec => self.transaction = None,
             Role::Select(database) => self.database = database.unwrap_or(self.database),
             Role::Command => {
@@ -322,18 +327,17 @@ impl Replay {
 
     fn step_annotation(&mut self) -> Step {
         let rest = &self.buffer[self.scan..];
-        let window = &rest[..rest.len().min(LINE_BYTES_MAX)];
-        let Some(line_feed) = memchr::memchr(b'\n', window) else {
-            if window.len() < LINE_BYTES_MAX {
-                return Step::Starved;
+        let line = match seal::first_line(rest, self.seals.is_some()) {
+            Line::Whole(line) => line,
+            Line::Unfinished => return Step::Starved,
+            Line::Endless { damaged_at } => {
+                self.damage_at(self.scan + damaged_at, Reason::LongLine);
+                return Step::Advanced;
             }
-            let at = memchr::memchr(0, window).unwrap_or(0);
-            self.damage_at(self.scan + at, Reason::LongLine);
-            return Step::Advanced;
         };
-        let line = &rest[..=line_feed];
         let end = self.scan + line.len();
         let annotation = seal::parse(line);
+        self.has_timestamps |= annotation == Annotation::Timestamp;
         if let Annotation::Room(kind) = annotation {
             self.take_room(kind, end);
             return Step::Advanced;
@@ -464,29 +468,6 @@ impl Replay {
             self.buffer_offset = needed;
             self.scan -= done;
             self.look_again = self.look_again.saturating_sub(done);
-        }
-    }
-}
-
-/// What a record is to the structure of the log.
-enum Role {
-    Multi,
-    Exec,
-    Select(Option<u32>),
-    Command,
-}
-
-impl Role {
-    fn of(arguments: &Args<'_>) -> Self {
-        let name = arguments.get(0).unwrap_or_default();
-        match arguments.len() {
-            1 if name.eq_ignore_ascii_case(b"MULTI") => Self::Multi,
-            1 if name.eq_ignore_ascii_case(b"EXEC") => Self::Exec,
-            2 if name.eq_ignore_ascii_case(b"SELECT") => {
-                let number = arguments.get(1).filter(|word| word.iter().all(u8::is_ascii_digit));
-                Self::Select(number.and_then(|word| std::str::from_utf8(word).ok()?.parse().ok()))
-            }
-            _ => Self::Command,
         }
     }
 }

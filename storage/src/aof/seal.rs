@@ -16,13 +16,14 @@
 //!   lie beyond it, so it tells what a power loss may have done from what it cannot (see `replay.rs`).
 //! * `check`: the low half of the CRC-64 of the line before it, 8 hex digits, so a seal can be believed on its own.
 //!
-//! Two lines are never confused with a record, never stand inside MULTI ... EXEC, and stay below the 128 bytes that
-//! Redis reads at once.
+//! Neither line stands inside MULTI ... EXEC. The `1` in the start line is the version of this format.
 
 use super::room::{self, RoomLine};
 use crate::rdb::crc64::crc64;
 
-/// Longest annotation line, CR LF included: Redis reads lines into a buffer of 128 bytes with a NUL at its end.
+/// Longest annotation of another program, CR LF included: Redis and Valkey read as many bytes.
+pub const FOREIGN_LINE_BYTES_MAX: usize = 1023;
+/// Longest annotation of ours, CR LF included.
 pub const LINE_BYTES_MAX: usize = 127;
 
 /// The timestamp that ends timestamps: the records after it were written with `aof-timestamp-enabled no`.
@@ -144,6 +145,27 @@ pub enum Annotation {
     Damaged,
     /// Something that a later version or another server wrote.
     Unknown,
+}
+
+/// The annotation at the front of some bytes.
+pub(super) enum Line<'a> {
+    Whole(&'a [u8]),
+    Unfinished,
+    Endless { damaged_at: usize },
+}
+
+/// Finds the end of the annotation that `bytes` begin with. Only another program's may be long, and then without zeros: those
+/// are sectors that were never written.
+pub(super) fn first_line(bytes: &[u8], is_ours: bool) -> Line<'_> {
+    let limit = if is_ours { LINE_BYTES_MAX } else { FOREIGN_LINE_BYTES_MAX };
+    let window = &bytes[..bytes.len().min(limit)];
+    let line = memchr::memchr(b'\n', window).map(|line_feed| &window[..=line_feed]);
+    match (line, memchr::memchr(0, line.unwrap_or(window))) {
+        (Some(line), zero) if zero.is_none() || line.len() <= LINE_BYTES_MAX => Line::Whole(line),
+        (None, Some(_)) if window.len() < LINE_BYTES_MAX => Line::Unfinished,
+        (None, None) if window.len() < limit => Line::Unfinished,
+        (_, zero) => Line::Endless { damaged_at: zero.unwrap_or(0) },
+    }
 }
 
 /// Reads one annotation line, its line end included.

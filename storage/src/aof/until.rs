@@ -4,7 +4,8 @@
 //! Cuts lie between records, never within a transaction.
 
 use super::record::{self, Fault, Limits, Parsed};
-use super::seal::{self, Annotation, LINE_BYTES_MAX, Sealer};
+use super::role::Role;
+use super::seal::{self, Annotation, Line, Sealer, TIME_UNKNOWN};
 use simurgh_protocol::resp::{Args, Range};
 
 /// A moment.
@@ -62,8 +63,13 @@ pub struct Finder {
     in_transaction: bool,
     /// The end of the last whole record or transaction.
     place: Place,
-    /// The second of the last annotation.
-    second: Option<u64>,
+    /// Whether the records that come next belong to the last timestamp.
+    is_timed: bool,
+    /// Whether no record has come since the last timestamp.
+    follows_timestamp: bool,
+    /// Whether something so far may have been written after the wanted second.
+    may_be_later: bool,
+    database: Option<u32>,
     ranges: Vec<Range>,
     is_found: bool,
 }
@@ -79,16 +85,26 @@ impl Finder {
             scan: 0,
             in_transaction: false,
             place: Place { keep: offset, sealer: None, from: offset },
-            second: None,
+            is_timed: false,
+            follows_timestamp: false,
+            may_be_later: false,
+            database: None,
             ranges: Vec::new(),
             is_found: false,
         }
     }
 
-    /// The second of the last annotation that was seen: none where the log has none.
+    /// The same search, after files of which [`Finder::may_be_later`] says this.
     #[must_use]
-    pub fn second(&self) -> Option<u64> {
-        self.second
+    pub fn after(self, may_be_later: bool) -> Self {
+        Self { may_be_later, ..self }
+    }
+
+    /// Whether data before the place may be from after the wanted second: it has no timestamp, and none that is early enough
+    /// follows it.
+    #[must_use]
+    pub fn may_be_later(&self) -> bool {
+        self.may_be_later
     }
 
     /// The end of the last whole record or transaction so far; after the last piece, of the file.
@@ -114,11 +130,11 @@ impl Finder {
         match rest.first() {
             None => return Ok(false),
             Some(b'#') => {
-                let window = &rest[..rest.len().min(LINE_BYTES_MAX)];
-                let Some(line_feed) = memchr::memchr(b'\n', window) else {
-                    return if rest.len() < LINE_BYTES_MAX { Ok(false) } else { Err(UntilError::Line(offset)) };
-                };
-                self.take_annotation(line_feed + 1);
+                match seal::first_line(rest, false) {
+                    Line::Whole(line) => self.take_annotation(line.len()),
+                    Line::Unfinished => return Ok(false),
+                    Line::Endless { .. } => return Err(UntilError::Line(offset)),
+                }
                 return Ok(true);
             }
             Some(_) => {}
@@ -128,14 +144,25 @@ impl Finder {
             Parsed::Incomplete { .. } => Ok(false),
             Parsed::Malformed { offset: at, fault } => Err(UntilError::Damaged { offset: offset + at as u64, fault }),
             Parsed::Complete { length } => {
-                let args = Args::new(rest, &self.ranges);
-                match args.len() {
-                    1 if args.is(0, "MULTI") => self.in_transaction = true,
-                    1 if args.is(0, "EXEC") => self.in_transaction = false,
-                    _ => {}
-                }
+                self.take_record(&Role::of(&Args::new(rest, &self.ranges)));
                 self.advance(length);
                 Ok(true)
+            }
+        }
+    }
+
+    fn take_record(&mut self, role: &Role) {
+        match *role {
+            Role::Multi => self.in_transaction = true,
+            Role::Exec => self.in_transaction = false,
+            Role::Select(database) => {
+                // Only a server that has just started selects the same database again. With timestamps on, it writes one first.
+                self.is_timed &= database != self.database || self.follows_timestamp;
+                self.database = database;
+            }
+            Role::Command => {
+                self.may_be_later |= !self.is_timed;
+                self.follows_timestamp = false;
             }
         }
     }
@@ -146,11 +173,14 @@ impl Finder {
             Annotation::Start(sealer) => self.stand_at(sealer, length),
             Annotation::Seal(seal) => self.stand_at(Sealer::new(seal.position, seal.chain), length),
             Annotation::Timestamp => {
-                let second = seal::second_of(line);
-                self.second = second.or(self.second);
+                let second = seal::second_of(line).filter(|&second| second != TIME_UNKNOWN);
+                (self.is_timed, self.follows_timestamp) = (second.is_some(), true);
                 match (self.until, second) {
                     (Until::Second(until), Some(second)) if second > until => self.is_found = true,
-                    _ => self.advance(length),
+                    _ => {
+                        self.may_be_later &= !self.is_timed;
+                        self.advance(length);
+                    }
                 }
             }
             Annotation::Damaged | Annotation::Unknown | Annotation::Room(_) => self.advance(length),
@@ -251,10 +281,10 @@ mod tests {
         );
         let mut finder = Finder::new(Until::Position(0), 0);
         assert_eq!(finder.feed(b"*1\r\n$4\r\nPING\r\n"), Ok(None));
-        assert_eq!((finder.place().position(), finder.second()), (None, None));
-        assert_eq!(Finder::new(Until::Second(5), 0).feed(&[b'#'; 200]), Err(UntilError::Line(0)));
+        assert_eq!((finder.place().position(), finder.may_be_later()), (None, true));
+        assert_eq!(Finder::new(Until::Second(5), 0).feed(&[b'#'; 1023]), Err(UntilError::Line(0)));
         // However much comes at once.
-        let long = [&[b'#'; 200][..], b"\n"].concat();
+        let long = [&[b'#'; 1023][..], b"\n"].concat();
         assert_eq!(Finder::new(Until::Second(5), 0).feed(&long), Err(UntilError::Line(0)));
     }
 }

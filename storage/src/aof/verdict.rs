@@ -55,8 +55,8 @@ pub enum Reason {
 pub enum ReplayError {
     /// Damage that a torn write does not explain.
     #[error(
-        "damaged append-only file at byte {offset}: {reason}. Make a backup of the file, then look at it with \
-         `simurgh check-aof <file>`; with --fix it is cut to its first {keep} bytes and what follows is lost"
+        "damaged append-only file at byte {offset}: {reason}. Its first {keep} bytes are good, and data may follow the \
+         damage. Restore the file from a backup, or examine it with `simurgh check-aof`"
     )]
     Damaged {
         /// Where.
@@ -81,8 +81,8 @@ pub enum ReplayError {
     },
     /// A file that does not follow the one before it.
     #[error(
-        "the append-only file continues a log at position {found} with chain {found_chain:016x}, but the files before \
-         it end at {wanted} with {wanted_chain:016x}: a file is missing, swapped or from another log"
+        "the file begins at position {found} with chain {found_chain:016x}, but the files before it end at {wanted} with \
+         {wanted_chain:016x}: a file is missing, swapped or from another server. Restore the whole folder from one backup"
     )]
     Misplaced {
         /// Position in its start line.
@@ -94,10 +94,10 @@ pub enum ReplayError {
         /// Chain at the end of the files before.
         wanted_chain: u64,
     },
-    /// A file that goes on from somewhere, behind one that has no seals.
+    /// A file that goes on from somewhere, behind an empty one.
     #[error(
-        "the append-only file continues a log at position {found}, but the file before it is none of that log: it is empty, \
-         swapped or from another server"
+        "the file begins at position {found}, but the increment before it is empty: its records are lost. Restore it from \
+         a backup; if it never had any, remove it and run `simurgh rebuild-manifest` on the folder"
     )]
     Orphaned {
         /// Position in its start line.
@@ -147,4 +147,6 @@ pub struct End {
     pub records: u64,
     /// Seals that fit.
     pub seals: u64,
+    /// Whether a timestamp annotation was read.
+    pub has_timestamps: bool,
 }

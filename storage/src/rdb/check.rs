@@ -2,7 +2,7 @@
 
 use super::kind::type_name;
 use super::read::{Item, RawItem, ReadError, Reader};
-use super::value::Loading;
+use super::value::{Loading, kind};
 use crate::key_hash::KeyHasher;
 use simurgh_protocol::config::{Packing, Settings};
 use std::collections::{BTreeMap, BTreeSet};
@@ -141,7 +141,11 @@ impl Report {
             RawItem::Key(raw) => {
                 self.last_key = Some((shown(&raw.key), raw.offset));
                 let (kind, database, expire_at_ms) = (raw.kind, raw.database, raw.expire_at_ms);
-                raw.build(loading)?;
+                match raw.build(loading) {
+                    Err(error) if error.is_empty_value() => return Ok(()),
+                    built => built?,
+                };
+                let kind = if kind == kind::HASH_METADATA_EARLY { kind::HASH_METADATA } else { kind };
                 *self.types.entry(type_name(kind).unwrap_or("value")).or_default() += 1;
                 *self.databases.entry(database).or_default() += 1;
                 self.expires += u64::from(expire_at_ms.is_some());

@@ -10,7 +10,7 @@
 
 use super::crc64::crc64;
 use super::cursor::Cursor;
-use super::value::{Loaded, Loading, Refusal, kind_of, read_value, version_of, write_value};
+use super::value::{Loaded, Loading, Refusal, kind_in, kind_of, read_value, refusal_of, version_of, write_value};
 use super::{REDIS_VERSION_MAX, VALKEY_VERSIONS};
 use crate::entry::EntryRef;
 
@@ -62,16 +62,16 @@ pub fn dump_loaded(out: &mut Vec<u8>, value: Loaded<'_>) {
 
 /// Checks version and sum; returns type and value without the footer.
 pub fn verify(payload: &[u8]) -> Result<&[u8], DumpError> {
-    verify_trusting(payload, Trust::default())
+    verify_trusting(payload, Trust::default()).map(|(body, _)| body)
 }
 
-fn verify_trusting(payload: &[u8], trust: Trust) -> Result<&[u8], DumpError> {
+fn verify_trusting(payload: &[u8], trust: Trust) -> Result<(&[u8], u16), DumpError> {
     let (summed, sum) = payload.split_last_chunk::<8>().ok_or(DumpError::VersionOrChecksum)?;
     let (body, version) = summed.split_last_chunk::<2>().ok_or(DumpError::VersionOrChecksum)?;
     let version = u16::from_le_bytes(*version);
     let is_known = trust.any_version || version <= REDIS_VERSION_MAX || VALKEY_VERSIONS.contains(&version);
     let is_whole = trust.any_sum || u64::from_le_bytes(*sum) == crc64(0, summed);
-    if is_known && is_whole { Ok(body) } else { Err(DumpError::VersionOrChecksum) }
+    if is_known && is_whole { Ok((body, version)) } else { Err(DumpError::VersionOrChecksum) }
 }
 
 /// Checks a payload and reads its value.
@@ -81,10 +81,12 @@ pub fn restore<'a>(payload: &'a [u8], loading: &Loading<'_>) -> Result<Loaded<'a
 
 /// The same, without all checks.
 pub fn restore_trusting<'a>(payload: &'a [u8], trust: Trust, loading: &Loading<'_>) -> Result<Loaded<'a>, DumpError> {
-    let mut cursor = Cursor::new(verify_trusting(payload, trust)?);
+    let (body, version) = verify_trusting(payload, trust)?;
+    let mut cursor = Cursor::new(body);
     let kind = cursor.byte().map_err(|_| DumpError::Format)?;
     // Bytes after the value are ignored, as there.
-    read_value(kind, &mut cursor, loading).map_err(|refusal| match refusal {
+    let value = refusal_of(kind).map_or_else(|| read_value(kind_in(kind, version), &mut cursor, loading), Err);
+    value.map_err(|refusal| match refusal {
         Refusal::Fault(_) | Refusal::Unknown(_) => DumpError::Format,
         Refusal::Unsupported(name) => DumpError::Unsupported(name),
         Refusal::Module(_) => DumpError::Unsupported("module value"),

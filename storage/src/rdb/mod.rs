@@ -13,6 +13,7 @@ pub mod check;
 pub mod crc64;
 pub mod cursor;
 pub mod dump;
+pub mod front;
 pub mod functions;
 pub mod kind;
 pub mod length;

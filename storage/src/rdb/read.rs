@@ -14,7 +14,7 @@ use super::length::read_length;
 use super::module::{self, ModuleType};
 use super::skip::skip_value;
 use super::string::read_string;
-use super::value::{Loaded, Loading, Refusal, kind, read_value, refusal_of};
+use super::value::{Loaded, Loading, Refusal, kind, kind_in, read_value, refusal_of};
 use super::write::Access;
 use super::{REDIS_VERSION_MAX, VALKEY_VERSIONS, opcode};
 use std::borrow::Cow;
@@ -27,6 +27,19 @@ const FIRST_VERSION_WITH_SUM: u16 = 5;
 /// Whether a file that begins with `front` is an RDB file (or an AOF file with one at its front), as far as can be told.
 pub fn is_rdb(front: &[u8]) -> bool {
     front.starts_with(b"REDIS") || front.starts_with(b"VALKEY")
+}
+
+/// The program that compressed a file that begins with `front`, if one did.
+pub fn compressor(front: &[u8]) -> Option<&'static str> {
+    const SIGNATURES: [(&[u8], &str); 6] = [
+        (b"\x1f\x8b\x08", "gzip"),
+        (b"\x28\xb5\x2f\xfd", "zstd"),
+        (b"\xfd7zXZ", "xz"),
+        (b"BZh", "bzip2"),
+        (b"\x04\x22\x4d\x18", "lz4"),
+        (b"PK\x03\x04", "zip"),
+    ];
+    SIGNATURES.into_iter().find(|(signature, _)| front.starts_with(signature)).map(|(_, name)| name)
 }
 
 /// One entry of a file.
@@ -127,8 +140,11 @@ impl<'a> RawKey<'a> {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum ReadError {
     /// Neither REDIS nor VALKEY and a number.
-    #[error("not an RDB file: wrong signature")]
+    #[error("not an RDB file: it begins with neither REDIS nor VALKEY and a version")]
     Signature,
+    /// Compressed as a whole, by this program.
+    #[error("the file is compressed with {0}: unpack it first")]
+    Compressed(&'static str),
     /// Written by a newer server.
     #[error("can't handle RDB format version {0}")]
     Version(u16),
@@ -175,6 +191,13 @@ pub enum ReadError {
     /// The file ends before its end marker.
     #[error("unexpected end of the RDB file within the entry at byte {0}")]
     Truncated(u64),
+}
+
+impl ReadError {
+    /// Whether a value is a collection without elements. Old versions of Redis wrote those; the key is skipped.
+    pub fn is_empty_value(&self) -> bool {
+        matches!(self, Self::Damaged { fault: Fault::Empty, .. })
+    }
 }
 
 /// The reader of one file.
@@ -385,6 +408,7 @@ impl State {
         if let Some(refusal) = refusal_of(kind) {
             return Err(refusal);
         }
+        let kind = kind_in(kind, self.version.unwrap_or(0));
         let key = read_string(cursor, bytes_max)?;
         let mut end = cursor.clone();
         skip_value(kind, &mut end, bytes_max)?;
@@ -421,7 +445,7 @@ fn read_header(header: &[u8], any_version: bool) -> Result<u16, ReadError> {
     let (digits, known) = match (header.strip_prefix(b"REDIS"), header.strip_prefix(b"VALKEY")) {
         (Some(digits), _) => (digits, 1..=REDIS_VERSION_MAX),
         (None, Some(digits)) => (digits, VALKEY_VERSIONS),
-        (None, None) => return Err(ReadError::Signature),
+        (None, None) => return Err(compressor(header).map_or(ReadError::Signature, ReadError::Compressed)),
     };
     let plain = digits.iter().all(u8::is_ascii_digit);
     let version = std::str::from_utf8(digits).ok().filter(|_| plain).and_then(|digits| digits.parse().ok());

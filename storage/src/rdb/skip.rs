@@ -48,8 +48,8 @@ pub(super) fn skip_value(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) ->
             string(cursor)?;
             cursor.take(8).map(|_| ())
         }),
-        kind::HASH_METADATA => {
-            cursor.take(8)?;
+        kind::HASH_METADATA | kind::HASH_METADATA_EARLY => {
+            cursor.take(if kind == kind::HASH_METADATA { 8 } else { 0 })?;
             repeat(cursor, |cursor| {
                 read_length(cursor)?;
                 string(cursor)?;

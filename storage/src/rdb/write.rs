@@ -105,6 +105,16 @@ impl Writer {
         self.append(out, |out| write_key(out, entry, access, false));
     }
 
+    /// A key as Redis 5 and 6 read it. Writes nothing and returns false for a hash with expiring fields.
+    #[must_use]
+    pub fn key_of_version_9(&mut self, out: &mut Vec<u8>, entry: EntryRef<'_>) -> bool {
+        let Some(kind) = value::version_9::kind_of(entry) else { return false };
+        self.append(out, |out| {
+            value::version_9::write(&mut write_head(out, entry, kind, Access::Unknown, false), entry)
+        });
+        true
+    }
+
     /// A key with a value that was read elsewhere.
     pub fn value(
         &mut self,
@@ -145,18 +155,18 @@ impl Writer {
 
 /// Appends a key with its value, which is part of no sum yet.
 pub fn write_key(out: &mut Vec<u8>, entry: EntryRef<'_>, access: Access, compresses: bool) {
-    write_value_to(&mut write_head(out, entry, access, compresses), entry);
+    write_value_to(&mut write_head(out, entry, kind_of(entry), access, compresses), entry);
 }
 
 /// Appends a key with what stands before the elements of its collection, which are written by themselves.
 pub(crate) fn write_front(out: &mut Vec<u8>, entry: EntryRef<'_>, access: Access) {
-    let mut out = write_head(out, entry, access, false);
+    let mut out = write_head(out, entry, kind_of(entry), access, false);
     if let Some(collection) = entry.collection() {
         value::write_front(&mut out, &collection);
     }
 }
 
-fn write_head<'a>(out: &'a mut Vec<u8>, entry: EntryRef<'_>, access: Access, compresses: bool) -> Sink<'a> {
+fn write_head<'a>(out: &'a mut Vec<u8>, entry: EntryRef<'_>, kind: u8, access: Access, compresses: bool) -> Sink<'a> {
     if let Some(expire_at_ms) = entry.expires_at() {
         out.push(opcode::EXPIRE_MS);
         out.extend_from_slice(&expire_at_ms.to_le_bytes());
@@ -169,7 +179,7 @@ fn write_head<'a>(out: &'a mut Vec<u8>, entry: EntryRef<'_>, access: Access, com
         }
         Access::Frequency(frequency) => out.extend_from_slice(&[opcode::FREQUENCY, frequency]),
     }
-    out.push(kind_of(entry));
+    out.push(kind);
     let mut out = Sink::new(out, compresses);
     out.string(entry.key());
     out

@@ -5,8 +5,8 @@
 //! them for a while, as such records seldom come alone.
 
 use super::Ground;
+use super::RecoveryError;
 use super::worker::{Batch, Entry, Job, Record, Worker};
-use crate::recovery::RecoveryError;
 use crate::request::place;
 use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_kernel::rehearsal::{Mistake, has};
@@ -116,6 +116,21 @@ impl Crew {
         Ok(())
     }
 
+    /// A worker with all shards, once everything sent before is done.
+    pub(super) async fn all_shards(&mut self) -> Result<&mut Worker, RecoveryError> {
+        let mut worker = Worker::new(&self.ground, 1);
+        worker.take(self.gather().await?);
+        Ok(&mut self.alone.insert((worker, ALONE)).0)
+    }
+
+    /// Sends what has gathered, so that a batch holds items of one file only.
+    pub async fn flush(&mut self) -> Result<(), RecoveryError> {
+        for index in 0..self.queues.len() {
+            self.send_batch(index).await?;
+        }
+        Ok(())
+    }
+
     /// So many keys will come into a database.
     pub async fn expect(&mut self, database: usize, keys: usize) -> Result<(), RecoveryError> {
         for index in 0..self.queues.len() {
@@ -173,16 +188,13 @@ impl Crew {
             Some((_, 0)) if has_one_worker => self.resume().await?,
             Some((worker, left)) => {
                 *left = if has_one_worker { *left - 1 } else { ALONE };
-                return worker.run_record(&record, args, path);
+                worker.run_record(&record, args, path);
+                return Ok(());
             }
             None if has_one_worker => {}
             None => {
-                let shards = self.gather().await?;
-                let mut worker = Worker::new(&self.ground, 1);
-                worker.take(shards);
-                let done = worker.run_record(&record, args, path);
-                self.alone = Some((worker, ALONE));
-                return done;
+                self.all_shards().await?.run_record(&record, args, path);
+                return Ok(());
             }
         }
         // Offsets in a batch are 32 bits wide, as in a record; so a large one begins a batch.

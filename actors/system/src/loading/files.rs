@@ -1,21 +1,19 @@
-//! Reads the files of a log, or a single snapshot, and hands what is in them to the workers.
+//! Reads the files of a log, or a single snapshot, and hands what is in them to the workers. Nothing on the disk is changed.
 
-use super::{Crew, Ground, Loading};
-use crate::node::{Node, Shutdown};
-use crate::recovery::{RecoveryError, disk_error};
+use super::scripts::Scripts;
+use super::{Crew, Ground, RecoveryError, disk_error};
+use crate::node::Node;
 use crate::scripting::{Collision, Libraries, Patience};
-use simurgh_kernel::disk::Disk;
-use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
 use simurgh_kernel::{core, time};
-use simurgh_protocol::command::{Command, Lookup, lookup};
+use simurgh_protocol::command::{Command, Lookup, check_arity, lookup};
 use simurgh_protocol::number::parse_i64;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::lineage::ReplicationId;
-use simurgh_storage::aof::manifest::{FileKind, ManifestFile};
-use simurgh_storage::aof::replay::{Before, End, Options, Record, Replay};
+use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
+use simurgh_storage::aof::replay::{Before, End, Options, Record, Replay, ReplayError};
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::aof::whole::Whole;
-use simurgh_storage::rdb::read::{Item, RawItem, ReadError, Reader, is_rdb};
+use simurgh_storage::rdb::read::{Item, RawItem, ReadError, Reader, compressor, is_rdb};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -31,46 +29,38 @@ const TICK: Duration = Duration::from_millis(10);
 const KEY_BYTES_MIN: u64 = 4;
 
 /// Libraries of functions, as they come.
-pub(crate) enum Functions {
-    /// They are loaded, for a node, beside those that are there.
-    Run(Arc<Node>, Libraries, Collision),
-    /// Their texts are kept.
-    Kept(Vec<Vec<u8>>),
+pub(crate) struct Functions {
+    node: Arc<Node>,
+    libraries: Libraries,
+    collision: Collision,
 }
 
 impl Functions {
     /// Of a node.
     pub fn of(node: &Arc<Node>) -> Self {
-        Self::Run(node.clone(), Libraries::default(), Collision::Refuse)
+        Self { node: node.clone(), libraries: Libraries::default(), collision: Collision::Refuse }
     }
 
     /// Of a node, beside those that it has.
     pub fn beside(node: &Arc<Node>, collision: Collision) -> Self {
-        let there = node.scripting.libraries().clone();
-        Self::Run(node.clone(), there, collision)
+        Self { node: node.clone(), libraries: node.scripting.libraries().clone(), collision }
     }
 
-    /// Puts what was loaded in place of what there was; who has looked at that before looks again.
-    pub fn install(self) {
-        match self {
-            Self::Run(node, mut libraries, _) => {
-                let mut installed = node.scripting.libraries();
-                libraries.generation += installed.generation + 1;
-                *installed = libraries;
-            }
-            Self::Kept(_) => {}
-        }
+    /// Replaces the node's libraries. The new generation makes engines forget the old ones.
+    pub fn install(mut self) {
+        let mut installed = self.node.scripting.libraries();
+        self.libraries.generation += installed.generation + 1;
+        *installed = self.libraries;
+    }
+
+    /// The texts of the libraries.
+    pub fn sources(&self) -> Vec<Vec<u8>> {
+        self.libraries.all().map(|library| library.source.to_vec()).collect()
     }
 
     fn take(&mut self, source: &[u8], path: &str) -> Result<(), RecoveryError> {
-        match self {
-            Self::Run(node, libraries, collision) => {
-                let loaded = libraries.load(node, source, *collision, Patience::Endless);
-                loaded.map_err(|error| RecoveryError::Library { path: path.to_owned(), error: error.to_string() })?;
-            }
-            Self::Kept(sources) => sources.push(source.to_vec()),
-        }
-        Ok(())
+        let loaded = self.libraries.load(&self.node, source, self.collision, Patience::Endless);
+        loaded.map_err(|error| RecoveryError::Library { path: path.to_owned(), error: error.to_string() })
     }
 }
 
@@ -84,16 +74,18 @@ pub(crate) struct Loaded {
     pub functions: Functions,
     /// Where in somebody's stream of changes a snapshot stands.
     pub origin: Option<(ReplicationId, u64)>,
+    /// Length and sum of the last file.
+    pub whole: Whole,
+    /// What was skipped, as it was logged.
+    pub warnings: Vec<String>,
 }
 
 /// Applies files to shards.
 pub(crate) struct Loader<'a> {
     crew: Crew,
-    disk: Arc<dyn Disk>,
+    node: &'a Arc<Node>,
     ground: Arc<Ground>,
-    loading: &'a Loading,
-    shutdown: &'a Shutdown,
-    folder: &'a str,
+    scripts: Scripts,
     /// Bytes of the files that are loaded.
     done_bytes: u64,
     told_ns: u64,
@@ -109,8 +101,6 @@ pub(crate) struct Loader<'a> {
     stream: (Option<ReplicationId>, Option<u64>),
     /// What becomes of libraries of functions.
     pub functions: Functions,
-    /// Whether a torn end is cut off on the disk too.
-    pub mends: bool,
     delay: Delay,
 }
 
@@ -125,25 +115,18 @@ struct Delay {
 }
 
 impl<'a> Loader<'a> {
-    /// Begins to load files of `folder` into `shards`.
-    pub async fn start(
-        ground: &Arc<Ground>,
-        disk: &Arc<dyn Disk>,
-        (loading, shutdown): (&'a Loading, &'a Shutdown),
-        folder: &'a str,
-        shards: Vec<Shard>,
-    ) -> Result<Self, RecoveryError> {
+    /// Begins to load into `shards`.
+    pub async fn start(node: &'a Arc<Node>, shards: Vec<Shard>) -> Result<Self, RecoveryError> {
+        let ground = Ground::of(node);
         let config = &ground.live.config;
         let workers = if config.threads == 0 { core::available_cores() } else { config.threads as usize };
-        let mut crew = Crew::start(ground, workers)?;
+        let mut crew = Crew::start(&ground, workers)?;
         crew.deal_out(shards).await?;
         Ok(Self {
             crew,
-            disk: disk.clone(),
-            ground: ground.clone(),
-            loading,
-            shutdown,
-            folder,
+            node,
+            ground,
+            scripts: Scripts::default(),
             done_bytes: 0,
             told_ns: time::monotonic_ns(),
             expired_before_ms: None,
@@ -151,8 +134,7 @@ impl<'a> Loader<'a> {
             read: Whole::default(),
             end: None,
             stream: (None, None),
-            functions: Functions::Kept(Vec::new()),
-            mends: true,
+            functions: Functions::of(node),
             delay: Delay { generation: u64::MAX, value: 0, keys: 0 },
         })
     }
@@ -160,6 +142,8 @@ impl<'a> Loader<'a> {
     /// What was loaded.
     pub async fn finish(mut self) -> Result<Loaded, RecoveryError> {
         let shards = self.crew.gather().await?;
+        let warnings = self.ground.skipped.warnings();
+        warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
         let (id, offset) = self.stream;
         Ok(Loaded {
             shards,
@@ -167,31 +151,49 @@ impl<'a> Loader<'a> {
             end: self.end,
             functions: self.functions,
             origin: id.zip(offset),
+            whole: self.read,
+            warnings,
         })
     }
 
-    /// Loads a file of the log.
-    pub async fn load(&mut self, file: &ManifestFile, is_last: bool) -> Result<(), RecoveryError> {
-        let path = format!("{}/{}", self.folder, file.name);
-        let disk = self.disk.clone();
+    /// Loads the files that a manifest names, each from where `path_of` says.
+    pub async fn load_all(
+        &mut self,
+        manifest: &Manifest,
+        path_of: impl Fn(&str) -> String,
+    ) -> Result<(), RecoveryError> {
+        let Some(last) = manifest.data_files().last() else { return Ok(()) };
+        for file in manifest.data_files() {
+            // The single file of an old server may be torn at its end; a base that was written as a whole may not.
+            self.load(path_of(&file.name), file, file == last && file.whole.is_none()).await?;
+        }
+        match manifest.missing_bytes(self.before.sealer().map(|sealer| sealer.position())) {
+            Some(bytes) => Err(RecoveryError::Short { path: path_of(&last.name), bytes }),
+            None => Ok(()),
+        }
+    }
+
+    /// Loads one file; only the last may have a torn end.
+    pub async fn load(&mut self, path: String, file: &ManifestFile, is_last: bool) -> Result<(), RecoveryError> {
+        let disk = self.node.disk.clone();
         let length = match disk.length(&path).await {
             Ok(length) => length,
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(RecoveryError::Missing { path }),
             Err(error) => return Err(disk_error(&path)(error)),
         };
         tracing::info!(file = %path, bytes = length, "reading");
-        if file.kind == FileKind::Base && length == 0 && file.name.ends_with(".rdb") {
-            return Err(RecoveryError::Base { path, error: ReadError::Truncated(0) });
-        }
         self.read = Whole::default();
         let front = disk.read_range(&path, 0, 16).await.map_err(disk_error(&path))?;
         let mut offset = 0;
-        if is_rdb(&front) {
+        // What is neither a snapshot nor records gets its error from the snapshot's reader.
+        let is_misnamed = file.name.ends_with(".rdb") && !matches!(front.first(), Some(b'*' | b'#'));
+        if is_rdb(&front) || is_misnamed || compressor(&front).is_some() {
             offset = self.load_rdb(&path, length).await?;
         }
         if offset < length || file.kind == FileKind::Increment {
             self.load_records(&path, file.kind, offset..length, is_last).await?;
         }
+        self.crew.flush().await?;
         self.done_bytes += length;
         match file.whole {
             Some(written) if written != self.read => Err(RecoveryError::NotWhole { path, found: self.read, written }),
@@ -210,7 +212,7 @@ impl<'a> Loader<'a> {
         let failed = |error| RecoveryError::Base { path: path.to_owned(), error };
         let (mut read, mut keys, mut expired) = (0, 0, 0);
         while !reader.is_ended() {
-            let piece = self.disk.read_range(path, read, PIECE).await.map_err(disk_error(path))?;
+            let piece = self.node.disk.read_range(path, read, PIECE).await.map_err(disk_error(path))?;
             self.read.absorb(&piece);
             read += piece.len() as u64;
             let is_all = piece.is_empty();
@@ -234,8 +236,8 @@ impl<'a> Loader<'a> {
             }
             self.progress(read).await?;
         }
-        self.loading.keys_loaded.fetch_add(keys, Ordering::Relaxed);
-        self.loading.keys_expired.fetch_add(expired, Ordering::Relaxed);
+        self.node.loading.keys_loaded.fetch_add(keys, Ordering::Relaxed);
+        self.node.loading.keys_expired.fetch_add(expired, Ordering::Relaxed);
         Ok(reader.offset())
     }
 
@@ -257,6 +259,8 @@ impl<'a> Loader<'a> {
                 tracing::warn!(file = path, %module, "what a module keeps beside the keys was skipped");
             }
             Item::Aux { name, value } => match name.as_ref() {
+                // A script that does not load is reported by the EVALSHA that needs it.
+                b"lua" => drop(self.scripts.load(value)),
                 b"repl-id" => self.stream.0 = ReplicationId::parse(value),
                 b"repl-offset" => self.stream.1 = parse_i64(value).and_then(|offset| u64::try_from(offset).ok()),
                 _ => {}
@@ -281,14 +285,23 @@ impl<'a> Loader<'a> {
             ..Options::default()
         });
         let shared: Arc<str> = path.into();
-        let failed = |error| RecoveryError::Log { path: path.to_owned(), error };
+        let failed = |error| {
+            if let ReplayError::Truncated { offset, reason, .. } = error
+                && !is_last
+            {
+                return RecoveryError::Incomplete { path: path.to_owned(), offset, reason };
+            }
+            RecoveryError::Log { path: path.to_owned(), error }
+        };
         let mut read = offset;
         while read < length {
-            let piece = self.disk.read_range(path, read, PIECE).await.map_err(disk_error(path))?;
+            let piece = self.node.disk.read_range(path, read, PIECE).await.map_err(disk_error(path))?;
             if piece.is_empty() {
                 break;
             }
-            self.read.absorb(&piece);
+            // The reader of a snapshot at the front has read beyond its end.
+            let summed = usize::try_from(self.read.bytes.saturating_sub(read)).unwrap_or(usize::MAX);
+            self.read.absorb(piece.get(summed..).unwrap_or_default());
             read += piece.len() as u64;
             replay.feed(&piece);
             while let Some(record) = replay.next_record().map_err(failed)? {
@@ -304,33 +317,64 @@ impl<'a> Loader<'a> {
             self.before = self.before.then(&end);
         }
         self.end = Some(end);
-        self.cut(path, &end, length).await
+        self.progress(read).await
     }
 
     async fn run(&mut self, record: &Record<'_>, path: &Arc<str>) -> Result<(), RecoveryError> {
-        let args = &record.arguments;
-        let found = lookup(args.at(0), args.get(1));
-        if let (Lookup::Found(command), Functions::Run(node, libraries, _)) = (found, &mut self.functions)
-            && let Some(applied) = crate::commands::function::replay(node, command, args, libraries)
-        {
-            return applied.map_err(|error| RecoveryError::Refused {
-                path: path.to_string(),
-                offset: record.offset,
-                reply: error.to_string(),
-            });
+        let (args, offset) = (&record.arguments, record.offset);
+        // Cluster nodes and replicas write these two.
+        if args.is(0, "REPLCONF") {
+            return Ok(());
         }
-        let Lookup::Found(Command::Data(command)) = found else {
-            let name = String::from_utf8_lossy(args.at(0)).into_owned();
-            return Err(RecoveryError::UnknownCommand { path: path.to_string(), name, offset: record.offset });
+        let name = if args.is(0, "RESTORE-ASKING") { b"RESTORE" } else { args.at(0) };
+        let Lookup::Found(command) = lookup(name, args.get(1)) else { return Err(unknown(record, path)) };
+        let databases = self.ground.layout.databases;
+        if record.database as usize >= databases {
+            return Err(RecoveryError::Databases { path: path.to_string(), offset, databases });
+        }
+        let failure = if check_arity(command.spec(), args.len()).is_err() {
+            Some("ERR wrong number of arguments".to_owned())
+        } else if let Command::Data(command) = command {
+            self.crew.run(command, args, record.database, offset, path).await?;
+            None
+        } else {
+            self.run_here(command, record, path).await?
         };
-        self.crew.run(command, args, record.database, record.offset, path).await?;
+        if let Some(error) = failure {
+            self.ground.skipped.command(command.spec().name, path, offset, error.as_bytes());
+        }
         self.linger().await;
         Ok(())
     }
 
+    /// Runs a command that is no data command; returns the error that it failed with.
+    async fn run_here(
+        &mut self,
+        command: Command,
+        record: &Record<'_>,
+        path: &str,
+    ) -> Result<Option<String>, RecoveryError> {
+        let (node, args) = (self.node, &record.arguments);
+        if let Some(applied) = crate::commands::function::replay(node, command, args, &mut self.functions.libraries) {
+            return Ok(applied.err().map(|error| error.to_string()));
+        }
+        Ok(match command.spec().name {
+            "eval" | "evalsha" => self.scripts.run(node, self.crew.all_shards().await?, args, record.database).err(),
+            "script|load" => self.scripts.load(args.at(2)).err(),
+            "script|flush" => {
+                self.scripts.flush();
+                None
+            }
+            "ping" | "publish" | "spublish" => None,
+            // No server writes these, and skipping one could lose its changes.
+            "fcall" | "debug" | "migrate" => return Err(unknown(record, path)),
+            _ => Some("ERR this command needs a client".to_owned()),
+        })
+    }
+
     /// What a key or a record has to take, until the setting changes.
     async fn linger(&mut self) {
-        let Functions::Run(node, _, _) = &self.functions else { return };
+        let node = self.node;
         let mut waited = Duration::ZERO;
         loop {
             let generation = node.configuration.generation();
@@ -352,7 +396,7 @@ impl<'a> Loader<'a> {
                 }
             };
             let owed = Duration::from_micros(owed_us).saturating_sub(waited).min(TICK);
-            if owed.is_zero() || self.shutdown.is_asked() {
+            if owed.is_zero() || self.node.shutdown.is_asked() {
                 return;
             }
             time::sleep(owed).await;
@@ -360,35 +404,26 @@ impl<'a> Loader<'a> {
         }
     }
 
-    async fn cut(&self, path: &str, end: &End, length: u64) -> Result<(), RecoveryError> {
-        if let Some(cut) = &end.cut {
-            reached(Point::TornTail);
-            tracing::warn!(
-                file = %path, offset = cut.offset, dropped = cut.dropped, reason = %cut.reason,
-                "the end of the log was cut: a write had not finished when the node stopped"
-            );
-        }
-        if end.keep < length && self.mends && !has(Mistake::TailKept) {
-            let too_far = u64::from(has(Mistake::TailCutTooFar));
-            self.disk.truncate(path, end.keep - too_far.min(end.keep)).await.map_err(disk_error(path))?;
-        }
-        Ok(())
-    }
-
     /// Tells how far it has come, and lets clients be answered; ends when the node is to stop.
     async fn progress(&mut self, read: u64) -> Result<(), RecoveryError> {
         let done = self.done_bytes + read;
-        self.loading.read_bytes.store(done, Ordering::Relaxed);
+        self.node.loading.read_bytes.store(done, Ordering::Relaxed);
         core::yield_now().await;
-        if self.shutdown.is_asked() {
+        if self.node.shutdown.is_asked() {
             return Err(RecoveryError::Stopped);
         }
         let now_ns = time::monotonic_ns();
         if now_ns - self.told_ns >= TELL_NS {
             self.told_ns = now_ns;
-            let total = self.loading.total_bytes.load(Ordering::Relaxed).max(1);
+            let total = self.node.loading.total_bytes.load(Ordering::Relaxed).max(1);
             tracing::info!("loading: {done} of {total} bytes, {:.0}%", done as f64 * 100.0 / total as f64);
         }
         Ok(())
     }
+}
+
+fn unknown(record: &Record<'_>, path: &str) -> RecoveryError {
+    let name = record.arguments.at(0);
+    let name = name[..name.len().min(128)].escape_ascii().to_string();
+    RecoveryError::UnknownCommand { path: path.to_owned(), name, offset: record.offset }
 }

@@ -10,15 +10,23 @@
 //! | `files` | reads files, checks sums, hands out what is in them, tells how far it has come |
 //! | `crew` | the workers as the reader sees them: batches, queues, and all shards in one hand when a record needs them |
 //! | `worker` | builds entries, runs records |
+//! | `scripts` | runs the scripts that Redis before 7.0 wrote into its files |
+//! | `skipped` | counts commands that failed and keys that were empty |
+//! | `error` | why data does not load |
 //!
 //! A shard has one worker and a worker one queue, so a key's changes come in the order of the file. Queues are short: what is read
 //! ahead is bounded, and the disk waits for the slowest worker.
 
 mod crew;
+mod error;
 mod files;
+mod scripts;
+mod skipped;
 mod worker;
 
 pub(crate) use crew::Crew;
+pub use error::RecoveryError;
+pub(crate) use error::disk_error;
 pub(crate) use files::{Functions, Loaded, Loader, PIECE};
 
 use crate::configuration::Live;
@@ -47,11 +55,17 @@ pub(crate) struct Ground {
     pub live: Arc<Live>,
     /// Where random numbers begin.
     pub seed: u64,
+    /// What handlers read, without the limits on clients: those may have been lowered since a write was acknowledged.
+    storage: simurgh_storage::Settings,
+    skipped: skipped::Skipped,
 }
 
 impl Ground {
     /// Of a node.
     pub fn of(node: &crate::node::Node) -> Arc<Self> {
-        Arc::new(Self { layout: node.layout.clone(), live: node.configuration.current(), seed: node.seed })
+        let live = node.configuration.current();
+        let storage =
+            simurgh_storage::Settings { bulk_max: simurgh_storage::LENGTH_MAX as u64, ..live.storage.clone() };
+        Arc::new(Self { layout: node.layout.clone(), live, seed: node.seed, storage, skipped: Default::default() })
     }
 }

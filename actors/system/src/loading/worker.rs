@@ -1,8 +1,8 @@
 //! A worker: builds entries and runs records for the shards that are its own.
 
 use super::Ground;
+use super::RecoveryError;
 use super::crew::Failure;
-use crate::recovery::RecoveryError;
 use simurgh_kernel::sync::{mpsc, oneshot};
 use simurgh_kernel::{core, time};
 use simurgh_protocol::command::DataCommand;
@@ -154,7 +154,7 @@ impl Worker {
         }
         for record in &batch.records {
             let args = Args::new(&batch.bytes, &batch.ranges[record.arguments.clone()]);
-            self.run_record(record, &args, path)?;
+            self.run_record(record, &args, path);
         }
         Ok(())
     }
@@ -166,8 +166,14 @@ impl Worker {
             hasher: &self.ground.layout.hasher,
             string_bytes_max: simurgh_storage::LENGTH_MAX,
         };
-        let value = build_value(entry.kind, &rest[..entry.value], entry.offset, &loading)
-            .map_err(|error| RecoveryError::Base { path: path.to_owned(), error })?;
+        let value = match build_value(entry.kind, &rest[..entry.value], entry.offset, &loading) {
+            Ok(value) => value,
+            Err(error) if error.is_empty_value() => {
+                self.ground.skipped.empty_key();
+                return Ok(());
+            }
+            Err(error) => return Err(RecoveryError::Base { path: path.to_owned(), error }),
+        };
         let key = Key { bytes: key, hash: entry.hash };
         let database = self.share.shard(entry.shard).database_mut(entry.database as usize);
         if database.get(&key).is_some() {
@@ -177,19 +183,36 @@ impl Worker {
         Ok(())
     }
 
-    /// Runs a record as a command.
-    pub fn run_record(&mut self, record: &Record, args: &Args<'_>, path: &str) -> Result<(), RecoveryError> {
-        let ground = self.ground.clone();
+    /// Runs a record as a command; one that fails is counted.
+    pub fn run_record(&mut self, record: &Record, args: &Args<'_>, path: &str) {
+        let mut reply = std::mem::take(&mut self.reply);
+        if !self.execute(record.command, args, record.database, record.first_hash, &mut reply) {
+            self.ground.skipped.command(record.command.spec().name, path, record.offset, reply.bytes());
+        }
+        reply.truncate(0);
+        self.reply = reply;
+    }
+
+    /// Runs a command whose arity and database were checked; whether it succeeded.
+    pub fn execute(
+        &mut self,
+        command: DataCommand,
+        args: &Args<'_>,
+        database: u32,
+        first_hash: Option<u64>,
+        reply: &mut Reply,
+    ) -> bool {
+        let ground = &self.ground;
         let mut discarded = Vec::new();
         let mut cx = Context {
-            reply: &mut self.reply,
+            reply,
             effects: &mut self.effects,
-            database: record.database as usize,
+            database: database as usize,
             now_ms: time::wall_ms(),
-            settings: &ground.live.storage,
+            settings: &ground.storage,
             layout: &ground.layout,
             random: &mut self.random,
-            first_hash: record.first_hash,
+            first_hash,
             no_touch: false,
             may_block: false,
             in_script: false,
@@ -197,16 +220,8 @@ impl Worker {
             discarded: &mut discarded,
             shards: &mut self.share,
         };
-        let arity_fits = simurgh_protocol::command::check_arity(record.command.spec(), args.len()).is_ok();
-        let applied = arity_fits
-            && cx.database < ground.layout.databases
-            && simurgh_storage::execute(record.command, &mut cx, args, None);
-        if !applied {
-            let reply = String::from_utf8_lossy(self.reply.bytes()).trim_end().to_owned();
-            return Err(RecoveryError::Refused { path: path.to_owned(), offset: record.offset, reply });
-        }
-        self.reply.truncate(0);
+        let succeeded = simurgh_storage::execute(command, &mut cx, args, None);
         self.effects.clear();
-        Ok(())
+        succeeded
     }
 }

@@ -7,7 +7,6 @@
 //!
 //! At most one is under way. What it is made of is in `storage::snapshot`; the actor that writes it is [`snapshotter`].
 
-mod adopt;
 mod append_only;
 mod manifest_file;
 mod output;
@@ -18,8 +17,9 @@ pub(crate) mod snapshotter;
 mod state;
 mod stop;
 
-pub(crate) use adopt::{adopt_single_file, adopt_snapshot};
-pub(crate) use manifest_file::{Installed, Place, current_manifest, install_manifest, manifest_unsynced, write_new};
+pub(crate) use manifest_file::{
+    Installed, Place, announce_manifest, current_manifest, install_manifest, manifest_unsynced, write_new,
+};
 pub use reload::Reload;
 pub(crate) use rewrite::discard_leftovers;
 pub(crate) use state::{Active, State};

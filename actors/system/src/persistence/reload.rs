@@ -2,7 +2,7 @@
 
 use super::Job;
 use super::snapshotter::{self, AllHeld};
-use crate::loading::{Functions, Ground, Loaded, Loader};
+use crate::loading::{Functions, Loaded, Loader};
 use crate::node::Node;
 use crate::recovery::{RecoveryError, disk_error, load_snapshot};
 use crate::scripting::Collision;
@@ -126,12 +126,10 @@ async fn reload_log(node: &Arc<Node>) -> Result<Vec<Shard>, RecoveryError> {
     }
     let bytes = node.disk.read(&path).await.map_err(disk_error(&path))?;
     let manifest = Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error })?;
-    let watched = (&node.loading, &node.shutdown);
-    let mut loader = Loader::start(&Ground::of(node), &node.disk, watched, folder, Shard::all(&node.layout)).await?;
-    loader.functions = Functions::of(node);
+    let mut loader = Loader::start(node, Shard::all(&node.layout)).await?;
     for file in manifest.data_files() {
         // Nothing may be cut: the writer has the file open, and what it has written is whole.
-        loader.load(file, false).await?;
+        loader.load(format!("{folder}/{}", file.name), file, false).await?;
     }
     let Loaded { shards, functions, .. } = loader.finish().await?;
     functions.install();

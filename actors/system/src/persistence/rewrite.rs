@@ -8,7 +8,7 @@
 //! tidy up   history deleted, then a manifest without it
 //! ```
 //!
-//! A crash between any two steps finds a manifest whose files are all there and hold everything. What it does not name is removed
+//! A crash between any two steps finds a manifest whose files are all there and hold everything. What it does not name is set aside
 //! at the next start. While `appendonly` has been switched on at run time and there is no base yet, the increment is in
 //! no manifest: the data set on the disk stays what it was until the new one is whole.
 
@@ -136,14 +136,15 @@ async fn forget_history(node: &Node, place: &Place) {
     }
 }
 
-/// Removes what a rewrite that was killed has left: temporary files, history, and files beyond those that the manifest names.
+/// Removes what a rewrite that was killed has left: history and temporary files. Recovery has set aside those with data of their own.
 pub(crate) async fn discard_leftovers(node: &Node) -> Result<(), RecoveryError> {
     let place = Place::of(node);
     forget_history(node, &place).await;
-    let Some(manifest) = node.persistence.state().manifest.clone() else { return Ok(()) };
+    let temporary = temporary_name(&format!("{}.", place.prefix));
     let failed = |error| RecoveryError::Disk { path: place.folder.clone(), error };
     for name in node.disk.list(&place.folder).await.map_err(failed)? {
-        if is_leftover(&name, &place.prefix, &manifest) {
+        if name.starts_with(&temporary) && [".manifest", ".base.rdb", ".base.aof"].iter().any(|end| name.ends_with(end))
+        {
             tracing::info!(file = %name, "removing what a rewrite that did not finish has left");
             node.disk.unlink(&place.path(&name)).await.map_err(failed)?;
         }
@@ -151,52 +152,9 @@ pub(crate) async fn discard_leftovers(node: &Node) -> Result<(), RecoveryError> 
     Ok(())
 }
 
-/// Whether a file in the log's folder is of no use: temporary, or numbered beyond what the manifest names.
-fn is_leftover(name: &str, prefix: &str, manifest: &Manifest) -> bool {
-    let inner = name.strip_prefix("temp-");
-    let Some(rest) = inner.unwrap_or(name).strip_prefix(prefix).and_then(|rest| rest.strip_prefix('.')) else {
-        return false;
-    };
-    if inner.is_some() {
-        return true;
-    }
-    let Some((number, kind)) = rest.split_once('.') else { return false };
-    let Ok(number) = number.parse::<u64>() else { return false };
-    match kind {
-        "base.rdb" | "base.aof" => manifest.base().is_some_and(|base| number > base.sequence),
-        "incr.aof" => manifest.increments().last().is_some_and(|last| number > last.sequence),
-        _ => false,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn leftovers_are_what_no_manifest_will_name() {
-        let text = b"file a.aof.3.base.rdb seq 3 type b\nfile a.aof.5.incr.aof seq 5 type i\nfile a.aof.6.incr.aof seq 6 type i\n";
-        let manifest = Manifest::parse(text).unwrap();
-        for name in
-            ["temp-a.aof.4.base.rdb", "temp-a.aof.manifest", "a.aof.4.base.rdb", "a.aof.4.base.aof", "a.aof.7.incr.aof"]
-        {
-            assert!(is_leftover(name, "a.aof", &manifest), "{name}");
-        }
-        for name in [
-            "a.aof.3.base.rdb",
-            "a.aof.2.base.rdb",
-            "a.aof.6.incr.aof",
-            "a.aof.4.incr.aof",
-            "a.aof.manifest",
-            "b.aof.9.base.rdb",
-            "temp-b.aof.4.base.rdb",
-            "a.aof.x.incr.aof",
-            "a.aof.9.incr.aof.bak",
-            "dump.rdb",
-        ] {
-            assert!(!is_leftover(name, "a.aof", &manifest), "{name}");
-        }
-    }
 
     #[test]
     fn a_base_replaces_everything_before_the_cut() {

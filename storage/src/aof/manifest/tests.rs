@@ -171,3 +171,22 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_file_that_holds_data_is_never_deleted_as_history() {
+    let replaced = format!("{BASE}file a.1.incr.aof seq 1 type h\n");
+    assert_eq!(Manifest::parse(replaced.as_bytes()).unwrap().next_increment("a", None).name, "a.2.incr.aof");
+    let reused = format!("{replaced}file a.1.incr.aof seq 1 type i\n");
+    assert_eq!(Manifest::parse(reused.as_bytes()).unwrap().take_history(), []);
+}
+
+#[test]
+fn a_long_name_is_read_escaped_and_written_short() {
+    let mut manifest = Manifest::default();
+    manifest.replace_base(manifest.next_base(&"ж".repeat(120), BaseFormat::Rdb), 0).unwrap();
+    let mut escaped = manifest.lines();
+    add_to_first_line(&mut escaped, format!(" simurgh-manifest {:016x}", crc64(0, &manifest.lines())));
+    assert!(escaped.len() > LINE_BYTES_MAX && manifest.format().len() < LINE_BYTES_MAX);
+    assert_eq!(Manifest::parse(&escaped).unwrap(), manifest);
+    assert_eq!(Manifest::parse(&manifest.format()).unwrap(), manifest);
+}

@@ -134,6 +134,7 @@ impl Replay {
             sealer: self.seals.as_ref().map(|sealed| sealed.running),
             records: self.held.count + waiting,
             seals: self.seal_count,
+            has_timestamps: self.has_timestamps,
         })
     }
 }

@@ -295,11 +295,12 @@ fn d15_a_file_that_went_missing_between_others_is_found() {
     // Behind a base; behind one that the disk has emptied, another that is ours, or what Redis has written.
     for (ends, wanted, is_right) in [
         (vec![], Before::Unknown, true),
-        (vec![nothing], Before::Foreign, false),
-        (vec![foreign], Before::Foreign, false),
+        (vec![nothing], Before::Empty, false),
+        (vec![foreign, nothing], Before::Empty, false),
+        (vec![foreign], Before::Foreign, true),
         (vec![End { sealer: Some(before), ..foreign }, nothing], Before::At(before), true),
         (vec![End { sealer: Some(after), ..foreign }, nothing], Before::At(after), false),
-        (vec![End { sealer: Some(before), ..foreign }, foreign], Before::Foreign, false),
+        (vec![End { sealer: Some(before), ..foreign }, foreign], Before::Foreign, true),
     ] {
         let told = ends.iter().fold(Before::Unknown, |before, end| before.then(end));
         assert_eq!(told, wanted);
@@ -308,7 +309,7 @@ fn d15_a_file_that_went_missing_between_others_is_found() {
     }
     let mut begun = Vec::new();
     Sealer::new(0, 5).write_start(&mut begun);
-    let behind_foreign = Options { before: Before::Foreign, ..Options::default() };
+    let behind_foreign = Options { before: Before::Empty, ..Options::default() };
     assert!(read_with(behind_foreign, &begun, 50).1.is_ok(), "a log that began behind another server's file");
 }
 

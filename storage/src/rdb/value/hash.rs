@@ -55,6 +55,7 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> 
             cursor.array::<8>()?;
             builder.add_rows(&read_listpack(cursor, loading)?, 3)?;
         }
+        kind::HASH_LISTPACK_EX_EARLY => builder.add_rows(&read_listpack(cursor, loading)?, 3)?,
         kind::HASH_ZIPMAP => {
             let bytes = read_string(cursor, loading.string_bytes_max)?;
             for (field, value) in Zipmap::read(&bytes)?.iter() {
@@ -73,10 +74,12 @@ fn read_fields(
     loading: &Loading<'_>,
     builder: &mut Builder<'_>,
 ) -> Result<(), Fault> {
-    let soonest = if kind == kind::HASH_METADATA { i64::from_le_bytes(cursor.array()?) } else { 0 };
+    // The early form has absolute times, which is the same as counting from one.
+    let soonest = if kind == kind::HASH_METADATA { i64::from_le_bytes(cursor.array()?) } else { 1 };
+    let has_expiry_first = matches!(kind, kind::HASH_METADATA | kind::HASH_METADATA_EARLY);
     for _ in 0..read_length(cursor)? {
         // Beyond the soonest, from one on; zero is none.
-        let beyond = if kind == kind::HASH_METADATA { read_length(cursor)? } else { 0 };
+        let beyond = if has_expiry_first { read_length(cursor)? } else { 0 };
         let field = read_string(cursor, loading.string_bytes_max)?;
         let value = read_string(cursor, loading.string_bytes_max)?;
         let expires_at = match kind {
@@ -116,11 +119,14 @@ pub(super) fn write(out: &mut Sink<'_>, hash: &Hash) {
             }
             out.string(list.as_bytes());
         }
-        Some(_) | None => {
-            write_front(out, hash);
-            hash.each_row(|row| write_row(out, row, soonest));
-        }
+        Some(_) | None => write_rows(out, hash),
     }
+}
+
+pub(super) fn write_rows(out: &mut Sink<'_>, hash: &Hash) {
+    let soonest = hash.next_field_expiry();
+    write_front(out, hash);
+    hash.each_row(|row| write_row(out, row, soonest));
 }
 
 /// What stands before the rows of a hash that is written row by row.

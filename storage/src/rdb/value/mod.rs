@@ -9,6 +9,7 @@ pub(crate) mod list;
 mod set;
 mod sorted_set;
 pub(crate) mod stream;
+pub(crate) mod version_9;
 
 use super::cursor::{Cursor, Fault};
 use super::kind::type_name;
@@ -47,8 +48,12 @@ pub(crate) mod kind {
     pub const STREAM_LISTPACKS_2: u8 = 19;
     pub const SET_LISTPACK: u8 = 20;
     pub const STREAM_LISTPACKS_3: u8 = 21;
-    /// Valkey 9's hash with expiring fields. (Redis's release candidates used the byte for something else, which is refused.)
+    /// Valkey 9's hash with expiring fields.
     pub const HASH_2: u8 = 22;
+    /// Byte 22 of Redis 7.4's release candidates. No file has this number: see `kind_in`.
+    pub const HASH_METADATA_EARLY: u8 = 122;
+    /// The packed hash of the same release candidates.
+    pub const HASH_LISTPACK_EX_EARLY: u8 = 23;
     pub const HASH_METADATA: u8 = 24;
     pub const HASH_LISTPACK_EX: u8 = 25;
     /// Redis 8.10's stream: with entries that nobody holds any more, and with what producers added.
@@ -129,9 +134,15 @@ impl From<Malformed> for Fault {
 pub(crate) fn refusal_of(kind: u8) -> Option<Refusal> {
     let is_known = matches!(
         kind,
-        TYPE_STRING..=kind::ZSET_2 | kind::HASH_ZIPMAP..=kind::HASH_2 | kind::HASH_METADATA | kind::HASH_LISTPACK_EX | kind::STREAM_LISTPACKS_5
+        TYPE_STRING..=kind::ZSET_2 | kind::HASH_ZIPMAP..=kind::HASH_LISTPACK_EX | kind::STREAM_LISTPACKS_5
     );
     if is_known { None } else { Some(type_name(kind).map_or(Refusal::Unknown(kind), Refusal::Unsupported)) }
+}
+
+/// The form that a type byte means in a file of `version`: Redis and Valkey use byte 22 differently.
+pub(crate) fn kind_in(byte: u8, version: u16) -> u8 {
+    let is_redis = (VERSION_OF_FIELD_EXPIRY..=super::REDIS_VERSION_MAX).contains(&version);
+    if byte == kind::HASH_2 && is_redis { kind::HASH_METADATA_EARLY } else { byte }
 }
 
 /// Reads the value behind the type byte `kind`.
@@ -150,6 +161,8 @@ pub fn read_value<'a>(kind: u8, cursor: &mut Cursor<'a>, loading: &Loading<'_>) 
         | kind::HASH_ZIPLIST
         | kind::HASH_LISTPACK
         | kind::HASH_2
+        | kind::HASH_METADATA_EARLY
+        | kind::HASH_LISTPACK_EX_EARLY
         | kind::HASH_METADATA
         | kind::HASH_LISTPACK_EX => Collection::Hash(hash::read(kind, cursor, loading)?),
         kind::STREAM_LISTPACKS | kind::STREAM_LISTPACKS_2 | kind::STREAM_LISTPACKS_3 | kind::STREAM_LISTPACKS_5 => {

@@ -74,13 +74,15 @@ pub(super) fn kind_of(set: &SortedSet) -> u8 {
 pub(super) fn write(out: &mut Sink<'_>, set: &SortedSet) {
     match set.as_listpack() {
         Some(list) if list.is_portable() => out.string(list.as_bytes()),
-        Some(_) | None => {
-            write_length(out, set.len() as u64);
-            // From the greatest on, as Redis does: whoever inserts them in this order has the least to do.
-            for (member, score) in set.members(0..usize::MAX).rev() {
-                member.with_text(|member| write_member(out, member, score));
-            }
-        }
+        Some(_) | None => write_members(out, set),
+    }
+}
+
+pub(super) fn write_members(out: &mut Sink<'_>, set: &SortedSet) {
+    write_length(out, set.len() as u64);
+    // From the greatest on, as Redis does: a skip list is built fastest in this order.
+    for (member, score) in set.members(0..usize::MAX).rev() {
+        member.with_text(|member| write_member(out, member, score));
     }
 }
 

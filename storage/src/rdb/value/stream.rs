@@ -50,6 +50,22 @@ pub(super) fn write(out: &mut Sink<'_>, stream: &Stream) {
     groups.iter().for_each(|(name, group)| write_group(out, name, group, has_active));
 }
 
+/// The form of Redis 5 and 6, which has no place for the counters behind a group's lag.
+pub(super) fn write_oldest(out: &mut Sink<'_>, stream: &Stream) {
+    let (entries, groups) = (&stream.entries, &stream.groups);
+    write_length(out, entries.nodes().len() as u64);
+    entries.nodes().iter().for_each(|(id, node)| write_node(out, *id, node));
+    write_length(out, entries.len());
+    write_id(out, entries.last_id);
+    write_length(out, groups.len() as u64);
+    for (name, group) in groups.iter() {
+        out.string(name);
+        write_id(out, group.last_id);
+        write_length(out, group.pending().len() as u64);
+        write_group_body(out, group, false);
+    }
+}
+
 pub(crate) fn write_node(out: &mut Sink<'_>, id: StreamId, node: &Listpack) {
     out.string(&id.to_bytes());
     out.string(node.as_bytes());
@@ -66,6 +82,10 @@ pub(crate) fn write_counters(out: &mut Sink<'_>, entries: &Entries) {
 
 fn write_group(out: &mut Sink<'_>, name: &[u8], group: &Group, has_active: bool) {
     write_group_head(out, name, group);
+    write_group_body(out, group, has_active);
+}
+
+fn write_group_body(out: &mut Sink<'_>, group: &Group, has_active: bool) {
     group.pending().iter().for_each(|(id, pending)| write_pending(out, *id, pending));
     write_length(out, group.consumers().len() as u64);
     for consumer in group.consumers() {

@@ -1,0 +1,106 @@
+//! Why data does not load. Each text names the file, the cause and the next step.
+
+use simurgh_storage::aof::manifest::ManifestError;
+use simurgh_storage::aof::replay::{Reason, ReplayError};
+use simurgh_storage::aof::whole::Whole;
+use simurgh_storage::rdb::read::ReadError;
+use std::io;
+
+/// Why a node does not start.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "each variant is its text")]
+pub enum RecoveryError {
+    #[error("{path}: {error}{}", disk_advice(error))]
+    Disk { path: String, error: io::Error },
+    #[error("{path}: {error}. Restore it from a backup, or run `simurgh rebuild-manifest` on its folder")]
+    Manifest { path: String, error: ManifestError },
+    #[error(
+        "{folder} has no manifest, but holds data: {files}. The manifest was probably deleted or left out of a copy. Put it \
+         back, or run `simurgh rebuild-manifest {folder}`. To start without this data, move the folder away"
+    )]
+    NoManifest { folder: String, files: String },
+    #[error(
+        "{folder} holds files that are newer than its manifest: {files}. An older backup was probably copied over the folder. \
+         To use the newer data, run `simurgh rebuild-manifest {folder}`. To use the backup, move these files away"
+    )]
+    OldManifest { folder: String, files: String },
+    #[error(
+        "{path} ends {bytes} bytes before the position where the server stopped (endoffset in the manifest): the file was cut \
+         or copied in part. Put the whole file there, or accept the loss with `simurgh check-aof --fix` on its folder"
+    )]
+    Short { path: String, bytes: u64 },
+    #[error("{path}: {error}")]
+    Log { path: String, error: ReplayError },
+    #[error("{path} is incomplete at byte {offset}: {reason}. Later files build on it: restore it from a backup")]
+    Incomplete { path: String, offset: u64, reason: Reason },
+    #[error("{path}: {error}{}", snapshot_advice(error))]
+    Base { path: String, error: ReadError },
+    #[error(
+        "{path}: the command '{name}' at byte {offset} is not one that this server can replay. Run BGREWRITEAOF on the server \
+         that wrote the file, and use the result"
+    )]
+    UnknownCommand { path: String, name: String, offset: u64 },
+    #[error(
+        "{path}: a library of functions does not load: {error}. Delete it on the server that wrote the file, and save again"
+    )]
+    Library { path: String, error: String },
+    #[error("there is no snapshot")]
+    NoSnapshot,
+    #[error("a key of it is there already (MERGE would replace it)")]
+    KeyThere,
+    #[error("the snapshot could not be saved: {0}")]
+    Save(String),
+    #[error("{path} was not found although the manifest names it. Put it back, or restore the folder from a backup")]
+    Missing { path: String },
+    #[error("{path} cannot be named in a manifest. Choose an appendfilename without slashes")]
+    Name { path: String },
+    #[error("{path} changed while it was read. Stop the program that writes it, then start again")]
+    Changed { path: String },
+    #[error(
+        "{path} is damaged: it is {} bytes long with the sum {:016x}, but was written with {} and {:016x} (simurgh-whole in \
+         the manifest). Put a good copy of it there",
+        found.bytes, found.sum, written.bytes, written.sum
+    )]
+    NotWhole { path: String, found: Whole, written: Whole },
+    #[error(
+        "{path}: the key at byte {offset} is in a database beyond the {databases} that there are. Raise `databases`"
+    )]
+    Databases { path: String, offset: u64, databases: usize },
+    #[error("{path}: the key at byte {offset} stands twice in the file. Restore the file from a backup")]
+    Repeated { path: String, offset: u64 },
+    #[error("a thread for loading could not be started: {0}. Raise the limit of processes, or lower `threads`")]
+    Thread(io::Error),
+    #[error("asked to stop while loading")]
+    Stopped,
+}
+
+pub(crate) fn disk_error(path: &str) -> impl FnOnce(io::Error) -> RecoveryError + '_ {
+    move |error| RecoveryError::Disk { path: if path.is_empty() { "the data folder" } else { path }.to_owned(), error }
+}
+
+fn disk_advice(error: &io::Error) -> &'static str {
+    const ADVICE: [(io::ErrorKind, &str); 4] = [
+        (io::ErrorKind::PermissionDenied, ". Let the user that runs simurgh read and write it and its folder (chown)"),
+        (io::ErrorKind::ReadOnlyFilesystem, ". Mount the file system for writing, or choose another `dir`"),
+        (io::ErrorKind::StorageFull, ". Free some space on this file system"),
+        (io::ErrorKind::QuotaExceeded, ". Free some space, or raise the quota"),
+    ];
+    ADVICE.into_iter().find(|(kind, _)| *kind == error.kind()).map_or("", |(_, advice)| advice)
+}
+
+fn snapshot_advice(error: &ReadError) -> &'static str {
+    match error {
+        ReadError::Compressed(_) => "",
+        ReadError::Signature => ". Put the right file there",
+        ReadError::Version(_) => ". With `rdb-version-check relaxed` it loads if all its types are known",
+        ReadError::Unsupported { .. } | ReadError::Module { .. } => {
+            ". Remove that on the server that wrote the file, and save again"
+        }
+        ReadError::Unknown { .. }
+        | ReadError::Damaged { .. }
+        | ReadError::Checksum { .. }
+        | ReadError::Truncated(_) => {
+            ". Copy the file again or restore it from a backup; `simurgh check-rdb` shows how far it is good"
+        }
+    }
+}

@@ -1,0 +1,137 @@
+//! A start never destroys or silently ignores data.
+
+use crate::operator::*;
+use simurgh_tests::server::{Program, Server};
+use std::path::Path;
+
+#[test]
+fn a_missing_manifest_is_refused_and_can_be_rebuilt() {
+    for (program, rewrites) in [("ours", 0), ("ours", 2), ("redis-8.2", 1)] {
+        let mut first = start(program, &LOG_ON);
+        send(&first, "INCR n");
+        (0..rewrites).for_each(|_| rewrite(&first));
+        send(&first, "INCR n");
+        first.terminate().unwrap();
+        std::fs::remove_file(at(&first, MANIFEST)).unwrap();
+        let mut server = prepared("ours", &[], &files_in(first.folder()));
+        let command = format!("simurgh rebuild-manifest {}", at(&server, "appendonlydir"));
+        assert_says(&refusal(&mut server), &["no manifest", ".base.rdb", ".incr.aof", &command]);
+        tool(&["rebuild-manifest", &at(&server, "appendonlydir")]);
+        server.launch().unwrap();
+        assert_eq!(send(&server, "GET n"), "2");
+        assert_says(&failing_tool(&["rebuild-manifest", &at(&server, "")]), &["a server is running"]);
+    }
+}
+
+#[test]
+fn an_older_backup_copied_over_the_folder_is_refused() {
+    for preamble in ["yes", "no"] {
+        let mut server = start("ours", &["--aof-use-rdb-preamble", preamble]);
+        send(&server, "INCR n");
+        restart(&mut server);
+        let backup = files_in(server.folder());
+        rewrite(&server);
+        send(&server, "INCR n");
+        server.terminate().unwrap();
+        put(&server, &backup);
+        assert_says(&refusal(&mut server), &["older backup", "appendonly.aof.2.incr.aof", "rebuild-manifest"]);
+        assert_says(&failing_tool(&["check-aof", &at(&server, "")]), &["older backup"]);
+        tool(&["rebuild-manifest", &at(&server, "")]);
+        server.launch().unwrap();
+        assert_eq!(send(&server, "GET n"), "2");
+    }
+}
+
+#[test]
+fn files_of_an_unfinished_first_base_are_set_aside() {
+    let data = records("SET key value");
+    let mut files = one_file(INCREMENT, &data);
+    files.extend(one_file("appendonlydir/appendonly.aof.1.base.aof", &data));
+    files.extend(one_file("appendonlydir/temp-appendonly.aof.manifest", b""));
+    let server = started_on("ours", &[], &files);
+    let mut kept = files_in(server.folder());
+    kept.retain(|path, bytes| path.to_string_lossy().starts_with("appendonlydir.aside-2") && *bytes == data);
+    assert_eq!(kept.len(), 2);
+    kept.keys().for_each(|path| assert_says(&server.log(), &[path.to_str().unwrap()]));
+}
+
+#[test]
+fn a_file_shorter_than_at_the_orderly_stop_is_refused_until_the_loss_is_accepted() {
+    for (cut_before, named) in [("*3\r\n", ""), ("second", INCREMENT), ("#SIMURGH", MANIFEST)] {
+        let mut server = start("ours", &[]);
+        send(&server, "SET a first\nSET b second");
+        server.terminate().unwrap();
+        let whole = std::fs::read_to_string(at(&server, INCREMENT)).unwrap();
+        std::fs::write(at(&server, INCREMENT), &whole[..whole.rfind(cut_before).unwrap()]).unwrap();
+        assert_says(&refusal(&mut server), &[INCREMENT, "endoffset", "check-aof --fix"]);
+        failing_tool(&["check-aof", &at(&server, MANIFEST)]);
+        failing_tool(&["backup", &at(&server, ""), &at(&server, "copy")]);
+        tool(&["check-aof", "--fix", &at(&server, named)]);
+        server.launch().unwrap();
+        assert_eq!(send(&server, "KEYS *"), if named == MANIFEST { "" } else { "a" });
+    }
+}
+
+#[test]
+fn a_snapshot_newer_than_the_append_only_file_is_named_and_kept() {
+    let mut server = start("ours", &["--save", "3600 1"]);
+    send(&server, "SET key old");
+    restart(&mut server);
+    assert!(!server.has_logged("was not loaded"), "its own snapshot needs no warning");
+    send(&server, "CONFIG SET appendonly no\nSET key new");
+    restart(&mut server);
+    assert_says(&server.log(), &["dump.rdb was not loaded", "To load it instead"]);
+    assert_eq!(send(&server, "GET key"), "old");
+    restart(&mut server);
+    let mut kept = files_in(server.folder());
+    kept.retain(|path, _| path.to_string_lossy().starts_with("dump.rdb.kept-"));
+    assert_eq!(kept.len(), 1);
+    let other = started_on("ours", &[], &one_file("dump.rdb", kept.values().next().unwrap()));
+    assert_eq!(send(&other, "GET key"), "new");
+    assert!(!other.has_logged("was not loaded"));
+}
+
+#[test]
+fn append_only_files_that_are_not_loaded_are_named() {
+    let mut server = start("ours", &[]);
+    put(&server, &one_file("appendonly.aof", &records("SET key value")));
+    restart(&mut server);
+    assert_says(&server.log(), &["appendonly.aof was not loaded"]);
+    let files = files_in(server.folder());
+    let log = started_on("ours", &LOG_OFF, &files).log();
+    assert_says(&log, &["appendonlydir was not loaded", "appendonly.aof was not loaded", "--appendonly yes"]);
+    assert_says(&started_on("ours", &["--appendfilename", "b"], &files).log(), &["--appendfilename appendonly.aof"]);
+}
+
+#[test]
+fn a_refused_single_file_stays_where_the_old_server_finds_it() {
+    let mut server = prepared("ours", &[], &one_file("appendonly.aof", &records("SET a 1\nJSON.SET b $ 1")));
+    assert_says(&refusal(&mut server), &["appendonly.aof", "JSON.SET"]);
+    assert!(!Path::new(&at(&server, "appendonlydir")).exists());
+    assert_says(&failing_tool(&["check-aof", &at(&server, "appendonly.aof")]), &["JSON.SET"]);
+}
+
+#[test]
+fn a_long_file_name_beyond_ascii_opens_again_here_and_in_redis() {
+    let name = "ж".repeat(118);
+    let options = ["--appendonly", "yes", "--appendfilename", &name];
+    let mut server = start("ours", &options);
+    send(&server, "SET key value");
+    server.terminate().unwrap();
+    for program in ["ours", "redis-7.0", "redis-8.2", "valkey-9.1"] {
+        assert_eq!(send(&started_on(program, &options, &files_in(server.folder())), "GET key"), "value");
+    }
+}
+
+#[test]
+fn a_redis_that_still_runs_on_the_folder_is_noticed() {
+    for program in ["redis-6.2", "redis-8.2", "valkey-9.1"] {
+        let redis = start(program, &LOG_ON);
+        let before = files_in(redis.folder());
+        let refused = Server::start(&Program::Ours, &["--dir", &at(&redis, "")]).expect_err("it is refused");
+        assert_says(&refused.to_string(), &["-server (process ", "is still running", "appendonly.aof"]);
+        assert_eq!(files_in(redis.folder()), before);
+    }
+    let redis = start("redis-8.2", &LOG_OFF);
+    assert_says(&start("ours", &["--dir", &at(&redis, "")]).log(), &["redis-server (process ", "dump.rdb"]);
+}
