@@ -19,6 +19,8 @@ import tempfile
 import exchange
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
+# Built by `cargo build --workspace --all-targets`.
+EXAMPLE = str(ROOT / "target/debug/examples/aof_exchange")
 KEYS = 700
 
 
@@ -41,7 +43,7 @@ class Server(exchange.Server):
 
 
 def tool(*arguments):
-    command = ["cargo", "run", "-q", "-p", "simurgh-storage", "--example", "aof_exchange", "--", *map(str, arguments)]
+    command = [EXAMPLE, *map(str, arguments)]
     done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
     if done.returncode != 0:
         raise SystemExit(f"{' '.join(command)}: {done.stderr}")
