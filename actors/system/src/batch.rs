@@ -77,6 +77,9 @@ impl Client {
             if changed || !has(Mistake::UnheldRead) {
                 needed = needed.max(shard.log_position);
             }
+            if !changed && has(Mistake::FirstShardOnly) {
+                break;
+            }
         }
         needed = needed.max(std::mem::take(&mut self.waits_for));
         if let Some(walking) = &mut self.walking {
