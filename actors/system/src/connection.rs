@@ -4,12 +4,13 @@
 //! between it waits for whichever comes first: bytes, room to write, a message, or the log reaching the position that its
 //! oldest reply waits for. A panic here closes this connection and no other.
 
+mod waits;
+
 use crate::buffers::{lend_buffers, read_room, take_buffers_back};
-use crate::client::{Client, Close, Ran, Wait, run};
+use crate::client::{Client, Close, Ran, run};
 use crate::clients::{ClientShared, ConnectionMessage};
 use crate::memory;
 use crate::node::Node;
-use crate::persistence::Reload;
 use simurgh_kernel::net::Stream;
 use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{core, time};
@@ -165,6 +166,25 @@ impl Connection {
             if !self.execute().await {
                 return;
             }
+            if self.at_end && !self.has_requests_to_run() {
+                Box::pin(self.close_after_replies()).await;
+            }
+        }
+    }
+
+    /// Whether execution has stopped for output or a pause, and will go on by itself.
+    fn has_requests_to_run(&self) -> bool {
+        (self.has_more || self.pause.is_some()) && self.client.as_ref().is_some_and(|client| !client.is_waiting())
+    }
+
+    /// The peer has closed its sending side and may still read. It gets the replies so far, but no command waits for it:
+    /// if the peer has gone altogether, an item popped for it would be lost.
+    async fn close_after_replies(&mut self) {
+        let Some(client) = &mut self.client else { return };
+        client.close.get_or_insert(Close::AfterReply);
+        client.incoming.discard();
+        if let Some(waiter) = client.abandon_wait() {
+            self.node.forget_waiter(&waiter).await;
         }
     }
 
@@ -252,8 +272,10 @@ impl Connection {
                 self.node.forget_client(&self.shared);
             }
             match self.stream.poll_write_some(cx, client.unsent(sendable)) {
-                Poll::Pending if !memory::check_output(&self.node, client) => return Poll::Ready(Err(())),
-                Poll::Pending => return Poll::Pending,
+                Poll::Pending => {
+                    client.free_sent_output();
+                    return if memory::check_output(&self.node, client) { Poll::Pending } else { Poll::Ready(Err(())) };
+                }
                 Poll::Ready(Ok(count)) if count > 0 => {
                     client.sent(count);
                     self.out_total += count as u64;
@@ -285,10 +307,10 @@ impl Connection {
             }
             return Poll::Pending;
         }
-        if client.must_pause() && client.incoming.buffer.len() >= PAUSED_INPUT_MAX {
+        if client.must_pause() && client.incoming.pending_bytes() >= PAUSED_INPUT_MAX {
             return Poll::Pending;
         }
-        if client.blocked.is_some() && client.incoming.buffer.len() >= BLOCKED_INPUT_MAX {
+        if client.blocked.is_some() && client.incoming.pending_bytes() >= BLOCKED_INPUT_MAX {
             return Poll::Pending;
         }
         if client.incoming.buffer.capacity() == 0 {
@@ -303,6 +325,11 @@ impl Connection {
                 take_buffers_back(client);
                 client.publish_input();
                 Poll::Pending
+            }
+            // While the disk takes no writes, replies may wait for ever, and clients that give up must not pile up.
+            Poll::Ready(Ok(0)) if client.output_waiting() > 0 && !self.node.log.refuses() => {
+                self.at_end = true;
+                Poll::Ready(Event::Resume)
             }
             Poll::Ready(Ok(0)) | Poll::Ready(Err(_)) => Poll::Ready(Event::Broken),
             Poll::Ready(Ok(count)) => {
@@ -416,52 +443,6 @@ impl Connection {
             let node = self.node.clone();
             self.shared.note_paused(true);
             self.pause = Some(Box::pin(async move { node.pause.over().await }));
-        }
-    }
-
-    async fn perform(&mut self, wait: Wait) {
-        match wait {
-            Wait::Sleep(duration) => time::sleep(duration).await,
-            Wait::Reload(source) => {
-                let reloaded = crate::persistence::reload::reload(&self.node, source).await;
-                if let Some(client) = &mut self.client {
-                    match reloaded {
-                        Ok(()) => client.reply.ok(),
-                        Err(error) => {
-                            let what = if source == Reload::Log { "AOF files" } else { "RDB dump" };
-                            tracing::warn!(%error, "DEBUG: the {what} could not be loaded; the keys stay as they were");
-                            client.reply.error(format_args!("ERR Error trying to load the {what}: {error}"));
-                        }
-                    }
-                }
-            }
-            Wait::Snapshot => {
-                let Some(ended) = self.client.as_mut().and_then(|client| client.snapshot.take()) else { return };
-                let saved = matches!(ended.await, Ok(Ok(())));
-                if let Some(client) = &mut self.client {
-                    if saved { client.reply.ok() } else { client.reply.error("ERR") }
-                }
-            }
-            Wait::Acknowledged(wanted) => {
-                wanted.reached(&self.node, &self.shared).await;
-                if let Some(client) = &mut self.client {
-                    wanted.reply(&self.node, &mut client.reply);
-                }
-            }
-            Wait::Aof(wait) => wait.perform(self.client.as_mut().expect("a client waits at its connection")).await,
-            Wait::Panic => simurgh_kernel::core::panic_as_asked(),
-            Wait::Shutdown { saves, forced } => {
-                if !self.node.prepare_stop(saves, forced).await {
-                    if let Some(client) = &mut self.client {
-                        client.reply.error("ERR Errors trying to SHUTDOWN. Check logs.");
-                    }
-                    return;
-                }
-                self.node.shutdown.ask();
-                // The one who asked hears of the end by the connection's end; nothing of it is waited for.
-                self.node.forget_client(&self.shared);
-                self.node.shutdown.finished().await;
-            }
         }
     }
 }

@@ -12,6 +12,8 @@ use std::task::{Poll, Waker};
 /// So many bytes fit into the buffer of any socket that waits for nothing.
 const LAST_BYTES_MAX: usize = 4096;
 
+/// A slow reader keeps a reply buffer of up to this size, however little of it is in use.
+const SLOW_READER_KEPT: usize = 256 * 1024;
 /// The position of a hold whose embargo is not settled; no promise is ever kept that far.
 const UNSETTLED: u64 = u64::MAX;
 
@@ -138,15 +140,14 @@ impl Client {
         &self.reply.bytes()[self.sent..self.sent + count]
     }
 
-    /// `count` more bytes of the replies have been sent. What was sent is given up once it is the larger half, so that a large
-    /// reply to a slow reader is not moved for every piece of it.
+    /// `count` more bytes of the replies have been sent.
     pub(crate) fn sent(&mut self, count: usize) {
         self.sent += count;
-        let buffer = self.reply.buffer();
-        if self.sent == buffer.len() {
-            buffer.clear();
-        } else if self.sent > buffer.len() / 2 {
-            buffer.drain(..self.sent);
+        if self.sent == self.reply.len() {
+            self.reply.buffer().clear();
+        } else if self.sent > self.reply.len() / 2 {
+            // Not sooner, or a large reply to a slow reader would be moved for every piece of it.
+            self.reply.buffer().drain(..self.sent);
         } else {
             return;
         }
@@ -154,5 +155,14 @@ impl Client {
             hold.start = hold.start.saturating_sub(self.sent);
         }
         self.sent = 0;
+    }
+
+    /// The socket is full: gives back the memory of what has been sent, which counts towards `maxmemory`.
+    #[cold]
+    pub(crate) fn free_sent_output(&mut self) {
+        let buffer = self.reply.buffer();
+        if buffer.capacity() > (buffer.len() * 2).max(SLOW_READER_KEPT) {
+            buffer.shrink_to_fit();
+        }
     }
 }
