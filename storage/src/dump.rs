@@ -7,6 +7,7 @@
 
 use crate::access::{AccessPolicy, lfu_of_frequency, lru_of_idle};
 use crate::context::Context;
+use crate::entry::LENGTH_MAX;
 use crate::key_hash::Key;
 use crate::notify::Class;
 use crate::rdb::dump::{dump as write_payload, restore_trusting as read_payload};
@@ -118,7 +119,7 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     if ttl_ms < 0 {
         return Err(CommandError::Text("ERR Invalid TTL value, must be >= 0"));
     }
-    let bytes_max = usize::try_from(cx.settings.bulk_max).unwrap_or(usize::MAX);
+    let bytes_max = usize::try_from(cx.settings.bulk_max).unwrap_or(usize::MAX).min(LENGTH_MAX);
     let loading = Loading { packing: &cx.settings.packing, hasher: &cx.layout.hasher, string_bytes_max: bytes_max };
     let loaded = read_payload(args.at(3), cx.settings.trust, &loading)
         .map_err(|error| CommandError::Owned(error.to_string()))?;
@@ -141,13 +142,15 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     cx.notify(Class::GENERIC, "restore", &key);
     cx.notify_overwritten(&key, old_type, new_type);
     cx.effects.change();
-    log_restored(cx, &key);
+    if cx.effects.recording {
+        log_restored(cx, &key, args.at(3));
+    }
     cx.reply.ok();
     Ok(())
 }
 
 /// Records what is under a key now: a string as SET, anything else as RESTORE with a payload of ours.
-fn log_restored(cx: &mut Context<'_>, key: &Key<'_>) {
+fn log_restored(cx: &mut Context<'_>, key: &Key<'_>, received: &[u8]) {
     // Not by a lookup: of an import it may have expired.
     let Some(entry) = cx.database_of(key).get(key) else { return };
     let (mut digits, expires_at) = (itoa::Buffer::new(), entry.expires_at());
@@ -164,7 +167,9 @@ fn log_restored(cx: &mut Context<'_>, key: &Key<'_>) {
         (Err(_), _) => {
             let mut payload = Vec::new();
             write_payload(&mut payload, entry);
-            cx.log_instead(&[b"RESTORE", key.bytes, at, &payload, b"REPLACE", b"ABSTTL"]);
+            // Ours is not compressed, so it can be too long for an argument where the received one was not.
+            let payload = if payload.len() > LENGTH_MAX { received } else { &payload };
+            cx.log_instead(&[b"RESTORE", key.bytes, at, payload, b"REPLACE", b"ABSTTL"]);
         }
     }
 }

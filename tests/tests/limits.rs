@@ -114,6 +114,22 @@ fn an_unfinished_request_has_a_limit() {
 }
 
 #[test]
+fn a_value_of_2_gib_is_refused_and_the_server_goes_on() {
+    let options = ["--proto-max-bulk-len", "8gb", "--client-query-buffer-limit", "8gb"];
+    let server = Server::start(&Program::Ours, &options).expect("the server starts");
+    let mut client = Client::connect(server.address).expect("it listens");
+    for line in ["SETBIT k 17179869176 1", "SETRANGE k 2147483647 x", "BITFIELD k SET u8 17179869176 1"] {
+        let reply = client.ask(&line.split(' ').collect::<Vec<_>>()).expect("a reply");
+        assert!(matches!(&reply, Value::Error(text) if text.starts_with(b"ERR string exceeds")), "{line}: {reply:?}");
+    }
+    let (mut stream, mut reply) = (stream(&server), String::new());
+    stream.write_all(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2147483648\r\n").expect("it reads");
+    stream.read_to_string(&mut reply).expect("it answers and closes");
+    assert_eq!(reply, "-ERR Protocol error: invalid bulk length\r\n");
+    assert_eq!(client.ask(&["DBSIZE"]).expect("a reply"), Value::Integer(0));
+}
+
+#[test]
 fn without_eviction_commands_that_need_memory_are_refused() {
     let Some(server) = server(&["--maxmemory", "6mb", "--appendonly", "no"]) else { return };
     let mut client = Client::connect(server.address).expect("it listens");

@@ -21,8 +21,10 @@ const UNAUTHENTICATED_ARGS_MAX: i64 = 10;
 const UNAUTHENTICATED_BULK_MAX: i64 = 16 * 1024;
 /// From this length on Redis reads an argument into a buffer of its own.
 const LARGE_ARGUMENT: u32 = 32 * 1024;
-/// Offsets are 32 bits wide, so no buffer and no argument reaches this.
-const OFFSET_MAX: i64 = u32::MAX as i64 - 64;
+/// The longest argument, whatever `proto-max-bulk-len` says: the keyspace keeps lengths in 31 bits.
+pub const ARGUMENT_MAX: usize = (1 << 31) - 1;
+/// Offsets are 32 bits wide, so no argument ends beyond this place in its buffer. The margin is for a header or a line end.
+const OFFSET_MAX: usize = u32::MAX as usize - 64;
 
 /// What bounds a request besides the protocol itself.
 #[derive(Clone, Copy, Debug)]
@@ -55,6 +57,8 @@ pub enum ProtocolError {
     Bulk,
     #[error("ERR Protocol error: unauthenticated bulk length")]
     BulkUnauthenticated,
+    #[error("ERR Protocol error: request exceeds 4 GiB")]
+    RequestTooBig,
 }
 
 /// A byte as it may stand inside an error line: those that would end the line are shown as a blank.
@@ -165,15 +169,15 @@ impl RequestParser {
             self.offset = after;
             self.canonical = canonical;
         }
-        self.arguments(bytes, limits)?;
+        self.arguments(bytes, start, limits)?;
         if self.args_left > 0 {
             return Ok(Progress::Incomplete);
         }
         Ok(Progress::Request(self.complete(start, ranges)))
     }
 
-    /// Reads arguments until the request is complete or the bytes end.
-    fn arguments(&mut self, bytes: &[u8], limits: Limits) -> Result<(), ProtocolError> {
+    /// Reads arguments until the request is complete or the bytes end. `base` is the offset of `bytes` in the buffer.
+    fn arguments(&mut self, bytes: &[u8], base: usize, limits: Limits) -> Result<(), ProtocolError> {
         while self.args_left > 0 {
             let length = match self.bulk {
                 Some(length) => length,
@@ -183,13 +187,15 @@ impl RequestParser {
                 },
             };
             let end = self.offset + length as usize;
+            if base + end > OFFSET_MAX {
+                return Err(ProtocolError::RequestTooBig);
+            }
             let Some(line_end) = bytes.get(end..end + 2) else {
                 self.bulk = Some(length);
                 return Ok(());
             };
             self.canonical &= line_end == b"\r\n";
-            let start = u32::try_from(self.offset).map_err(|_| ProtocolError::Bulk)?;
-            self.partial.push(Range { start, length });
+            self.partial.push(Range { start: self.offset as u32, length });
             self.offset = end + 2;
             self.bulk = None;
             self.args_left -= 1;
@@ -214,7 +220,7 @@ impl RequestParser {
             return Ok(None);
         };
         let length = length
-            .filter(|length| (0..=limits.bulk_max.min(OFFSET_MAX)).contains(length))
+            .filter(|length| (0..=limits.bulk_max.min(ARGUMENT_MAX as i64)).contains(length))
             .ok_or(ProtocolError::Bulk)?;
         if limits.unauthenticated && length > UNAUTHENTICATED_BULK_MAX {
             return Err(ProtocolError::BulkUnauthenticated);
@@ -258,7 +264,7 @@ impl RequestParser {
     /// Returns `None` for an empty line, which gets no reply.
     ///
     /// # Errors
-    /// [`ProtocolError::UnbalancedQuotes`].
+    /// [`ProtocolError::UnbalancedQuotes`], or [`ProtocolError::InlineTooBig`] if a word cannot be an argument.
     pub fn inline(
         line: &[u8],
         buffer: &mut Vec<u8>,
@@ -271,6 +277,9 @@ impl RequestParser {
         let (start, args_from) = (buffer.len(), ranges.len());
         super::reply::write_header(buffer, b'*', words.len());
         for word in &words {
+            if word.len() > ARGUMENT_MAX || buffer.len() + word.len() > OFFSET_MAX {
+                return Err(ProtocolError::InlineTooBig);
+            }
             super::reply::write_header(buffer, b'$', word.len());
             ranges.push(Range { start: buffer.len() as u32, length: word.len() as u32 });
             buffer.extend_from_slice(word);

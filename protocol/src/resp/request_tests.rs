@@ -176,3 +176,22 @@ fn the_short_way_and_the_long_way_agree() {
         assert_eq!(read(bytes.len()), read(bytes.len() - 1), "{}", bytes[..20.min(bytes.len())].escape_ascii());
     }
 }
+
+#[test]
+fn an_argument_of_2_gib_is_refused_whatever_the_limit() {
+    let limits = Limits { bulk_max: i64::MAX, ..LIMITS };
+    assert_eq!(parse(&[b"*1\r\n$2147483647\r\n"], limits).1, None);
+    assert_eq!(parse(&[b"*1\r\n$2147483648\r\n"], limits).1, Some(ProtocolError::Bulk));
+}
+
+#[test]
+fn a_request_beyond_4_gib_of_its_buffer_is_refused_not_misread() {
+    let request = b"*1\r\n$4\r\nPING\r\n";
+    // Zeroed pages that are never touched take no memory.
+    let mut buffer = vec![0; (1 << 32) + 100];
+    for start in [(1 << 32) - 4, 1 << 32] {
+        buffer[start..start + request.len()].copy_from_slice(request);
+        let parsed = RequestParser::new().next(&buffer, start, &mut Vec::new(), LIMITS);
+        assert_eq!(parsed, Err(ProtocolError::RequestTooBig));
+    }
+}

@@ -5,7 +5,6 @@
 use super::field_number::{FieldType, Overflow};
 use super::{BAD_OFFSET, checked_offset};
 use crate::context::Context;
-use crate::entry::LENGTH_MAX;
 use crate::string::edit_bytes;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -109,9 +108,6 @@ pub fn bitfield(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
     let Some(length) = writes.map(|operation| operation.field.end(operation.offset)).max() else {
         return read(cx, args, &operations);
     };
-    if length > LENGTH_MAX {
-        return Err(CommandError::StringTooLong);
-    }
     let key = cx.first_key(args);
     // A string that grows has changed, even if no number was written into it.
     let answers = edit_bytes(cx, &key, length, "setbit", |bytes| {

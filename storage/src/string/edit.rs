@@ -27,6 +27,9 @@ pub(crate) fn edit_bytes<R>(
     event: &'static str,
     with: impl FnOnce(&mut [u8]) -> (R, bool),
 ) -> Result<R, CommandError> {
+    if length > crate::entry::LENGTH_MAX {
+        return Err(CommandError::StringTooLong);
+    }
     let Some(mut entry) = cx.write(key) else {
         cx.store_as(key, Value::Bytes(b""), Encoding::Raw, Expiry::Clear);
         let mut entry = cx.database_of(key).occupied(key).expect("it was stored just now");

@@ -26,6 +26,8 @@ pub struct Transaction {
 #[derive(Clone, Copy, Debug)]
 struct Queued {
     command: Command,
+    /// Where its words begin in the buffer. Its ranges count from here: a request fits 32 bits, a transaction need not.
+    base: usize,
     first: usize,
     count: usize,
 }
@@ -36,15 +38,20 @@ impl Transaction {
         if self.is_aborted {
             return;
         }
-        self.commands.push(Queued { command, first: self.ranges.len(), count: args.len() });
+        let base = self.buffer.len();
+        self.commands.push(Queued { command, base, first: self.ranges.len(), count: args.len() });
         for word in args.from(0) {
-            self.ranges.push(Range { start: self.buffer.len() as u32, length: word.len() as u32 });
+            self.ranges.push(Range { start: (self.buffer.len() - base) as u32, length: word.len() as u32 });
             self.buffer.extend_from_slice(word);
         }
         self.shards |= shards;
         self.may_write = may_write;
         self.has_script |= crate::commands::runs_script(command);
         self.needs_memory |= command.spec().flags.contains(CommandFlags::DENYOOM);
+    }
+
+    fn args(&self, queued: &Queued) -> Args<'_> {
+        Args::new(&self.buffer[queued.base..], &self.ranges[queued.first..queued.first + queued.count])
     }
 
     /// A request was refused: EXEC will do nothing.
@@ -234,11 +241,29 @@ pub fn exec(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> R
     client.executing = Some(transaction.len());
     client.effects().begin_transaction();
     for queued in &transaction.commands {
-        let ranges = &transaction.ranges[queued.first..queued.first + queued.count];
-        let args = Args::new(&transaction.buffer, ranges);
+        let args = transaction.args(queued);
         client.call(queued.command, &args, None, None, shards);
     }
     client.effects().end_transaction();
     client.executing = None;
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::with_words;
+    use simurgh_protocol::command::DataCommand;
+
+    #[test]
+    fn words_queued_beyond_4_gib_are_the_words_that_run() {
+        // Zeroed pages that are never touched take no memory.
+        let mut transaction = Transaction { buffer: vec![0; (1 << 32) + 100], ..Transaction::default() };
+        transaction.buffer.truncate((1 << 32) - 4);
+        for line in ["SET a 1", "SET b 2"] {
+            with_words(line, |args| transaction.push(Command::Data(DataCommand::Set), args, 1, true));
+            let words: Vec<_> = transaction.args(transaction.commands.last().unwrap()).from(0).collect();
+            assert_eq!(words.join(&b' '), line.as_bytes());
+        }
+    }
 }
