@@ -58,11 +58,21 @@ pub fn parse_f64(bytes: &[u8]) -> Option<f64> {
     (!value.is_nan() && (named || value.is_finite()) && !vanished).then_some(value)
 }
 
+/// The integer that [`format_f64`] writes for `value`, if it writes one. Minus zero is none.
+#[must_use]
+#[inline]
+pub fn whole_f64(value: f64) -> Option<i64> {
+    let whole = value as i64;
+    ((whole as f64).to_bits() == value.to_bits() && whole.unsigned_abs() <= 1 << 62).then_some(whole)
+}
+
 /// A text that reads back as `value`, as Redis writes doubles: integers of up to 62 bits in full, all else with few
 /// digits ([`grisu`]), and with an exponent once the plain form grows long.
 #[must_use]
 pub fn format_f64(value: f64) -> String {
-    const WHOLE_MAX: f64 = (i64::MAX / 2) as f64;
+    if let Some(whole) = whole_f64(value) {
+        return itoa::Buffer::new().format(whole).into();
+    }
     if value.is_nan() {
         return "nan".into();
     }
@@ -70,10 +80,7 @@ pub fn format_f64(value: f64) -> String {
         return if value > 0.0 { "inf".into() } else { "-inf".into() };
     }
     if value == 0.0 {
-        return if value.is_sign_negative() { "-0".into() } else { "0".into() };
-    }
-    if value.fract() == 0.0 && value.abs() <= WHOLE_MAX {
-        return format!("{value:.0}");
+        return "-0".into();
     }
     let Decimal { mut digits, power } = grisu::digits(value.abs());
     let length = i32::try_from(digits.len()).unwrap_or(i32::MAX);
@@ -112,7 +119,7 @@ fn place_point(digits: &mut Vec<u8>, power: i32) {
 #[must_use]
 pub fn format_f64_17(value: f64) -> String {
     const DIGITS: i32 = 17;
-    if !value.is_finite() || value == 0.0 {
+    if !value.is_finite() || value == 0.0 || (value.abs() < 1e17 && whole_f64(value).is_some()) {
         return format_f64(value);
     }
     let scientific = format!("{value:.16e}");

@@ -217,7 +217,13 @@ impl Reply {
 
     /// A floating-point number; its text as a bulk string in RESP2.
     pub fn double(&mut self, value: f64) {
-        let text = crate::number::format_f64(value);
+        match crate::number::whole_f64(value) {
+            Some(whole) => self.double_text(itoa::Buffer::new().format(whole)),
+            None => self.double_text(&crate::number::format_f64(value)),
+        }
+    }
+
+    fn double_text(&mut self, text: &str) {
         if self.is_resp3() {
             self.out.push(b',');
             self.out.extend_from_slice(text.as_bytes());

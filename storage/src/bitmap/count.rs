@@ -34,9 +34,28 @@ fn count(bytes: &[u8], range: Option<(i64, i64, Unit)>) -> usize {
     ones(&bytes[first / 8..=last / 8]) - (head.count_ones() + tail.count_ones()) as usize
 }
 
-/// Counts eight bytes at a time.
+/// Counts with the best instructions that the processor has. Baseline x86-64 has none for it.
+#[allow(unsafe_code)]
 fn ones(bytes: &[u8]) -> usize {
+    #[cfg(target_arch = "x86_64")]
+    if is_x86_feature_detected!("avx2") && is_x86_feature_detected!("popcnt") {
+        #[target_feature(enable = "avx2,popcnt")]
+        fn with_avx2(bytes: &[u8]) -> usize {
+            ones_by_word(bytes)
+        }
+        // SAFETY: the function needs the two features that were just detected.
+        return unsafe { with_avx2(bytes) };
+    }
+    ones_by_word(bytes)
+}
+
+#[inline(always)]
+fn ones_by_word(bytes: &[u8]) -> usize {
     let (words, rest) = bytes.as_chunks::<8>();
-    let in_words: usize = words.iter().map(|word| u64::from_ne_bytes(*word).count_ones() as usize).sum();
-    in_words + rest.iter().map(|byte| byte.count_ones() as usize).sum::<usize>()
+    let mut sum: usize = rest.iter().map(|byte| byte.count_ones() as usize).sum();
+    for word in words {
+        // The sum cannot overflow, and a check would keep the loop from being vectorised.
+        sum = sum.wrapping_add(u64::from_ne_bytes(*word).count_ones() as usize);
+    }
+    sum
 }

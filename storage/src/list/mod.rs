@@ -179,7 +179,7 @@ impl List {
     }
 
     /// The elements from the one with this number on, towards `end`; none if there is no such element.
-    fn iter_from(&self, index: usize, end: End) -> Iter<'_> {
+    pub(crate) fn iter_from(&self, index: usize, end: End) -> impl Iterator<Item = Item<'_>> {
         let is_forward = end == End::Back;
         match self.0.get() {
             Form::Packed(list) if index < list.len() => {

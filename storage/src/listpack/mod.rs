@@ -272,6 +272,8 @@ impl Listpack {
     fn open(&mut self, range: Range<usize>, length: usize, count: Option<usize>) -> &mut [u8] {
         self.set_count(count);
         let total = self.as_bytes().len() - range.len() + length;
+        // `PackedSet` would take a block of 4 or 8 bytes for an intset.
+        assert!(total == EMPTY.len() || total >= EMPTY.len() + 2, "a listpack holds whole elements");
         let total = u32::try_from(total).expect("whoever lets a list grow asks whether it fits");
         self.0.splice(range, length, ListpackHeader(total))
     }
@@ -362,9 +364,13 @@ fn check(bytes: &[u8]) -> Option<Checked> {
     is_whole.then_some(())?;
     let mut checked = Checked { count: 0, is_ours: true };
     while !rest.is_empty() {
+        checked.count += 1;
+        if let Some(length) = wire::short_length(rest) {
+            rest = &rest[length..];
+            continue;
+        }
         let element = wire::read_checked(rest)?;
         rest = &rest[element.length..];
-        checked.count += 1;
         checked.is_ours &= element.is_ours;
     }
     let count = u16::from_le_bytes([e, f]);
@@ -399,6 +405,18 @@ impl Iter<'_> {
     #[inline]
     pub fn position(&self) -> usize {
         self.front
+    }
+
+    /// The next element, if there is one and it is stored as an integer. Quick for 0 to 127, as most of a stream's are.
+    #[inline(always)]
+    pub(crate) fn next_integer(&mut self) -> Option<i64> {
+        if self.front < self.back
+            && let Some(small @ 0..=0x7f) = self.bytes.get(self.front)
+        {
+            self.front += 2;
+            return Some(i64::from(*small));
+        }
+        if let Item::Int(number) = self.next()? { Some(number) } else { None }
     }
 
     /// Passes over up to `count` elements without reading them, and returns over how many.

@@ -163,6 +163,13 @@ pub(super) fn read(bytes: &[u8]) -> Option<(Item<'_>, usize)> {
     Some((item, length))
 }
 
+/// The length, backlen included, of the element at the front of `bytes`, if it is whole and its backlen is one correct byte.
+#[inline]
+pub(super) fn short_length(bytes: &[u8]) -> Option<usize> {
+    let length = length(bytes).filter(|length| *length <= 127)?;
+    (usize::from(*bytes.get(length)?) == length).then_some(length + 1)
+}
+
 /// An element whose backlen was checked.
 pub(super) struct Checked<'a> {
     pub(super) item: Item<'a>,

@@ -97,8 +97,9 @@ fn step(cursor: &mut Cursor<'_>, out: &mut Vec<u8>, length: usize) -> Result<(),
         let back = (control & 0x1f) << 8 | usize::from(cursor.byte()?);
         let from = out.len().checked_sub(back + 1).ok_or(Fault::Lzf)?;
         // Source and target may overlap: a copied byte may be copied again.
-        for at in from..from + count + 2 {
-            out.push(out[at]);
+        let end = out.len() + count + 2;
+        while out.len() < end {
+            out.extend_from_within(from..out.len().min(from + end - out.len()));
         }
     }
     if out.len() > length { Err(Fault::Lzf) } else { Ok(()) }

@@ -13,12 +13,13 @@ mod tests;
 use crate::collection::Collection;
 use crate::context::Context;
 use crate::key_hash::Key;
-use crate::list::{Limit, List};
+use crate::list::{End, Limit, List};
 use crate::listpack::Item;
 use crate::notify::Class;
 use options::Options;
 use pattern::Pattern;
 use simurgh_protocol::{Args, CommandError};
+use std::ops::Range;
 
 /// `SORT key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA] [STORE destination]`: the elements, or how many
 /// were stored.
@@ -35,18 +36,7 @@ pub fn sort_ro(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
 
 fn run(cx: &mut Context<'_>, args: &Args<'_>, options: &Options<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
-    let (kind, elements) = elements(cx, &key)?;
-    // What comes in no order would be another with every run of a script, or with a replay.
-    let needs_order = kind == Kind::Set && (options.store.is_some() || cx.in_script);
-    let sorted = if options.is_unsorted() && !needs_order {
-        // A set has no order to be reversed.
-        if options.is_descending && kind == Kind::Ordered { elements.into_iter().rev().collect() } else { elements }
-    } else if options.is_unsorted() {
-        order::by_text(elements, options.is_descending)
-    } else {
-        order::sort(cx, elements, options)?
-    };
-    let picked = &sorted[options.range(sorted.len())];
+    let picked = &pick(cx, &key, options)?;
     match options.store {
         Some(destination) => store(cx, &cx.key(destination), picked, options),
         None => answer(cx, picked, options),
@@ -54,27 +44,42 @@ fn run(cx: &mut Context<'_>, args: &Args<'_>, options: &Options<'_>) -> Result<(
     Ok(())
 }
 
-/// What is sorted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Kind {
-    /// A list or a sorted set.
-    Ordered,
-    /// A set.
-    Set,
+/// The elements that LIMIT picks, in the order asked for.
+fn pick(cx: &mut Context<'_>, key: &Key<'_>, options: &Options<'_>) -> Result<Vec<Vec<u8>>, CommandError> {
+    let must_repeat = options.store.is_some() || cx.in_script;
+    let Some(entry) = cx.read(key) else { return Ok(Vec::new()) };
+    let collection = entry.collection().ok_or(CommandError::WrongType)?;
+    let (length, picked) = (collection.len(), options.range(collection.len()));
+    // A set's own order would differ between two runs of a script, or in a replay.
+    let needs_order = must_repeat && matches!(*collection, Collection::Set(_));
+    if options.is_unsorted() && !needs_order {
+        return elements(&collection, picked, options.is_descending);
+    }
+    let all = elements(&collection, 0..length, false)?;
+    let mut sorted =
+        if options.is_unsorted() { order::by_text(all, options.is_descending) } else { order::sort(cx, all, options)? };
+    sorted.truncate(picked.end);
+    sorted.drain(..picked.start);
+    Ok(sorted)
 }
 
-/// The elements of a key, in the order in which it has them.
-fn elements(cx: &mut Context<'_>, key: &Key<'_>) -> Result<(Kind, Vec<Vec<u8>>), CommandError> {
-    let Some(entry) = cx.read(key) else { return Ok((Kind::Ordered, Vec::new())) };
-    let collection = entry.collection().ok_or(CommandError::WrongType)?;
-    let kind = match &*collection {
-        Collection::List(_) | Collection::SortedSet(_) => Kind::Ordered,
-        Collection::Set(_) => Kind::Set,
+/// Copies the elements of these ranks in the collection's own order, or in the reverse one.
+fn elements(collection: &Collection, ranks: Range<usize>, is_reversed: bool) -> Result<Vec<Vec<u8>>, CommandError> {
+    let mut copies = Vec::with_capacity(ranks.len());
+    let mut copy = |item: Item<'_>| copies.push(item.to_vec());
+    // A set has no order to be reversed.
+    let is_reversed = is_reversed && !matches!(collection, Collection::Set(_));
+    let ranks = if is_reversed { collection.len() - ranks.end..collection.len() - ranks.start } else { ranks };
+    match collection {
+        Collection::List(list) => list.iter_from(ranks.start, End::Back).take(ranks.len()).for_each(copy),
+        Collection::SortedSet(set) => set.members(ranks).for_each(|(member, _)| copy(member)),
+        Collection::Set(set) => set.iter().skip(ranks.start).take(ranks.len()).for_each(copy),
         Collection::Hash(_) | Collection::Stream(_) => return Err(CommandError::WrongType),
-    };
-    let mut elements = Vec::with_capacity(collection.len());
-    collection.for_each(&mut |parts| elements.push(parts[0].to_vec()));
-    Ok((kind, elements))
+    }
+    if is_reversed {
+        copies.reverse();
+    }
+    Ok(copies)
 }
 
 /// Answers with the elements, or with what GET finds for each.

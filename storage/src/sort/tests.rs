@@ -77,3 +77,22 @@ fn what_is_stored_is_logged_so_that_it_replays() {
     assert_eq!(run("SORT none STORE d"), (":0".into(), vec![]));
     assert_eq!(fixture.reply(crate::generic::exists, &["EXISTS", "d"]), ":0 ");
 }
+
+#[test]
+fn a_limit_without_sorting_picks_a_part_of_the_whole_answer() {
+    let mut fixture = Fixture::new();
+    for number in 0..300 {
+        let element = format!("e{number:080}");
+        fixture.reply(list::rpush, &["RPUSH", "l", &element]);
+        fixture.reply(crate::set::sadd, &["SADD", "s", &element]);
+        fixture.reply(crate::sorted_set::zadd, &["ZADD", "z", "1", &element]);
+    }
+    for (key, order) in ["l", "s", "z"].into_iter().flat_map(|key| [(key, "ASC"), (key, "DESC")]) {
+        let whole = answer(&fixture.reply(sort, &["SORT", key, "BY", "nosort", order]));
+        for (offset, count) in [(0, 1), (90, 120), (295, 10), (300, 1), (7, 0)] {
+            let words = ["SORT", key, "BY", "nosort", order, "LIMIT", &offset.to_string(), &count.to_string()];
+            let part: Vec<_> = whole.split(' ').skip(offset).take(count).collect();
+            assert_eq!(answer(&fixture.reply(sort, &words)), part.join(" "), "{words:?}");
+        }
+    }
+}

@@ -34,27 +34,30 @@ pub fn xackdel(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
         selection.reply_none(cx);
         return Ok(());
     }
-    let ids = selection.ids(args)?;
+    let mut ids = selection.ids(args)?;
     let Some(mut stream) = cx.edit::<Stream>(&key)? else { return Ok(()) };
-    let (mut outcomes, mut deleted) = (Vec::with_capacity(ids.len()), false);
-    for id in ids {
-        if stream.groups.edit(args.at(2), |group| group.forget(id)) != Some(true) {
-            outcomes.push(Outcome::Absent);
-            continue;
-        }
-        // What is acknowledged counts as deleted even if the entry was gone before.
-        let outcome = stream.delete_entry(id, selection.references);
-        deleted |= outcome == Outcome::Deleted;
-        outcomes.push(if outcome == Outcome::Absent { Outcome::Deleted } else { outcome });
-    }
+    let were_pending = stream.groups.edit(args.at(2), |group| ids.iter().map(|id| group.forget(*id)).collect());
+    let were_pending: Vec<bool> = were_pending.unwrap_or_default();
+    let mut flags = were_pending.iter();
+    ids.retain(|_| flags.next() == Some(&true));
+    let outcomes = stream.delete_entries(&ids, selection.references);
     drop(stream);
-    if deleted {
+    if outcomes.contains(&Outcome::Deleted) {
         cx.notify(Class::STREAM, "xdel", &key);
         cx.changed_unawaited(&key);
-    } else if outcomes.iter().any(|outcome| *outcome != Outcome::Absent) {
+    } else if !outcomes.is_empty() {
         cx.effects.change();
     }
-    cx.reply.array(outcomes.len());
-    outcomes.iter().for_each(|outcome| cx.reply.integer(outcome.code()));
+    cx.reply.array(were_pending.len());
+    let mut outcomes = outcomes.into_iter();
+    for was_pending in were_pending {
+        let outcome = match if was_pending { outcomes.next() } else { None } {
+            None => Outcome::Absent,
+            Some(Outcome::Spared) => Outcome::Spared,
+            // What is acknowledged counts as deleted even if the entry was gone before.
+            Some(Outcome::Deleted | Outcome::Absent) => Outcome::Deleted,
+        };
+        cx.reply.integer(outcome.code());
+    }
     Ok(())
 }

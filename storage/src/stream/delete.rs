@@ -103,17 +103,22 @@ impl Outcome {
 }
 
 impl Stream {
-    /// Deletes an entry, with regard to what groups hold of it.
-    pub(super) fn delete_entry(&mut self, id: StreamId, references: References) -> Outcome {
+    /// Deletes entries, with regard to what groups hold of them. The groups are asked once for all ids.
+    pub(super) fn delete_entries(&mut self, ids: &[StreamId], references: References) -> Vec<Outcome> {
+        let mut deletable = ids.to_vec();
+        deletable.sort_unstable();
+        deletable.dedup();
         match references {
             References::Keep => {}
-            References::Delete => {
-                self.groups.forget(id);
-            }
-            References::Spare if self.groups.refer_to(id) => return Outcome::Spared,
-            References::Spare => {}
+            References::Delete => self.groups.forget(&deletable),
+            References::Spare => self.groups.retain_unreferenced(&mut deletable),
         }
-        if self.entries.delete(id) { Outcome::Deleted } else { Outcome::Absent }
+        let delete = |id: &StreamId| match deletable.binary_search(id) {
+            Ok(_) if self.entries.delete(*id) => Outcome::Deleted,
+            Ok(_) => Outcome::Absent,
+            Err(_) => Outcome::Spared,
+        };
+        ids.iter().map(delete).collect()
     }
 }
 
@@ -129,7 +134,7 @@ pub fn xdelex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     let ids = selection.ids(args)?;
     let Some(mut stream) = cx.edit::<Stream>(&key)? else { return Ok(()) };
     let pending = stream.groups.pending();
-    let outcomes: Vec<Outcome> = ids.iter().map(|id| stream.delete_entry(*id, selection.references)).collect();
+    let outcomes = stream.delete_entries(&ids, selection.references);
     let forgot = stream.groups.pending() < pending;
     drop(stream);
     let deleted = outcomes.contains(&Outcome::Deleted);

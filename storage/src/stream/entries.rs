@@ -197,6 +197,18 @@ impl Entries {
         true
     }
 
+    /// Removes the entries with these ascending ids, all of which are there, in one pass over each node.
+    pub(super) fn remove_all(&mut self, mut ids: &[StreamId]) {
+        while let Some((master, node)) = ids.first().and_then(|first| self.nodes.range(..=first).next_back()) {
+            let mut entries = NodeEntries::new(*master, node);
+            let places: Vec<usize> =
+                ids.iter().map_while(|id| Some(entries.find(|entry| entry.id == *id)?.at)).collect();
+            assert!(!places.is_empty(), "the ids are those of entries");
+            ids = &ids[places.len()..];
+            self.remove_from_node(*master, &places);
+        }
+    }
+
     /// Removes entries of one node.
     fn remove_from_node(&mut self, master: StreamId, places: &[usize]) {
         self.hand_over(master);
@@ -208,7 +220,9 @@ impl Entries {
         if !is_left {
             self.drop_node(master);
         }
-        self.find_first();
+        if master <= self.first_id {
+            self.find_first();
+        }
     }
 
     /// Removes entries of the first node from the front on for as long as `wanted` says so. How many those were.

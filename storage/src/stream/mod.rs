@@ -3,7 +3,7 @@
 //! | file | what |
 //! | --- | --- |
 //! | `id`, `node`, `entries` | ids, the packed nodes, the entries as a whole |
-//! | `group`, `groups`, `lag` | consumer groups, what they await, how far they are behind |
+//! | `group`, `groups`, `group_index`, `lag` | consumer groups, what they await, how far they are behind |
 //! | `trim` | the trimming that XADD and XTRIM share |
 //! | `add`, `range`, `delete`, `read`, `read_group`, `manage`, `acknowledge`, `pending`, `claim`, `auto_claim`, `info` | the commands |
 
@@ -14,6 +14,7 @@ mod claim;
 mod delete;
 mod entries;
 mod group;
+mod group_index;
 mod groups;
 mod id;
 mod info;

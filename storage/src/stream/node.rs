@@ -40,8 +40,9 @@ struct Master<'a> {
 }
 
 /// The next element, which is an integer.
+#[inline]
 fn integer(iter: &mut Iter<'_>) -> i64 {
-    iter.next().and_then(|item| item.to_i64()).expect("a node is checked when it comes from elsewhere")
+    iter.next_integer().expect("a node is checked when it comes from elsewhere")
 }
 
 /// As [`integer`], of a count.
@@ -231,30 +232,27 @@ impl<'a> DoubleEndedIterator for NodeEntries<'a> {
 /// its entries, and their ids rise from the node's own on.
 pub(super) fn check(master: StreamId, node: &Listpack) -> Result<Counts, Malformed> {
     let mut iter = node.iter();
-    let mut take = || iter.next().ok_or(Malformed);
     // Numbers are kept as such, not as texts: they are changed where they lie.
-    let number = |item: Item<'_>| if let Item::Int(number) = item { Ok(number) } else { Err(Malformed) };
-    let size = |item: Item<'_>| number(item).and_then(|number| usize::try_from(number).map_err(|_| Malformed));
-    let counted = Counts { valid: size(take()?)? as u64, deleted: size(take()?)? as u64 };
-    let names = size(take()?)?;
-    for _ in 0..names {
-        take()?;
-    }
-    if number(take()?)? != 0 {
+    let size = |number: Option<i64>| number.and_then(|number| usize::try_from(number).ok()).ok_or(Malformed);
+    let counted = Counts { valid: size(iter.next_integer())? as u64, deleted: size(iter.next_integer())? as u64 };
+    let names = size(iter.next_integer())?;
+    if iter.skip_elements(names) != names || iter.next_integer() != Some(0) {
         return Err(Malformed);
     }
     let (mut found, mut least) = (Counts { valid: 0, deleted: 0 }, Some(master));
-    while let Ok(flags) = take() {
-        let (flags, ms, seq) = (number(flags)?, number(take()?)?, number(take()?)?);
+    while iter.position() < node.end() {
+        let (Some(flags), Some(ms), Some(seq)) = (iter.next_integer(), iter.next_integer(), iter.next_integer()) else {
+            return Err(Malformed);
+        };
         let id = StreamId::new(master.ms.wrapping_add(ms as u64), master.seq.wrapping_add(seq as u64));
         let is_same = flags & SAME_FIELDS != 0;
-        let fields = if is_same { names } else { size(take()?)? };
+        let fields = if is_same { names } else { size(iter.next_integer())? };
         let elements = if is_same { fields } else { fields.checked_mul(2).ok_or(Malformed)? };
-        for _ in 0..elements {
-            take()?;
+        if iter.skip_elements(elements) != elements {
+            return Err(Malformed);
         }
         let total = elements + FIXED + usize::from(!is_same);
-        if size(take()?)? != total || least.is_none_or(|least| id < least) {
+        if size(iter.next_integer())? != total || least.is_none_or(|least| id < least) {
             return Err(Malformed);
         }
         least = id.next();

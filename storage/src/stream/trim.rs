@@ -242,59 +242,39 @@ impl Stream {
         removed
     }
 
-    /// Removes entries one by one, each with what groups hold of it, or only if no group does.
+    /// Removes entries with what groups hold of them, or only those that no group refers to.
     fn trim_entries(&mut self, trim: &Trim) -> u64 {
-        let ids = match (trim.references, trim.bound) {
-            (References::Spare, Bound::Length(length)) if !trim.is_replayed => self.spared_beyond(length),
-            (References::Keep | References::Delete | References::Spare, _) => self.to_trim(trim),
+        let ids = if trim.references == References::Spare {
+            self.unreferenced_surplus(trim)
+        } else {
+            let mut surplus = excess(&self.entries, trim.bound);
+            let ids = self.entries.iter().map(|entry| entry.id);
+            let ids: Vec<_> = ids.take_while(|id| is_surplus(trim.bound, &mut surplus, *id)).collect();
+            self.groups.forget(&ids);
+            ids
         };
-        for id in &ids {
-            self.entries.remove(*id);
-            if trim.references == References::Delete {
-                self.groups.forget(*id);
-            }
-        }
+        self.entries.remove_all(&ids);
         ids.len() as u64
     }
 
-    /// Which entries go when no group refers to them and no more than `length_max` are to stay. Redis looks no further than the node
-    /// that would be the last one to lose entries if no group referred to any.
-    fn spared_beyond(&self, length_max: u64) -> Vec<StreamId> {
-        let (mut length, mut ids) = (self.entries.len(), Vec::new());
-        for (master, node) in self.entries.nodes() {
-            let goes_whole = length - node::counts(node).valid >= length_max;
-            for entry in NodeEntries::new(*master, node) {
-                if !goes_whole && length <= length_max {
-                    break;
-                }
-                if !self.groups.refer_to(entry.id) {
-                    ids.push(entry.id);
-                    length -= 1;
-                }
-            }
-            if !goes_whole {
+    /// The entries that no group refers to, from the front on until the bound is met.
+    fn unreferenced_surplus(&self, trim: &Trim) -> Vec<StreamId> {
+        let (mut surplus, mut ids) = (excess(&self.entries, trim.bound), Vec::new());
+        for (master, node) in self.entries.nodes().range(..=self.groups.delivered_up_to()) {
+            let (is_met, is_last) = match trim.bound {
+                // Redis looks no further than the node that would be the last to lose entries if no group referred to any.
+                Bound::Length(_) => (surplus == 0, !trim.is_replayed && surplus < node::counts(node).valid),
+                Bound::Id(least) => (*master >= least, false),
+            };
+            if is_met {
                 break;
             }
-        }
-        ids
-    }
-
-    /// Which entries go, from the front on until the bound is met.
-    fn to_trim(&self, trim: &Trim) -> Vec<StreamId> {
-        let mut surplus = excess(&self.entries, trim.bound);
-        let mut ids = Vec::new();
-        for entry in self.entries.iter() {
-            if trim.references == References::Spare && self.groups.refer_to(entry.id) {
-                let is_past = matches!(trim.bound, Bound::Id(id) if entry.id >= id);
-                if is_past {
-                    break;
-                }
-                continue;
-            }
-            if !is_surplus(trim.bound, &mut surplus, entry.id) {
+            let mut free: Vec<_> = NodeEntries::new(*master, node).map(|entry| entry.id).collect();
+            self.groups.retain_unreferenced(&mut free);
+            ids.extend(free.into_iter().take_while(|id| is_surplus(trim.bound, &mut surplus, *id)));
+            if is_last {
                 break;
             }
-            ids.push(entry.id);
         }
         ids
     }
