@@ -1,9 +1,11 @@
 //! `cmsgpack`: MessagePack as lua-cmsgpack 0.4 reads and writes it (<https://github.com/msgpack/msgpack/blob/master/spec.md>).
+#![allow(unsafe_code)]
 
-use super::memory::{REFERENCES_MAX, RESULTS_MAX, bound};
+use super::memory::{REFERENCES_MAX, RESULTS_MAX};
 use super::native::guard::count_arguments;
-use super::raise::{Raised, bad_argument, bad_type, fault};
-use mlua::{Error, Lua, MultiValue, Table, Value};
+use super::native::values::{self, Builder, TableRef, ValueRef};
+use super::raise::{Refusal, bad_argument, bad_type, fault};
+use mlua::{Lua, MultiValue, Table, Value, Variadic};
 
 /// Tables nested deeper are written as nil.
 const ENCODE_DEPTH_MAX: usize = 16;
@@ -12,6 +14,8 @@ const DECODE_DEPTH_MAX: usize = 1000;
 
 /// Arguments of `pack`.
 const ARGUMENTS_MAX: usize = 4000;
+/// Arguments that are read together: Lua's stack has no room for a second copy of all.
+const PUSHED_MAX: usize = 1000;
 
 /// The library.
 pub(super) fn table(lua: &Lua) -> mlua::Result<Table> {
@@ -28,8 +32,11 @@ pub(super) fn table(lua: &Lua) -> mlua::Result<Table> {
             return Err(bad_argument(lua, 0, "pack", "MessagePack pack needs input."));
         }
         let mut out = Vec::new();
-        for value in &args {
-            write(value, 0, &mut out)?;
+        for some in args.into_vec().chunks(PUSHED_MAX) {
+            let some: Variadic<_> = some.iter().collect();
+            // SAFETY: the output is owned here, and `write` and `write_table` own nothing that needs dropping.
+            let written = unsafe { values::read(lua, some, |value| write(value, 0, &mut out)) }?;
+            written.map_err(|refusal| refusal.into_error(lua))?;
         }
         lua.create_string(out)
     })?;
@@ -71,14 +78,13 @@ macro_rules! tagged {
     }};
 }
 
-fn write(value: &Value, depth: usize, out: &mut Vec<u8>) -> mlua::Result<()> {
-    bound(out.len())?;
+fn write(value: ValueRef<'_>, depth: usize, out: &mut Vec<u8>) -> Result<(), Refusal> {
+    Refusal::bound(out.len())?;
     match value {
-        Value::String(text) => write_string(&text.as_bytes(), out),
-        Value::Boolean(value) => out.push(if *value { 0xc3 } else { 0xc2 }),
-        Value::Integer(number) => write_integer(*number, out),
-        Value::Number(number) => write_number(*number, out),
-        Value::Table(table) if depth < ENCODE_DEPTH_MAX => write_table(table, depth, out)?,
+        ValueRef::Text(text) => write_string(text, out),
+        ValueRef::Boolean(value) => out.push(if value { 0xc3 } else { 0xc2 }),
+        ValueRef::Number(number) => write_number(number, out),
+        ValueRef::Table(table) if depth < ENCODE_DEPTH_MAX => write_table(table, depth, out)?,
         _ => out.push(0xc0),
     }
     Ok(())
@@ -111,52 +117,38 @@ fn write_integer(number: i64, out: &mut Vec<u8>) {
 
 fn write_number(number: f64, out: &mut Vec<u8>) {
     const LIMIT: f64 = 9_223_372_036_854_775_808.0;
-    if number.fract() == 0.0 && (-LIMIT..LIMIT).contains(&number) {
+    if number as i64 as f64 == number && (-LIMIT..LIMIT).contains(&number) {
         return write_integer(number as i64, out);
     }
     let short = number as f32;
     if f64::from(short) == number { tagged!(out, 0xca, short) } else { tagged!(out, 0xcb, number) }
 }
 
-/// Whether all keys are whole numbers from 1 on without a gap; an empty table is an array.
-fn array_length(table: &Table) -> mlua::Result<Option<usize>> {
-    let (mut highest, mut count) = (0, 0);
-    for pair in table.pairs::<Value, Value>() {
-        match pair?.0 {
-            Value::Integer(key) if key > 0 => {
-                highest = highest.max(key as usize);
-                count += 1;
-            }
-            _ => return Ok(None),
-        }
-    }
-    Ok((highest == count).then_some(count))
-}
-
-fn write_table(table: &Table, depth: usize, out: &mut Vec<u8>) -> mlua::Result<()> {
-    if let Some(length) = array_length(table)? {
+/// A table whose keys are the whole numbers from 1 on without a gap is an array; so is an empty one.
+fn write_table(table: TableRef<'_>, depth: usize, out: &mut Vec<u8>) -> Result<(), Refusal> {
+    let (mut highest, mut length) = (Some(0), 0_i32);
+    table.pairs(|key, _| {
+        highest = highest.and_then(|highest| Some(key.as_index()?.max(highest)));
+        length += 1;
+        Ok::<(), Refusal>(())
+    })?;
+    if highest == Some(length) {
         match length {
             0..16 => out.push(0x90 | length as u8),
             16..0x1_0000 => tagged!(out, 0xdc, (length as u16)),
             _ => tagged!(out, 0xdd, (length as u32)),
         }
-        for index in 1..=length {
-            write(&table.raw_get(index)?, depth + 1, out)?;
-        }
-        return Ok(());
+        return table.items(length, |_, value| write(value, depth + 1, out));
     }
-    // Counted first: values that are held all at once would need a place each.
-    match table.pairs::<Value, Value>().count() {
+    match length {
         length @ 0..16 => out.push(0x80 | length as u8),
         length @ 16..0x1_0000 => tagged!(out, 0xde, (length as u16)),
         length => tagged!(out, 0xdf, (length as u32)),
     }
-    for pair in table.pairs::<Value, Value>() {
-        let (key, value) = pair?;
-        write(&key, depth + 1, out)?;
-        write(&value, depth + 1, out)?;
-    }
-    Ok(())
+    table.pairs(|key, value| {
+        write(key, depth + 1, out)?;
+        write(value, depth + 1, out)
+    })
 }
 
 /// Reads values: all there are, or with a `limit` so many, and then the offset behind them comes first.
@@ -178,26 +170,18 @@ fn read(lua: &Lua, args: &MultiValue, function: &str, limit: Option<i64>, offset
     }
     let most =
         limit.filter(|limit| *limit > 0).map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
-    let mut reader = Reader { lua, bytes: &bytes, at: start, held: 0 };
-    let mut values = Vec::new();
-    let many = "too many return values at once; use unpack_one or unpack_limit instead.";
-    while reader.at < bytes.len() && values.len() < most {
-        let value = reader.value(0)?;
-        reader.held += usize::from(matches!(value, Value::String(_) | Value::Table(_)));
-        values.push(value);
-        if values.len() > RESULTS_MAX || reader.held > REFERENCES_MAX {
-            return Err(fault(lua, &format!("stack overflow ({many})")));
-        }
-    }
+    let mut reader = Reader { bytes: &bytes, at: start, held: 0 };
+    // SAFETY: the reader and its methods own nothing that needs dropping, and a refusal ends the parse.
+    let built = unsafe { values::build(lua, |out| reader.values(most, out)) }?;
+    let mut values: MultiValue = built.map_err(|refusal| refusal.into_error(lua))?;
     if limit.is_some_and(|limit| limit > 0) {
         let next = if reader.at == bytes.len() { -1 } else { i64::try_from(reader.at).unwrap_or(-1) };
-        values.insert(0, Value::Number(next as f64));
+        values.push_front(Value::Number(next as f64));
     }
-    Ok(values.into_iter().collect())
+    Ok(values)
 }
 
 struct Reader<'a> {
-    lua: &'a Lua,
     bytes: &'a [u8],
     at: usize,
     /// References to values that have been read.
@@ -205,34 +189,43 @@ struct Reader<'a> {
 }
 
 impl Reader<'_> {
-    fn take(&mut self, length: usize) -> mlua::Result<&[u8]> {
+    /// Reads up to `most` values.
+    fn values(&mut self, most: usize, out: &mut Builder<'_>) -> Result<(), Refusal> {
+        let mut count = 0;
+        while self.at < self.bytes.len() && count < most {
+            self.value(0, out)?;
+            self.held += usize::from(out.is_top_referenced());
+            count += 1;
+            if count > RESULTS_MAX || self.held > REFERENCES_MAX {
+                let many = "too many return values at once; use unpack_one or unpack_limit instead.";
+                return Refusal::of(format!("stack overflow ({many})"));
+            }
+        }
+        Ok(())
+    }
+
+    fn take(&mut self, length: usize) -> Result<&[u8], Refusal> {
         let end = self.at.checked_add(length).filter(|end| *end <= self.bytes.len());
-        let Some(end) = end else { return Err(fault(self.lua, "Missing bytes in input.")) };
+        let Some(end) = end else { return Refusal::of("Missing bytes in input.") };
         let taken = &self.bytes[self.at..end];
         self.at = end;
         Ok(taken)
     }
 
-    fn unsigned(&mut self, length: usize) -> mlua::Result<u64> {
+    fn unsigned(&mut self, length: usize) -> Result<u64, Refusal> {
         Ok(self.take(length)?.iter().fold(0, |value, byte| value << 8 | u64::from(*byte)))
     }
 
-    fn signed(&mut self, length: usize) -> mlua::Result<i64> {
+    fn signed(&mut self, length: usize) -> Result<i64, Refusal> {
         let unused = 64 - 8 * length as u32;
         Ok(((self.unsigned(length)? << unused) as i64) >> unused)
     }
 
-    fn length(&mut self, bytes: usize) -> mlua::Result<usize> {
+    fn length(&mut self, bytes: usize) -> Result<usize, Refusal> {
         Ok(usize::try_from(self.unsigned(bytes)?).unwrap_or(usize::MAX))
     }
 
-    fn text(&mut self, length: usize) -> mlua::Result<Value> {
-        let lua = self.lua;
-        let text = self.take(length)?;
-        lua.create_string(text).map(Value::String)
-    }
-
-    fn value(&mut self, depth: usize) -> mlua::Result<Value> {
+    fn value(&mut self, depth: usize, out: &mut Builder<'_>) -> Result<(), Refusal> {
         let kind = self.take(1)?[0];
         let number = match kind {
             0x00..=0x7f => f64::from(kind),
@@ -242,62 +235,62 @@ impl Reader<'_> {
             0xd0..=0xd3 => self.signed(1 << (kind - 0xd0))? as f64,
             0xca => f64::from(f32::from_bits(self.unsigned(4)? as u32)),
             0xcb => f64::from_bits(self.unsigned(8)?),
-            _ => return self.other(kind, depth),
+            _ => return self.other(kind, depth, out),
         };
-        Ok(Value::Number(number))
+        out.push_number(number);
+        Ok(())
     }
 
-    fn other(&mut self, kind: u8, depth: usize) -> mlua::Result<Value> {
+    fn other(&mut self, kind: u8, depth: usize, out: &mut Builder<'_>) -> Result<(), Refusal> {
         match kind {
-            0xc0 => Ok(Value::Nil),
-            0xc2 | 0xc3 => Ok(Value::Boolean(kind == 0xc3)),
-            0xa0..=0xbf => self.text(usize::from(kind & 0x1f)),
+            0xc0 => out.push_nil(),
+            0xc2 | 0xc3 => out.push_boolean(kind == 0xc3),
+            0xa0..=0xbf => out.push_text(self.take(usize::from(kind & 0x1f))?),
             0xd9..=0xdb => {
                 let length = self.length(1 << (kind - 0xd9))?;
-                self.text(length)
+                out.push_text(self.take(length)?)
             }
-            0x90..=0x9f => self.array(usize::from(kind & 0xf), depth),
+            0x90..=0x9f => self.array(usize::from(kind & 0xf), depth, out)?,
             0xdc | 0xdd => {
                 let length = self.length(2 << (kind - 0xdc))?;
-                self.array(length, depth)
+                self.array(length, depth, out)?
             }
-            0x80..=0x8f => self.map(usize::from(kind & 0xf), depth),
+            0x80..=0x8f => self.map(usize::from(kind & 0xf), depth, out)?,
             0xde | 0xdf => {
                 let length = self.length(2 << (kind - 0xde))?;
-                self.map(length, depth)
+                self.map(length, depth, out)?
             }
-            _ => Err(fault(self.lua, "Bad data format in input.")),
+            _ => return Refusal::of("Bad data format in input."),
         }
+        Ok(())
     }
 
-    fn check(&self, depth: usize, what: &str) -> mlua::Result<()> {
+    fn check(&self, depth: usize, what: &str) -> Result<(), Refusal> {
         // A table, a key and a value at each depth.
         if depth < DECODE_DEPTH_MAX && self.held + 3 * depth <= REFERENCES_MAX {
             return Ok(());
         }
-        Err(fault(self.lua, &format!("stack overflow (in function mp_decode_to_lua_{what})")))
+        Refusal::of(format!("stack overflow (in function mp_decode_to_lua_{what})"))
     }
 
-    fn array(&mut self, length: usize, depth: usize) -> mlua::Result<Value> {
+    fn array(&mut self, length: usize, depth: usize, out: &mut Builder<'_>) -> Result<(), Refusal> {
         self.check(depth, "array")?;
-        let table = self.lua.create_table()?;
-        for index in 1..=length {
-            table.raw_set(index, self.value(depth + 1)?)?;
+        out.push_table();
+        for index in (1..=i32::MAX).take(length) {
+            self.value(depth + 1, out)?;
+            out.set_item(index);
         }
-        Ok(Value::Table(table))
+        Ok(())
     }
 
-    fn map(&mut self, length: usize, depth: usize) -> mlua::Result<Value> {
+    fn map(&mut self, length: usize, depth: usize, out: &mut Builder<'_>) -> Result<(), Refusal> {
         self.check(depth, "hash")?;
-        let table = self.lua.create_table()?;
+        out.push_table();
         for _ in 0..length {
-            let key = self.value(depth + 1)?;
-            let value = self.value(depth + 1)?;
-            if key.is_nil() {
-                return Err(Error::external(Raised::Text(b"table index is nil".to_vec())));
-            }
-            table.raw_set(key, value)?;
+            self.value(depth + 1, out)?;
+            self.value(depth + 1, out)?;
+            out.set_pair();
         }
-        Ok(Value::Table(table))
+        Ok(())
     }
 }

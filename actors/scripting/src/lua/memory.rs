@@ -7,7 +7,7 @@
 
 use super::{COLLECTOR_STEP, Shared};
 use crate::MEMORY_MAX;
-use mlua::{Error, Lua};
+use mlua::Lua;
 use std::cell::Cell;
 use std::ffi::c_int;
 
@@ -84,12 +84,4 @@ impl Budget {
     pub fn is_spent(&self) -> bool {
         self.is_spent
     }
-}
-
-/// Refuses more than so many bytes outside of the state.
-///
-/// # Errors
-/// What Lua says when there is no memory.
-pub(super) fn bound(bytes: usize) -> mlua::Result<()> {
-    if bytes > MEMORY_MAX { Err(Error::MemoryError(NO_MEMORY.into())) } else { Ok(()) }
 }

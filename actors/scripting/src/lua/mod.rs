@@ -294,7 +294,7 @@ impl ScriptEngine for LuaEngine {
         };
         self.prepare(run.watch.clone(), run.seed);
         let written = reply.len();
-        let ended = self.shared.host.enter(host, || self.door.run(&self.lua, &self.shared, called, run, reply));
+        let ended = self.shared.host.enter(host, || self.door.run(&self.shared, called, run, reply));
         Budget::lift(&self.lua);
         let outcome = ended.map_err(|fault| {
             reply.truncate(written);

@@ -1,5 +1,23 @@
 //! Numbers as C prints and reads them.
 
+use simurgh_protocol::number::whole_f64;
+use std::io::Write;
+
+/// Appends `%.<precision>g`, for a precision of at most 15.
+pub(super) fn push_g(out: &mut Vec<u8>, value: f64, precision: usize) {
+    // A double keeps 15 digits, so its shortest text is also the rounded one if it has no more digits than are asked for.
+    let start = out.len();
+    if let Some(whole) = whole_f64(value) {
+        out.extend_from_slice(itoa::Buffer::new().format(whole).as_bytes());
+    } else if (1e-4..1e15).contains(&value.abs()) {
+        let _ = write!(out, "{value}");
+    }
+    if !(1..=precision).contains(&(out.len() - start)) {
+        out.truncate(start);
+        out.extend_from_slice(format_g(value, precision).as_bytes());
+    }
+}
+
 /// `%.<precision>g`.
 pub(super) fn format_g(value: f64, precision: usize) -> String {
     if !value.is_finite() {
@@ -170,5 +188,16 @@ mod tests {
         }
         assert_eq!(read_f64(b"-"), None);
         assert_eq!(read_f64(b"."), None);
+    }
+
+    #[test]
+    fn the_short_way_prints_what_the_long_way_prints() {
+        for digits in [0.0, -0.0, 1.0, -15.0, 999.0, 12_345_678.0, 99_999_999_999_999.0, 1.0 / 3.0] {
+            for (power, precision) in (-20..20).flat_map(|power| (1..=14).map(move |precision| (power, precision))) {
+                let (value, mut out) = (digits / 10_f64.powi(power), Vec::new());
+                push_g(&mut out, value, precision);
+                assert_eq!(String::from_utf8(out).unwrap(), format_g(value, precision));
+            }
+        }
     }
 }

@@ -28,6 +28,30 @@ pub(super) fn fault(lua: &Lua, text: &str) -> Error {
     Error::external(Raised::Text([place.flatten().unwrap_or_default().as_bytes(), text.as_bytes()].concat()))
 }
 
+/// Why `cjson` or `cmsgpack` gave up. It becomes an error after their protected call, where the script's frame is the caller again.
+pub(super) enum Refusal {
+    Text(Box<str>),
+    NoMemory,
+}
+
+impl Refusal {
+    pub fn of<T>(text: impl Into<Box<str>>) -> Result<T, Self> {
+        Err(Self::Text(text.into()))
+    }
+
+    /// Refuses output of more bytes than a script may take.
+    pub fn bound(bytes: usize) -> Result<(), Self> {
+        if bytes > crate::MEMORY_MAX { Err(Self::NoMemory) } else { Ok(()) }
+    }
+
+    pub fn into_error(self, lua: &Lua) -> Error {
+        match self {
+            Self::Text(text) => fault(lua, &text),
+            Self::NoMemory => Error::MemoryError(super::memory::NO_MEMORY.into()),
+        }
+    }
+}
+
 /// An argument of the wrong kind.
 pub(super) fn bad_argument(lua: &Lua, index: usize, function: &str, what: &str) -> Error {
     fault(lua, &format!("bad argument #{index} to '{function}' ({what})"))

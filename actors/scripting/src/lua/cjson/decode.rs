@@ -1,28 +1,30 @@
 //! JSON to values. The parser goes as deep as `decode_max_depth`, and its faults are worded and placed as lua-cjson's.
 
+use super::super::native::values::{self, Builder};
 use super::super::number::read_f64;
-use super::super::raise::fault;
+use super::super::raise::{Refusal, fault};
 use super::{DEPTH_MAX, Settings};
 use mlua::{Lua, Value};
 
 /// A JSON text as a value.
+#[allow(unsafe_code)]
 pub(super) fn decode(lua: &Lua, text: &[u8], settings: &Settings) -> mlua::Result<Value> {
     if text.len() >= 2 && (text[0] == 0 || text[1] == 0) {
         return Err(fault(lua, "JSON parser does not support UTF-16 or UTF-32"));
     }
-    let mut reader = Reader { lua, text, at: 0, settings, depth: 0 };
-    let first = reader.next();
-    let value = reader.value(first)?;
-    let last = reader.next();
-    if matches!(last.kind, Kind::End) { Ok(value) } else { reader.expected("the end", &last) }
+    let mut reader = Reader { text, at: 0, settings, depth: 0, string: Vec::new() };
+    // SAFETY: the reader's buffer is owned here. Its methods hold only tokens, which are `Copy`, and a refusal ends the parse.
+    unsafe { values::build(lua, |out| reader.document(out)) }?.map_err(|refusal| refusal.into_error(lua))
 }
 
+#[derive(Clone, Copy)]
 enum Kind {
     ObjectBegin,
     ObjectEnd,
     ArrayBegin,
     ArrayEnd,
-    Text(Vec<u8>),
+    /// Its bytes are in the reader's `string`.
+    Text,
     Number(f64),
     Boolean(bool),
     Null,
@@ -39,7 +41,7 @@ impl Kind {
             Self::ObjectEnd => "T_OBJ_END",
             Self::ArrayBegin => "T_ARR_BEGIN",
             Self::ArrayEnd => "T_ARR_END",
-            Self::Text(_) => "T_STRING",
+            Self::Text => "T_STRING",
             Self::Number(_) => "T_NUMBER",
             Self::Boolean(_) => "T_BOOLEAN",
             Self::Null => "T_NULL",
@@ -51,23 +53,32 @@ impl Kind {
     }
 }
 
+#[derive(Clone, Copy)]
 struct Token {
     kind: Kind,
     at: usize,
 }
 
 struct Reader<'a> {
-    lua: &'a Lua,
     text: &'a [u8],
     at: usize,
     settings: &'a Settings,
     depth: i64,
+    /// The last string that was read.
+    string: Vec<u8>,
 }
 
 impl Reader<'_> {
-    fn expected<T>(&self, what: &str, found: &Token) -> mlua::Result<T> {
+    fn document(&mut self, out: &mut Builder<'_>) -> Result<(), Refusal> {
+        let first = self.next();
+        self.value(first, out)?;
+        let last = self.next();
+        if matches!(last.kind, Kind::End) { Ok(()) } else { self.expected("the end", &last) }
+    }
+
+    fn expected(&self, what: &str, found: &Token) -> Result<(), Refusal> {
         let text = format!("Expected {what} but found {} at character {}", found.kind.name(), found.at + 1);
-        Err(fault(self.lua, &text))
+        Refusal::of(text)
     }
 
     fn peek(&self) -> u8 {
@@ -129,28 +140,28 @@ impl Reader<'_> {
     fn string(&mut self) -> Token {
         let start = self.at;
         self.at += 1;
-        let mut text = Vec::new();
+        self.string.clear();
         loop {
             match self.peek() {
                 b'"' => {
                     self.at += 1;
-                    return Token { kind: Kind::Text(text), at: start };
+                    return Token { kind: Kind::Text, at: start };
                 }
                 0 => return Token { kind: Kind::Error("unexpected end of string"), at: self.at },
                 b'\\' => {
-                    if let Err(error) = self.escape(&mut text) {
+                    if let Err(error) = self.escape() {
                         return Token { kind: Kind::Error(error), at: self.at };
                     }
                 }
                 byte => {
-                    text.push(byte);
+                    self.string.push(byte);
                     self.at += 1;
                 }
             }
         }
     }
 
-    fn escape(&mut self, text: &mut Vec<u8>) -> Result<(), &'static str> {
+    fn escape(&mut self) -> Result<(), &'static str> {
         let byte = match self.text.get(self.at + 1) {
             Some(byte @ (b'"' | b'\\' | b'/')) => *byte,
             Some(b'b') => 8,
@@ -158,15 +169,15 @@ impl Reader<'_> {
             Some(b'n') => b'\n',
             Some(b'r') => b'\r',
             Some(b't') => b'\t',
-            Some(b'u') => return self.unicode(text),
+            Some(b'u') => return self.unicode(),
             _ => return Err("invalid escape code"),
         };
-        text.push(byte);
+        self.string.push(byte);
         self.at += 2;
         Ok(())
     }
 
-    fn unicode(&mut self, text: &mut Vec<u8>) -> Result<(), &'static str> {
+    fn unicode(&mut self) -> Result<(), &'static str> {
         const BAD: &str = "invalid unicode escape code";
         let mut code = self.four_digits(self.at + 2).ok_or(BAD)?;
         let mut length = 6;
@@ -179,7 +190,7 @@ impl Reader<'_> {
             length = 12;
         }
         let letter = char::from_u32(code).ok_or(BAD)?;
-        text.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
+        self.string.extend_from_slice(letter.encode_utf8(&mut [0; 4]).as_bytes());
         self.at += length;
         Ok(())
     }
@@ -189,49 +200,50 @@ impl Reader<'_> {
         digits.iter().try_fold(0, |value, digit| Some(value << 4 | char::from(*digit).to_digit(16)?))
     }
 
-    fn value(&mut self, token: Token) -> mlua::Result<Value> {
+    fn value(&mut self, token: Token, out: &mut Builder<'_>) -> Result<(), Refusal> {
         match token.kind {
-            Kind::Text(text) => self.lua.create_string(text).map(Value::String),
-            Kind::Number(number) => Ok(Value::Number(number)),
-            Kind::Boolean(value) => Ok(Value::Boolean(value)),
-            Kind::Null => Ok(Value::NULL),
-            Kind::ObjectBegin => self.nested(Self::object),
-            Kind::ArrayBegin => self.nested(Self::array),
+            Kind::Text => out.push_text(&self.string),
+            Kind::Number(number) => out.push_number(number),
+            Kind::Boolean(value) => out.push_boolean(value),
+            Kind::Null => out.push_null(),
+            Kind::ObjectBegin | Kind::ArrayBegin => return self.nested(token.kind, out),
             Kind::ObjectEnd | Kind::ArrayEnd | Kind::Colon | Kind::Comma | Kind::End | Kind::Error(_) => {
-                self.expected("value", &token)
+                return self.expected("value", &token);
             }
         }
+        Ok(())
     }
 
-    fn nested(&mut self, read: fn(&mut Self) -> mlua::Result<Value>) -> mlua::Result<Value> {
+    fn nested(&mut self, begin: Kind, out: &mut Builder<'_>) -> Result<(), Refusal> {
         self.depth += 1;
         if self.depth > self.settings.decode_depth_max.min(DEPTH_MAX) {
             let text = format!("Found too many nested data structures ({}) at character {}", self.depth, self.at);
-            return Err(fault(self.lua, &text));
+            return Refusal::of(text);
         }
-        let value = read(self)?;
+        out.push_table();
+        if matches!(begin, Kind::ObjectBegin) { self.object(out) } else { self.array(out) }?;
         self.depth -= 1;
-        Ok(value)
+        Ok(())
     }
 
-    fn object(&mut self) -> mlua::Result<Value> {
-        let table = self.lua.create_table()?;
+    fn object(&mut self, out: &mut Builder<'_>) -> Result<(), Refusal> {
         let mut token = self.next();
         if matches!(token.kind, Kind::ObjectEnd) {
-            return Ok(Value::Table(table));
+            return Ok(());
         }
         loop {
-            let Kind::Text(key) = token.kind else { return self.expected("object key string", &token) };
+            let Kind::Text = token.kind else { return self.expected("object key string", &token) };
+            out.push_text(&self.string);
             let colon = self.next();
             if !matches!(colon.kind, Kind::Colon) {
                 return self.expected("colon", &colon);
             }
             let first = self.next();
-            let value = self.value(first)?;
-            table.raw_set(self.lua.create_string(key)?, value)?;
+            self.value(first, out)?;
+            out.set_pair();
             let after = self.next();
             if matches!(after.kind, Kind::ObjectEnd) {
-                return Ok(Value::Table(table));
+                return Ok(());
             }
             if !matches!(after.kind, Kind::Comma) {
                 return self.expected("comma or object end", &after);
@@ -240,15 +252,14 @@ impl Reader<'_> {
         }
     }
 
-    fn array(&mut self) -> mlua::Result<Value> {
-        let table = self.lua.create_table()?;
+    fn array(&mut self, out: &mut Builder<'_>) -> Result<(), Refusal> {
         let mut token = self.next();
         if matches!(token.kind, Kind::ArrayEnd) {
-            return Ok(Value::Table(table));
+            return Ok(());
         }
         for index in 1.. {
-            let value = self.value(token)?;
-            table.raw_set(index, value)?;
+            self.value(token, out)?;
+            out.set_item(index);
             let after = self.next();
             if matches!(after.kind, Kind::ArrayEnd) {
                 break;
@@ -258,7 +269,7 @@ impl Reader<'_> {
             }
             token = self.next();
         }
-        Ok(Value::Table(table))
+        Ok(())
     }
 }
 

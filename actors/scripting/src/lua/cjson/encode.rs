@@ -1,55 +1,54 @@
 //! Values to JSON: what is an array, what is an object, and which tables are neither, is decided as lua-cjson does it.
 
-use super::super::memory::bound;
-use super::super::number::format_g;
-use super::super::raise::{fault, type_name};
+use super::super::native::values::{self, TableRef, ValueRef};
+use super::super::number::push_g;
+use super::super::raise::Refusal;
 use super::{DEPTH_MAX, Invalid, Settings};
-use mlua::{Lua, Table, Value};
+use mlua::{Lua, Value};
 
 /// A value as JSON text.
+#[allow(unsafe_code)]
 pub(super) fn encode(lua: &Lua, value: &Value, settings: &Settings) -> mlua::Result<mlua::String> {
-    let mut writer = Writer { lua, settings, out: Vec::new() };
-    writer.value(value, 0)?;
+    let mut writer = Writer { settings, out: Vec::new() };
+    // SAFETY: the output is owned here. The writer's methods own nothing across a call of a table, and a refusal ends the walk.
+    unsafe { values::read(lua, value, |value| writer.value(value, 0)) }?.map_err(|refusal| refusal.into_error(lua))?;
     lua.create_string(writer.out)
 }
 
 struct Writer<'a> {
-    lua: &'a Lua,
     settings: &'a Settings,
     out: Vec<u8>,
 }
 
 /// What a table is written as.
 enum Shape {
-    Array(i64),
+    Array(i32),
     Object,
 }
 
-impl Writer<'_> {
-    fn refuse<T>(&self, value: &Value, reason: &str) -> mlua::Result<T> {
-        Err(fault(self.lua, &format!("Cannot serialise {}: {reason}", type_name(value))))
-    }
+fn refuse<T>(value: ValueRef<'_>, reason: &str) -> Result<T, Refusal> {
+    Refusal::of(format!("Cannot serialise {}: {reason}", value.type_name()))
+}
 
-    fn value(&mut self, value: &Value, depth: i64) -> mlua::Result<()> {
-        bound(self.out.len())?;
+impl Writer<'_> {
+    fn value(&mut self, value: ValueRef<'_>, depth: i64) -> Result<(), Refusal> {
+        Refusal::bound(self.out.len())?;
         match value {
-            Value::String(text) => self.string(&text.as_bytes()),
-            Value::Integer(number) => self.number(*number as f64)?,
-            Value::Number(number) => self.number(*number)?,
-            Value::Boolean(true) => self.out.extend_from_slice(b"true"),
-            Value::Boolean(false) => self.out.extend_from_slice(b"false"),
-            Value::Nil => self.out.extend_from_slice(b"null"),
-            Value::LightUserData(pointer) if pointer.0.is_null() => self.out.extend_from_slice(b"null"),
-            Value::Table(table) => self.table(value, table, depth + 1)?,
-            _ => return self.refuse(value, "type not supported"),
+            ValueRef::Text(text) => self.string(text),
+            ValueRef::Number(number) => self.number(number)?,
+            ValueRef::Boolean(true) => self.out.extend_from_slice(b"true"),
+            ValueRef::Boolean(false) => self.out.extend_from_slice(b"false"),
+            ValueRef::Nil | ValueRef::Null => self.out.extend_from_slice(b"null"),
+            ValueRef::Table(table) => self.table(table, depth + 1)?,
+            ValueRef::Other(_) => return refuse(value, "type not supported"),
         }
         Ok(())
     }
 
-    fn number(&mut self, number: f64) -> mlua::Result<()> {
+    fn number(&mut self, number: f64) -> Result<(), Refusal> {
         if !number.is_finite() {
             match self.settings.encode_invalid {
-                Invalid::Refused => return self.refuse(&Value::Number(number), "must not be NaN or Inf"),
+                Invalid::Refused => return refuse(ValueRef::Number(number), "must not be NaN or Inf"),
                 Invalid::Null => {
                     self.out.extend_from_slice(b"null");
                     return Ok(());
@@ -61,11 +60,11 @@ impl Writer<'_> {
                 Invalid::Allowed => {}
             }
         }
-        self.out.extend_from_slice(format_g(number, self.settings.precision as usize).as_bytes());
+        push_g(&mut self.out, number, self.settings.precision as usize);
         Ok(())
     }
 
-    fn number_key(&mut self, number: f64) -> mlua::Result<()> {
+    fn number_key(&mut self, number: f64) -> Result<(), Refusal> {
         self.out.push(b'"');
         self.number(number)?;
         self.out.push(b'"');
@@ -90,67 +89,64 @@ impl Writer<'_> {
         self.out.push(b'"');
     }
 
-    fn table(&mut self, value: &Value, table: &Table, depth: i64) -> mlua::Result<()> {
+    fn table(&mut self, table: TableRef<'_>, depth: i64) -> Result<(), Refusal> {
         if depth > self.settings.encode_depth_max.min(DEPTH_MAX) {
-            return Err(fault(self.lua, &format!("Cannot serialise, excessive nesting ({depth})")));
+            return Refusal::of(format!("Cannot serialise, excessive nesting ({depth})"));
         }
-        match self.shape(value, table)? {
+        match self.shape(table)? {
             Shape::Array(length) => self.array(table, length, depth),
             Shape::Object => self.object(table, depth),
         }
     }
 
     /// An array has only whole numbers above 0 as keys, and not too few of them for the highest.
-    fn shape(&self, value: &Value, table: &Table) -> mlua::Result<Shape> {
-        let (mut highest, mut items) = (0_i64, 0_i64);
-        for pair in table.pairs::<Value, Value>() {
-            match pair?.0 {
-                // What is no C int is no index.
-                Value::Integer(key) if key >= 1 && key <= i64::from(i32::MAX) => {
-                    highest = highest.max(key);
-                    items += 1;
-                }
-                _ => return Ok(Shape::Object),
-            }
+    fn shape(&self, table: TableRef<'_>) -> Result<Shape, Refusal> {
+        let (mut highest, mut items) = (0, 0_i64);
+        let indexes: Result<(), ()> = table.pairs(|key, _| {
+            highest = key.as_index().ok_or(())?.max(highest);
+            items += 1;
+            Ok(())
+        });
+        if indexes.is_err() {
+            return Ok(Shape::Object);
         }
         let Settings { sparse_convert, sparse_ratio, sparse_safe, .. } = *self.settings;
-        if sparse_ratio > 0 && highest > items.saturating_mul(sparse_ratio) && highest > sparse_safe {
+        if sparse_ratio > 0 && i64::from(highest) > items.saturating_mul(sparse_ratio).max(sparse_safe) {
             if !sparse_convert {
-                return self.refuse(value, "excessively sparse array");
+                return refuse(ValueRef::Table(table), "excessively sparse array");
             }
             return Ok(Shape::Object);
         }
         Ok(if highest > 0 { Shape::Array(highest) } else { Shape::Object })
     }
 
-    fn array(&mut self, table: &Table, length: i64, depth: i64) -> mlua::Result<()> {
+    fn array(&mut self, table: TableRef<'_>, length: i32, depth: i64) -> Result<(), Refusal> {
         self.out.push(b'[');
-        for index in 1..=length {
+        table.items(length, |index, value| {
             if index > 1 {
                 self.out.push(b',');
             }
-            self.value(&table.raw_get::<Value>(index)?, depth)?;
-        }
+            self.value(value, depth)
+        })?;
         self.out.push(b']');
         Ok(())
     }
 
-    fn object(&mut self, table: &Table, depth: i64) -> mlua::Result<()> {
+    fn object(&mut self, table: TableRef<'_>, depth: i64) -> Result<(), Refusal> {
         self.out.push(b'{');
-        for (at, pair) in table.pairs::<Value, Value>().enumerate() {
-            let (key, value) = pair?;
-            if at > 0 {
+        let start = self.out.len();
+        table.pairs(|key, value| {
+            if self.out.len() > start {
                 self.out.push(b',');
             }
-            match &key {
-                Value::String(text) => self.string(&text.as_bytes()),
-                Value::Integer(number) => self.number_key(*number as f64)?,
-                Value::Number(number) => self.number_key(*number)?,
-                _ => return self.refuse(&key, "table key must be a number or string"),
+            match key {
+                ValueRef::Text(text) => self.string(text),
+                ValueRef::Number(number) => self.number_key(number)?,
+                _ => return refuse(key, "table key must be a number or string"),
             }
             self.out.push(b':');
-            self.value(&value, depth)?;
-        }
+            self.value(value, depth)
+        })?;
         self.out.push(b'}');
         Ok(())
     }

@@ -47,7 +47,7 @@ impl Request {
         }
         for index in 1..=count {
             let start = self.buffer.len();
-            // SAFETY: as above.
+            // SAFETY: the index is at most `count`, so it names an argument; looking at it does not raise.
             match unsafe { lua_type(state, index) } {
                 LUA_TSTRING => {
                     let mut length = 0;
@@ -60,7 +60,7 @@ impl Request {
                     }
                     self.buffer.extend_from_slice(text);
                 }
-                // SAFETY: as above.
+                // SAFETY: the index is at most `count`, so it names an argument; looking at it does not raise.
                 LUA_TNUMBER => push_argument(&mut self.buffer, unsafe { lua_tonumber(state, index) }),
                 _ => return Err(NOT_WORDS),
             }
@@ -102,12 +102,13 @@ enum Outcome {
 
 /// `redis.call` and `redis.pcall`.
 pub(in super::super) fn functions(lua: &Lua, shared: &Rc<Shared>) -> mlua::Result<(Function, Function)> {
-    Ok((function(lua, shared, true, call)?, function(lua, shared, false, call)?))
+    // SAFETY: `call` expects these upvalues, and checks the types of its arguments.
+    unsafe { Ok((function(lua, shared, true, call)?, function(lua, shared, false, call)?)) }
 }
 
 /// Calls a command; the upvalues are a [`Shared`], and whether errors are raised. Raises.
 unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
-    // SAFETY: the engine owns the state as well as what is shared, and runs nothing in a state whose other half is gone. The
+    // SAFETY: `function` has made the first upvalue point to a `Shared` that the third keeps alive. The
     // answer changes only in `ask`, so it stands still while it is read. The rest is by the contract.
     unsafe {
         let shared = &*lua_touserdata(state, lua_upvalueindex(1)).cast::<Shared>();
@@ -138,12 +139,15 @@ unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
 
 /// Sends the arguments to the server and keeps its answer. Does not raise, and a panic ends the process: it would not find its way
 /// through the interpreter.
-extern "C" fn ask(state: *mut lua_State, shared: &Shared) -> Outcome {
+///
+/// # Safety
+/// `state` runs a function.
+unsafe extern "C" fn ask(state: *mut lua_State, shared: &Shared) -> Outcome {
     let (Ok(mut request), Ok(mut answer)) = (shared.request.try_borrow_mut(), shared.answer.try_borrow_mut()) else {
         return Outcome::Inside;
     };
     answer.truncate(0);
-    // SAFETY: `call` runs.
+    // SAFETY: `fill` needs a state that runs a function, which the caller passes.
     let args = match unsafe { request.fill(state) } {
         Ok(args) => args,
         Err(text) => {

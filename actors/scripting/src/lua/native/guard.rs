@@ -13,14 +13,14 @@ use mlua::ffi::{
     lua_pop, lua_pushcclosure, lua_pushvalue, lua_rawget_, lua_settop, lua_tocfunction, lua_type, lua_upvalueindex,
     luaL_where,
 };
-use mlua::{Function, Lua, MultiValue, Table, Value};
+use mlua::{Function, Lua, Table, Value};
 use std::ffi::c_int;
 
 /// Makes a version of the first value, a C function such as `table.insert`, that refuses the tables that are keys of the second.
 pub(in super::super) fn maker(lua: &Lua) -> mlua::Result<Function> {
-    lua.create_function(|lua, parts: MultiValue| -> mlua::Result<Function> {
-        if parts.len() != 2 {
-            return Err(mlua::Error::runtime("a function and a table"));
+    lua.create_function(|lua, parts: (Function, Table)| -> mlua::Result<Function> {
+        if parts.0.info().num_upvalues > 0 {
+            return Err(mlua::Error::runtime("a function with upvalues cannot run in the guard's frame"));
         }
         // SAFETY: the closure runs in a protected call, with two values on its stack.
         unsafe { lua.exec_raw(parts, |state| lua_pushcclosure(state, insert, 2)) }

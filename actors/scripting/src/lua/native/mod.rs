@@ -13,12 +13,14 @@
 //! * has nothing to drop where it calls into Lua: what owns memory lives in the engine or in frames below the protected call;
 //! * borrows no cell there.
 //!
-//! A C function finds twenty free places on its stack; whoever needs more asks for them.
+//! A C function finds twenty free places on its stack, and must reserve any more. The contract is the safety rule of every `unsafe fn`
+//! here: its caller keeps it, and leaves as many free places as the function's safety comment counts.
 #![allow(unsafe_code)]
 
 pub(super) mod call;
 pub(super) mod guard;
 mod read;
+pub(super) mod values;
 mod write;
 
 use super::Shared;
@@ -103,6 +105,8 @@ struct Entry<'a> {
 pub(super) struct Door {
     /// The state's main thread, on whose stack nothing stands between two runs.
     state: *mut lua_State,
+    /// Keeps the state alive.
+    lua: Lua,
     enter: RegistryKey,
     locate: RegistryKey,
 }
@@ -120,29 +124,26 @@ impl Door {
         // SAFETY: the closure runs in a protected call, with `count` values on its stack that become the function's upvalues.
         let enter: Function = unsafe {
             lua.exec_raw(upvalues, |state| {
-                main = state;
+                if mlua::ffi::lua_pushthread(state) == 1 {
+                    main = state;
+                }
+                lua_settop(state, count);
                 lua_pushcclosure(state, enter, count);
             })?
         };
+        assert!(!main.is_null(), "a door is not made in a coroutine, which could be collected");
         let (enter, locate) = (lua.create_registry_value(enter)?, lua.create_registry_value(locate)?);
-        Ok(Self { state: main, enter, locate })
+        Ok(Self { state: main, lua: lua.clone(), enter, locate })
     }
 
     /// Runs what is called and writes its reply.
     ///
     /// # Errors
     /// The value that was raised; what the handler made of it has been noted.
-    pub fn run(
-        &self,
-        lua: &Lua,
-        shared: &Shared,
-        called: Called<'_>,
-        run: &Run<'_>,
-        reply: &mut Reply,
-    ) -> Result<(), Value> {
+    pub fn run(&self, shared: &Shared, called: Called<'_>, run: &Run<'_>, reply: &mut Reply) -> Result<(), Value> {
         shared.reply_max.set(reply.len().saturating_add(MEMORY_MAX));
         let mut entry = Entry { called, run, shared, reply };
-        let state = self.state;
+        let (lua, state) = (&self.lua, self.state);
         // SAFETY: `lua` keeps the state, whose main thread it is, and nothing else uses that meanwhile. Its stack has room for three
         // values, none of which is allocated; all that may raise is inside of the protected call. `entry` outlives it.
         unsafe {
@@ -248,10 +249,15 @@ unsafe fn push_error(state: *mut lua_State, text: &[u8]) {
 }
 
 /// A function of a state, with what it shares with the engine and a flag as upvalues.
-fn function(lua: &Lua, shared: &Rc<Shared>, flag: bool, code: mlua::lua_CFunction) -> mlua::Result<Function> {
+///
+/// # Safety
+/// `code` is sound with these upvalues and any arguments.
+unsafe fn function(lua: &Lua, shared: &Rc<Shared>, flag: bool, code: mlua::lua_CFunction) -> mlua::Result<Function> {
+    // The third upvalue keeps alive what the first points to.
+    let owner = lua.create_any_userdata(shared.clone())?;
     let shared = mlua::LightUserData(Rc::as_ptr(shared).cast_mut().cast::<c_void>());
-    // SAFETY: the closure runs in a protected call, with two values on its stack.
-    unsafe { lua.exec_raw((shared, flag), |state| lua_pushcclosure(state, code, 2)) }
+    // SAFETY: the closure runs in a protected call, with three values on its stack.
+    unsafe { lua.exec_raw((shared, flag, owner), |state| lua_pushcclosure(state, code, 3)) }
 }
 
 #[cfg(test)]

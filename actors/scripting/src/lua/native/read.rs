@@ -28,7 +28,7 @@ pub(super) unsafe fn read(state: *mut lua_State, bytes: &[u8], protocol: Protoco
     if matches!(bytes.first(), Some(b'-' | b'!')) {
         return reader.error().map_or(Read::Nothing, Read::Error);
     }
-    // SAFETY: by the contract.
+    // SAFETY: `call` is in a protected call with an empty stack, and the reader has nothing to drop.
     match unsafe { reader.push(state, 0) } {
         Some(()) => Read::Value,
         None => Read::Nothing,
@@ -108,7 +108,7 @@ impl<'a> Reader<'a> {
 
     /// Pushes what is none.
     unsafe fn push_null(&self, state: *mut lua_State) {
-        // SAFETY: by the contract.
+        // SAFETY: `push` has reserved the place.
         unsafe {
             match self.protocol {
                 Protocol::Resp2 => lua_pushboolean(state, 0),
@@ -120,7 +120,7 @@ impl<'a> Reader<'a> {
     unsafe fn push_double(&mut self, state: *mut lua_State) -> Option<()> {
         let text = self.line()?;
         let number = if text == b"nan" { f64::NAN } else { parse_f64(text).unwrap_or(f64::NAN) };
-        // SAFETY: by the contract.
+        // SAFETY: `push` keeps the contract and has reserved the three places.
         unsafe {
             lua_pushnumber(state, number);
             wrap(state, b"double");
@@ -131,7 +131,7 @@ impl<'a> Reader<'a> {
     unsafe fn push_verbatim(&mut self, state: *mut lua_State) -> Option<()> {
         let text = self.string()??;
         let (format, text) = (text.get(..3)?, text.get(4..)?);
-        // SAFETY: by the contract.
+        // SAFETY: `push` keeps the contract and has reserved the three places.
         unsafe {
             push_field(state, b"format", format);
             push_bytes(state, b"string");
@@ -162,7 +162,7 @@ impl<'a> Reader<'a> {
     }
 
     unsafe fn push_array(&mut self, state: *mut lua_State, depth: usize) -> Option<()> {
-        // SAFETY: by the contract.
+        // SAFETY: `push` keeps the contract and has reserved the places. Each inner `push` leaves one value above the table.
         unsafe {
             let Some(count) = self.count()? else {
                 self.push_null(state);
@@ -179,7 +179,7 @@ impl<'a> Reader<'a> {
 
     unsafe fn push_map(&mut self, state: *mut lua_State, depth: usize) -> Option<()> {
         let count = self.count()?.unwrap_or(0);
-        // SAFETY: by the contract.
+        // SAFETY: `push` keeps the contract and has reserved the places. Each inner `push` leaves one value above the table.
         unsafe {
             // It grows as it does in Redis: the order of `pairs` follows from that.
             lua_createtable(state, 0, 0);
@@ -195,7 +195,7 @@ impl<'a> Reader<'a> {
 
     unsafe fn push_set(&mut self, state: *mut lua_State, depth: usize) -> Option<()> {
         let count = self.count()?.unwrap_or(0);
-        // SAFETY: by the contract.
+        // SAFETY: `push` keeps the contract and has reserved the places. Each inner `push` leaves one value above the table.
         unsafe {
             lua_createtable(state, 0, 0);
             for _ in 0..count {

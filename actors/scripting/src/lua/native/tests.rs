@@ -338,3 +338,22 @@ fn an_error_that_ends_a_script_says_whose_it_is() {
         assert_eq!(ended.expect_err("an error").of_command, expected, "{source}");
     }
 }
+
+#[test]
+fn documents_are_built_and_read_while_the_stack_moves_and_errors_jump() {
+    let deep = "local s = ('{\"k\":['):rep(60) .. '1.5,null,\"x\"' .. (']}'):rep(60)";
+    check_in(
+        Protocol::Resp2,
+        &[
+            (&format!("collectgarbage('setpause', 0) {deep} return cjson.encode(cjson.decode(s)) == s"), ":1"),
+            (
+                &format!("{deep} return coroutine.wrap(function() return cjson.encode(cjson.decode(s)) end)() == s"),
+                ":1",
+            ),
+            ("return select(2, pcall(cmsgpack.unpack, '\\145\\129\\192\\1'))", "$18 table index is nil"),
+            ("return not pcall(cjson.encode, {a = {1, {b = type}}})", ":1"),
+            ("return not pcall(cmsgpack.unpack, ('a'):rep(7900) .. ('\\145'):rep(150))", ":1"),
+            ("return select(2, cmsgpack.unpack(cmsgpack.pack(1, {a = {7}}))).a[1]", ":7"),
+        ],
+    );
+}

@@ -19,7 +19,7 @@ const DEPTH_MAX: usize = 1000;
 /// Writes the value at `index`, counted from the bottom of the stack, which stays as it is. If the script has asked for RESP3, booleans are
 /// booleans. Raises; [`super::enter`] runs, whose upvalues are used.
 pub(super) unsafe fn write(state: *mut lua_State, index: c_int, reply: &mut Reply, shared: &Shared, depth: usize) {
-    // SAFETY: by the contract.
+    // SAFETY: `enter` is in a protected call, nothing here needs dropping, and each level reserves its places.
     unsafe {
         if reply.len() > shared.reply_max.get() {
             push_bytes(state, NO_MEMORY.as_bytes());
@@ -66,7 +66,7 @@ fn truncated(number: f64) -> i64 {
 }
 
 /// The bytes of a string, which must stand on the stack as long as they are used.
-unsafe fn text<'a>(state: *mut lua_State, index: c_int) -> &'a [u8] {
+pub(super) unsafe fn text<'a>(state: *mut lua_State, index: c_int) -> &'a [u8] {
     let mut length = 0;
     // SAFETY: it is a string, so that nothing is converted; nothing moves it while it stands on the stack.
     unsafe { slice::from_raw_parts(lua_tolstring(state, index, &mut length).cast(), length) }
@@ -74,7 +74,7 @@ unsafe fn text<'a>(state: *mut lua_State, index: c_int) -> &'a [u8] {
 
 /// The same as C sees it: up to the first zero byte.
 unsafe fn line<'a>(state: *mut lua_State, index: c_int) -> &'a [u8] {
-    // SAFETY: as the caller's.
+    // SAFETY: the caller has checked that it is a string, and keeps it on the stack.
     unsafe { text(state, index) }.split(|byte| *byte == 0).next().unwrap_or_default()
 }
 
