@@ -111,7 +111,7 @@ impl<H: Header> Block<H> {
     pub(crate) fn new(header: H, body: &[u8]) -> Self {
         let size = H::BYTES + body.len();
         assert!(header.size() == size, "the header tells the block's length");
-        // SAFETY: the size is not zero.
+        // SAFETY: `alloc` needs a size above zero, and `size_class` is at least 8.
         let base = unsafe { alloc(layout(size)) };
         let Some(base) = NonNull::new(base) else { handle_alloc_error(layout(size)) };
         // SAFETY: all `size` bytes of a fresh allocation are written before anything reads them; `body` cannot overlap it.
@@ -120,7 +120,8 @@ impl<H: Header> Block<H> {
             std::ptr::copy_nonoverlapping(body.as_ptr(), base.as_ptr().add(H::BYTES), body.len());
         }
         let mut block = Self { base, header: PhantomData };
-        block.set_header(header);
+        // SAFETY: the header tells the size that was allocated and filled (checked above).
+        unsafe { block.set_header(header) };
         block
     }
 
@@ -131,7 +132,9 @@ impl<H: Header> Block<H> {
         H::read(unsafe { std::slice::from_raw_parts(self.base.as_ptr(), H::BYTES) })
     }
 
-    fn set_header(&mut self, header: H) {
+    /// # Safety
+    /// `header.size()` bytes are initialised, and the caller gives the allocation that size's class.
+    unsafe fn set_header(&mut self, header: H) {
         // SAFETY: every block has room for a header, and `&mut self` is exclusive.
         header.write(unsafe { std::slice::from_raw_parts_mut(self.base.as_ptr(), H::BYTES) });
     }
@@ -139,14 +142,14 @@ impl<H: Header> Block<H> {
     /// Everything, header included.
     #[inline]
     pub(crate) fn as_slice(&self) -> &[u8] {
-        // SAFETY: the invariant: so many bytes are initialised.
+        // SAFETY: `new` and `splice` initialise as many bytes as the header tells.
         unsafe { std::slice::from_raw_parts(self.base.as_ptr(), self.header().size()) }
     }
 
     /// What is behind the header.
     pub(crate) fn body_mut(&mut self) -> &mut [u8] {
         let length = self.header().size() - H::BYTES;
-        // SAFETY: the invariant, and `&mut self` is exclusive.
+        // SAFETY: `new` and `splice` initialise the body, the header stays out of reach, and `&mut self` is exclusive.
         unsafe { std::slice::from_raw_parts_mut(self.base.as_ptr().add(H::BYTES), length) }
     }
 
@@ -156,7 +159,9 @@ impl<H: Header> Block<H> {
         size_class(self.header().size())
     }
 
-    fn reallocate(&mut self, from: usize, to: usize) {
+    /// # Safety
+    /// The allocation was made for `from` bytes, and the caller makes the header tell `to`.
+    unsafe fn reallocate(&mut self, from: usize, to: usize) {
         let (from, to) = (layout(from), layout(to));
         if from == to {
             return;
@@ -176,7 +181,8 @@ impl<H: Header> Block<H> {
         assert!(header.size() == new, "the header tells the block's length");
         let (gap_end, tail) = (range.start + length, old - range.end);
         if new > old {
-            self.reallocate(old, new);
+            // SAFETY: the header tells `old`, and gets `new` below, with no panic in between.
+            unsafe { self.reallocate(old, new) };
         }
         // SAFETY: the allocation holds `max(old, new)` bytes here. The tail's source ends at `old`, its target at `new`. Bytes that
         // were never written, from `old` on, are in the moved tail or are zeroed before the gap is handed out.
@@ -189,9 +195,12 @@ impl<H: Header> Block<H> {
                 std::ptr::write_bytes(base.add(old), 0, gap_end - old);
             }
         }
-        self.set_header(header);
-        if new < old {
-            self.reallocate(old, new);
+        // SAFETY: the header tells `new` (checked above). That many bytes are initialised, and the allocation ends up in their class.
+        unsafe {
+            self.set_header(header);
+            if new < old {
+                self.reallocate(old, new);
+            }
         }
         &mut self.body_mut()[range.start - H::BYTES..gap_end - H::BYTES]
     }

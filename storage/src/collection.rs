@@ -5,6 +5,7 @@
 //! [`Edit`]: while it lives, the collection is out of the table; when it ends, the collection goes back, memory and the index of
 //! expiring fields are brought up to date, and the key of an emptied one is removed. So no handler can forget any of that.
 
+pub use crate::collection_word::CollectionRef;
 use crate::collection_word::Type;
 use crate::hash::Hash;
 use crate::list::List;
@@ -13,7 +14,6 @@ use crate::set::Set;
 use crate::sorted_set::SortedSet;
 use crate::stream::Stream;
 use std::marker::PhantomData;
-use std::mem::ManuallyDrop;
 use std::ops::{Deref, DerefMut};
 
 /// A value of one of the collection types.
@@ -148,34 +148,6 @@ kind!(Hash, Hash, Hash::default());
 kind!(Set, Set, Set::default());
 kind!(SortedSet, SortedSet, SortedSet::default());
 kind!(Stream, Stream, Box::default());
-
-/// A collection where it lies, to be read.
-#[derive(Debug)]
-pub struct CollectionRef<'a> {
-    /// Made of the entry's word; the entry owns what it leads to.
-    collection: ManuallyDrop<Collection>,
-    entry: PhantomData<&'a Collection>,
-}
-
-impl CollectionRef<'_> {
-    /// The collection is made of the word of an entry that stays as it is for as long as the reference lives.
-    pub(crate) fn new(collection: ManuallyDrop<Collection>) -> Self {
-        Self { collection, entry: PhantomData }
-    }
-
-    /// The collection, which the entry still owns.
-    pub(crate) fn into_collection(self) -> ManuallyDrop<Collection> {
-        self.collection
-    }
-}
-
-impl Deref for CollectionRef<'_> {
-    type Target = Collection;
-
-    fn deref(&self) -> &Collection {
-        &self.collection
-    }
-}
 
 /// A collection known to be of one type, to be read.
 #[derive(Debug)]

@@ -14,7 +14,9 @@ use crate::list::List;
 use crate::set::Set;
 use crate::sorted_set::SortedSet;
 use crate::stream::Stream;
+use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
+use std::ops::Deref;
 use std::ptr::NonNull;
 
 /// Which type a collection has.
@@ -52,25 +54,25 @@ unsafe trait Pointer: Sized {
     fn into_word(self) -> NonNull<u8> {
         const { assert!(size_of::<Self>() == size_of::<NonNull<u8>>()) };
         let owned = ManuallyDrop::new(self);
-        // SAFETY: the trait's promise. The original is not dropped, so the word is the only owner.
+        // SAFETY: `Pointer` requires the layout of a word. The original is not dropped, so the word is the only owner.
         unsafe { std::ptr::from_ref(&*owned).cast::<NonNull<u8>>().read() }
     }
 
     /// # Safety
     /// `word` comes from `into_word` of the same type. Of two values made of one word, one may be used and dropped.
     unsafe fn from_word(word: NonNull<u8>) -> Self {
-        // SAFETY: the trait's promise, and the caller's.
+        // SAFETY: `Pointer` requires the layout of a word, and the caller passes the word of a `Self`.
         unsafe { std::ptr::from_ref(&word).cast::<Self>().read() }
     }
 }
 
 // SAFETY: a transparent wrapper of a `PackedOr`, which is one of a pointer.
 unsafe impl Pointer for List {}
-// SAFETY: as above.
+// SAFETY: `repr(transparent)` over a `PackedOr`, which is one pointer.
 unsafe impl Pointer for Hash {}
-// SAFETY: as above.
+// SAFETY: `repr(transparent)` over a `PackedOr`, which is one pointer.
 unsafe impl Pointer for Set {}
-// SAFETY: as above.
+// SAFETY: `repr(transparent)` over a `PackedOr`, which is one pointer.
 unsafe impl Pointer for SortedSet {}
 // SAFETY: a box of a structure.
 unsafe impl Pointer for Box<Stream> {}
@@ -95,7 +97,7 @@ impl Collection {
     /// Both come from one call of `into_word`. Of several collections made of one word, only one may be changed or dropped, and none
     /// used after that.
     pub(crate) unsafe fn from_word(of_type: Type, word: NonNull<u8>) -> Self {
-        // SAFETY: the caller's promise, of which the type tells whose `into_word` it was.
+        // SAFETY: each word goes back to the type that it came from, which the caller passes with it.
         unsafe {
             match of_type {
                 Type::List => Self::List(Pointer::from_word(word)),
@@ -105,6 +107,31 @@ impl Collection {
                 Type::Stream => Self::Stream(Pointer::from_word(word)),
             }
         }
+    }
+}
+
+/// A collection where it lies, to be read.
+#[derive(Debug)]
+pub struct CollectionRef<'a> {
+    /// Made of the entry's word; the entry owns what it leads to.
+    collection: ManuallyDrop<Collection>,
+    entry: PhantomData<&'a Collection>,
+}
+
+impl CollectionRef<'_> {
+    /// # Safety
+    /// Type and word come from one `into_word`, and the word's owner neither changes nor frees the collection while this lives.
+    pub(crate) unsafe fn from_word(of_type: Type, word: NonNull<u8>) -> Self {
+        // SAFETY: a second collection of one word may only be read. This one is never dropped, and lent only by `Deref`.
+        Self { collection: ManuallyDrop::new(unsafe { Collection::from_word(of_type, word) }), entry: PhantomData }
+    }
+}
+
+impl Deref for CollectionRef<'_> {
+    type Target = Collection;
+
+    fn deref(&self) -> &Collection {
+        &self.collection
     }
 }
 

@@ -15,10 +15,11 @@
 //! ```
 
 mod changes;
+mod find;
 
 use crate::access::AccessPolicy;
 use crate::collection::{Collection, Edit, Kind, View};
-use crate::database::{Database, Discarded, Spot};
+use crate::database::{Database, Discarded};
 use crate::effects::Effects;
 use crate::entry::{Encoding, Entry, EntryRef};
 use crate::key_hash::Key;
@@ -28,6 +29,7 @@ use crate::random::Random;
 use crate::shard::{Layout, Shard, Shards};
 use crate::string_value::Value;
 use changes::tell_watchers_in;
+use find::{Traces, remove_expired};
 use simurgh_protocol::CommandError;
 use simurgh_protocol::config::Packing;
 use simurgh_protocol::resp::{Args, Reply};
@@ -107,9 +109,9 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// A key with its hash.
+    /// A key with its hash. Not inlined, so that `first_key` stays small.
     #[must_use]
-    #[inline]
+    #[inline(never)]
     pub fn key<'k>(&self, bytes: &'k [u8]) -> Key<'k> {
         self.layout.hasher.key(bytes)
     }
@@ -144,60 +146,29 @@ impl<'a> Context<'a> {
     /// [`Context::read`], with the reply at hand: for handlers that write what they found.
     #[inline]
     pub fn lookup(&mut self, key: &Key<'_>) -> (Option<EntryRef<'_>>, &mut Reply) {
-        let spot = self.find_used(key);
-        let (database, index) = (self.database, self.layout.shard_of(key));
-        let Some(spot) = spot else {
-            self.shards.shard(index).stats.misses += 1;
-            self.notify(Class::KEY_MISS, "keymiss", key);
-            return (None, self.reply);
-        };
-        let shard = self.shards.shard(index);
-        shard.stats.hits += 1;
-        (Some(shard.database(database).view_at(spot)), self.reply)
+        let (entry, reply) = self.find(key, Traces::READ);
+        (entry.map(Occupied::into_view), reply)
     }
 
     /// Looks a key up to tell something about it: counts the hit or miss, but leaves the access field alone (TYPE, TTL, EXISTS).
     pub fn inspect(&mut self, key: &Key<'_>) -> Option<EntryRef<'_>> {
-        let spot = self.find_live(key);
-        if spot.is_none() {
-            self.notify(Class::KEY_MISS, "keymiss", key);
-        }
-        self.counted(spot, key)
+        self.find(key, Traces { access: false, ..Traces::READ }).0.map(Occupied::into_view)
     }
 
     /// [`Context::inspect`] without the event of a miss (OBJECT, MEMORY).
     pub fn inspect_untold(&mut self, key: &Key<'_>) -> Option<EntryRef<'_>> {
-        let spot = self.find_live(key);
-        self.counted(spot, key)
-    }
-
-    /// Counts a hit or a miss.
-    fn counted(&mut self, spot: Option<Spot>, key: &Key<'_>) -> Option<EntryRef<'_>> {
-        let database = self.database;
-        let shard = self.shard_of(key);
-        match spot {
-            Some(spot) => {
-                shard.stats.hits += 1;
-                Some(shard.database(database).view_at(spot))
-            }
-            None => {
-                shard.stats.misses += 1;
-                None
-            }
-        }
+        self.find(key, Traces { count: true, ..Traces::NONE }).0.map(Occupied::into_view)
     }
 
     /// Looks a key up without any trace: no access noted, no hit or miss counted.
     pub fn peek(&mut self, key: &Key<'_>) -> Option<EntryRef<'_>> {
-        let spot = self.find_live(key)?;
-        Some(self.database_of(key).view_at(spot))
+        self.find(key, Traces::NONE).0.map(Occupied::into_view)
     }
 
     /// Looks a key up to change it. Call [`Context::changed`] after the change.
     #[inline]
     pub fn write(&mut self, key: &Key<'_>) -> Option<Occupied<'_>> {
-        let spot = self.find_used(key)?;
-        Some(self.database_of(key).occupied_at(spot, key.hash))
+        self.find(key, Traces::WRITE).0
     }
 
     /// Looks a collection up to answer a read, with the reply at hand: notes the access, counts the hit or miss.
@@ -224,18 +195,16 @@ impl<'a> Context<'a> {
         &mut self,
         key: &Key<'_>,
     ) -> Result<(Option<Edit<'_, T>>, &mut Reply), CommandError> {
-        let Some(spot) = self.find_used(key) else { return Ok((None, self.reply)) };
-        let (database, index) = (self.database, self.layout.shard_of(key));
-        let entry = self.shards.shard(index).database_mut(database).occupied_at(spot, key.hash);
-        let edit = Edit::new(entry).ok_or(CommandError::WrongType)?;
-        Ok((Some(edit), self.reply))
+        let (entry, reply) = self.find(key, Traces::WRITE);
+        let edit = entry.map(|entry| Edit::new(entry).ok_or(CommandError::WrongType)).transpose()?;
+        Ok((edit, reply))
     }
 
     /// [`Context::edit`], of a collection that comes to be if it is not there; one left empty does not stay.
     #[inline]
     pub fn edit_or_create<T: Kind>(&mut self, key: &Key<'_>) -> Result<Edit<'_, T>, CommandError> {
         let access = self.settings.access.fresh(self.now_ms);
-        if self.find_used(key).is_none() {
+        if self.write(key).is_none() {
             self.database_of(key).insert_entry(key, Entry::of_collection(key.bytes, T::empty(), None, access));
             self.notify(Class::NEW, "new", key);
         }
@@ -262,8 +231,7 @@ impl<'a> Context<'a> {
 
     /// Takes the key's entry out of the table, unless its time has come. Telling of the change is the caller's.
     pub(crate) fn take(&mut self, key: &Key<'_>) -> Option<Entry> {
-        let spot = self.find_live(key)?;
-        Some(self.database_of(key).occupied_at(spot, key.hash).take())
+        self.find(key, Traces::NONE).0.map(Occupied::take)
     }
 
     /// Frees an entry, a large collection off the path.
@@ -283,7 +251,7 @@ impl<'a> Context<'a> {
 
     /// Notes a use of the key; whether it is there.
     pub fn touch(&mut self, key: &Key<'_>) -> bool {
-        self.find_used(key).is_some()
+        self.write(key).is_some()
     }
 
     /// Whether what has expired is there for the command as if it had not.
@@ -302,40 +270,6 @@ impl<'a> Context<'a> {
     #[inline]
     pub(crate) fn past(&self) -> i64 {
         if self.effects.is_importing { i64::MIN } else { self.expiry_clock() }
-    }
-
-    /// Finds a key whose time has not come and notes the access, in one visit to its shard.
-    #[inline(always)]
-    fn find_used(&mut self, key: &Key<'_>) -> Option<Spot> {
-        let (database, now_ms) = (self.database, self.now_ms);
-        let entries = self.shards.shard(self.layout.shard_of(key)).database_mut(database);
-        let spot = entries.find(key)?;
-        let view = entries.view_at(spot);
-        if view.expires_at().is_some_and(|at| at <= now_ms) && !(self.replaying || self.effects.shows_expired) {
-            self.expire(key);
-            return None;
-        }
-        if !self.no_touch {
-            let before = view.access();
-            let access = self.settings.access.used(before, now_ms, || self.random.unit());
-            if access != before {
-                entries.occupied_at(spot, key.hash).set_access(access);
-            }
-        }
-        Some(spot)
-    }
-
-    /// Finds a key whose time has not come; one whose time has come is removed.
-    #[inline]
-    fn find_live(&mut self, key: &Key<'_>) -> Option<Spot> {
-        let (now_ms, shows_expired) = (self.now_ms, self.shows_expired());
-        let database = self.database_of(key);
-        let spot = database.find(key)?;
-        if database.view_at(spot).expires_at().is_some_and(|at| at <= now_ms) && !shows_expired {
-            self.expire(key);
-            return None;
-        }
-        Some(spot)
     }
 
     /// Stores a value under a key, new or not; where it is there, in place, with one look at the table.
@@ -365,16 +299,16 @@ impl<'a> Context<'a> {
         let (database, now_ms, policy) = (self.database, self.now_ms, self.settings.access);
         let shard = self.shards.shard(self.layout.shard_of(key));
         let entries = shard.database_mut(database);
-        let Some(spot) = entries.find(key) else {
+        let Some(mut entry) = entries.occupied(key) else {
             let expires_at = if let Expiry::At(at) = expiry { Some(at) } else { None };
             entries.insert(key, value, encoding, expires_at, policy.fresh(now_ms));
             self.changed(key);
             self.notify(Class::NEW, "new", key);
             return None;
         };
-        let (old_access, old_expiry) = (entries.view_at(spot).access(), entries.view_at(spot).expires_at());
+        let (old_access, old_expiry) = (entry.view().access(), entry.view().expires_at());
         if old_expiry.is_some_and(|at| at <= now_ms) && !(self.replaying || self.effects.shows_expired) {
-            self.remove_expired(key);
+            remove_expired(shard, self.effects, self.settings.events, database, key);
             return self.store_update(key, value, encoding, expiry);
         }
         let expires_at = match expiry {
@@ -386,7 +320,7 @@ impl<'a> Context<'a> {
         if !self.no_touch {
             access = policy.used(old_access, now_ms, || self.random.unit());
         }
-        let collection = entries.occupied_at(spot, key.hash).store(value, encoding, expires_at, access);
+        let collection = entry.store(value, encoding, expires_at, access);
         self.effects.change();
         tell_watchers_in(shard, self.effects, database, key);
         let Some(collection) = collection else { return Some("string") };
@@ -444,27 +378,5 @@ impl<'a> Context<'a> {
     /// Records `words` in the log in place of the command as it was sent.
     pub fn log_instead(&mut self, words: &[&[u8]]) {
         self.effects.replace(self.database, words);
-    }
-
-    /// A key whose time has come has been met: it is removed before anybody sees it, unless the keyspace stands still.
-    #[cold]
-    fn expire(&mut self, key: &Key<'_>) {
-        if !self.effects.keeps_expired {
-            self.remove_expired(key);
-        }
-    }
-
-    fn remove_expired(&mut self, key: &Key<'_>) {
-        let database = self.database;
-        let shard = self.shard_of(key);
-        if let Some(entry) = shard.database_mut(database).occupied(key) {
-            entry.remove();
-        }
-        shard.stats.expired += 1;
-        shard.key_changed(database, key.bytes);
-        self.effects.lose(key.bytes);
-        self.tell_waiters(key);
-        self.effects.record(database, &[b"DEL", key.bytes]);
-        self.notify(Class::EXPIRED, "expired", key);
     }
 }

@@ -9,17 +9,19 @@ use crate::collection::Collection;
 use crate::entry::{Encoding, Entry, EntryRef};
 use crate::key_hash::{Key, slot_of};
 use crate::key_sizes::{Bin, KeySizes, bin_of};
-use crate::occupied::Occupied;
 use crate::prefetch::{CACHE_LINE, prefetch};
 use crate::rdb::value::Loaded;
 use crate::slot_table::{Place, SlotTable};
 use crate::snapshot::Cut;
 use crate::string_value::Value;
+use crate::tables::Tables;
 use std::collections::BTreeSet;
 use std::ops::Range;
 
 /// Slots are counted in groups, so that the n-th key of a database is found without walking every slot.
 pub(crate) const GROUP: usize = 128;
+/// A sparse database gets a table for every slot when it outgrows this many keys.
+const SPARSE_KEYS_MAX: usize = 128;
 /// What an expiry costs in the index: two words, and the share of a B-tree's slack.
 const INDEX_BYTES: usize = 24;
 
@@ -34,10 +36,9 @@ pub fn size_class(size: usize) -> usize {
 }
 
 /// Where an entry is, until something changes.
-#[derive(Clone, Copy)]
 pub(crate) struct Spot {
-    slot: usize,
-    place: Place,
+    pub slot: usize,
+    pub place: Place,
 }
 
 /// One shard's part of a database.
@@ -45,13 +46,15 @@ pub(crate) struct Spot {
 pub struct Database {
     /// The slots of the shard; `tables` is empty until the first key comes.
     slots: Range<usize>,
-    pub(crate) tables: Vec<SlotTable>,
+    pub(crate) tables: Tables,
+    begins_sparse: bool,
     pub(crate) groups: Vec<usize>,
     pub(crate) len: usize,
     pub(crate) expiries: BTreeSet<(i64, u64)>,
     /// When the next field of a hash expires, and the hash of its key.
     pub(crate) field_expiries: BTreeSet<(i64, u64)>,
     /// Keys with an expiry by slot and by group of slots, so that one of them is picked at random; empty until the first comes.
+    /// Sparse tables have no counts by slot.
     expiring: Vec<u32>,
     expiring_groups: Vec<usize>,
     /// How many values are how large; none until the first key comes.
@@ -74,6 +77,11 @@ impl Database {
     #[must_use]
     pub fn new(slots: Range<usize>) -> Self {
         Self { slots, ..Self::default() }
+    }
+
+    /// An empty database that takes little memory while it has few keys, and a search more for each lookup.
+    pub(crate) fn sparse(slots: Range<usize>) -> Self {
+        Self { begins_sparse: true, ..Self::new(slots) }
     }
 
     /// Number of keys, expired ones that are still there included.
@@ -113,7 +121,7 @@ impl Database {
     /// Bytes of entries, tables and index.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        let slots = self.tables.len() * size_of::<SlotTable>() + self.expiring.len() * size_of::<u32>();
+        let slots = self.tables.bytes() + self.expiring.len() * size_of::<u32>();
         let sizes = self.sizes.as_ref().map_or(0, |_| size_of::<KeySizes>());
         self.bytes + sizes + (self.expiries.len() + self.field_expiries.len()) * INDEX_BYTES + slots
     }
@@ -136,29 +144,11 @@ impl Database {
         Some(Spot { slot, place })
     }
 
-    /// The entry at a spot just found.
-    #[inline]
-    pub(crate) fn view_at(&self, spot: Spot) -> EntryRef<'_> {
-        self.tables[spot.slot].view(spot.place)
-    }
-
-    /// The entry at a spot just found, to be changed.
-    #[inline]
-    pub(crate) fn occupied_at(&mut self, spot: Spot, hash: u64) -> Occupied<'_> {
-        Occupied { database: self, slot: spot.slot, place: spot.place, hash }
-    }
-
     /// The key's entry, expired or not.
     #[must_use]
     #[inline]
     pub fn get(&self, key: &Key<'_>) -> Option<EntryRef<'_>> {
-        self.find(key).map(|spot| self.view_at(spot))
-    }
-
-    /// The key's entry, expired or not, to be changed.
-    #[inline]
-    pub fn occupied(&mut self, key: &Key<'_>) -> Option<Occupied<'_>> {
-        self.find(key).map(|spot| self.occupied_at(spot, key.hash))
+        self.table(key.hash)?.get(key.hash, key.bytes)
     }
 
     /// Adds a key that is not there.
@@ -181,20 +171,33 @@ impl Database {
     /// Makes room for so many keys, if there are none yet: tables that are as large as they will be are not made anew as they fill.
     pub fn reserve(&mut self, keys: usize) {
         let each = keys / self.slots.len().max(1);
-        if each == 0 || !self.tables.is_empty() {
+        if each == 0 || !self.groups.is_empty() {
             return;
         }
-        self.tables.resize_with(self.slots.len(), || SlotTable::with_room(each));
+        self.tables.make_dense(self.slots.len(), || SlotTable::with_room(each));
         self.groups.resize(self.slots.len().div_ceil(GROUP), 0);
-        self.bytes += self.tables.iter().map(SlotTable::bytes).sum::<usize>();
+        self.bytes += self.tables.range(0..self.slots.len()).map(|(_, table)| table.bytes()).sum::<usize>();
+    }
+
+    /// Prepares tables that are not dense for one more key.
+    #[cold]
+    fn grow_tables(&mut self) {
+        let slots = self.slots.len();
+        self.groups.resize(slots.div_ceil(GROUP), 0);
+        if self.begins_sparse && self.len < SPARSE_KEYS_MAX {
+            return;
+        }
+        self.tables.make_dense(slots, SlotTable::default);
+        if !self.expiring_groups.is_empty() {
+            self.expiring = self.tables.range(0..slots).map(|(_, table)| expiring_in(table) as u32).collect();
+        }
     }
 
     /// Adds an entry whose key is not there.
     pub(crate) fn insert_entry(&mut self, key: &Key<'_>, mut entry: Entry) {
         entry.set_parity(self.parity);
-        if self.tables.is_empty() {
-            self.tables.resize_with(self.slots.len(), SlotTable::default);
-            self.groups.resize(self.slots.len().div_ceil(GROUP), 0);
+        if !self.tables.is_dense() {
+            self.grow_tables();
         }
         let slot = key.slot() - self.slots.start;
         let expires_at = entry.view().expires_at();
@@ -203,7 +206,7 @@ impl Database {
         if let Some(at) = entry.view().collection().and_then(|collection| collection.next_field_expiry()) {
             self.field_expiries.insert((at, key.hash));
         }
-        let table = &mut self.tables[slot];
+        let table = self.tables.get_mut(slot);
         let before = table.bytes();
         table.insert(key.hash, entry);
         self.bytes = self.bytes + table.bytes() - before;
@@ -217,17 +220,14 @@ impl Database {
 
     /// Counts a key with an expiry more or less in a slot of the shard.
     pub(crate) fn count_expiring(&mut self, slot: usize, more: bool) {
-        if self.expiring.is_empty() {
-            self.expiring.resize(self.slots.len(), 0);
+        if self.expiring_groups.is_empty() {
+            self.expiring.resize(if self.tables.is_dense() { self.slots.len() } else { 0 }, 0);
             self.expiring_groups.resize(self.slots.len().div_ceil(GROUP), 0);
         }
-        let (count, group) = (&mut self.expiring[slot], &mut self.expiring_groups[slot / GROUP]);
-        if more {
-            *count += 1;
-            *group += 1;
-        } else {
-            *count -= 1;
-            *group -= 1;
+        let group = &mut self.expiring_groups[slot / GROUP];
+        *group = if more { *group + 1 } else { *group - 1 };
+        if let Some(count) = self.expiring.get_mut(slot) {
+            *count = if more { *count + 1 } else { *count - 1 };
         }
     }
 
@@ -306,46 +306,37 @@ impl Database {
 
     /// The key that has `rank` others before it, in no particular order; every key has one rank below `len`.
     #[must_use]
-    pub fn nth(&self, mut rank: usize) -> Option<EntryRef<'_>> {
-        for (group, count) in self.groups.iter().enumerate() {
-            if rank >= *count {
-                rank -= count;
-                continue;
-            }
-            for table in &self.tables[group * GROUP..((group + 1) * GROUP).min(self.tables.len())] {
-                if rank < table.len() {
-                    return table.nth(rank);
-                }
-                rank -= table.len();
-            }
-        }
-        None
+    pub fn nth(&self, rank: usize) -> Option<EntryRef<'_>> {
+        let (table, rank) = self.table_of_rank(rank, &self.groups, |_, table| table.len())?;
+        table.nth(rank)
     }
 
     /// The key with an expiry that has `rank` others with one before it, in no particular order; every such key has one rank
     /// below [`Database::expiring`].
     #[must_use]
-    pub fn nth_expiring(&self, mut rank: usize) -> Option<EntryRef<'_>> {
-        for (group, count) in self.expiring_groups.iter().enumerate() {
-            if rank >= *count {
-                rank -= count;
-                continue;
-            }
-            let slots = group * GROUP..((group + 1) * GROUP).min(self.tables.len());
-            for (table, count) in self.tables[slots.clone()].iter().zip(&self.expiring[slots]) {
-                let count = *count as usize;
-                if rank < count {
-                    return table.nth_where(rank, |entry| entry.expires_at().is_some());
-                }
-                rank -= count;
-            }
-        }
-        None
+    pub fn nth_expiring(&self, rank: usize) -> Option<EntryRef<'_>> {
+        let (table, rank) = self.table_of_rank(rank, &self.expiring_groups, |slot, table| {
+            self.expiring.get(slot).map_or_else(|| expiring_in(table), |count| *count as usize)
+        })?;
+        table.nth_where(rank, |entry| entry.expires_at().is_some())
+    }
+
+    /// The table of the key with this rank, and the key's rank in it. `groups` and `count` say how many keys have a rank.
+    fn table_of_rank(
+        &self,
+        mut rank: usize,
+        groups: &[usize],
+        count: impl Fn(usize, &SlotTable) -> usize,
+    ) -> Option<(&SlotTable, usize)> {
+        let mut is_among = |count: usize| rank.checked_sub(count).map(|rest| rank = rest).is_none();
+        let first = groups.iter().position(|count| is_among(*count))? * GROUP;
+        let (_, table) = self.tables.range(first..first + GROUP).find(|(slot, table)| is_among(count(*slot, table)))?;
+        Some((table, rank))
     }
 
     /// Every entry.
     pub fn for_each(&self, mut with: impl FnMut(EntryRef<'_>)) {
-        for table in self.tables.iter().filter(|table| table.len() > 0) {
+        for (_, table) in self.tables.range(0..self.slots.len()).filter(|(_, table)| table.len() > 0) {
             table.for_each(&mut with);
         }
     }
@@ -365,23 +356,18 @@ impl Database {
     /// The first slot from `slot` on that has a key.
     #[must_use]
     pub fn next_occupied(&self, slot: usize) -> Option<usize> {
-        let mut index = slot.saturating_sub(self.slots.start);
-        while index < self.tables.len() {
-            if index.is_multiple_of(GROUP) && self.groups[index / GROUP] == 0 {
-                index += GROUP;
-            } else if self.tables[index].len() == 0 {
-                index += 1;
-            } else {
-                return Some(index + self.slots.start);
-            }
-        }
-        None
+        let from = slot.saturating_sub(self.slots.start);
+        let mut groups = (from / GROUP..self.groups.len()).filter(|group| self.groups[*group] > 0);
+        let (index, _) = groups.find_map(|group| {
+            self.tables.range(from.max(group * GROUP)..(group + 1) * GROUP).find(|(_, table)| table.len() > 0)
+        })?;
+        Some(index + self.slots.start)
     }
 
     /// Begins to load the bucket that the key is in: the first pass over a batch.
     #[inline]
     pub fn prefetch_bucket(&self, hash: u64) {
-        if let Some(table) = self.table(hash) {
+        if let Some(table) = self.tables.get_dense(slot_of(hash).wrapping_sub(self.slots.start)) {
             prefetch(table.bucket_address(hash));
         }
     }
@@ -389,7 +375,7 @@ impl Database {
     /// Begins to load the key's entry, by all that its bucket tells: the second pass.
     #[inline]
     pub fn prefetch_entry(&self, hash: u64) {
-        if let Some(table) = self.table(hash) {
+        if let Some(table) = self.tables.get_dense(slot_of(hash).wrapping_sub(self.slots.start)) {
             let entry = table.likely_entry(hash);
             prefetch(entry);
             prefetch(entry.wrapping_add(CACHE_LINE));
@@ -397,8 +383,14 @@ impl Database {
     }
 }
 
+/// Counts a table's keys that have an expiry.
+fn expiring_in(table: &SlotTable) -> usize {
+    table.iter().filter(|entry| entry.expires_at().is_some()).count()
+}
+
 /// What was taken out of a database and is freed off the path.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "few exist, and only on their way to being freed")]
 pub enum Discarded {
     /// All of a database.
     Database(Database),
@@ -418,69 +410,5 @@ impl Discarded {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::key_hash::{KeyHasher, SLOTS};
-
-    #[test]
-    fn size_classes_are_the_allocators() {
-        for (size, class) in [(1, 8), (9, 16), (92, 96), (128, 128), (129, 160), (161, 192), (257, 320), (4097, 5120)] {
-            assert_eq!(size_class(size), class, "{size}");
-        }
-    }
-
-    #[test]
-    fn what_is_due_goes_in_order_of_time_and_within_the_limit() {
-        let hasher = KeyHasher::new(1);
-        let mut database = Database::new(0..SLOTS);
-        for at in 0..100i64 {
-            let name = format!("k{at}");
-            database.insert(&hasher.key(name.as_bytes()), Value::Int(at), Encoding::Int, Some(at), 0);
-        }
-        let mut gone = Vec::new();
-        assert!(database.expire_due(49, 30, |key| gone.push(key.to_vec())));
-        assert!(!database.expire_due(49, 30, |key| gone.push(key.to_vec())));
-        let expected: Vec<Vec<u8>> = (0..50).map(|at| format!("k{at}").into_bytes()).collect();
-        assert_eq!(gone, expected);
-        assert_eq!((database.len(), database.expiring()), (50, 50));
-    }
-
-    /// C21: the memory counter returns to nothing, whatever was done in between.
-    #[test]
-    fn c21_memory_is_counted_exactly() {
-        let hasher = KeyHasher::new(2);
-        let mut database = Database::new(0..SLOTS);
-        for round in 0..2000usize {
-            let name = format!("k{}", round % 300);
-            let key = hasher.key(name.as_bytes());
-            if let Some(mut entry) = database.occupied(&key) {
-                match round % 6 {
-                    0 => entry.set_expiry(Some(round as i64)),
-                    1 => entry.set_value(Value::Bytes(&vec![1; round % 700]), Encoding::Raw),
-                    2 => entry.set_expiry(None),
-                    3 => entry.replace(Value::Int(3), Encoding::Int, (round % 2 == 0).then_some(7)),
-                    4 => assert!(entry.store(Value::Bytes(&[b'v'; 9]), Encoding::Embstr, None, 1).is_none()),
-                    _ => entry.remove(),
-                }
-            } else {
-                database.insert(&key, Value::Bytes(b"v"), Encoding::Embstr, None, 0);
-            }
-            let (mut entries, mut tables) = (0, 0);
-            database.for_each(|entry| entries += size_class(entry.size()));
-            for table in &database.tables {
-                tables += table.bytes();
-            }
-            assert_eq!(database.bytes, entries + tables);
-        }
-        let mut keys = Vec::new();
-        database.for_each(|entry| keys.push(entry.key().to_vec()));
-        assert_eq!(keys.len(), database.len());
-        for rank in 0..keys.len() {
-            assert!(database.nth(rank).is_some());
-        }
-        for key in keys {
-            database.occupied(&hasher.key(&key)).expect("it was listed").remove();
-        }
-        assert_eq!((database.bytes, database.expiring(), database.len()), (0, 0, 0));
-    }
-}
+#[path = "database_tests.rs"]
+mod tests;

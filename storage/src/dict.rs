@@ -133,8 +133,7 @@ impl<E: Saved> Dict<E> {
     #[must_use]
     #[inline]
     pub fn get_hashed(&self, hash: u64, key: &[u8]) -> Option<E::View<'_>> {
-        let table = &self.parts[self.index(hash)].table;
-        table.find(hash, key).map(|place| table.view(place))
+        self.parts[self.index(hash)].table.get(hash, key)
     }
 
     /// Calls `with` for each element whose key may have this hash: for all that do, and now and then for another.
@@ -153,13 +152,16 @@ impl<E: Saved> Dict<E> {
     pub fn change<R>(&mut self, key: &[u8], with: impl FnOnce(&mut E) -> R) -> Option<R> {
         let hash = self.hash(key);
         let index = self.index(hash);
-        let place = self.parts[index].table.find(hash, key)?;
-        self.hand_over(index, hash);
-        let table = &mut self.parts[index].table;
-        let before = E::bytes(table.view(place));
-        let result = table.change(place, with);
-        self.bytes = self.bytes + E::bytes(table.view(place)) - before;
-        Some(result)
+        let mut found = self.parts[index].table.find_mut(hash, key)?;
+        if let Some(owed) = &mut *self.owed {
+            owed.hand_over(index, found.table(), hash);
+        }
+        Some(found.change(|element| {
+            let before = E::bytes(element.view_of());
+            let result = with(element);
+            self.bytes = self.bytes + E::bytes(element.view_of()) - before;
+            result
+        }))
     }
 
     /// Adds an element, or puts it in the place of the one with its key, which is returned.
@@ -170,8 +172,8 @@ impl<E: Saved> Dict<E> {
         self.hand_over(index, hash);
         let table = &mut self.parts[index].table;
         self.bytes += E::bytes(element.view_of());
-        if let Some(place) = table.find(hash, key) {
-            let old = table.change(place, |old| std::mem::replace(old, element));
+        if let Some(mut found) = table.find_mut(hash, key) {
+            let old = found.change(|old| std::mem::replace(old, element));
             self.bytes -= E::bytes(old.view_of());
             return Some(old);
         }
@@ -243,11 +245,13 @@ impl<E: Saved> Dict<E> {
     pub fn remove(&mut self, key: &[u8]) -> Option<E> {
         let hash = self.hash(key);
         let index = self.index(hash);
-        let place = self.parts[index].table.find(hash, key)?;
-        self.hand_over(index, hash);
         let table = &mut self.parts[index].table;
-        let before = table.bytes();
-        let element = table.remove(place);
+        let found = table.find_mut(hash, key)?;
+        if let Some(owed) = &mut *self.owed {
+            owed.hand_over(index, found.table(), hash);
+        }
+        let before = found.table().bytes();
+        let element = found.remove();
         self.bytes = self.bytes + table.bytes() - before - E::bytes(element.view_of());
         self.len -= 1;
         if self.len == 0 {

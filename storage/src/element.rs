@@ -8,8 +8,8 @@ use std::ptr::NonNull;
 /// Something with a key, owned through one pointer.
 ///
 /// # Safety
-/// The raw pointer has at most 48 bits, `view` and `from_raw` read back what `into_raw` gave out, the key stays the same for the
-/// element's life, and nothing in an element is tied to a thread.
+/// `view` and `from_raw` read back what `into_raw` gave out, `into_raw` does not panic, and an element may be sent to and shared
+/// between threads.
 pub unsafe trait Element: Sized {
     /// A borrowed element.
     type View<'a>: Copy;
@@ -49,7 +49,12 @@ pub unsafe trait Element: Sized {
     fn free(self);
 }
 
-// SAFETY: an entry's raw pointer is its allocation, which it owns alone; its key is never written again.
+const _: () = {
+    const fn is_thread_safe<T: Send + Sync>() {}
+    is_thread_safe::<crate::collection::Collection>();
+};
+
+// SAFETY: an entry's raw pointer is its allocation, which it owns alone. It holds bytes or a collection, which is thread-safe (see above).
 unsafe impl Element for Entry {
     type View<'a> = EntryRef<'a>;
     const LOAD: usize = 8;
@@ -62,13 +67,13 @@ unsafe impl Element for Entry {
 
     #[inline]
     unsafe fn from_raw(raw: NonNull<u8>) -> Self {
-        // SAFETY: the caller's promise.
+        // SAFETY: the caller turns a pointer from `into_raw` back once, which is also `Entry::from_raw`'s rule.
         unsafe { Self::from_raw(raw) }
     }
 
     #[inline]
     unsafe fn view<'a>(raw: NonNull<u8>) -> EntryRef<'a> {
-        // SAFETY: the caller's promise.
+        // SAFETY: the caller keeps the entry alive and unchanged for `'a`, which is also `EntryRef::from_raw`'s rule.
         unsafe { EntryRef::from_raw(raw) }
     }
 

@@ -14,18 +14,21 @@
 //! one. What is asked of the allocator is a whole size class, so a value may change its length within the class without a call
 //! to it; the classes are at least an eighth apart, so appending stays amortised without a capacity field.
 //!
-//! This file, `slot_table.rs` and `block.rs` hold the crate's only `unsafe` code. The invariant behind what is here: an [`Entry`]
-//! points to a live allocation of exactly `size_class(size())` bytes with the header above, owned by that `Entry` alone.
+//! The `unsafe` code relies on two rules. The header is written only in this file, and every safe method leaves both true.
+//!
+//! * **Layout**: an [`Entry`] alone owns an allocation of `size_class(size())` bytes, whose first `size()` are initialised as above.
+//! * **Encoding**: the header names a collection type only while the value is the owning word of such a collection.
 #![allow(unsafe_code)]
 
-use crate::collection::{Collection, CollectionRef};
-use crate::collection_word::Type;
+mod view;
+
+pub use view::EntryRef;
+
+use crate::collection::Collection;
 use crate::database::size_class;
 use crate::string_value::Value;
 use crate::string_value::encoding_beside;
-use simurgh_protocol::CommandError;
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error, realloc};
-use std::mem::ManuallyDrop;
 use std::ptr::NonNull;
 
 const HEADER: usize = 12;
@@ -34,6 +37,7 @@ const EXPIRY_FLAG: u32 = 1 << 31;
 const PARITY: u32 = 1 << 4;
 /// The longest key or value, in bytes.
 pub const LENGTH_MAX: usize = (1 << 31) - 1;
+const _: () = assert!(simurgh_protocol::resp::ARGUMENT_MAX <= LENGTH_MAX, "every argument fits an entry");
 
 /// How a value is represented, as `OBJECT ENCODING` names it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,152 +75,6 @@ const COLLECTION: usize = size_of::<NonNull<u8>>();
 #[derive(Debug)]
 pub struct Entry(NonNull<u8>);
 
-/// A borrowed entry.
-#[derive(Clone, Copy, Debug)]
-pub struct EntryRef<'a> {
-    base: NonNull<u8>,
-    owner: std::marker::PhantomData<&'a [u8]>,
-}
-
-impl<'a> EntryRef<'a> {
-    /// # Safety
-    /// `base` must come from [`Entry::into_raw`] of an entry that outlives `'a` and is not changed during it.
-    pub(crate) unsafe fn from_raw(base: NonNull<u8>) -> Self {
-        Self { base, owner: std::marker::PhantomData }
-    }
-
-    #[inline]
-    fn word(&self, index: usize) -> u32 {
-        // SAFETY: every entry begins with three u32 words and is aligned for them.
-        unsafe { self.base.cast::<u32>().add(index).read() }
-    }
-
-    #[inline]
-    fn slice(&self, offset: usize, length: usize) -> &'a [u8] {
-        // SAFETY: callers pass ranges made of the header's own lengths, which lie inside the allocation.
-        unsafe { std::slice::from_raw_parts(self.base.as_ptr().add(offset), length) }
-    }
-
-    #[inline]
-    fn key_length(&self) -> usize {
-        (self.word(1) & !EXPIRY_FLAG) as usize
-    }
-
-    #[inline]
-    fn value_length(&self) -> usize {
-        self.word(2) as usize
-    }
-
-    #[inline]
-    fn has_expiry(&self) -> bool {
-        self.word(1) & EXPIRY_FLAG != 0
-    }
-
-    /// The key.
-    #[must_use]
-    #[inline]
-    pub fn key(&self) -> &'a [u8] {
-        self.slice(HEADER, self.key_length())
-    }
-
-    /// The value, if it is a string; the error is the client's.
-    #[inline]
-    pub fn string(&self) -> Result<Value<'a>, CommandError> {
-        let bytes = self.slice(HEADER + self.key_length(), self.value_length());
-        match self.encoding() {
-            Encoding::Int => {
-                Ok(Value::Int(i64::from_ne_bytes(bytes.try_into().expect("an integer takes eight bytes"))))
-            }
-            Encoding::Raw | Encoding::Embstr => Ok(Value::Bytes(bytes)),
-            Encoding::Collection => Err(CommandError::WrongType),
-        }
-    }
-
-    /// The value, if it is no string.
-    #[must_use]
-    pub fn collection(&self) -> Option<CollectionRef<'a>> {
-        let of_type = self.collection_type()?;
-        let word = self.slice(HEADER + self.key_length(), COLLECTION).as_ptr().cast::<NonNull<u8>>();
-        // SAFETY: the encoding says that the value area holds the word of a collection of this type. What is made of it is not dropped
-        // and does not outlive `'a`, during which the entry, which owns what it leads to, is not changed.
-        let collection = unsafe { Collection::from_word(of_type, word.read_unaligned()) };
-        Some(CollectionRef::new(ManuallyDrop::new(collection)))
-    }
-
-    fn collection_type(&self) -> Option<Type> {
-        Type::ALL.get((self.word(0) & ENCODING).checked_sub(FIRST_TYPE)? as usize).copied()
-    }
-
-    /// How the value is represented.
-    #[must_use]
-    pub fn encoding(&self) -> Encoding {
-        Encoding::from_bits(self.word(0) & ENCODING)
-    }
-
-    /// The representation as clients know it.
-    #[must_use]
-    pub fn encoding_name(&self) -> &'static str {
-        match (self.encoding(), self.collection()) {
-            (_, Some(collection)) => collection.encoding_name(),
-            (Encoding::Int, None) => "int",
-            (Encoding::Embstr, None) => "embstr",
-            (Encoding::Raw | Encoding::Collection, None) => "raw",
-        }
-    }
-
-    /// The name of the value's type, as `TYPE` gives it.
-    #[must_use]
-    pub fn type_name(&self) -> &'static str {
-        self.collection_type().map_or("string", Type::name)
-    }
-
-    /// The access field: LRU clock or LFU counter, 24 bits.
-    #[must_use]
-    pub fn access(&self) -> u32 {
-        self.word(0) >> 8
-    }
-
-    /// One of two marks, by which a snapshot knows what it has seen (`snapshot/`).
-    #[must_use]
-    #[inline]
-    pub(crate) fn parity(&self) -> bool {
-        self.word(0) & PARITY != 0
-    }
-
-    /// When the key expires, in milliseconds of Unix time.
-    #[must_use]
-    #[inline]
-    pub fn expires_at(&self) -> Option<i64> {
-        if !self.has_expiry() {
-            return None;
-        }
-        let bytes = self.slice(HEADER + self.key_length() + self.value_length(), EXPIRY);
-        Some(i64::from_ne_bytes(bytes.try_into().expect("an expiry takes eight bytes")))
-    }
-
-    /// Whether the value is so many bytes and the key has no expiry.
-    #[inline]
-    pub(crate) fn is_plain(&self, length: usize) -> bool {
-        let is_bytes = matches!(self.encoding(), Encoding::Raw | Encoding::Embstr);
-        is_bytes && !self.has_expiry() && self.value_length() == length
-    }
-
-    /// Bytes that the entry fills of its allocation.
-    #[must_use]
-    pub fn size(&self) -> usize {
-        HEADER + self.key_length() + self.value_length() + if self.has_expiry() { EXPIRY } else { 0 }
-    }
-
-    /// Bytes that the key takes with all that belongs to it, in the allocator's size classes.
-    #[must_use]
-    #[inline]
-    pub fn memory(&self) -> usize {
-        let beyond =
-            if self.encoding() == Encoding::Collection { self.collection().map_or(0, |it| it.bytes()) } else { 0 };
-        size_class(self.size()) + beyond
-    }
-}
-
 fn layout(size: usize) -> Layout {
     Layout::from_size_align(size_class(size), 4).expect("lengths are below 2^31 each")
 }
@@ -227,18 +85,21 @@ impl Entry {
     pub fn new(key: &[u8], value: Value<'_>, encoding: Encoding, expires_at: Option<i64>, access: u32) -> Self {
         assert!(key.len() <= LENGTH_MAX && value.stored_length() <= LENGTH_MAX, "an entry's parts are below 2 GiB");
         let size = HEADER + key.len() + value.stored_length() + if expires_at.is_some() { EXPIRY } else { 0 };
-        // SAFETY: the size is not zero.
+        // SAFETY: `alloc` needs a size above zero, and `size_class` is at least 8.
         let base = unsafe { alloc(layout(size)) };
         let Some(base) = NonNull::new(base) else { handle_alloc_error(layout(size)) };
         let mut entry = Self(base);
         let encoding = encoding_beside(key.len(), value, encoding, expires_at.is_some());
-        entry.set_word(0, encoding as u32 | access << 8);
-        entry.set_word(1, key.len() as u32 | if expires_at.is_some() { EXPIRY_FLAG } else { 0 });
-        entry.set_word(2, value.stored_length() as u32);
-        entry.write(HEADER, key);
-        entry.write_value(value);
-        if let Some(at) = expires_at {
-            entry.write(size - EXPIRY, &at.to_ne_bytes());
+        // SAFETY: these writes fill the `size` bytes just allocated, header first. `encoding_beside` names no collection.
+        unsafe {
+            entry.set_word(0, encoding as u32 | access << 8);
+            entry.set_word(1, key.len() as u32 | if expires_at.is_some() { EXPIRY_FLAG } else { 0 });
+            entry.set_word(2, value.stored_length() as u32);
+            entry.write(HEADER, key);
+            entry.write_value(value);
+            if let Some(at) = expires_at {
+                entry.write(size - EXPIRY, &at.to_ne_bytes());
+            }
         }
         entry
     }
@@ -277,10 +138,10 @@ impl Entry {
 
     /// Takes the collection out, if there is one, leaving a string of no meaning.
     pub fn take_collection(&mut self) -> Option<Collection> {
-        let collection = self.view().collection()?.into_collection();
-        self.set_encoding(Encoding::Raw as u32);
-        // From here on the entry owns no collection: its word is bytes.
-        Some(ManuallyDrop::into_inner(collection))
+        let (of_type, word) = self.view().collection_word()?;
+        self.set_string_encoding(Encoding::Raw);
+        // SAFETY: by the encoding rule the word owned a collection of this type. The entry has just given it up.
+        Some(unsafe { Collection::from_word(of_type, word) })
     }
 
     /// Puts a collection in place of the value.
@@ -290,9 +151,11 @@ impl Entry {
         }
         let offset = HEADER + self.view().key_length();
         let (of_type, word) = collection.into_word();
-        // SAFETY: the value area has room for the word, which need not be aligned; what lay there was bytes.
-        unsafe { self.0.as_ptr().add(offset).cast::<NonNull<u8>>().write_unaligned(word) }
-        self.set_encoding(FIRST_TYPE + of_type as u32);
+        // SAFETY: the value area holds `COLLECTION` plain bytes (see above), and gets the word before the header names its type.
+        unsafe {
+            self.0.as_ptr().add(offset).cast::<NonNull<u8>>().write_unaligned(word);
+            self.set_word(0, self.view().word(0) & !ENCODING | (FIRST_TYPE + of_type as u32));
+        }
     }
 
     /// Takes ownership of a pointer given out by [`Entry::into_raw`].
@@ -320,35 +183,46 @@ impl Entry {
     pub(crate) fn free(mut self) {
         drop(self.take_collection());
         let size = self.view().size();
-        // SAFETY: allocated with this layout, and `self` was its only owner.
+        // SAFETY: by the layout rule this is the allocation's layout and `self`, consumed here, its only owner.
         unsafe { dealloc(self.0.as_ptr(), layout(size)) }
     }
 
-    fn set_word(&mut self, index: usize, word: u32) {
+    /// # Safety
+    /// `index` is below 3, and the caller restores the layout and encoding rules before the entry is used.
+    unsafe fn set_word(&mut self, index: usize, word: u32) {
         debug_assert!(index < 3);
-        // SAFETY: as `EntryRef::word`, and `&mut self` is exclusive.
+        // SAFETY: the allocation begins with three aligned words, the caller names one, and `&mut self` is exclusive.
         unsafe { self.0.cast::<u32>().add(index).write(word) }
     }
 
-    fn write(&mut self, offset: usize, bytes: &[u8]) {
+    /// # Safety
+    /// The range lies in the allocation, behind the header, and covers no collection's word.
+    unsafe fn write(&mut self, offset: usize, bytes: &[u8]) {
         // SAFETY: callers write inside the size they allocated; `bytes` cannot overlap an exclusively held entry.
         unsafe { std::ptr::copy_nonoverlapping(bytes.as_ptr(), self.0.as_ptr().add(offset), bytes.len()) }
     }
 
-    fn write_value(&mut self, value: Value<'_>) {
+    /// # Safety
+    /// The header describes a string of this value's length, and the allocation has room for it.
+    unsafe fn write_value(&mut self, value: Value<'_>) {
         let offset = HEADER + self.view().key_length();
-        match value {
-            Value::Int(number) => self.write(offset, &number.to_ne_bytes()),
-            Value::Bytes(bytes) => self.write(offset, bytes),
+        // SAFETY: the caller has made the value area as long as the value.
+        unsafe {
+            match value {
+                Value::Int(number) => self.write(offset, &number.to_ne_bytes()),
+                Value::Bytes(bytes) => self.write(offset, bytes),
+            }
         }
     }
 
-    fn reallocate(&mut self, from: usize, to: usize) {
+    /// # Safety
+    /// `from` is the present size, and the caller makes header and content agree with `to`.
+    unsafe fn reallocate(&mut self, from: usize, to: usize) {
         let (from, to) = (layout(from), layout(to));
         if from == to {
             return;
         }
-        // SAFETY: `from` is the layout of the allocation, `to` is not empty and differs from it in size alone.
+        // SAFETY: the caller passes the allocation's size as `from`; `to` is not empty and differs from it in size alone.
         let base = unsafe { realloc(self.0.as_ptr(), from, to.size()) };
         let Some(base) = NonNull::new(base) else { handle_alloc_error(to) };
         self.0 = base;
@@ -357,19 +231,27 @@ impl Entry {
     /// Replaces access field.
     pub fn set_access(&mut self, access: u32) {
         let word = self.view().word(0);
-        self.set_word(0, word & 0xff | access << 8);
+        // SAFETY: the encoding and the lengths stay as they are.
+        unsafe {
+            self.set_word(0, word & 0xff | access << 8);
+        }
     }
 
     /// Marks the entry.
     #[inline]
     pub(crate) fn set_parity(&mut self, parity: bool) {
         let word = self.view().word(0) & !PARITY;
-        self.set_word(0, if parity { word | PARITY } else { word });
+        // SAFETY: the encoding and the lengths stay as they are.
+        unsafe {
+            self.set_word(0, if parity { word | PARITY } else { word });
+        }
     }
 
-    fn set_encoding(&mut self, encoding: u32) {
-        let word = self.view().word(0);
-        self.set_word(0, word & !ENCODING | encoding);
+    #[inline]
+    fn set_string_encoding(&mut self, encoding: Encoding) {
+        assert!(encoding != Encoding::Collection, "only `put_collection` makes a collection");
+        // SAFETY: the lengths stay, and any bytes may be read as a string.
+        unsafe { self.set_word(0, self.view().word(0) & !ENCODING | encoding as u32) }
     }
 
     /// Replaces the value; key, expiry and access field stay.
@@ -382,12 +264,15 @@ impl Entry {
         let (size, key_length, length) = (self.view().size(), self.view().key_length(), value.stored_length());
         assert!(length <= LENGTH_MAX, "a value is below 2 GiB");
         drop(self.take_collection());
-        self.reallocate(size, HEADER + key_length + length + if expires_at.is_some() { EXPIRY } else { 0 });
-        self.set_encoding(encoding_beside(key_length, value, encoding, expires_at.is_some()) as u32);
-        self.set_word(1, key_length as u32 | if expires_at.is_some() { EXPIRY_FLAG } else { 0 });
-        self.set_word(2, length as u32);
-        self.write_value(value);
-        self.restore_expiry(expires_at);
+        // SAFETY: the collection is gone. Header, value and expiry are written for the new size; `length` was checked to fit.
+        unsafe {
+            self.reallocate(size, HEADER + key_length + length + if expires_at.is_some() { EXPIRY } else { 0 });
+            self.set_string_encoding(encoding_beside(key_length, value, encoding, expires_at.is_some()));
+            self.set_word(1, key_length as u32 | if expires_at.is_some() { EXPIRY_FLAG } else { 0 });
+            self.set_word(2, length as u32);
+            self.write_value(value);
+            self.restore_expiry(expires_at);
+        }
     }
 
     /// Puts bytes in place of as many, where there is no expiry: nothing of what is counted changes.
@@ -395,22 +280,23 @@ impl Entry {
     pub(crate) fn overwrite(&mut self, bytes: &[u8], encoding: Encoding, access: u32) {
         assert!(self.view().is_plain(bytes.len()), "only as many bytes fit");
         let key_length = self.view().key_length();
-        self.set_encoding(encoding_beside(key_length, Value::Bytes(bytes), encoding, false) as u32);
+        self.set_string_encoding(encoding_beside(key_length, Value::Bytes(bytes), encoding, false));
         self.set_access(access);
-        self.write(HEADER + key_length, bytes);
+        // SAFETY: `is_plain` has checked that the value is a string of this length.
+        unsafe {
+            self.write(HEADER + key_length, bytes);
+        }
     }
 
-    /// Makes room for a value of `length` bytes; the expiry behind the value has to be written again.
-    fn resize_allocation(&mut self, length: usize) {
-        let (size, old) = (self.view().size(), self.view().value_length());
-        self.reallocate(size, size - old + length);
-        self.set_word(2, length as u32);
-    }
-
-    fn restore_expiry(&mut self, expires_at: Option<i64>) {
+    /// # Safety
+    /// The header describes the allocation, and has the expiry flag if there is an expiry.
+    unsafe fn restore_expiry(&mut self, expires_at: Option<i64>) {
         if let Some(at) = expires_at {
             let size = self.view().size();
-            self.write(size - EXPIRY, &at.to_ne_bytes());
+            // SAFETY: with the flag that the caller has set, the last bytes are the expiry's.
+            unsafe {
+                self.write(size - EXPIRY, &at.to_ne_bytes());
+            }
         }
     }
 
@@ -419,13 +305,16 @@ impl Entry {
         assert!(length <= LENGTH_MAX, "a value is below 2 GiB");
         let (old, expires_at) = (self.view().value_length(), self.view().expires_at());
         assert!(matches!(self.view().encoding(), Encoding::Raw | Encoding::Embstr), "only bytes grow");
-        debug_assert!(length >= old);
-        let key_length = self.view().key_length();
-        self.resize_allocation(length);
-        // SAFETY: the allocation now has room for `length` bytes of value.
-        unsafe { std::ptr::write_bytes(self.0.as_ptr().add(HEADER + key_length + old), 0, length - old) }
-        self.set_encoding(Encoding::Raw as u32);
-        self.restore_expiry(expires_at);
+        let added = length.checked_sub(old).expect("a value does not shrink by growing");
+        let (size, key_length) = (self.view().size(), self.view().key_length());
+        // SAFETY: allocation and header both grow by `added` bytes, which are zeroed; the expiry is written again behind them.
+        unsafe {
+            self.reallocate(size, size + added);
+            self.set_word(2, length as u32);
+            std::ptr::write_bytes(self.0.as_ptr().add(HEADER + key_length + old), 0, added);
+            self.restore_expiry(expires_at);
+        }
+        self.set_string_encoding(Encoding::Raw);
     }
 
     /// The bytes of a value that is not an integer, to be changed in place.
@@ -433,7 +322,7 @@ impl Entry {
         let view = self.view();
         assert!(matches!(view.encoding(), Encoding::Raw | Encoding::Embstr), "only bytes are edited");
         let (offset, length) = (HEADER + view.key_length(), view.value_length());
-        // SAFETY: inside the allocation, and `&mut self` is exclusive.
+        // SAFETY: by the layout rule the value is initialised. It is no collection's word (checked above), and `&mut self` is exclusive.
         unsafe { std::slice::from_raw_parts_mut(self.0.as_ptr().add(offset), length) }
     }
 
@@ -441,17 +330,20 @@ impl Entry {
     pub fn set_expiry(&mut self, expires_at: Option<i64>) {
         let (size, had) = (self.view().size(), self.view().has_expiry());
         let key_word = self.view().word(1) & !EXPIRY_FLAG;
-        match (had, expires_at) {
-            (false, Some(_)) => self.reallocate(size, size + EXPIRY),
-            (true, None) => self.reallocate(size, size - EXPIRY),
-            (false, None) | (true, Some(_)) => {}
+        // SAFETY: the allocation, the flag and the expiry's bytes change together.
+        unsafe {
+            match (had, expires_at) {
+                (false, Some(_)) => self.reallocate(size, size + EXPIRY),
+                (true, None) => self.reallocate(size, size - EXPIRY),
+                (false, None) | (true, Some(_)) => {}
+            }
+            self.set_word(1, key_word | if expires_at.is_some() { EXPIRY_FLAG } else { 0 });
+            self.restore_expiry(expires_at);
         }
-        self.set_word(1, key_word | if expires_at.is_some() { EXPIRY_FLAG } else { 0 });
-        self.restore_expiry(expires_at);
         let view = self.view();
         if let Ok(value) = view.string() {
             let encoding = encoding_beside(view.key_length(), value, view.encoding(), expires_at.is_some());
-            self.set_encoding(encoding as u32);
+            self.set_string_encoding(encoding);
         }
     }
 }
@@ -490,6 +382,27 @@ mod tests {
         }
         entry.replace(Value::Int(-1), Encoding::Int, Some(i64::MAX));
         assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (Value::Int(-1), Some(i64::MAX)));
+        entry.free();
+    }
+
+    #[test]
+    fn a_string_stays_a_string_whatever_encoding_is_asked_for() {
+        for encoding in [Encoding::Raw, Encoding::Int, Encoding::Embstr, Encoding::Collection] {
+            let mut entry = Entry::new(b"k", Value::Bytes(&[0x10; 8]), encoding, None, 0);
+            assert_eq!(entry.view().string().unwrap(), Value::Bytes(&[0x10; 8]));
+            entry.overwrite(&[0x20; 8], encoding, 0);
+            assert_eq!(entry.view().string().unwrap(), Value::Bytes(&[0x20; 8]));
+            entry.set_value(Value::Int(16), encoding);
+            assert_eq!(entry.view().string().unwrap(), Value::Int(16));
+            entry.free();
+        }
+    }
+
+    #[test]
+    fn growing_to_a_shorter_length_is_refused_before_anything_changes() {
+        let mut entry = Entry::new(b"k", Value::Bytes(&[1; 200]), Encoding::Raw, Some(5), 0);
+        assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| entry.grow_value(3))).is_err());
+        assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (Value::Bytes(&[1; 200]), Some(5)));
         entry.free();
     }
 }

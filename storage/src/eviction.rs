@@ -233,13 +233,12 @@ impl Eviction<'_> {
     fn draw(&self, shard: &Shard, random: &mut Random) -> Option<Candidate> {
         let volatile = self.policy.is_volatile();
         let population = |database: &Database| if volatile { database.expiring() } else { database.len() };
-        let total: usize = (0..shard.databases()).map(|database| population(shard.database(database))).sum();
+        let total: usize = shard.used_databases().map(|(_, database)| population(database)).sum();
         if total == 0 {
             return None;
         }
         let mut rank = random.below(total);
-        for number in 0..shard.databases() {
-            let database = shard.database(number);
+        for (number, database) in shard.used_databases() {
             if rank < population(database) {
                 let entry = if volatile { database.nth_expiring(rank) } else { database.nth(rank) };
                 return entry.map(|entry| Candidate::new(number, entry));
@@ -252,8 +251,7 @@ impl Eviction<'_> {
 
 /// The key of the shard that expires first.
 fn soonest(shard: &Shard) -> Option<Candidate> {
-    let first = |database: usize| shard.database(database).soonest_expiries(1).next().map(|at| (at, database));
-    let (_, database) = (0..shard.databases()).filter_map(first).min()?;
+    let (_, database) = shard.databases.next_key_expiry()?;
     let (at, key) = shard.database(database).next_to_expire()?;
     Some(Candidate { database, key, access: 0, expires_at: Some(at) })
 }

@@ -34,8 +34,7 @@ pub fn expire_cycle(shard: &mut Shard, now_ms: i64, limit: usize, events: Class,
 
 /// The database whose first expiry is the longest past, if any is.
 fn most_overdue(shard: &Shard, now_ms: i64) -> Option<usize> {
-    let first = |database: usize| shard.database(database).soonest_expiries(1).next().map(|at| (at, database));
-    (0..shard.databases()).filter_map(first).min().filter(|(at, _)| *at <= now_ms).map(|(_, database)| database)
+    shard.databases.next_key_expiry().filter(|(at, _)| *at <= now_ms).map(|(_, database)| database)
 }
 
 #[cfg(test)]

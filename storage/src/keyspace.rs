@@ -79,7 +79,9 @@ fn key_at(cx: &mut Context<'_>, mut rank: usize) -> Option<Vec<u8>> {
 /// `FLUSHALL [ASYNC|SYNC]`.
 pub fn flushall(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let lazily = is_lazy(cx, args)?;
-    for database in 0..cx.layout.databases {
+    let mut used = std::collections::BTreeSet::new();
+    cx.each_shard(|shard| used.extend(shard.used_databases().map(|(number, _)| number)));
+    for database in used {
         flush(cx, database, lazily);
     }
     cx.effects.force();

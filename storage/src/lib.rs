@@ -12,6 +12,7 @@ mod collection;
 mod collection_word;
 mod context;
 mod database;
+mod databases;
 pub mod dict;
 mod dict_owed;
 pub mod dump;
@@ -58,6 +59,7 @@ pub mod sorted_set;
 pub mod stream;
 pub mod string;
 mod string_value;
+mod tables;
 mod tagged_block;
 pub mod walk;
 

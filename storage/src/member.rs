@@ -78,7 +78,7 @@ unsafe impl BlockElement for Member {
         self.0
     }
 
-    fn of_block(block: TaggedBlock) -> Self {
+    unsafe fn of_block(block: TaggedBlock) -> Self {
         Self(block)
     }
 
@@ -127,12 +127,6 @@ impl<'a> FieldRef<'a> {
         }
     }
 
-    #[inline]
-    fn slice(&self, offset: usize, length: usize) -> &'a [u8] {
-        // SAFETY: callers pass ranges made of the block's own lengths, and the block is borrowed for `'a`.
-        unsafe { self.block.bytes(offset, length) }
-    }
-
     fn has_expiry(&self) -> bool {
         self.block.tag() & EXPIRES != 0
     }
@@ -142,7 +136,8 @@ impl<'a> FieldRef<'a> {
     #[inline]
     pub fn field(&self) -> &'a [u8] {
         let (field, _, offset) = self.lengths();
-        self.slice(offset, field)
+        // SAFETY: `Field::new` and `replace` write every part that the lengths and the tag announce; the field is borrowed for `'a`.
+        unsafe { self.block.bytes(offset, field) }
     }
 
     /// The field's value.
@@ -150,7 +145,8 @@ impl<'a> FieldRef<'a> {
     #[inline]
     pub fn value(&self) -> &'a [u8] {
         let (field, value, offset) = self.lengths();
-        self.slice(offset + field, value)
+        // SAFETY: `Field::new` and `replace` write every part that the lengths and the tag announce; the field is borrowed for `'a`.
+        unsafe { self.block.bytes(offset + field, value) }
     }
 
     /// When the field expires, in milliseconds of Unix time.
@@ -161,7 +157,8 @@ impl<'a> FieldRef<'a> {
             return None;
         }
         let (field, value, offset) = self.lengths();
-        let bytes = self.slice(offset + field + value, EXPIRY);
+        // SAFETY: `Field::new` and `replace` write every part that the lengths and the tag announce; the field is borrowed for `'a`.
+        let bytes = unsafe { self.block.bytes(offset + field + value, EXPIRY) };
         Some(i64::from_ne_bytes(bytes.try_into().expect("an expiry takes eight bytes")))
     }
 
@@ -178,7 +175,7 @@ impl Field {
         assert!(field.len() <= LENGTH_MAX && value.len() <= LENGTH_MAX, "a field's parts are below 2 GiB");
         let size = Self::size(field.len(), value.len(), expires_at.is_some());
         let block = TaggedBlock::allocate(size, if expires_at.is_some() { EXPIRES } else { 0 });
-        // SAFETY: a new block with room for all of it.
+        // SAFETY: the block is new, and `size` adds up exactly the parts written here.
         unsafe {
             let mut offset = block.write_length(0, field.len());
             offset = block.write_length(offset, value.len());
@@ -213,7 +210,7 @@ impl Field {
             (false, None) => {}
             (true, Some(at)) => {
                 let offset = view.size() - EXPIRY;
-                // SAFETY: where the expiry is, and `&mut self` is exclusive.
+                // SAFETY: the tag says that the block ends with an expiry, and `&mut self` is exclusive.
                 unsafe { self.0.write(offset, &at.to_ne_bytes()) };
             }
             (true, None) | (false, Some(_)) => *self = Self::new(view.field(), view.value(), expires_at),
@@ -263,7 +260,7 @@ unsafe impl BlockElement for Field {
         self.0
     }
 
-    fn of_block(block: TaggedBlock) -> Self {
+    unsafe fn of_block(block: TaggedBlock) -> Self {
         Self(block)
     }
 

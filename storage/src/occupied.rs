@@ -1,34 +1,78 @@
 //! An entry that is there, to be read, changed or removed: every way in which a key's entry changes keeps the database's counts of
 //! memory, keys and expiries true.
+//!
+//! An [`Occupied`] borrows its database exclusively, and only `take`, which consumes it, changes a table. So its place stays current.
+#![allow(unsafe_code)]
 
 use crate::collection::Collection;
-use crate::database::{Database, GROUP};
+use crate::database::{Database, GROUP, Spot};
 use crate::entry::{Encoding, Entry, EntryRef};
+use crate::key_hash::Key;
 use crate::key_sizes::bin_of;
 use crate::slot_table::Place;
 use crate::string_value::Value;
 
 /// An entry that is there, to be read, changed or removed.
 pub struct Occupied<'a> {
-    pub(crate) database: &'a mut Database,
-    pub(crate) slot: usize,
-    pub(crate) place: Place,
-    pub(crate) hash: u64,
+    database: &'a mut Database,
+    slot: usize,
+    place: Place,
+    hash: u64,
+}
+
+impl Database {
+    /// The key's entry, expired or not, to be changed.
+    #[inline(always)]
+    pub fn occupied(&mut self, key: &Key<'_>) -> Option<Occupied<'_>> {
+        let spot = self.find(key)?;
+        // SAFETY: the spot was just found in this database.
+        Some(unsafe { Occupied::at(self, spot, key.hash) })
+    }
 }
 
 impl<'a> Occupied<'a> {
+    /// # Safety
+    /// The spot is of this database, and no key has been added or removed since it was found.
+    #[inline]
+    pub(crate) unsafe fn at(database: &'a mut Database, spot: Spot, hash: u64) -> Self {
+        Self { database, slot: spot.slot, place: spot.place, hash }
+    }
+
+    /// Ends the borrow of the database.
+    #[inline]
+    pub(crate) fn into_spot(self) -> Spot {
+        Spot { slot: self.slot, place: self.place }
+    }
+
+    /// The entry, for as long as the database is borrowed.
+    #[inline]
+    pub(crate) fn into_view(self) -> EntryRef<'a> {
+        // SAFETY: the place is current, and the database stays borrowed for `'a` with nothing left to change it.
+        unsafe { self.place.view() }
+    }
+
+    /// Changes the entry without counting anything.
+    #[inline]
+    fn change_uncounted<R>(&mut self, with: impl FnOnce(&mut Entry) -> R) -> R {
+        // SAFETY: the place is current, and `&mut self` gives exclusive access to its table.
+        unsafe { self.place.change(with) }
+    }
+
     /// The entry.
     #[must_use]
     #[inline]
     pub fn view(&self) -> EntryRef<'_> {
-        self.database.tables[self.slot].view(self.place)
+        // SAFETY: the place is current, and every change needs `self`, which the view borrows.
+        unsafe { self.place.view() }
     }
 
     /// The entry is about to be another: a snapshot that has not seen it takes what it is now.
     #[inline]
     fn hand_over(&mut self) {
-        if self.database.cut.is_some() {
-            self.database.hand_over(self.slot, self.place);
+        if let Some(cut) = &mut self.database.cut {
+            std::hint::cold_path();
+            // SAFETY: the place is current, `&mut self` gives exclusive access to its table, and a cut refers to no table.
+            unsafe { self.place.change(|entry| cut.hand_over(entry, self.database.parity)) }
         }
     }
 
@@ -40,7 +84,7 @@ impl<'a> Occupied<'a> {
     /// Changes the entry, or takes a part of it out that will be put back as it was.
     fn exchange<R>(&mut self, with: impl FnOnce(&mut Entry) -> R) -> R {
         let (before, bin_before) = (self.view().memory(), bin_of(self.view()));
-        let result = self.database.tables[self.slot].change(self.place, with);
+        let result = self.change_uncounted(with);
         let (after, bin_after) = (self.view().memory(), bin_of(self.view()));
         self.database.bytes = self.database.bytes + after - before;
         self.database.recount(bin_before, bin_after);
@@ -76,7 +120,7 @@ impl<'a> Occupied<'a> {
             && self.view().is_plain(bytes.len())
         {
             self.hand_over();
-            self.database.tables[self.slot].change(self.place, |entry| entry.overwrite(bytes, encoding, access));
+            self.change_uncounted(|entry| entry.overwrite(bytes, encoding, access));
             return None;
         }
         let is_collection = self.view().encoding() == Encoding::Collection;
@@ -143,7 +187,7 @@ impl<'a> Occupied<'a> {
     /// Notes the access.
     #[inline]
     pub fn set_access(&mut self, access: u32) {
-        self.database.tables[self.slot].change(self.place, |entry| entry.set_access(access));
+        self.change_uncounted(|entry| entry.set_access(access));
     }
 
     /// Removes the key.
@@ -155,9 +199,10 @@ impl<'a> Occupied<'a> {
     pub(crate) fn take(mut self) -> Entry {
         self.hand_over();
         let Self { database, slot, place, hash } = self;
-        let table = &mut database.tables[slot];
+        let table = database.tables.get_mut(slot);
         let before = table.bytes();
-        let entry = table.remove(place);
+        // SAFETY: the place is current, and was found in the table of this slot.
+        let entry = unsafe { table.remove(place) };
         database.bytes = database.bytes + table.bytes() - before - entry.view().memory();
         database.recount(bin_of(entry.view()), None);
         database.len -= 1;

@@ -22,7 +22,7 @@ pub(crate) unsafe trait Thin {}
 
 // SAFETY: a transparent wrapper of a `Block`, which is one of a pointer to an allocation aligned to four bytes.
 unsafe impl Thin for Listpack {}
-// SAFETY: as above.
+// SAFETY: `repr(transparent)` over a `Block`, whose pointer is aligned to four bytes.
 unsafe impl Thin for Intset {}
 
 /// One of two forms.
@@ -43,7 +43,7 @@ pub(crate) struct PackedOr<P: Thin, L> {
 
 // SAFETY: it owns what a `P` or a `Box<L>` owns, and nothing else.
 unsafe impl<P: Thin + Send, L: Send> Send for PackedOr<P, L> {}
-// SAFETY: as above.
+// SAFETY: a shared value lends only `&P` or `&L`, and both are `Sync`.
 unsafe impl<P: Thin + Sync, L: Sync> Sync for PackedOr<P, L> {}
 
 const LARGE: usize = 1;
@@ -81,10 +81,10 @@ impl<P: Thin, L> PackedOr<P, L> {
     #[inline]
     pub fn get(&self) -> Form<&P, &L> {
         if self.is_large() {
-            // SAFETY: the invariant; the box lives as long as `self` is borrowed.
+            // SAFETY: with the bit set, the word is the box from `large`, which lives as long as `self` is borrowed.
             Form::Large(unsafe { &*self.large_pointer() })
         } else {
-            // SAFETY: the invariant: the word is a `P`.
+            // SAFETY: with the bit clear, the word is the `P` from `packed`.
             Form::Packed(unsafe { &*std::ptr::from_ref(&self.word).cast::<P>() })
         }
     }
@@ -93,10 +93,10 @@ impl<P: Thin, L> PackedOr<P, L> {
     #[inline]
     pub fn get_mut(&mut self) -> Form<&mut P, &mut L> {
         if self.is_large() {
-            // SAFETY: the invariant, and `&mut self` is exclusive.
+            // SAFETY: with the bit set, the word is the box from `large`, and `&mut self` is exclusive.
             Form::Large(unsafe { &mut *self.large_pointer() })
         } else {
-            // SAFETY: the invariant; whatever is written there is a `P` again, whose lowest bit is clear.
+            // SAFETY: with the bit clear, the word is a `P`, and `Thin` keeps the bit clear in any `P` written there.
             Form::Packed(unsafe { &mut *std::ptr::from_mut(&mut self.word).cast::<P>() })
         }
     }
@@ -105,10 +105,10 @@ impl<P: Thin, L> PackedOr<P, L> {
     pub fn into_form(self) -> Form<P, Box<L>> {
         let this = ManuallyDrop::new(self);
         if this.is_large() {
-            // SAFETY: the invariant; `this` is not dropped, so that the box has one owner.
+            // SAFETY: with the bit set, the word is the box from `large`; `this` is not dropped, so that the box has one owner.
             Form::Large(unsafe { Box::from_raw(this.large_pointer()) })
         } else {
-            // SAFETY: as above.
+            // SAFETY: with the bit clear, the word is the `P` from `packed`; `this` is not dropped, so that has one owner.
             Form::Packed(unsafe { std::ptr::from_ref(&this.word).cast::<P>().read() })
         }
     }
@@ -116,7 +116,7 @@ impl<P: Thin, L> PackedOr<P, L> {
 
 impl<P: Thin, L> Drop for PackedOr<P, L> {
     fn drop(&mut self) {
-        // SAFETY: `self` is not used again; the copy is its only owner from here on.
+        // `self` is not used again; the copy is its only owner from here on.
         drop(Self { word: self.word, owns: PhantomData }.into_form());
     }
 }

@@ -71,7 +71,7 @@ impl Scored {
     pub fn new(member: &[u8], score: f64) -> Self {
         assert!(member.len() <= LENGTH_MAX, "a member is below 2 GiB");
         let block = TaggedBlock::allocate(SCORE + length_width(member.len()) + member.len(), 0);
-        // SAFETY: a new block with room for all of it.
+        // SAFETY: the block is new, and was allocated for exactly the parts written here.
         unsafe {
             let offset = block.write(0, &score.to_ne_bytes());
             let offset = block.write_length(offset, member.len());
@@ -88,7 +88,7 @@ impl Scored {
 
     /// Replaces the score.
     fn set_score(&mut self, score: f64) {
-        // SAFETY: where the score is, and `&mut self` is exclusive.
+        // SAFETY: `new` begins every block with its score, and `&mut self` is exclusive.
         unsafe { self.0.write(0, &score.to_ne_bytes()) };
     }
 }
@@ -108,7 +108,7 @@ unsafe impl BlockElement for Scored {
         self.0
     }
 
-    fn of_block(block: TaggedBlock) -> Self {
+    unsafe fn of_block(block: TaggedBlock) -> Self {
         Self(block)
     }
 
@@ -132,9 +132,16 @@ unsafe impl BlockElement for Scored {
 struct Handle(TaggedBlock);
 
 impl Handle {
-    /// A view for as long as the caller says, which the set has to be borrowed for.
+    /// # Safety
+    /// The handle and its copies are used only while the element is alive.
+    unsafe fn of(element: &Scored) -> Self {
+        Self(element.0)
+    }
+
+    /// # Safety
+    /// The element is neither freed nor changed during `'a`.
     #[inline]
-    fn view<'a>(self) -> ScoredRef<'a> {
+    unsafe fn view<'a>(self) -> ScoredRef<'a> {
         ScoredRef { block: self.0, owner: PhantomData }
     }
 }
@@ -142,7 +149,8 @@ impl Handle {
 impl Ranking for Handle {
     #[inline]
     fn score(self) -> f64 {
-        self.view().score()
+        // SAFETY: `Handle::of` requires a live element at every use, and the view ends here.
+        unsafe { self.view() }.score()
     }
 }
 
@@ -186,8 +194,10 @@ impl ScoredDict {
 
     /// How many members are before this one, or would be if it had this score.
     fn place(&self, score: f64, member: &[u8]) -> usize {
+        // SAFETY: the table owns the block of every handle in the tree, and `&self` keeps both unchanged.
+        let member_of = |found: Handle| unsafe { found.view() }.member();
         // Where scores rise, as times do, one look at the last member saves the search.
-        let is_before = |other: f64, found: Handle| other < score || (other == score && found.view().member() < member);
+        let is_before = |other: f64, found: Handle| other < score || (other == score && member_of(found) < member);
         match self.ranked.last() {
             Some(last) if is_before(last.score(), last) => self.ranked.len(),
             Some(_) | None => self.ranked.partition_point(is_before),
@@ -200,17 +210,18 @@ impl ScoredDict {
         let mut handle = None;
         let is_new = self.dict.insert_with(member, || {
             let element = Scored::new(member, score);
-            handle = Some(Handle(element.0));
+            // SAFETY: the handle goes into the tree, and `remove` and `remove_range` take it out before they free the element.
+            handle = Some(unsafe { Handle::of(&element) });
             element
         });
         if let Some(handle) = handle.filter(|_| is_new) {
             self.ranked.insert(self.place(score, member), handle);
             return None;
         }
-        let old = self.score_of(member)?;
+        let (old, block) = self.dict.get(member).map(|found| (found.score(), found.block))?;
         if old != score {
             let handle = self.ranked.remove(self.place(old, member));
-            debug_assert!(handle.view().member() == member);
+            assert!(handle.0 == block, "tree and table agree");
             self.dict.change(member, |element| element.set_score(score));
             self.ranked.insert(self.place(score, member), handle);
         }
@@ -219,9 +230,9 @@ impl ScoredDict {
 
     /// Removes a member. Returns the score that it had.
     pub fn remove(&mut self, member: &[u8]) -> Option<f64> {
-        let score = self.score_of(member)?;
+        let (score, block) = self.dict.get(member).map(|found| (found.score(), found.block))?;
         let handle = self.ranked.remove(self.place(score, member));
-        debug_assert!(handle.view().member() == member);
+        assert!(handle.0 == block, "tree and table agree");
         self.dict.remove(member);
         Some(score)
     }
@@ -230,10 +241,11 @@ impl ScoredDict {
     pub fn remove_range(&mut self, start: usize, count: usize, mut removed: impl FnMut(ScoredRef<'_>)) -> usize {
         let count = count.min(self.len().saturating_sub(start));
         for _ in 0..count {
-            let found = self.ranked.remove(start).view();
-            removed(found);
-            // The element is freed here, when the table has found it by its own member.
-            drop(self.dict.remove(found.member()));
+            // SAFETY: the table still owns the block, and then `element` does, which outlives the view.
+            let found = unsafe { self.ranked.remove(start).view() };
+            // The member leaves both structures first, so that they agree if `removed` panics.
+            let element = self.dict.remove(found.member()).expect("tree and table agree");
+            removed(element.view());
         }
         count
     }
@@ -247,7 +259,8 @@ impl ScoredDict {
     /// The member that has `rank` others before it.
     #[must_use]
     pub fn by_rank(&self, rank: usize) -> Option<ScoredRef<'_>> {
-        self.ranked.nth(rank).map(Handle::view)
+        // SAFETY: the table owns the block of every handle in the tree, and `&self` keeps both unchanged.
+        self.ranked.nth(rank).map(|found| unsafe { found.view() })
     }
 
     /// The members of these ranks, by rising score, or by falling score with `rev()`. Ranks beyond the last are left out.
@@ -256,7 +269,8 @@ impl ScoredDict {
         &self,
         ranks: Range<usize>,
     ) -> impl DoubleEndedIterator<Item = ScoredRef<'_>> + ExactSizeIterator + use<'_> {
-        self.ranked.range(ranks).map(Handle::view)
+        // SAFETY: the table owns the block of every handle in the tree, and `&self` keeps both unchanged.
+        self.ranked.range(ranks).map(|found| unsafe { found.view() })
     }
 
     /// How many members have a score below this one: the rank of the first that has not.
@@ -273,7 +287,8 @@ impl ScoredDict {
 
     /// How many members `is_before` holds for. It must hold for all up to some rank, and for none from there on.
     pub fn partition_point(&self, mut is_before: impl FnMut(f64, &[u8]) -> bool) -> usize {
-        self.ranked.partition_point(|score, found| is_before(score, found.view().member()))
+        // SAFETY: the table owns the block of every handle in the tree, and `&self` keeps both unchanged.
+        self.ranked.partition_point(|score, found| is_before(score, unsafe { found.view() }.member()))
     }
 
     /// One step of a scan, as [`Dict::scan`].

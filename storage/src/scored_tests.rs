@@ -122,3 +122,14 @@ fn large_sets_are_scanned_picked_from_cut_and_dismantled() {
     }
     assert!(dismantled.0.is_empty() && steps > 20, "{steps} steps");
 }
+
+#[test]
+fn a_panic_while_a_range_is_removed_leaves_tree_and_table_in_step() {
+    let mut set = ScoredDict::new(&hasher());
+    for number in 0..5 {
+        set.insert(&name(number), number as f64);
+    }
+    let removal = std::panic::AssertUnwindSafe(|| set.remove_range(1, 2, |_| panic!("on purpose")));
+    assert!(std::panic::catch_unwind(removal).is_err());
+    assert_eq!((set.len(), set.range(0..5).len(), set.score_of(&name(1))), (4, 4, None));
+}

@@ -5,6 +5,7 @@
 
 use crate::blocking::Waiter;
 use crate::database::Database;
+use crate::databases::Databases;
 use crate::eviction::Pool;
 use crate::key_hash::{Key, KeyHasher, SLOTS, slot_of};
 use std::collections::{BTreeMap, VecDeque};
@@ -104,7 +105,7 @@ impl Watched {
 #[derive(Debug)]
 pub struct Shard {
     index: usize,
-    databases: Vec<Database>,
+    pub(crate) databases: Databases,
     /// What was flushed before a snapshot had seen it.
     pub(crate) detached: Vec<Database>,
     watched: BTreeMap<(usize, Vec<u8>), Watched>,
@@ -122,7 +123,7 @@ impl Shard {
     /// An empty shard.
     #[must_use]
     pub fn new(index: usize, layout: &Layout) -> Self {
-        let databases = (0..layout.databases).map(|_| Database::new(layout.slots_of(index))).collect();
+        let databases = Databases::new(layout.databases, layout.slots_of(index));
         Self {
             index,
             databases,
@@ -150,39 +151,48 @@ impl Shard {
     /// Number of databases.
     #[must_use]
     pub fn databases(&self) -> usize {
-        self.databases.len()
+        self.databases.count()
     }
 
     /// Its part of a database.
     #[must_use]
     #[inline]
     pub fn database(&self, database: usize) -> &Database {
-        &self.databases[database]
+        self.databases.get(database)
     }
 
     /// Its part of a database, to be changed.
     #[inline]
     pub fn database_mut(&mut self, database: usize) -> &mut Database {
-        &mut self.databases[database]
+        self.databases.get_mut(database)
     }
 
     /// Bytes of all its databases.
     #[must_use]
     pub fn bytes(&self) -> usize {
-        self.databases.iter().map(Database::bytes).sum()
+        self.databases.bytes()
     }
 
     /// Number of keys in all its databases.
     #[must_use]
     pub fn keys(&self) -> usize {
-        self.databases.iter().map(Database::len).sum()
+        self.used_databases().map(|(_, database)| database.len()).sum()
+    }
+
+    /// Its parts of databases that have keys, with their numbers, in order. Empty databases cost nothing here.
+    pub fn used_databases(&self) -> impl Iterator<Item = (usize, &Database)> {
+        self.databases.used_from(0).filter(|(_, database)| !database.is_empty())
     }
 
     /// Exchanges two databases.
     pub fn swap_databases(&mut self, one: usize, other: usize) {
         self.tell_watchers_of(one, Some(other));
         self.tell_watchers_of(other, Some(one));
-        self.databases.swap(one, other);
+        if one != other {
+            let first = self.databases.take(one);
+            let second = std::mem::replace(self.database_mut(other), first);
+            *self.database_mut(one) = second;
+        }
     }
 
     /// Takes a database's content away, leaving it empty. Dropping what comes back is the caller's, off the path if it is large;
@@ -195,14 +205,14 @@ impl Shard {
     /// Puts another content in place of a database's, which comes back as from a flush.
     pub fn replace_database(&mut self, database: usize, content: Database) -> Option<Database> {
         let taken = self.take_database(database);
-        self.databases[database] = content;
+        *self.database_mut(database) = content;
         self.detach(taken)
     }
 
     /// Whether a key of a content is in a database, too.
     #[must_use]
     pub fn shares_key(&self, database: usize, content: &Database, hasher: &KeyHasher) -> bool {
-        let (database, mut found) = (&self.databases[database], false);
+        let (database, mut found) = (self.databases.get(database), false);
         content.for_each(|entry| found |= database.get(&hasher.key(entry.key())).is_some());
         found
     }
@@ -214,10 +224,10 @@ impl Shard {
         for bytes in &keys {
             let key = hasher.key(bytes);
             let Some(entry) = content.occupied(&key).map(|occupied| occupied.take()) else { continue };
-            if let Some(before) = self.databases[database].occupied(&key) {
+            if let Some(before) = self.database_mut(database).occupied(&key) {
                 before.remove();
             }
-            self.databases[database].insert_entry(&key, entry);
+            self.database_mut(database).insert_entry(&key, entry);
             self.key_changed(database, bytes);
         }
     }
@@ -225,8 +235,7 @@ impl Shard {
     /// Takes a database out of a shard that nobody else sees.
     pub fn take_database(&mut self, database: usize) -> Database {
         self.tell_watchers_of(database, None);
-        let slots = self.databases[database].slots();
-        std::mem::replace(&mut self.databases[database], Database::new(slots))
+        self.databases.take(database)
     }
 
     /// A database's content is about to be replaced: whoever watches a key that is there before or afterwards sees a change.
@@ -234,7 +243,7 @@ impl Shard {
         let from = (database, Vec::new());
         for ((_, bytes), watched) in self.watched.range(from..).take_while(|((at, _), _)| *at == database) {
             let key = Key { bytes, hash: watched.hash };
-            let is_in = |database: usize| self.databases[database].get(&key).is_some();
+            let is_in = |database: usize| self.database(database).get(&key).is_some();
             if is_in(database) || replacement.is_some_and(is_in) {
                 watched.tell();
             }

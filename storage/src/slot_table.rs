@@ -13,6 +13,11 @@
 //! touching an element.
 //!
 //! A slot's table stays small (a sixteen-thousandth of the keyspace), so growing one is never a stall.
+//!
+//! The `unsafe` code relies on two rules. Buckets are written only in this module, and both rules hold after a panic too.
+//!
+//! * **Buckets**: `buckets` is null or owns `mask + 1` buckets, and a chained bucket's last word owns the next one.
+//! * **Ownership**: each used word alone owns one live element.
 #![allow(unsafe_code)]
 
 use crate::element::Element;
@@ -21,6 +26,7 @@ use crate::key_hash::tag_of;
 use crate::prefetch::{CACHE_LINE, prefetch};
 use std::alloc::{Layout, alloc_zeroed, dealloc, handle_alloc_error};
 use std::marker::PhantomData;
+use std::mem::ManuallyDrop;
 use std::ptr::NonNull;
 
 #[path = "slot_table_walk.rs"]
@@ -97,11 +103,62 @@ impl Bucket {
     }
 }
 
-/// A place in a table that holds an element. Valid until the table changes in any other way than through it.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Place {
-    bucket: NonNull<u8>,
+/// Where a table holds an element. A place is *current* until an element is added to or removed from its table, or the table is
+/// dropped.
+pub(crate) struct Place<E: Element = Entry> {
+    bucket: NonNull<Bucket>,
     way: u8,
+    element: PhantomData<*mut E>,
+}
+
+impl<E: Element> Place<E> {
+    #[inline]
+    fn word(&self) -> *mut u64 {
+        let words = self.bucket.as_ptr().wrapping_byte_add(std::mem::offset_of!(Bucket, words));
+        words.cast::<u64>().wrapping_add(self.way.into())
+    }
+
+    /// The element.
+    ///
+    /// # Safety
+    /// The place is current, and its table stays unchanged for `'a`.
+    #[inline]
+    pub unsafe fn view<'a>(&self) -> E::View<'a> {
+        // SAFETY: the caller's place is current, so it names a used word, which holds a live element by the ownership rule.
+        unsafe { E::view(element_of(*self.word())) }
+    }
+
+    /// Changes the element; it may move. The place stays current.
+    ///
+    /// # Safety
+    /// The place is current, and the caller has exclusive access to its table.
+    #[inline]
+    pub unsafe fn change<R>(&self, with: impl FnOnce(&mut E) -> R) -> R {
+        // SAFETY: the caller's place is current, so it names a used word, and nothing else refers to that word.
+        unsafe { change_word(&mut *self.word(), with) }
+    }
+}
+
+/// Lends a word's element to `with`. The element goes back into the word even if `with` panics.
+///
+/// # Safety
+/// The word owns an `E`.
+#[inline]
+unsafe fn change_word<E: Element, R>(word: &mut u64, with: impl FnOnce(&mut E) -> R) -> R {
+    struct Lent<'a, E: Element>(&'a mut u64, ManuallyDrop<E>);
+
+    impl<E: Element> Drop for Lent<'_, E> {
+        #[inline]
+        fn drop(&mut self) {
+            // SAFETY: the element may be taken once, and `drop` runs once.
+            *self.0 = pack(*self.0 >> 48, unsafe { ManuallyDrop::take(&mut self.1) }.into_raw());
+        }
+    }
+
+    // SAFETY: the caller's word owns the element, and stays borrowed until `Lent` has given the element back.
+    let element = ManuallyDrop::new(unsafe { E::from_raw(element_of(*word)) });
+    let mut lent = Lent(word, element);
+    with(&mut lent.1)
 }
 
 /// The elements of one slot, or of one part of a collection.
@@ -115,9 +172,9 @@ pub(crate) struct SlotTable<E: Element = Entry> {
     elements: PhantomData<E>,
 }
 
-// SAFETY: the table owns its buckets and elements; nothing in them is tied to a thread.
+// SAFETY: the table owns its buckets and elements; `Element` requires that no element is tied to a thread.
 unsafe impl<E: Element> Send for SlotTable<E> {}
-// SAFETY: `&SlotTable` only reads.
+// SAFETY: `&SlotTable` only reads, and `Element` requires that threads may share an element.
 unsafe impl<E: Element> Sync for SlotTable<E> {}
 
 impl<E: Element> Default for SlotTable<E> {
@@ -126,19 +183,28 @@ impl<E: Element> Default for SlotTable<E> {
     }
 }
 
+#[inline]
 fn pack(hash: u64, element: NonNull<u8>) -> u64 {
     let address = element.as_ptr() as u64;
-    assert!(address & !ADDRESS == 0, "user addresses have 48 bits");
+    if address & !ADDRESS != 0 {
+        // Memory beyond 48 bits is unusable here. A panic could leave a word that points to a moved element.
+        handle_alloc_error(Layout::new::<u64>());
+    }
     hash << 48 | address
 }
 
-fn element_of(word: u64) -> NonNull<u8> {
-    NonNull::new((word & ADDRESS) as *mut u8).expect("a used word holds an address")
+/// # Safety
+/// The word comes from `pack`, as every used word does.
+#[inline]
+unsafe fn element_of(word: u64) -> NonNull<u8> {
+    // SAFETY: `pack` has put the whole address of a `NonNull` into these bits.
+    unsafe { NonNull::new_unchecked((word & ADDRESS) as *mut u8) }
 }
 
 fn allocate(count: usize) -> *mut Bucket {
+    assert!(count > 0, "a table has a bucket");
     let layout = Layout::array::<Bucket>(count).expect("at most 2^16 buckets");
-    // SAFETY: the size is not zero, and all-zero bytes are an empty bucket.
+    // SAFETY: the size is not zero (checked above), and all-zero bytes are an empty bucket.
     let buckets = unsafe { alloc_zeroed(layout) }.cast::<Bucket>();
     if buckets.is_null() {
         handle_alloc_error(layout);
@@ -146,8 +212,10 @@ fn allocate(count: usize) -> *mut Bucket {
     buckets
 }
 
-fn deallocate(buckets: *mut Bucket, count: usize) {
-    // SAFETY: made by `allocate(count)`.
+/// # Safety
+/// The buckets come from `allocate(count)` and are not used again.
+unsafe fn deallocate(buckets: *mut Bucket, count: usize) {
+    // SAFETY: `allocate` used this layout for the caller's `count`.
     unsafe { dealloc(buckets.cast(), Layout::array::<Bucket>(count).expect("as allocated")) }
 }
 
@@ -176,8 +244,7 @@ impl<E: Element> SlotTable<E> {
     }
 
     fn first_bucket(&self, hash: u64) -> *mut Bucket {
-        // SAFETY: callers have checked that the array is there; the mask keeps the index inside.
-        unsafe { self.buckets.add(usize::from(hash as u16 & self.mask)) }
+        self.buckets.wrapping_add(usize::from(hash as u16 & self.mask))
     }
 
     /// The address of the bucket that `hash` leads to, to be prefetched.
@@ -192,7 +259,7 @@ impl<E: Element> SlotTable<E> {
         if self.buckets.is_null() {
             return std::ptr::null();
         }
-        // SAFETY: a bucket of this table.
+        // SAFETY: the array is there (checked above), and by the bucket rule the mask keeps the index inside.
         let bucket = unsafe { &*self.first_bucket(hash) };
         match bucket.matches(tag_of(hash)) {
             0 => std::ptr::null(),
@@ -202,14 +269,14 @@ impl<E: Element> SlotTable<E> {
 
     /// Finds the element of a key.
     #[inline]
-    pub fn find(&self, hash: u64, key: &[u8]) -> Option<Place> {
+    pub fn find(&self, hash: u64, key: &[u8]) -> Option<Place<E>> {
         if self.buckets.is_null() {
             return None;
         }
         let tag = tag_of(hash);
         let mut at = self.first_bucket(hash);
         while !at.is_null() {
-            // SAFETY: buckets in a chain live as long as the table.
+            // SAFETY: by the bucket rule the table, which is borrowed, owns every bucket of the chain.
             let bucket = unsafe { &*at };
             let mut matches = bucket.matches(tag);
             while matches != 0 {
@@ -220,9 +287,9 @@ impl<E: Element> SlotTable<E> {
                     // The value lies behind the key, often on the next line: it is on its way while the key is compared.
                     prefetch(((word & ADDRESS) as *const u8).wrapping_add(CACHE_LINE));
                 }
-                // SAFETY: a used word holds a live element of this table.
+                // SAFETY: `matches` names used words only, which hold live elements by the ownership rule.
                 if word >> 48 == hash & 0xffff && E::key(unsafe { E::view(element_of(word)) }) == key {
-                    return Some(Place { bucket: NonNull::new(at.cast()).expect("not null"), way: way as u8 });
+                    return Some(Place { bucket: NonNull::new(at)?, way: way as u8, element: PhantomData });
                 }
             }
             at = bucket.next();
@@ -230,64 +297,51 @@ impl<E: Element> SlotTable<E> {
         None
     }
 
-    fn bucket(&self, place: Place) -> &Bucket {
-        // SAFETY: places come from this table and are not kept across changes of its buckets.
-        unsafe { &*place.bucket.as_ptr().cast::<Bucket>() }
-    }
-
-    #[expect(clippy::needless_pass_by_ref_mut, reason = "exclusive access is what makes the borrow sound")]
-    fn bucket_mut(&mut self, place: Place) -> &mut Bucket {
-        // SAFETY: as `bucket`, and `&mut self` is exclusive.
-        unsafe { &mut *place.bucket.as_ptr().cast::<Bucket>() }
-    }
-
-    /// The element at a place.
+    /// The element of a key.
     #[inline]
-    pub fn view(&self, place: Place) -> E::View<'_> {
-        // SAFETY: a used word holds a live element, borrowed with the table.
-        unsafe { E::view(element_of(self.bucket(place).words[place.way as usize])) }
+    pub fn get(&self, hash: u64, key: &[u8]) -> Option<E::View<'_>> {
+        // SAFETY: the place was just found, and the view borrows the table.
+        self.find(hash, key).map(|place| unsafe { place.view() })
     }
 
-    /// Changes the element at a place; it may move.
-    pub fn change<R>(&mut self, place: Place, with: impl FnOnce(&mut E) -> R) -> R {
-        let word = &mut self.bucket_mut(place).words[place.way as usize];
-        // SAFETY: the word owns the element; ownership goes back into it below. A panic in `with` would leave a stale word, which is
-        // why a panic in a shard stops the node.
-        let mut element = unsafe { E::from_raw(element_of(*word)) };
-        let result = with(&mut element);
-        let hash = *word >> 48;
-        *word = pack(hash, element.into_raw());
-        result
+    /// The element of a key, to be changed or removed.
+    #[inline]
+    pub fn find_mut(&mut self, hash: u64, key: &[u8]) -> Option<Found<'_, E>> {
+        self.find(hash, key).map(|place| Found { table: self, place })
     }
 
     /// Adds an element whose key is not in the table.
-    pub fn insert(&mut self, hash: u64, element: E) -> Place {
+    pub fn insert(&mut self, hash: u64, element: E) {
         if self.buckets.is_null() {
             (self.buckets, self.mask, self.chained) = (allocate(1), 0, 0);
         } else if self.len as usize >= self.bucket_count() * E::LOAD && self.bucket_count() < BUCKETS_MAX {
             self.resize(self.bucket_count() * 2);
         }
         self.len += 1;
-        self.place(tag_of(hash), pack(hash, element.into_raw()))
+        // SAFETY: the array was made above if there was none, and the word takes the element over.
+        unsafe { self.place(tag_of(hash), pack(hash, element.into_raw())) }
     }
 
     /// Puts a word into the first free way of its chain, lengthening the chain when there is none.
-    fn place(&mut self, tag: u8, word: u64) -> Place {
+    ///
+    /// # Safety
+    /// The table has buckets, and the word alone owns an `E`.
+    unsafe fn place(&mut self, tag: u8, word: u64) {
         let mut at = self.first_bucket(word >> 48);
         loop {
-            // SAFETY: a bucket of this table, held exclusively.
+            // SAFETY: the caller has made the array; by the bucket rule `&mut self` covers the whole chain.
             let bucket = unsafe { &mut *at };
             let ways = bucket.ways();
             if let Some(way) = (0..ways).find(|way| !bucket.is_used(*way)) {
                 bucket.head[way] = tag;
                 bucket.words[way] = word;
                 bucket.head[WAYS] |= 1 << way;
-                return Place { bucket: NonNull::new(at.cast()).expect("not null"), way: way as u8 };
+                return;
             }
             if !bucket.is_chained() {
                 let next = allocate(1);
                 self.chained = self.chained.saturating_add(1);
-                // SAFETY: just allocated.
+                // SAFETY: `allocate` returns an initialised bucket, and this is the only pointer to it.
                 let child = unsafe { &mut *next };
                 child.head[0] = bucket.head[WAYS - 1];
                 child.words[0] = bucket.words[WAYS - 1];
@@ -300,27 +354,32 @@ impl<E: Element> SlotTable<E> {
     }
 
     /// Takes the element at a place out of the table.
-    pub fn remove(&mut self, place: Place) -> E {
-        let bucket = self.bucket_mut(place);
+    ///
+    /// # Safety
+    /// The place is a current one of this table.
+    pub unsafe fn remove(&mut self, mut place: Place<E>) -> E {
+        // SAFETY: the caller's place names a bucket of this table, which is borrowed exclusively.
+        let bucket = unsafe { place.bucket.as_mut() };
         bucket.head[WAYS] &= !(1 << place.way);
-        let base = element_of(bucket.words[place.way as usize]);
+        let word = bucket.words[place.way as usize];
         self.len -= 1;
         if self.len == 0 {
             self.release_buckets();
         } else if self.bucket_count() > 1 && (self.len as usize) < self.bucket_count() * E::LOAD / 6 {
             self.resize(self.bucket_count() / 2);
         }
-        // SAFETY: the word that owned the element is gone.
-        unsafe { E::from_raw(base) }
+        // SAFETY: the word that owned the element was marked unused above, so this is the only owner.
+        unsafe { E::from_raw(element_of(word)) }
     }
 
     fn resize(&mut self, count: usize) {
-        let mut old = std::mem::take(self);
+        let mut old = ManuallyDrop::new(std::mem::take(self));
         self.buckets = allocate(count);
         self.mask = (count - 1) as u16;
         self.len = old.len;
         for (tag, word) in old.words() {
-            self.place(tag, word);
+            // SAFETY: the array was just made. `old` is never dropped, so each element keeps one owner.
+            unsafe { self.place(tag, word) };
         }
         old.release_buckets();
     }
@@ -328,19 +387,48 @@ impl<E: Element> SlotTable<E> {
     /// Frees the buckets, not the elements.
     fn release_buckets(&mut self) {
         for index in 0..self.bucket_count() {
-            // SAFETY: inside the array.
+            // SAFETY: by the bucket rule the array has `bucket_count` buckets.
             let mut at = unsafe { (*self.buckets.add(index)).next() };
             while !at.is_null() {
-                // SAFETY: a chained bucket, read before it is freed.
-                let next = unsafe { (*at).next() };
-                deallocate(at, 1);
-                at = next;
+                // SAFETY: a chained bucket comes from `allocate(1)` and has one owner; its link is read before it is freed.
+                unsafe {
+                    let next = (*at).next();
+                    deallocate(at, 1);
+                    at = next;
+                }
             }
         }
         if !self.buckets.is_null() {
-            deallocate(self.buckets, self.bucket_count());
+            // SAFETY: by the bucket rule the array has this many buckets; the pointer is cleared below.
+            unsafe { deallocate(self.buckets, self.bucket_count()) };
         }
         (self.buckets, self.mask, self.chained, self.len) = (std::ptr::null_mut(), 0, 0, 0);
+    }
+}
+
+/// An element that is there. The exclusive borrow of the table keeps the place current.
+pub(crate) struct Found<'a, E: Element> {
+    table: &'a mut SlotTable<E>,
+    place: Place<E>,
+}
+
+impl<E: Element> Found<'_, E> {
+    /// The table that holds the element.
+    pub fn table(&self) -> &SlotTable<E> {
+        self.table
+    }
+
+    /// Changes the element.
+    #[inline]
+    pub fn change<R>(&mut self, with: impl FnOnce(&mut E) -> R) -> R {
+        // SAFETY: `self` has borrowed the table exclusively since the place was found.
+        unsafe { self.place.change(with) }
+    }
+
+    /// Takes the element out of the table.
+    pub fn remove(self) -> E {
+        // SAFETY: `self` has borrowed the table exclusively since the place was found in it.
+        unsafe { self.table.remove(self.place) }
     }
 }
 

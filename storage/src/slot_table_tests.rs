@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::entry::Encoding;
+use crate::member::Field;
 use crate::string_value::Value;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -16,24 +17,24 @@ fn good_hash(key: u16) -> u64 {
 }
 
 fn run(operations: &[(bool, u16)], hash: fn(u16) -> u64) {
-    let (mut table, mut model) = (SlotTable::default(), BTreeMap::new());
+    let (mut table, mut model) = (<SlotTable>::default(), BTreeMap::new());
     for (step, (insert, key)) in operations.iter().enumerate() {
         let bytes = key.to_be_bytes();
-        let place = table.find(hash(*key), &bytes);
+        let place = table.find_mut(hash(*key), &bytes);
         assert_eq!(place.is_some(), model.contains_key(key));
         match (insert, place) {
             (true, None) => {
                 let entry = Entry::new(&bytes, Value::Int(step as i64), Encoding::Int, None, 0);
-                let place = table.insert(hash(*key), entry);
-                assert_eq!(table.view(place).key(), bytes);
+                table.insert(hash(*key), entry);
+                assert_eq!(table.get(hash(*key), &bytes).unwrap().key(), bytes);
                 model.insert(*key, step as i64);
             }
-            (true, Some(place)) => {
-                table.change(place, |entry| entry.set_value(Value::Int(step as i64), Encoding::Int));
+            (true, Some(mut place)) => {
+                place.change(|entry| entry.set_value(Value::Int(step as i64), Encoding::Int));
                 model.insert(*key, step as i64);
             }
             (false, Some(place)) => {
-                table.remove(place).free();
+                place.remove().free();
                 model.remove(key);
             }
             (false, None) => {}
@@ -81,11 +82,48 @@ proptest! {
                     for more in 0..20 {
                         add(&mut table, key + more);
                     }
-                } else if let Some(place) = table.find(good_hash(*key), &key.to_be_bytes()) {
-                    table.remove(place).free();
+                } else if let Some(place) = table.find_mut(good_hash(*key), &key.to_be_bytes()) {
+                    place.remove().free();
                 }
             }
         }
         prop_assert!((0..before).all(|key| seen.contains(&key)));
     }
+}
+
+/// A table of one field, after `walk` has panicked in it.
+fn after_a_panic(walk: impl FnOnce(&mut SlotTable<Field>)) -> SlotTable<Field> {
+    let mut table = SlotTable::default();
+    table.insert(0, Field::new(b"name", b"short", None));
+    assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| walk(&mut table))).is_err());
+    table
+}
+
+fn move_and_panic(field: &mut Field) {
+    field.set_value(&[7; 300]);
+    panic!("on purpose");
+}
+
+#[test]
+fn a_panic_in_a_change_leaves_the_moved_element_in_the_table() {
+    let table = after_a_panic(|table| table.find_mut(0, b"name").unwrap().change(move_and_panic));
+    assert_eq!(table.get(0, b"name").unwrap().value(), [7; 300]);
+}
+
+#[test]
+fn a_panic_in_a_scan_leaves_the_moved_element_in_the_table() {
+    let table = after_a_panic(|table| _ = table.scan_mut(0, move_and_panic));
+    assert_eq!(table.get(0, b"name").unwrap().value(), [7; 300]);
+}
+
+#[test]
+fn a_panic_in_a_drain_frees_no_element_that_was_given_away() {
+    let mut taken = Vec::new();
+    let table = after_a_panic(|table| {
+        table.drain(|field| {
+            taken.push(field);
+            panic!("on purpose");
+        });
+    });
+    assert_eq!((table.len(), taken[0].view().value()), (0, &b"short"[..]));
 }

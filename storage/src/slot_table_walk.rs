@@ -1,6 +1,6 @@
 //! Walks over the hash table: every element, the n-th, the step of a scan, and a probe at a random bucket.
 
-use super::{Bucket, Element, GROUPS, SlotTable, WAYS, element_of, group_of, pack, tag_of};
+use super::{Bucket, Element, GROUPS, SlotTable, WAYS, change_word, element_of, group_of, tag_of};
 use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
 
@@ -21,7 +21,7 @@ impl<'a, E: Element> Iterator for Buckets<'a, E> {
             if self.index == self.table.bucket_count() {
                 return None;
             }
-            // SAFETY: inside the array.
+            // SAFETY: the index is below `bucket_count` (checked above), the array's length by the bucket rule.
             self.chain = unsafe { self.table.buckets.add(self.index) };
             self.index += 1;
         }
@@ -66,7 +66,7 @@ impl<'a, E: Element> Iterator for Elements<'a, E> {
 
     #[inline]
     fn next(&mut self) -> Option<E::View<'a>> {
-        // SAFETY: a used word holds a live element, borrowed with the table.
+        // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
         self.words.next().map(|(_, word)| unsafe { E::view(element_of(word)) })
     }
 }
@@ -93,11 +93,11 @@ impl<E: Element> SlotTable<E> {
         Elements { words: self.words(), elements: PhantomData }
     }
 
-    /// Gives every element to `with` and leaves the table empty.
+    /// Gives every element to `with` and leaves the table empty. If `with` panics, the remaining elements are leaked.
     pub fn drain(&mut self, mut with: impl FnMut(E)) {
-        let mut old = std::mem::take(self);
+        let mut old = ManuallyDrop::new(std::mem::take(self));
         for (_, word) in old.words() {
-            // SAFETY: each word owns its element; the words are gone before anything else reads them.
+            // SAFETY: each word owns its element; it is read once, and `old` is not dropped, not even by a panic.
             with(unsafe { E::from_raw(element_of(word)) });
         }
         old.release_buckets();
@@ -109,7 +109,7 @@ impl<E: Element> SlotTable<E> {
             let matches = bucket.matches(tag_of(hash));
             for way in (0..WAYS).filter(|way| matches & (1 << way) != 0) {
                 if bucket.words[way] >> 48 == hash & 0xffff {
-                    // SAFETY: a used word holds a live element.
+                    // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
                     with(unsafe { E::view(element_of(bucket.words[way])) });
                 }
             }
@@ -123,7 +123,7 @@ impl<E: Element> SlotTable<E> {
             for bucket in self.chain(index) {
                 for way in (0..WAYS).filter(|way| bucket.used() & (1 << way) != 0) {
                     if group_of(bucket.words[way] >> 48) == group {
-                        // SAFETY: a used word holds a live element.
+                        // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
                         with(unsafe { E::view(element_of(bucket.words[way])) });
                     }
                 }
@@ -148,7 +148,7 @@ impl<E: Element> SlotTable<E> {
     /// The element that has `rank` others before it in the table's present order.
     pub fn nth(&self, rank: usize) -> Option<E::View<'_>> {
         nth_of(self.buckets(), rank)
-            // SAFETY: a used word holds a live element, borrowed with the table.
+            // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
             .map(|word| unsafe { E::view(element_of(word)) })
     }
 
@@ -165,7 +165,7 @@ impl<E: Element> SlotTable<E> {
     /// The element that has `rank` others before it in the bucket at `index` and its chain.
     pub fn nth_at(&self, index: usize, rank: usize) -> Option<E::View<'_>> {
         nth_of(self.chain(index), rank)
-            // SAFETY: a used word holds a live element, borrowed with the table.
+            // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
             .map(|word| unsafe { E::view(element_of(word)) })
     }
 
@@ -178,7 +178,7 @@ impl<E: Element> SlotTable<E> {
         let mask = u64::from(self.mask);
         for bucket in self.chain((cursor & mask) as usize) {
             for way in (0..WAYS).filter(|way| bucket.used() & (1 << way) != 0) {
-                // SAFETY: a used word holds a live element.
+                // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
                 with(unsafe { E::view(element_of(bucket.words[way])) });
             }
         }
@@ -193,18 +193,15 @@ impl<E: Element> SlotTable<E> {
             return 0;
         }
         let mask = u64::from(self.mask);
-        // SAFETY: inside the array.
+        // SAFETY: the array is there (checked above), and by the bucket rule the mask keeps the index inside.
         let mut at = unsafe { self.buckets.add((cursor & mask) as usize) };
         while !at.is_null() {
             // SAFETY: a bucket of this table, which is held exclusively.
             let bucket = unsafe { &mut *at };
             let used = bucket.used();
             for way in (0..WAYS).filter(|way| used & (1 << way) != 0) {
-                let word = &mut bucket.words[way];
-                // SAFETY: the word owns the element; ownership goes back into it below.
-                let mut element = unsafe { E::from_raw(element_of(*word)) };
-                with(&mut element);
-                *word = pack(*word >> 48, element.into_raw());
+                // SAFETY: the word is used, so it owns an element by the ownership rule.
+                unsafe { change_word(&mut bucket.words[way], &mut with) };
             }
             at = bucket.next();
         }

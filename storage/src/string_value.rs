@@ -18,13 +18,12 @@ const EMBEDDED_MAX: usize = 41;
 
 /// The encoding that a value gets beside such a key. Here every string lies beside its key; Redis keeps only short ones there, and
 /// says `raw` of one that an expiry has once driven out, until the value is replaced.
+///
+/// The value decides between integer and bytes, and the result is never `Collection`: an entry would read the bytes as a pointer.
 pub(crate) fn encoding_beside(key_length: usize, value: Value<'_>, encoding: Encoding, expires: bool) -> Encoding {
-    match encoding {
-        Encoding::Embstr if key_length + value.text_length() + usize::from(expires) * EXPIRY > EMBEDDED_MAX => {
-            Encoding::Raw
-        }
-        Encoding::Embstr | Encoding::Raw | Encoding::Int | Encoding::Collection => encoding,
-    }
+    let Value::Bytes(bytes) = value else { return Encoding::Int };
+    let fits = || key_length + bytes.len() + usize::from(expires) * EXPIRY <= EMBEDDED_MAX;
+    if encoding == Encoding::Embstr && fits() { Encoding::Embstr } else { Encoding::Raw }
 }
 
 impl<'a> Value<'a> {

@@ -19,9 +19,9 @@ const TAG: usize = ALIGNMENT - 1;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TaggedBlock(NonNull<u8>);
 
-// SAFETY: a block is plain memory.
+// SAFETY: a block is plain memory, and every method that reaches it is `unsafe`.
 unsafe impl Send for TaggedBlock {}
-// SAFETY: as above; a shared block is only read.
+// SAFETY: the safe methods look at the pointer only, never at the block.
 unsafe impl Sync for TaggedBlock {}
 
 fn layout(size: usize) -> Layout {
@@ -32,7 +32,7 @@ impl TaggedBlock {
     /// A new block for `size` bytes, to be filled in.
     pub fn allocate(size: usize, tag: u8) -> Self {
         debug_assert!(size > 0 && usize::from(tag) <= TAG);
-        // SAFETY: the size is not zero.
+        // SAFETY: `alloc` needs a size above zero, and `size_class` is at least 8.
         let base = unsafe { alloc(layout(size)) };
         let Some(base) = NonNull::new(base) else { handle_alloc_error(layout(size)) };
         Self(base).with_tag(tag)
@@ -43,7 +43,7 @@ impl TaggedBlock {
     /// # Safety
     /// It was allocated for `size` bytes (or others of the same class), and is not used afterwards.
     pub unsafe fn free(self, size: usize) {
-        // SAFETY: the caller's promise.
+        // SAFETY: the caller passes a size of the allocation's class, which gives the same layout.
         unsafe { dealloc(self.base(), layout(size)) }
     }
 
@@ -63,7 +63,7 @@ impl TaggedBlock {
 
     /// The same block with other bits.
     pub fn with_tag(self, tag: u8) -> Self {
-        let pointer = self.base().wrapping_add(usize::from(tag));
+        let pointer = self.base().wrapping_add(usize::from(tag) & TAG);
         Self(NonNull::new(pointer).expect("a block is not at zero"))
     }
 
@@ -78,7 +78,7 @@ impl TaggedBlock {
     /// The range lies inside what was written, and the block is neither freed nor changed during `'a`.
     #[inline]
     pub unsafe fn bytes<'a>(self, offset: usize, length: usize) -> &'a [u8] {
-        // SAFETY: the caller's promise.
+        // SAFETY: the caller keeps the range initialised, alive and unchanged for `'a`.
         unsafe { std::slice::from_raw_parts(self.base().add(offset), length) }
     }
 
@@ -87,7 +87,7 @@ impl TaggedBlock {
     /// # Safety
     /// The range lies inside the allocation, and nobody reads the block meanwhile.
     pub unsafe fn write(self, offset: usize, bytes: &[u8]) -> usize {
-        // SAFETY: the caller's promise; `bytes` cannot overlap a block that nobody reads.
+        // SAFETY: the caller keeps the range inside the block and the block unread, so `bytes` cannot overlap it.
         unsafe { std::ptr::copy_nonoverlapping(bytes.as_ptr(), self.base().add(offset), bytes.len()) }
         offset + bytes.len()
     }
@@ -98,11 +98,11 @@ impl TaggedBlock {
     /// As [`TaggedBlock::write`], for [`length_width`] bytes.
     pub unsafe fn write_length(self, mut offset: usize, mut length: usize) -> usize {
         while length > 0x7f {
-            // SAFETY: the caller's promise.
+            // SAFETY: the caller has room for `length_width` bytes, one for each seven bits.
             offset = unsafe { self.write(offset, &[length as u8 | 0x80]) };
             length >>= 7;
         }
-        // SAFETY: the caller's promise.
+        // SAFETY: this is the last of the `length_width` bytes that the caller has room for.
         unsafe { self.write(offset, &[length as u8]) }
     }
 
@@ -145,7 +145,10 @@ pub unsafe trait BlockElement: Sized {
     fn block(&self) -> TaggedBlock;
 
     /// The element of a block, which it owns from here on.
-    fn of_block(block: TaggedBlock) -> Self;
+    ///
+    /// # Safety
+    /// The block is that of a forgotten `Self`. Of several elements of one block, all but one are only read and never dropped.
+    unsafe fn of_block(block: TaggedBlock) -> Self;
 
     /// Looks at an element.
     ///
@@ -173,12 +176,13 @@ unsafe impl<B: BlockElement> Element for B {
     }
 
     unsafe fn from_raw(raw: NonNull<u8>) -> Self {
-        B::of_block(TaggedBlock::from_raw(raw))
+        // SAFETY: the caller passes what `into_raw` gave out, which forgot the element.
+        unsafe { B::of_block(TaggedBlock::from_raw(raw)) }
     }
 
     #[inline]
     unsafe fn view<'a>(raw: NonNull<u8>) -> B::View<'a> {
-        // SAFETY: the caller's promise.
+        // SAFETY: `raw` is a block from `into_raw`, which the caller keeps alive and unchanged for `'a`.
         unsafe { B::view_block(TaggedBlock::from_raw(raw)) }
     }
 

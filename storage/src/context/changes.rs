@@ -47,7 +47,7 @@ pub(super) fn tell_watchers_in(shard: &mut Shard, effects: &mut Effects, databas
 }
 
 /// Tells those who wait for it.
-fn tell_waiters_in(shard: &Shard, effects: &mut Effects, database: usize, key: &Key<'_>) {
+pub(super) fn tell_waiters_in(shard: &Shard, effects: &mut Effects, database: usize, key: &Key<'_>) {
     if shard.is_awaited(database, key.bytes) {
         effects.ready.push_back(ReadyKey { database, key: key.bytes.into() });
     }

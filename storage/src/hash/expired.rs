@@ -88,23 +88,23 @@ pub fn expire_fields(
     effects: &mut Effects,
 ) -> bool {
     let mut left = limit;
-    for database in 0..shard.databases() {
-        while let Some(bytes) = shard.database(database).field_due(now_ms) {
-            if left == 0 {
-                return true;
-            }
-            let key = hasher.key(&bytes);
-            let Some(mut hash) = shard.database_mut(database).occupied(&key).and_then(Edit::<Hash>::new) else { break };
-            let gone: Vec<Vec<u8>> = std::iter::from_fn(|| hash.take_due(now_ms)).take(left).collect();
-            drop(hash);
-            debug_assert!(!gone.is_empty(), "the index knows what is due");
-            if gone.is_empty() {
-                break;
-            }
-            left -= gone.len();
-            shard.stats.expired_fields += gone.len() as u64;
-            tell(shard, database, &key, &gone, events, effects);
+    while let Some((_, database)) = shard.databases.next_field_expiry()
+        && let Some(bytes) = shard.database(database).field_due(now_ms)
+    {
+        if left == 0 {
+            return true;
         }
+        let key = hasher.key(&bytes);
+        let Some(mut hash) = shard.database_mut(database).occupied(&key).and_then(Edit::<Hash>::new) else { break };
+        let gone: Vec<Vec<u8>> = std::iter::from_fn(|| hash.take_due(now_ms)).take(left).collect();
+        drop(hash);
+        debug_assert!(!gone.is_empty(), "the index knows what is due");
+        if gone.is_empty() {
+            break;
+        }
+        left -= gone.len();
+        shard.stats.expired_fields += gone.len() as u64;
+        tell(shard, database, &key, &gone, events, effects);
     }
     false
 }

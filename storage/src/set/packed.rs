@@ -2,6 +2,7 @@
 //!
 //! An intset begins with its width, which is 2, 4 or 8; a listpack with its length, which is 7 or at least 9, since its head takes
 //! six bytes, its end one and an element two or more. So nothing beside the block needs to say which it is.
+//! `Listpack::open` refuses every other length, and `Intset::from_bytes` every other width.
 //!
 //! All `unsafe` code is here. The invariant behind it: the word is the bytes of a live `Intset` or `Listpack` owned by this value,
 //! and both are a pointer to a block that begins with such a number (`block.rs`).
@@ -30,7 +31,7 @@ const _: () = assert!(size_of::<PackedSet>() == size_of::<NonNull<u8>>());
 unsafe impl Thin for PackedSet {}
 // SAFETY: it owns an `Intset` or a `Listpack`, both of which may be sent.
 unsafe impl Send for PackedSet {}
-// SAFETY: as above; a shared one is only read.
+// SAFETY: a shared one lends only `&Intset` or `&Listpack`, and both are `Sync`.
 unsafe impl Sync for PackedSet {}
 
 /// Which of the two it is.
@@ -141,6 +142,15 @@ mod tests {
         }
         list = PackedSet::from(Intset::new());
         assert!(matches!(list.get(), Which::Ints(_)));
+    }
+
+    #[test]
+    #[should_panic(expected = "a listpack holds whole elements")]
+    fn no_listpack_gets_the_length_of_an_intsets_width() {
+        let mut list = Listpack::new();
+        list.push_back(1_i64);
+        // Half an element would leave eight bytes.
+        list.split_off(list.end() - 1);
     }
 
     impl Which<&mut Intset, &mut Listpack> {

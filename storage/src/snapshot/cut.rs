@@ -5,7 +5,6 @@ use super::{Piece, Plan, Step};
 use crate::database::Database;
 use crate::entry::{Entry, EntryRef};
 use crate::key_hash::Key;
-use crate::slot_table::Place;
 use std::collections::VecDeque;
 use std::sync::Arc;
 
@@ -49,6 +48,24 @@ impl Cut {
         }
     }
 
+    /// Takes an entry that is about to change, unless it has the database's `parity` already.
+    pub(crate) fn hand_over(&mut self, entry: &mut Entry, parity: bool) {
+        if entry.view().parity() == parity {
+            return;
+        }
+        if is_large(entry.view(), &self.plan) {
+            self.begin_with(entry.view().key());
+            begin(entry, &self.plan, self.database);
+        } else {
+            let mut handed = std::mem::take(&mut self.handed);
+            let before = handed.len();
+            self.see(entry.view(), &mut handed);
+            self.plan.hand_over(handed.len() - before);
+            self.handed = handed;
+        }
+        entry.set_parity(parity);
+    }
+
     fn see(&mut self, entry: EntryRef<'_>, out: &mut Vec<u8>) {
         self.left -= 1;
         if !self.plan.is_cancelled() {
@@ -66,30 +83,6 @@ impl Database {
         }
         self.parity = !self.parity;
         self.cut = Some(Box::new(Cut::new(plan, database, self.len(), self.slots().start)));
-    }
-
-    /// The entry at a place is about to change.
-    #[cold]
-    pub(crate) fn hand_over(&mut self, slot: usize, place: Place) {
-        let Some(cut) = &mut self.cut else { return };
-        let entry = self.tables[slot].view(place);
-        if entry.parity() == self.parity {
-            return;
-        }
-        let parity = self.parity;
-        if is_large(entry, &cut.plan) {
-            cut.begin_with(entry.key());
-            return self.tables[slot].change(place, |entry| {
-                begin(entry, &cut.plan, cut.database);
-                entry.set_parity(parity);
-            });
-        }
-        let mut handed = std::mem::take(&mut cut.handed);
-        let before = handed.len();
-        cut.see(entry, &mut handed);
-        cut.plan.hand_over(handed.len() - before);
-        cut.handed = handed;
-        self.tables[slot].change(place, |entry| entry.set_parity(parity));
     }
 
     /// The plan of a snapshot that still has something to see here.
@@ -157,7 +150,7 @@ impl Database {
             }
             let index = slot - self.slots().start;
             let position = cut.position;
-            cut.position = self.tables[index].scan_mut(position, |entry| {
+            cut.position = self.tables.get_mut(index).scan_mut(position, |entry| {
                 looked += 1;
                 if entry.view().parity() == parity {
                     return;

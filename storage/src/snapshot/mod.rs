@@ -75,6 +75,7 @@ pub struct Step {
 
 /// What a visit has left.
 #[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "returned once per step, never stored")]
 pub enum Visited {
     /// There is more in this shard.
     Paused,
@@ -91,7 +92,8 @@ impl Shard {
     /// While another is being made.
     pub fn begin_snapshot(&mut self, plan: &Arc<Plan>) {
         assert!(!self.is_in_snapshot(), "one snapshot at a time");
-        for number in 0..self.databases() {
+        let used: Vec<usize> = self.used_databases().map(|(number, _)| number).collect();
+        for number in used {
             self.database_mut(number).begin_cut(plan, number as u32);
         }
     }
@@ -99,7 +101,24 @@ impl Shard {
     /// Whether a snapshot has not seen all of the shard.
     #[must_use]
     pub fn is_in_snapshot(&self) -> bool {
-        !self.detached.is_empty() || (0..self.databases()).any(|number| self.database(number).cut.is_some())
+        !self.detached.is_empty() || self.next_cut(0).is_some()
+    }
+
+    /// The first database from `first` on that has a part in the snapshot.
+    fn next_cut(&self, first: usize) -> Option<usize> {
+        self.databases.used_from(first).find(|(_, database)| database.cut.is_some()).map(|(number, _)| number)
+    }
+
+    /// Calls `with` for each database that has a part in the snapshot, until it returns true. Whether it did.
+    fn any_cut(&mut self, mut with: impl FnMut(&mut Database) -> bool) -> bool {
+        let mut first = 0;
+        while let Some(number) = self.next_cut(first) {
+            if with(self.database_mut(number)) {
+                return true;
+            }
+            first = number + 1;
+        }
+        false
     }
 
     /// Takes a step of the snapshot in this shard, while no large collection is being written.
@@ -111,27 +130,23 @@ impl Shard {
             let database = self.detached.pop().expect("it was looked at just now");
             return Visited::Freed(database);
         }
-        for number in 0..self.databases() {
-            if !self.database_mut(number).visit(step, piece) {
-                return Visited::Paused;
-            }
-        }
-        Visited::Done
+        if self.any_cut(|database| !database.visit(step, piece)) { Visited::Paused } else { Visited::Done }
     }
 
     /// Takes a step with a large collection that has been begun, if there is one here that may be written now; while one is being
     /// written, that is this one alone. Whether there was.
     pub fn visit_open(&mut self, step: Step, piece: &mut Piece) -> bool {
-        (0..self.databases()).any(|number| self.database_mut(number).visit_open(step, piece))
+        self.any_cut(|database| database.visit_open(step, piece))
             || self.detached.iter_mut().any(|database| database.visit_open(step, piece))
     }
 
     /// Takes whole keys that were handed over, and nothing else, while no large collection is being written.
     pub fn take_handed_over(&mut self, piece: &mut Piece) {
         debug_assert!(!piece.is_open);
-        for number in 0..self.databases() {
-            self.database_mut(number).take_handed_over(piece);
-        }
+        self.any_cut(|database| {
+            database.take_handed_over(piece);
+            false
+        });
         self.detached.iter_mut().for_each(|database| database.take_handed_over(piece));
     }
 

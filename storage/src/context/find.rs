@@ -1,0 +1,76 @@
+//! Looking a key up for a command: expiry, the access field, hits and misses, in one visit to the key's shard.
+#![allow(unsafe_code)]
+
+use super::Context;
+use super::changes::tell_waiters_in;
+use crate::effects::Effects;
+use crate::key_hash::Key;
+use crate::notify::Class;
+use crate::occupied::Occupied;
+use crate::shard::Shard;
+use simurgh_protocol::Reply;
+
+/// What a lookup leaves behind.
+#[derive(Clone, Copy)]
+pub(super) struct Traces {
+    /// The access field notes the use.
+    pub access: bool,
+    /// The hit or miss is counted.
+    pub count: bool,
+    /// A miss is a keyspace event.
+    pub event: bool,
+}
+
+impl Traces {
+    pub const NONE: Self = Self { access: false, count: false, event: false };
+    pub const WRITE: Self = Self { access: true, ..Self::NONE };
+    pub const READ: Self = Self { access: true, count: true, event: true };
+}
+
+impl Context<'_> {
+    /// Finds a key that has not expired. An expired one is removed, unless the keyspace stands still.
+    #[inline(always)]
+    pub(super) fn find(&mut self, key: &Key<'_>, traces: Traces) -> (Option<Occupied<'_>>, &mut Reply) {
+        let shard = self.shards.shard(self.layout.shard_of(key));
+        let events = || if self.replaying { Class::NONE } else { self.settings.events };
+        if let Some(mut entry) = shard.database_mut(self.database).occupied(key) {
+            let is_due = entry.view().expires_at().is_some_and(|at| at <= self.now_ms);
+            if !is_due || self.replaying || self.effects.shows_expired {
+                if traces.access && !self.no_touch {
+                    let before = entry.view().access();
+                    let access = self.settings.access.used(before, self.now_ms, || self.random.unit());
+                    if access != before {
+                        entry.set_access(access);
+                    }
+                }
+                // To return `entry` itself would keep the shard borrowed on the other paths too.
+                let spot = entry.into_spot();
+                shard.stats.hits += u64::from(traces.count);
+                // SAFETY: the spot was found above in this database, and the shard has been borrowed since without a key changing.
+                return (Some(unsafe { Occupied::at(shard.databases.open_mut(), spot, key.hash) }), self.reply);
+            }
+            if !self.effects.keeps_expired {
+                remove_expired(shard, self.effects, events(), self.database, key);
+            }
+        }
+        shard.stats.misses += u64::from(traces.count);
+        if traces.event {
+            self.effects.tell(events(), Class::KEY_MISS, "keymiss", self.database, key.bytes);
+        }
+        (None, self.reply)
+    }
+}
+
+/// Removes an expired key, records that, and tells clients that watch, cache or await the key.
+#[cold]
+pub(super) fn remove_expired(shard: &mut Shard, effects: &mut Effects, events: Class, database: usize, key: &Key<'_>) {
+    if let Some(entry) = shard.database_mut(database).occupied(key) {
+        entry.remove();
+    }
+    shard.stats.expired += 1;
+    shard.key_changed(database, key.bytes);
+    effects.lose(key.bytes);
+    tell_waiters_in(shard, effects, database, key);
+    effects.record(database, &[b"DEL", key.bytes]);
+    effects.tell(events, Class::EXPIRED, "expired", database, key.bytes);
+}
