@@ -5,12 +5,14 @@
 //! [ slot (14) ][ tag (8) ][    unused     ][ bucket (16)   ]
 //! ```
 //!
-//! The seed is drawn from the operating system at start (from the run's seed in the simulator), so that nobody outside can
-//! choose keys that collide (C22). Outside cluster mode the slot comes from the hash too: one hash tag cannot make a hot slot.
+//! The hash is foldhash, encrypted with AES. Clients see bits of it in SCAN's cursor and order, and foldhash's own output would give
+//! its secrets away (`docs/decisions/0006-key-hashes-are-encrypted.md`). The seed is drawn from the operating system at start, or from
+//! the run's seed in the simulator. Outside cluster mode the slot comes from the hash too: one hash tag cannot make a hot slot.
 
+use crate::word_cipher::WordCipher;
 use foldhash::SharedSeed;
-use foldhash::quality::SeedableRandomState;
-use std::hash::BuildHasher;
+use foldhash::fast::FoldHasher;
+use std::sync::Arc;
 
 /// How many slots the keyspace has, as in Redis Cluster.
 pub const SLOTS: usize = 16384;
@@ -49,7 +51,13 @@ pub(crate) fn tag_of(hash: u64) -> u8 {
 
 /// The process's keyed hash function.
 #[derive(Clone)]
-pub struct KeyHasher(SeedableRandomState);
+pub struct KeyHasher(Arc<Secrets>);
+
+struct Secrets {
+    seed: u64,
+    shared: SharedSeed,
+    cipher: WordCipher,
+}
 
 impl std::fmt::Debug for KeyHasher {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
@@ -61,9 +69,10 @@ impl KeyHasher {
     /// A hash function that only those who know `seed` can predict.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        // The shared part lives as long as the process; one small allocation for each node that is started.
-        let shared: &'static SharedSeed = Box::leak(Box::new(SharedSeed::from_u64(seed.rotate_left(32) ^ 0x9e37_79b9)));
-        Self(SeedableRandomState::with_seed(seed, shared))
+        let cipher = WordCipher::new(seed);
+        // No key's hash is made from this block: its upper half is not zero.
+        let derived = cipher.encrypt_block(u128::MAX);
+        Self(Arc::new(Secrets { seed: derived as u64, shared: SharedSeed::from_u64((derived >> 64) as u64), cipher }))
     }
 
     /// The hash of a key's bytes.
@@ -71,9 +80,9 @@ impl KeyHasher {
     #[inline]
     pub fn hash(&self, bytes: &[u8]) -> u64 {
         use std::hash::Hasher as _;
-        let mut hasher = self.0.build_hasher();
+        let mut hasher = FoldHasher::with_seed(self.0.seed, &self.0.shared);
         hasher.write(bytes);
-        hasher.finish()
+        self.0.cipher.encrypt(hasher.finish())
     }
 
     /// A key with its hash.

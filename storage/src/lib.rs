@@ -62,6 +62,7 @@ mod string_value;
 mod tables;
 mod tagged_block;
 pub mod walk;
+mod word_cipher;
 
 pub use block::Malformed;
 pub use collection::{Collection, CollectionRef, Edit, Kind, View};
