@@ -44,7 +44,7 @@ fn assert_same(set: &ScoredDict, model: &BTreeMap<Vec<u8>, f64>) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(if cfg!(miri) { 1 } else { 32 }))]
+    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.min(32)))]
 
     #[test]
     fn behaves_as_a_sorted_map(

@@ -51,7 +51,7 @@ fn run(operations: &[(bool, u16)], hash: fn(u16) -> u64) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(if cfg!(miri) { 2 } else { 64 }))]
+    #![proptest_config(ProptestConfig::with_cases(ProptestConfig::default().cases.min(64)))]
 
     #[test]
     fn behaves_as_a_map(operations in proptest::collection::vec((prop::bool::weighted(0.7), 0u16..200), 0..600)) {
