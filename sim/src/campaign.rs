@@ -218,8 +218,7 @@ pub fn note_in_ledger(what: &str) {
 
 /// The seeds that have found something before: the numbers at which lines of `sim/seeds.txt` begin.
 pub fn regressions() -> impl Iterator<Item = u64> {
-    let lines = include_str!("../seeds.txt").lines();
-    lines.filter_map(|line| line.split(' ').next()?.parse().ok())
+    crate::focus::regressions().map(|(seed, _)| seed)
 }
 
 /// Tells how a seed ended, what it printed, and the line that replays it.
@@ -232,23 +231,32 @@ pub fn report(seed: u64, plan: &Plan, ending: Ending, output: &Output) {
     }
 }
 
-/// Tests the simulator: how many seeds it takes to find each planted mistake. All must be found.
+/// Tests the simulator: how many seeds it takes to find each planted mistake. All must be found, each by a timeline that
+/// passes without the mistake.
 pub fn mutants(seeds: &Range<u64>, scenarios: impl Iterator<Item = Scenario>, plan: &Plan) -> anyhow::Result<Ending> {
     let (mut counts, mut missed) = (Vec::new(), 0);
     for scenario in scenarios {
         let plan = Plan { scenario, ..plan.clone() };
         let (mut found, mut run) = (None, 0_u64);
-        plan.each(seeds.clone(), |_, output| {
+        plan.each(seeds.clone(), |seed, output| {
             run += 1;
             let ending = ending_of(output);
             if ending != Ending::Passed {
-                found = Some(ending);
+                found = Some((seed, ending));
                 return Enough::Yes;
             }
             Enough::No
         })?;
+        if let Some((seed, _)) = found {
+            let control = Plan { without: [&plan.without[..], &["mistake".into()]].concat(), ..plan.clone() };
+            let output = control.one(seed)?;
+            if ending_of(&output) != Ending::Passed {
+                report(seed, &control, ending_of(&output), &output);
+                found = None;
+            }
+        }
         match found {
-            Some(ending) => println!("{scenario}: found by timeline {run} ({ending:?})"),
+            Some((_, ending)) => println!("{scenario}: found by timeline {run} ({ending:?})"),
             None => println!("{scenario}: not found by {run} timelines"),
         }
         missed += u32::from(found.is_none());

@@ -25,6 +25,8 @@ const RETRY: Duration = Duration::from_millis(20);
 #[derive(Debug)]
 pub struct Client {
     address: SocketAddr,
+    /// Selected on every connection.
+    database: u64,
     stream: Option<Stream>,
     incoming: Vec<u8>,
     /// Requests that were sent and not answered.
@@ -34,7 +36,12 @@ pub struct Client {
 impl Client {
     /// A client that is not connected.
     pub fn new(address: SocketAddr) -> Self {
-        Self { address, stream: None, incoming: Vec::new(), under_way: 0 }
+        Self::in_database(address, 0)
+    }
+
+    /// The same for another database.
+    pub fn in_database(address: SocketAddr, database: u64) -> Self {
+        Self { address, database, stream: None, incoming: Vec::new(), under_way: 0 }
     }
 
     /// Whether requests can be sent.
@@ -57,6 +64,10 @@ impl Client {
         self.disconnect();
         let connected = time::timeout(LOOK, connect_tcp(self.address)).await;
         self.stream = Some(connected.map_err(|_| ErrorKind::ConnectionAborted)??);
+        let database = self.database.to_string();
+        if self.database != 0 && !matches!(self.call(&[b"SELECT", database.as_bytes()]).await?, Value::Simple(_)) {
+            return Ok(false);
+        }
         Ok(self.call(&[b"PING"]).await? == Value::Simple(b"PONG".to_vec()))
     }
 

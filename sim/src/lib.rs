@@ -13,9 +13,11 @@ pub mod client;
 pub mod coverage;
 pub mod disk;
 pub mod flawed;
+pub mod focus;
 pub mod judge;
 #[cfg(madsim)]
 pub mod lives;
+pub mod operator;
 pub mod options;
 pub mod random;
 #[cfg(madsim)]

@@ -11,6 +11,7 @@ use crate::disk::{Damage, Faults, INJECTED, Platter, SimDisk};
 use crate::flawed::FlawedDisk;
 use crate::options::{Crash, Flaw, Scenario};
 use crate::random::Random;
+use crate::server::Persistence;
 use crate::tally;
 use crate::timeline::{CLIENTS, PATIENCE, SERVER};
 use crate::world::{Finding, World};
@@ -52,6 +53,7 @@ impl Server {
     /// A server that has not started.
     pub fn new(world: &World) -> Self {
         let platter = Platter::new(world.options.seed, world.options.faults.clone());
+        platter.set_quick(world.options.is_disk_quick);
         let misfortune = Random::of(world.options.seed, "misfortune");
         Self {
             world: world.clone(),
@@ -127,17 +129,20 @@ impl Server {
         let disk = self.platter.mount();
         let (mode, address) = (self.world.options.mode, self.world.address);
         self.world.trace.note("server", "starts");
-        let machine = self.world.server;
+        let (machine, is_planted) = (self.world.server, self.world.options.is_planted);
         self.task = Some(match self.world.options.scenario {
             Scenario::Node | Scenario::Mutant(_) | Scenario::Leaking(_) => self.start_node(disk, None),
-            Scenario::Flawed(flaw) => self.start_node(disk, Some(flaw)),
+            Scenario::Flawed(flaw) => self.start_node(disk, is_planted.then_some(flaw)),
             Scenario::Toy => machine.spawn(crate::toy::run(disk, address, mode, None)),
-            Scenario::Canary(mistake) => machine.spawn(crate::toy::run(disk, address, mode, Some(mistake))),
+            Scenario::Canary(mistake) => {
+                machine.spawn(crate::toy::run(disk, address, mode, is_planted.then_some(mistake)))
+            }
         });
     }
 
     fn start_node(&self, disk: SimDisk, flaw: Option<Flaw>) -> Task<io::Result<()>> {
-        self.world.server.spawn(crate::server::run(FlawedDisk::over(disk, flaw), self.world.clone()))
+        let persistence = Persistence { mode: self.world.options.mode, ..Persistence::default() };
+        self.world.server.spawn(crate::server::run(FlawedDisk::over(disk, flaw), self.world.clone(), persistence))
     }
 
     /// Asks the server to end, and waits for it. One that was still starting may end at once, as without the request it
@@ -147,13 +152,18 @@ impl Server {
         let Some(task) = &mut self.task else { return };
         let mut ended = time::timeout(SHUTDOWN, task.output()).await;
         if ended.is_err() && self.world.options.faults.may_hold_up() {
-            // It waits for room on a full disk: an operator makes some.
+            // It waits for room on a full disk: an operator makes some, and asks again.
             self.platter.set_faults(Faults::default());
+            self.world.server.terminate();
             ended = time::timeout(SHUTDOWN, task.output()).await;
         }
         match ended {
             Ok(Some(Ok(()))) => {
                 self.platter.kill();
+                // After an orderly stop the machine may be switched off.
+                if self.world.options.faults.sync_lies_one_in == 0 && self.misfortune.chance(2) {
+                    self.platter.lose_power();
+                }
                 self.world.server.kill();
                 self.crashes_in_a_row = 0;
                 self.world.set_serving(false);
@@ -200,6 +210,10 @@ impl Server {
             }
             time::sleep(RESTART).await;
             self.start();
+            // On a quick disk a start fails before the shortest timeout.
+            if time::monotonic_ns() >= deadline_ns {
+                return;
+            }
         }
     }
 
@@ -294,7 +308,7 @@ impl Server {
 }
 
 /// A node may stop itself, and may fail to start, because of a disk that fails; not because of what it finds there.
-fn is_excusable(outcome: &Option<io::Result<()>>) -> bool {
+pub fn is_excusable(outcome: &Option<io::Result<()>>) -> bool {
     match outcome {
         None => true,
         Some(Ok(())) => false,

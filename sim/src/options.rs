@@ -6,13 +6,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
-use simurgh_kernel::rehearsal;
 
 use crate::disk::Faults;
 use crate::random::Random;
 pub use crate::scenario::{Flaw, MISTAKES, Mistake, Scenario};
 use crate::trouble::Trouble;
-use crate::workload;
+use crate::{focus, workload};
 
 /// When the server must have an effect on the disk before it answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -28,6 +27,9 @@ pub enum Mode {
 }
 
 impl Mode {
+    /// What a mode is drawn from; `always` promises most and comes twice.
+    pub const DRAWN: [Self; 5] = [Self::Always, Self::Always, Self::Write, Self::EverySecond, Self::No];
+
     /// The word of `appendfsync`.
     pub fn word(self) -> &'static str {
         match self {
@@ -68,6 +70,14 @@ pub struct Options {
     pub scenario: Scenario,
     /// The durability mode.
     pub mode: Mode,
+    /// Whether this is a timeline of [`crate::operator`], in which the persistence settings change.
+    pub has_operator: bool,
+    /// Whether the scenario's mistake is made. Without it the same timeline must pass.
+    pub is_planted: bool,
+    /// The disk answers at once unless it stalls, so that cores write the log themselves.
+    pub is_disk_quick: bool,
+    /// The database that the workloads share.
+    pub database: u64,
     /// How many clients run each workload, by its name.
     pub clients: BTreeMap<&'static str, u64>,
     /// How each life but the last ends.
@@ -102,8 +112,14 @@ pub struct Busy {
 impl Options {
     /// Draws a timeline's options.
     pub fn draw(seed: u64, scenario: Scenario) -> Self {
+        let mut options = Self::draw_swarm(seed, scenario);
+        focus::apply(&mut options);
+        options.fit_operator()
+    }
+
+    fn draw_swarm(seed: u64, scenario: Scenario) -> Self {
         let mut random = Random::of(seed, "options");
-        let mode = *random.pick(&[Mode::Always, Mode::Always, Mode::Write, Mode::EverySecond, Mode::No]);
+        let mode = *random.pick(&Mode::DRAWN);
         let is_node = scenario.is_node();
         let life_ms_max = *random.pick(&[200, 1000, 3000, 10_000]);
         let faults = draw_faults(&mut random, seed, is_node, mode);
@@ -111,6 +127,10 @@ impl Options {
             seed,
             scenario,
             mode,
+            has_operator: is_node && Random::of(seed, "operator").chance(4),
+            is_planted: true,
+            is_disk_quick: is_node && Random::of(seed, "quick disk").chance(5),
+            database: if is_node { *Random::of(seed, "database").pick(&[0, 0, 1, 7]) } else { 0 },
             clients: workload::draw(seed, is_node),
             crashes: Vec::new(),
             life_ms_max,
@@ -126,26 +146,28 @@ impl Options {
             operations_max: u64::MAX,
         };
         options.crashes = options.draw_crashes();
-        options.favour_mistake();
         options
     }
 
-    /// Some mistakes do harm in a short window only: many look for it then.
-    fn favour_mistake(&mut self) {
-        match self.scenario {
-            Scenario::Flawed(_) => {
-                self.clients.insert("rewriter", 3);
-                self.crashes = vec![Crash::Power; 4];
-            }
-            // A shard must be busy in the very moment in which an item could be moved there, and nothing else may be late.
-            Scenario::Mutant(rehearsal::Mistake::ForgottenRetry) => {
-                self.clients.extend([("producer", 2), ("consumer", 5)]);
-                self.shards = 5;
-                self.busy = Busy { hold_us_max: 5000, pause_us_max: 200 };
-                (self.faults, self.trouble) = (Faults::default(), Trouble::default());
-            }
-            Scenario::Node | Scenario::Mutant(_) | Scenario::Leaking(_) | Scenario::Toy | Scenario::Canary(_) => {}
+    /// The operator needs many lives, and a connection that ends only with the server. Of the other workloads only the bank
+    /// stays, because its rule holds under every setting.
+    fn fit_operator(mut self) -> Self {
+        if self.has_operator {
+            let mut random = Random::of(self.seed, "ends of the operator's lives");
+            self.crashes = (0..random.between(4, 12)).map(|_| *random.pick(&Crash::USUAL)).collect();
+            self.clients = BTreeMap::from([("bank", *random.pick(&[0, 0, 0, 2]))]);
+            self.network = NetworkFaults { latency_ns: 1_000_000..2_000_000, ..NetworkFaults::default() };
+            self.trouble = Trouble::default();
+            self.faults.sync_lies_one_in = 0;
+            self.faults.stall_ms_max = self.faults.stall_ms_max.min(100);
         }
+        self
+    }
+
+    /// Damage is told from a torn write only where the disk has let the node say what was synced.
+    pub fn may_rot(&self) -> bool {
+        let Faults { stall_ms_max, short_one_in, .. } = self.faults;
+        self.mode != Mode::No && self.faults == Faults { stall_ms_max, short_one_in, ..Faults::default() }
     }
 
     fn draw_crashes(&self) -> Vec<Crash> {
@@ -159,15 +181,7 @@ impl Options {
         if self.scenario.is_node() && random.chance(40) {
             crashes.insert(random.index(crashes.len() + 1), Crash::Wipe);
         }
-        // Damage is told from a torn write only where the disk has let the node say what was synced.
-        let may_rot = self.mode != Mode::No
-            && self.faults
-                == Faults {
-                    stall_ms_max: self.faults.stall_ms_max,
-                    short_one_in: self.faults.short_one_in,
-                    ..Faults::default()
-                };
-        if self.scenario.is_node() && may_rot && random.chance(3) {
+        if self.scenario.is_node() && self.may_rot() && random.chance(3) {
             crashes.insert(random.index(crashes.len() + 1), Crash::Rot);
         }
         crashes
@@ -181,10 +195,11 @@ impl Options {
             && match self.mode {
                 Mode::Always => !(has(Crash::Power) && self.faults.sync_lies_one_in > 0),
                 Mode::Write => !has(Crash::Power),
-                Mode::EverySecond | Mode::No => {
-                    let only_shutdowns = self.crashes.iter().all(|crash| *crash == Crash::Shutdown);
-                    only_shutdowns && !self.faults.may_end_the_server() && self.faults.capacity == usize::MAX
+                Mode::EverySecond | Mode::No if self.scenario.is_node() => {
+                    !has(Crash::Power) && !self.faults.may_hold_up()
                 }
+                // In these modes the toy answers before it writes.
+                Mode::EverySecond | Mode::No => self.crashes.is_empty() && !self.faults.may_end_the_server(),
             }
     }
 
@@ -228,6 +243,9 @@ impl Options {
             return Ok(());
         }
         match part {
+            "focus" => *self = Self::draw_swarm(self.seed, self.scenario).fit_operator(),
+            "mistake" => self.is_planted = false,
+            "quick-disk" => self.is_disk_quick = false,
             "company" => self.clients.values_mut().for_each(|count| *count = 1.min(*count)),
             "failed-syncs" => self.faults.sync_fails_one_in = 0,
             "lying-syncs" => self.faults.sync_lies_one_in = 0,
@@ -274,6 +292,7 @@ impl Options {
             "stalls",
             "short-calls",
             "full-disk",
+            "quick-disk",
             "busy-shards",
             "cores",
             "shards",
@@ -339,9 +358,12 @@ impl fmt::Display for Options {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "seed {} scenario {} appendfsync {} clients {:?} crashes {:?} life_ms_max {} threads {} shards {} {:?} {:?} {:?} {:?}",
+            "seed {} scenario {} operator {} database {} quick disk {} appendfsync {} clients {:?} crashes {:?} life_ms_max {} threads {} shards {} {:?} {:?} {:?} {:?}",
             self.seed,
             self.scenario,
+            self.has_operator,
+            self.database,
+            self.is_disk_quick,
             self.mode.word(),
             self.clients,
             self.crashes,

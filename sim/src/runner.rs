@@ -68,7 +68,7 @@ pub fn one(seed: u64, scenario: Scenario, without: &[String], print: bool) -> an
     }
     println!("{options}");
     match scenario {
-        Scenario::Mutant(mistake) => rehearsal::plant(Some(mistake)),
+        Scenario::Mutant(mistake) => rehearsal::plant(options.is_planted.then_some(mistake)),
         Scenario::Leaking(leak) => rehearsal::leak(leak),
         Scenario::Node | Scenario::Flawed(_) | Scenario::Toy | Scenario::Canary(_) => {}
     }
@@ -118,8 +118,8 @@ fn fail_on_panic() {
 #[derive(Debug, Clone, Default)]
 struct Errors(Arc<Mutex<Vec<String>>>);
 
-/// What the server says when an injected fault stops it.
-const EXPLAINED: [&str; 4] = ["the log could not be synced", "injected", "no storage space", "stopp"];
+/// What the server says when an injected fault stops it. A line that points to the one above is judged by that one.
+const EXPLAINED: [&str; 4] = ["injected", "no storage space", "stopp", "Fix the error above"];
 
 impl Errors {
     /// Listens to the server; `print` shows all its words, between the events.
@@ -127,7 +127,7 @@ impl Errors {
         let level = if print {
             tracing_subscriber::filter::LevelFilter::INFO
         } else {
-            tracing_subscriber::filter::LevelFilter::ERROR
+            tracing_subscriber::filter::LevelFilter::WARN
         };
         let errors = self.clone();
         let lines = tracing_subscriber::fmt()
@@ -158,7 +158,8 @@ impl Write for Line {
         if self.print {
             print!("{line}");
         }
-        if line.trim_start().starts_with("ERROR") {
+        // Skipping a record is only a warning, but every record of a timeline is one that must replay.
+        if line.trim_start().starts_with("ERROR") || line.contains("failed on replay") {
             self.errors.0.lock().unwrap_or_else(PoisonError::into_inner).push(line.trim().to_owned());
         }
         Ok(bytes.len())

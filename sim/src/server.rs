@@ -10,15 +10,60 @@ use simurgh_protocol::config::{Given, Key, Origin, Settings};
 use simurgh_system::node::{Node, Options as NodeOptions};
 
 use crate::busy;
-use crate::options::Options;
+use crate::options::{Mode, Options};
+use crate::random::Random;
 use crate::world::World;
 
+/// The settings that decide what a restart finds.
+#[derive(Debug, Clone, Copy)]
+pub struct Persistence {
+    /// `appendonly`.
+    pub append_only: bool,
+    /// `appendfsync`.
+    pub mode: Mode,
+    /// Whether `save` has a save point.
+    pub saves: bool,
+    /// `aof-use-rdb-preamble`.
+    pub preamble: bool,
+    /// `aof-timestamp-enabled`.
+    pub timestamps: bool,
+}
+
+impl Default for Persistence {
+    fn default() -> Self {
+        Self { append_only: true, mode: Mode::Always, saves: false, preamble: true, timestamps: true }
+    }
+}
+
+impl Persistence {
+    /// Draws every setting.
+    pub fn draw(random: &mut Random) -> Self {
+        Self {
+            append_only: !random.chance(4),
+            mode: *random.pick(&Mode::DRAWN),
+            saves: random.chance(2),
+            preamble: random.chance(2),
+            timestamps: !random.chance(4),
+        }
+    }
+}
+
+/// The value of a switch.
+pub fn yes_or_no(is_on: bool) -> &'static str {
+    if is_on { "yes" } else { "no" }
+}
+
+/// The value of `save`: a snapshot about a second after a change, or none.
+pub fn save_points(is_on: bool) -> &'static str {
+    if is_on { "1 1" } else { "" }
+}
+
 /// Runs one life of a node, until it is told to end.
-pub async fn run(disk: Arc<dyn Disk>, world: World) -> io::Result<()> {
+pub async fn run(disk: Arc<dyn Disk>, world: World, persistence: Persistence) -> io::Result<()> {
     let options = &world.options;
     let mut signals = Signals::catch()?;
     let started = Node::start(NodeOptions {
-        settings: settings(options),
+        settings: settings(options, persistence),
         config_file: None,
         disk,
         allocator: None,
@@ -30,21 +75,29 @@ pub async fn run(disk: Arc<dyn Disk>, world: World) -> io::Result<()> {
     core::spawn(busy::hold_now_and_then(node.clone(), options.busy, options.seed, world.queued.clone()));
     core::spawn(async move {
         signals.next().await;
-        node.shutdown.ask();
+        while !node.stop_on_signal().await {
+            signals.next().await;
+        }
     });
-    running.until_shutdown().await;
-    Ok(())
+    if running.until_shutdown().await {
+        Ok(())
+    } else {
+        Err(io::Error::other("exit code 1: writes are not on the disk"))
+    }
 }
 
-fn settings(options: &Options) -> Settings {
+fn settings(options: &Options, persistence: Persistence) -> Settings {
     let mut settings = Settings::default();
     let (threads, shards) = (options.threads.to_string(), options.shards.to_string());
     for (key, value) in [
         (Key::Bind, "0.0.0.0"),
         (Key::ProtectedMode, "no"),
-        (Key::AppendOnly, "yes"),
+        (Key::AppendOnly, yes_or_no(persistence.append_only)),
+        (Key::Save, save_points(persistence.saves)),
+        (Key::AofUseRdbPreamble, yes_or_no(persistence.preamble)),
+        (Key::AofTimestampEnabled, yes_or_no(persistence.timestamps)),
         (Key::EnableDebugCommand, "yes"),
-        (Key::AppendFsync, options.mode.word()),
+        (Key::AppendFsync, persistence.mode.word()),
         (Key::Threads, &threads),
         (Key::Shards, &shards),
     ] {

@@ -37,7 +37,7 @@ pub const CLASSES: [(&str, &str); 24] = [
 ];
 
 /// What the simulator itself can tell of a timeline, beside the points in the node's code.
-pub const POINTS: [&str; 15] = [
+pub const POINTS: [&str; 20] = [
     "a crash inside recovery",
     "a crash inside recovery inside recovery",
     "the power went during a sync",
@@ -53,6 +53,11 @@ pub const POINTS: [&str; 15] = [
     "a transaction met a changed watch",
     "a script was killed",
     "a reader waited for output of over a megabyte",
+    "a witness looked again after a crash",
+    "the folder of another server was started from",
+    "a life ended soon after appendonly yes",
+    "a restore was judged",
+    "a restore was refused",
 ];
 
 /// Everything counted.

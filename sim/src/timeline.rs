@@ -19,7 +19,7 @@ use crate::options::Options;
 use crate::trace::Trace;
 use crate::workload::{self, Histories, append, bank, counter, expiry, groups, kinds, mirror, queue, swap};
 use crate::world::{Finding, World};
-use crate::{tally, trouble};
+use crate::{operator, tally, trouble};
 
 /// How long anything may take once nothing goes wrong any more.
 pub const PATIENCE: Duration = Duration::from_secs(400);
@@ -38,6 +38,10 @@ pub async fn run(options: Options, trace: Trace) -> Vec<(Finding, String)> {
     let server = Machine::new("server", SERVER);
     let world = World::new(options, trace, SocketAddr::new(SERVER, PORT), server);
     let mut clients = Clients::start(&world);
+    if world.options.has_operator {
+        clients.machine.spawn(operator::lives::run(world.clone())).output().await;
+        return world.findings();
+    }
     core::spawn(Server::new(&world).live_and_die());
     core::spawn(trouble::make(world.clone(), SERVER, CLIENTS));
     if time::timeout(PATIENCE, clients.finish(&world)).await.is_err() {
@@ -191,7 +195,7 @@ async fn see_recovery(world: World) {
     while !world.is_healed() {
         time::sleep(Duration::from_millis(100)).await;
     }
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     let served = time::timeout(RECOVERY, async {
         while client.connect().await.is_err() || client.call(&[b"SET", b"served", b"again"]).await.is_err() {}
     });
@@ -233,7 +237,7 @@ fn judge_register(world: &World, key: usize, operations: &[Operation], before: C
 
 /// What must agree and what is there in the end, read from a server without faults.
 async fn last_look(world: World, appends: append::Book) -> Option<LastLook> {
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     loop {
         let looked = async {
             client.connect().await?;

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use simurgh_kernel::simulation::Machine;
 use simurgh_kernel::time;
 
+use crate::client::Client;
 use crate::options::{Crash, Mode, Options};
 use crate::tally;
 use crate::trace::Trace;
@@ -84,6 +85,19 @@ impl World {
     #[cfg(madsim)]
     pub fn new(options: Options, trace: Trace, address: SocketAddr, server: Machine) -> Self {
         Self { options: Arc::new(options), trace, address, queued: Arc::default(), server, shared: Arc::default() }
+    }
+
+    /// A client of the database that the workloads share.
+    pub fn client(&self) -> Client {
+        Client::in_database(self.address, self.options.database)
+    }
+
+    /// Client number `index` of a workload with private keys: each has another database. The toy has only one.
+    pub fn private_client(&self, index: u64) -> Client {
+        Client::in_database(
+            self.address,
+            if self.options.scenario.is_node() { self.options.database + index } else { 0 },
+        )
     }
 
     /// What the server's wall clock shows.
@@ -200,10 +214,13 @@ impl World {
         if crashes.clone().any(is_gone) {
             return false;
         }
+        // In every mode a node writes before it answers, as long as the disk takes writes.
+        let is_written = self.options.scenario.is_node() && !self.options.faults.may_hold_up();
         // A node that ended in order has put everything on the disk, so what comes after is no danger.
         crashes.take_while(|crash| crash.crash != Crash::Shutdown).all(|crash| match (self.options.mode, crash.crash) {
             (_, Crash::Wipe) => false,
             (Mode::Always, _) | (Mode::Write, Crash::Kill | Crash::Rot) => true,
+            (_, Crash::Kill | Crash::Rot) if is_written => true,
             // While the disk is full or fails nothing more gets there, and what is in memory stays at risk.
             (Mode::Write | Mode::EverySecond, _) if self.options.faults.may_hold_up() => false,
             (Mode::Write | Mode::EverySecond, _) => crash.ns.saturating_sub(acknowledged_ns) > at_risk_ns,

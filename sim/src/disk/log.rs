@@ -6,10 +6,9 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use simurgh_kernel::disk::{Failure, RawDone, RawFile, Sync, transfer};
-use simurgh_kernel::time;
 
 use super::names::Inode;
-use super::{INJECTED, SimDisk, size};
+use super::{INJECTED, SimDisk, pass, size};
 use crate::tally;
 
 /// An open file in one life of the process.
@@ -17,6 +16,9 @@ pub struct SimFile {
     disk: SimDisk,
     inode: Inode,
     submitted: Option<Submitted>,
+    /// A sync takes effect when it starts, so it misses what another handle writes meanwhile.
+    syncs_early: bool,
+    early_result: Option<Result<(), Failure>>,
 }
 
 /// What was started and is not done.
@@ -32,7 +34,7 @@ struct Submitted {
 impl SimFile {
     /// Opens the file.
     pub fn new(disk: SimDisk, inode: Inode) -> Self {
-        Self { disk, inode, submitted: None }
+        Self { disk, inode, submitted: None, syncs_early: false, early_result: None }
     }
 
     /// Writes into the cache what fits on the disk.
@@ -97,16 +99,23 @@ impl RawFile for SimFile {
             state.syncing += 1;
         }
         let delay = self.disk.alive().map(|mut state| state.delay()).unwrap_or_default();
-        let delay = Box::pin(time::sleep(delay));
-        self.submitted = Some(Submitted { buffer, offset, written, sync, delay });
+        let delay = Box::pin(pass(delay));
+        let submitted = Submitted { buffer, offset, written, sync, delay };
+        self.early_result = self.syncs_early.then(|| self.second_step(&submitted));
+        self.submitted = Some(submitted);
     }
 
     fn poll_done(&mut self, cx: &mut Context<'_>) -> Poll<RawDone> {
         let submitted = self.submitted.as_mut().expect("a write was started");
         ready!(submitted.delay.as_mut().poll(cx));
         let submitted = self.submitted.take().expect("a write was started");
-        let result = self.second_step(&submitted);
+        let result = self.early_result.take().unwrap_or_else(|| self.second_step(&submitted));
         Poll::Ready(RawDone { result, buffer: submitted.buffer })
+    }
+
+    fn duplicate(&self) -> io::Result<Box<dyn RawFile>> {
+        let syncs_early = self.disk.alive()?.random.chance(2);
+        Ok(Box::new(Self { syncs_early, ..Self::new(self.disk.clone(), self.inode) }))
     }
 
     fn set_length(&mut self, length: u64) -> io::Result<()> {

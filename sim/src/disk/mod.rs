@@ -8,67 +8,21 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use simurgh_kernel::disk::{DirectoryLock, Disk, LogFile, Operation, transfer};
-use simurgh_kernel::time;
+use simurgh_kernel::{core, time};
 
 use crate::random::Random;
 use crate::tally;
 
 mod damage;
+mod faults;
 mod file;
 mod log;
 mod names;
 
 pub use damage::Damage;
+pub use faults::Faults;
 use file::{File, SECTOR};
 use names::{Inode, Names, normal, parent};
-
-/// What goes wrong besides power loss.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Faults {
-    /// A sync fails once in this many; 0 is never.
-    pub sync_fails_one_in: u64,
-    /// A sync says that it is done, and has done nothing.
-    pub sync_lies_one_in: u64,
-    /// A read fails.
-    pub read_fails_one_in: u64,
-    /// A write fails, and leaves a part of it.
-    pub write_fails_one_in: u64,
-    /// A system call moves less than it was asked to, or is interrupted before it has moved anything.
-    pub short_one_in: u64,
-    /// An operation stalls once in this many; 0 is never.
-    pub stall_one_in: u64,
-    /// The longest stall.
-    pub stall_ms_max: u64,
-    /// How many bytes fit.
-    pub capacity: usize,
-}
-
-impl Default for Faults {
-    fn default() -> Self {
-        Self {
-            sync_fails_one_in: 0,
-            sync_lies_one_in: 0,
-            read_fails_one_in: 0,
-            write_fails_one_in: 0,
-            short_one_in: 0,
-            stall_one_in: 0,
-            stall_ms_max: 0,
-            capacity: usize::MAX,
-        }
-    }
-}
-
-impl Faults {
-    /// Whether the server may end, or have to be started again, because of them.
-    pub fn may_end_the_server(&self) -> bool {
-        self.sync_fails_one_in > 0 || self.read_fails_one_in > 0 || self.may_hold_up()
-    }
-
-    /// Whether the log may have to wait before it can be written.
-    pub fn may_hold_up(&self) -> bool {
-        self.write_fails_one_in > 0 || self.capacity < usize::MAX
-    }
-}
 
 /// Longer than any life.
 const HANG: Duration = Duration::from_secs(100_000);
@@ -99,6 +53,7 @@ struct State {
     syncing: u64,
     /// Nothing that begins comes to an end.
     hangs: bool,
+    is_quick: bool,
     /// Sectors that cannot be read.
     unreadable: BTreeSet<(Inode, usize)>,
 }
@@ -132,6 +87,7 @@ impl Platter {
             is_betrayed: false,
             syncing: 0,
             hangs: false,
+            is_quick: false,
             unreadable: BTreeSet::new(),
         })))
     }
@@ -175,6 +131,26 @@ impl Platter {
         state.forget_unreachable();
     }
 
+    /// Puts a synced file there, as another program would have left it.
+    pub fn put(&self, path: &str, bytes: &[u8]) {
+        let mut state = self.state();
+        state.names.create_directory(parent(path));
+        let file = state.create(path).and_then(|inode| state.by_inode(inode)).expect("its directory exists");
+        file.write(0, bytes);
+        file.sync();
+        state.names.sync(parent(path));
+    }
+
+    /// What reading a file would show, if it exists.
+    pub fn get(&self, path: &str) -> Option<Vec<u8>> {
+        self.state().file(path).ok().map(|file| file.bytes().to_vec())
+    }
+
+    /// The paths of all files.
+    pub fn paths(&self) -> Vec<String> {
+        self.state().names.all().map(|(path, _)| path).collect()
+    }
+
     /// The disk is replaced by an empty one.
     pub fn wipe(&self) {
         self.kill();
@@ -191,6 +167,11 @@ impl Platter {
     /// Whether the power went after the disk had lied about a sync: nobody knows what is on it.
     pub fn is_betrayed(&self) -> bool {
         self.state().is_betrayed
+    }
+
+    /// Whether operations that do not stall take no time.
+    pub fn set_quick(&self, is_quick: bool) {
+        self.state().is_quick = is_quick;
     }
 
     /// Changes what goes wrong from here on.
@@ -259,7 +240,9 @@ impl State {
             file.fail_sync(&mut self.random);
             self.failed_syncs += 1;
             tally::fired("S3");
-            return Err(io::Error::other(INJECTED));
+            // Some file systems find out only here that they are full.
+            let is_full = self.faults.may_hold_up() && self.random.chance(2);
+            return Err(if is_full { ErrorKind::StorageFull.into() } else { io::Error::other(INJECTED) });
         }
         if self.random.chance(self.faults.sync_lies_one_in) {
             self.lies += 1;
@@ -326,7 +309,7 @@ impl State {
             }
             return usual + Duration::from_millis(stall_ms);
         }
-        usual
+        if self.is_quick { Duration::ZERO } else { usual }
     }
 }
 
@@ -344,7 +327,7 @@ impl SimDisk {
     ) -> Operation<'a, T> {
         Box::pin(async move {
             let delay = self.alive()?.delay();
-            time::sleep(delay).await;
+            pass(delay).await;
             act(&mut *self.alive()?)
         })
     }
@@ -352,6 +335,11 @@ impl SimDisk {
     fn log_file(&self, inode: Inode, length: usize) -> LogFile {
         LogFile::new(Box::new(log::SimFile::new(self.clone(), inode)), length as u64)
     }
+}
+
+/// A simulated sleep lasts a millisecond at least, so an operation without a delay only lets other tasks run.
+async fn pass(delay: Duration) {
+    if delay.is_zero() { core::yield_now().await } else { time::sleep(delay).await }
 }
 
 fn dead() -> io::Error {

@@ -112,6 +112,12 @@ impl Names {
             Change::Create { path, .. } | Change::Unlink { path } => parent(path) == directory,
             Change::Rename { from, to, .. } => parent(from) == directory || parent(to) == directory,
         };
+        // A move from another directory cannot reach the platter before the changes that made its source.
+        let is_move = |change: &Change| matches!(change, Change::Rename { from, to, .. } if parent(from) != parent(to));
+        let earlier = self.pending.iter().rposition(|change| inside(change) && is_move(change)).unwrap_or(0);
+        for change in self.pending.drain(..earlier) {
+            apply(&mut self.platter, &change);
+        }
         for change in self.pending.extract_if(.., |change| inside(change)) {
             apply(&mut self.platter, &change);
         }

@@ -4,6 +4,7 @@ pub mod append;
 pub mod counting;
 pub mod crew;
 pub mod cycle;
+pub mod journal;
 pub mod linear;
 pub mod model;
 pub mod queue;

@@ -103,7 +103,7 @@ enum Way {
 pub async fn run(world: World, book: Book, index: u64) {
     let name = format!("append-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     while !world.is_stopping() {
         let done = if client.is_connected() {
             let way = *random.pick(&[

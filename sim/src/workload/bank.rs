@@ -17,7 +17,7 @@ pub const ACCOUNTS: [&str; 4] = ["account:a", "account:b", "account:c", "account
 pub async fn run(world: World, index: u64) {
     let name = format!("bank-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     while !world.is_stopping() {
         let done = if !client.is_connected() {
             client.connect().await

@@ -61,7 +61,7 @@ impl History {
 pub async fn run(world: World, history: History, index: u64) {
     let name = format!("counter-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     while !world.is_stopping() {
         let done = if client.is_connected() {
             increment(&world, &history, &name, &mut client).await

@@ -20,7 +20,7 @@ const PAUSE_MS_MAX: u64 = 400;
 pub async fn run(world: World, index: u64) {
     let name = format!("doomed-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     while !world.is_stopping() {
         if let Err(error) = live(&world, &name, &mut client).await {
             world.connection_failed(&name, &error);

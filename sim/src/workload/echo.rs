@@ -17,7 +17,7 @@ const PIPELINE_MAX: u64 = 60;
 pub async fn run(world: World, index: u64) {
     let name = format!("echo-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     let mut next_word = 0;
     while !world.is_stopping() {
         if let Err(error) = live(&world, &name, &mut client, &mut random, &mut next_word).await {

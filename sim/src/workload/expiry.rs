@@ -46,7 +46,7 @@ struct Mortals {
 pub async fn run(world: World, index: u64) {
     let name = format!("expiry-{index}");
     let mut mortals = Mortals {
-        client: Client::new(world.address),
+        client: world.client(),
         random: Random::of(world.options.seed, &name),
         next_number: 0,
         keys: VecDeque::new(),

@@ -39,7 +39,7 @@ fn text(value: &Value) -> Option<String> {
 pub async fn add(world: World, book: Book, index: u64) {
     let name = format!("adder-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     while !world.is_stopping() {
         let done = if client.is_connected() {
             client.call(&[b"XADD", STREAM, b"*", b"by", name.as_bytes()]).await.map(|reply| {
@@ -64,7 +64,7 @@ pub async fn add(world: World, book: Book, index: u64) {
 pub async fn work(world: World, book: Book, index: u64) {
     let name = format!("worker-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     while !world.is_stopping() {
         let done = if client.is_connected() {
             read(&world, &book, &name, &mut client, &mut random).await

@@ -42,7 +42,7 @@ struct Kinds {
 pub async fn run(world: World, index: u64) {
     let name = format!("kinds-{index}");
     let mut kinds = Kinds {
-        client: Client::new(world.address),
+        client: world.private_client(index),
         random: Random::of(world.options.seed, &name),
         next_number: 1,
         generation: 0,

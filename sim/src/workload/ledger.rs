@@ -53,7 +53,7 @@ struct Ledger {
 pub async fn run(world: World, index: u64) {
     let name = format!("ledger-{index}");
     let mut ledger = Ledger {
-        client: Client::new(world.address),
+        client: world.private_client(index),
         random: Random::of(world.options.seed, &name),
         next_number: 1,
         generation: 0,

@@ -22,7 +22,7 @@ const ELEMENTS: u64 = 6;
 pub async fn run(world: World, index: u64) {
     let name = format!("mirror-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     while !world.is_stopping() {
         let done = if !client.is_connected() {
             client.connect().await

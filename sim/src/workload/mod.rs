@@ -17,6 +17,7 @@
 //! | [`groups`] | entries of a stream, shared out among the consumers of a group | each delivered and acknowledged once, none lost, ids rise |
 //! | [`tracking`] | what readers keep of keys that others write | who keeps an old value is told |
 //! | [`pubsub`] | numbered messages, and keyspace events | heard in order, once, none invented, none missed between others |
+//! | [`witness`] | subscribers and readers that learn of other clients' writes | no crash undoes what they have learned |
 //! | [`echo`] | pipelines of every size, on connections that live shortly | as many replies as requests, in order, everybody's own |
 //! | [`doomed`] | connections whose task panics | they end, and nothing behind the panic happens |
 //! | [`slow`] | replies of megabytes to a reader who takes his time | all of it, and the server holds no more than its limit |
@@ -41,6 +42,7 @@ pub mod scripts;
 pub mod slow;
 pub mod swap;
 pub mod tracking;
+pub mod witness;
 
 use std::collections::BTreeMap;
 use std::pin::Pin;
@@ -73,6 +75,8 @@ pub struct Histories {
     pub appends: append::Book,
     /// Of [`tracking`].
     pub written: tracking::Written,
+    /// Of [`witness`].
+    pub latest: witness::Latest,
 }
 
 /// A client's whole life.
@@ -240,6 +244,20 @@ pub const ALL: &[Workload] = &[
         draw: |random| if random.chance(3) { random.between(1, 3) } else { 0 },
         is_for_toy: false,
         run: |world, histories, index| Box::pin(tracking::read(world, histories.written.clone(), index)),
+    },
+    Workload {
+        name: "author",
+        group: "witness",
+        draw: |random| if random.chance(2) { random.between(2, 3) } else { 0 },
+        is_for_toy: false,
+        run: |world, histories, index| Box::pin(witness::write(world, histories.latest.clone(), index)),
+    },
+    Workload {
+        name: "witness",
+        group: "witness",
+        draw: |random| if random.chance(2) { random.between(2, 3) } else { 0 },
+        is_for_toy: false,
+        run: |world, histories, index| Box::pin(witness::watch(world, histories.latest.clone(), index)),
     },
     Workload {
         name: "echo",

@@ -225,6 +225,7 @@ fn event(topic: Topic, value: &Value) -> Option<Event> {
             return Some(Event::Confirmation);
         }
         [b"message", channel, message] | [b"pmessage", _, channel, message] if *channel == topic.channel() => message,
+        [b"pmessage", pattern, _, key] if *pattern == Topic::Events.pattern() && !key.starts_with(b"event:") => key,
         _ => return None,
     };
     let Some(message) = std::str::from_utf8(message).ok()?.strip_prefix(topic.prefix()) else {

@@ -51,7 +51,7 @@ impl Book {
 pub async fn produce(world: World, book: Book, index: u64) {
     let name = format!("producer-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     let mut next_item = index * 1_000_000 + 1;
     // In some timelines nothing comes for so long that who was forgotten is not found again by what comes next.
     let pause_ms_max = *Random::of(world.options.seed, "pace of producers").pick(&[0, 0, 500, 2500]);
@@ -143,7 +143,7 @@ pub async fn consume(world: World, book: Book, index: u64) {
     let mut random = Random::of(world.options.seed, &name);
     // Some take from the first queue alone, some mostly from the others.
     let favours_first = random.chance(2);
-    let client = Client::new(world.address);
+    let client = world.client();
     let mut consumer = Consumer { world, book, name, client, random };
     while !consumer.world.is_stopping() {
         let done = if consumer.client.is_connected() {

@@ -54,7 +54,7 @@ struct Place {
 pub async fn run(world: World, history: History, index: u64) {
     let name = format!("register-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     let mut next_value = i64::try_from(index).unwrap_or(0) * 1_000_000 + 1;
     while !world.is_stopping() {
         let done = if client.is_connected() {

@@ -46,7 +46,7 @@ const UNPACK: &[&[u8]] = &[
 pub async fn run(world: World, index: u64) {
     let name = format!("rewriter-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     while !world.is_stopping() {
         let done = if client.is_connected() {
             ask(&world, &name, &mut client, &mut random).await

@@ -7,6 +7,7 @@
 
 use std::io;
 
+use simurgh_kernel::rehearsal::SLICE;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
@@ -28,8 +29,8 @@ const TRANSFER: &str = "for _ = 1, tonumber(ARGV[4]) do end \
 /// How a script may end otherwise: killed, refused, unknown after a restart.
 const USUAL_ERRORS: [&str; 6] = ["Script killed", "MISCONF", "NOSCRIPT", "Function not found", "LOADING", "EXECABORT"];
 
-/// Times through a loop; a slice is about a hundred thousand.
-const THOUGHTS: [u64; 3] = [60_000, 250_000, 600_000];
+/// Times through a loop of one instruction: less than a slice, or several.
+const THOUGHTS: [u32; 3] = [SLICE * 3 / 5, SLICE * 5 / 2, SLICE * 6];
 
 /// A library that was sent.
 #[derive(Debug, Clone, Copy)]
@@ -56,7 +57,7 @@ struct Teller {
 pub async fn run(world: World, index: u64) {
     let name = format!("teller-{index}");
     let mut teller = Teller {
-        client: Client::new(world.address),
+        client: world.client(),
         random: Random::of(world.options.seed, &name),
         digest: None,
         generation: 0,

@@ -26,8 +26,8 @@ const WAITING_MAX: i64 = (1 << 20) + (256 << 10) + VALUE as i64 + 10_000;
 pub async fn run(world: World, index: u64) {
     let name = format!("slow-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
-    let mut observer = Client::new(world.address);
+    let mut client = world.client();
+    let mut observer = world.client();
     while !world.is_stopping() {
         if let Err(error) = read(&world, &name, &mut client, &mut observer, &mut random).await {
             world.connection_failed(&name, &error);

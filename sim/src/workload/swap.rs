@@ -18,7 +18,7 @@ const KEY: &[u8] = b"swapped";
 pub async fn run(world: World, history: History, index: u64) {
     let name = format!("swap-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     while !world.is_stopping() {
         let done = if client.is_connected() {
             swap(&world, &history, &name, &mut client, &mut random).await

@@ -34,7 +34,7 @@ fn key(writer: u64, key: u64) -> String {
 pub async fn write(world: World, written: Written, index: u64) {
     let name = format!("written-{index}");
     let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut client = world.client();
     let mut next = 1;
     while !world.is_stopping() {
         let done = if client.is_connected() {
@@ -63,7 +63,7 @@ pub async fn read(world: World, written: Written, index: u64) {
     let name = format!("tracking-{index}");
     let mut reader = Reader {
         random: Random::of(world.options.seed, &name),
-        client: Client::new(world.address),
+        client: world.client(),
         kept: BTreeMap::new(),
         world,
         written,

@@ -1,0 +1,49 @@
+//! The faults of the simulated disk, and how often each strikes.
+
+/// What goes wrong besides power loss.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Faults {
+    /// A sync fails once in this many; 0 is never.
+    pub sync_fails_one_in: u64,
+    /// A sync says that it is done, and has done nothing.
+    pub sync_lies_one_in: u64,
+    /// A read fails.
+    pub read_fails_one_in: u64,
+    /// A write fails, and leaves a part of it.
+    pub write_fails_one_in: u64,
+    /// A system call moves less than it was asked to, or is interrupted before it has moved anything.
+    pub short_one_in: u64,
+    /// An operation stalls once in this many; 0 is never.
+    pub stall_one_in: u64,
+    /// The longest stall.
+    pub stall_ms_max: u64,
+    /// How many bytes fit.
+    pub capacity: usize,
+}
+
+impl Default for Faults {
+    fn default() -> Self {
+        Self {
+            sync_fails_one_in: 0,
+            sync_lies_one_in: 0,
+            read_fails_one_in: 0,
+            write_fails_one_in: 0,
+            short_one_in: 0,
+            stall_one_in: 0,
+            stall_ms_max: 0,
+            capacity: usize::MAX,
+        }
+    }
+}
+
+impl Faults {
+    /// Whether the server may end, or have to be started again, because of them.
+    pub fn may_end_the_server(&self) -> bool {
+        self.sync_fails_one_in > 0 || self.read_fails_one_in > 0 || self.may_hold_up()
+    }
+
+    /// Whether the log may have to wait before it can be written.
+    pub fn may_hold_up(&self) -> bool {
+        self.write_fails_one_in > 0 || self.capacity < usize::MAX
+    }
+}

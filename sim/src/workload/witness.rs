@@ -1,0 +1,159 @@
+//! Clients that learn of another client's write must never see a crash undo it, where the mode promises so.
+//!
+//! Authors set keys with new names. Witnesses learn of them as subscribers (PUBLISH in the author's transaction, a keyspace
+//! event, a script that publishes what it has read) or by one read of several shards. After the next crash they look again.
+
+use std::collections::VecDeque;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+
+use simurgh_kernel::time;
+use simurgh_protocol::resp::decode::Value;
+
+use super::think;
+use crate::client::Client;
+use crate::random::Random;
+use crate::tally;
+use crate::world::{Finding, World};
+
+/// No other workload uses this database, so all of its events are the authors'.
+const DATABASE: u64 = 12;
+const EVENTS: &[u8] = b"__keyevent@12__:set";
+const CHANNEL: &[u8] = b"facts";
+const REPORT: &[u8] = b"if redis.call('EXISTS', KEYS[1]) == 1 then redis.call('PUBLISH', ARGV[1], KEYS[1]) end";
+
+/// A crash undoes the latest writes first, so a witness remembers only so many.
+const REMEMBERED: usize = 16;
+
+/// The number of the last key that an author has sent.
+pub type Latest = Arc<AtomicU64>;
+
+fn key(number: u64) -> Vec<u8> {
+    format!("fact:{number}").into_bytes()
+}
+
+/// Sets new keys, and reports those of other authors, until the world stops.
+pub async fn write(world: World, latest: Latest, index: u64) {
+    let name = format!("author-{index}");
+    let mut random = Random::of(world.options.seed, &name);
+    let mut client = Client::in_database(world.address, DATABASE);
+    while !world.is_stopping() {
+        if let Err(error) = write_one(&mut client, &latest, &mut random).await {
+            world.connection_failed(&name, &error);
+        }
+        think(&mut random).await;
+    }
+}
+
+async fn write_one(client: &mut Client, latest: &Latest, random: &mut Random) -> io::Result<()> {
+    if !client.is_connected() {
+        return client.connect().await;
+    }
+    if random.chance(3) {
+        return client.call(&[b"EVAL", REPORT, b"1", &key(latest.load(Relaxed)), CHANNEL]).await.map(drop);
+    }
+    let key = key(latest.fetch_add(1, Relaxed) + 1);
+    if random.chance(2) {
+        return client.call(&[b"SET", &key, b"1"]).await.map(drop);
+    }
+    client.send(&[&[b"MULTI"], &[b"SET", &key, b"1"], &[b"PUBLISH", CHANNEL, &key], &[b"EXEC"]]).await?;
+    for _ in 0..4 {
+        client.receive().await?;
+    }
+    Ok(())
+}
+
+/// A key that a witness knows to exist.
+struct Fact {
+    key: Vec<u8>,
+    /// A moment in the life of the server that told of it.
+    asked_ns: u64,
+    learned_ns: u64,
+}
+
+struct Witness {
+    world: World,
+    name: String,
+    client: Client,
+    random: Random,
+    facts: VecDeque<Fact>,
+}
+
+/// Learns of keys until the world stops: by reading if `index` is even, else as a subscriber.
+pub async fn watch(world: World, latest: Latest, index: u64) {
+    let name = format!("witness-{index}");
+    let (client, random) = (Client::in_database(world.address, DATABASE), Random::of(world.options.seed, &name));
+    let mut witness = Witness { world, name, client, random, facts: VecDeque::new() };
+    while !witness.world.is_stopping() {
+        let watched = match witness.look_again().await {
+            Ok(()) if index.is_multiple_of(2) => witness.read(&latest).await,
+            Ok(()) => witness.listen().await,
+            failed => failed,
+        };
+        if let Err(error) = watched {
+            witness.world.connection_failed(&witness.name, &error);
+        }
+    }
+}
+
+impl Witness {
+    fn learn(&mut self, key: &[u8], asked_ns: u64) {
+        if self.facts.iter().any(|fact| fact.key == key) {
+            return;
+        }
+        self.world.trace.note(&self.name, format_args!("learns of {}", key.escape_ascii()));
+        self.facts.push_front(Fact { key: key.to_vec(), asked_ns, learned_ns: time::monotonic_ns() });
+        self.facts.truncate(REMEMBERED);
+    }
+
+    /// Connects anew and judges that what it has learned is still true.
+    async fn look_again(&mut self) -> io::Result<()> {
+        self.client.connect().await?;
+        while let Some(fact) = self.facts.front() {
+            let reply = self.client.call(&[b"EXISTS", &fact.key]).await?;
+            if self.world.must_survive(fact.asked_ns, fact.learned_ns) {
+                if !self.world.may_still_come(fact.asked_ns) {
+                    tally::reach("a witness looked again after a crash");
+                }
+                if reply == Value::Integer(0) {
+                    let what = format!("{} learned of {}, which is gone", self.name, fact.key.escape_ascii());
+                    self.world.find(Finding::Broken, what);
+                }
+            }
+            self.facts.pop_front();
+        }
+        Ok(())
+    }
+
+    async fn read(&mut self, latest: &Latest) -> io::Result<()> {
+        while !self.world.is_stopping() {
+            let keys = [key(latest.load(Relaxed)), key(self.random.bits())];
+            let asked_ns = time::monotonic_ns();
+            if let Value::Array(values) = self.client.call(&[b"MGET", &keys[0], &keys[1]]).await?
+                && let [Value::Bulk(_), _] = values.as_slice()
+            {
+                self.learn(&keys[0], asked_ns);
+            }
+            think(&mut self.random).await;
+        }
+        Ok(())
+    }
+
+    async fn listen(&mut self) -> io::Result<()> {
+        let asked_ns = time::monotonic_ns();
+        self.client.call(&[b"CONFIG", b"SET", b"notify-keyspace-events", b"E$"]).await?;
+        self.client.call(&[b"SUBSCRIBE", *self.random.pick(&[CHANNEL, EVENTS])]).await?;
+        while !self.world.is_stopping() {
+            // The reply to PING ends the wait when no author is left.
+            self.client.send(&[&[b"PING"]]).await?;
+            while let Value::Array(parts) = self.client.receive().await?
+                && let [_, _, Value::Bulk(key)] = parts.as_slice()
+            {
+                self.learn(key, asked_ns);
+            }
+            think(&mut self.random).await;
+        }
+        Ok(())
+    }
+}
