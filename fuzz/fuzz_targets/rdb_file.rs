@@ -37,6 +37,7 @@ fn read(bytes: &[u8], chunk: usize) -> (Vec<Vec<u8>>, Result<bool, ReadError>) {
                 }
                 Ok(Some(_)) => {}
                 Ok(None) => break,
+                Err(error) if error.is_empty_value() => {}
                 Err(error) => return (keys, Err(error)),
             }
         }

@@ -122,7 +122,11 @@ fn mend(path: &Path, report: &Report, is_last: bool, fix: bool, out: &mut impl W
             .with_context(|| format!("cannot move the end of {} to {}", path.display(), kept.display()))?;
         writeln!(out, "cut to {length} bytes; the rest is kept in {}", kept.display())?;
     } else if matches!(report.verdict, Verdict::Torn(_)) {
-        writeln!(out, "the last write did not finish. Run this with --fix to cut the file to {length} bytes")?;
+        writeln!(
+            out,
+            "this looks like an unfinished write. A server cuts the file to {length} bytes by itself, unless \
+             aof-load-truncated is no"
+        )?;
     } else if length == 0 {
         writeln!(out, "it does not begin like an append-only file or an RDB file. Check that it is the right file")?;
     } else {

@@ -32,14 +32,14 @@ pub fn check_rdb(path: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
     }
     let report = check.finish();
     // Only loading finds a key that stands twice or a library that does not compile. A pipe cannot be read again.
-    if report.error.is_none() && path.is_file() {
+    if report.is_good() && path.is_file() {
         let disk = Arc::new(PlainDisk::new(parent_of(path)));
         if !tell_loaded(core::run(load_snapshot(Settings::default(), disk, &name_of(path)))?, out)? {
             return Ok(false);
         }
     }
     writeln!(out, "{report}")?;
-    Ok(report.error.is_none())
+    Ok(report.is_good())
 }
 
 /// Prints what the server's loader made of files; whether a server would start on them.

@@ -150,6 +150,12 @@ async fn cut(disk: &dyn Disk, path: &str, end: &End) -> Result<(), RecoveryError
             file = %path, offset = cut.offset, dropped = cut.dropped, reason = %cut.reason,
             "the end of the append-only file was cut: a write had not finished when the server stopped"
         );
+        if end.sealer.is_none() {
+            // Without seals a damaged length looks like a torn write, and whole records may follow it.
+            let kept = format!("{path}.cut-{}", time::wall_ms());
+            copy_file((disk, path), (disk, &kept), end.keep..u64::MAX).await?;
+            tracing::warn!("the bytes that were cut are kept in {kept}: delete it if no data is missing");
+        }
     }
     if Some(end.keep) < length_of(disk, path).await? && !has(Mistake::TailKept) {
         let too_far = u64::from(has(Mistake::TailCutTooFar));
@@ -213,17 +219,18 @@ async fn length_of(disk: &dyn Disk, path: &str) -> Result<Option<u64>, RecoveryE
     }
 }
 
-/// Copies at most `limit` bytes of a file into a new one and syncs that; returns length and sum of the copy.
+/// Copies a range of a file, as far as it exists, into a new one and syncs that; returns length and sum of the copy.
 pub(crate) async fn copy_file(
     (source, from): (&dyn Disk, &str),
     (target, to): (&dyn Disk, &str),
-    limit: u64,
+    bytes: std::ops::Range<u64>,
 ) -> Result<Whole, RecoveryError> {
     let mut file = target.create(to).await.map_err(disk_error(to))?;
     let mut whole = Whole::default();
     loop {
-        let wanted = (limit - whole.bytes).min(PIECE as u64) as usize;
-        let piece = source.read_range(from, whole.bytes, wanted).await.map_err(disk_error(from))?;
+        let offset = bytes.start + whole.bytes;
+        let wanted = (bytes.end - offset).min(PIECE as u64) as usize;
+        let piece = source.read_range(from, offset, wanted).await.map_err(disk_error(from))?;
         if piece.is_empty() {
             return append_all(&mut file, piece, to).await.map(|()| whole);
         }

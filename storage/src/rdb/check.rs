@@ -38,10 +38,10 @@ pub struct Report {
 }
 
 impl Report {
-    /// Whether the server takes all of it as it is.
+    /// Whether the server would read it. Bytes after the end are ignored, as in Redis.
     #[must_use]
     pub fn is_good(&self) -> bool {
-        self.error.is_none() && self.rest_bytes == 0
+        self.error.is_none()
     }
 
     /// Keys of all types.
@@ -249,7 +249,7 @@ mod tests {
         assert!(report.to_string().contains("the last key that was read: 'a' at byte"), "{report}");
         let cut = file();
         assert_eq!(check(&cut[..cut.len() - 1]).error, Some(ReadError::Truncated(cut.len() as u64 - 9)));
-        assert!(!check(&[&cut[..], b"*1\r\n"].concat()).is_good());
+        assert_eq!(check(&[&cut[..], b"*1\r\n"].concat()).rest_bytes, 4);
         assert_eq!(check(b"").error, Some(ReadError::Truncated(0)));
     }
 }

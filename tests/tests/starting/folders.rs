@@ -47,11 +47,12 @@ fn files_of_an_unfinished_first_base_are_set_aside() {
     let data = records("SET key value");
     let mut files = one_file(INCREMENT, &data);
     files.extend(one_file("appendonlydir/appendonly.aof.1.base.aof", &data));
+    files.extend(one_file("appendonlydir/temp-appendonly.aof.1.incr.aof", &data));
     files.extend(one_file("appendonlydir/temp-appendonly.aof.manifest", b""));
     let server = started_on("ours", &[], &files);
     let mut kept = files_in(server.folder());
     kept.retain(|path, bytes| path.to_string_lossy().starts_with("appendonlydir.aside-2") && *bytes == data);
-    assert_eq!(kept.len(), 2);
+    assert_eq!(kept.len(), 3);
     kept.keys().for_each(|path| assert_says(&server.log(), &[path.to_str().unwrap()]));
 }
 

@@ -137,3 +137,12 @@ fn long_annotations_and_an_unended_last_comment_load_as_in_redis() {
         assert_eq!(send(&started_on(program, &LOG_ON, &files), "GET a"), "1");
     }
 }
+
+#[test]
+fn records_behind_a_damaged_length_are_kept_when_the_start_cuts_them() {
+    let rest = [&b"*2\r\n$3\r\nDEL\r\n$900\r\nx\r\n"[..], &records("SET b 2")].concat();
+    let server = started_on("ours", &[], &one_file("appendonly.aof", &[&records("SET a 1")[..], &rest].concat()));
+    assert_eq!(send(&server, "KEYS *"), "a");
+    let (kept, _) = files_in(server.folder()).into_iter().find(|(_, bytes)| *bytes == rest).expect("they are kept");
+    assert_says(&server.log(), &[kept.to_str().unwrap()]);
+}

@@ -76,11 +76,11 @@ pub async fn copy_log(
     }
     let mut kept = Manifest::default();
     if let Some(base) = manifest.base() {
-        copy_file((source.0, &path(source, base)), (target.0, &path(target, base)), u64::MAX).await?;
+        copy_file((source.0, &path(source, base)), (target.0, &path(target, base)), 0..u64::MAX).await?;
         kept.replace_base(base.clone(), 0)?;
     }
     for (file, length) in manifest.increments().iter().zip(plan.lengths) {
-        copy_file((source.0, &path(source, file)), (target.0, &path(target, file)), length).await?;
+        copy_file((source.0, &path(source, file)), (target.0, &path(target, file)), 0..length).await?;
         kept.push_increment(file.clone())?;
     }
     if let (Some(place), Some(last)) = (plan.cut, kept.increments().last()) {

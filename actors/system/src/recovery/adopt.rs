@@ -84,7 +84,7 @@ async fn copy_snapshot(
     let base = Manifest::default().next_base(&place.prefix, BaseFormat::Rdb);
     let (path, temporary) = (place.path(&base.name), place.path(&temporary_name(&base.name)));
     tracing::info!("there is no append-only file yet: it begins with a copy of {name}, as {path}");
-    if copy_file((disk, name), (disk, &temporary), u64::MAX).await? != loaded {
+    if copy_file((disk, name), (disk, &temporary), 0..u64::MAX).await? != loaded {
         return Err(RecoveryError::Changed { path: name.to_owned() });
     }
     announce_manifest(disk, place).await.map_err(disk_error(&place.folder))?;

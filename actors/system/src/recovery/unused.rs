@@ -110,7 +110,7 @@ async fn keep(disk: &dyn Disk, snapshot: &str, whole: Whole) -> Result<String, R
     let (kept, temporary) = (format!("{snapshot}.kept-{:016x}", whole.sum), temporary_name(snapshot));
     if length_of(disk, &kept).await?.is_none() {
         // Without space for a copy, the snapshot itself gets the name.
-        let is_copied = copy_file((disk, snapshot), (disk, &temporary), u64::MAX).await.is_ok();
+        let is_copied = copy_file((disk, snapshot), (disk, &temporary), 0..u64::MAX).await.is_ok();
         if !is_copied {
             let _ = disk.unlink(&temporary).await;
         }
