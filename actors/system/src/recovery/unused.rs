@@ -8,6 +8,7 @@ use crate::loading::PIECE;
 use crate::persistence::Place;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use simurgh_storage::aof::whole::Whole;
 use simurgh_storage::rdb::front::{FRONT_BYTES, Front};
@@ -45,14 +46,16 @@ pub(super) async fn beside_log(
             tracing::info!("{snapshot} is not needed: {folder}/{} has all its data", manifest_name(prefix));
             return Ok(());
         }
-        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        Err(error) if [io::ErrorKind::NotFound, io::ErrorKind::IsADirectory].contains(&error.kind()) => return Ok(()),
+        Err(_) if length_of(disk, snapshot).await?.is_none() => return Ok(()),
         Err(error) => {
-            tracing::warn!(
-                "{snapshot} was not loaded and cannot be read: {error}. Move it away, or the next save replaces it"
-            );
-            return Ok(());
+            tracing::warn!("{snapshot} cannot be read, so it is renamed instead of copied: {error}");
+            let kept = format!("{snapshot}.kept-unread-{}", time::wall_ms());
+            disk.rename(snapshot, &kept).await.map_err(disk_error(snapshot))?;
+            kept
         }
     };
+    disk.sync_directory("").await.map_err(disk_error(""))?;
     tracing::warn!(
         "{snapshot} was not loaded and may hold other or newer data than {folder}, which was loaded because appendonly is yes. \
          It is kept as {kept}. To load it instead: stop the server, move {folder} away, rename {kept} to {snapshot} and start \
@@ -116,6 +119,5 @@ async fn keep(disk: &dyn Disk, snapshot: &str, whole: Whole) -> Result<String, R
         }
         disk.rename(if is_copied { &temporary } else { snapshot }, &kept).await.map_err(disk_error(&kept))?;
     }
-    disk.sync_directory("").await.map_err(disk_error(""))?;
     Ok(kept)
 }

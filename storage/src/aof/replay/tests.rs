@@ -375,10 +375,13 @@ fn groups_larger_than_the_limit_are_still_verified() {
 #[test]
 fn structure_faults_are_named() {
     let reason = |lines: &[&str]| {
-        let mut bytes = Vec::new();
+        let (mut bytes, mut group, mut sealer) = (Vec::new(), Vec::new(), Sealer::new(0, 0));
+        sealer.write_start(&mut bytes);
         for line in lines {
-            encode(&mut bytes, line.split(' ').map(str::as_bytes).collect::<Vec<_>>());
+            encode(&mut group, line.split(' ').map(str::as_bytes).collect::<Vec<_>>());
         }
+        sealer.seal(&mut group, u64::MAX);
+        bytes.extend(group);
         match read(&bytes).1 {
             Err(ReplayError::Damaged { reason, .. }) => reason,
             other => panic!("{other:?}"),
