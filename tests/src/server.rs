@@ -50,7 +50,8 @@ impl Program {
         }
     }
 
-    fn path(&self) -> Result<PathBuf> {
+    /// The program's file.
+    pub fn path(&self) -> Result<PathBuf> {
         match self {
             Program::Ours => match std::env::var_os("SIMURGH_BINARY") {
                 Some(path) => Ok(path.into()),
@@ -140,8 +141,6 @@ fn oracle(name: &str) -> Result<PathBuf> {
 /// What a server has less of than others.
 #[derive(Clone, Copy, Debug)]
 enum Limit {
-    /// Open files and sockets.
-    Descriptors(u32),
     /// Bytes of each file.
     FileBytes(u64),
 }
@@ -165,14 +164,17 @@ impl Server {
         Self::start_with(program, options, None, None)
     }
 
-    /// As [`Server::start`], with no more than `descriptors` open files and sockets.
-    pub fn start_limited(program: &Program, options: &[&str], descriptors: u32) -> Result<Self> {
-        Self::start_with(program, options, Some(Limit::Descriptors(descriptors)), None)
-    }
-
     /// As [`Server::start`], with files that may not grow beyond `bytes`: a disk that is full, as far as one process can see.
     pub fn start_on_full_disk(program: &Program, options: &[&str], bytes: u64) -> Result<Self> {
         Self::start_with(program, options, Some(Limit::FileBytes(bytes)), None)
+    }
+
+    /// Lowers the limit of open files under the running server, which has already fitted `maxclients` to the old one.
+    pub fn limit_descriptors(&self, count: u32) -> Result<()> {
+        let id = self.child.as_ref().context("it does not run")?.id();
+        let done = Command::new("prlimit").args([format!("--pid={id}"), format!("--nofile={count}")]).status()?;
+        anyhow::ensure!(done.success(), "the limit could not be lowered");
+        Ok(())
     }
 
     /// The disk of [`Server::start_on_full_disk`] has room again.
@@ -264,7 +266,6 @@ impl Server {
     fn command(&self, path: &Path) -> Command {
         let script = match self.limit {
             None => return Command::new(path),
-            Some(Limit::Descriptors(count)) => format!("ulimit -n {count}; exec \"$0\" \"$@\""),
             // A write beyond it is to fail, not to end the process. The hard limit stays, so that there can be room again.
             Some(Limit::FileBytes(bytes)) => {
                 format!("trap '' XFSZ; exec prlimit --fsize={bytes}: \"$0\" \"$@\"")
@@ -382,7 +383,7 @@ impl Drop for Server {
 }
 
 /// An address nobody listens on: in `SIMURGH_PORTS` (`FIRST-LAST`) when that is set, else what the system gives.
-fn free_address() -> Result<SocketAddr> {
+pub fn free_address() -> Result<SocketAddr> {
     let Ok(range) = std::env::var("SIMURGH_PORTS") else {
         return Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?);
     };

@@ -22,18 +22,16 @@ const NEWEST: &[&str] = &["blmovem", "delex", "digest", "increx", "lmovem", "sdi
 
 /// Commands of Redis 8.2 or Valkey 9.1 that are not built, with what they wait for. A container stands for its subcommands too.
 const MISSING: &[(&str, &str)] = &[
-    ("asking", "cluster mode"),
-    ("cluster", "cluster mode"),
+    ("cluster|cancelslotmigrations", "cluster mode"),
+    ("cluster|flushslot", "cluster mode"),
+    ("cluster|getslotmigrations", "cluster mode"),
+    ("cluster|migrateslots", "cluster mode"),
+    ("cluster|syncslots", "cluster mode"),
     ("clusterscan", "cluster mode"),
-    ("failover", "replication"),
     ("migrate", "cluster mode"),
     ("psync", "replication"),
-    ("readonly", "cluster mode"),
-    ("readwrite", "cluster mode"),
     ("replconf", "replication"),
-    ("replicaof", "replication"),
     ("restore-asking", "cluster mode"),
-    ("slaveof", "replication"),
     ("sync", "replication"),
     ("vadd", "vector sets"),
     ("vcard", "vector sets"),

@@ -8,6 +8,9 @@ use std::path::{Path, PathBuf};
 
 const HOW_TO_UPDATE: &str = "UPDATE_DOCS=1 cargo test -p simurgh-tests --test compatibility";
 
+/// Commands that only answer as a single server does, and do not count as built.
+const SWITCHED_OFF: &[&str] = &["ASKING", "CLUSTER", "FAILOVER", "READONLY", "READWRITE", "REPLICAOF", "SLAVEOF"];
+
 fn tests_folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).to_owned()
 }
@@ -82,6 +85,9 @@ fn built<'a>(specs: &[&'a CommandSpec], name: &str) -> Option<&'a CommandSpec> {
 
 /// `built`, `built but for X Y`, or `not built`.
 fn state(known: &Known, group: &Group) -> String {
+    if SWITCHED_OFF.contains(&&*known.name) {
+        return "answers as a server without replicas".into();
+    }
     let Some(spec) = built(top_level(), &known.name) else { return "not built".into() };
     let none = Vec::new();
     let subcommands = group.subcommands.get(&known.name).unwrap_or(&none);
@@ -94,7 +100,7 @@ fn state(known: &Known, group: &Group) -> String {
 }
 
 fn command_tables(out: &mut String, groups: &[Group]) {
-    let count = |known: &&Known| built(top_level(), &known.name).is_some();
+    let count = |known: &&Known| built(top_level(), &known.name).is_some() && !SWITCHED_OFF.contains(&&*known.name);
     let total: usize = groups.iter().map(|group| group.commands.len()).sum();
     let have: usize = groups.iter().map(|group| group.commands.iter().filter(count).count()).sum();
     let _ = write!(
@@ -207,7 +213,8 @@ fn document() -> String {
         "# Compatibility\n\n<!-- Made from the command table and tests/compatibility/ by `{HOW_TO_UPDATE}`. -->\n\n\
          The contract is Redis 8.2.3: replies, errors and side effects are compared with it byte for byte, by the cases in\n\
          `tests/cases`, by generated streams of commands, and by its own Tcl suite. Commands that only Redis 8.10 or Valkey 9.1\n\
-         has are compared with those. A command that is not built is unknown, and says so.\n\n"
+         has are compared with those. A command that is not built is unknown, and says so; CLUSTER, ASKING, READONLY and\n\
+         READWRITE answer that cluster support is disabled.\n\n"
     );
     command_tables(&mut out, &groups(&read("compatibility/commands.txt")));
     differences(&mut out, &read("compatibility/differences.txt"));

@@ -25,8 +25,8 @@ fn c3_without_descriptors_other_clients_go_on() {
     if !is_ours_built() {
         return;
     }
-    let server =
-        Server::start_limited(&Program::Ours, &["--appendonly", "no", "--threads", "1"], 48).expect("it starts");
+    let server = server(&["--appendonly", "no", "--threads", "1"]);
+    server.limit_descriptors(48).expect("prlimit runs");
     let mut client = Client::connect(server.address).expect("it listens");
     client.ask(&["PING"]).expect("a reply");
     let storm: Vec<TcpStream> = (0..200).map(|_| stream(server.address)).collect();

@@ -11,6 +11,7 @@ const FILES: &str = "writes files; the exchange of files and the tests of snapsh
 const ENDS: &str = "ends or holds the connection or the server, and with it the stream";
 const PROSE: &str = "answers prose, which is ours";
 const MODULES: &str = "is refused, here after it was queued";
+const SWITCHED_OFF: &str = "has fixed answers without cluster mode and replicas, which the service tests compare";
 const USERS: &str = "users are not built yet";
 
 /// What no stream has, and why.
@@ -25,6 +26,13 @@ const LEFT_OUT: &[(&str, &str)] = &[
     ("quit", ENDS),
     ("debug", "looks into the server's own layout; cases have what is common"),
     ("pfselftest", "takes a second"),
+    ("asking", SWITCHED_OFF),
+    ("cluster", SWITCHED_OFF),
+    ("failover", SWITCHED_OFF),
+    ("readonly", SWITCHED_OFF),
+    ("readwrite", SWITCHED_OFF),
+    ("replicaof", SWITCHED_OFF),
+    ("slaveof", SWITCHED_OFF),
     ("acl|load", USERS),
     ("acl|save", USERS),
     ("acl|setuser", USERS),

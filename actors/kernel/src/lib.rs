@@ -11,6 +11,7 @@
 //! | [`random`] | entropy |
 //! | [`net`] | listeners and streams, TCP and Unix |
 //! | [`process`] | what the operating system knows of this process; the configuration file |
+//! | `service` | going to the background, the limit of open files, syslog |
 //! | [`signal`] | requests to end, from outside |
 //! | [`disk`] | directories, whole files, and the log's append-only file |
 //! | [`actor`] | supervised actors (ractor) |
@@ -25,6 +26,8 @@ pub mod net;
 pub mod process;
 pub mod random;
 pub mod rehearsal;
+#[cfg(not(madsim))]
+pub mod service;
 pub mod signal;
 #[cfg(madsim)]
 pub mod simulation;

@@ -3,7 +3,7 @@
 #![allow(unsafe_code)]
 
 use simurgh_system::memory::{Allocator, AllocatorFigures};
-use tikv_jemalloc_ctl::{epoch, stats};
+use tikv_jemalloc_ctl::{background_thread, epoch, stats};
 
 #[global_allocator]
 static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
@@ -15,12 +15,22 @@ pub static MALLOC_CONF: Option<&'static std::ffi::c_char> = Some(CONF.first());
 
 struct Conf(&'static std::ffi::CStr);
 
-const CONF: Conf = Conf(c"thp:always,metadata_thp:auto,narenas:2,background_thread:false");
+const CONF: Conf = Conf(c"thp:always,metadata_thp:auto,narenas:2");
 
 impl Conf {
     const fn first(&self) -> &'static std::ffi::c_char {
         // SAFETY: a C string has at least its NUL byte.
         unsafe { &*self.0.as_ptr() }
+    }
+}
+
+/// Starts jemalloc's background thread. Without it, freed pages go back to the system only during later allocations, so an idle
+/// server keeps them. It is not in [`CONF`] because it would not survive `daemonize`.
+pub fn start_background_thread() {
+    if let Err(error) = background_thread::write(true) {
+        tracing::warn!(
+            "cannot start the allocator's background thread: {error}. Use MEMORY PURGE to give freed memory back"
+        );
     }
 }
 

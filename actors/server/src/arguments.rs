@@ -15,6 +15,7 @@ use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::PathBuf;
 
+use crate::help;
 use crate::tool::Tool;
 
 use simurgh_protocol::config::{Line, Origin, VARIABLE_PREFIX};
@@ -31,8 +32,8 @@ pub enum Start {
     CheckConfig(Sources),
     /// Something done to files, without a server.
     Tool(Tool),
-    /// How to use the program.
-    Help,
+    /// How to use the program, or one subcommand.
+    Help(String),
     /// Which version it is.
     Version,
 }
@@ -63,7 +64,7 @@ pub enum ArgumentsError {
     #[error("unbalanced quotes in '{0}'")]
     Quotes(String),
     /// A tool that was asked for without what it needs.
-    #[error("usage: simurgh {0}")]
+    #[error("usage: simurgh {0}\nAdd --help for details and an example.")]
     Usage(&'static str),
 }
 
@@ -74,6 +75,12 @@ pub fn parse(
 ) -> Result<Start, ArgumentsError> {
     let words: Vec<Vec<u8>> = arguments.into_iter().skip(1).map(OsStringExt::into_vec).collect();
     match words.split_first() {
+        Some((first, rest))
+            if rest.iter().any(|word| is_help(word))
+                && let Some(text) = help::of_subcommand(first) =>
+        {
+            Ok(Start::Help(text))
+        }
         Some((first, rest)) if Tool::usage(first).is_some() => parse_tool(first, rest),
         Some((first, rest)) if first == b"check-config" => {
             let (start, sources) = parse_options(rest, ours(variables))?;
@@ -87,13 +94,7 @@ pub fn parse(
 }
 
 fn parse_tool(name: &[u8], words: &[Vec<u8>]) -> Result<Start, ArgumentsError> {
-    match words {
-        [flag] if is_help(flag) => Ok(Start::Help),
-        _ => {
-            let usage = Tool::usage(name).unwrap_or_default();
-            Tool::parse(name, words).map(Start::Tool).ok_or(ArgumentsError::Usage(usage))
-        }
-    }
+    Tool::parse(name, words).map(Start::Tool).ok_or(ArgumentsError::Usage(Tool::usage(name).unwrap_or_default()))
 }
 
 /// What a flag asks for instead of a running server.
@@ -112,7 +113,7 @@ impl Asked {
             Asked::Serve => Start::Serve(sources),
             Asked::PrintConfig => Start::PrintConfig(sources),
             Asked::CheckConfig => Start::CheckConfig(sources),
-            Asked::Help => Start::Help,
+            Asked::Help => Start::Help(help::general()),
             Asked::Version => Start::Version,
         }
     }
@@ -159,9 +160,8 @@ fn parse_options(
         sources.file = Some(OsString::from_vec(first.clone()).into());
         words = rest;
     }
-    if let [rest @ .., last] = words
-        && last == b"-"
-    {
+    let dash = [b"-".to_vec()];
+    if let Some(rest) = words.strip_suffix(&dash).or_else(|| words.strip_prefix(&dash)) {
         sources.stdin = true;
         words = rest;
     }
@@ -222,53 +222,15 @@ impl OpenOption {
     }
 }
 
+/// A path from the configuration, byte for byte.
+pub fn path_of(bytes: &[u8]) -> &std::path::Path {
+    std::ffi::OsStr::from_bytes(bytes).as_ref()
+}
+
 /// The name of a file as it is shown in messages.
 pub fn shown(path: &std::path::Path) -> String {
     String::from_utf8_lossy(path.as_os_str().as_bytes()).into_owned()
 }
-
-/// What `--help` prints.
-pub const HELP: &str = "\
-Simurgh, a server that Redis clients speak to.
-
-Usage: simurgh [FILE] [--NAME VALUE...]... [-]
-       simurgh check-config [FILE] [--NAME VALUE...]...
-       simurgh check-aof [--fix] FILE
-       simurgh check-rdb FILE
-       simurgh convert SOURCE TARGET
-       simurgh backup FOLDER TARGET
-       simurgh restore --to SECONDS|@POSITION FOLDER TARGET
-
-FILE is a redis.conf. Every directive in it may also be an option, or a variable of the environment that begins
-with SIMURGH_. Options win over variables, variables over standard input and that over the file.
-
-Examples:
-  simurgh                                          127.0.0.1:6379 and all other addresses, data in ./data
-  simurgh /etc/redis/redis.conf                    with a file
-  simurgh --port 7000 --appendfsync always         with options; --port=7000 means the same
-  simurgh redis.conf --save \"\" --maxmemory 1gb     options win over the file
-  echo 'maxmemory 128mb' | simurgh -               with lines from standard input
-  SIMURGH_MAXMEMORY_POLICY=allkeys-lru simurgh     with a variable
-
-Options:
-      --print-config   Print every value with where it came from, and end
-      --check-config   The same as check-config
-  -h, --help           Print this help
-  -v, --version        Print the version
-
-Commands:
-  check-config   List what in a configuration has no meaning here and what would stop the start
-  check-aof      Check an append-only file, or all that a manifest names; with --fix, cut off a torn end
-  check-rdb      Tell what is in an RDB file and whether it would load
-  convert        Make the folder of a log from an RDB file, or an RDB file from the folder of a log
-  backup         Copy the folder of a log, also of a server that runs, up to its last seal
-  restore        Copy the folder of a log as it was at the end of a second since 1970 (aof-timestamp-enabled yes), or
-                 when it was so many bytes long
-
-Exit codes:
-  0   The server was asked to end and kept all data; or the check found nothing that stops a start
-  1   The arguments or the configuration are wrong, or the server could not start; or the check found an error
-";
 
 #[cfg(test)]
 mod tests {
@@ -282,7 +244,7 @@ mod tests {
     fn sources(words: &[&str]) -> Sources {
         match start(words).unwrap() {
             Start::Serve(sources) | Start::PrintConfig(sources) | Start::CheckConfig(sources) => sources,
-            other @ (Start::Tool(_) | Start::Help | Start::Version) => panic!("{other:?}"),
+            other @ (Start::Tool(_) | Start::Help(_) | Start::Version) => panic!("{other:?}"),
         }
     }
 
@@ -305,7 +267,7 @@ mod tests {
         assert_eq!(options(&["--save", "--timeout", "x"]), ["save", "timeout \"x\""]);
         assert_eq!(options(&["--requirepass", "--abc", "--timeout", "x"]), ["requirepass \"--abc\"", "timeout \"x\""]);
         assert_eq!(options(&["--port", "-1"]), ["port \"-1\""]);
-        // A dash is standard input only at the end.
+        // A dash is standard input only before or after all options.
         assert_eq!(options(&["--timeout", "5", "-", "--hz", "1"]), ["timeout \"5\" \"-\"", "hz \"1\""]);
     }
 
@@ -332,10 +294,10 @@ mod tests {
     #[test]
     fn flags_ask_for_something_else() {
         for flag in ["-h", "--help"] {
-            assert_eq!(start(&[flag]), Ok(Start::Help));
-            assert_eq!(start(&[flag, "--port", "1"]), Ok(Start::Help));
+            assert_eq!(start(&[flag]), Ok(Start::Help(help::general())));
+            assert_eq!(start(&[flag, "--port", "1"]), Ok(Start::Help(help::general())));
         }
-        assert_eq!(start(&["--port", "1", "--help"]), Ok(Start::Help));
+        assert_eq!(start(&["--port", "1", "--help"]), Ok(Start::Help(help::general())));
         assert_eq!(start(&["-v"]), Ok(Start::Version));
         assert_eq!(start(&["a.conf", "--version"]), Ok(Start::Version));
         assert!(matches!(start(&["a.conf", "--port", "1", "--print-config"]), Ok(Start::PrintConfig(_))));
@@ -354,7 +316,7 @@ mod tests {
         assert_eq!(start(&["check-aof", "a.manifest"]), check(false));
         assert_eq!(start(&["check-aof", "--fix", "a.manifest"]), check(true));
         assert_eq!(start(&["check-aof", "a.manifest", "--fix"]), check(true));
-        assert_eq!(start(&["check-aof", "--help"]), Ok(Start::Help));
+        assert_eq!(start(&["check-aof", "--help"]), Ok(Start::Help(help::of_subcommand(b"check-aof").unwrap())));
         for words in
             [&["check-aof"][..], &["check-aof", "a", "b"], &["check-aof", "--fox", "a"], &["check-aof", "--fix"]]
         {

@@ -16,6 +16,10 @@ use crate::load::{WithoutMeaning, load_all};
 /// Writes the findings; whether a server would start with this configuration.
 pub fn check_config(sources: &Sources, out: &mut impl Write) -> io::Result<bool> {
     let (loaded, errors) = load_all(sources);
+    // No error, because files are often checked on another machine than the one that they are for.
+    if let Err(LineError { origin, reason, .. }) = crate::data_folder::find(&loaded.settings) {
+        writeln!(out, "warning: {origin}: a start on this machine would be refused: {reason}")?;
+    }
     for LineError { origin, text, reason } in &errors {
         writeln!(out, "error: {origin}: '{}': {reason}", String::from_utf8_lossy(text))?;
     }
@@ -60,8 +64,8 @@ mod tests {
         assert!(!good);
         assert_eq!(
             text,
-            "error: command line: 'cluster-enabled \"yes\"': cluster mode is not built yet\n\
-             error: command line: 'nope \"1\"': Bad directive or wrong number of arguments\n\
+            "error: command line: 'nope \"1\"': Bad directive or wrong number of arguments\n\
+             error: command line: 'cluster-enabled yes': cluster mode is not built yet; set it to no for a single server\n\
              configuration: 2 errors, 0 settings without effect\n"
         );
         let (good, text) = check(&["--supervised", "upstart"]);

@@ -4,10 +4,10 @@
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use simurgh_protocol::config::{Applied, Key, Line, LineError, Origin, Settings, read_lines};
+use simurgh_protocol::config::{Applied, Key, Line, LineError, Origin, Reader, Settings, read_lines};
 use simurgh_protocol::glob;
 
-use crate::arguments::{Sources, shown};
+use crate::arguments::{Sources, path_of, shown};
 
 /// How large a configuration file may be.
 const FILE_BYTES_MAX: u64 = 64 << 20;
@@ -48,20 +48,26 @@ pub fn load(sources: &Sources) -> Result<Loaded, LineError> {
 
 /// The same with every error.
 pub fn load_all(sources: &Sources) -> (Loaded, Vec<LineError>) {
-    let mut lines = Vec::new();
-    if let Some(path) = &sources.file {
-        lines.extend(read_file_lines(path));
-    }
-    if sources.stdin {
-        lines.extend(read_stdin_lines());
-    }
     let mut loading = Loading::default();
-    lines.into_iter().for_each(|line| loading.line(line));
+    let mut read_files = read_included;
+    let mut reader = Reader::new(&mut read_files);
+    let file = sources.file.as_deref().map(|path| (shown(path), read_file(path)));
+    let stdin = sources.stdin.then(|| ("standard input".to_owned(), read_stdin()));
+    for (name, text) in file.into_iter().chain(stdin) {
+        match text {
+            Ok(text) => reader.file(&name, &text),
+            Err(reason) => loading.errors.push(LineError { origin: Origin::CommandLine, text: name.into(), reason }),
+        }
+    }
+    reader.take_lines().into_iter().for_each(|line| loading.line(line));
     for (variable, value) in &sources.variables {
         let applied = loading.settings.apply_variable(variable, value);
         loading.errors.extend(applied.err());
     }
-    sources.options.iter().cloned().for_each(|line| loading.line(Ok(line)));
+    sources.options.iter().cloned().for_each(|line| reader.option(line));
+    reader.take_lines().into_iter().for_each(|line| loading.line(line));
+    loading.acl_file();
+    loading.errors.extend(loading.settings.refusals());
     loading.finish(sources.file.as_deref())
 }
 
@@ -86,6 +92,27 @@ impl Loading {
         }
     }
 
+    /// Applies the `user` lines of `aclfile`.
+    fn acl_file(&mut self) {
+        const ONLY_USERS: &str =
+            "every line of an ACL file begins with 'user'; move this one to the configuration file";
+        let name = self.settings.text(Key::AclFile);
+        if name.is_empty() {
+            return;
+        }
+        let path = path_of(&self.settings.text(Key::Dir)).join(path_of(&name));
+        let text = match read_file(&path) {
+            Ok(text) => text,
+            Err(reason) => return self.errors.push(self.settings.error_at(Key::AclFile, &reason)),
+        };
+        for line in read_lines(&shown(&path), &text, &mut |_| Err(ONLY_USERS.to_owned())) {
+            self.line(line.and_then(|line| match line.words.first() {
+                Some(name) if name == b"user" => Ok(line),
+                _ => Err(LineError { origin: line.origin, text: line.text, reason: ONLY_USERS.to_owned() }),
+            }));
+        }
+    }
+
     fn finish(self, file: Option<&Path>) -> (Loaded, Vec<LineError>) {
         let Loading { settings, errors, mut without_meaning } = self;
         let of_key = |(key, reason): (Key, &'static str)| WithoutMeaning {
@@ -99,26 +126,10 @@ impl Loading {
     }
 }
 
-fn read_file_lines(path: &Path) -> Vec<Result<Line, LineError>> {
-    let name = shown(path);
-    match read_file(path) {
-        Ok(text) => read_lines(&name, &text, &mut read_included),
-        Err(reason) => {
-            let origin = Origin::CommandLine;
-            vec![Err(LineError { origin, text: name.into_bytes(), reason })]
-        }
-    }
-}
-
-fn read_stdin_lines() -> Vec<Result<Line, LineError>> {
+fn read_stdin() -> Result<Vec<u8>, String> {
     let mut text = Vec::new();
-    match std::io::stdin().lock().take(FILE_BYTES_MAX).read_to_end(&mut text) {
-        Ok(_) => read_lines("standard input", &text, &mut read_included),
-        Err(error) => {
-            let reason = format!("can't read standard input: {error}");
-            vec![Err(LineError { origin: Origin::CommandLine, text: b"-".to_vec(), reason })]
-        }
-    }
+    let read = std::io::stdin().lock().take(FILE_BYTES_MAX).read_to_end(&mut text);
+    read.map(|_| text).map_err(|error| format!("can't read standard input: {error}"))
 }
 
 /// The files that an `include` names. Wildcards may stand in the last part of the path; no match is no error, as in Redis.

@@ -1,11 +1,17 @@
-//! The server's own log: lines for people or JSON, to standard output or a file.
+//! The server's own log: lines for people or JSON, to standard output or a file, and to syslog.
 
+use crate::arguments::path_of;
+use anyhow::anyhow;
+use simurgh_kernel::service;
 use simurgh_protocol::config::{Config, LogFormat, LogLevel};
-use std::fs::OpenOptions;
+use std::fs::{File, OpenOptions};
+use std::io::{self, Write};
+use std::path::{Path, PathBuf};
 use std::sync::{Mutex, OnceLock};
+use tracing::{Level, Metadata};
 use tracing_subscriber::Registry;
-use tracing_subscriber::filter::LevelFilter;
-use tracing_subscriber::fmt::writer::BoxMakeWriter;
+use tracing_subscriber::filter::{LevelFilter, filter_fn};
+use tracing_subscriber::fmt::writer::{BoxMakeWriter, MakeWriter};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::reload::{self, Handle};
 use tracing_subscriber::util::SubscriberInitExt;
@@ -22,19 +28,101 @@ fn filter(level: LogLevel) -> LevelFilter {
     }
 }
 
-/// Begins to log as the configuration says.
+/// The log file. It is opened for each line, so it comes back after `mv` without a signal.
+struct LogFile {
+    path: PathBuf,
+    /// The file as last opened, which serves while the path cannot be opened.
+    file: File,
+}
+
 #[expect(clippy::disallowed_methods, reason = "the log file of the process is not part of the simulated disk")]
+fn open(path: &Path) -> io::Result<File> {
+    OpenOptions::new().create(true).append(true).open(path)
+}
+
+impl LogFile {
+    fn open(path: &Path) -> anyhow::Result<Self> {
+        let path = std::path::absolute(path)?;
+        let advice = "Create its folder and let this user write there, or set logfile \"\" for standard output";
+        let file =
+            open(&path).map_err(|error| anyhow!("Can't open the log file {}: {error}. {advice}", path.display()))?;
+        Ok(Self { path, file })
+    }
+}
+
+impl Write for LogFile {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        if let Ok(file) = open(&self.path) {
+            self.file = file;
+        }
+        self.file.write(line)
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Sends lines to syslog at one level.
+#[derive(Clone, Copy)]
+struct Syslog(Level);
+
+impl MakeWriter<'_> for Syslog {
+    type Writer = Self;
+
+    fn make_writer(&self) -> Self {
+        *self
+    }
+
+    fn make_writer_for(&self, event: &Metadata<'_>) -> Self {
+        Self(*event.level())
+    }
+}
+
+impl Write for Syslog {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        service::syslog(self.0, line.trim_ascii());
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
+}
+
+/// Whether the log goes to a file or to syslog. Errors for standard error are then logged too: a daemon has no standard error.
+pub fn is_redirected(config: &Config) -> bool {
+    config.log_file.is_some() || config.syslog_ident.is_some()
+}
+
+fn log_panics() {
+    let print = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        print(panic);
+        tracing::error!("internal error, please report it: {panic}");
+    }));
+}
+
+/// Begins to log as the configuration says.
 pub fn start(config: &Config) -> anyhow::Result<()> {
     let writer = match &config.log_file {
-        Some(path) => {
-            let path = String::from_utf8_lossy(path).into_owned();
-            BoxMakeWriter::new(Mutex::new(OpenOptions::new().create(true).append(true).open(path)?))
-        }
-        None => BoxMakeWriter::new(std::io::stdout),
+        Some(path) => BoxMakeWriter::new(Mutex::new(LogFile::open(path_of(path))?)),
+        None => BoxMakeWriter::new(io::stdout),
     };
+    let syslog = config.syslog_ident.as_ref().map(|ident| {
+        service::open_syslog(ident, config.syslog_facility);
+        let bare = tracing_subscriber::fmt::layer().without_time().with_level(false).with_target(false);
+        bare.with_ansi(false).with_writer(Syslog(Level::INFO))
+    });
+    if is_redirected(config) {
+        log_panics();
+    }
     let (level, handle) = reload::Layer::new(filter(config.log_level));
     let lines = tracing_subscriber::fmt::layer().with_target(false).with_ansi(false).with_writer(writer);
-    let registry = tracing_subscriber::registry().with(level);
+    // A failed write would be reported by `eprintln!`, which panics once the terminal is closed.
+    let lines = lines.log_internal_errors(false);
+    // Spans would put the number of an actor in front of its lines.
+    let registry = tracing_subscriber::registry().with(level).with(filter_fn(|entry| !entry.is_span())).with(syslog);
     match config.log_format {
         LogFormat::Json => registry.with(lines.json()).init(),
         LogFormat::Text => registry.with(lines).init(),

@@ -7,17 +7,28 @@ mod check_config;
 mod check_rdb;
 mod convert;
 mod copy_log;
+mod data_folder;
+mod help;
 mod load;
 mod logging;
+mod open_files;
 mod other_server;
 mod print_config;
 mod serve;
+mod supervision;
 mod tool;
 
 use std::io::{self, Write};
 use std::process::ExitCode;
 
 use arguments::Start;
+
+/// Scripts take the third word, or the first number, for the version of Redis.
+const VERSION: &str = concat!(
+    "Simurgh server v=8.2.3 sha=00000000:0 malloc=jemalloc bits=64 Simurgh ",
+    env!("CARGO_PKG_VERSION"),
+    " (Redis 8.2.3)"
+);
 
 fn main() -> ExitCode {
     match run() {
@@ -33,8 +44,8 @@ fn run() -> anyhow::Result<ExitCode> {
     let start = arguments::parse(std::env::args_os(), std::env::vars_os())?;
     let mut out = io::stdout().lock();
     match start {
-        Start::Help => out.write_all(arguments::HELP.as_bytes())?,
-        Start::Version => writeln!(out, "Simurgh {} (Redis 8.2.3)", env!("CARGO_PKG_VERSION"))?,
+        Start::Help(text) => out.write_all(text.as_bytes())?,
+        Start::Version => writeln!(out, "{VERSION}")?,
         Start::PrintConfig(sources) => print_config::print_config(&load::load(&sources)?.settings, &mut out)?,
         Start::CheckConfig(sources) => {
             let starts = check_config::check_config(&sources, &mut out)?;

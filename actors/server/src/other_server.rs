@@ -17,7 +17,9 @@ pub fn check(folder: &Path, config: &Config) -> anyhow::Result<()> {
     for process in entries(Path::new("/proc")) {
         let name = fs::read_to_string(process.join("comm")).unwrap_or_default();
         let is_server = PROGRAMS.iter().any(|program| name.starts_with(program)) && name.contains("-server");
-        if !is_server || !is_same(&process.join("cwd"), folder) {
+        // This binary may itself be installed as redis-server.
+        let is_this_process = ["/proc/self", "/proc/thread-self"].iter().any(|own| is_same(&process, Path::new(own)));
+        if !is_server || is_this_process || !is_same(&process.join("cwd"), folder) {
             continue;
         }
         let other = format!("{} (process {})", name.trim_end(), process.file_name().unwrap_or_default().display());

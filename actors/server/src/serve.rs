@@ -1,22 +1,19 @@
 //! Runs the server: data folder, log, node, signals, and the banner that says what it promises.
 
-use crate::allocator;
-use crate::arguments::Sources;
+use crate::arguments::{Sources, path_of};
 use crate::load::{Loaded, load};
-use crate::logging;
-use anyhow::Context as _;
-use simurgh_kernel::core;
+use crate::supervision::{self, RuntimeFiles};
+use crate::{allocator, data_folder, logging, open_files, other_server};
+use anyhow::{Context as _, anyhow};
 use simurgh_kernel::disk::PlainDisk;
 use simurgh_kernel::signal::{Signal, Signals};
+use simurgh_kernel::{core, service};
 use simurgh_protocol::config::{AppendFsync, Config, Supervised};
 use simurgh_system::node::{Node, Options, RecoveryError, StartError};
 use std::future::poll_fn;
-use std::os::linux::net::SocketAddrExt;
-use std::os::unix::net::{SocketAddr, UnixDatagram};
-use std::path::PathBuf;
+use std::path::Path;
 use std::pin::pin;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::task::Poll;
 
 /// Serves until it is told to stop.
@@ -26,15 +23,30 @@ pub fn serve(sources: &Sources) -> anyhow::Result<()> {
     if let Some(reason) = why_not(&config) {
         anyhow::bail!("{reason}");
     }
-    let folder = data_folder(&config)?;
+    service::ignore_harmless_signals();
+    let folder = data_folder::find(&loaded.settings)?;
+    // Relative paths in the configuration start from `dir`, as in Redis.
+    std::env::set_current_dir(path_of(&config.dir)).map_err(|error| {
+        anyhow!("cannot enter the data folder {}: {error}. Check its permissions", folder.display())
+    })?;
     loaded.settings.resolve_dir(folder.as_os_str().as_encoded_bytes());
     logging::start(&config)?;
-    crate::other_server::check(&folder, &config)?;
+    other_server::check(&folder, &config)?;
+    if supervision::is_daemon(&config) {
+        service::daemonize().context("cannot go to the background; set daemonize no")?;
+    }
+    allocator::start_background_thread();
     simurgh_kernel::time::prepare();
+    banner(&config, &folder);
     for setting in &loaded.without_meaning {
         tracing::warn!("{setting}");
     }
-    core::run(run(loaded, config, folder))?
+    open_files::fit_clients(&mut loaded.settings)?;
+    core::run(run(loaded, &config, &folder)).map_err(StartError::Thread)?.inspect_err(|error| {
+        if logging::is_redirected(&config) {
+            tracing::error!("{error:#}");
+        }
+    })
 }
 
 /// What of a configuration is refused besides single settings.
@@ -43,112 +55,74 @@ pub fn why_not(config: &Config) -> Option<&'static str> {
         .then_some("supervised upstart: that service manager is not supported; use systemd, auto or no")
 }
 
-/// The data folder, made if it is not there.
-fn data_folder(config: &Config) -> anyhow::Result<PathBuf> {
-    let folder = PathBuf::from(String::from_utf8_lossy(&config.dir).into_owned());
-    std::fs::create_dir_all(&folder).with_context(|| format!("the data folder {}", folder.display()))?;
-    folder.canonicalize().with_context(|| format!("the data folder {}", folder.display()))
-}
-
-async fn run(loaded: Loaded, config: Config, folder: PathBuf) -> anyhow::Result<()> {
+async fn run(loaded: Loaded, config: &Config, folder: &Path) -> anyhow::Result<()> {
     let mut signals = Signals::catch()?;
-    banner(&config, &folder);
-    let start = Node::start(Options {
+    let options = Options {
         settings: loaded.settings,
         config_file: loaded.file.map(|file| file.to_string_lossy().into_owned()),
-        disk: Arc::new(if config.log_io_uring { PlainDisk::with_ring(&folder) } else { PlainDisk::new(&folder) }),
+        disk: Arc::new(if config.log_io_uring { PlainDisk::with_ring(folder) } else { PlainDisk::new(folder) }),
         set_log_level: Some(logging::set_level),
         allocator: Some(allocator::HOOKS),
-    });
-    let running = match unless_asked_to_end(start, &mut signals).await {
+    };
+    let mut files = RuntimeFiles::default();
+    let running = match unless(signals.next(), Node::start_with(options, || files.claim(config))).await {
         None => {
             tracing::warn!("Received shutdown signal during loading, exiting now.");
             return Ok(());
         }
         // SHUTDOWN.
         Some(Err(StartError::Recovery(RecoveryError::Stopped))) => return Ok(()),
-        Some(started) => started?,
+        Some(started) => started.with_context(|| format!("cannot start in {}", folder.display()))?,
     };
     tracing::info!("Ready to accept connections");
-    let _pid_file = PidFile::write(&config)?;
-    tell_supervisor(&config, "READY=1");
-    core::spawn(stop_on_signals(running.node.clone(), signals));
-    anyhow::ensure!(running.until_shutdown().await, "the latest writes are missing from the append-only file");
+    supervision::notify(config, "STATUS=Ready to accept connections\nREADY=1\n");
+    let insisted = stop_on_signals(running.node.clone(), signals);
+    let is_kept = unless(insisted, running.until_shutdown()).await;
+    supervision::notify(config, "STOPPING=1\n");
+    let is_kept = is_kept.context("You insist... exiting now. Writes that were not on the disk yet are lost")?;
+    anyhow::ensure!(is_kept, "the latest writes could not be saved in {}; the log has the cause", folder.display());
     Ok(())
 }
 
-/// Stops the node at a signal. As in Redis, a SIGINT during a stop ends the process at once.
+/// Begins an orderly stop on SIGTERM or SIGINT. Returns on a SIGINT that arrives while a stop is under way.
 async fn stop_on_signals(node: Arc<Node>, mut signals: Signals) {
-    let is_stopping = Arc::new(AtomicBool::new(false));
     loop {
         let signal = signals.next().await;
-        if !is_stopping.swap(true, Ordering::Relaxed) && !node.shutdown.is_asked() {
-            let (node, is_stopping) = (node.clone(), is_stopping.clone());
-            core::spawn(async move { is_stopping.store(node.stop_on_signal().await, Ordering::Relaxed) });
-        } else if signal == Signal::Interrupt {
-            tracing::warn!("SIGINT during the shutdown: exiting now. What is not on the disk yet is lost");
-            std::process::exit(1);
+        if signal == Signal::Interrupt && node.shutdown.is_asked() {
+            return;
+        }
+        let name = if signal == Signal::Interrupt { "SIGINT" } else { "SIGTERM" };
+        tracing::warn!("Received {name} scheduling shutdown...");
+        let mut interrupt = pin!(async { while signals.next().await != Signal::Interrupt {} });
+        match unless(interrupt.as_mut(), async { node.shutdown.is_asked() || node.stop_on(signal).await }).await {
+            None => return,
+            Some(true) => return interrupt.await,
+            // The data could not be saved, so the server goes on.
+            Some(false) => {}
         }
     }
 }
 
-/// Waits for `start`, unless a signal asks the process to end before that. What is dropped then has told nobody anything.
-async fn unless_asked_to_end<F: Future>(start: F, signals: &mut Signals) -> Option<F::Output> {
-    let (mut start, mut asked) = (pin!(start), pin!(signals.next()));
-    poll_fn(|cx| match asked.as_mut().poll(cx) {
+/// The result of `work`, or `None` if `interruption` comes first.
+async fn unless<F: Future>(interruption: impl Future, work: F) -> Option<F::Output> {
+    let (mut interruption, mut work) = (pin!(interruption), pin!(work));
+    poll_fn(|cx| match interruption.as_mut().poll(cx) {
         Poll::Ready(_) => Poll::Ready(None),
-        Poll::Pending => start.as_mut().poll(cx).map(Some),
+        Poll::Pending => work.as_mut().poll(cx).map(Some),
     })
     .await
 }
 
-/// The file that holds the number of the process while it runs.
-struct PidFile(Option<PathBuf>);
-
-impl PidFile {
-    #[expect(clippy::disallowed_methods, reason = "the file belongs to the process, not to the simulated disk")]
-    fn write(config: &Config) -> anyhow::Result<Self> {
-        let path = config.pid_file.as_ref().map(|path| PathBuf::from(String::from_utf8_lossy(path).into_owned()));
-        if let Some(path) = &path {
-            let number = format!("{}\n", std::process::id());
-            std::fs::write(path, number).with_context(|| format!("the pidfile {}", path.display()))?;
-        }
-        Ok(Self(path))
-    }
-}
-
-impl Drop for PidFile {
-    #[expect(clippy::disallowed_methods, reason = "the file belongs to the process, not to the simulated disk")]
-    fn drop(&mut self) {
-        if let Some(path) = &self.0 {
-            let _ = std::fs::remove_file(path);
-        }
-    }
-}
-
-/// Tells systemd a state, if it is the one that wants to know: a datagram to the socket that it names.
-fn tell_supervisor(config: &Config, state: &str) {
-    let Some(path) = std::env::var_os("NOTIFY_SOCKET") else { return };
-    let is_wanted = matches!(config.supervised, Supervised::Systemd | Supervised::Auto);
-    let Some(path) = path.to_str().filter(|_| is_wanted) else { return };
-    // A name that begins with `@` is in the abstract namespace.
-    let address = match path.strip_prefix('@') {
-        Some(name) => SocketAddr::from_abstract_name(name),
-        None => SocketAddr::from_pathname(path),
-    };
-    let sent = address.and_then(|address| UnixDatagram::unbound()?.send_to_addr(state.as_bytes(), &address));
-    if let Err(error) = sent {
-        tracing::warn!(%error, "the service manager could not be told: {state}");
-    }
-}
-
 /// What a person should know at the start: where the data is, and what a reply promises.
-fn banner(config: &Config, folder: &std::path::Path) {
+fn banner(config: &Config, folder: &Path) {
     let promise = match (config.append_only, config.append_fsync) {
-        (false, _) => "no log: a restart begins with the last snapshot",
+        (false, _) if config.save_points.is_empty() => {
+            "appendonly no and no save points: only SAVE and BGSAVE keep data"
+        }
+        (false, _) => "appendonly no: a crash loses the writes since the last snapshot",
         (true, AppendFsync::Always) => "appendfsync always: what is acknowledged survives power loss",
         (true, AppendFsync::Write) => "appendfsync write: what is acknowledged survives kill -9",
-        (true, AppendFsync::EverySecond) => "appendfsync everysec: at most about a second is at risk",
+        (true, AppendFsync::EverySecond) => "appendfsync everysec: a power loss costs at most about a second of writes",
         (true, AppendFsync::No) => "appendfsync no: what the kernel has not written yet is at risk",
     };
     tracing::info!("Simurgh {}, port {}, process {}", env!("CARGO_PKG_VERSION"), config.port, std::process::id());

@@ -28,6 +28,13 @@ impl Listening {
     pub fn begin(&self, listeners: Vec<Arc<Listener>>, supervisor: ActorRef<SupervisorMessage>) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Sockets { listeners, supervisor });
     }
+
+    /// DEBUG STOP-SUPERVISOR.
+    pub fn stop_supervisor(&self) {
+        if let Some(sockets) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner) {
+            sockets.supervisor.stop(None);
+        }
+    }
 }
 
 impl Node {
@@ -67,7 +74,7 @@ fn again(ended: &[Arc<Listener>], backlog: u32) -> Vec<Listener> {
     let bind = |listener: &Arc<Listener>| match Listener::bind_tcp(address_of(listener)?, backlog) {
         Ok(listener) => Some(listener),
         Err(error) => {
-            tracing::error!(%error, "an address that was listened on could not be bound again");
+            tracing::error!(%error, "cannot listen on an earlier address again; set bind and port with CONFIG SET, or restart");
             None
         }
     };
@@ -94,7 +101,10 @@ pub(crate) fn bind(config: &Config) -> Result<Vec<Listener>, StartError> {
     if let Some(path) = &config.unix_socket {
         let path = String::from_utf8_lossy(path).into_owned();
         let listener = Listener::bind_unix(&path, config.unix_socket_mode, config.tcp_backlog);
-        listeners.push(listener.map_err(|error| StartError::Bind { address: path, error })?);
+        listeners.push(listener.map_err(|error| StartError::UnixSocket { path, error })?);
+    }
+    if listeners.is_empty() {
+        return Err(StartError::NoAddress);
     }
     Ok(listeners)
 }
@@ -104,19 +114,37 @@ fn bind_all<'a>(wanted: impl Iterator<Item = &'a Wanted>, backlog: u32) -> Resul
     for Wanted { address, is_optional } in wanted {
         match Listener::bind_tcp(*address, backlog) {
             Ok(listener) => listeners.push(listener),
-            Err(_) if *is_optional => {}
+            Err(error)
+                if lacks_protocol(&error) || (*is_optional && error.kind() == io::ErrorKind::AddrNotAvailable) =>
+            {
+                tracing::info!("not listening on {address}, which this machine does not have: {error}");
+            }
             Err(error) => return Err(StartError::Bind { address: address.to_string(), error }),
         }
     }
     Ok(listeners)
 }
 
+/// ENOPROTOOPT, EPROTONOSUPPORT, ESOCKTNOSUPPORT, EPFNOSUPPORT, EAFNOSUPPORT: a kernel without IPv6, for example.
+fn lacks_protocol(error: &io::Error) -> bool {
+    matches!(error.raw_os_error(), Some(92 | 93 | 94 | 96 | 97))
+}
+
+/// The next step for an operator whose address could not be bound.
+pub(crate) fn advice(error: &io::Error) -> &'static str {
+    if error.kind() == io::ErrorKind::AddrInUse {
+        "Stop the server that uses this port, or set another port"
+    } else if error.kind() == io::ErrorKind::PermissionDenied {
+        "Set a port from 1024 on, or grant CAP_NET_BIND_SERVICE"
+    } else {
+        "Correct the address in bind, or put - before it if it may be missing"
+    }
+}
+
 /// The addresses that `bind` and `port` name.
 fn addresses(config: &Config) -> Result<Vec<Wanted>, StartError> {
     let mut addresses = Vec::new();
-    let any = ["*".to_owned(), "-::*".to_owned()];
-    let names = if config.bind.is_empty() { &any[..] } else { &config.bind[..] };
-    for name in names.iter().filter(|_| config.port != 0) {
+    for name in config.bind.iter().filter(|_| config.port != 0) {
         let (is_optional, host) = name.strip_prefix('-').map_or((false, name.as_str()), |host| (true, host));
         match resolve(host, config.port) {
             Ok(address) => addresses.push(Wanted { address, is_optional }),
@@ -135,6 +163,10 @@ fn resolve(host: &str, port: u16) -> io::Result<SocketAddr> {
     };
     match host.parse::<std::net::IpAddr>() {
         Ok(ip) => Ok(SocketAddr::new(ip, port)),
-        Err(_) => (host, port).to_socket_addrs()?.next().ok_or(io::ErrorKind::AddrNotAvailable.into()),
+        // Redis binds a name such as `localhost` by IPv4.
+        Err(_) => (host, port)
+            .to_socket_addrs()?
+            .min_by_key(SocketAddr::is_ipv6)
+            .ok_or(io::ErrorKind::AddrNotAvailable.into()),
     }
 }

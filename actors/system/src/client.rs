@@ -262,7 +262,11 @@ impl Client {
     pub(crate) fn parse(&mut self) {
         self.refresh();
         let limits = self.limits();
-        self.incoming.parse(&self.node.layout, limits);
+        if self.node.renames.is_empty() {
+            self.incoming.parse(&self.node.layout, limits);
+        } else {
+            self.incoming.parse_renamed(&self.node.layout, limits, &self.node.renames);
+        }
         self.node.scripting.widen(&mut self.incoming, &self.node.layout);
     }
 

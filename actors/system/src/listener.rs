@@ -3,19 +3,25 @@
 //! An error of `accept` never stops the others (CVE-2025-48367): a connection that was gone before it was accepted is skipped,
 //! and when the process is out of descriptors the listener waits a little and goes on.
 
+use crate::clients::ClientShared;
 use crate::connection::serve;
 use crate::node::Node;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::Core;
-use simurgh_kernel::net::{Incoming, Listener, PeerAddress, Stream, WriteExt};
+use simurgh_kernel::net::{Incoming, Listener, PeerAddress, WriteExt};
 use simurgh_kernel::time;
 use std::io;
 use std::ops::ControlFlow;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// How long to wait when no descriptor or memory is left.
 const EXHAUSTED_PAUSE: Duration = Duration::from_millis(50);
+/// Requests wait for data files of up to this size to load, instead of getting `-LOADING`.
+const SMALL_DATA_BYTES: u64 = 32 << 20;
+/// How long they wait at most.
+const LOADING_WAIT_NS: u64 = 5_000_000_000;
 
 /// The listener; each message is one turn: accept a connection, deal it out.
 pub(crate) struct ListenerActor;
@@ -65,20 +71,35 @@ impl State {
     /// Deals the next connection out; breaks off where the socket has been stopped.
     async fn accept(&mut self) -> ControlFlow<()> {
         match self.listener.accept().await {
-            Ok((incoming, address)) => {
-                let index = self.next % self.cores.len();
-                self.next = self.next.wrapping_add(1);
-                let node = self.node.clone();
-                self.cores[index].spawn(async move { welcome(node, incoming, address, index).await });
-            }
+            Ok((incoming, address)) => self.admit(incoming, address).await,
             Err(error) if error.kind() == io::ErrorKind::InvalidInput => return ControlFlow::Break(()),
             Err(error) if is_exhausted(&error) => {
-                tracing::warn!(%error, "cannot accept connections for now");
+                tracing::warn!(%error, "cannot accept connections for now; raise the limit of open files or lower maxclients");
                 time::sleep(EXHAUSTED_PAUSE).await;
             }
             Err(error) => tracing::debug!(%error, "a connection was gone before it was accepted"),
         }
         ControlFlow::Continue(())
+    }
+
+    /// Hands a connection to the next core, or closes it before another is accepted. A burst of refused connections therefore
+    /// takes one descriptor, and leaves those that are reserved for snapshots.
+    async fn admit(&mut self, incoming: Incoming, address: PeerAddress) {
+        let node = &self.node;
+        let live = node.configuration.current();
+        if live.config.protected_mode && live.config.require_pass.is_none() && !address.remote.is_local() {
+            return turn_away(node, incoming, PROTECTED).await;
+        }
+        let core = self.next % self.cores.len();
+        match node.clients.add(address, core, time::wall_ms(), live.config.max_clients as usize) {
+            // Looked at after the client can be seen: one that the shutdown did not see to kill sees the shutdown.
+            Some(shared) if node.shutdown.is_asked() => node.clients.remove(shared.id),
+            Some(shared) => {
+                self.next = self.next.wrapping_add(1);
+                self.cores[core].spawn(welcome(node.clone(), shared, incoming));
+            }
+            None => turn_away(node, incoming, b"-ERR max number of clients reached\r\n").await,
+        }
     }
 }
 
@@ -87,34 +108,33 @@ fn is_exhausted(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(24 | 23 | 105 | 12))
 }
 
-/// Takes a connection up on its core, or turns it away with the reason.
-async fn welcome(node: Arc<Node>, incoming: Incoming, address: PeerAddress, core: usize) {
-    let Ok(mut stream) = incoming.open() else { return };
-    let live = node.configuration.current();
+/// Serves a connection on its core.
+async fn welcome(node: Arc<Node>, shared: Arc<ClientShared>, incoming: Incoming) {
+    let Ok(stream) = incoming.open() else { return node.clients.remove(shared.id) };
     let _ = stream.set_nodelay(true);
-    let _ = stream.set_keepalive(live.config.tcp_keepalive_seconds);
-    let is_open = live.config.protected_mode && live.config.require_pass.is_none() && !address.remote.is_local();
-    if is_open {
-        return turn_away(&node, &mut stream, PROTECTED).await;
+    let _ = stream.set_keepalive(node.configuration.current().config.tcp_keepalive_seconds);
+    node.stats.total_connections_received.add(1);
+    let deadline_ns = time::monotonic_ns() + LOADING_WAIT_NS;
+    while is_loading_briefly(&node) && time::monotonic_ns() < deadline_ns {
+        time::sleep(Duration::from_millis(1)).await;
     }
-    let limit = live.config.max_clients as usize;
-    match node.clients.add(address, core, time::wall_ms(), limit) {
-        // Looked at after the client can be seen: one that the shutdown did not see to kill sees the shutdown.
-        Some(shared) if node.shutdown.is_asked() => node.clients.remove(shared.id),
-        Some(shared) => {
-            node.stats.total_connections_received.add(1);
-            serve(node, shared, stream).await;
-        }
-        None => turn_away(&node, &mut stream, b"-ERR max number of clients reached\r\n").await,
-    }
+    serve(node, shared, stream).await;
+}
+
+/// Whether data is loading and will be there in a moment. Test suites use a server as soon as its port is open.
+fn is_loading_briefly(node: &Node) -> bool {
+    node.loading.is_loading.load(Ordering::Acquire)
+        && node.loading.total_bytes.load(Ordering::Relaxed) <= SMALL_DATA_BYTES
+        && node.configuration.current().config.key_load_delay == 0
 }
 
 const PROTECTED: &[u8] = b"-DENIED This server is in protected mode: it has no password, so it answers clients of this \
 machine alone. Set a password (requirepass), bind it to addresses that are safe and switch protected-mode off, or connect \
 over the loopback interface.\r\n";
 
-async fn turn_away(node: &Node, stream: &mut Stream, reason: &[u8]) {
+async fn turn_away(node: &Node, incoming: Incoming, reason: &[u8]) {
     node.stats.rejected_connections.add(1);
+    let Ok(mut stream) = incoming.open() else { return };
     let _ = stream.write_all(reason).await;
     let _ = stream.flush().await;
 }

@@ -26,17 +26,16 @@ use crate::replication::{Replication, fresh_id};
 pub use crate::running::{Running, Shutdown};
 use crate::samples::Samples;
 use crate::stats::Stats;
-use crate::supervisor::{Children, Supervisor};
+use crate::supervisor::supervise;
 use crate::tracking::Tracking;
 use simurgh_kernel::actor::{Actor, ActorCell};
 use simurgh_kernel::core::{self, Core, Turns, TurnsSoFar, abort_on_panic};
 use simurgh_kernel::disk::{DirectoryLock, Disk};
 use simurgh_kernel::mailbox::Mailboxes;
-use simurgh_kernel::net::Listener;
-use simurgh_kernel::sync::{Notify, oneshot};
+use simurgh_kernel::sync::Notify;
 use simurgh_kernel::{random, time};
 use simurgh_protocol::CommandError;
-use simurgh_protocol::command::{Command, CommandFlags};
+use simurgh_protocol::command::{Command, CommandFlags, Renames};
 use simurgh_protocol::config::{AppendFsync, Config, LogLevel, Settings};
 use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::seal::Sealer;
@@ -76,6 +75,8 @@ pub struct Node {
     pub seed: u64,
     /// The configuration.
     pub configuration: Configuration,
+    /// `rename-command`, which is fixed at the start.
+    pub renames: Renames,
     /// Held by who changes the configuration or writes its file, so that one happens after the other.
     pub setting: Mutex<()>,
     /// Where CONFIG REWRITE writes.
@@ -159,26 +160,39 @@ impl std::fmt::Debug for Node {
 #[derive(Debug, thiserror::Error)]
 #[expect(missing_docs, reason = "each variant is its text")]
 pub enum StartError {
-    #[error("the data folder is in use by another server")]
+    #[error("the data folder is in use by another server; stop that one, or set another dir")]
     Locked,
-    #[error("data folder: {0}")]
+    #[error("cannot lock the data folder: {0}. Check its owner and permissions")]
     Disk(io::Error),
-    #[error("thread: {0}")]
+    #[error(
+        "cannot start a thread: {0}. Raise the limits of open files and processes (ulimit -n, -u), or lower threads"
+    )]
     Thread(io::Error),
-    #[error("actor: {0}")]
+    #[error("internal error, please report it: the listeners did not start: {0}")]
     Actor(String),
-    #[error("Could not create server TCP listening socket {address}: {error}")]
+    #[error("Could not create server TCP listening socket {address}: {error}. {}", crate::bind::advice(.error))]
     Bind { address: String, error: io::Error },
+    #[error(
+        "Failed opening Unix socket {path}: {error}. Set unixsocket to an unused name in a folder that this user may write"
+    )]
+    UnixSocket { path: String, error: io::Error },
+    #[error("Configured to not listen anywhere; set port and bind, or unixsocket")]
+    NoAddress,
     #[error(transparent)]
     Recovery(#[from] RecoveryError),
 }
 
 impl Node {
-    /// Starts a node: it answers clients at once, with LOADING until its data is there.
+    /// Starts a node: clients wait while little data loads, and get LOADING while much does.
     ///
     /// # Errors
     /// [`StartError`].
     pub async fn start(options: Options) -> Result<Running, StartError> {
+        Self::start_with(options, || ()).await
+    }
+
+    /// As [`Node::start`]; `on_listening` runs when the folder is locked and the sockets are bound, before data is loaded.
+    pub async fn start_with(options: Options, on_listening: impl FnOnce()) -> Result<Running, StartError> {
         let lock = lock_folder(options.disk.as_ref()).await?;
         let config = options.settings.config();
         let core_count = if config.threads == 0 { core::available_cores() } else { config.threads as usize };
@@ -195,6 +209,7 @@ impl Node {
         // Nobody has set it before.
         let _ = node.turns.set(cores.iter().chain([&listeners]).map(Core::turns).collect());
         let supervisor = supervise(&node, bind(&config)?, &cores, &listeners).await?;
+        on_listening();
         node.persistence.state().last_save_s = node.started_ms / 1000;
         let (log_core, writing) = Self::load(&node, &config, supervisor.clone()).await?;
         for core in cores.iter() {
@@ -227,6 +242,7 @@ impl Node {
             run_id: fresh_id().as_str().to_owned(),
             started_ms: time::wall_ms(),
             seed,
+            renames: options.settings.renames().clone(),
             configuration: Configuration::new(options.settings),
             setting: Mutex::new(()),
             config_file: options.config_file,
@@ -434,29 +450,6 @@ pub(crate) fn mode_of(config: &Config) -> Mode {
         AppendFsync::Write => Mode::Write,
         AppendFsync::EverySecond => Mode::EverySecond,
         AppendFsync::No => Mode::No,
-    }
-}
-
-/// Starts the supervisor, and with it listeners and timers, on a core of their own.
-async fn supervise(
-    node: &Arc<Node>,
-    listeners: Vec<Listener>,
-    cores: &Arc<Vec<Core>>,
-    core: &Core,
-) -> Result<ActorCell, StartError> {
-    let listeners: Vec<_> = listeners.into_iter().map(Arc::new).collect();
-    let children = Children { node: node.clone(), listeners: listeners.clone(), cores: cores.clone() };
-    let (answer, started) = oneshot::channel();
-    core.spawn(async move {
-        let _ = answer.send(Actor::spawn(None, Supervisor, children).await.map(|(actor, _)| actor));
-    });
-    match started.await {
-        Ok(Ok(supervisor)) => {
-            node.listening.begin(listeners, supervisor.clone());
-            Ok(supervisor.get_cell())
-        }
-        Ok(Err(error)) => Err(StartError::Actor(error.to_string())),
-        Err(_) => Err(StartError::Actor("its core ended".into())),
     }
 }
 

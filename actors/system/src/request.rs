@@ -419,5 +419,6 @@ fn shards_of_range(range: KeyRange, args: &Args<'_>, layout: &Layout, note: &mut
     if shards == 0 { 1 } else { shards }
 }
 
+mod renamed;
 #[cfg(test)]
 mod tests;

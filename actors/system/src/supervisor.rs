@@ -5,16 +5,18 @@
 //! | listener | it is started again on the same socket; one whose socket was stopped ends |
 //! | cron | it is started again |
 //! | log writer, snapshotter | the node stops: recovery goes by what is on the disk |
+//! | the supervisor itself | the node stops, because the children end with it |
 //!
 //! Connections and shards are not its children: they have the kernel's lean mailboxes, and their rules stand in `connection.rs`
 //! (a panic closes that connection) and `shard.rs` (a panic stops the node).
 
 use crate::cron::Cron;
 use crate::listener::ListenerActor;
-use crate::node::Node;
+use crate::node::{Node, StartError};
 use simurgh_kernel::actor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
 use simurgh_kernel::core::{self, Core};
 use simurgh_kernel::net::Listener;
+use simurgh_kernel::sync::oneshot;
 use std::sync::Arc;
 
 /// What a supervisor starts with.
@@ -46,7 +48,46 @@ pub(crate) struct State {
     children: Vec<(ActorId, Child)>,
 }
 
+/// Starts the supervisor, and with it listeners and timers, on `core`.
+pub(crate) async fn supervise(
+    node: &Arc<Node>,
+    listeners: Vec<Listener>,
+    cores: &Arc<Vec<Core>>,
+    core: &Core,
+) -> Result<ActorCell, StartError> {
+    let listeners: Vec<_> = listeners.into_iter().map(Arc::new).collect();
+    let children = Children { node: node.clone(), listeners: listeners.clone(), cores: cores.clone() };
+    let (answer, started) = oneshot::channel();
+    core.spawn(async move {
+        match Actor::spawn(None, Supervisor, children).await {
+            Ok((supervisor, task)) => {
+                let _ = answer.send(Ok(supervisor));
+                // An orderly stop drops this task with its core, before the wait ends.
+                let _ = task.await;
+                stop_node("the supervisor of the background tasks has ended");
+            }
+            Err(error) => drop(answer.send(Err(error.to_string()))),
+        }
+    });
+    let supervisor = started.await.unwrap_or_else(|_| Err("their thread ended".into())).map_err(StartError::Actor)?;
+    node.listening.begin(listeners, supervisor.clone());
+    Ok(supervisor.get_cell())
+}
+
+fn stop_node(cause: &str) -> ! {
+    tracing::error!(
+        "internal error, please report it: {cause}. The server stops because it can no longer save writes; \
+         start it again to load what is on the disk"
+    );
+    core::abort_node()
+}
+
 impl State {
+    fn remove(&mut self, actor: &ActorCell) -> Option<Child> {
+        let index = self.children.iter().position(|(id, _)| *id == actor.get_id())?;
+        Some(self.children.swap_remove(index).1)
+    }
+
     async fn start(&mut self, child: Child, supervisor: ActorCell) -> Result<(), ActorProcessingErr> {
         let node = self.node.clone();
         let (actor, _) = match &child {
@@ -98,17 +139,18 @@ impl Actor for Supervisor {
         event: SupervisionEvent,
         state: &mut State,
     ) -> Result<(), ActorProcessingErr> {
-        if let SupervisionEvent::ActorTerminated(actor, ..) = &event {
-            state.children.retain(|(id, _)| *id != actor.get_id());
+        if let SupervisionEvent::ActorTerminated(actor, ..) = &event
+            && state.remove(actor).is_none()
+            && !state.node.shutdown.is_asked()
+        {
+            stop_node("the writer of the append-only file or of snapshots has ended");
         }
         let SupervisionEvent::ActorFailed(actor, error) = event else { return Ok(()) };
-        let failed = state.children.iter().position(|(id, _)| *id == actor.get_id());
-        let Some(index) = failed else {
-            tracing::error!(%error, "an actor that keeps the data failed; the server stops");
-            core::abort_node();
+        let Some(child) = state.remove(&actor) else {
+            stop_node(&format!("the writer of the append-only file or of snapshots has failed: {error}"));
         };
-        let (_, child) = state.children.swap_remove(index);
-        tracing::error!(%error, "an actor failed and is started again");
+        let name = if matches!(child, Child::Cron) { "the timer" } else { "a listener" };
+        tracing::error!("internal error, please report it: {name} has failed and is started again: {error}");
         state.start(child, myself.get_cell()).await
     }
 }

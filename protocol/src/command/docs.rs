@@ -1,15 +1,15 @@
 //! `COMMAND DOCS`: what people and tools read about commands.
 
+use super::renames::Renames;
 use super::spec::{Argument, CommandSpec};
-use super::table::{lookup_full_name, top_level};
 use crate::resp::{Args, Reply};
 
 /// `COMMAND DOCS [name ...]`: all commands, or those of the names that exist.
-pub fn docs(args: &Args<'_>, reply: &mut Reply) {
+pub fn docs(renames: &Renames, args: &Args<'_>, reply: &mut Reply) {
     if args.len() == 2 {
-        return commands(top_level().iter().copied(), reply);
+        return commands(renames.enabled(), reply);
     }
-    commands(args.from(2).filter_map(lookup_full_name), reply);
+    commands(args.from(2).filter_map(|name| renames.lookup_full_name(name)), reply);
 }
 
 fn commands(specs: impl Iterator<Item = &'static CommandSpec> + Clone, reply: &mut Reply) {

@@ -23,7 +23,7 @@ pub enum TableError {
 impl TableError {
     /// No command has the request's name.
     #[cold]
-    pub(super) fn unknown_command(args: &Args<'_>) -> Self {
+    pub fn unknown_command(args: &Args<'_>) -> Self {
         let mut shown = Vec::new();
         for argument in args.from(1) {
             if shown.len() >= SHOWN_MAX {

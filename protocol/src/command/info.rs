@@ -1,28 +1,28 @@
 //! `COMMAND`, `COMMAND INFO` and `COMMAND COUNT`: how clients learn arity, flags and keys.
 
+use super::renames::Renames;
 use super::spec::{BeginSearch, CommandSpec, FindKeys, KeySpec};
-use super::table::{lookup_full_name, top_level};
 use crate::resp::{Args, Reply};
 
 /// `COMMAND`: every command.
-pub fn all(reply: &mut Reply) {
-    reply.array(top_level().len());
-    top_level().iter().for_each(|spec| command(spec, reply));
+pub fn all(renames: &Renames, reply: &mut Reply) {
+    reply.array(renames.enabled().count());
+    renames.enabled().for_each(|spec| command(spec, reply));
 }
 
 /// `COMMAND COUNT`.
-pub fn count(reply: &mut Reply) {
-    reply.count(top_level().len());
+pub fn count(renames: &Renames, reply: &mut Reply) {
+    reply.count(renames.enabled().count());
 }
 
 /// `COMMAND INFO [name ...]`: the named ones in the order asked for, null for an unknown name.
-pub fn info(args: &Args<'_>, reply: &mut Reply) {
+pub fn info(renames: &Renames, args: &Args<'_>, reply: &mut Reply) {
     if args.len() == 2 {
-        return all(reply);
+        return all(renames, reply);
     }
     reply.array(args.len() - 2);
     for name in args.from(2) {
-        match lookup_full_name(name) {
+        match renames.lookup_full_name(name) {
             Some(spec) => command(spec, reply),
             None => reply.null(),
         }

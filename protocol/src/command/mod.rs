@@ -13,12 +13,14 @@ mod help;
 mod info;
 mod keys;
 mod list;
+mod renames;
 mod spec;
 mod table;
 
 pub use error::{TableError, check_arity};
 pub use flags::{Categories, CommandFlags, KeyFlags};
 pub use keys::{InvalidKeys, KeyPosition, each_key, keys};
+pub use renames::{Naming, Renames, with_name};
 pub use spec::{Argument, BeginSearch, CommandDocs, CommandSpec, FindKeys, KeyRange, KeySpec, Shards};
 pub use table::{
     Command, ConnectionCommand, DataCommand, Lookup, ServerCommand, lookup, lookup_full_name, resolve, top_level,

@@ -30,14 +30,14 @@ fn answer(line: &str) -> String {
     let mut reply = Reply::new(Protocol::Resp3);
     let done = request(&words, |args| match words[1] {
         b"INFO" => {
-            replies::info(args, &mut reply);
+            replies::info(&super::Renames::default(), args, &mut reply);
             Ok(())
         }
-        b"LIST" => replies::list(args, &mut reply),
-        b"GETKEYS" => replies::getkeys(args, &mut reply),
-        b"GETKEYSANDFLAGS" => replies::getkeysandflags(args, &mut reply),
+        b"LIST" => replies::list(&super::Renames::default(), args, &mut reply),
+        b"GETKEYS" => replies::getkeys(&super::Renames::default(), args, &mut reply),
+        b"GETKEYSANDFLAGS" => replies::getkeysandflags(&super::Renames::default(), args, &mut reply),
         _ => {
-            replies::docs(args, &mut reply);
+            replies::docs(&super::Renames::default(), args, &mut reply);
             Ok(())
         }
     });

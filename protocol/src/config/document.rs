@@ -19,12 +19,26 @@ A value comes from, the later ones winning:
 
 `simurgh --print-config` shows every value and where it came from. `simurgh check-config redis.conf` lists what would
 stop the start (exit code 1) and what has no effect. Sizes take units: `1k` is 1000 bytes and `1kb` is 1024. An unknown
-directive stops the start. Defaults are those of Redis 8.2, but for three: `appendonly` is `yes`, `dir` is `./data` and
-`save` is empty.
+directive stops the start. Defaults are those of Redis 8.2, except that `appendonly` and `aof-timestamp-enabled` are `yes`.
+Files may have Windows line ends and a byte order mark, and may be UTF-16.
+
+A relative `dir` starts from the working folder. Without a `dir`, data that Simurgh 0.1.0 left in `./data` is used; if `./`
+holds data too, the start is refused until `dir` chooses one.
 
 A name marked with \u{2020} is set at the start only; one marked with \u{2021} can be changed by `CONFIG SET` as far as
 `enable-protected-configs` permits.
 ";
+
+const OTHER_LINES: &str = r#"
+These lines are no keys, so `CONFIG GET` does not show them. Each may also be an option, as `--include FILE`.
+
+| line | |
+| --- | --- |
+| `include FILE` | Reads other files in its place; the last part of the path may have wildcards. A relative path is looked for in the `dir` set so far, then in the working folder. |
+| `rename-command NAME NEW` | Clients and scripts reach the command as `NEW` only; `""` disables it. The append-only file is written with original names, and loads with either. |
+| `user default on >PASSWORD ~* &* +@all` | Replaces `requirepass`, as in Redis; also with `#SHA256`, several passwords or `nopass`. Other users and fewer rights are refused. |
+| `loadmodule PATH` | The four modules that packages of Redis 8 load by default (`redisbloom.so`, `redisearch.so`, `redistimeseries.so`, `rejson.so`) are skipped with a warning. Others are refused. |
+"#;
 
 /// The whole page.
 fn document() -> String {
@@ -39,9 +53,9 @@ fn document() -> String {
             row.summary.trim()
         ));
     }
+    page.push_str(OTHER_LINES);
     page.push_str(
-        "\n`include FILE` reads other files in its place; the last part of the path may have wildcards.\n\n\
-         ## What is refused\n\nAnother value than the default stops the start, because to ignore it would break what it asks for.\n\n\
+        "\n## What is refused\n\nThe start is refused if the value in force at the end is not the default.\n\n\
          | directive | default | why |\n| --- | --- | --- |\n",
     );
     for row in TABLE {

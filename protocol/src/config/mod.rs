@@ -13,6 +13,7 @@
 
 #[cfg(test)]
 mod document;
+mod encoding;
 mod events;
 mod memory;
 mod packing;
@@ -22,6 +23,7 @@ mod row;
 mod settings;
 mod table;
 mod typed;
+mod user;
 mod value;
 
 #[cfg(test)]
@@ -29,10 +31,13 @@ mod tests;
 
 pub use memory::memory_of;
 pub use packing::Packing;
-pub use redis_conf::{Applied, INCLUDE_DEPTH_MAX, LINES_MAX, Line, LineError, ReadFiles, VARIABLE_PREFIX, read_lines};
+pub use redis_conf::{
+    Applied, INCLUDE_DEPTH_MAX, LINES_MAX, Line, LineError, ReadFiles, Reader, VARIABLE_PREFIX, read_lines,
+};
 pub use rewrite::rewrite;
 pub use row::{Bounds, Kind, Mutability, Row, State, TextRule};
 pub use settings::{Change, Given, Origin, SetError, Settings};
 pub use table::{DIRECTIVES, Directive, Key, TABLE};
 pub use typed::{AppendFsync, Config, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};
+pub use user::Password;
 pub use value::{OutputLimit, OutputLimits, SavePoint, Share, Value, ValueError};

@@ -14,9 +14,11 @@
 use std::fmt;
 use std::sync::Arc;
 
+use super::encoding::plain_text;
 use super::row::State;
-use super::settings::{Given, Origin, Settings};
+use super::settings::{Given, Origin, Settings, default_value};
 use super::table::{Directive, Key};
+use super::user::DefaultUser;
 use crate::quoted::split_quoted;
 
 /// How deep files may include each other: a file that includes itself ends with an error.
@@ -75,20 +77,59 @@ pub type ReadFiles<'a> = dyn FnMut(&str) -> Result<Vec<(String, Vec<u8>)>, Strin
 
 /// The lines of `text`, those of included files in their place. What cannot be a line stands among them as an error.
 pub fn read_lines(file: &str, text: &[u8], read_files: &mut ReadFiles<'_>) -> Vec<Result<Line, LineError>> {
-    let mut reader = Reader { lines: Vec::new(), read_files };
-    reader.read(file, text, 0);
-    reader.lines
+    let mut reader = Reader::new(read_files);
+    reader.file(file, text);
+    reader.take_lines()
 }
 
-struct Reader<'a, 'b> {
+/// Gathers lines from files and options, with included files in their place.
+pub struct Reader<'a, 'b> {
     lines: Vec<Result<Line, LineError>>,
     read_files: &'a mut ReadFiles<'b>,
+    /// The value of the last `dir` line.
+    dir: Option<String>,
 }
 
-impl Reader<'_, '_> {
+impl<'a, 'b> Reader<'a, 'b> {
+    /// A reader that gets included files from `read_files`.
+    pub fn new(read_files: &'a mut ReadFiles<'b>) -> Self {
+        Self { lines: Vec::new(), read_files, dir: None }
+    }
+
+    /// Adds the lines of a file.
+    pub fn file(&mut self, name: &str, text: &[u8]) {
+        self.read(name, text, 0);
+    }
+
+    /// Adds an option of the command line.
+    pub fn option(&mut self, line: Line) {
+        self.add(line, 0);
+    }
+
+    /// The lines added since the last call.
+    pub fn take_lines(&mut self) -> Vec<Result<Line, LineError>> {
+        std::mem::take(&mut self.lines)
+    }
+
+    fn add(&mut self, line: Line, depth: usize) {
+        match line.words.as_slice() {
+            [name, ..] if name.eq_ignore_ascii_case(b"include") => return self.include(line, depth),
+            [name, dir] if name.eq_ignore_ascii_case(b"dir") => self.dir = Some(String::from_utf8_lossy(dir).into()),
+            _ => {}
+        }
+        self.lines.push(Ok(line));
+    }
+
+    /// A relative name is looked for in the `dir` set so far, as in Redis, and then in the working folder.
+    fn find(&mut self, name: &str) -> Result<Vec<(String, Vec<u8>)>, String> {
+        let dir = self.dir.as_ref().filter(|_| !name.starts_with('/'));
+        let in_dir = dir.and_then(|dir| (self.read_files)(&format!("{}/{name}", dir.trim_end_matches('/'))).ok());
+        in_dir.filter(|files| !files.is_empty()).map_or_else(|| (self.read_files)(name), Ok)
+    }
+
     fn read(&mut self, file: &str, text: &[u8], depth: usize) {
         let file: Arc<str> = file.into();
-        for (at, text) in text.split(|&byte| byte == b'\n').enumerate() {
+        for (at, text) in plain_text(text).split(|&byte| byte == b'\n').enumerate() {
             let text = text.trim_ascii();
             if text.is_empty() || text.starts_with(b"#") {
                 continue;
@@ -99,8 +140,7 @@ impl Reader<'_, '_> {
                 return;
             }
             match line(origin, text) {
-                Ok(Some(line)) if is_include(&line) => self.include(line, depth),
-                Ok(Some(line)) => self.lines.push(Ok(line)),
+                Ok(Some(line)) => self.add(line, depth),
                 Ok(None) => {}
                 Err(error) => self.lines.push(Err(error)),
             }
@@ -116,15 +156,11 @@ impl Reader<'_, '_> {
             self.lines.push(Err(error(line.origin, &line.text, "files include each other too deeply")));
             return;
         }
-        match (self.read_files)(&String::from_utf8_lossy(name)) {
+        match self.find(&String::from_utf8_lossy(name)) {
             Ok(files) => files.iter().for_each(|(name, text)| self.read(name, text, depth + 1)),
             Err(reason) => self.lines.push(Err(error(line.origin, &line.text, &reason))),
         }
     }
-}
-
-fn is_include(line: &Line) -> bool {
-    line.words[0].eq_ignore_ascii_case(b"include")
 }
 
 fn error(origin: Origin, text: &[u8], reason: &str) -> LineError {
@@ -158,14 +194,37 @@ impl Settings {
             let put = self.put(key, Given::Words(values), line.origin.clone());
             return put.map(|()| Applied::Done).map_err(|reason| fail(&reason.to_string()));
         }
-        match Directive::named(name) {
-            Some(directive) if values.len() >= directive.least_words => match directive.state {
-                State::Works => Err(fail("it may stand in a file only")),
-                State::NoMeaning(reason) => Ok(Applied::WithoutMeaning(reason)),
-                State::Refused(reason) => Err(fail(reason)),
-            },
-            Some(_) | None => Err(fail(BAD_DIRECTIVE)),
+        let directive = Directive::named(name).filter(|directive| values.len() >= directive.least_words);
+        self.follow(directive.ok_or_else(|| fail(BAD_DIRECTIVE))?, values, &line.origin).map_err(fail)
+    }
+
+    fn follow(&mut self, directive: &Directive, values: &[Vec<u8>], origin: &Origin) -> Result<Applied, &'static str> {
+        match (directive.name, values, directive.state) {
+            ("rename-command", [from, to], _) => self.renames.rename(from, to).map(|()| Applied::Done),
+            ("user", [name, rules @ ..], _) => {
+                self.user = Some(DefaultUser::parse(name, rules, origin.clone())?);
+                Ok(Applied::Done)
+            }
+            ("loadmodule", [path, ..], _) if is_bundled_module(path) => Ok(Applied::WithoutMeaning(
+                "modules are not supported, so the commands of this one are unknown; remove the line if clients do not use them",
+            )),
+            (_, _, State::Works) => Err(BAD_DIRECTIVE),
+            (_, _, State::NoMeaning(reason)) => Ok(Applied::WithoutMeaning(reason)),
+            (_, _, State::Refused(reason)) => Err(reason),
         }
+    }
+
+    /// The values in force that stop the start, because they ask for a feature that is not built.
+    pub fn refusals(&self) -> impl Iterator<Item = LineError> {
+        Key::ALL.iter().filter_map(|&key| {
+            let State::Refused(reason) = key.row().state else { return None };
+            (*self.value(key) != default_value(key)).then(|| self.error_at(key, reason))
+        })
+    }
+
+    /// An error that points at the line that last set `key`.
+    pub fn error_at(&self, key: Key, reason: &str) -> LineError {
+        error(self.origin(key).clone(), &[key.row().name.as_bytes(), b" ", &self.text(key)].concat(), reason)
     }
 
     /// Sets the key that the environment variable names: `SIMURGH_MAXMEMORY_POLICY` is `maxmemory-policy`.
@@ -182,6 +241,12 @@ impl Settings {
         let put = self.put(key, Given::Whole(value), Origin::Environment(variable.to_owned()));
         put.map_err(|reason| fail(&reason.to_string()))
     }
+}
+
+/// Packages and images of Redis 8 load these modules by default, so their lines do not show that clients need them.
+fn is_bundled_module(path: &[u8]) -> bool {
+    let name = path.rsplit(|&byte| byte == b'/').next().unwrap_or_default();
+    matches!(name, b"redisbloom.so" | b"redisearch.so" | b"redistimeseries.so" | b"rejson.so")
 }
 
 /// The key whose name or alias is `name` in capitals with underscores.
@@ -221,7 +286,8 @@ mod tests {
         for line in read_lines("a.conf", text.as_bytes(), &mut no_files) {
             settings.apply(&line.map_err(|error| error.to_string())?).map_err(|error| error.to_string())?;
         }
-        Ok(settings)
+        let refusal = settings.refusals().next();
+        refusal.map_or(Ok(settings), |error| Err(error.to_string()))
     }
 
     #[test]
@@ -232,7 +298,7 @@ mod tests {
         let settings = load(text).unwrap();
         let config = settings.config();
         assert_eq!(config.port, 7000);
-        assert_eq!(config.require_pass.as_deref(), Some(&b"a A"[..]));
+        assert_eq!(config.require_pass, Some(vec![crate::config::Password::Plain(b"a A".to_vec())]));
         assert_eq!(config.bind, ["127.0.0.1", "::1"]);
         assert_eq!(config.client_output_buffer_limits.normal.soft_seconds, 3);
         assert_eq!(settings.text(Key::Save), b"60 1 300 10 900 1");
@@ -259,12 +325,12 @@ mod tests {
             ("include a b", BAD_DIRECTIVE),
             ("include", BAD_DIRECTIVE),
             ("include a", "no files here"),
-            ("loadmodule a.so", "there are no modules"),
-            ("sentinel monitor x", "sentinel directive while not in sentinel mode"),
+            ("loadmodule a.so", "modules are not supported; remove this line if clients do not use the module"),
+            ("sentinel monitor x", "sentinel directive while not in sentinel mode; run this file with redis-sentinel"),
             ("supervised foo", "argument(s) must be one of the following: upstart, systemd, auto, no"),
             ("io-threads 0", "argument must be between 1 and 128 inclusive"),
             ("socket-mark-id -1", "argument must be greater or equal to 0"),
-            ("cluster-enabled yes", "cluster mode is not built yet"),
+            ("cluster-enabled yes", "cluster mode is not built yet; set it to no for a single server"),
             ("save 60", "Invalid save parameters"),
         ] {
             assert_eq!(load(&format!("port 1\n  {text}  \n")).unwrap_err(), shape(2, text, reason), "{text}");

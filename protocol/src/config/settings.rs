@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use super::row::{Kind, Mutability, State};
 use super::table::Key;
+use super::user::{DefaultUser, Password};
 use super::value::{Value, ValueError, parse, split_single};
+use crate::command::Renames;
 use crate::glob;
 
 /// The value of every key and where it came from.
@@ -13,6 +15,10 @@ use crate::glob;
 pub struct Settings {
     /// Indexed by [`Key`].
     entries: Vec<Entry>,
+    pub(super) renames: Renames,
+    pub(super) user: Option<DefaultUser>,
+    /// The largest `maxclients` that the limit of open files allows.
+    clients_max: u32,
 }
 
 #[derive(Debug, Clone, PartialEq)]
@@ -137,7 +143,7 @@ pub struct Change {
 impl Default for Settings {
     fn default() -> Self {
         let entries = Key::ALL.iter().map(|&key| Entry { value: default_value(key), origin: Origin::Default });
-        Settings { entries: entries.collect() }
+        Settings { entries: entries.collect(), renames: Renames::default(), user: None, clients_max: u32::MAX }
     }
 }
 
@@ -164,13 +170,15 @@ impl Settings {
         &self.entries[key as usize].origin
     }
 
-    /// Sets `key` as files, variables and flags do: also what may only be set before the start.
+    /// Sets `key` as files, variables and flags do: also what may only be set before the start. A later line may take back a
+    /// refused value, so [`Settings::refusals`] judges those at the end.
     pub fn put(&mut self, key: Key, given: Given<'_>, origin: Origin) -> Result<(), ValueError> {
         let row = key.row();
         let current = &self.entries[key as usize];
         let words = given.words(row.kind);
         let mut value = parse(row.name, row.kind, &words, Some(&current.value))?;
         if let State::Refused(reason) = row.state
+            && origin == Origin::Client
             && value != default_value(key)
         {
             return Err(ValueError::Refused(reason));
@@ -189,6 +197,30 @@ impl Settings {
     /// Puts the absolute path of the data folder in the place of the one that was given.
     pub fn resolve_dir(&mut self, absolute: impl Into<Vec<u8>>) {
         self.entries[Key::Dir as usize].value = Value::Text(absolute.into());
+    }
+
+    /// Lowers `maxclients` to `most` if it is higher, and makes `CONFIG SET` refuse more.
+    pub fn limit_clients(&mut self, most: u32) {
+        self.clients_max = most;
+        self.entries[Key::MaxClients as usize].value = Value::Integer(most.min(self.number(Key::MaxClients)).into());
+    }
+
+    /// The result of all `rename-command` lines.
+    pub fn renames(&self) -> &Renames {
+        &self.renames
+    }
+
+    /// The passwords in force: those of the `user` line if there is one, else `requirepass`.
+    pub(super) fn passwords(&self) -> Vec<Password> {
+        match &self.user {
+            Some(user) => user.passwords.clone(),
+            None => self.filled(Key::RequirePass).map(Password::Plain).into_iter().collect(),
+        }
+    }
+
+    /// Whether `name` is among the flags of `key`, as `nosave` in `shutdown-on-sigterm nosave now`.
+    pub fn has_flag(&self, key: Key, name: &str) -> bool {
+        self.text(key).split(|&byte| byte == b' ').any(|flag| flag == name.as_bytes())
     }
 
     /// The names that match one of `patterns`, with their values: `CONFIG GET`.
@@ -241,7 +273,14 @@ impl Settings {
             put.map_err(|error| failed(name, error.to_string()))?;
         }
         let changed = |key: &Key| self.value(*key) != settings.value(*key);
-        let changed = Key::ALL.iter().copied().filter(changed).collect();
+        let changed: Vec<Key> = Key::ALL.iter().copied().filter(changed).collect();
+        if settings.number::<u32>(Key::MaxClients) > self.clients_max {
+            let reason = "The operating system is not able to handle the specified number of clients, try with";
+            return Err(SetError::failed(Key::MaxClients, format!("{reason} {}", self.clients_max)));
+        }
+        if changed.contains(&Key::RequirePass) && settings.user.take().is_some() {
+            settings.user = Some(DefaultUser { passwords: settings.passwords(), origin: Origin::Client });
+        }
         Ok(Change { settings, changed })
     }
 
@@ -264,6 +303,9 @@ impl Settings {
                 if *self.origin(key) != Origin::Default && *self.value(key) != default_value(key) =>
             {
                 Some((key, reason))
+            }
+            State::Works if key == Key::RequirePass && self.filled(key).is_some() && self.passwords().is_empty() => {
+                Some((key, "'user default ... nopass' overrides it, as in Redis, so NO password is asked for; remove that line"))
             }
             State::NoMeaning(_) | State::Works | State::Refused(_) => None,
         })

@@ -33,7 +33,6 @@ const NO_FORK: &str = "there is no child process";
 const ALWAYS_LAZY: &str = "large values are always freed off the path of commands";
 const USE_TASKSET: &str = "threads are not bound to cores; start the server under taskset or a cpuset";
 const COPIES: &str = "a value is always copied into its reply";
-const NO_SYSLOG: &str = "the log goes to a file or to standard output, from which a service manager collects it";
 
 /// Names of the values of `maxmemory-policy`, in the order of Redis's error text.
 pub(super) const POLICIES: &[&str] = &[
@@ -97,9 +96,9 @@ rows! {
     Port => integer("port", "6379", PORT);
     /// The addresses to listen on: `*` and `::*` mean all, and one after `-` may be missing on this machine.
     Bind => special("bind", "* -::*", Kind::Words(16));
-    /// Refuse connections from other machines while there is no password and no explicit address to listen on.
+    /// Refuse connections from other machines while there is no password.
     ProtectedMode => switch("protected-mode", "yes");
-    /// The path of a Unix socket to listen on.
+    /// The path of a Unix socket to listen on, relative to `dir`.
     UnixSocket => text("unixsocket", "").start_only();
     /// The mode of the Unix socket, in octal; 0 leaves it to the umask.
     UnixSocketPerm => special("unixsocketperm", "0", Kind::Octal(0o777)).start_only();
@@ -111,7 +110,7 @@ rows! {
     TcpKeepalive => integer("tcp-keepalive", "300", COUNT);
     /// Close a client that was idle for this many seconds; 0 never does.
     Timeout => integer("timeout", "0", COUNT);
-    /// How many clients may be connected.
+    /// How many clients may be connected; lowered at the start if the limit of open files is too small.
     MaxClients => integer("maxclients", "10000", Bounds::unsigned(1, u32::MAX as i64));
     /// How many connections one turn of the event loop accepts.
     MaxNewConnectionsPerCycle => integer("max-new-connections-per-cycle", "10", Bounds::unsigned(1, 1000)).no_meaning("connections are accepted beside the handling of commands");
@@ -124,7 +123,7 @@ rows! {
     /// How much output may wait for a client before it is cut: class (normal, replica, pubsub), hard limit, soft limit, seconds.
     ClientOutputBufferLimit => special("client-output-buffer-limit", "normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60", Kind::OutputLimits);
     /// The mark of sockets, for packet filters.
-    SocketMarkId => integer("socket-mark-id", "0", Bounds::unsigned(0, u32::MAX as i64)).start_only().refused("sockets are not marked");
+    SocketMarkId => integer("socket-mark-id", "0", Bounds::unsigned(0, u32::MAX as i64)).start_only().refused("sockets are not marked; set it to 0 and filter packets by port, user or cgroup");
     /// The address that outgoing connections start from.
     BindSourceAddr => text("bind-source-addr", "").no_meaning(NO_REPLICATION);
     /// Accept multipath TCP.
@@ -132,9 +131,9 @@ rows! {
     /// Use multipath TCP between replicas.
     ReplMptcp => switch("repl-mptcp", "no").own_start_only().no_meaning(NO_MPTCP);
     /// The addresses to listen on by RDMA.
-    RdmaBind => text("rdma-bind", "").own_start_only().refused(NO_RDMA);
+    RdmaBind => text("rdma-bind", "").own_start_only().no_meaning(NO_RDMA);
     /// The RDMA port.
-    RdmaPort => integer("rdma-port", "0", PORT).refused(NO_RDMA);
+    RdmaPort => integer("rdma-port", "0", PORT).refused("RDMA is not supported; set it to 0 and connect by TCP");
     /// The RDMA receive buffer.
     RdmaRxSize => integer("rdma-rx-size", "1048576", Bounds::new(65536, 16 << 20)).own_start_only().no_meaning(NO_RDMA);
     /// The RDMA completion vector.
@@ -161,28 +160,28 @@ rows! {
     Databases => integer("databases", "16", POSITIVE).start_only();
     /// How many databases there are in cluster mode.
     ClusterDatabases => integer("cluster-databases", "1", POSITIVE).own_start_only().no_meaning(NO_CLUSTER);
-    /// The folder of the data files.
-    Dir => text("dir", "./data").protected();
-    /// Go to the background.
-    Daemonize => switch("daemonize", "no").start_only().refused("the server stays in the foreground; let a service manager run it, or start it with nohup and &");
+    /// The folder of the data files; it must exist.
+    Dir => text("dir", "./").protected();
+    /// Go to the background, unless systemd supervises the server. The pid file then defaults to `/var/run/redis.pid`.
+    Daemonize => switch("daemonize", "no").start_only();
     /// The service manager that is told when the server is ready; `upstart` is refused.
     Supervised => choice("supervised", "no", SUPERVISORS).start_only();
-    /// A file that holds the number of the process while it runs.
+    /// A file that holds the number of the process while it runs, relative to `dir`.
     PidFile => text("pidfile", "").start_only();
     /// How much is logged: `debug`, `verbose`, `notice`, `warning` or `nothing`.
     LogLevel => choice("loglevel", "notice", LOG_LEVELS);
-    /// The file that the log is written to; empty means standard output.
+    /// The file that the log is written to, relative to `dir`; empty means standard output. It is created again after `mv`.
     LogFile => text("logfile", "").start_only();
     /// How a line of the log looks: `text` for people or `json` for machines.
     LogFormat => choice("log-format", "text", LOG_FORMATS).own_start_only();
     /// How a time looks in the log.
     LogTimestampFormat => choice("log-timestamp-format", "legacy", &["legacy", "iso8601", "milliseconds"]).no_meaning("the log writes ISO 8601 times");
-    /// Log to syslog.
-    SyslogEnabled => switch("syslog-enabled", "no").start_only().refused(NO_SYSLOG);
+    /// Also send the log to syslog.
+    SyslogEnabled => switch("syslog-enabled", "no").start_only();
     /// The name in syslog.
-    SyslogIdent => text("syslog-ident", "redis").start_only().no_meaning(NO_SYSLOG);
+    SyslogIdent => text("syslog-ident", "redis").start_only();
     /// The facility in syslog.
-    SyslogFacility => choice("syslog-facility", "local0", FACILITIES).start_only().no_meaning(NO_SYSLOG);
+    SyslogFacility => choice("syslog-facility", "local0", FACILITIES).start_only();
     /// Print the logo at the start.
     AlwaysShowLogo => switch("always-show-logo", "no").start_only().no_meaning("there is no logo");
     /// Change the title of the process.
@@ -193,10 +192,10 @@ rows! {
     CrashLogEnabled => switch("crash-log-enabled", "yes").no_meaning("a crash is always logged");
     /// Test the memory after a crash.
     CrashMemcheckEnabled => switch("crash-memcheck-enabled", "yes").no_meaning("memory is not tested after a crash");
-    /// What to do on the signal INT.
-    ShutdownOnSigint => special("shutdown-on-sigint", "default", Kind::Flags(SHUTDOWN)).no_meaning("a signal always ends the server in good order, with the log on the disk");
-    /// What to do on the signal TERM.
-    ShutdownOnSigterm => special("shutdown-on-sigterm", "default", Kind::Flags(SHUTDOWN)).no_meaning("a signal always ends the server in good order, with the log on the disk");
+    /// The options of SHUTDOWN that SIGINT stands for.
+    ShutdownOnSigint => special("shutdown-on-sigint", "default", Kind::Flags(SHUTDOWN));
+    /// The options of SHUTDOWN that SIGTERM stands for.
+    ShutdownOnSigterm => special("shutdown-on-sigterm", "default", Kind::Flags(SHUTDOWN));
     /// How many seconds a shutdown waits for replicas.
     ShutdownTimeout => integer("shutdown-timeout", "10", COUNT).no_meaning(NO_REPLICATION);
     /// Which warnings about the system are not given.
@@ -211,11 +210,11 @@ rows! {
     ServerCpulist => text("server-cpulist", "").aliases(&["server_cpulist"]).start_only().no_meaning(USE_TASKSET);
     /// The cores of background threads.
     BioCpulist => text("bio-cpulist", "").aliases(&["bio_cpulist"]).start_only().no_meaning(USE_TASKSET);
-    /// The cores of the process that rewrites the log.
+    /// The cores of the process that rewrites the append-only file.
     AofRewriteCpulist => text("aof-rewrite-cpulist", "").aliases(&["aof_rewrite_cpulist"]).start_only().no_meaning(NO_FORK);
     /// The cores of the process that writes snapshots.
     BgsaveCpulist => text("bgsave-cpulist", "").aliases(&["bgsave_cpulist"]).start_only().no_meaning(NO_FORK);
-    /// How often a second periodic work runs.
+    /// How often a second periodic work runs; brought into the range 1 to 500.
     Hz => integer("hz", "10", COUNT.clamped(1, 500));
     /// Run periodic work more often when there are many clients.
     DynamicHz => switch("dynamic-hz", "yes").no_meaning("periodic work does not grow with the number of clients");
@@ -240,8 +239,8 @@ rows! {
     EnableProtectedConfigs => choice("enable-protected-configs", "no", PERMISSIONS).start_only();
     /// Who may load modules.
     EnableModuleCommand => choice("enable-module-command", "no", PERMISSIONS).start_only().no_meaning("there are no modules");
-    /// The file of users.
-    AclFile => text("aclfile", "").start_only().refused(NO_ACL);
+    /// A file of `user` lines, relative to `dir`, read at the start. It may declare `default` only.
+    AclFile => text("aclfile", "").start_only();
     /// How many refused passwords ACL LOG keeps.
     AclLogMaxLen => integer("acllog-max-len", "128", LONG);
     /// The channels that a new user may use.
@@ -284,7 +283,7 @@ rows! {
     /// Grow tables between commands.
     ActiveRehashing => switch("activerehashing", "yes").no_meaning("tables are small and grow on their own");
     /// Let the allocator return memory in the background.
-    JemallocBgThread => switch("jemalloc-bg-thread", "yes").no_meaning("the allocator is set at build time");
+    JemallocBgThread => switch("jemalloc-bg-thread", "yes").no_meaning("the allocator's background thread always runs");
     /// Defragment memory.
     ActiveDefrag => switch("activedefrag", "no").no_meaning(NO_DEFRAG);
     /// When defragmentation starts.
@@ -304,30 +303,30 @@ rows! {
 
     // The append-only file and snapshots.
 
-    /// Keep a log of all writes, from which a restart recovers.
+    /// Keep an append-only file of all writes, from which a restart recovers.
     AppendOnly => switch("appendonly", "yes");
     /// When a reply may promise that a write is safe: `always` (on the disk), `write` (handed to the kernel: survives `kill -9`), `everysec` or `no`.
     AppendFsync => choice("appendfsync", "everysec", FSYNC_MODES);
-    /// The base of the names of the log's files.
+    /// The base of the names of the append-only files.
     AppendFileName => special("appendfilename", "appendonly.aof", Kind::Text(TextRule::FileName)).start_only();
-    /// The folder of the log's files, below dir.
+    /// The folder of the append-only files, below dir.
     AppendDirName => special("appenddirname", "appendonlydir", Kind::Text(TextRule::FolderName)).start_only();
-    /// Start although the end of the log is cut, and cut it off.
+    /// Start although the end of the append-only file is cut, and cut it off.
     AofLoadTruncated => switch("aof-load-truncated", "yes");
-    /// Begin a rewritten log with a snapshot.
+    /// Begin a rewritten append-only file with a snapshot.
     AofUseRdbPreamble => switch("aof-use-rdb-preamble", "yes");
-    /// Write times into the log.
-    AofTimestampEnabled => switch("aof-timestamp-enabled", "no");
-    /// Sync a rewritten log in steps.
+    /// Write times into the append-only file, which `simurgh restore --to` needs.
+    AofTimestampEnabled => switch("aof-timestamp-enabled", "yes");
+    /// Sync a rewritten append-only file in steps.
     AofRewriteIncrementalFsync => switch("aof-rewrite-incremental-fsync", "yes");
-    /// By how many percent the log grows before it is rewritten.
+    /// By how many percent the append-only file grows before it is rewritten.
     AutoAofRewritePercentage => integer("auto-aof-rewrite-percentage", "100", COUNT);
-    /// The least size at which the log is rewritten.
+    /// The least size at which the append-only file is rewritten.
     AutoAofRewriteMinSize => memory("auto-aof-rewrite-min-size", "64mb", LONG);
     /// Do not sync while a child writes.
     NoAppendfsyncOnRewrite => switch("no-appendfsync-on-rewrite", "no").no_meaning(NO_FORK);
-    /// When a snapshot is due: pairs of seconds and changes.
-    Save => special("save", "", Kind::SavePoints);
+    /// When a snapshot is due: pairs of seconds and changes. Unless it is empty, an orderly stop writes one too.
+    Save => special("save", "3600 1 300 100 60 10000", Kind::SavePoints);
     /// The name of the snapshot.
     DbFileName => special("dbfilename", "dump.rdb", Kind::Text(TextRule::FileName)).protected();
     /// Compress snapshots.
@@ -409,13 +408,13 @@ rows! {
     // Replication.
 
     /// The master that is followed: a host and a port, or `no one`.
-    ReplicaOf => special("replicaof", "no one", Kind::Master).aliases(&["slaveof"]).start_only().refused(NO_REPLICATION);
+    ReplicaOf => special("replicaof", "no one", Kind::Master).aliases(&["slaveof"]).start_only().refused("replication is not built yet; remove this line, and copy the primary's data with redis-cli --rdb dump.rdb");
     /// The password of the master.
     MasterAuth => text("masterauth", "").aliases(&["primaryauth"]).secret().no_meaning(NO_REPLICATION);
     /// The user at the master.
     MasterUser => text("masteruser", "").aliases(&["primaryuser"]).no_meaning(NO_REPLICATION);
     /// How many replicas must be connected for writes to be accepted.
-    MinReplicasToWrite => integer("min-replicas-to-write", "0", COUNT).aliases(&["min-slaves-to-write"]).refused("replication is not built yet, so no write would ever be accepted");
+    MinReplicasToWrite => integer("min-replicas-to-write", "0", COUNT).aliases(&["min-slaves-to-write"]).refused("replication is not built yet, so no write would ever be accepted; set it to 0");
     /// How far behind those replicas may be, in seconds.
     MinReplicasMaxLag => integer("min-replicas-max-lag", "10", COUNT).aliases(&["min-slaves-max-lag"]).no_meaning(NO_REPLICATION);
     /// What a failed write of a replica does.
@@ -427,7 +426,7 @@ rows! {
     /// Gather small packets for replicas.
     ReplDisableTcpNodelay => switch("repl-disable-tcp-nodelay", "no").no_meaning(NO_REPLICATION);
     /// How a replica loads a snapshot from its master.
-    ReplDisklessLoad => choice("repl-diskless-load", "disabled", &["disabled", "on-empty-db", "swapdb"]).no_meaning(NO_REPLICATION);
+    ReplDisklessLoad => choice("repl-diskless-load", "disabled", &["disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load"]).no_meaning(NO_REPLICATION);
     /// Send snapshots without the disk.
     ReplDisklessSync => switch("repl-diskless-sync", "yes").no_meaning(NO_REPLICATION);
     /// How many seconds to wait for more replicas.
@@ -464,7 +463,7 @@ rows! {
     // Cluster.
 
     /// Be a node of a cluster.
-    ClusterEnabled => switch("cluster-enabled", "no").start_only().refused(NO_CLUSTER);
+    ClusterEnabled => switch("cluster-enabled", "no").start_only().refused("cluster mode is not built yet; set it to no for a single server");
     /// The file of the cluster's state.
     ClusterConfigFile => text("cluster-config-file", "nodes.conf").start_only().no_meaning(NO_CLUSTER);
     /// How that file is saved.
@@ -524,44 +523,71 @@ rows! {
     /// How many commands are checked for whether a cluster would take them.
     ClusterCompatibilitySampleRatio => integer("cluster-compatibility-sample-ratio", "0", Bounds::new(0, 100)).no_meaning(NO_CLUSTER);
 
+    // Redis 8.4 to 8.8. Patterns of CONFIG GET do not find these, as Redis 8.2 has none of them.
+
+    /// How many elements a slice of an array has.
+    ArraySliceSize => integer("array-slice-size", "4096", COUNT).hidden().no_meaning(NO_TYPE);
+    /// Up to how many elements a slice stays sparse.
+    ArraySparseKmax => integer("array-sparse-kmax", "10", COUNT).hidden().no_meaning(NO_TYPE);
+    /// At how few elements a slice becomes sparse again.
+    ArraySparseKmin => integer("array-sparse-kmin", "5", COUNT).hidden().no_meaning(NO_TYPE);
+    /// How large a damaged end of the append-only file may be cut off.
+    AofLoadCorruptTailMaxSize => memory("aof-load-corrupt-tail-max-size", "0", LONG).hidden().no_meaning("damage is handled as docs/durability.md describes; see simurgh check-aof");
+    /// How far the new owner of a slot may lag.
+    ClusterSlotMigrationHandoffMaxLagBytes => memory("cluster-slot-migration-handoff-max-lag-bytes", "1mb", LONG).hidden().no_meaning(NO_CLUSTER);
+    /// How many milliseconds writes wait for a moving slot.
+    ClusterSlotMigrationWritePauseTimeout => integer("cluster-slot-migration-write-pause-timeout", "10000", LONG).hidden().no_meaning(NO_CLUSTER);
+    /// Keep histograms of the memory of keys.
+    KeyMemoryHistograms => switch("key-memory-histograms", "no").hidden().no_meaning("these histograms are not kept");
+    /// How many requests are parsed ahead.
+    Lookahead => integer("lookahead", "16", COUNT).hidden().no_meaning("a batch is always parsed as a whole");
+    /// How many arguments SLOWLOG keeps.
+    SlowlogEntryMaxArgc => integer("slowlog-entry-max-argc", "32", COUNT).hidden().no_meaning("SLOWLOG keeps 32 arguments");
+    /// How much of an argument SLOWLOG keeps.
+    SlowlogEntryMaxStringLen => memory("slowlog-entry-max-string-len", "128", LONG).hidden().no_meaning("SLOWLOG keeps 128 bytes of an argument");
+    /// How many seconds XADD remembers an idempotent id.
+    StreamIdmpDuration => integer("stream-idmp-duration", "100", LONG).hidden().no_meaning("XADD has no IDMP yet");
+    /// How many idempotent ids XADD remembers.
+    StreamIdmpMaxsize => integer("stream-idmp-maxsize", "100", LONG).hidden().no_meaning("XADD has no IDMP yet");
+
     // TLS.
 
     /// The TLS port; 0 listens on none.
-    TlsPort => integer("tls-port", "0", PORT).refused(NO_TLS);
+    TlsPort => integer("tls-port", "0", PORT).refused("TLS is not built yet; set it to 0 and put a TLS proxy such as stunnel in front of port");
     /// The server's certificate.
-    TlsCertFile => text("tls-cert-file", "").refused(NO_TLS);
+    TlsCertFile => text("tls-cert-file", "").no_meaning(NO_TLS);
     /// The server's key.
-    TlsKeyFile => text("tls-key-file", "").refused(NO_TLS);
+    TlsKeyFile => text("tls-key-file", "").no_meaning(NO_TLS);
     /// The password of the server's key.
-    TlsKeyFilePass => text("tls-key-file-pass", "").secret().refused(NO_TLS);
+    TlsKeyFilePass => text("tls-key-file-pass", "").secret().no_meaning(NO_TLS);
     /// The certificate for outgoing connections.
-    TlsClientCertFile => text("tls-client-cert-file", "").refused(NO_TLS);
+    TlsClientCertFile => text("tls-client-cert-file", "").no_meaning(NO_TLS);
     /// The key for outgoing connections.
-    TlsClientKeyFile => text("tls-client-key-file", "").refused(NO_TLS);
+    TlsClientKeyFile => text("tls-client-key-file", "").no_meaning(NO_TLS);
     /// The password of that key.
-    TlsClientKeyFilePass => text("tls-client-key-file-pass", "").secret().refused(NO_TLS);
+    TlsClientKeyFilePass => text("tls-client-key-file-pass", "").secret().no_meaning(NO_TLS);
     /// The Diffie-Hellman parameters.
-    TlsDhParamsFile => text("tls-dh-params-file", "").refused(NO_TLS);
+    TlsDhParamsFile => text("tls-dh-params-file", "").no_meaning(NO_TLS);
     /// The certificates that are trusted.
-    TlsCaCertFile => text("tls-ca-cert-file", "").refused(NO_TLS);
+    TlsCaCertFile => text("tls-ca-cert-file", "").no_meaning(NO_TLS);
     /// A folder of certificates that are trusted.
-    TlsCaCertDir => text("tls-ca-cert-dir", "").refused(NO_TLS);
+    TlsCaCertDir => text("tls-ca-cert-dir", "").no_meaning(NO_TLS);
     /// Ask clients for a certificate.
     TlsAuthClients => choice("tls-auth-clients", "yes", &["no", "yes", "optional"]).no_meaning(NO_TLS);
     /// Take the user from the client's certificate.
-    TlsAuthClientsUser => choice("tls-auth-clients-user", "off", &["CN", "URI", "off"]).refused(NO_TLS);
+    TlsAuthClientsUser => choice("tls-auth-clients-user", "off", &["CN", "URI", "off"]).no_meaning(NO_TLS);
     /// Reload certificates after this many seconds.
     TlsAutoReloadInterval => integer("tls-auto-reload-interval", "0", COUNT).no_meaning(NO_TLS);
     /// Use TLS to the master.
-    TlsReplication => switch("tls-replication", "no").refused(NO_TLS);
+    TlsReplication => switch("tls-replication", "no").no_meaning(NO_TLS);
     /// Use TLS on the cluster's bus.
-    TlsCluster => switch("tls-cluster", "no").refused(NO_TLS);
+    TlsCluster => switch("tls-cluster", "no").no_meaning(NO_TLS);
     /// The versions of TLS.
-    TlsProtocols => text("tls-protocols", "").refused(NO_TLS);
+    TlsProtocols => text("tls-protocols", "").no_meaning(NO_TLS);
     /// The ciphers up to TLS 1.2.
-    TlsCiphers => text("tls-ciphers", "").refused(NO_TLS);
+    TlsCiphers => text("tls-ciphers", "").no_meaning(NO_TLS);
     /// The ciphers of TLS 1.3.
-    TlsCiphersuites => text("tls-ciphersuites", "").refused(NO_TLS);
+    TlsCiphersuites => text("tls-ciphersuites", "").no_meaning(NO_TLS);
     /// Prefer the server's ciphers.
     TlsPreferServerCiphers => switch("tls-prefer-server-ciphers", "no").no_meaning(NO_TLS);
     /// Resume sessions.
@@ -592,26 +618,38 @@ pub const DIRECTIVES: &[Directive] = &[
         name: "rename-command",
         least_words: 2,
         summary: "Give a command another name, or none.",
-        state: State::Refused("commands keep their names"),
+        state: State::Works,
     },
-    Directive { name: "user", least_words: 1, summary: "Declare a user.", state: State::Refused(NO_ACL) },
+    Directive { name: "user", least_words: 1, summary: "Declare a user.", state: State::Works },
     Directive {
         name: "loadmodule",
         least_words: 1,
         summary: "Load a module.",
-        state: State::Refused("there are no modules"),
+        state: State::Refused("modules are not supported; remove this line if clients do not use the module"),
     },
     Directive {
         name: "sentinel",
         least_words: 1,
         summary: "Configure Sentinel.",
-        state: State::Refused("sentinel directive while not in sentinel mode"),
+        state: State::Refused("sentinel directive while not in sentinel mode; run this file with redis-sentinel"),
     },
     Directive {
         name: "io-threads-do-reads",
         least_words: 1,
         summary: "Read sockets on several threads.",
         state: State::NoMeaning("Redis 8 ignores it too"),
+    },
+    Directive {
+        name: "lua-replicate-commands",
+        least_words: 1,
+        summary: "Record the effects of scripts.",
+        state: State::NoMeaning("the effects of scripts are always recorded"),
+    },
+    Directive {
+        name: "gopher-enabled",
+        least_words: 1,
+        summary: "Speak Gopher.",
+        state: State::NoMeaning("Gopher is not spoken; Redis 7 removed it too"),
     },
     Directive {
         name: "list-max-ziplist-entries",

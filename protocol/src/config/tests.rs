@@ -26,7 +26,7 @@ fn refused(name: &str, value: &str) -> String {
 #[test]
 fn every_directive_of_redis_is_in_the_table_and_gives_its_default() {
     // Names and defaults as Redis 8.2.3 answers `CONFIG GET *`; where ours differ on purpose the row stands below.
-    let differing = ["appendonly", "dir", "save"];
+    let differing = ["aof-timestamp-enabled", "appendonly", "dir"];
     let defaults = include_str!("defaults_redis_8_2_3.txt");
     assert_eq!(defaults.lines().count(), 205);
     let settings = Settings::default();
@@ -172,8 +172,8 @@ fn bad_values_get_the_texts_of_redis() {
         ("cluster-announce-hostname", "a b", "Hostnames may only contain alphanumeric characters, hyphens or dots"),
         ("daemonize", "yes", "can't set immutable config"),
         ("dir", "/tmp", "can't set protected config"),
-        ("tls-port", "1", "TLS is not built yet"),
-        ("min-replicas-to-write", "1", "replication is not built yet, so no write would ever be accepted"),
+        ("tls-port", "1", "TLS is not built yet; set it to 0 and put a TLS proxy such as stunnel in front of port"),
+        ("min-replicas-to-write", "1", "replication is not built yet, so no write would ever be accepted; set it to 0"),
         ("nope", "1", "ERR Unknown option or number of arguments for CONFIG SET - 'nope'"),
         ("tim*", "1", "ERR Unknown option or number of arguments for CONFIG SET - 'tim*'"),
     ] {
@@ -197,7 +197,6 @@ fn start_only_values_are_checked_by_the_same_kinds() {
     assert_eq!(error(Key::Port, &[]), "wrong number of arguments");
     assert_eq!(error(Key::ReplicaOf, &["host"]), "wrong number of arguments");
     assert_eq!(error(Key::ReplicaOf, &["host", "b"]), "Invalid master port");
-    assert_eq!(error(Key::ReplicaOf, &["host", "6379"]), "replication is not built yet");
     assert_eq!(error(Key::Bind, &["1"; 17]), "Too many bind addresses specified.");
     assert_eq!(error(Key::Save, &["60 1", "2"]), "Invalid save parameters");
 }

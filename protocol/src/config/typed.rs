@@ -4,6 +4,7 @@
 use super::packing::Packing;
 use super::settings::Settings;
 use super::table::{FSYNC_MODES, Key, LOG_FORMATS, LOG_LEVELS, PERMISSIONS, POLICIES, SUPERVISORS};
+use super::user::Password;
 use super::value::{OutputLimits, SavePoint, Share, Value};
 
 /// The configuration of a node.
@@ -11,7 +12,7 @@ use super::value::{OutputLimits, SavePoint, Share, Value};
 pub struct Config {
     /// The TCP port; 0 listens on none.
     pub port: u16,
-    /// The addresses to listen on, each perhaps after a `-`, which lets it be missing. Empty means all.
+    /// The addresses to listen on, each perhaps after a `-`, which lets it be missing.
     pub bind: Vec<String>,
     /// The path of a Unix socket.
     pub unix_socket: Option<Vec<u8>>,
@@ -23,7 +24,7 @@ pub struct Config {
     pub tcp_keepalive_seconds: u32,
     /// Close a client that was idle for so long; 0 never does.
     pub timeout_seconds: u32,
-    /// Refuse connections from other machines while there is no password and no explicit address.
+    /// Refuse connections from other machines while there is no password.
     pub protected_mode: bool,
     /// How many clients may be connected.
     pub max_clients: u32,
@@ -45,6 +46,12 @@ pub struct Config {
     pub databases: u32,
     /// The folder of the data files.
     pub dir: Vec<u8>,
+    /// Go to the background.
+    pub daemonize: bool,
+    /// The name in syslog, if the log also goes there.
+    pub syslog_ident: Option<Vec<u8>>,
+    /// The facility in syslog, numbered as in RFC 5424.
+    pub syslog_facility: u8,
     /// Who is told when the server is ready.
     pub supervised: Supervised,
     /// A file for the number of the process.
@@ -59,8 +66,8 @@ pub struct Config {
     pub hz: u32,
     /// The version of Redis that INFO and HELLO name.
     pub advertised_version: String,
-    /// The password of the default user.
-    pub require_pass: Option<Vec<u8>>,
+    /// The passwords of the default user; `None` asks for none.
+    pub require_pass: Option<Vec<Password>>,
     /// Who may use DEBUG.
     pub enable_debug_command: Permission,
     /// Who may set protected keys.
@@ -171,6 +178,9 @@ impl Settings {
             packing: self.packing(),
             databases: self.number(Key::Databases),
             dir: self.bytes(Key::Dir),
+            daemonize: self.on(Key::Daemonize),
+            syslog_ident: self.on(Key::SyslogEnabled).then(|| self.bytes(Key::SyslogIdent)),
+            syslog_facility: self.chosen(Key::SyslogFacility, &[1, 16, 17, 18, 19, 20, 21, 22, 23]),
             supervised: self.chosen(Key::Supervised, &Supervised::BY_NAME),
             pid_file: self.filled(Key::PidFile),
             log_level: self.chosen(Key::LogLevel, &LogLevel::BY_NAME),
@@ -178,7 +188,7 @@ impl Settings {
             log_format: self.chosen(Key::LogFormat, &LogFormat::BY_NAME),
             hz: self.number(Key::Hz),
             advertised_version: self.string(Key::AdvertisedVersion),
-            require_pass: self.filled(Key::RequirePass),
+            require_pass: Some(self.passwords()).filter(|passwords| !passwords.is_empty()),
             enable_debug_command: self.chosen(Key::EnableDebugCommand, &Permission::BY_NAME),
             enable_protected_configs: self.chosen(Key::EnableProtectedConfigs, &Permission::BY_NAME),
             max_memory_bytes: self.number(Key::MaxMemory),
@@ -251,7 +261,7 @@ impl Settings {
         String::from_utf8_lossy(&self.bytes(key)).into_owned()
     }
 
-    fn filled(&self, key: Key) -> Option<Vec<u8>> {
+    pub(super) fn filled(&self, key: Key) -> Option<Vec<u8>> {
         Some(self.bytes(key)).filter(|text| !text.is_empty())
     }
 

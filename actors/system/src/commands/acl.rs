@@ -7,7 +7,8 @@ use super::acl_log;
 use crate::client::Client;
 use sha2::{Digest, Sha256};
 use simurgh_kernel::random;
-use simurgh_protocol::command::{Categories, CommandSpec, Lookup, check_arity, lookup, top_level};
+use simurgh_protocol::command::{Categories, CommandSpec, Lookup, check_arity, top_level};
+use simurgh_protocol::config::{Key, Password};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -53,9 +54,18 @@ fn commands() -> impl Iterator<Item = &'static CommandSpec> {
     top_level().iter().flat_map(|spec| std::iter::once(spec).chain(spec.subcommands)).copied()
 }
 
-/// The SHA-256 of the password, in hexadecimal digits, if one is needed.
-fn password_hash(client: &Client) -> Option<String> {
-    client.live().config.require_pass.as_deref().map(|password| hexadecimal(&Sha256::digest(password)))
+/// The SHA-256 of each password.
+fn password_hashes(client: &Client) -> Vec<String> {
+    let hash = |password: &Password| match password {
+        Password::Plain(text) => sha256(text),
+        Password::Sha256(digits) => digits.clone(),
+    };
+    client.live().config.require_pass.iter().flatten().map(hash).collect()
+}
+
+/// In hexadecimal digits.
+pub(super) fn sha256(password: &[u8]) -> String {
+    hexadecimal(&Sha256::digest(password))
 }
 
 fn hexadecimal(bytes: &[u8]) -> String {
@@ -64,9 +74,9 @@ fn hexadecimal(bytes: &[u8]) -> String {
 
 /// ACL LIST.
 pub fn list(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let line = match password_hash(client) {
-        Some(hash) => format!("user {DEFAULT} on sanitize-payload #{hash} ~* &* +@all"),
-        None => format!("user {DEFAULT} on nopass sanitize-payload ~* &* +@all"),
+    let line = match password_hashes(client).join(" #").as_str() {
+        "" => format!("user {DEFAULT} on nopass sanitize-payload ~* &* +@all"),
+        hashes => format!("user {DEFAULT} on sanitize-payload #{hashes} ~* &* +@all"),
     };
     client.reply.array(1);
     client.reply.bulk(line.as_bytes());
@@ -79,17 +89,17 @@ pub fn getuser(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
         client.reply.null();
         return Ok(());
     }
-    let hash = password_hash(client);
+    let hashes = password_hashes(client);
     let flags: &[&str] =
-        if hash.is_none() { &["on", "nopass", "sanitize-payload"] } else { &["on", "sanitize-payload"] };
+        if hashes.is_empty() { &["on", "nopass", "sanitize-payload"] } else { &["on", "sanitize-payload"] };
     let reply = &mut client.reply;
     reply.map(6);
     reply.bulk(b"flags");
     reply.set(flags.len());
     flags.iter().for_each(|flag| reply.bulk(flag.as_bytes()));
     reply.bulk(b"passwords");
-    reply.array(usize::from(hash.is_some()));
-    hash.iter().for_each(|hash| reply.bulk(hash.as_bytes()));
+    reply.array(hashes.len());
+    hashes.iter().for_each(|hash| reply.bulk(hash.as_bytes()));
     for (name, rule) in [("commands", "+@all"), ("keys", "~*"), ("channels", "&*")] {
         reply.bulk(name.as_bytes());
         reply.bulk(rule.as_bytes());
@@ -122,7 +132,7 @@ pub fn dryrun(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
         return Err(CommandError::repeats("ERR User '", args.at(2), "' not found"));
     }
     let request = args.skip(3);
-    match lookup(request.at(0), request.get(1)) {
+    match client.node.renames.lookup(request.at(0), request.get(1)) {
         Lookup::Found(command) => {
             let spec = command.spec();
             check_arity(spec, request.len()).map_err(|_| CommandError::WrongArity(spec.name))?;
@@ -175,14 +185,21 @@ const NO_FILE: CommandError = CommandError::Text(
     "ERR This server is not configured to use an ACL file: there is only the user 'default', whose password is requirepass",
 );
 
+fn file_refusal(client: &Client) -> CommandError {
+    if client.live().settings.text(Key::AclFile).is_empty() {
+        return NO_FILE;
+    }
+    CommandError::Text("ERR The ACL file is read at the start only; edit it and restart the server")
+}
+
 /// ACL LOAD.
-pub fn load(_client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    Err(NO_FILE)
+pub fn load(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    Err(file_refusal(client))
 }
 
 /// ACL SAVE.
-pub fn save(_client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    Err(NO_FILE)
+pub fn save(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    Err(file_refusal(client))
 }
 
 const HELP: &[&str] = &[

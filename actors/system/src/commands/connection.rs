@@ -2,6 +2,7 @@
 
 use crate::client::{Client, Close};
 use crate::commands::transaction::end_watch;
+use simurgh_protocol::config::Password;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError};
@@ -97,7 +98,12 @@ fn is_equal_in_constant_time(one: &[u8], other: &[u8]) -> bool {
 /// Whether user and password, which came with `command`, are those of somebody; there is one user, `default`.
 fn is_known(client: &mut Client, command: &[u8], user: &[u8], password: &[u8]) -> bool {
     let is_right = match &client.live().config.require_pass {
-        Some(expected) => is_equal_in_constant_time(password, expected),
+        Some(passwords) => passwords.iter().any(|expected| match expected {
+            Password::Plain(text) => is_equal_in_constant_time(password, text),
+            Password::Sha256(digits) => {
+                is_equal_in_constant_time(super::acl::sha256(password).as_bytes(), digits.as_bytes())
+            }
+        }),
         None => true,
     };
     if !(is_right && user == b"default") {

@@ -51,6 +51,11 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         (b"LOADAOF", 2) => load_anew(client, Reload::Log),
         (b"RELOAD", 2..) => reload(client, args),
         (b"PANIC" | b"SEGFAULT" | b"ASSERT", 2) => simurgh_kernel::core::abort_node(),
+        (b"STOP-SUPERVISOR", 2) => {
+            client.node.listening.stop_supervisor();
+            client.reply.ok();
+            Ok(())
+        }
         (b"PANIC-CONNECTION", 2) => {
             client.wait = Some(Wait::Panic);
             Ok(())
@@ -120,6 +125,8 @@ const HELP: &[&str] = &[
     "    Stop the process at once.",
     "PANIC-CONNECTION",
     "    Panic in this connection's task, which must cost nobody else anything.",
+    "STOP-SUPERVISOR",
+    "    End the supervisor of the background tasks, which must stop the server.",
     "PAUSE-CRON <0|1>",
     "    Stop what is done now and then, or go on with it.",
     "POPULATE <count> [<prefix>] [<size>]",

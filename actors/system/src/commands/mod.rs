@@ -9,6 +9,7 @@ mod client_filter;
 mod client_kill;
 pub(crate) mod client_list;
 pub(crate) mod client_tracking;
+pub mod cluster;
 pub mod command;
 pub mod commandlog;
 pub mod config;
@@ -45,9 +46,9 @@ pub(crate) const EXEC: Command = Command::Connection(ConnectionCommand::Exec);
 pub(crate) fn resolve(found: Lookup, args: &Args<'_>) -> Result<Command, TableError> {
     match found {
         Lookup::Found(command) => check_arity(command.spec(), args.len()).map(|()| command),
-        Lookup::UnknownCommand | Lookup::UnknownSubcommand(_) | Lookup::MissingSubcommand(_) => {
-            simurgh_protocol::command::resolve(args)
-        }
+        // Not looked up again: the table still has the commands that `rename-command` has removed.
+        Lookup::UnknownCommand => Err(TableError::unknown_command(args)),
+        Lookup::UnknownSubcommand(_) | Lookup::MissingSubcommand(_) => simurgh_protocol::command::resolve(args),
     }
 }
 

@@ -5,7 +5,7 @@ use super::{Crew, Ground, RecoveryError, disk_error};
 use crate::node::Node;
 use crate::scripting::{Collision, Libraries, Patience};
 use simurgh_kernel::{core, time};
-use simurgh_protocol::command::{Command, Lookup, check_arity, lookup};
+use simurgh_protocol::command::{Command, Lookup, check_arity};
 use simurgh_protocol::number::parse_i64;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::lineage::ReplicationId;
@@ -327,7 +327,9 @@ impl<'a> Loader<'a> {
             return Ok(());
         }
         let name = if args.is(0, "RESTORE-ASKING") { b"RESTORE" } else { args.at(0) };
-        let Lookup::Found(command) = lookup(name, args.get(1)) else { return Err(unknown(record, path)) };
+        let Lookup::Found(command) = self.node.renames.lookup_recorded(name, args.get(1)) else {
+            return Err(unknown(record, path));
+        };
         let databases = self.ground.layout.databases;
         if record.database as usize >= databases {
             return Err(RecoveryError::Databases { path: path.to_string(), offset, databases });

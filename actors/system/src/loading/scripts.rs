@@ -7,7 +7,7 @@ use super::worker::Worker;
 use crate::node::Node;
 use crate::scripting::{Engines, with_engine};
 use simurgh_kernel::time;
-use simurgh_protocol::command::{Command, Lookup, check_arity, lookup};
+use simurgh_protocol::command::{Command, Lookup, check_arity};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, Reply};
 use simurgh_scripting::{CallError, Callable, Host, LogLevel, Run, Script, ScriptEngine, Watch, sha1_hex};
@@ -67,7 +67,9 @@ struct ReplayHost<'a> {
 
 impl Host for ReplayHost<'_> {
     fn call(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
-        let Lookup::Found(command) = lookup(args.at(0), args.get(1)) else {
+        let Lookup::Found(command) =
+            self.worker.ground.live.settings.renames().lookup_recorded(args.at(0), args.get(1))
+        else {
             return Err("ERR Unknown Redis command called from script".into());
         };
         check_arity(command.spec(), args.len())

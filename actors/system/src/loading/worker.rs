@@ -81,7 +81,7 @@ impl Shards for Share {
 
 /// A worker.
 pub(super) struct Worker {
-    ground: Arc<Ground>,
+    pub ground: Arc<Ground>,
     share: Share,
     reply: Reply,
     effects: Effects,

@@ -5,15 +5,25 @@ use crate::commands::pause::Paused;
 use crate::node::Node;
 use crate::shard::{HeldShards, hold_all};
 use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
+use simurgh_protocol::config::Key;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 impl Node {
-    /// Handles SIGTERM or SIGINT like SHUTDOWN without options. Returns whether the node stops.
+    /// Handles SIGTERM. Returns whether the node stops.
     pub async fn stop_on_signal(&self) -> bool {
-        let saves = !self.configuration.current().config.save_points.is_empty();
-        let stops = self.prepare_stop(saves, false).await;
+        self.stop_on(Signal::Terminate).await
+    }
+
+    /// SHUTDOWN with the options in `shutdown-on-sigterm` or `shutdown-on-sigint`. Returns whether the node stops.
+    pub async fn stop_on(&self, signal: Signal) -> bool {
+        let live = self.configuration.current();
+        let key = if signal == Signal::Interrupt { Key::ShutdownOnSigint } else { Key::ShutdownOnSigterm };
+        let says = |flag| live.settings.has_flag(key, flag);
+        let saves = says("save") || (!says("nosave") && !live.config.save_points.is_empty());
+        let stops = self.prepare_stop(saves, says("force")).await;
         if stops {
             self.shutdown.ask();
         }

@@ -5,7 +5,7 @@
 use super::Watcher;
 use crate::client::Client;
 use simurgh_kernel::rehearsal::{Mistake, has};
-use simurgh_protocol::command::{Command, CommandFlags, Lookup, check_arity, lookup};
+use simurgh_protocol::command::{Command, CommandFlags, Lookup, Naming, check_arity, lookup, with_name};
 use simurgh_protocol::{Args, Reply};
 use simurgh_scripting::{CallError, Host, LogLevel, Watch};
 use simurgh_storage::Shards;
@@ -101,10 +101,20 @@ impl<'a> ScriptHost<'a> {
         self.client.node.count_error(format!("-{text}").as_bytes());
         CallError::Refused(text.into_owned())
     }
-}
 
-impl Host for ScriptHost<'_> {
-    fn call(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
+    #[cold]
+    fn call_renamed(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
+        let restored = match self.client.node.renames.naming(args.at(0)) {
+            Naming::Unchanged => return self.call_original(args, reply),
+            Naming::Removed => None,
+            Naming::Renamed(original) => with_name(original, args, 0),
+        };
+        let (bytes, ranges) = restored.ok_or_else(|| self.refuse(None, UNKNOWN.into()))?;
+        self.call_original(&Args::new(&bytes, &ranges), reply)
+    }
+
+    /// Runs a request that names its command as the command table does.
+    fn call_original(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
         let command = self.admit(args)?;
         self.calls += 1;
         if self.calls == CALLS_PER_LOOK {
@@ -128,6 +138,16 @@ impl Host for ScriptHost<'_> {
         self.client.call(command, args, None, first_hash, self.shards);
         std::mem::swap(&mut self.client.reply, reply);
         Ok(())
+    }
+}
+
+impl Host for ScriptHost<'_> {
+    fn call(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
+        if self.client.node.renames.is_empty() {
+            self.call_original(args, reply)
+        } else {
+            self.call_renamed(args, reply)
+        }
     }
 
     fn note_error(&mut self, line: &[u8], of_command: bool) {

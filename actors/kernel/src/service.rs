@@ -1,0 +1,59 @@
+//! What a Unix service asks of the C library: going to the background, ignored signals, the limit of open files, syslog.
+//! Only the binary calls these; a simulated node is no process.
+#![allow(unsafe_code)]
+
+use std::ffi::CString;
+use std::io;
+
+/// Continues in a child with its own session and the standard streams on `/dev/null`; the parent exits with code 0.
+/// Call it before the first thread is started: the child has the calling thread only.
+pub fn daemonize() -> io::Result<()> {
+    // SAFETY: the call takes no pointers, and the standard descriptors stay open.
+    if unsafe { libc::daemon(1, 0) } == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+}
+
+/// Ignores the signals that redis-server survives. A closed terminal and many logrotate scripts send SIGHUP.
+pub fn ignore_harmless_signals() {
+    for signal in [libc::SIGHUP, libc::SIGPIPE, libc::SIGALRM, libc::SIGUSR2] {
+        // SAFETY: no handler is installed, so no code runs in a signal's context.
+        unsafe { libc::signal(signal, libc::SIG_IGN) };
+    }
+}
+
+/// Raises the limit of open files to the hard limit, or to `wanted` if that is more and permitted. Returns the limit in force.
+pub fn raise_open_files(wanted: u64) -> io::Result<u64> {
+    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: the pointer is to a live `rlimit`.
+    if unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) } != 0 {
+        return Err(io::Error::last_os_error());
+    }
+    let is_granted = |&count: &u64| {
+        let raised = libc::rlimit { rlim_cur: count, rlim_max: count };
+        // SAFETY: the pointer is to a live `rlimit`.
+        count == limit.rlim_cur || unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &raw const raised) } == 0
+    };
+    Ok([wanted.max(limit.rlim_max), limit.rlim_max].into_iter().find(is_granted).unwrap_or(limit.rlim_cur))
+}
+
+/// Sets the name and the facility (numbered as in RFC 5424) for [`syslog`].
+pub fn open_syslog(ident: &[u8], facility: u8) {
+    // SAFETY: the C library keeps the pointer, and the string is never freed.
+    unsafe { libc::openlog(c_string(ident).into_raw(), libc::LOG_PID | libc::LOG_NDELAY, i32::from(facility) << 3) };
+}
+
+/// Sends one line to syslog.
+pub fn syslog(level: tracing::Level, line: &[u8]) {
+    let priority = match level {
+        tracing::Level::ERROR => libc::LOG_ERR,
+        tracing::Level::WARN => libc::LOG_WARNING,
+        tracing::Level::INFO => libc::LOG_NOTICE,
+        _ => libc::LOG_DEBUG,
+    };
+    let line = c_string(line);
+    // SAFETY: the format takes exactly one C string, which outlives the call.
+    unsafe { libc::syslog(priority, c"%s".as_ptr(), line.as_ptr()) };
+}
+
+fn c_string(bytes: &[u8]) -> CString {
+    CString::new(bytes.iter().copied().filter(|&byte| byte != 0).collect::<Vec<u8>>()).unwrap_or_default()
+}

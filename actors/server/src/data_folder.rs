@@ -1,0 +1,43 @@
+//! Finds the data folder. A folder is never created: a mistyped or unmounted `dir` would start an empty server.
+
+use crate::arguments::path_of;
+use simurgh_protocol::config::{Config, Key, LineError, Origin, Settings};
+use std::path::{Path, PathBuf};
+
+/// The default `dir` of version 0.1.0.
+const EARLIER_DEFAULT: &str = "data";
+
+/// The absolute path of the folder that holds the data.
+pub fn find(settings: &Settings) -> Result<PathBuf, LineError> {
+    let config = settings.config();
+    let refuse = |reason: String| settings.error_at(Key::Dir, &reason);
+    let given = path_of(&config.dir);
+    let folder = given.canonicalize().and_then(|folder| folder.read_dir().map(|_| folder)).map_err(|error| {
+        let folder = std::path::absolute(given).unwrap_or_else(|_| given.to_owned());
+        refuse(format!(
+            "cannot open the data folder {}: {error}. Check its name, its permissions and that its disk is mounted; \
+             for a new server, create it with mkdir -p",
+            folder.display()
+        ))
+    })?;
+    if *settings.origin(Key::Dir) != Origin::Default {
+        return Ok(folder);
+    }
+    let earlier = folder.join(EARLIER_DEFAULT);
+    match (data_in(&folder, &config), data_in(&earlier, &config)) {
+        (_, None) => Ok(folder),
+        (None, Some(_)) => Ok(earlier),
+        (Some(one), Some(other)) => Err(refuse(format!(
+            "no dir is set, and there is data in two places: {} and {}. Choose one with --dir . or --dir ./{EARLIER_DEFAULT}",
+            one.display(),
+            other.display()
+        ))),
+    }
+}
+
+/// The first data file, or folder of append-only files, in `folder`.
+fn data_in(folder: &Path, config: &Config) -> Option<PathBuf> {
+    let is_empty_folder = |path: &Path| path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
+    let names = [&config.append_dir_name, &config.append_file_name, &config.db_file_name];
+    names.into_iter().map(|name| folder.join(name)).find(|path| path.exists() && !is_empty_folder(path))
+}

@@ -1,0 +1,31 @@
+//! Fits `maxclients` to the limit of open files, so that clients cannot take the descriptors that a snapshot needs.
+
+use anyhow::Context as _;
+use simurgh_kernel::{core, service};
+use simurgh_protocol::config::Settings;
+
+/// Descriptors for the standard streams, the background threads, the data files and the log.
+const RESERVED: u64 = 52;
+/// Descriptors for two event loops: one that serves clients and one that loads data.
+const PER_THREAD: u64 = 8;
+/// Descriptors of a listening socket.
+const PER_ADDRESS: u64 = 2;
+
+/// Raises the limit as far as it goes, and lowers `maxclients` to what is left.
+pub fn fit_clients(settings: &mut Settings) -> anyhow::Result<()> {
+    let config = settings.config();
+    let threads = if config.threads == 0 { core::available_cores() as u64 } else { config.threads.into() };
+    let reserved = RESERVED + threads * PER_THREAD + config.bind.len() as u64 * PER_ADDRESS;
+    let wanted = reserved + u64::from(config.max_clients);
+    let limit = service::raise_open_files(wanted).context("cannot read the limit of open files")?;
+    let most = u32::try_from(limit.saturating_sub(reserved).max(1)).unwrap_or(u32::MAX);
+    if limit < wanted {
+        tracing::warn!(
+            "maxclients is lowered from {} to {most}: the limit of open files is {limit}, and the server needs {reserved} itself. \
+             Raise the limit to {wanted} with ulimit -n, or LimitNOFILE under systemd",
+            config.max_clients
+        );
+    }
+    settings.limit_clients(most);
+    Ok(())
+}

@@ -1,0 +1,64 @@
+//! What start scripts and service managers watch: the pid file, the socket file, and systemd's notifications.
+#![expect(clippy::disallowed_methods, reason = "these files belong to the process, not to the simulated disk")]
+
+use crate::arguments::path_of;
+use simurgh_protocol::config::{Config, Supervised};
+use std::os::linux::net::SocketAddrExt;
+use std::os::unix::net::{SocketAddr, UnixDatagram};
+use std::path::PathBuf;
+
+/// Where start scripts look for the pid of a daemon whose configuration names no file.
+const DAEMON_PID_FILE: &[u8] = b"/var/run/redis.pid";
+
+/// The pid file and the socket file, which are removed when the server ends.
+#[derive(Default)]
+pub struct RuntimeFiles(Vec<PathBuf>);
+
+impl RuntimeFiles {
+    /// Writes the pid file. Called once the sockets are bound, so a second server that fails to start leaves the files alone.
+    pub fn claim(&mut self, config: &Config) {
+        self.0.extend(config.unix_socket.as_deref().map(|path| path_of(path).to_owned()));
+        let Some(path) = config.pid_file.as_deref().or(is_daemon(config).then_some(DAEMON_PID_FILE)) else { return };
+        let path = path_of(path);
+        match std::fs::write(path, format!("{}\n", std::process::id())) {
+            Ok(()) => self.0.push(path.to_owned()),
+            Err(error) => tracing::warn!(
+                "Failed to write PID file {}: {error}. The server runs without it; set pidfile to a path that this user may write",
+                path.display()
+            ),
+        }
+    }
+}
+
+impl Drop for RuntimeFiles {
+    fn drop(&mut self) {
+        for path in &self.0 {
+            let _ = std::fs::remove_file(path);
+        }
+    }
+}
+
+/// Whether the server goes to the background. Under systemd it does not: the parent's exit would count as the service's end.
+pub fn is_daemon(config: &Config) -> bool {
+    config.daemonize && notify_socket(config).is_none()
+}
+
+fn notify_socket(config: &Config) -> Option<String> {
+    std::env::var("NOTIFY_SOCKET").ok().filter(|_| matches!(config.supervised, Supervised::Systemd | Supervised::Auto))
+}
+
+/// Sends `state` to systemd, if it supervises the server.
+pub fn notify(config: &Config, state: &str) {
+    let Some(path) = notify_socket(config) else { return };
+    // A name that begins with `@` is in the abstract namespace.
+    let address = match path.strip_prefix('@') {
+        Some(name) => SocketAddr::from_abstract_name(name),
+        None => SocketAddr::from_pathname(&path),
+    };
+    let sent = address.and_then(|address| UnixDatagram::unbound()?.send_to_addr(state.as_bytes(), &address));
+    if let Err(error) = sent {
+        tracing::warn!(
+            "cannot notify systemd at {path}: {error}. Check that the unit has Type=notify, or set supervised no"
+        );
+    }
+}

@@ -1,0 +1,64 @@
+//! Which folder holds the data, and what an orderly stop leaves in it.
+
+use crate::site::{Site, ask, assert_has, both, program, wait_for};
+
+#[test]
+fn a_mistyped_dir_is_refused_and_not_created() {
+    for mut site in both() {
+        let refusal = site.refusal("--dir mistyped");
+        assert_has(&refusal, "mistyped");
+        assert_has(&refusal, "No such file or directory");
+        assert!(!site.has("mistyped"));
+    }
+}
+
+/// This is how the official container image starts.
+#[test]
+fn without_dir_the_snapshot_in_the_working_folder_is_loaded() {
+    let mut site = Site::new("redis-8.2");
+    assert_eq!(ask(&mut site.start(""), "SET key value"), "OK");
+    site.stop();
+    site.program = program("ours");
+    assert_eq!(ask(&mut site.start(""), "GET key"), "value");
+    assert!(!site.has("data"));
+}
+
+#[test]
+fn data_in_the_earlier_default_folder_is_found_and_two_places_are_refused() {
+    for files in ["--appendonly no", "--save="] {
+        let mut site = Site::new("ours");
+        site.write("data/unrelated", "");
+        assert_eq!(ask(&mut site.start(&format!("--dir data {files}")), "SET key old"), "OK");
+        site.stop();
+        assert_eq!(ask(&mut site.start(files), "GET key"), "old");
+        site.stop();
+        assert_eq!(ask(&mut site.start("--dir ."), "DBSIZE"), "0");
+        site.stop();
+        assert_has(&site.refusal(""), "--dir . or --dir ./data");
+    }
+}
+
+#[test]
+fn after_an_orderly_stop_redis_finds_the_data_in_either_file() {
+    for append_only in ["no", "yes"] {
+        let mut site = Site::new("ours");
+        assert_eq!(ask(&mut site.start(""), "SET key value"), "OK");
+        site.stop();
+        site.program = program("redis-8.2");
+        let mut client = site.start(&format!("--appendonly {append_only}"));
+        wait_for("the data", || ask(&mut client, "PING") == "PONG");
+        assert_eq!(ask(&mut client, "GET key"), "value");
+    }
+}
+
+#[test]
+fn a_stop_during_loading_leaves_the_snapshot_whole() {
+    let mut site = Site::new("ours");
+    assert_eq!(ask(&mut site.start("--appendonly no --enable-debug-command yes"), "DEBUG POPULATE 1000"), "OK");
+    site.stop();
+    let mut client = site.start("--appendonly no --key-load-delay 20000");
+    assert_has(&ask(&mut client, "PING"), "LOADING");
+    assert_eq!(ask(&mut client, "SHUTDOWN"), "closed");
+    assert!(site.end().success());
+    assert_eq!(ask(&mut site.start("--appendonly no"), "DBSIZE"), "1000");
+}

@@ -1,0 +1,48 @@
+//! How configuration files are read, and where the files that they name lie.
+
+use crate::site::{Site, ask, assert_has, both};
+
+#[test]
+fn only_the_value_in_force_is_judged() {
+    let mut site = Site::new("ours");
+    site.write("a.conf", "daemonize yes\ncluster-enabled yes\ntls-port 1\ntls-cert-file a.crt\ntls-port 0\n");
+    let refusal = site.refusal("a.conf --daemonize no");
+    assert_has(&refusal, "line 2 of a.conf");
+    assert_has(&refusal, "set it to no");
+    assert_eq!(ask(&mut site.start("a.conf --daemonize no --cluster-enabled no"), "PING"), "PONG");
+}
+
+#[test]
+fn relative_paths_start_from_dir() {
+    for mut site in both() {
+        site.write("in/users.acl", "user default on >pw ~* &* +@all\n");
+        site.write("in/more.conf", "pidfile pid\n");
+        site.write("a.conf", "unixsocket socket\naclfile users.acl\ndir in\nlogfile log\ninclude more.conf\n");
+        assert_eq!(ask(&mut site.start("a.conf"), "AUTH pw"), "OK");
+        assert!(site.has("in/log") && site.has("in/pid") && site.has("in/socket"));
+        site.stop();
+        assert!(!site.has("in/pid") && !site.has("in/socket"));
+    }
+}
+
+#[test]
+fn an_unwritable_pid_file_is_a_warning_and_an_unwritable_log_file_an_error() {
+    for mut site in both() {
+        assert_has(&site.refusal("--logfile missing/log"), "Can't open the log file");
+        assert_eq!(ask(&mut site.start("--pidfile missing/pid"), "PING"), "PONG");
+        assert_has(&site.read("output"), "Failed to write PID file");
+    }
+}
+
+#[test]
+fn files_saved_by_other_editors_are_read_and_rewritten() {
+    let text = "# a comment\ntimeout 77\n";
+    let marked = format!("\u{feff}{}", text.replace('\n', "\r\n"));
+    let utf16: Vec<u8> = marked.encode_utf16().flat_map(u16::to_le_bytes).collect();
+    for bytes in [marked.into_bytes(), utf16, text.replace('\n', "\r").into_bytes()] {
+        let mut site = Site::new("ours");
+        site.write("a.conf", bytes);
+        assert_eq!(ask(&mut site.start("a.conf"), "CONFIG REWRITE"), "OK");
+        assert_eq!(ask(&mut site.start("a.conf"), "CONFIG GET timeout"), "timeout 77");
+    }
+}

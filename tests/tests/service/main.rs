@@ -1,0 +1,12 @@
+//! The server as an administrator runs it: configuration files, start scripts, signals and limits.
+//! A test that loops over `both()` makes the same assertions about Redis 8.2 and about our binary.
+
+mod commands;
+mod data_folder;
+mod files;
+mod limits;
+mod network;
+mod passwords;
+mod process;
+mod site;
+mod stock;

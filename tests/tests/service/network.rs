@@ -1,0 +1,37 @@
+//! `bind`, and the first moment of a listening server.
+
+use crate::site::{Site, ask, assert_has, both, wait_for};
+use std::net::TcpListener;
+
+#[test]
+fn the_first_request_after_a_start_is_answered() {
+    let mut site = Site::new("ours");
+    for round in 1..=10 {
+        assert_eq!(ask(&mut site.start(""), "INCR starts"), round.to_string());
+        site.stop();
+    }
+}
+
+#[test]
+fn a_taken_port_is_an_error_on_an_optional_address_too() {
+    for mut site in both() {
+        // A machine without IPv6 shows the same rule on a second IPv4 address.
+        let taken = TcpListener::bind("[::1]:0").or_else(|_| TcpListener::bind("127.0.0.2:0")).unwrap();
+        site.address = taken.local_addr().unwrap();
+        assert_has(&site.refusal(&format!("--bind 127.0.0.1 -{}", site.address.ip())), "Address already in use");
+    }
+}
+
+/// A new network namespace has no IPv6 address, as a container with IPv6 switched off.
+#[test]
+fn a_missing_address_is_skipped_only_if_it_is_optional() {
+    for mut site in both() {
+        site.wrap(&["unshare", "--map-root-user", "--net"]);
+        if TcpListener::bind("[::1]:0").is_ok() {
+            assert_has(&site.refusal("--bind * ::1"), "Cannot assign requested address");
+        }
+        assert_has(&site.refusal("--bind -::1"), "not listen anywhere");
+        site.spawn("--bind * -::1");
+        wait_for("the start", || site.read("output").contains("Ready to accept connections"));
+    }
+}

@@ -1,0 +1,57 @@
+//! The `user default` line.
+
+use crate::site::{Site, ask, assert_has, both, program};
+
+#[test]
+fn a_file_rewritten_by_any_redis_starts_and_keeps_a_changed_password() {
+    for name in ["redis-6.2", "redis-7.0", "redis-8.2", "redis-8.8", "valkey-9.1"] {
+        for password in ["\"\"", "old"] {
+            let mut site = Site::new(name);
+            site.write("a.conf", format!("requirepass {password}\n"));
+            let mut client = site.start("a.conf");
+            assert_eq!(ask(&mut client, "AUTH default old"), "OK");
+            assert_eq!(ask(&mut client, "CONFIG REWRITE"), "OK");
+            assert_has(&site.read("a.conf"), "user default on");
+            site.program = program("ours");
+            let mut client = site.start("a.conf");
+            assert_eq!(ask(&mut client, "PING").contains("NOAUTH"), password == "old");
+            for request in ["AUTH default old", "CONFIG SET requirepass new", "CONFIG REWRITE"] {
+                assert_eq!(ask(&mut client, request), "OK", "{name}: {request}");
+            }
+            for next in ["ours", name] {
+                site.program = program(next);
+                let mut client = site.start("a.conf");
+                assert_has(&ask(&mut client, "AUTH old"), "WRONGPASS");
+                assert_eq!(ask(&mut client, "AUTH new"), "OK");
+            }
+        }
+    }
+}
+
+#[test]
+fn the_user_line_overrides_requirepass() {
+    for mut site in both() {
+        site.write("a.conf", "user default on >One >two allkeys allchannels allcommands\nrequirepass three\n");
+        let mut client = site.start("a.conf");
+        for (password, answer) in [("three", "WRONGPASS"), ("one", "WRONGPASS"), ("One", "OK"), ("two", "OK")] {
+            assert_has(&ask(&mut client, &format!("AUTH {password}")), answer);
+        }
+    }
+    let mut site = Site::new("ours");
+    assert_eq!(ask(&mut site.start("--user default on nopass ~* +@all --requirepass pw"), "PING"), "PONG");
+    assert_has(&site.read("output"), "requirepass has no effect");
+}
+
+#[test]
+fn rights_that_cannot_be_enforced_are_refused_with_advice() {
+    let mut site = Site::new("ours");
+    for (user, advice) in [
+        ("alice on >pw ~* &* +@all", "requirepass"),
+        ("default on nopass ~* &* +@all -flushall", "rename-command"),
+        ("default on nopass ~cache:* &* +@all", "rename-command"),
+        ("default off nopass ~* &* +@all", "user default on"),
+        ("default on ~* &* +@all", "add >PASSWORD or nopass"),
+    ] {
+        assert_has(&site.refusal(&format!("--user {user}")), advice);
+    }
+}

@@ -1,0 +1,177 @@
+//! A working folder and a server started in it. Only the address is preset, so that defaults can be tested.
+
+use simurgh_tests::client::Client;
+use simurgh_tests::resp::Value;
+use simurgh_tests::server::{HARNESS_VARIABLES, Program, free_address};
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::time::{Duration, Instant};
+
+pub struct Site {
+    pub program: PathBuf,
+    pub folder: PathBuf,
+    pub address: SocketAddr,
+    /// Words in front of the program, such as `prlimit --nofile=100`.
+    pub wrapper: Vec<String>,
+    child: Option<Child>,
+}
+
+pub fn program(name: &str) -> PathBuf {
+    std::path::absolute(Program::parse(name).unwrap().path().unwrap()).unwrap()
+}
+
+pub fn both() -> impl Iterator<Item = Site> {
+    ["redis-8.2", "ours"].into_iter().map(Site::new)
+}
+
+#[track_caller]
+pub fn wait_for(what: &str, mut is_there: impl FnMut() -> bool) {
+    let begin = Instant::now();
+    while !is_there() {
+        assert!(begin.elapsed() < Duration::from_secs(60), "waited in vain for {what}");
+        std::thread::sleep(Duration::from_millis(2));
+    }
+}
+
+#[track_caller]
+pub fn assert_has(text: &str, part: &str) {
+    assert!(text.contains(part), "{part:?} is not in:\n{text}");
+}
+
+/// Sends an inline request. The reply is returned as text, with blanks between the items of an array.
+pub fn ask(client: &mut Client, request: &str) -> String {
+    client.send(format!("{request}\r\n").as_bytes()).unwrap();
+    reply(client)
+}
+
+pub fn reply(client: &mut Client) -> String {
+    client.read().unwrap().map_or_else(|| "closed".to_owned(), |reply| text(&reply.value))
+}
+
+fn text(value: &Value) -> String {
+    match value {
+        Value::Simple(bytes) | Value::Error(bytes) | Value::Bulk(bytes) => String::from_utf8_lossy(bytes).into(),
+        Value::Integer(number) => number.to_string(),
+        Value::Array(items) => items.iter().map(text).collect::<Vec<_>>().join(" "),
+        other => format!("{other:?}"),
+    }
+}
+
+/// A number in INFO.
+pub fn info(client: &mut Client, name: &str) -> u64 {
+    ask(client, "INFO").lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')?.parse().ok()).unwrap()
+}
+
+impl Site {
+    pub fn new(name: &str) -> Self {
+        static MADE: AtomicU32 = AtomicU32::new(0);
+        let number = MADE.fetch_add(1, Ordering::Relaxed);
+        let folder = std::env::temp_dir().join(format!("simurgh-service-{}-{number}", std::process::id()));
+        std::fs::create_dir_all(&folder).unwrap();
+        Self { program: program(name), folder, address: free_address().unwrap(), wrapper: Vec::new(), child: None }
+    }
+
+    pub fn wrap(&mut self, words: &[&str]) {
+        self.wrapper = words.iter().map(|&word| word.to_owned()).collect();
+    }
+
+    pub fn write(&self, name: &str, bytes: impl AsRef<[u8]>) {
+        let path = self.folder.join(name);
+        std::fs::create_dir_all(path.parent().unwrap()).unwrap();
+        std::fs::write(path, bytes).unwrap();
+    }
+
+    pub fn read(&self, name: &str) -> String {
+        String::from_utf8_lossy(&std::fs::read(self.folder.join(name)).unwrap_or_default()).into()
+    }
+
+    pub fn has(&self, name: &str) -> bool {
+        self.folder.join(name).exists()
+    }
+
+    /// Starts the process with the blank-separated `arguments`. What it prints goes to the file `output`.
+    pub fn spawn(&mut self, arguments: &str) {
+        self.kill();
+        let output = std::fs::File::create(self.folder.join("output")).unwrap();
+        let mut command = Command::new("env");
+        command.args(HARNESS_VARIABLES.map(|name| format!("--unset={name}"))).args(&self.wrapper).arg(&self.program);
+        command.args(arguments.split_whitespace()).args(["--port", &self.address.port().to_string()]);
+        if !arguments.contains("--bind") {
+            command.args(["--bind", "127.0.0.1"]);
+        }
+        command.current_dir(&self.folder).stdin(Stdio::null()).stdout(output.try_clone().unwrap()).stderr(output);
+        self.child = Some(command.spawn().unwrap());
+    }
+
+    /// Starts the server and connects as soon as its port is open.
+    #[track_caller]
+    pub fn start(&mut self, arguments: &str) -> Client {
+        // Another process may take the port between the look for it and its use.
+        for _ in 0..3 {
+            self.address = free_address().unwrap();
+            self.spawn(arguments);
+            let mut client = None;
+            wait_for("the port", || {
+                client = Client::connect(self.address).ok();
+                client.is_some() || self.status().is_some_and(|status| !status.success())
+            });
+            match client {
+                Some(client) => return client,
+                None => assert_has(&self.read("output"), "Address already in use"),
+            }
+        }
+        panic!("no port stays free");
+    }
+
+    /// What the server prints when it refuses to start.
+    #[track_caller]
+    pub fn refusal(&mut self, arguments: &str) -> String {
+        self.spawn(arguments);
+        wait_for("a refusal", || self.status().is_some() || self.read("output").contains("Ready to accept"));
+        assert_eq!(self.status().and_then(|status| status.code()), Some(1));
+        self.read("output")
+    }
+
+    pub fn pid(&self) -> u32 {
+        self.child.as_ref().unwrap().id()
+    }
+
+    pub fn signal(&self, name: &str) {
+        assert!(Command::new("kill").args([format!("-{name}"), self.pid().to_string()]).status().unwrap().success());
+    }
+
+    fn status(&mut self) -> Option<ExitStatus> {
+        self.child.as_mut().unwrap().try_wait().unwrap()
+    }
+
+    #[track_caller]
+    pub fn end(&mut self) -> ExitStatus {
+        wait_for("the end", || self.status().is_some());
+        self.status().unwrap()
+    }
+
+    #[track_caller]
+    pub fn stop(&mut self) {
+        self.signal("TERM");
+        assert!(self.end().success());
+    }
+
+    fn kill(&mut self) {
+        if let Some(mut child) = self.child.take() {
+            let _ = child.kill();
+            let _ = child.wait();
+        }
+    }
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        self.kill();
+        if std::thread::panicking() {
+            eprintln!("{} printed:\n{}", self.program.display(), self.read("output"));
+        }
+        let _ = std::fs::remove_dir_all(&self.folder);
+    }
+}
