@@ -3,7 +3,7 @@
 use std::io;
 use std::time::Duration;
 
-use simurgh_kernel::time;
+use simurgh_kernel::{core, time};
 
 use super::foreign::Folder;
 use super::process::{PATIENCE, Process, serving, spawn};
@@ -20,6 +20,8 @@ use crate::tally;
 use crate::world::{Finding, World};
 
 const SNAPSHOT: &str = "dump.rdb";
+/// How many folders of other servers are tried before the lives begin.
+const MIGRATIONS: u32 = 3;
 
 struct Operator {
     world: World,
@@ -34,13 +36,12 @@ pub async fn run(world: World) {
     let (platter, random) = (Platter::new(seed, Faults::default()), Random::of(seed, "operator's lives"));
     platter.set_quick(world.options.is_disk_quick);
     let mut operator = Operator { session: Session::new(&world), world: world.clone(), platter, random };
+    core::spawn(repair_now_and_then(operator.platter.clone()));
+    for _ in 0..MIGRATIONS {
+        operator.migrate().await;
+    }
     if operator.random.chance(2) {
         operator.inherit();
-        // A first start without a rewrite leaves the other server's files in use for the second.
-        if operator.random.chance(2) {
-            operator.start().await;
-            operator.crash(Crash::Kill);
-        }
     }
     operator.session.promises.settings = Persistence::draw(&mut operator.random);
     for &crash in &world.options.crashes {
@@ -55,7 +56,26 @@ pub async fn run(world: World) {
     world.stop();
 }
 
+/// Replies may wait for as long as the disk is full, so its faults end after a while. The next life has them again.
+async fn repair_now_and_then(platter: Platter) {
+    loop {
+        time::sleep(PATIENCE).await;
+        platter.set_faults(Faults::default());
+    }
+}
+
 impl Operator {
+    /// Starts twice on the folder of another server, with no rewrite in between. Leaves an empty disk.
+    async fn migrate(&mut self) {
+        self.inherit();
+        for crash in [Crash::Power, Crash::Kill] {
+            self.start().await;
+            self.crash(crash);
+        }
+        self.platter.wipe();
+        self.session = Session::new(&self.world);
+    }
+
     /// Begins with the folder of another server.
     fn inherit(&mut self) {
         let folder = Folder::draw(&mut self.random);
@@ -77,7 +97,7 @@ impl Operator {
             failed => failed,
         };
         if let Err(error) = worked
-            && self.platter.injected() == injected
+            && (self.platter.injected() == injected || error.kind() == io::ErrorKind::TimedOut)
         {
             self.world.find(Finding::Broken, format!("the server fails on a disk that works: {error}"));
         }
