@@ -25,8 +25,8 @@ pub fn run(options: &Options, seed: u64, tally: &Tally) -> Result<Option<String>
     let mut server = Server::start(&Program::Ours, &arguments.split(' ').collect::<Vec<_>>())?;
     let world = World::new(options, tally, seed, server.address, server.folder().to_owned());
     live_and_crash(&world, &mut server, &mut random);
-    if server.has_logged("panicked") {
-        world.note::<()>("server", Err(anyhow!("a thread panicked")));
+    if let Some(text) = ["panicked", "failed on replay"].iter().find(|text| server.has_logged(text)) {
+        world.note::<()>("server", Err(anyhow!("its log says: {text}")));
     }
     let Some(finding) = world.finding.get() else { return Ok(None) };
     let (log, folder) = (server.log(), server.keep_folder());
@@ -55,6 +55,8 @@ fn live_and_crash(world: &World<'_>, server: &mut Server, random: &mut Random) {
 
 /// Leaves some workloads out, because one can hide a fault that another would show.
 fn load(world: &World<'_>, random: &mut Random) {
+    // FLUSHALL and CLIENT KILL end a wait that would hang, so some rounds go without trouble.
+    let troubles = if random.chance(4) { &[] } else { &trouble::ALL[..] };
     let certain = world.options.only.as_deref().unwrap_or(random.pick(&workload::ALL).0);
     let chosen =
         workload::ALL.iter().filter(|(name, _)| *name == certain || (world.options.only.is_none() && random.chance(2)));
@@ -65,7 +67,7 @@ fn load(world: &World<'_>, random: &mut Random) {
                 repeat(world, name, || step(world, &mut clients));
             });
         }
-        for (name, step) in trouble::ALL {
+        for (name, step) in troubles {
             scope.spawn(move || {
                 let mut client = Connection::new(world, name);
                 repeat(world, name, || step(&mut client));

@@ -10,7 +10,6 @@ use simurgh_tests::resp::Value;
 use std::sync::Mutex;
 
 const CONSUMERS: usize = 3;
-const POPS_PER_CONSUMER: usize = 6;
 
 /// Turns off the judge's rules about how soon something happens, which a loaded machine cannot keep.
 const SLACK_NS: u64 = 3_600_000_000_000;
@@ -30,10 +29,12 @@ pub fn step(world: &World<'_>, clients: &mut Clients<'_>) -> Result<()> {
     // Two queues, and the list that BLMOVE fills.
     let keys = fresh_keys(world, "queue", 3);
     let history = Mutex::new(History::default());
-    let share = (CONSUMERS * POPS_PER_CONSUMER).div_ceil(clients.len() - CONSUMERS);
+    // Most histories are short and have no item to spare, because a later push makes up for a lost wake-up.
+    let pops = *clients[0].random.pick(&[1, 1, 1, 2, 6]);
     together(clients, |index, client| match index {
-        0..CONSUMERS => (0..POPS_PER_CONSUMER).try_for_each(|_| consume(client, &keys, &history, &was_flushed)),
-        _ => produce(client, &keys, &history, share),
+        0..CONSUMERS => (0..pops).try_for_each(|_| consume(client, &keys, &history, &was_flushed)),
+        CONSUMERS => produce(client, &keys, &history, pops),
+        _ => produce(client, &keys, &history, (CONSUMERS - 1) * pops),
     })?;
     let (end, history) = (read_end(&mut clients[0], &keys)?, lock(&history));
     if was_flushed() {
