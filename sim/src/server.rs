@@ -73,12 +73,7 @@ pub async fn run(disk: Arc<dyn Disk>, world: World, persistence: Persistence) ->
     world.set_serving(true);
     let node = running.node.clone();
     core::spawn(busy::hold_now_and_then(node.clone(), options.busy, options.seed, world.queued.clone()));
-    core::spawn(async move {
-        signals.next().await;
-        while !node.stop_on_signal().await {
-            signals.next().await;
-        }
-    });
+    core::spawn(async move { while !node.stop_on_signal(signals.next().await).await {} });
     if running.until_shutdown().await {
         Ok(())
     } else {

@@ -94,7 +94,8 @@ async fn stop_on_signals(node: Arc<Node>, mut signals: Signals) {
         let name = if signal == Signal::Interrupt { "SIGINT" } else { "SIGTERM" };
         tracing::warn!("Received {name} scheduling shutdown...");
         let mut interrupt = pin!(async { while signals.next().await != Signal::Interrupt {} });
-        match unless(interrupt.as_mut(), async { node.shutdown.is_asked() || node.stop_on(signal).await }).await {
+        match unless(interrupt.as_mut(), async { node.shutdown.is_asked() || node.stop_on_signal(signal).await }).await
+        {
             None => return,
             Some(true) => return interrupt.await,
             // The data could not be saved, so the server goes on.

@@ -12,13 +12,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 impl Node {
-    /// Handles SIGTERM. Returns whether the node stops.
-    pub async fn stop_on_signal(&self) -> bool {
-        self.stop_on(Signal::Terminate).await
-    }
-
     /// SHUTDOWN with the options in `shutdown-on-sigterm` or `shutdown-on-sigint`. Returns whether the node stops.
-    pub async fn stop_on(&self, signal: Signal) -> bool {
+    pub async fn stop_on_signal(&self, signal: Signal) -> bool {
         let live = self.configuration.current();
         let key = if signal == Signal::Interrupt { Key::ShutdownOnSigint } else { Key::ShutdownOnSigterm };
         let says = |flag| live.settings.has_flag(key, flag);
