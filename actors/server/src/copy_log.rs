@@ -1,7 +1,6 @@
 //! `simurgh backup SOURCE TARGET` and `simurgh restore --to MOMENT SOURCE TARGET`: a checked copy of an append-only file.
 //!
 //! The files only grow, so they may be copied while the server writes. If a rewrite replaces them meanwhile, the copy begins again.
-#![expect(clippy::disallowed_methods, reason = "a tool that copies files, not a part of the node")]
 
 use crate::check_aof::check_files;
 use crate::tool::folder::{DEFAULT_FOLDER, Folder, cannot, inner};

@@ -2,7 +2,6 @@
 //!
 //! They take no lock, but they make their data folder their working directory, which /proc shows. It does not show processes of
 //! other users (except to root), containers or hosts.
-#![expect(clippy::disallowed_methods, reason = "it looks at processes, before there is a node")]
 
 use simurgh_protocol::config::Config;
 use std::fs;

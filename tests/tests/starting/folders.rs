@@ -74,6 +74,17 @@ fn a_file_shorter_than_at_the_orderly_stop_is_refused_until_the_loss_is_accepted
 }
 
 #[test]
+fn an_increment_replaced_by_plain_records_loads_with_a_warning() {
+    let mut server = start("ours", &[]);
+    send(&server, "SET a first");
+    server.terminate().unwrap();
+    put(&server, &one_file(INCREMENT, &records("SET b 1")));
+    server.launch().unwrap();
+    assert_eq!(send(&server, "KEYS *"), "b");
+    assert_says(&server.log(), &["was replaced or cut"]);
+}
+
+#[test]
 fn a_snapshot_newer_than_the_append_only_file_is_named_and_kept() {
     let mut server = start("ours", &["--save", "3600 1"]);
     send(&server, "SET key old");

@@ -168,6 +168,15 @@ impl<'a> Loader<'a> {
             self.load(path_of(&file.name), file, file == last && file.whole.is_none()).await?;
         }
         match manifest.missing_bytes(self.before.sealer().map(|sealer| sealer.position())) {
+            // Another program's records in place of ours: the position says nothing about them.
+            Some(_) if self.before == Before::Foreign => {
+                tracing::warn!(
+                    "{} was replaced or cut since the last stop: it lacks what this server wrote (endoffset in the manifest). \
+                     If that was not intended, stop the server and put the whole file back",
+                    path_of(&last.name)
+                );
+                Ok(())
+            }
             Some(bytes) => Err(RecoveryError::Short { path: path_of(&last.name), bytes }),
             None => Ok(()),
         }

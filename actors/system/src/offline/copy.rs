@@ -136,7 +136,9 @@ impl Plan {
         }
         plan.position = before.sealer().map(|sealer| sealer.position());
         match (manifest.missing_bytes(plan.position), manifest.increments().last()) {
-            (Some(bytes), Some(last)) => Err(RecoveryError::Short { path: path(source, last), bytes }.into()),
+            (Some(bytes), Some(last)) if before != Before::Foreign => {
+                Err(RecoveryError::Short { path: path(source, last), bytes }.into())
+            }
             _ => Ok(plan),
         }
     }
