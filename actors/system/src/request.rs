@@ -238,6 +238,7 @@ impl Incoming {
     /// Releases what has been executed. Only between batches.
     pub fn release(&mut self) {
         debug_assert!(self.next >= self.requests.len());
+        let was_full = self.requests.len() >= BATCH_MAX;
         self.requests.clear();
         self.ahead.clear();
         self.ranges.clear();
@@ -245,6 +246,9 @@ impl Incoming {
         self.next = 0;
         if self.start == self.buffer.len() {
             self.buffer.clear();
+        } else if was_full && self.start < self.buffer.len() / 2 {
+            // A long pipeline moves only once half of it has run, or its cost would grow with the square of its length.
+            return;
         } else if self.start > 0 {
             self.buffer.drain(..self.start);
         }
@@ -353,7 +357,7 @@ fn takes_one_key(command: Command) -> bool {
 }
 
 /// The hash of argument 1, a key, and its shard.
-#[inline]
+#[inline(always)]
 fn place_key(args: &Args<'_>, layout: &Layout, note: &mut impl FnMut(u64)) -> (Option<u64>, u64) {
     match args.get(1) {
         Some(bytes) => {
