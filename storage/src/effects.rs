@@ -174,6 +174,11 @@ impl Effects {
         }
     }
 
+    /// Notes that a key has changed that commands wait for.
+    pub(crate) fn wake(&mut self, database: usize, key: &[u8]) {
+        self.ready.push_back(ReadyKey { database, key: key.into() });
+    }
+
     /// Notes that a database was emptied.
     pub(crate) fn touch_all(&mut self) {
         if self.watching {

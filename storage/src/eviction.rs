@@ -168,9 +168,7 @@ impl Eviction<'_> {
         database.occupied(&key)?.remove();
         let freed = before.saturating_sub(database.bytes());
         shard.stats.evicted += 1;
-        shard.key_changed(victim.database, &victim.key);
-        effects.lose(&victim.key);
-        effects.record(victim.database, &[b"DEL", &victim.key]);
+        shard.key_lost(victim.database, &victim.key, effects);
         effects.tell(self.events, Class::EVICTED, "evicted", victim.database, &victim.key);
         Some(freed)
     }

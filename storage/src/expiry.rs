@@ -22,9 +22,7 @@ pub fn expire_cycle(shard: &mut Shard, now_ms: i64, limit: usize, events: Class,
         shard.database_mut(database).expire_due(now_ms, step, |key| gone.push(key.to_vec()));
         shard.stats.expired += gone.len() as u64;
         for key in gone.drain(..) {
-            shard.key_changed(database, &key);
-            effects.lose(&key);
-            effects.record(database, &[b"DEL", &key]);
+            shard.key_lost(database, &key, effects);
             effects.tell(events, Class::EXPIRED, "expired", database, &key);
         }
         left -= step;

@@ -6,6 +6,7 @@
 use crate::blocking::Waiter;
 use crate::database::Database;
 use crate::databases::Databases;
+use crate::effects::Effects;
 use crate::eviction::Pool;
 use crate::key_hash::{Key, KeyHasher, SLOTS, slot_of};
 use std::collections::{BTreeMap, VecDeque};
@@ -287,6 +288,16 @@ impl Shard {
             && let Some(watched) = self.watched.get(&(database, key.to_vec()))
         {
             watched.tell();
+        }
+    }
+
+    /// Expiry or eviction has removed a key: records that, and tells watchers, caches and waiting commands.
+    pub(crate) fn key_lost(&mut self, database: usize, key: &[u8], effects: &mut Effects) {
+        self.key_changed(database, key);
+        effects.lose(key);
+        effects.record(database, &[b"DEL", key]);
+        if self.is_awaited(database, key) {
+            effects.wake(database, key);
         }
     }
 

@@ -2,6 +2,7 @@
 
 use crate::client::{Client, Close};
 use crate::commands::pause::Paused;
+use crate::commands::transaction::Transaction;
 use crate::request::{Incoming, Prepared};
 use crate::scripting;
 use simurgh_kernel::time;
@@ -9,6 +10,13 @@ use simurgh_protocol::command::{
     Command, CommandFlags, ConnectionCommand, DataCommand, Lookup, TableError, check_arity,
 };
 use simurgh_protocol::{Args, CommandError};
+use std::sync::atomic::Ordering;
+
+const SAVE_FAILED: CommandError = CommandError::Text(
+    "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands that may modify the \
+     data set are disabled, because this instance is configured to report errors during writes if RDB snapshotting fails \
+     (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error.",
+);
 
 /// Whether a pause of writes holds a command back. Messages are among it: replicas pass them on; and scripts, unless they
 /// only read (what they say of themselves is looked at elsewhere); and PFCOUNT, which may keep its count in the key.
@@ -57,16 +65,29 @@ impl Client {
     }
 
     /// Whether the request may run now: the command, or nothing when it has been queued by MULTI.
+    #[inline(always)]
     pub(crate) fn admit(&mut self, found: Lookup, args: &Args<'_>) -> Result<Option<Command>, Refusal> {
         let command = self.identify(found, args)?;
         let flags = command.spec().flags;
         if self.is_monitor && (flags.contains(CommandFlags::READONLY) || may_write(command)) {
             return Err(CommandError::Text("ERR Replica can't interact with the keyspace").into());
         }
-        if let Some(refusal) = crate::commands::pubsub::refusal(self, command) {
+        if self.is_subscriber
+            && let Some(refusal) = crate::commands::pubsub::refusal(self, command)
+        {
             return Err(refusal.into());
         }
-        self.node.admit(self, command)?;
+        if self.node.loading.is_loading.load(Ordering::Acquire) && !flags.contains(CommandFlags::LOADING) {
+            return Err(CommandError::Text("LOADING Redis is loading the dataset in memory").into());
+        }
+        if self.is_without_room() && self.needs_memory(command) {
+            return Err(CommandError::Text("OOM command not allowed when used memory > 'maxmemory'.").into());
+        }
+        if flags.contains(CommandFlags::WRITE)
+            || (command == crate::commands::EXEC && self.transaction.as_ref().is_some_and(Transaction::writes))
+        {
+            self.check_disk()?;
+        }
         if self.transaction.is_some() && !crate::commands::runs_inside_multi(command) {
             self.queue(command, args)?;
             return Ok(None);
@@ -74,7 +95,27 @@ impl Client {
         Ok(Some(command))
     }
 
+    /// Refuses a write while the append-only file or snapshots fail. A transaction that has begun to write may finish.
+    #[inline]
+    pub(crate) fn check_disk(&self) -> Result<(), CommandError> {
+        if self.node.log.refuses() || self.node.persistence.save_failed() { self.check_failing_disk() } else { Ok(()) }
+    }
+
+    #[cold]
+    fn check_failing_disk(&self) -> Result<(), CommandError> {
+        if self.effects.is_halfway() {
+            return Ok(());
+        }
+        if let Some(why) = self.node.log.refusal() {
+            return Err(CommandError::Owned(format!("MISCONF Errors writing to the AOF file: {why}")));
+        }
+        let config = &self.live().config;
+        let counts_on_snapshots = config.stop_writes_on_save_error && !config.save_points.is_empty();
+        if counts_on_snapshots && self.node.persistence.save_failed() { Err(SAVE_FAILED) } else { Ok(()) }
+    }
+
     /// The command, if it is one and its client may run any.
+    #[inline(always)]
     pub(crate) fn identify(&self, found: Lookup, args: &Args<'_>) -> Result<Command, Refusal> {
         let command = match crate::commands::resolve(found, args) {
             Ok(command) => command,
@@ -88,6 +129,7 @@ impl Client {
     }
 
     /// Queues a command between MULTI and EXEC.
+    #[inline(never)]
     fn queue(&mut self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
         if command.spec().flags.contains(CommandFlags::NO_MULTI) {
             return Err(CommandError::Text("ERR Command not allowed inside a transaction"));
@@ -101,12 +143,16 @@ impl Client {
         if let Some(transaction) = &mut self.transaction {
             let may_write = transaction.may_write() || scripting::may_write(&self.node, command, args);
             transaction.push(command, args, shards, may_write);
+            if !transaction.writes() && scripting::declares_writes(&self.node, command, args) {
+                transaction.note_write();
+            }
             self.reply.simple("QUEUED");
         }
         Ok(())
     }
 
     /// Refuses a request: the error is its reply, and a transaction that it belongs to is lost.
+    #[cold]
     pub(crate) fn refuse(&mut self, found: Lookup, refusal: &Refusal) {
         if let Lookup::Found(command) = found {
             self.node.command_stats.rejected(command);

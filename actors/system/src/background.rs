@@ -9,7 +9,7 @@ use simurgh_storage::{Effects, Shard};
 
 impl Node {
     /// Changes a held shard, and passes the effects on: to the append-only file, client-side caches, subscribers of
-    /// keyspace events and the count of memory.
+    /// keyspace events, waiting commands and the count of memory.
     pub(crate) fn change_in_background<R>(
         &self,
         live: &Live,
@@ -27,6 +27,9 @@ impl Node {
             let embargo = Embargo::new(Promise::of(self.log.mode(), None));
             embargo.settle(shard.log_position);
             self.tell_events(live, &mut effects, &Publisher { client: 0, embargo: Some(embargo) });
+        }
+        for ready in &effects.ready {
+            self.retry_first_waiter(shard, ready.database, &ready.key);
         }
         self.memory.publish(shard);
         result

@@ -316,18 +316,21 @@ impl Node {
         }
     }
 
-    /// Tells who waits first for a key of this waiter, and could be served.
+    /// Gives the turn to the next waiting command of each of this waiter's keys.
     fn tell_next(&self, waiter: &Waiter, shards: &mut dyn Shards) {
-        let database = waiter.terms.database;
         for key in &waiter.keys {
-            let place = self.layout.hasher.key(key);
-            let shard = shards.shard(self.layout.shard_of(&place));
-            let Some(next) = shard.waiters(database, key).pop_front() else { continue };
-            let found = shard.database(database).get(&place);
-            if next.awaits.may_be_served_by(found.map(|entry| entry.type_name()))
-                && let Some(shared) = self.clients.get(next.terms.client)
-            {
-                next.ask_back();
+            let shard = shards.shard(self.layout.shard_of(&self.layout.hasher.key(key)));
+            self.retry_first_waiter(shard, waiter.terms.database, key);
+        }
+    }
+
+    /// Asks the client of the first command that this key could serve to run it again. That client serves the rest.
+    pub(crate) fn retry_first_waiter(&self, shard: &mut Shard, database: usize, key: &[u8]) {
+        let type_name = shard.database(database).get(&self.layout.hasher.key(key)).map(|entry| entry.type_name());
+        let first = shard.waiters(database, key).into_iter().find(|waiter| waiter.awaits.may_be_served_by(type_name));
+        if let Some(first) = first {
+            first.ask_back();
+            if let Some(shared) = self.clients.get(first.terms.client) {
                 shared.inbox.send(ConnectionMessage::Retry);
             }
         }

@@ -7,7 +7,7 @@
 use crate::blocking::{Served, Wait as KeyWait};
 use crate::clients::ClientShared;
 use crate::commands::durability::Durability;
-use crate::commands::transaction::{Transaction, Watch};
+use crate::commands::transaction::{Transaction, Watch, end_watch};
 use crate::configuration::Live;
 use crate::counted::{ScriptErrors, Sizes};
 use crate::memory::{Room, make_room};
@@ -345,6 +345,7 @@ impl Client {
 
     /// Executes one request, the next one, with the shards that it needs.
     /// Whether it is done: a walk through the keyspace takes several steps.
+    #[inline(always)]
     fn step(&mut self, incoming: &Incoming, next: &Prepared, shards: &mut dyn Shards) -> bool {
         let args = incoming.args(next);
         if self.walking.is_none() {
@@ -363,7 +364,12 @@ impl Client {
                     }
                 }
                 Ok(None) => {}
-                Err(error) => self.refuse(next.found, &error),
+                Err(error) => {
+                    self.refuse(next.found, &error);
+                    if matches!(next.found, Lookup::Found(crate::commands::EXEC)) {
+                        end_watch(self, shards);
+                    }
+                }
             }
         }
         if self.walking.is_some() && !self.walk_on(next.found, &args, shards) {

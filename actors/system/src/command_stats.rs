@@ -210,7 +210,7 @@ impl CommandStats {
     }
 
     /// A command has run.
-    #[inline]
+    #[inline(always)]
     pub fn called(&self, command: Command, nanos: u64, succeeded: bool, tracking: bool) {
         let lane = self.lane(command);
         lane.add(&lane.counters.calls, 1);

@@ -41,7 +41,7 @@ impl Node {
     }
 
     /// A command has run: counters, SLOWLOG.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn called(&self, client: &Client, command: Command, args: &Args<'_>, nanos: u64, succeeded: bool) {
         let micros = nanos / 1000;
         let config = &client.live().config;
@@ -65,7 +65,7 @@ impl Node {
 
 impl Client {
     /// A command has run: counters, COMMANDLOG, MONITOR.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn called(&mut self, command: Command, args: &Args<'_>, sizes: Sizes, nanos: u64, succeeded: bool) {
         self.node.called(self, command, args, nanos, succeeded);
         let config = &self.live().config;

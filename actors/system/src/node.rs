@@ -34,8 +34,7 @@ use simurgh_kernel::disk::{DirectoryLock, Disk};
 use simurgh_kernel::mailbox::Mailboxes;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::{random, time};
-use simurgh_protocol::CommandError;
-use simurgh_protocol::command::{Command, CommandFlags, Renames};
+use simurgh_protocol::command::Renames;
 use simurgh_protocol::config::{AppendFsync, Config, LogLevel, Settings};
 use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::seal::Sealer;
@@ -335,26 +334,6 @@ impl Node {
         Ok((log_core, writing))
     }
 
-    /// Whether a command may run now, besides what the client itself may do.
-    #[inline]
-    pub(crate) fn admit(&self, client: &Client, command: Command) -> Result<(), CommandError> {
-        let flags = command.spec().flags;
-        if self.loading.is_loading.load(Ordering::Acquire) && !flags.contains(CommandFlags::LOADING) {
-            return Err(CommandError::Text("LOADING Redis is loading the dataset in memory"));
-        }
-        if flags.contains(CommandFlags::WRITE) && self.log.refuses() {
-            let why = self.log.refusal().unwrap_or_default();
-            return Err(CommandError::Owned(format!("MISCONF Errors writing to the AOF file: {why}")));
-        }
-        if flags.contains(CommandFlags::WRITE) && self.persistence.save_failed() && must_stop_writes(client) {
-            return Err(SAVE_FAILED);
-        }
-        if client.is_without_room() && client.needs_memory(command) {
-            return Err(CommandError::Text("OOM command not allowed when used memory > 'maxmemory'."));
-        }
-        Ok(())
-    }
-
     /// What the loops of all cores have done together.
     #[must_use]
     pub fn turns_so_far(&self) -> TurnsSoFar {
@@ -425,19 +404,6 @@ impl Node {
         tracing::error!("{why}; the server stops, so that nothing is acknowledged that may not be on the disk");
         core::abort_node()
     }
-}
-
-const SAVE_FAILED: CommandError = CommandError::Text(
-    "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands that may modify the \
-     data set are disabled, because this instance is configured to report errors during writes if RDB snapshotting fails \
-     (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error.",
-);
-
-/// Whether a snapshot that failed stops writes: somebody counts on snapshots.
-#[cold]
-fn must_stop_writes(client: &Client) -> bool {
-    let config = &client.live().config;
-    config.stop_writes_on_save_error && !config.save_points.is_empty()
 }
 
 /// What replies promise, by `appendonly` and `appendfsync`.

@@ -197,9 +197,14 @@ impl Client {
     /// The request has ended: what it caused besides its reply follows.
     #[inline]
     pub(crate) fn follow_up(&mut self) {
-        if !self.pushes.aside.is_empty() {
-            self.reply.buffer().append(&mut self.pushes.aside);
+        if !self.pushes.aside.is_empty() || self.pushes.are_expected {
+            self.append_own_pushes();
         }
+    }
+
+    #[cold]
+    fn append_own_pushes(&mut self) {
+        self.reply.buffer().append(&mut self.pushes.aside);
         if self.pushes.are_expected {
             self.pushes.are_expected = false;
             self.take_pushes();

@@ -299,15 +299,20 @@ pub fn encode_command<'a>(out: &mut Vec<u8>, words: impl ExactSizeIterator<Item 
 }
 
 /// Appends `<kind><number>\r\n`.
+#[inline]
 pub(crate) fn write_header(out: &mut Vec<u8>, kind: u8, number: usize) {
     let digit = |number: usize| b'0' + (number % 10) as u8;
     match number {
         0..10 => out.extend_from_slice(&[kind, digit(number), b'\r', b'\n']),
         10..100 => out.extend_from_slice(&[kind, digit(number / 10), digit(number), b'\r', b'\n']),
-        _ => {
-            out.push(kind);
-            out.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
-            out.extend_from_slice(b"\r\n");
-        }
+        _ => write_long_header(out, kind, number),
     }
+}
+
+/// Out of line, so that short headers need no stack frame.
+#[inline(never)]
+fn write_long_header(out: &mut Vec<u8>, kind: u8, number: usize) {
+    out.push(kind);
+    out.extend_from_slice(itoa::Buffer::new().format(number).as_bytes());
+    out.extend_from_slice(b"\r\n");
 }

@@ -1,7 +1,6 @@
 //! Who hears of a changed key: those who have read it or watch it, and those who wait for it.
 
 use super::Context;
-use crate::blocking::ReadyKey;
 use crate::effects::Effects;
 use crate::key_hash::Key;
 use crate::shard::Shard;
@@ -47,8 +46,8 @@ pub(super) fn tell_watchers_in(shard: &mut Shard, effects: &mut Effects, databas
 }
 
 /// Tells those who wait for it.
-pub(super) fn tell_waiters_in(shard: &Shard, effects: &mut Effects, database: usize, key: &Key<'_>) {
+fn tell_waiters_in(shard: &Shard, effects: &mut Effects, database: usize, key: &Key<'_>) {
     if shard.is_awaited(database, key.bytes) {
-        effects.ready.push_back(ReadyKey { database, key: key.bytes.into() });
+        effects.wake(database, key.bytes);
     }
 }

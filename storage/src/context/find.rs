@@ -2,7 +2,6 @@
 #![allow(unsafe_code)]
 
 use super::Context;
-use super::changes::tell_waiters_in;
 use crate::effects::Effects;
 use crate::key_hash::Key;
 use crate::notify::Class;
@@ -68,9 +67,6 @@ pub(super) fn remove_expired(shard: &mut Shard, effects: &mut Effects, events: C
         entry.remove();
     }
     shard.stats.expired += 1;
-    shard.key_changed(database, key.bytes);
-    effects.lose(key.bytes);
-    tell_waiters_in(shard, effects, database, key);
-    effects.record(database, &[b"DEL", key.bytes]);
+    shard.key_lost(database, key.bytes, effects);
     effects.tell(events, Class::EXPIRED, "expired", database, key.bytes);
 }

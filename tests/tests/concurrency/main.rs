@@ -1,8 +1,10 @@
 //! What clients see of each other on a server with several threads: scripts, client-side caches, messages, and
 //! connections that end at a bad moment.
 
+mod admission;
 mod connections;
 mod kit;
 mod messages;
 mod scripts;
 mod tracking;
+mod waiting;

@@ -50,5 +50,5 @@ fn a_lender_can_be_turned_away_once_the_borrower_has_ended() {
 #[should_panic(expected = "what is attached is of these mailboxes")]
 fn a_hold_of_dropped_mailboxes_does_not_fit_their_successor() {
     let detached = mailboxes().try_hold(0b001).unwrap().detach();
-    let _held = mailboxes().attach(detached);
+    drop(mailboxes().attach(detached));
 }

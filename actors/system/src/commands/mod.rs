@@ -43,6 +43,7 @@ use simurgh_protocol::{Args, CommandError};
 pub(crate) const EXEC: Command = Command::Connection(ConnectionCommand::Exec);
 
 /// The command that a request names, if there is one that takes so many arguments.
+#[inline(always)]
 pub(crate) fn resolve(found: Lookup, args: &Args<'_>) -> Result<Command, TableError> {
     match found {
         Lookup::Found(command) => check_arity(command.spec(), args.len()).map(|()| command),

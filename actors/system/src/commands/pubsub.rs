@@ -23,11 +23,12 @@ fn words(kind: Kind) -> (&'static str, &'static str) {
 }
 
 /// Why a command may not run for a subscriber who speaks RESP2: its replies could not be told from messages.
+#[cold]
 pub(crate) fn refusal(client: &Client, command: Command) -> Option<CommandError> {
     use ConnectionCommand::{
         Ping, Psubscribe, Punsubscribe, Quit, Reset, Ssubscribe, Subscribe, Sunsubscribe, Unsubscribe,
     };
-    if !client.is_subscriber || client.reply.protocol() == Protocol::Resp3 {
+    if client.reply.protocol() == Protocol::Resp3 {
         return None;
     }
     let allowed = [Ping, Psubscribe, Punsubscribe, Quit, Reset, Ssubscribe, Subscribe, Sunsubscribe, Unsubscribe];

@@ -18,6 +18,7 @@ pub struct Transaction {
     commands: Vec<Queued>,
     shards: u64,
     may_write: bool,
+    writes: bool,
     is_aborted: bool,
     needs_memory: bool,
     has_script: bool,
@@ -62,6 +63,16 @@ impl Transaction {
     /// Whether one of the queued commands may write.
     pub(crate) fn may_write(&self) -> bool {
         self.may_write
+    }
+
+    /// One of the queued commands is declared to write, so EXEC is refused while the disk fails.
+    pub(crate) fn note_write(&mut self) {
+        self.writes = true;
+    }
+
+    /// Whether such a command is queued. Unlike [`Transaction::may_write`], PUBLISH and scripts without flags do not count.
+    pub(crate) fn writes(&self) -> bool {
+        self.writes
     }
 
     /// Whether one of them runs a script.

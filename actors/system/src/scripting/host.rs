@@ -82,9 +82,11 @@ impl<'a> ScriptHost<'a> {
         if self.rules.reads_only && crate::admission::may_write(command) {
             return Some(READ_ONLY.into());
         }
-        if flags.contains(CommandFlags::WRITE) && self.client.is_refused_by_log() {
-            let why = node.log.refusal().unwrap_or_default();
-            return Some(format!("MISCONF Errors writing to the AOF file: {why}").into());
+        if flags.contains(CommandFlags::WRITE)
+            && !self.watcher.has_written()
+            && let Err(error) = self.client.check_disk()
+        {
+            return Some(error.to_string().into());
         }
         if flags.contains(CommandFlags::WRITE) && self.client.effects.memory() > CHANGES_MAX {
             return Some(TOO_MANY_CHANGES.into());

@@ -1,4 +1,4 @@
-//! Whether a request may write, by what the script that it runs says of itself: for CLIENT PAUSE.
+//! Whether a request may write, by what the script that it runs says of itself: for CLIENT PAUSE and EXEC.
 //!
 //! A script with flags writes unless it says that it does not, EVAL_RO or not; without flags, its command decides.
 
@@ -6,7 +6,7 @@ use crate::admission;
 use crate::commands::scripting::digest_of;
 use crate::node::Node;
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Command, ConnectionCommand};
+use simurgh_protocol::command::{Command, CommandFlags, ConnectionCommand};
 use simurgh_scripting::ScriptFlags;
 
 /// Whether a pause of writes holds a request back.
@@ -15,6 +15,12 @@ pub(crate) fn may_write(node: &Node, command: Command, args: &Args<'_>) -> bool 
         Some(flags) if flags.are_given => !flags.no_writes,
         Some(_) | None => admission::may_write(command),
     }
+}
+
+/// Whether a request is a write command, or a script whose flags say that it writes.
+pub(crate) fn declares_writes(node: &Node, command: Command, args: &Args<'_>) -> bool {
+    command.spec().flags.contains(CommandFlags::WRITE)
+        || flags(node, command, args).is_some_and(|flags| flags.are_given && !flags.no_writes)
 }
 
 /// The flags of the script that a request runs, if it runs one that is known.

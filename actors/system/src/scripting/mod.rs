@@ -18,7 +18,7 @@ pub(crate) use cache::Cache;
 pub(crate) use execute::execute;
 pub(crate) use functions::{Collision, Libraries, LibraryError, Patience, Policy, register};
 pub(crate) use host::{Rules, ScriptHost};
-pub(crate) use intent::may_write;
+pub(crate) use intent::{declares_writes, may_write};
 pub(crate) use running::{FunctionCall, Kind, NotKilled, Running, Watcher};
 pub(crate) use turns::run_in_turns;
 
