@@ -52,8 +52,7 @@ pub struct Server {
 impl Server {
     /// A server that has not started.
     pub fn new(world: &World) -> Self {
-        let platter = Platter::new(world.options.seed, world.options.faults.clone());
-        platter.set_quick(world.options.is_disk_quick);
+        let platter = world.platter.clone();
         let misfortune = Random::of(world.options.seed, "misfortune");
         Self {
             world: world.clone(),

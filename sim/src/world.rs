@@ -11,6 +11,7 @@ use simurgh_kernel::simulation::Machine;
 use simurgh_kernel::time;
 
 use crate::client::Client;
+use crate::disk::Platter;
 use crate::options::{Crash, Mode, Options};
 use crate::tally;
 use crate::trace::Trace;
@@ -72,6 +73,8 @@ pub struct World {
     pub trace: Trace,
     /// Where the server listens.
     pub address: SocketAddr,
+    /// The server's disk.
+    pub platter: Platter,
     /// How many clients met a busy shard.
     pub queued: Arc<AtomicU64>,
     /// The machine that the server runs on.
@@ -84,7 +87,17 @@ impl World {
     /// A world in which nothing has happened.
     #[cfg(madsim)]
     pub fn new(options: Options, trace: Trace, address: SocketAddr, server: Machine) -> Self {
-        Self { options: Arc::new(options), trace, address, queued: Arc::default(), server, shared: Arc::default() }
+        let platter = Platter::new(options.seed, options.faults.clone());
+        platter.set_quick(options.is_disk_quick);
+        Self {
+            options: Arc::new(options),
+            platter,
+            trace,
+            address,
+            queued: Arc::default(),
+            server,
+            shared: Arc::default(),
+        }
     }
 
     /// A client of the database that the workloads share.

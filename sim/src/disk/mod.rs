@@ -146,6 +146,13 @@ impl Platter {
         self.state().file(path).ok().map(|file| file.bytes().to_vec())
     }
 
+    /// Whether these bytes were written to any file. The latest writes are searched first.
+    pub fn contains(&self, wanted: &[u8]) -> bool {
+        let holds =
+            |bytes: &[u8]| bytes.windows(wanted.len()).rev().any(|found| found[0] == wanted[0] && found == wanted);
+        self.state().files.values().rev().any(|file| holds(file.bytes()))
+    }
+
     /// The paths of all files.
     pub fn paths(&self) -> Vec<String> {
         self.state().names.all().map(|(path, _)| path).collect()

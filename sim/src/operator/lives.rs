@@ -33,8 +33,8 @@ struct Operator {
 /// Runs all lives, then tells the other clients to end. The last life goes on serving them.
 pub async fn run(world: World) {
     let seed = world.options.seed;
-    let (platter, random) = (Platter::new(seed, Faults::default()), Random::of(seed, "operator's lives"));
-    platter.set_quick(world.options.is_disk_quick);
+    let (platter, random) = (world.platter.clone(), Random::of(seed, "operator's lives"));
+    platter.set_faults(Faults::default());
     let mut operator = Operator { session: Session::new(&world), world: world.clone(), platter, random };
     core::spawn(repair_now_and_then(operator.platter.clone()));
     for _ in 0..MIGRATIONS {

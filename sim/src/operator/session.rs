@@ -19,6 +19,9 @@ use crate::world::{Finding, World};
 const POLLS: u32 = 200;
 const POLL: Duration = Duration::from_millis(25);
 
+/// How long a server that has started may take to answer.
+const CONNECT: Duration = Duration::from_secs(2);
+
 /// When a write ran, in milliseconds of the server's wall clock.
 #[derive(Debug, Clone, Copy)]
 pub struct Times {
@@ -61,7 +64,8 @@ impl Session {
 
     /// Connects, reads the data, and judges that the server once held exactly that.
     pub async fn read(&mut self) -> io::Result<Vec<usize>> {
-        self.client.connect().await?;
+        // An injected fault may have ended the server since it began to serve.
+        time::timeout(CONNECT, self.client.connect()).await.map_err(io::Error::other)??;
         let state = data::read(&mut self.client).await?;
         self.world.trace.note("operator", format_args!("finds {state:?}"));
         if let Some(wrong) = self.journal.judge(&state) {

@@ -2,6 +2,7 @@
 //!
 //! Authors set keys with new names. Witnesses learn of them as subscribers (PUBLISH in the author's transaction, a keyspace
 //! event, a script that publishes what it has read) or by one read of several shards. After the next crash they look again.
+//! Few crashes strike at the right moment, so a witness also checks at once that the key has been written to a file.
 
 use std::collections::VecDeque;
 use std::io;
@@ -103,6 +104,11 @@ impl Witness {
             return;
         }
         self.world.trace.note(&self.name, format_args!("learns of {}", key.escape_ascii()));
+        let is_due = self.world.may_still_come(asked_ns) && !self.world.options.faults.may_hold_up();
+        if is_due && !self.world.platter.contains(key) {
+            let what = format!("{} learns of {}, which is in no file yet", self.name, key.escape_ascii());
+            self.world.find(Finding::Broken, what);
+        }
         self.facts.push_front(Fact { key: key.to_vec(), asked_ns, learned_ns: time::monotonic_ns() });
         self.facts.truncate(REMEMBERED);
     }
