@@ -125,11 +125,13 @@ pub(crate) async fn recover(node: &Arc<Node>, shards: &mut Vec<Shard>) -> Result
         cut(disk, &path_of(&last.name), end).await?;
     }
     source.adopt(disk, &place, &mut manifest, whole).await?;
-    unused::beside_log(disk, &place, snapshot, &manifest, sealer.map(|sealer| sealer.position())).await?;
     if end.is_some_and(|end| end.has_timestamps) {
         node.log.continue_timestamps();
     }
-    open(node, manifest, &place, Found { sealer, end, origin }).await
+    let recovered = open(node, manifest.clone(), &place, Found { sealer, end, origin }).await?;
+    // This may rename the snapshot, which the next start still needs until `open` has made the manifest durable.
+    unused::beside_log(disk, &place, snapshot, &manifest, sealer.map(|sealer| sealer.position())).await?;
+    Ok(recovered)
 }
 
 /// The manifest on the disk, or one without files.
