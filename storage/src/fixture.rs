@@ -1,15 +1,15 @@
 //! A keyspace to run handlers against in unit tests: several shards, a clock that the test sets, replies and records as text.
 
-use crate::access::AccessPolicy;
-use crate::blocking::Block;
 use crate::context::{Context, Settings};
-use crate::database::Discarded;
-use crate::effects::Effects;
-use crate::key_hash::KeyHasher;
-use crate::notify::Class;
-use crate::random::Random;
-use crate::rdb::value::Loading;
-use crate::shard::{Layout, Shard};
+use crate::formats::rdb::value::Loading;
+use crate::keyspace::blocking::Block;
+use crate::keyspace::database::Discarded;
+use crate::keyspace::effects::Effects;
+use crate::keyspace::notify::Class;
+use crate::keyspace::shard::{Layout, Shard};
+use crate::primitives::key_hash::KeyHasher;
+use crate::primitives::random::Random;
+use crate::values::access::AccessPolicy;
 use simurgh_protocol::resp::{Protocol, Range};
 use simurgh_protocol::{Args, CommandError, Reply};
 
@@ -33,7 +33,7 @@ pub(crate) struct Fixture {
     /// How the last command wanted to wait.
     pub block: Option<Block>,
     /// The events of the command that ran last.
-    pub events: Vec<crate::Event>,
+    pub events: Vec<crate::keyspace::notify::Event>,
     /// Every record so far, in order, as its words.
     pub log: Vec<Vec<Vec<u8>>>,
 }
@@ -57,7 +57,7 @@ impl Fixture {
                 lazy_flush: false,
                 packing: simurgh_protocol::config::Settings::default().config().packing,
                 events: Class::NONE,
-                trust: crate::rdb::dump::Trust::default(),
+                trust: crate::formats::rdb::dump::Trust::default(),
             },
             random: Random::new(7),
             discarded: Vec::new(),
@@ -75,7 +75,7 @@ impl Fixture {
         Loading {
             packing: &self.settings.packing,
             hasher: &self.layout.hasher,
-            string_bytes_max: crate::rdb::string::STRING_BYTES_MAX,
+            string_bytes_max: crate::codec::string::STRING_BYTES_MAX,
         }
     }
 
@@ -179,7 +179,7 @@ fn record_words(effects: &Effects) -> Vec<Vec<Vec<u8>>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::string;
+    use crate::commands::string;
 
     #[test]
     fn a_command_replies_and_is_recorded_once() {

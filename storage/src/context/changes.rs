@@ -1,9 +1,9 @@
 //! Who hears of a changed key: those who have read it or watch it, and those who wait for it.
 
 use super::Context;
-use crate::effects::Effects;
-use crate::key_hash::Key;
-use crate::shard::Shard;
+use crate::keyspace::effects::Effects;
+use crate::keyspace::shard::Shard;
+use crate::primitives::key_hash::Key;
 
 impl Context<'_> {
     /// Notes that a key has changed: the command is logged, watchers are told.

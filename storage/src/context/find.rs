@@ -2,11 +2,11 @@
 #![allow(unsafe_code)]
 
 use super::Context;
-use crate::effects::Effects;
-use crate::key_hash::Key;
-use crate::notify::Class;
-use crate::occupied::Occupied;
-use crate::shard::Shard;
+use crate::keyspace::effects::Effects;
+use crate::keyspace::notify::Class;
+use crate::keyspace::occupied::Occupied;
+use crate::keyspace::shard::Shard;
+use crate::primitives::key_hash::Key;
 use simurgh_protocol::Reply;
 
 /// What a lookup leaves behind.

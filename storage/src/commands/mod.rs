@@ -1,0 +1,22 @@
+//! The handlers of data commands, with one folder for each data type. Rows in `protocol/commands` name them by these paths.
+
+pub mod bitmap;
+pub mod dump;
+pub(crate) mod execute;
+pub mod expire;
+pub mod generic;
+pub mod geo;
+pub mod hash;
+pub mod hyperloglog;
+pub mod keyspace;
+pub mod list;
+pub mod object;
+pub(crate) mod pick;
+pub mod scan;
+pub mod set;
+pub mod sort;
+pub mod sorted_set;
+pub mod sources;
+pub mod stream;
+pub mod string;
+pub mod walk;

@@ -1,0 +1,63 @@
+//! XACK, XACKDEL: entries that a group has dealt with. Commands: <https://redis.io/docs/latest/commands/xack/>.
+
+use super::delete::{Outcome, Selection, read_ids};
+use crate::context::Context;
+use crate::keyspace::notify::Class;
+use crate::values::stream::Stream;
+use simurgh_protocol::{Args, CommandError};
+
+/// `XACK key group id [id ...]`.
+pub fn xack(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let key = cx.first_key(args);
+    let stream = cx.edit::<Stream>(&key)?;
+    let Some(mut stream) = stream.filter(|stream| stream.groups.get(args.at(2)).is_some()) else {
+        cx.reply.integer(0);
+        return Ok(());
+    };
+    let ids = read_ids(args, 3)?;
+    let acknowledged = stream.groups.edit(args.at(2), |group| ids.iter().filter(|id| group.forget(**id)).count());
+    drop(stream);
+    let acknowledged = acknowledged.unwrap_or(0);
+    if acknowledged > 0 {
+        cx.effects.change();
+    }
+    cx.reply.count(acknowledged);
+    Ok(())
+}
+
+/// `XACKDEL key group [KEEPREF|DELREF|ACKED] IDS numids id [id ...]`.
+pub fn xackdel(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let key = cx.first_key(args);
+    let has_group = cx.edit::<Stream>(&key)?.is_some_and(|stream| stream.groups.get(args.at(2)).is_some());
+    let selection = Selection::read(args, 3)?;
+    if !has_group {
+        selection.reply_none(cx);
+        return Ok(());
+    }
+    let mut ids = selection.ids(args)?;
+    let Some(mut stream) = cx.edit::<Stream>(&key)? else { return Ok(()) };
+    let were_pending = stream.groups.edit(args.at(2), |group| ids.iter().map(|id| group.forget(*id)).collect());
+    let were_pending: Vec<bool> = were_pending.unwrap_or_default();
+    let mut flags = were_pending.iter();
+    ids.retain(|_| flags.next() == Some(&true));
+    let outcomes = stream.delete_entries(&ids, selection.references);
+    drop(stream);
+    if outcomes.contains(&Outcome::Deleted) {
+        cx.notify(Class::STREAM, "xdel", &key);
+        cx.changed_unawaited(&key);
+    } else if !outcomes.is_empty() {
+        cx.effects.change();
+    }
+    cx.reply.array(were_pending.len());
+    let mut outcomes = outcomes.into_iter();
+    for was_pending in were_pending {
+        let outcome = match if was_pending { outcomes.next() } else { None } {
+            None => Outcome::Absent,
+            Some(Outcome::Spared) => Outcome::Spared,
+            // What is acknowledged counts as deleted even if the entry was gone before.
+            Some(Outcome::Deleted | Outcome::Absent) => Outcome::Deleted,
+        };
+        cx.reply.integer(outcome.code());
+    }
+    Ok(())
+}

@@ -1,0 +1,44 @@
+//! Commands on streams: <https://redis.io/docs/latest/commands/?group=stream>.
+
+mod acknowledge;
+mod add;
+mod auto_claim;
+mod claim;
+mod delete;
+mod info;
+mod manage;
+mod pending;
+mod range;
+mod read;
+mod read_group;
+#[cfg(test)]
+mod tests;
+mod trim;
+
+pub use acknowledge::{xack, xackdel};
+pub use add::xadd;
+pub use auto_claim::xautoclaim;
+pub use claim::xclaim;
+pub use delete::{xdel, xdelex, xsetid};
+pub use info::{xinfo_consumers, xinfo_groups, xinfo_help, xinfo_stream};
+pub use manage::{xgroup_create, xgroup_createconsumer, xgroup_delconsumer, xgroup_destroy, xgroup_help, xgroup_setid};
+pub use pending::xpending;
+pub use range::{xlen, xrange, xrevrange};
+pub use read::{From, Membership, Reading, Source, xread};
+pub use read_group::{serve, xreadgroup};
+pub use trim::{Bound, References, Trim, xtrim};
+
+use crate::context::Context;
+use crate::primitives::key_hash::Key;
+use crate::values::stream::Stream;
+use simurgh_protocol::{CommandError, Reply};
+
+/// Changes a stream with the reply at hand. `None` if it is not there.
+fn edit_replying<R>(
+    cx: &mut Context<'_>,
+    key: &Key<'_>,
+    change: impl FnOnce(&mut Stream, &mut Reply) -> R,
+) -> Result<Option<R>, CommandError> {
+    let (stream, reply) = cx.edit_with_reply::<Stream>(key)?;
+    Ok(stream.map(|mut stream| change(&mut stream, reply)))
+}

@@ -1,0 +1,45 @@
+//! How handlers emit keyspace events.
+
+use super::Context;
+use crate::keyspace::notify::{Class, Event};
+use crate::primitives::key_hash::Key;
+
+impl Context<'_> {
+    /// Tells of an event, if anybody may want to hear of it.
+    #[inline]
+    pub fn notify(&mut self, class: Class, name: &'static str, key: &Key<'_>) {
+        if self.settings.events.meets(class) && !self.replaying {
+            let event = Event { class, name, database: self.database, key: key.bytes.into() };
+            self.effects.events.push(event);
+        }
+    }
+
+    /// Tells that a key is gone, if it is: after a change that may have emptied a collection.
+    #[inline]
+    pub fn notify_if_gone(&mut self, key: &Key<'_>) {
+        if self.settings.events.meets(Class::GENERIC) && self.database_of(key).get(key).is_none() {
+            self.notify(Class::GENERIC, "del", key);
+        }
+    }
+
+    /// Tells that a command has put its own value in place of another, before it tells of itself.
+    #[inline]
+    pub(crate) fn notify_overwritten(&mut self, key: &Key<'_>, old_type: Option<&'static str>, new_type: &str) {
+        if self.settings.events.meets(Class::OVERWRITTEN | Class::TYPE_CHANGED)
+            && let Some(old_type) = old_type
+        {
+            self.notify(Class::OVERWRITTEN, "overwritten", key);
+            if old_type != new_type {
+                self.notify(Class::TYPE_CHANGED, "type_changed", key);
+            }
+        }
+    }
+
+    /// The same, or that the key is new.
+    pub(crate) fn notify_stored(&mut self, key: &Key<'_>, old_type: Option<&'static str>, new_type: &str) {
+        match old_type {
+            Some(_) => self.notify_overwritten(key, old_type, new_type),
+            None => self.notify(Class::NEW, "new", key),
+        }
+    }
+}

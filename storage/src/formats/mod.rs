@@ -1,0 +1,4 @@
+//! Readers and writers of the file formats: RDB and the append-only file.
+
+pub mod aof;
+pub mod rdb;

@@ -1,0 +1,34 @@
+//! Values in the forms that Redis 5 and 6 read: element by element, because their packed forms are not ours.
+
+use super::{TYPE_STRING, hash, kind, set, sorted_set, stream, write_value_to};
+use crate::codec::length::write_length;
+use crate::codec::string::Sink;
+use crate::values::collection::Collection;
+use crate::values::entry::EntryRef;
+
+/// The type byte; none for a hash with expiring fields, which this version cannot hold.
+pub(crate) fn kind_of(entry: EntryRef<'_>) -> Option<u8> {
+    let Some(collection) = entry.collection() else { return Some(TYPE_STRING) };
+    match &*collection {
+        Collection::List(_) => Some(kind::LIST),
+        Collection::Set(set) => Some(set::kind_of(set)),
+        Collection::SortedSet(_) => Some(kind::ZSET_2),
+        Collection::Hash(hash) => hash.next_field_expiry().is_none().then_some(kind::HASH),
+        Collection::Stream(_) => Some(kind::STREAM_LISTPACKS),
+    }
+}
+
+/// Writes what follows the key.
+pub(crate) fn write(out: &mut Sink<'_>, entry: EntryRef<'_>) {
+    let Some(collection) = entry.collection() else { return write_value_to(out, entry) };
+    match &*collection {
+        Collection::List(list) => {
+            write_length(out, list.len() as u64);
+            list.iter().for_each(|item| item.with_text(|text| out.string(text)));
+        }
+        Collection::Set(set) => set::write(out, set),
+        Collection::SortedSet(set) => sorted_set::write_members(out, set),
+        Collection::Hash(hash) => hash::write_rows(out, hash),
+        Collection::Stream(stream) => stream::write_oldest(out, stream),
+    }
+}

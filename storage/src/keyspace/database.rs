@@ -1,0 +1,403 @@
+//! One shard's part of one numbered database: the tables of its slots, and which keys expire when.
+//!
+//! The expiry index holds `(when, hash)` of every key that has an expiry, in order of time, so that what is due is found by
+//! time and not by sampling. Keys without an expiry have no part in it. The memory of entries, tables and index is counted
+//! here, in the allocator's size classes, so that `maxmemory` and `MEMORY USAGE` need no allocator (and give the same figure
+//! in the simulator).
+
+use crate::formats::rdb::value::Loaded;
+use crate::keyspace::key_sizes::{Bin, KeySizes, bin_of};
+use crate::keyspace::snapshot::Cut;
+use crate::keyspace::tables::Tables;
+use crate::primitives::key_hash::{Key, slot_of};
+use crate::primitives::prefetch::{CACHE_LINE, prefetch};
+use crate::values::collection::Collection;
+use crate::values::entry::{Encoding, Entry, EntryRef};
+use crate::values::string::Value;
+use crate::values::tables::slot_table::{Place, SlotTable};
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+/// Slots are counted in groups, so that the n-th key of a database is found without walking every slot.
+pub(crate) const GROUP: usize = 128;
+/// A sparse database gets a table for every slot when it outgrows this many keys.
+const SPARSE_KEYS_MAX: usize = 128;
+/// What an expiry costs in the index: two words, and the share of a B-tree's slack.
+const INDEX_BYTES: usize = 24;
+
+/// Where an entry is, until something changes.
+pub(crate) struct Spot {
+    pub slot: usize,
+    pub place: Place,
+}
+
+/// One shard's part of a database.
+#[derive(Default)]
+pub struct Database {
+    /// The slots of the shard; `tables` is empty until the first key comes.
+    slots: Range<usize>,
+    pub(crate) tables: Tables,
+    begins_sparse: bool,
+    pub(crate) groups: Vec<usize>,
+    pub(crate) len: usize,
+    pub(crate) expiries: BTreeSet<(i64, u64)>,
+    /// When the next field of a hash expires, and the hash of its key.
+    pub(crate) field_expiries: BTreeSet<(i64, u64)>,
+    /// Keys with an expiry by slot and by group of slots, so that one of them is picked at random; empty until the first comes.
+    /// Sparse tables have no counts by slot.
+    expiring: Vec<u32>,
+    expiring_groups: Vec<usize>,
+    /// How many values are how large; none until the first key comes.
+    sizes: Option<Box<KeySizes>>,
+    pub(crate) bytes: usize,
+    /// The mark of entries that a snapshot does not want: all of them while there is none.
+    pub(crate) parity: bool,
+    /// The snapshot that is being made.
+    pub(crate) cut: Option<Box<Cut>>,
+}
+
+impl std::fmt::Debug for Database {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "Database({:?}, {} keys)", self.slots, self.len)
+    }
+}
+
+impl Database {
+    /// An empty database over `slots`.
+    #[must_use]
+    pub fn new(slots: Range<usize>) -> Self {
+        Self { slots, ..Self::default() }
+    }
+
+    /// An empty database that takes little memory while it has few keys, and a search more for each lookup.
+    pub(crate) fn sparse(slots: Range<usize>) -> Self {
+        Self { begins_sparse: true, ..Self::new(slots) }
+    }
+
+    /// Number of keys, expired ones that are still there included.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.len
+    }
+
+    /// Whether there is no key.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len == 0
+    }
+
+    /// Number of keys that have an expiry.
+    #[must_use]
+    pub fn expiring(&self) -> usize {
+        self.expiries.len()
+    }
+
+    /// How many values are how large.
+    #[must_use]
+    pub fn sizes(&self) -> Option<&KeySizes> {
+        self.sizes.as_deref()
+    }
+
+    /// A value has changed its size, has come or has gone.
+    #[inline]
+    pub(crate) fn recount(&mut self, before: Option<Bin>, after: Option<Bin>) {
+        if before != after {
+            let sizes = self.sizes.get_or_insert_default();
+            sizes.subtract(before);
+            sizes.add(after);
+        }
+    }
+
+    /// Bytes of entries, tables and index.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        let slots = self.tables.bytes() + self.expiring.len() * size_of::<u32>();
+        let sizes = self.sizes.as_ref().map_or(0, |_| size_of::<KeySizes>());
+        self.bytes + sizes + (self.expiries.len() + self.field_expiries.len()) * INDEX_BYTES + slots
+    }
+
+    /// The slots that the shard owns.
+    #[must_use]
+    pub fn slots(&self) -> Range<usize> {
+        self.slots.clone()
+    }
+
+    fn table(&self, hash: u64) -> Option<&SlotTable> {
+        self.tables.get(slot_of(hash).wrapping_sub(self.slots.start))
+    }
+
+    /// Where the key's entry is, expired or not. To be used before anything else changes.
+    #[inline(always)]
+    pub(crate) fn find(&self, key: &Key<'_>) -> Option<Spot> {
+        let slot = slot_of(key.hash).wrapping_sub(self.slots.start);
+        let place = self.tables.get(slot)?.find(key.hash, key.bytes)?;
+        Some(Spot { slot, place })
+    }
+
+    /// The key's entry, expired or not.
+    #[must_use]
+    #[inline]
+    pub fn get(&self, key: &Key<'_>) -> Option<EntryRef<'_>> {
+        self.table(key.hash)?.get(key.hash, key.bytes)
+    }
+
+    /// Adds a key that is not there.
+    pub fn insert(
+        &mut self,
+        key: &Key<'_>,
+        value: Value<'_>,
+        encoding: Encoding,
+        expires_at: Option<i64>,
+        access: u32,
+    ) {
+        self.insert_entry(key, Entry::new(key.bytes, value, encoding, expires_at, access));
+    }
+
+    /// Adds a key that is not there, with a value from a file.
+    pub fn insert_loaded(&mut self, key: &Key<'_>, value: Loaded<'_>, expires_at: Option<i64>, access: u32) {
+        self.insert_entry(key, value.into_entry(key.bytes, expires_at, access));
+    }
+
+    /// Makes room for so many keys, if there are none yet: tables that are as large as they will be are not made anew as they fill.
+    pub fn reserve(&mut self, keys: usize) {
+        let each = keys / self.slots.len().max(1);
+        if each == 0 || !self.groups.is_empty() {
+            return;
+        }
+        self.tables.make_dense(self.slots.len(), || SlotTable::with_room(each));
+        self.groups.resize(self.slots.len().div_ceil(GROUP), 0);
+        self.bytes += self.tables.range(0..self.slots.len()).map(|(_, table)| table.bytes()).sum::<usize>();
+    }
+
+    /// Prepares tables that are not dense for one more key.
+    #[cold]
+    fn grow_tables(&mut self) {
+        let slots = self.slots.len();
+        self.groups.resize(slots.div_ceil(GROUP), 0);
+        if self.begins_sparse && self.len < SPARSE_KEYS_MAX {
+            return;
+        }
+        self.tables.make_dense(slots, SlotTable::default);
+        if !self.expiring_groups.is_empty() {
+            self.expiring = self.tables.range(0..slots).map(|(_, table)| expiring_in(table) as u32).collect();
+        }
+    }
+
+    /// Adds an entry whose key is not there.
+    pub(crate) fn insert_entry(&mut self, key: &Key<'_>, mut entry: Entry) {
+        entry.set_parity(self.parity);
+        if !self.tables.is_dense() {
+            self.grow_tables();
+        }
+        let slot = key.slot() - self.slots.start;
+        let expires_at = entry.view().expires_at();
+        self.bytes += entry.view().memory();
+        self.recount(None, bin_of(entry.view()));
+        if let Some(at) = entry.view().collection().and_then(|collection| collection.next_field_expiry()) {
+            self.field_expiries.insert((at, key.hash));
+        }
+        let table = self.tables.get_mut(slot);
+        let before = table.bytes();
+        table.insert(key.hash, entry);
+        self.bytes = self.bytes + table.bytes() - before;
+        self.len += 1;
+        self.groups[slot / GROUP] += 1;
+        if let Some(at) = expires_at {
+            self.expiries.insert((at, key.hash));
+            self.count_expiring(slot, true);
+        }
+    }
+
+    /// Counts a key with an expiry more or less in a slot of the shard.
+    pub(crate) fn count_expiring(&mut self, slot: usize, more: bool) {
+        if self.expiring_groups.is_empty() {
+            self.expiring.resize(if self.tables.is_dense() { self.slots.len() } else { 0 }, 0);
+            self.expiring_groups.resize(self.slots.len().div_ceil(GROUP), 0);
+        }
+        let group = &mut self.expiring_groups[slot / GROUP];
+        *group = if more { *group + 1 } else { *group - 1 };
+        if let Some(count) = self.expiring.get_mut(slot) {
+            *count = if more { *count + 1 } else { *count - 1 };
+        }
+    }
+
+    /// Removes every key whose expiry has passed, at most `limit` of them, calling `removed` for each. Returns whether more are
+    /// due.
+    pub fn expire_due(&mut self, now_ms: i64, limit: usize, mut removed: impl FnMut(&[u8])) -> bool {
+        for _ in 0..limit {
+            let Some((at, hash)) = self.expiries.first().copied() else { return false };
+            if at > now_ms {
+                return false;
+            }
+            let due = self.keys_due(at, hash);
+            self.expiries.remove(&(at, hash));
+            for key in due {
+                if let Some(entry) = self.occupied(&Key { bytes: &key, hash }) {
+                    entry.remove();
+                    removed(&key);
+                }
+            }
+        }
+        self.expiries.first().is_some_and(|(at, _)| *at <= now_ms)
+    }
+
+    /// The keys behind one item of the index: one, unless two keys share hash and expiry.
+    fn keys_due(&self, at: i64, hash: u64) -> Vec<Vec<u8>> {
+        let mut keys = Vec::new();
+        if let Some(table) = self.table(hash) {
+            table.scan_hash(hash, |entry| {
+                if entry.expires_at() == Some(at) {
+                    keys.push(entry.key().to_vec());
+                }
+            });
+        }
+        keys
+    }
+
+    /// Whether any hash has a field whose time has come.
+    #[must_use]
+    #[inline]
+    pub fn has_field_due(&self, now_ms: i64) -> bool {
+        self.field_expiries.first().is_some_and(|(at, _)| *at <= now_ms)
+    }
+
+    /// The key of a hash with a field whose time has come.
+    #[must_use]
+    pub fn field_due(&self, now_ms: i64) -> Option<Vec<u8>> {
+        let (at, hash) = *self.field_expiries.first()?;
+        if at > now_ms {
+            return None;
+        }
+        let mut found = None;
+        self.table(hash)?.scan_hash(hash, |entry| {
+            if entry.collection().and_then(|collection| collection.next_field_expiry()) == Some(at) {
+                found = Some(entry.key().to_vec());
+            }
+        });
+        found
+    }
+
+    /// Number of hashes that have expiring fields.
+    #[must_use]
+    pub fn hashes_expiring(&self) -> usize {
+        self.field_expiries.len()
+    }
+
+    /// The key that expires first, and when.
+    #[must_use]
+    pub fn next_to_expire(&self) -> Option<(i64, Vec<u8>)> {
+        self.expiries.iter().find_map(|(at, hash)| self.keys_due(*at, *hash).pop().map(|key| (*at, key)))
+    }
+
+    /// The expiries of at most `limit` keys, soonest first.
+    pub fn soonest_expiries(&self, limit: usize) -> impl Iterator<Item = i64> + '_ {
+        self.expiries.iter().take(limit).map(|(at, _)| *at)
+    }
+
+    /// The key that has `rank` others before it, in no particular order; every key has one rank below `len`.
+    #[must_use]
+    pub fn nth(&self, rank: usize) -> Option<EntryRef<'_>> {
+        let (table, rank) = self.table_of_rank(rank, &self.groups, |_, table| table.len())?;
+        table.nth(rank)
+    }
+
+    /// The key with an expiry that has `rank` others with one before it, in no particular order; every such key has one rank
+    /// below [`Database::expiring`].
+    #[must_use]
+    pub fn nth_expiring(&self, rank: usize) -> Option<EntryRef<'_>> {
+        let (table, rank) = self.table_of_rank(rank, &self.expiring_groups, |slot, table| {
+            self.expiring.get(slot).map_or_else(|| expiring_in(table), |count| *count as usize)
+        })?;
+        table.nth_where(rank, |entry| entry.expires_at().is_some())
+    }
+
+    /// The table of the key with this rank, and the key's rank in it. `groups` and `count` say how many keys have a rank.
+    fn table_of_rank(
+        &self,
+        mut rank: usize,
+        groups: &[usize],
+        count: impl Fn(usize, &SlotTable) -> usize,
+    ) -> Option<(&SlotTable, usize)> {
+        let mut is_among = |count: usize| rank.checked_sub(count).map(|rest| rank = rest).is_none();
+        let first = groups.iter().position(|count| is_among(*count))? * GROUP;
+        let (_, table) = self.tables.range(first..first + GROUP).find(|(slot, table)| is_among(count(*slot, table)))?;
+        Some((table, rank))
+    }
+
+    /// Every entry.
+    pub fn for_each(&self, mut with: impl FnMut(EntryRef<'_>)) {
+        for (_, table) in self.tables.range(0..self.slots.len()).filter(|(_, table)| table.len() > 0) {
+            table.for_each(&mut with);
+        }
+    }
+
+    /// Every entry of a slot that the shard owns.
+    pub fn for_each_in(&self, slot: usize, with: impl FnMut(EntryRef<'_>)) {
+        if let Some(table) = self.tables.get(slot - self.slots.start) {
+            table.for_each(with);
+        }
+    }
+
+    /// One step of a scan of `slot` (which the shard owns): the next position in it, 0 at its end.
+    pub fn scan(&self, slot: usize, position: u64, with: impl FnMut(EntryRef<'_>)) -> u64 {
+        self.tables.get(slot - self.slots.start).map_or(0, |table| table.scan(position, with))
+    }
+
+    /// The first slot from `slot` on that has a key.
+    #[must_use]
+    pub fn next_occupied(&self, slot: usize) -> Option<usize> {
+        let from = slot.saturating_sub(self.slots.start);
+        let mut groups = (from / GROUP..self.groups.len()).filter(|group| self.groups[*group] > 0);
+        let (index, _) = groups.find_map(|group| {
+            self.tables.range(from.max(group * GROUP)..(group + 1) * GROUP).find(|(_, table)| table.len() > 0)
+        })?;
+        Some(index + self.slots.start)
+    }
+
+    /// Begins to load the bucket that the key is in: the first pass over a batch.
+    #[inline]
+    pub fn prefetch_bucket(&self, hash: u64) {
+        if let Some(table) = self.tables.get_dense(slot_of(hash).wrapping_sub(self.slots.start)) {
+            prefetch(table.bucket_address(hash));
+        }
+    }
+
+    /// Begins to load the key's entry, by all that its bucket tells: the second pass.
+    #[inline]
+    pub fn prefetch_entry(&self, hash: u64) {
+        if let Some(table) = self.tables.get_dense(slot_of(hash).wrapping_sub(self.slots.start)) {
+            let entry = table.likely_entry(hash);
+            prefetch(entry);
+            prefetch(entry.wrapping_add(CACHE_LINE));
+        }
+    }
+}
+
+/// Counts a table's keys that have an expiry.
+fn expiring_in(table: &SlotTable) -> usize {
+    table.iter().filter(|entry| entry.expires_at().is_some()).count()
+}
+
+/// What was taken out of a database and is freed off the path.
+#[derive(Debug)]
+#[expect(clippy::large_enum_variant, reason = "few exist, and only on their way to being freed")]
+pub enum Discarded {
+    /// All of a database.
+    Database(Database),
+    /// A large collection.
+    Collection(Collection),
+}
+
+impl Discarded {
+    /// How many keys or collections it is.
+    #[must_use]
+    pub fn objects(&self) -> usize {
+        match self {
+            Self::Database(database) => database.len(),
+            Self::Collection(_) => 1,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

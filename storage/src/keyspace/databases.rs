@@ -1,0 +1,196 @@
+//! The numbered databases of one shard, at a cost that does not grow with their number.
+//!
+//! Only one database is *open* for changes at a time. The others are *parked*, so their memory is a running sum and their next
+//! expiries are in an index. Both are updated when another database is opened; commands that stay in one database pay nothing.
+
+use crate::keyspace::database::Database;
+use std::collections::BTreeSet;
+use std::ops::Range;
+
+/// Databases beyond Redis's default number begin sparse (`tables.rs`): where there are many, most are small.
+const DENSE: usize = 16;
+
+/// The databases.
+#[derive(Debug)]
+pub(crate) struct Databases {
+    open: Box<Database>,
+    open_number: usize,
+    /// What the indexes say of the open database. It is out of date, and is skipped there.
+    open_indexed: Expiries,
+    /// By number; `None` for the open database and for those that were never opened.
+    parked: Vec<Option<Box<Database>>>,
+    parked_bytes: usize,
+    /// Stands in for a database that was never opened.
+    empty: Database,
+    /// The open database, and the parked ones that have keys or a part in a snapshot.
+    used: BTreeSet<usize>,
+    /// Each database's first expiry, with its number.
+    key_expiries: BTreeSet<(i64, usize)>,
+    field_expiries: BTreeSet<(i64, usize)>,
+}
+
+/// When the first key and the first hash field of a database expire.
+#[derive(Clone, Copy, Debug, Default)]
+struct Expiries {
+    key: Option<i64>,
+    field: Option<i64>,
+}
+
+impl Expiries {
+    fn of(database: &Database) -> Self {
+        let first = |index: &BTreeSet<(i64, u64)>| index.first().map(|(at, _)| *at);
+        Self { key: first(&database.expiries), field: first(&database.field_expiries) }
+    }
+}
+
+impl Databases {
+    /// `count` empty databases over these slots.
+    pub fn new(count: usize, slots: Range<usize>) -> Self {
+        Self {
+            open: Box::new(Database::new(slots.clone())),
+            open_number: 0,
+            open_indexed: Expiries::default(),
+            parked: (0..count).map(|_| None).collect(),
+            parked_bytes: 0,
+            empty: Database::new(slots),
+            used: BTreeSet::from([0]),
+            key_expiries: BTreeSet::new(),
+            field_expiries: BTreeSet::new(),
+        }
+    }
+
+    /// How many there are.
+    pub fn count(&self) -> usize {
+        self.parked.len()
+    }
+
+    /// The database with this number.
+    #[inline]
+    pub fn get(&self, number: usize) -> &Database {
+        if number == self.open_number { &self.open } else { self.parked[number].as_deref().unwrap_or(&self.empty) }
+    }
+
+    /// The database with this number, to be changed.
+    #[inline]
+    pub fn get_mut(&mut self, number: usize) -> &mut Database {
+        if number != self.open_number {
+            self.switch_to(number);
+        }
+        &mut self.open
+    }
+
+    /// The database that `get_mut` gave last.
+    #[inline]
+    pub fn open_mut(&mut self) -> &mut Database {
+        &mut self.open
+    }
+
+    /// Takes a database's content, leaving it empty.
+    pub fn take(&mut self, number: usize) -> Database {
+        let fresh = self.fresh(number);
+        std::mem::replace(self.get_mut(number), fresh)
+    }
+
+    fn fresh(&self, number: usize) -> Database {
+        if number < DENSE { Database::new(self.empty.slots()) } else { Database::sparse(self.empty.slots()) }
+    }
+
+    #[cold]
+    fn switch_to(&mut self, number: usize) {
+        let next = self.parked[number].take().unwrap_or_else(|| Box::new(self.fresh(number)));
+        let (last, last_number) = (std::mem::replace(&mut self.open, next), self.open_number);
+        let (before, now) = (self.open_indexed, Expiries::of(&last));
+        reindex(&mut self.key_expiries, last_number, before.key, now.key);
+        reindex(&mut self.field_expiries, last_number, before.field, now.field);
+        if is_unused(&self.open) {
+            self.used.insert(number);
+        }
+        if is_unused(&last) {
+            self.used.remove(&last_number);
+        }
+        self.parked_bytes = self.parked_bytes + last.bytes() - self.open.bytes();
+        self.parked[last_number] = Some(last);
+        (self.open_number, self.open_indexed) = (number, Expiries::of(&self.open));
+    }
+
+    /// Bytes of all of them.
+    pub fn bytes(&self) -> usize {
+        self.parked_bytes + self.open.bytes()
+    }
+
+    /// The databases from `first` on, in order, leaving out most of those without keys or a part in a snapshot.
+    pub fn used_from(&self, first: usize) -> impl Iterator<Item = (usize, &Database)> {
+        self.used.range(first..).map(|number| (*number, self.get(*number)))
+    }
+
+    /// When the first key expires, and in which database.
+    pub fn next_key_expiry(&self) -> Option<(i64, usize)> {
+        self.first_of(&self.key_expiries, Expiries::of(&self.open).key)
+    }
+
+    /// When the first hash field expires, and in which database.
+    pub fn next_field_expiry(&self) -> Option<(i64, usize)> {
+        self.first_of(&self.field_expiries, Expiries::of(&self.open).field)
+    }
+
+    fn first_of(&self, index: &BTreeSet<(i64, usize)>, open: Option<i64>) -> Option<(i64, usize)> {
+        let parked = index.iter().copied().find(|(_, number)| *number != self.open_number);
+        parked.into_iter().chain(open.map(|at| (at, self.open_number))).min()
+    }
+}
+
+fn is_unused(database: &Database) -> bool {
+    database.is_empty() && database.cut.is_none()
+}
+
+fn reindex(index: &mut BTreeSet<(i64, usize)>, number: usize, before: Option<i64>, now: Option<i64>) {
+    if before != now {
+        if let Some(at) = before {
+            index.remove(&(at, number));
+        }
+        index.extend(now.map(|at| (at, number)));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::{generic, hash, keyspace, string};
+    use crate::fixture::Fixture;
+    use crate::keyspace::shard::Shard;
+    use crate::primitives::random::Random;
+
+    #[test]
+    fn sums_and_indexes_agree_with_a_walk_over_all_databases() {
+        let (mut fixture, mut random) = (Fixture::with_shards(1), Random::new(1));
+        fixture.layout.databases = 40;
+        fixture.shards = Shard::all(&fixture.layout);
+        for _ in 0..2000 {
+            fixture.database = random.below(5) * 9;
+            let [key, other, time] =
+                [random.below(3), random.below(5) * 9, 1 + random.below(999)].map(|it| it.to_string());
+            match random.below(7) {
+                0 | 1 => fixture.reply(string::set, &["SET", &key, &time, "EX", &time]),
+                2 => fixture.reply(hash::hsetex, &["HSETEX", &key, "EX", &time, "FIELDS", "1", "f", "v"]),
+                3 => fixture.reply(generic::del, &["DEL", &key]),
+                4 => fixture.reply(generic::move_key, &["MOVE", &key, &other]),
+                5 => fixture.reply(keyspace::swapdb, &["SWAPDB", "18", &other]),
+                _ => fixture.reply(keyspace::flushdb, &["FLUSHDB"]),
+            };
+            let databases = &fixture.shards[0].databases;
+            let all = || (0..40).map(|number| databases.get(number));
+            let expiries = || all().map(Expiries::of).zip(0..);
+            assert_eq!(databases.bytes(), all().map(Database::bytes).sum());
+            assert_eq!(fixture.shards[0].keys(), all().map(Database::len).sum());
+            assert!(databases.used.len() <= 1 + all().filter(|database| !database.is_empty()).count());
+            assert_eq!(
+                databases.next_key_expiry(),
+                expiries().filter_map(|(at, number)| Some((at.key?, number))).min()
+            );
+            assert_eq!(
+                databases.next_field_expiry(),
+                expiries().filter_map(|(at, number)| Some((at.field?, number))).min()
+            );
+        }
+    }
+}

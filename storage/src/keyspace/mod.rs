@@ -1,0 +1,15 @@
+//! Shards and their databases: expiry, eviction, blocked commands, snapshots, and the effects of a change.
+
+pub mod blocking;
+pub(crate) mod database;
+pub(crate) mod databases;
+pub mod edit;
+pub(crate) mod effects;
+pub mod eviction;
+pub mod expiry;
+pub(crate) mod key_sizes;
+pub(crate) mod notify;
+pub(crate) mod occupied;
+pub(crate) mod shard;
+pub mod snapshot;
+pub(crate) mod tables;

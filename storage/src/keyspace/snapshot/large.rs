@@ -1,0 +1,34 @@
+//! Which collections a snapshot writes in steps, and how it begins with one. `values/handover` has the steps.
+
+use super::encode;
+use crate::values::collection::Collection;
+use crate::values::entry::EntryRef;
+use crate::values::handover::{Format, Plan, Record};
+use std::sync::Arc;
+
+/// Whether a snapshot sees an entry in steps.
+pub(super) fn is_large(entry: EntryRef<'_>, plan: &Plan) -> bool {
+    match entry.collection() {
+        Some(collection) => {
+            // No commands make a stream with all that is to be known of it.
+            let is_possible = plan.format == Format::Rdb || !matches!(&*collection, Collection::Stream(_));
+            is_possible && collection.may_owe(plan.large_bytes())
+        }
+        None => false,
+    }
+}
+
+/// A snapshot begins with an entry's collection, which is large.
+pub(super) fn begin(entry: &mut crate::values::entry::Entry, plan: &Arc<Plan>, database: u32) {
+    if plan.is_cancelled() {
+        return;
+    }
+    let (front, tail) = encode::around(plan, entry.view());
+    let key = (plan.format == Format::Commands).then(|| entry.view().key().into());
+    let Some(mut collection) = entry.take_collection() else { return };
+    let mut record = Record::new(plan, database, front, collection.len());
+    record.form.key = key;
+    record.end_with(|out| out.extend_from_slice(&tail));
+    collection.owe(record);
+    entry.put_collection(collection);
+}

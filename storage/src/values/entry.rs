@@ -1,0 +1,419 @@
+//! An entry: a key, its value and what is known of both, in one allocation.
+//!
+//! ```text
+//! 0         4             8               12        12+key        12+key+value
+//! [ meta u32 ][ key_length u32 ][ value_length u32 ][ key bytes ][ value bytes ][ expiry i64, if bit 31 of key_length ]
+//! meta: bits 0..4 encoding, 4 parity (whether a snapshot has seen it), 8..32 access (LRU clock or LFU counter, as Redis keeps them)
+//! encoding: 0..3 of a string, 3..8 a collection's type
+//! ```
+//!
+//! The value of a string is its bytes or eight bytes of integer; that of any other type is the word of a [`Collection`], which leads to
+//! everything else and is not aligned (`collection_word.rs`).
+//!
+//! One pointer leads from the table to everything a GET needs, and a key without an expiry pays nothing for those that have
+//! one. What is asked of the allocator is a whole size class, so a value may change its length within the class without a call
+//! to it; the classes are at least an eighth apart, so appending stays amortised without a capacity field.
+//!
+//! The `unsafe` code relies on two rules. The header is written only in this file, and every safe method leaves both true.
+//!
+//! * **Layout**: an [`Entry`] alone owns an allocation of `size_class(size())` bytes, whose first `size()` are initialised as above.
+//! * **Encoding**: the header names a collection type only while the value is the owning word of such a collection.
+#![allow(unsafe_code)]
+
+mod view;
+
+pub use view::EntryRef;
+
+use crate::primitives::size_class::size_class;
+use crate::values::collection::Collection;
+use crate::values::string::Value;
+use crate::values::string::encoding_beside;
+use std::alloc::{Layout, alloc, dealloc, handle_alloc_error, realloc};
+use std::ptr::NonNull;
+
+const HEADER: usize = 12;
+pub(crate) const EXPIRY: usize = 8;
+const EXPIRY_FLAG: u32 = 1 << 31;
+const PARITY: u32 = 1 << 4;
+/// The longest key or value, in bytes.
+pub const LENGTH_MAX: usize = (1 << 31) - 1;
+const _: () = assert!(simurgh_protocol::resp::ARGUMENT_MAX <= LENGTH_MAX, "every argument fits an entry");
+
+/// What becomes of a key's expiry when its value is replaced.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Expiry {
+    /// It stays.
+    Keep,
+    /// It goes.
+    Clear,
+    /// It is set, in milliseconds of Unix time.
+    At(i64),
+}
+
+/// How a value is represented, as `OBJECT ENCODING` names it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum Encoding {
+    /// A string that was built up in place, or is longer than 44 bytes.
+    Raw = 0,
+    /// A string that is a 64-bit integer, kept as one.
+    Int = 1,
+    /// A string of at most 44 bytes.
+    Embstr = 2,
+    /// No string: the representation is the collection's own affair.
+    Collection = 3,
+}
+
+impl Encoding {
+    fn from_bits(bits: u32) -> Self {
+        match bits {
+            0 => Self::Raw,
+            1 => Self::Int,
+            2 => Self::Embstr,
+            _ => Self::Collection,
+        }
+    }
+}
+
+/// The bits of the encoding; the one above it is the parity, and three are free.
+const ENCODING: u32 = 0xf;
+/// A collection's encoding is this and its type.
+const FIRST_TYPE: u32 = Encoding::Collection as u32;
+/// Bytes of a collection's word in the value area.
+const COLLECTION: usize = size_of::<NonNull<u8>>();
+
+/// An owned entry. Freed by [`Entry::free`], not by `Drop`: the table that owns it keeps it as a packed word.
+#[derive(Debug)]
+pub struct Entry(NonNull<u8>);
+
+fn layout(size: usize) -> Layout {
+    Layout::from_size_align(size_class(size), 4).expect("lengths are below 2^31 each")
+}
+
+impl Entry {
+    /// A new entry. Key and value must be at most [`LENGTH_MAX`] bytes long, which the parser's limits see to.
+    #[must_use]
+    pub fn new(key: &[u8], value: Value<'_>, encoding: Encoding, expires_at: Option<i64>, access: u32) -> Self {
+        assert!(key.len() <= LENGTH_MAX && value.stored_length() <= LENGTH_MAX, "an entry's parts are below 2 GiB");
+        let size = HEADER + key.len() + value.stored_length() + if expires_at.is_some() { EXPIRY } else { 0 };
+        // SAFETY: `alloc` needs a size above zero, and `size_class` is at least 8.
+        let base = unsafe { alloc(layout(size)) };
+        let Some(base) = NonNull::new(base) else { handle_alloc_error(layout(size)) };
+        let mut entry = Self(base);
+        let encoding = encoding_beside(key.len(), value, encoding, expires_at.is_some());
+        // SAFETY: these writes fill the `size` bytes just allocated, header first. `encoding_beside` names no collection.
+        unsafe {
+            entry.set_word(0, encoding as u32 | access << 8);
+            entry.set_word(1, key.len() as u32 | if expires_at.is_some() { EXPIRY_FLAG } else { 0 });
+            entry.set_word(2, value.stored_length() as u32);
+            entry.write(HEADER, key);
+            entry.write_value(value);
+            if let Some(at) = expires_at {
+                entry.write(size - EXPIRY, &at.to_ne_bytes());
+            }
+        }
+        entry
+    }
+
+    /// A new entry that holds a collection.
+    #[must_use]
+    pub fn of_collection(key: &[u8], collection: Collection, expires_at: Option<i64>, access: u32) -> Self {
+        let mut entry = Self::new(key, Value::Bytes(&[0; COLLECTION]), Encoding::Raw, expires_at, access);
+        entry.put_collection(collection);
+        entry
+    }
+
+    /// A copy of an entry, under another key.
+    #[must_use]
+    pub fn copy_of(source: EntryRef<'_>, key: &[u8], access: u32) -> Self {
+        match (source.collection(), source.string()) {
+            (Some(collection), _) => Self::of_collection(key, (*collection).clone(), source.expires_at(), access),
+            (None, Ok(value)) => Self::new(key, value, source.encoding(), source.expires_at(), access),
+            (None, Err(_)) => unreachable!("what holds no collection is a string"),
+        }
+    }
+
+    /// The same under another key.
+    #[must_use]
+    pub fn under(mut self, key: &[u8]) -> Self {
+        let (collection, view) = (self.take_collection(), self.view());
+        let (expires_at, access) = (view.expires_at(), view.access());
+        let renamed = match (collection, view.string()) {
+            (Some(collection), _) => Self::of_collection(key, collection, expires_at, access),
+            (None, Ok(value)) => Self::new(key, value, view.encoding(), expires_at, access),
+            (None, Err(_)) => unreachable!("what holds no collection is a string"),
+        };
+        self.free();
+        renamed
+    }
+
+    /// Takes the collection out, if there is one, leaving a string of no meaning.
+    pub fn take_collection(&mut self) -> Option<Collection> {
+        let (of_type, word) = self.view().collection_word()?;
+        self.set_string_encoding(Encoding::Raw);
+        // SAFETY: by the encoding rule the word owned a collection of this type. The entry has just given it up.
+        Some(unsafe { Collection::from_word(of_type, word) })
+    }
+
+    /// Puts a collection in place of the value.
+    pub fn put_collection(&mut self, collection: Collection) {
+        if self.view().encoding() != Encoding::Raw || self.view().value_length() != COLLECTION {
+            self.set_value(Value::Bytes(&[0; COLLECTION]), Encoding::Raw);
+        }
+        let offset = HEADER + self.view().key_length();
+        let (of_type, word) = collection.into_word();
+        // SAFETY: the value area holds `COLLECTION` plain bytes (see above), and gets the word before the header names its type.
+        unsafe {
+            self.0.as_ptr().add(offset).cast::<NonNull<u8>>().write_unaligned(word);
+            self.set_word(0, self.view().word(0) & !ENCODING | (FIRST_TYPE + of_type as u32));
+        }
+    }
+
+    /// Takes ownership of a pointer given out by [`Entry::into_raw`].
+    ///
+    /// # Safety
+    /// Each raw pointer may be turned back once.
+    pub(crate) unsafe fn from_raw(base: NonNull<u8>) -> Self {
+        Self(base)
+    }
+
+    /// Gives the allocation away.
+    pub(crate) fn into_raw(self) -> NonNull<u8> {
+        self.0
+    }
+
+    /// A view of the entry.
+    #[must_use]
+    #[inline]
+    pub fn view(&self) -> EntryRef<'_> {
+        // SAFETY: the view borrows `self`, which owns the allocation.
+        unsafe { EntryRef::from_raw(self.0) }
+    }
+
+    /// Frees the allocation, and a collection.
+    pub(crate) fn free(mut self) {
+        drop(self.take_collection());
+        let size = self.view().size();
+        // SAFETY: by the layout rule this is the allocation's layout and `self`, consumed here, its only owner.
+        unsafe { dealloc(self.0.as_ptr(), layout(size)) }
+    }
+
+    /// # Safety
+    /// `index` is below 3, and the caller restores the layout and encoding rules before the entry is used.
+    unsafe fn set_word(&mut self, index: usize, word: u32) {
+        debug_assert!(index < 3);
+        // SAFETY: the allocation begins with three aligned words, the caller names one, and `&mut self` is exclusive.
+        unsafe { self.0.cast::<u32>().add(index).write(word) }
+    }
+
+    /// # Safety
+    /// The range lies in the allocation, behind the header, and covers no collection's word.
+    unsafe fn write(&mut self, offset: usize, bytes: &[u8]) {
+        // SAFETY: callers write inside the size they allocated; `bytes` cannot overlap an exclusively held entry.
+        unsafe { std::ptr::copy_nonoverlapping(bytes.as_ptr(), self.0.as_ptr().add(offset), bytes.len()) }
+    }
+
+    /// # Safety
+    /// The header describes a string of this value's length, and the allocation has room for it.
+    unsafe fn write_value(&mut self, value: Value<'_>) {
+        let offset = HEADER + self.view().key_length();
+        // SAFETY: the caller has made the value area as long as the value.
+        unsafe {
+            match value {
+                Value::Int(number) => self.write(offset, &number.to_ne_bytes()),
+                Value::Bytes(bytes) => self.write(offset, bytes),
+            }
+        }
+    }
+
+    /// # Safety
+    /// `from` is the present size, and the caller makes header and content agree with `to`.
+    unsafe fn reallocate(&mut self, from: usize, to: usize) {
+        let (from, to) = (layout(from), layout(to));
+        if from == to {
+            return;
+        }
+        // SAFETY: the caller passes the allocation's size as `from`; `to` is not empty and differs from it in size alone.
+        let base = unsafe { realloc(self.0.as_ptr(), from, to.size()) };
+        let Some(base) = NonNull::new(base) else { handle_alloc_error(to) };
+        self.0 = base;
+    }
+
+    /// Replaces access field.
+    pub fn set_access(&mut self, access: u32) {
+        let word = self.view().word(0);
+        // SAFETY: the encoding and the lengths stay as they are.
+        unsafe {
+            self.set_word(0, word & 0xff | access << 8);
+        }
+    }
+
+    /// Marks the entry.
+    #[inline]
+    pub(crate) fn set_parity(&mut self, parity: bool) {
+        let word = self.view().word(0) & !PARITY;
+        // SAFETY: the encoding and the lengths stay as they are.
+        unsafe {
+            self.set_word(0, if parity { word | PARITY } else { word });
+        }
+    }
+
+    #[inline]
+    fn set_string_encoding(&mut self, encoding: Encoding) {
+        assert!(encoding != Encoding::Collection, "only `put_collection` makes a collection");
+        // SAFETY: the lengths stay, and any bytes may be read as a string.
+        unsafe { self.set_word(0, self.view().word(0) & !ENCODING | encoding as u32) }
+    }
+
+    /// Replaces the value; key, expiry and access field stay.
+    pub fn set_value(&mut self, value: Value<'_>, encoding: Encoding) {
+        self.replace(value, encoding, self.view().expires_at());
+    }
+
+    /// Replaces value and expiry; key and access field stay.
+    pub fn replace(&mut self, value: Value<'_>, encoding: Encoding, expires_at: Option<i64>) {
+        let (size, key_length, length) = (self.view().size(), self.view().key_length(), value.stored_length());
+        assert!(length <= LENGTH_MAX, "a value is below 2 GiB");
+        drop(self.take_collection());
+        // SAFETY: the collection is gone. Header, value and expiry are written for the new size; `length` was checked to fit.
+        unsafe {
+            self.reallocate(size, HEADER + key_length + length + if expires_at.is_some() { EXPIRY } else { 0 });
+            self.set_string_encoding(encoding_beside(key_length, value, encoding, expires_at.is_some()));
+            self.set_word(1, key_length as u32 | if expires_at.is_some() { EXPIRY_FLAG } else { 0 });
+            self.set_word(2, length as u32);
+            self.write_value(value);
+            self.restore_expiry(expires_at);
+        }
+    }
+
+    /// Puts bytes in place of as many, where there is no expiry: nothing of what is counted changes.
+    #[inline]
+    pub(crate) fn overwrite(&mut self, bytes: &[u8], encoding: Encoding, access: u32) {
+        assert!(self.view().is_plain(bytes.len()), "only as many bytes fit");
+        let key_length = self.view().key_length();
+        self.set_string_encoding(encoding_beside(key_length, Value::Bytes(bytes), encoding, false));
+        self.set_access(access);
+        // SAFETY: `is_plain` has checked that the value is a string of this length.
+        unsafe {
+            self.write(HEADER + key_length, bytes);
+        }
+    }
+
+    /// # Safety
+    /// The header describes the allocation, and has the expiry flag if there is an expiry.
+    unsafe fn restore_expiry(&mut self, expires_at: Option<i64>) {
+        if let Some(at) = expires_at {
+            let size = self.view().size();
+            // SAFETY: with the flag that the caller has set, the last bytes are the expiry's.
+            unsafe {
+                self.write(size - EXPIRY, &at.to_ne_bytes());
+            }
+        }
+    }
+
+    /// Grows a value that is bytes to `length`, zeros behind what was there, and marks it `raw`.
+    pub fn grow_value(&mut self, length: usize) {
+        assert!(length <= LENGTH_MAX, "a value is below 2 GiB");
+        let (old, expires_at) = (self.view().value_length(), self.view().expires_at());
+        assert!(matches!(self.view().encoding(), Encoding::Raw | Encoding::Embstr), "only bytes grow");
+        let added = length.checked_sub(old).expect("a value does not shrink by growing");
+        let (size, key_length) = (self.view().size(), self.view().key_length());
+        // SAFETY: allocation and header both grow by `added` bytes, which are zeroed; the expiry is written again behind them.
+        unsafe {
+            self.reallocate(size, size + added);
+            self.set_word(2, length as u32);
+            std::ptr::write_bytes(self.0.as_ptr().add(HEADER + key_length + old), 0, added);
+            self.restore_expiry(expires_at);
+        }
+        self.set_string_encoding(Encoding::Raw);
+    }
+
+    /// The bytes of a value that is not an integer, to be changed in place.
+    pub fn value_bytes_mut(&mut self) -> &mut [u8] {
+        let view = self.view();
+        assert!(matches!(view.encoding(), Encoding::Raw | Encoding::Embstr), "only bytes are edited");
+        let (offset, length) = (HEADER + view.key_length(), view.value_length());
+        // SAFETY: by the layout rule the value is initialised. It is no collection's word (checked above), and `&mut self` is exclusive.
+        unsafe { std::slice::from_raw_parts_mut(self.0.as_ptr().add(offset), length) }
+    }
+
+    /// Sets or removes the expiry.
+    pub fn set_expiry(&mut self, expires_at: Option<i64>) {
+        let (size, had) = (self.view().size(), self.view().has_expiry());
+        let key_word = self.view().word(1) & !EXPIRY_FLAG;
+        // SAFETY: the allocation, the flag and the expiry's bytes change together.
+        unsafe {
+            match (had, expires_at) {
+                (false, Some(_)) => self.reallocate(size, size + EXPIRY),
+                (true, None) => self.reallocate(size, size - EXPIRY),
+                (false, None) | (true, Some(_)) => {}
+            }
+            self.set_word(1, key_word | if expires_at.is_some() { EXPIRY_FLAG } else { 0 });
+            self.restore_expiry(expires_at);
+        }
+        let view = self.view();
+        if let Ok(value) = view.string() {
+            let encoding = encoding_beside(view.key_length(), value, view.encoding(), expires_at.is_some());
+            self.set_string_encoding(encoding);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn parts_survive_every_change() {
+        let mut entry = Entry::new(b"key", Value::Bytes(b"hello"), Encoding::Embstr, None, 7);
+        entry.set_expiry(Some(-5));
+        entry.set_value(Value::Int(i64::MIN), Encoding::Int);
+        assert_eq!(entry.view().string().unwrap(), Value::Int(i64::MIN));
+        assert_eq!(entry.view().expires_at(), Some(-5));
+        entry.set_value(Value::Bytes(b""), Encoding::Embstr);
+        entry.grow_value(100);
+        entry.value_bytes_mut()[99] = b'x';
+        assert_eq!(entry.view().expires_at(), Some(-5));
+        entry.set_expiry(None);
+        let view = entry.view();
+        assert_eq!((view.key(), view.expires_at(), view.access()), (&b"key"[..], None, 7));
+        assert_eq!(view.string().unwrap(), Value::Bytes(&[&[0; 99][..], b"x"].concat()));
+        assert_eq!(view.encoding(), Encoding::Raw);
+        assert_eq!(view.size(), HEADER + 3 + 100);
+        entry.free();
+    }
+
+    #[test]
+    fn a_value_that_stays_in_its_size_class_stays_where_it_is() {
+        let mut entry = Entry::new(b"key", Value::Bytes(&[1; 40]), Encoding::Embstr, None, 0);
+        let base = entry.0;
+        for length in [34, 49, 40] {
+            entry.set_value(Value::Bytes(&vec![2; length]), Encoding::Raw);
+            assert_eq!((entry.0, entry.view().string().unwrap()), (base, Value::Bytes(&vec![2; length])));
+        }
+        entry.replace(Value::Int(-1), Encoding::Int, Some(i64::MAX));
+        assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (Value::Int(-1), Some(i64::MAX)));
+        entry.free();
+    }
+
+    #[test]
+    fn a_string_stays_a_string_whatever_encoding_is_asked_for() {
+        for encoding in [Encoding::Raw, Encoding::Int, Encoding::Embstr, Encoding::Collection] {
+            let mut entry = Entry::new(b"k", Value::Bytes(&[0x10; 8]), encoding, None, 0);
+            assert_eq!(entry.view().string().unwrap(), Value::Bytes(&[0x10; 8]));
+            entry.overwrite(&[0x20; 8], encoding, 0);
+            assert_eq!(entry.view().string().unwrap(), Value::Bytes(&[0x20; 8]));
+            entry.set_value(Value::Int(16), encoding);
+            assert_eq!(entry.view().string().unwrap(), Value::Int(16));
+            entry.free();
+        }
+    }
+
+    #[test]
+    fn growing_to_a_shorter_length_is_refused_before_anything_changes() {
+        let mut entry = Entry::new(b"k", Value::Bytes(&[1; 200]), Encoding::Raw, Some(5), 0);
+        assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| entry.grow_value(3))).is_err());
+        assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (Value::Bytes(&[1; 200]), Some(5)));
+        entry.free();
+    }
+}

@@ -1,0 +1,164 @@
+//! Reading an entry. The layout and encoding rules are stated in `entry.rs`.
+
+use super::{ENCODING, EXPIRY, EXPIRY_FLAG, Encoding, FIRST_TYPE, HEADER, PARITY};
+use crate::primitives::size_class::size_class;
+use crate::values::collection_word::{CollectionRef, Type};
+use crate::values::string::Value;
+use simurgh_protocol::CommandError;
+use std::ptr::NonNull;
+
+/// A borrowed entry.
+#[derive(Clone, Copy, Debug)]
+pub struct EntryRef<'a> {
+    base: NonNull<u8>,
+    owner: std::marker::PhantomData<&'a [u8]>,
+}
+
+impl<'a> EntryRef<'a> {
+    /// # Safety
+    /// `base` must come from `Entry::into_raw` of an entry that outlives `'a` and is not changed during it.
+    pub(crate) unsafe fn from_raw(base: NonNull<u8>) -> Self {
+        Self { base, owner: std::marker::PhantomData }
+    }
+
+    #[inline]
+    pub(super) fn word(&self, index: usize) -> u32 {
+        assert!(index < 3, "the header has three words");
+        // SAFETY: by the layout rule an entry begins with three u32 words and is aligned for them.
+        unsafe { self.base.cast::<u32>().add(index).read() }
+    }
+
+    /// # Safety
+    /// The range lies within `size()`.
+    #[inline]
+    unsafe fn slice(&self, offset: usize, length: usize) -> &'a [u8] {
+        // SAFETY: by the layout rule the caller's range is initialised; `from_raw` requires that it stays unchanged for `'a`.
+        unsafe { std::slice::from_raw_parts(self.base.as_ptr().add(offset), length) }
+    }
+
+    #[inline]
+    pub(super) fn key_length(&self) -> usize {
+        (self.word(1) & !EXPIRY_FLAG) as usize
+    }
+
+    #[inline]
+    pub(super) fn value_length(&self) -> usize {
+        self.word(2) as usize
+    }
+
+    #[inline]
+    pub(super) fn has_expiry(&self) -> bool {
+        self.word(1) & EXPIRY_FLAG != 0
+    }
+
+    /// The key.
+    #[must_use]
+    #[inline]
+    pub fn key(&self) -> &'a [u8] {
+        // SAFETY: the range is one of the parts that `size()` adds up.
+        unsafe { self.slice(HEADER, self.key_length()) }
+    }
+
+    /// The value, if it is a string; the error is the client's.
+    #[inline]
+    pub fn string(&self) -> Result<Value<'a>, CommandError> {
+        // SAFETY: the range is one of the parts that `size()` adds up.
+        let bytes = unsafe { self.slice(HEADER + self.key_length(), self.value_length()) };
+        match self.encoding() {
+            Encoding::Int => {
+                Ok(Value::Int(i64::from_ne_bytes(bytes.try_into().expect("an integer takes eight bytes"))))
+            }
+            Encoding::Raw | Encoding::Embstr => Ok(Value::Bytes(bytes)),
+            Encoding::Collection => Err(CommandError::WrongType),
+        }
+    }
+
+    /// The value, if it is no string.
+    #[must_use]
+    pub fn collection(&self) -> Option<CollectionRef<'a>> {
+        let (of_type, word) = self.collection_word()?;
+        // SAFETY: by the encoding rule the entry owns this collection, and the entry stays unchanged for `'a`.
+        Some(unsafe { CollectionRef::from_word(of_type, word) })
+    }
+
+    #[inline]
+    pub(super) fn collection_word(&self) -> Option<(Type, NonNull<u8>)> {
+        let of_type = self.collection_type()?;
+        // SAFETY: the header names a type, so by the encoding rule the value is a word. It need not be aligned.
+        Some((of_type, unsafe { self.base.add(HEADER + self.key_length()).cast::<NonNull<u8>>().read_unaligned() }))
+    }
+
+    fn collection_type(&self) -> Option<Type> {
+        Type::ALL.get((self.word(0) & ENCODING).checked_sub(FIRST_TYPE)? as usize).copied()
+    }
+
+    /// How the value is represented.
+    #[must_use]
+    pub fn encoding(&self) -> Encoding {
+        Encoding::from_bits(self.word(0) & ENCODING)
+    }
+
+    /// The representation as clients know it.
+    #[must_use]
+    pub fn encoding_name(&self) -> &'static str {
+        match (self.encoding(), self.collection()) {
+            (_, Some(collection)) => collection.encoding_name(),
+            (Encoding::Int, None) => "int",
+            (Encoding::Embstr, None) => "embstr",
+            (Encoding::Raw | Encoding::Collection, None) => "raw",
+        }
+    }
+
+    /// The name of the value's type, as `TYPE` gives it.
+    #[must_use]
+    pub fn type_name(&self) -> &'static str {
+        self.collection_type().map_or("string", Type::name)
+    }
+
+    /// The access field: LRU clock or LFU counter, 24 bits.
+    #[must_use]
+    pub fn access(&self) -> u32 {
+        self.word(0) >> 8
+    }
+
+    /// One of two marks, by which a snapshot knows what it has seen (`snapshot/`).
+    #[must_use]
+    #[inline]
+    pub(crate) fn parity(&self) -> bool {
+        self.word(0) & PARITY != 0
+    }
+
+    /// When the key expires, in milliseconds of Unix time.
+    #[must_use]
+    #[inline]
+    pub fn expires_at(&self) -> Option<i64> {
+        if !self.has_expiry() {
+            return None;
+        }
+        // SAFETY: the range is one of the parts that `size()` adds up.
+        let bytes = unsafe { self.slice(HEADER + self.key_length() + self.value_length(), EXPIRY) };
+        Some(i64::from_ne_bytes(bytes.try_into().expect("an expiry takes eight bytes")))
+    }
+
+    /// Whether the value is so many bytes and the key has no expiry.
+    #[inline]
+    pub(crate) fn is_plain(&self, length: usize) -> bool {
+        let is_bytes = matches!(self.encoding(), Encoding::Raw | Encoding::Embstr);
+        is_bytes && !self.has_expiry() && self.value_length() == length
+    }
+
+    /// Bytes that the entry fills of its allocation.
+    #[must_use]
+    pub fn size(&self) -> usize {
+        HEADER + self.key_length() + self.value_length() + if self.has_expiry() { EXPIRY } else { 0 }
+    }
+
+    /// Bytes that the key takes with all that belongs to it, in the allocator's size classes.
+    #[must_use]
+    #[inline]
+    pub fn memory(&self) -> usize {
+        let beyond =
+            if self.encoding() == Encoding::Collection { self.collection().map_or(0, |it| it.bytes()) } else { 0 };
+        size_class(self.size()) + beyond
+    }
+}

@@ -1,0 +1,73 @@
+//! A hash in each representation, compared with a map.
+
+use super::*;
+use proptest::prelude::*;
+use std::collections::BTreeMap;
+
+/// One change of the structure.
+#[derive(Clone, Debug)]
+enum Step {
+    Set(u8, u8, Expiry),
+    SetExpiry(u8, Option<i64>),
+    Remove(u8),
+    TakeDue(i64),
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    let expiry = prop_oneof![Just(Expiry::Keep), Just(Expiry::Clear), (1..40i64).prop_map(Expiry::At)];
+    prop_oneof![
+        4 => (0..30u8, any::<u8>(), expiry).prop_map(|(field, value, expiry)| Step::Set(field, value, expiry)),
+        2 => (0..30u8, proptest::option::of(1..40i64)).prop_map(|(field, at)| Step::SetExpiry(field, at)),
+        2 => (0..30u8).prop_map(Step::Remove),
+        1 => (0..40i64).prop_map(Step::TakeDue),
+    ]
+}
+
+/// Field, value, expiry of each field, in order of fields.
+fn content(hash: &Hash) -> Vec<(Vec<u8>, Vec<u8>, Option<i64>)> {
+    let mut all = Vec::new();
+    hash.each_row(|row| all.push((row.field.to_vec(), row.value.to_vec(), row.expires_at)));
+    all.sort();
+    all
+}
+
+proptest! {
+    /// Whatever happens to it, a hash is what a map with expiries would be, in each of its representations.
+    #[test]
+    fn a_hash_is_a_map(steps in prop::collection::vec(step(), 1..200), entries in 0..40u64) {
+        let hasher = KeyHasher::new(3);
+        let limits = Limits { entries, value: 64, hasher: &hasher };
+        let (mut hash, mut model) = (Hash::default(), BTreeMap::<Vec<u8>, (Vec<u8>, Option<i64>)>::new());
+        // Some fields are integers, some values are long.
+        let name = |field: u8| if field.is_multiple_of(3) { field.to_string().into_bytes() } else { vec![b'f', field] };
+        for step in steps {
+            match step {
+                Step::Set(field, value, expiry) => {
+                    let text = if value > 250 { vec![value; 100] } else { value.to_string().into_bytes() };
+                    let before = model.get(&name(field)).and_then(|(_, at)| *at);
+                    let is_new = model.insert(name(field), (text.clone(), expiry_after(expiry, before))).is_none();
+                    prop_assert_eq!(hash.set(&name(field), &text, expiry, &limits), is_new);
+                }
+                Step::SetExpiry(field, at) => {
+                    if let Some((_, before)) = model.get_mut(&name(field)) {
+                        *before = at;
+                        hash.set_expiry(&name(field), at);
+                    }
+                }
+                Step::Remove(field) => prop_assert_eq!(hash.remove(&name(field)), model.remove(&name(field)).is_some()),
+                Step::TakeDue(now_ms) => {
+                    while let Some(field) = hash.take_due(now_ms) {
+                        let taken = model.remove(&field).and_then(|(_, at)| at);
+                        prop_assert!(taken.is_some_and(|at| at <= now_ms));
+                    }
+                    prop_assert!(!hash.is_due(now_ms));
+                }
+            }
+            prop_assert_eq!(hash.next_field_expiry(), model.values().filter_map(|(_, at)| *at).min());
+            prop_assert_eq!(hash.live_len(20), model.values().filter(|(_, at)| at.is_none_or(|at| at > 20)).count());
+        }
+        let expected: Vec<_> = model.into_iter().map(|(field, (value, at))| (field, value, at)).collect();
+        prop_assert_eq!(content(&hash), expected.clone());
+        prop_assert_eq!(content(&hash.clone()), expected);
+    }
+}

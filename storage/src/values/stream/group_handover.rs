@@ -1,0 +1,232 @@
+//! What the consumer groups of a stream owe to a snapshot: what is pending in each, first by id, then by consumer, as a file has it.
+//!
+//! When the snapshot begins with the stream, what stands before such lists is written down: names, counters, how much is pending,
+//! in each group and with each consumer. The lists themselves are visited in steps. Who changes what is pending under an id keeps
+//! what it was at the cut, or that there was nothing; whatever was not kept is as it was. A group that is removed is kept whole.
+
+use super::group::{Consumer, ConsumerId, Group, Pending};
+use super::groups::Groups;
+use super::handover::Pace;
+use super::id::StreamId;
+use crate::codec::length::write_length;
+use crate::codec::string::Sink;
+use crate::values::handover::{Held, Owed, Piece, Plan, Record};
+use crate::values::stream::encode::{consumers_have_active, write_consumer_head, write_group_head, write_pending};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::ops::Bound;
+use std::sync::Arc;
+
+/// What is kept of an id costs: places in two B-trees.
+const KEPT_BYTES: usize = (2 * size_of::<StreamId>() + size_of::<Option<Pending>>() + size_of::<ConsumerId>()) * 3 / 2;
+
+/// The groups of a stream that a snapshot has not seen.
+#[derive(Debug)]
+pub(super) struct OwedGroups {
+    /// What stands before the groups.
+    front: Vec<u8>,
+    /// The names of the groups at the cut that are not written, in order.
+    left: VecDeque<Box<[u8]>>,
+    /// Those of them that were removed.
+    gone: BTreeMap<Box<[u8]>, Group>,
+    held: Held,
+}
+
+/// What is pending in a group at the cut.
+#[derive(Debug)]
+pub(super) struct OwedPending {
+    /// What stands before it, until it is written.
+    head: Vec<u8>,
+    /// The consumers at the cut that are not written, in the order of their names, each with what stands before what it holds.
+    consumers: VecDeque<(ConsumerId, Vec<u8>)>,
+    /// What was pending under ids that have changed since, if anything was.
+    kept: BTreeMap<StreamId, Option<Pending>>,
+    /// Of those, who held what.
+    kept_by: BTreeSet<(ConsumerId, StreamId)>,
+    /// The greatest id at the cut.
+    last: StreamId,
+    /// The id that was come to last, in the list that is being written.
+    passed: Option<StreamId>,
+    /// What is pending is written by id.
+    is_listed: bool,
+    held: Held,
+}
+
+/// What follows an id that was passed.
+fn after(passed: Option<StreamId>) -> Bound<StreamId> {
+    passed.map_or(Bound::Unbounded, Bound::Excluded)
+}
+
+impl OwedPending {
+    fn of(group: &Group, name: &[u8], has_active: bool, plan: &Arc<Plan>) -> Self {
+        let (mut head, mut consumers, mut bytes) = (Vec::new(), VecDeque::new(), 0);
+        write_group_head(&mut Sink::new(&mut head, plan.compresses), name, group);
+        for (id, consumer) in group.numbered_consumers() {
+            let mut front = Vec::new();
+            write_consumer_head(&mut Sink::new(&mut front, plan.compresses), consumer, has_active);
+            bytes += front.len();
+            consumers.push_back((id, front));
+        }
+        let last = group.pending().last_key_value().map_or(StreamId::MIN, |(id, _)| *id);
+        let held = Held::new(plan, head.len() + bytes);
+        let (kept, kept_by) = (BTreeMap::new(), BTreeSet::new());
+        Self { head, consumers, kept, kept_by, last, passed: None, is_listed: false, held }
+    }
+
+    /// What is pending under an id is about to change, or to be there.
+    pub fn keep(&mut self, id: StreamId, pending: Option<Pending>) {
+        if id > self.last || self.held.is_given_up() || self.kept.contains_key(&id) {
+            return;
+        }
+        self.kept.insert(id, pending);
+        if let Some(pending) = pending {
+            self.kept_by.insert((pending.consumer, id));
+        }
+        self.held.keep(KEPT_BYTES);
+    }
+
+    /// Writes what was pending; whether all of it is written.
+    pub fn visit(&mut self, group: &Group, record: &mut Record, pace: &mut Pace, piece: &mut Piece) -> bool {
+        if !self.is_listed {
+            self.held.write(&mut self.head, piece);
+            let (from, to) = (after(self.passed), Bound::Included(self.last));
+            let here = group.pending().range((from, to)).map(|(id, pending)| (*id, Some(*pending)));
+            let kept = self.kept.range((from, to)).map(|(id, pending)| (*id, *pending));
+            let written = write_list(merge(here, kept), &mut self.passed, pace, piece, |id, pending, piece| {
+                record.write(piece, |_, out| {
+                    write_pending(out, id, &pending);
+                    1
+                });
+            });
+            if !written {
+                return false;
+            }
+            (self.is_listed, self.passed) = (true, None);
+            write_length(&mut piece.bytes, self.consumers.len() as u64);
+        }
+        while !self.consumers.is_empty() {
+            if pace.is_over(piece) || !self.visit_consumer(group, record, pace, piece) {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Writes what the next consumer held; whether all of it is written, and the one after it is the next.
+    fn visit_consumer(&mut self, group: &Group, record: &mut Record, pace: &mut Pace, piece: &mut Piece) -> bool {
+        let Some((id, front)) = self.consumers.front_mut() else { return true };
+        let id = *id;
+        pace.look(front.len());
+        self.held.write(front, piece);
+        let held = group.find_consumer(id).map(Consumer::pending);
+        let unseen = (after(self.passed), Bound::Included(self.last));
+        let here = held.into_iter().flat_map(|held| held.range(unseen));
+        let here = here.map(|entry| (*entry, (!self.kept.contains_key(entry)).then_some(())));
+        let from = self.passed.map_or(Bound::Included((id, StreamId::MIN)), |passed| Bound::Excluded((id, passed)));
+        let kept = self.kept_by.range((from, Bound::Included((id, StreamId::MAX))));
+        let kept = kept.map(|(_, entry)| (*entry, Some(())));
+        let written = write_list(merge(here, kept), &mut self.passed, pace, piece, |entry, (), piece| {
+            record.write(piece, |_, out| {
+                out.extend_from_slice(&entry.to_bytes());
+                1
+            });
+        });
+        if written {
+            self.consumers.pop_front();
+            self.passed = None;
+        }
+        written
+    }
+}
+
+/// Both in the order of their ids; under an id that is in both, what was kept.
+fn merge<T>(
+    here: impl Iterator<Item = (StreamId, T)>,
+    kept: impl Iterator<Item = (StreamId, T)>,
+) -> impl Iterator<Item = (StreamId, T)> {
+    let (mut here, mut kept) = (here.peekable(), kept.peekable());
+    std::iter::from_fn(move || match (here.peek(), kept.peek()) {
+        (Some((at, _)), Some((kept_at, _))) if at == kept_at => {
+            here.next();
+            kept.next()
+        }
+        (Some((at, _)), Some((kept_at, _))) if at > kept_at => kept.next(),
+        (Some(_), _) => here.next(),
+        (None, _) => kept.next(),
+    })
+}
+
+/// Writes what a list has, as far as the step goes; whether that is all of it.
+fn write_list<T>(
+    mut list: impl Iterator<Item = (StreamId, Option<T>)>,
+    passed: &mut Option<StreamId>,
+    pace: &mut Pace,
+    piece: &mut Piece,
+    mut write: impl FnMut(StreamId, T, &mut Piece),
+) -> bool {
+    loop {
+        if pace.is_over(piece) {
+            return false;
+        }
+        let Some((id, there)) = list.next() else { return true };
+        if let Some(there) = there {
+            write(id, there, piece);
+        }
+        *passed = Some(id);
+        pace.look(size_of::<Pending>());
+    }
+}
+
+impl Groups {
+    /// A snapshot begins with them; `front` stands before them.
+    pub(super) fn owe(&mut self, plan: &Arc<Plan>, mut front: Vec<u8>) {
+        let has_active = consumers_have_active(self);
+        write_length(&mut front, self.len() as u64);
+        let mut left = VecDeque::with_capacity(self.len());
+        for (name, group) in self.by_name.iter_mut() {
+            group.owed = Owed::of(OwedPending::of(group, name, has_active, plan));
+            left.push_back(name.clone());
+        }
+        let held = Held::new(plan, front.len() + left.iter().map(|name| name.len()).sum::<usize>());
+        self.owed = Owed::of(OwedGroups { front, left, gone: BTreeMap::new(), held });
+    }
+
+    /// The snapshot was given up.
+    pub(super) fn owe_nothing(&mut self) {
+        self.owed.take();
+        self.by_name.values_mut().for_each(|group| drop(group.owed.take()));
+    }
+
+    /// A group was removed: it is kept if a snapshot has not seen all of it.
+    pub(super) fn keep(&mut self, name: &[u8], group: Group) {
+        if group.owed.is_some()
+            && let Some(owed) = &mut *self.owed
+            && !owed.held.is_given_up()
+        {
+            owed.held.keep(group.bytes());
+            owed.gone.insert(name.into(), group);
+        }
+    }
+
+    /// Writes them; whether all of them are written.
+    pub(super) fn visit(&mut self, record: &mut Record, pace: &mut Pace, piece: &mut Piece) -> bool {
+        let Some(owed) = &mut *self.owed else { return true };
+        let OwedGroups { front, left, gone, held } = &mut **owed;
+        held.write(front, piece);
+        while let Some(name) = left.front() {
+            let group = match gone.get_mut(name) {
+                Some(group) => Some(group),
+                None => self.by_name.get_mut(name),
+            };
+            if pace.is_over(piece) || !group.is_none_or(|group| group.visit(record, pace, piece)) {
+                return false;
+            }
+            if let Some(group) = gone.remove(name) {
+                held.release(group.bytes());
+            }
+            held.release(name.len());
+            left.pop_front();
+        }
+        self.owed.take();
+        true
+    }
+}

@@ -1,0 +1,166 @@
+//! What a stream owes to a snapshot: its nodes at the cut, in the order of their ids, then its counters, then its groups
+//! (`owed_groups.rs`).
+//!
+//! Nodes behind the last one at the cut are no part of it. A node before that which the visit has not come to is as it was at the cut,
+//! unless it was kept: who changes one keeps a copy first, who removes one keeps the node itself.
+
+use super::{Entries, Stream, StreamId};
+use crate::codec::string::Sink;
+use crate::values::handover::{Large, Owed, Piece, Record, Step};
+use crate::values::packed::listpack::Listpack;
+use crate::values::stream::encode::{write_counters, write_node};
+use std::collections::BTreeMap;
+use std::ops::Bound;
+
+/// The nodes of a stream that a snapshot has not seen, and what it keeps of the whole stream.
+#[derive(Debug)]
+pub(super) struct OwedNodes {
+    record: Record,
+    /// Nodes of the cut that are not written.
+    left: usize,
+    /// Nodes that have changed or gone since.
+    kept: BTreeMap<StreamId, Listpack>,
+    /// The node that was written last.
+    passed: Option<StreamId>,
+    /// The last node at the cut.
+    last: StreamId,
+}
+
+/// How much a step has done.
+pub(super) struct Pace {
+    step: Step,
+    looked: usize,
+    looked_bytes: usize,
+}
+
+impl Pace {
+    fn new(step: Step) -> Self {
+        Self { step, looked: 0, looked_bytes: 0 }
+    }
+
+    /// Something of so many bytes was looked at.
+    pub fn look(&mut self, bytes: usize) {
+        self.looked += 1;
+        self.looked_bytes += bytes;
+    }
+
+    /// Whether the step is to end.
+    pub fn is_over(&self, piece: &Piece) -> bool {
+        self.looked >= self.step.entries || piece.bytes.len().max(self.looked_bytes) >= self.step.bytes
+    }
+}
+
+impl OwedNodes {
+    /// A node is about to change, or has been removed; keeps what `node` gives if it is unseen.
+    pub fn keep(&mut self, master: StreamId, node: impl FnOnce() -> Listpack) {
+        let is_unseen = Some(master) > self.passed && master <= self.last && !self.kept.contains_key(&master);
+        if is_unseen && !self.record.is_given_up() {
+            let node = node();
+            self.record.keep(node.bytes());
+            self.kept.insert(master, node);
+        }
+    }
+
+    /// Writes nodes, of those that are there or were kept; whether all of them are written.
+    fn visit(&mut self, nodes: &BTreeMap<StreamId, Listpack>, pace: &mut Pace, piece: &mut Piece) -> bool {
+        while self.left > 0 && !pace.is_over(piece) {
+            let from = self.passed.map_or(Bound::Unbounded, Bound::Excluded);
+            let here = nodes.range((from, Bound::Included(self.last))).next();
+            let kept = self.kept.first_key_value().map(|(id, _)| *id);
+            let written = match here {
+                Some((id, node)) if kept.is_none_or(|kept| *id < kept) => {
+                    self.record.write(piece, |_, out| save(*id, node, out));
+                    Some((*id, node.bytes()))
+                }
+                Some(_) | None => self.kept.pop_first().map(|(id, node)| {
+                    self.record.release(node.bytes());
+                    self.record.write(piece, |_, out| save(id, &node, out));
+                    (id, node.bytes())
+                }),
+            };
+            // What should be there and is not is found when the record ends.
+            let Some((id, bytes)) = written else { return true };
+            self.passed = Some(id);
+            self.left -= 1;
+            pace.look(bytes);
+        }
+        self.left == 0
+    }
+}
+
+impl Entries {
+    /// A node is about to change.
+    pub(super) fn hand_over(&mut self, master: StreamId) {
+        if let Some(owed) = &mut *self.owed
+            && let Some(node) = self.nodes.get(&master)
+        {
+            owed.keep(master, || node.clone());
+        }
+    }
+
+    /// The last node is about to change.
+    pub(super) fn hand_over_last(&mut self) {
+        if self.owed.is_some()
+            && let Some((last, _)) = self.nodes.last_key_value()
+        {
+            self.hand_over(*last);
+        }
+    }
+}
+
+impl Stream {
+    /// A snapshot begins with it.
+    pub(crate) fn owe(&mut self, mut record: Record) {
+        let (mut counters, compresses) = (Vec::new(), record.plan().compresses);
+        write_counters(&mut Sink::new(&mut counters, compresses), &self.entries);
+        self.groups.owe(record.plan(), counters);
+        let nodes = self.entries.nodes.len();
+        record.left = nodes as u64 + self.groups.pending() as u64 * 2;
+        let last = self.entries.nodes.last_key_value().map_or(StreamId::MIN, |(id, _)| *id);
+        self.entries.owed = Owed::of(OwedNodes { record, left: nodes, kept: BTreeMap::new(), passed: None, last });
+    }
+
+    /// It, if a snapshot has begun with it and not come to its end.
+    pub(crate) fn owing(&mut self) -> Option<&mut dyn Large> {
+        if self.entries.owed.is_some() { Some(self) } else { None }
+    }
+}
+
+impl Large for Stream {
+    fn record(&self) -> Option<&Record> {
+        self.entries.owed.as_ref().map(|owed| &owed.record)
+    }
+
+    fn visit(&mut self, step: Step, piece: &mut Piece) -> bool {
+        let Some(mut owed) = self.entries.owed.take() else { return true };
+        if owed.record.is_given_up() {
+            self.groups.owe_nothing();
+            return true;
+        }
+        owed.record.resume(piece);
+        let mut pace = Pace::new(step);
+        let is_done =
+            owed.visit(&self.entries.nodes, &mut pace, piece) && self.groups.visit(&mut owed.record, &mut pace, piece);
+        if is_done {
+            owed.record.end(piece);
+        } else {
+            self.entries.owed.put_back(owed);
+        }
+        is_done
+    }
+}
+
+fn save(id: StreamId, node: &Listpack, out: &mut Sink<'_>) -> u64 {
+    write_node(out, id, node);
+    1
+}
+
+/// One that is freed before a snapshot has seen it is kept for that.
+impl Drop for Stream {
+    fn drop(&mut self) {
+        let Some(plan) = self.wanted_by() else { return };
+        let kept = std::mem::take(self);
+        let bytes = kept.bytes();
+        plan.adopt(Box::new(kept), bytes);
+    }
+}

@@ -1,0 +1,74 @@
+//! Streams: entries of fields and values that only join at the end, and groups of consumers that share them out.
+//!
+//! | file | what |
+//! | --- | --- |
+//! | `id`, `node`, `entries` | ids, the packed nodes, the entries as a whole |
+//! | `group`, `groups`, `group_index`, `lag` | consumer groups, what they await, how far they are behind |
+
+pub(crate) mod encode;
+pub(crate) mod entries;
+pub(crate) mod group;
+mod group_handover;
+pub(crate) mod group_index;
+pub(crate) mod groups;
+mod handover;
+pub(crate) mod id;
+pub(crate) mod lag;
+pub(crate) mod node;
+
+pub use entries::{Entries, NodeLimits, Range};
+pub use group::{Consumer, ConsumerId, Group, Pending};
+pub use groups::Groups;
+pub use id::{NewId, StreamId};
+pub use node::Entry;
+
+/// A value that is a stream.
+#[derive(Clone, Debug, Default)]
+pub struct Stream {
+    /// The entries.
+    pub entries: Entries,
+    /// The consumer groups.
+    pub groups: Groups,
+}
+
+impl Stream {
+    /// Number of entries.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        usize::try_from(self.entries.len()).unwrap_or(usize::MAX)
+    }
+
+    /// Whether there is none.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.entries.is_empty()
+    }
+
+    /// What the allocator spends on it, about.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        size_of::<Self>() + self.entries.bytes() + self.groups.bytes()
+    }
+
+    /// The name of the representation.
+    #[must_use]
+    pub fn encoding_name(&self) -> &'static str {
+        "stream"
+    }
+
+    /// Calls `with` for each entry: its id, then names and values in turn.
+    pub fn for_each(&self, with: &mut dyn FnMut(&[&[u8]])) {
+        for entry in self.entries.iter() {
+            let texts: Vec<Vec<u8>> =
+                std::iter::once(entry.id.to_text()).chain(entry.items().map(|item| item.to_vec())).collect();
+            let parts: Vec<&[u8]> = texts.iter().map(Vec::as_slice).collect();
+            with(&parts);
+        }
+    }
+
+    /// How many allocations there are, about.
+    #[must_use]
+    pub fn free_effort(&self) -> usize {
+        self.entries.nodes().len() + self.groups.pending() / 4
+    }
+}
