@@ -20,10 +20,10 @@ const TRIED_MAX: usize = 64;
 /// A pattern, ready to be compared with many keys.
 #[derive(Debug)]
 pub struct Glob {
-    first: Piece,
-    middle: Vec<Piece>,
+    first: GlobSegment,
+    middle: Vec<GlobSegment>,
     /// What follows the last star; `None` without a star, where the first piece is everything.
-    last: Option<Piece>,
+    last: Option<GlobSegment>,
     length_min: usize,
     /// The pattern is `*`, the one pattern with a star that fits the empty text: `**` does not, in Redis.
     is_star: bool,
@@ -31,7 +31,7 @@ pub struct Glob {
 
 /// What stands for one byte.
 #[derive(Clone, Debug, PartialEq)]
-enum Token {
+enum GlobToken {
     Byte(u8),
     /// A letter in either case, given in lower case.
     Letter(u8),
@@ -40,21 +40,21 @@ enum Token {
     Class([u64; 4]),
 }
 
-impl Token {
+impl GlobToken {
     fn matches(&self, byte: u8) -> bool {
         match self {
-            Token::Byte(wanted) => *wanted == byte,
-            Token::Letter(wanted) => *wanted == byte.to_ascii_lowercase(),
-            Token::Any => true,
-            Token::Class(bits) => bits[usize::from(byte >> 6)] & (1 << (byte & 63)) != 0,
+            GlobToken::Byte(wanted) => *wanted == byte,
+            GlobToken::Letter(wanted) => *wanted == byte.to_ascii_lowercase(),
+            GlobToken::Any => true,
+            GlobToken::Class(bits) => bits[usize::from(byte >> 6)] & (1 << (byte & 63)) != 0,
         }
     }
 }
 
 /// Tokens between two stars.
 #[derive(Debug, Default)]
-struct Piece {
-    tokens: Vec<Token>,
+struct GlobSegment {
+    tokens: Vec<GlobToken>,
     search: Search,
 }
 
@@ -84,12 +84,12 @@ impl Glob {
     }
 
     fn read(pattern: &[u8], any_case: bool) -> Self {
-        let mut pieces = Reader { rest: pattern, any_case }.pieces();
+        let mut pieces = GlobParser { rest: pattern, any_case }.pieces();
         let length_min = pieces.iter().map(|piece| piece.tokens.len()).sum();
         let last = if pieces.len() > 1 { pieces.pop() } else { None };
         let mut middle = pieces.split_off(1);
         middle.retain(|piece| !piece.tokens.is_empty());
-        middle.iter_mut().for_each(Piece::prepare);
+        middle.iter_mut().for_each(GlobSegment::prepare);
         let first = pieces.pop().unwrap_or_default();
         Glob { first, middle, last, length_min, is_star: pattern == b"*" }
     }
@@ -118,10 +118,10 @@ impl Glob {
     }
 }
 
-impl Piece {
+impl GlobSegment {
     /// Chooses how to seek it.
     fn prepare(&mut self) {
-        let byte = |token: &Token| if let Token::Byte(byte) = token { Some(*byte) } else { None };
+        let byte = |token: &GlobToken| if let GlobToken::Byte(byte) = token { Some(*byte) } else { None };
         let text: Option<Vec<u8>> = self.tokens.iter().map(byte).collect();
         self.search = match text {
             Some(text) => Search::Text(Box::new(Finder::new(&text).into_owned())),
@@ -178,25 +178,25 @@ impl Piece {
 }
 
 /// Reads a pattern from its front.
-struct Reader<'a> {
+struct GlobParser<'a> {
     rest: &'a [u8],
     any_case: bool,
 }
 
-impl Reader<'_> {
-    fn pieces(mut self) -> Vec<Piece> {
-        let mut pieces = vec![Piece::default()];
+impl GlobParser<'_> {
+    fn pieces(mut self) -> Vec<GlobSegment> {
+        let mut pieces = vec![GlobSegment::default()];
         while let Some((byte, rest)) = self.rest.split_first() {
             self.rest = rest;
             let token = match byte {
                 b'*' => {
-                    pieces.push(Piece::default());
+                    pieces.push(GlobSegment::default());
                     continue;
                 }
-                b'?' => Token::Any,
+                b'?' => GlobToken::Any,
                 b'[' => self.class(),
                 // A backslash at the end stands for itself.
-                b'\\' => self.next().map_or(Token::Byte(b'\\'), |byte| self.byte(byte)),
+                b'\\' => self.next().map_or(GlobToken::Byte(b'\\'), |byte| self.byte(byte)),
                 byte => self.byte(*byte),
             };
             if let Some(piece) = pieces.last_mut() {
@@ -212,17 +212,17 @@ impl Reader<'_> {
         Some(*byte)
     }
 
-    fn byte(&self, byte: u8) -> Token {
+    fn byte(&self, byte: u8) -> GlobToken {
         if self.any_case && byte.is_ascii_alphabetic() {
-            Token::Letter(byte.to_ascii_lowercase())
+            GlobToken::Letter(byte.to_ascii_lowercase())
         } else {
-            Token::Byte(byte)
+            GlobToken::Byte(byte)
         }
     }
 
     /// What follows a `[`. A class that is never closed ends with the pattern; a byte behind a backslash stands for itself
     /// alone, whatever its case; `a-` takes the byte that follows for the end of a range, even a `]`.
-    fn class(&mut self) -> Token {
+    fn class(&mut self) -> GlobToken {
         let negated = self.rest.first() == Some(&b'^');
         if negated {
             self.rest = &self.rest[1..];
@@ -249,7 +249,7 @@ impl Reader<'_> {
                 [] => break,
             }
         }
-        Token::Class(if negated { bits.map(|word| !word) } else { bits })
+        GlobToken::Class(if negated { bits.map(|word| !word) } else { bits })
     }
 
     fn range(&self, bits: &mut [u64; 4], from: u8, to: u8) {

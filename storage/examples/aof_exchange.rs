@@ -15,19 +15,19 @@ use simurgh_storage::aof::replay::{Before, Options, Replay};
 use simurgh_storage::aof::room;
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::rdb::read::{Item, Reader, is_rdb};
-use simurgh_storage::rdb::value::{Loaded, Loading};
+use simurgh_storage::rdb::value::{LoadedValue, Loading};
 use simurgh_storage::rdb::write::{Access, Origin, Writer};
 use std::collections::BTreeMap;
 use std::path::Path;
 
-type Failure = Box<dyn std::error::Error>;
-type Keys = BTreeMap<(u32, Vec<u8>), (Vec<u8>, Option<i64>)>;
+type ExchangeError = Box<dyn std::error::Error>;
+type ExchangedKeys = BTreeMap<(u32, Vec<u8>), (Vec<u8>, Option<i64>)>;
 
 const PREFIX: &str = "appendonly.aof";
 /// Far away, so that nothing expires while the test runs.
 const EXPIRE_AT_MS: i64 = 4_000_000_000_000;
 
-fn main() -> Result<(), Failure> {
+fn main() -> Result<(), ExchangeError> {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     match arguments.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
         ["write", directory, keys] => write(Path::new(directory), keys.parse()?),
@@ -36,7 +36,7 @@ fn main() -> Result<(), Failure> {
     }
 }
 
-fn write(directory: &Path, keys: u32) -> Result<(), Failure> {
+fn write(directory: &Path, keys: u32) -> Result<(), ExchangeError> {
     let mut manifest = Manifest::default();
     manifest.replace_base(manifest.next_base(PREFIX, BaseFormat::Rdb), 0)?;
     manifest.push_increment(manifest.next_increment(PREFIX, None))?;
@@ -53,10 +53,10 @@ fn write(directory: &Path, keys: u32) -> Result<(), Failure> {
     writer.database(&mut base, 0, u64::from(keys), 1);
     for key in 0..keys {
         let name = format!("base:{key}");
-        let value = Loaded::String(name.repeat(3).into_bytes().into());
+        let value = LoadedValue::String(name.repeat(3).into_bytes().into());
         writer.value(&mut base, name.as_bytes(), value, None, Access::Unknown);
     }
-    let value = Loaded::String(b"123"[..].into());
+    let value = LoadedValue::String(b"123"[..].into());
     writer.value(&mut base, b"base:expiring", value, Some(EXPIRE_AT_MS), Access::Unknown);
     writer.end(&mut base);
     let mut sealer = Sealer::new(0, 0x5eed);
@@ -99,9 +99,9 @@ fn write_group(group: &mut Vec<u8>, part: u32, key: u32) {
     }
 }
 
-fn read(directory: &Path) -> Result<(), Failure> {
+fn read(directory: &Path) -> Result<(), ExchangeError> {
     let manifest = Manifest::parse(&std::fs::read(directory.join(manifest_name(PREFIX)))?)?;
-    let mut keys = Keys::new();
+    let mut keys = ExchangedKeys::new();
     let mut before = Before::Unknown;
     for file in manifest.data_files() {
         let bytes = std::fs::read(directory.join(&file.name))?;
@@ -123,7 +123,7 @@ fn hex(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
-fn read_rdb(bytes: &[u8], keys: &mut Keys) -> Result<u64, Failure> {
+fn read_rdb(bytes: &[u8], keys: &mut ExchangedKeys) -> Result<u64, ExchangeError> {
     let mut reader = Reader::default();
     for chunk in bytes.chunks(4096) {
         reader.feed(chunk);
@@ -134,18 +134,18 @@ fn read_rdb(bytes: &[u8], keys: &mut Keys) -> Result<u64, Failure> {
     if reader.is_ended() { Ok(reader.offset()) } else { Err("the RDB file is truncated".into()) }
 }
 
-fn take_items(reader: &mut Reader, keys: &mut Keys) -> Result<(), Failure> {
+fn take_items(reader: &mut Reader, keys: &mut ExchangedKeys) -> Result<(), ExchangeError> {
     let (packing, hasher) = (Settings::default().config().packing, KeyHasher::new(0));
     let loading = Loading { packing: &packing, hasher: &hasher, string_bytes_max: simurgh_storage::LENGTH_MAX };
     while let Some(item) = reader.next_item(&loading)? {
-        if let Item::Key { database, key, value: Loaded::String(value), expire_at_ms, .. } = item {
+        if let Item::Key { database, key, value: LoadedValue::String(value), expire_at_ms, .. } = item {
             keys.insert((database, key.into_owned()), (value.into_owned(), expire_at_ms));
         }
     }
     Ok(())
 }
 
-fn read_log(bytes: &[u8], options: Options, keys: &mut Keys) -> Result<Before, Failure> {
+fn read_log(bytes: &[u8], options: Options, keys: &mut ExchangedKeys) -> Result<Before, ExchangeError> {
     let before = options.before;
     let mut replay = Replay::new(options);
     for chunk in bytes.chunks(4096) {
@@ -162,7 +162,7 @@ fn read_log(bytes: &[u8], options: Options, keys: &mut Keys) -> Result<Before, F
 }
 
 /// The few commands that real servers write into their log for what the test does.
-fn apply(database: u32, arguments: &Args<'_>, keys: &mut Keys) -> Result<(), Failure> {
+fn apply(database: u32, arguments: &Args<'_>, keys: &mut ExchangedKeys) -> Result<(), ExchangeError> {
     let words: Vec<Vec<u8>> = arguments.from(0).map(<[u8]>::to_vec).collect();
     let name = words[0].to_ascii_uppercase();
     match (name.as_slice(), &words[1..]) {

@@ -33,7 +33,7 @@ pub(crate) struct Fixture {
     /// How the last command wanted to wait.
     pub block: Option<Block>,
     /// The events of the command that ran last.
-    pub events: Vec<crate::keyspace::notify::Event>,
+    pub events: Vec<crate::keyspace::notify::KeyspaceEvent>,
     /// Every record so far, in order, as its words.
     pub log: Vec<Vec<Vec<u8>>>,
 }

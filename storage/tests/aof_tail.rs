@@ -15,25 +15,25 @@ const TAIL_BYTES: usize = 64 * 1024;
 const LOG_BYTES: usize = 160 * 1024;
 
 /// A record as it is compared: its words.
-type Words = Vec<Vec<u8>>;
+type RecordWords = Vec<Vec<u8>>;
 
 /// Where a group begins: its byte, the records before it, and a reader that has read so far.
-struct Group {
+struct GroupStart {
     start: usize,
     records: usize,
     reader: Replay,
 }
 
 /// A log, and everything that is known about it.
-struct Log {
+struct KnownAof {
     bytes: Vec<u8>,
-    groups: Vec<Group>,
+    groups: Vec<GroupStart>,
     /// The end of each whole record or transaction, and the records up to there.
     units: Vec<(usize, usize)>,
-    records: Vec<Words>,
+    records: Vec<RecordWords>,
 }
 
-impl Log {
+impl KnownAof {
     /// Groups of one to a dozen records or transactions, each synced before the next is sealed.
     fn written(options: &Options) -> Self {
         let mut random = Random::new(20);
@@ -46,7 +46,7 @@ impl Log {
             reader.feed(&log.bytes[fed..]);
             fed = log.bytes.len();
             while reader.next_record().expect("an undamaged log").is_some() {}
-            log.groups.push(Group { start: fed, records: log.records.len(), reader: reader.clone() });
+            log.groups.push(GroupStart { start: fed, records: log.records.len(), reader: reader.clone() });
             for _ in 0..=random.below(12) {
                 log.push_unit(&mut random);
             }
@@ -78,11 +78,11 @@ impl Log {
     }
 
     /// The group in which a byte lies.
-    fn group_of(&self, at: usize) -> &Group {
+    fn group_of(&self, at: usize) -> &GroupStart {
         &self.groups[self.groups.partition_point(|group| group.start <= at) - 1]
     }
 
-    fn last_group(&self) -> &Group {
+    fn last_group(&self) -> &GroupStart {
         self.groups.last().expect("there are many")
     }
 
@@ -93,7 +93,7 @@ impl Log {
 
     /// Reads `rest` after everything before `group`; how many records of the log count then. Every record must be the one
     /// that was written there.
-    fn read(&self, group: &Group, rest: &[u8]) -> (usize, Result<End, ReplayError>) {
+    fn read(&self, group: &GroupStart, rest: &[u8]) -> (usize, Result<End, ReplayError>) {
         let mut reader = group.reader.clone();
         let mut count = group.records;
         let mut drain = |reader: &mut Replay| -> Result<(), ReplayError> {
@@ -131,7 +131,7 @@ impl Log {
         flipped
     }
 
-    fn judge_flip(&self, at: usize, bit: u32, group: &Group, rest: &[u8], flipped: &mut Flipped) {
+    fn judge_flip(&self, at: usize, bit: u32, group: &GroupStart, rest: &[u8], flipped: &mut Flipped) {
         let (count, end) = self.read(group, rest);
         if group.start < self.last_group().start {
             // It was synced before the next group was sealed: no power loss explains it.
@@ -162,7 +162,7 @@ struct Flipped {
 }
 
 /// Values that are short, long, or look like a part of a log themselves.
-fn some_record(random: &mut Random, number: usize) -> Words {
+fn some_record(random: &mut Random, number: usize) -> RecordWords {
     let key = format!("key:{}", random.below(50)).into_bytes();
     let value = match random.below(6) {
         0 => b"\r\n*3\r\n$3\r\nSET\r\n".to_vec(),
@@ -181,7 +181,7 @@ fn some_record(random: &mut Random, number: usize) -> Words {
 #[test]
 fn d1_a_log_cut_at_every_byte_of_its_tail_is_its_longest_whole_prefix() {
     let (lenient, strict) = (Options::default(), Options { load_truncated: false, ..Options::default() });
-    let (log, refusing) = (Log::written(&lenient), Log::written(&strict));
+    let (log, refusing) = (KnownAof::written(&lenient), KnownAof::written(&strict));
     for cut in log.tail()..log.bytes.len() {
         let group = log.group_of(cut);
         let (count, end) = log.read(group, &log.bytes[group.start..cut]);
@@ -199,7 +199,7 @@ fn d1_a_log_cut_at_every_byte_of_its_tail_is_its_longest_whole_prefix() {
 
 #[test]
 fn d2_a_log_with_zeros_from_every_byte_of_its_tail_on_is_its_longest_whole_prefix() {
-    let log = Log::written(&Options::default());
+    let log = KnownAof::written(&Options::default());
     for from in log.tail()..log.bytes.len() {
         let group = log.group_of(from);
         let mut rest = log.bytes[group.start..from].to_vec();
@@ -213,7 +213,7 @@ fn d2_a_log_with_zeros_from_every_byte_of_its_tail_on_is_its_longest_whole_prefi
 
 /// The flips, in quarters so that they run beside each other.
 fn d2_quarter(number: usize) -> Flipped {
-    let log = Log::written(&Options::default());
+    let log = KnownAof::written(&Options::default());
     let begin = log.tail() + number * TAIL_BYTES / 4;
     let flipped = log.flip_every_bit(begin..begin + TAIL_BYTES / 4);
     assert_eq!(flipped.refused + flipped.cut, 8 * TAIL_BYTES / 4);

@@ -14,13 +14,13 @@ use simurgh_storage::{Class, Context, Effects, KeyHasher, Layout, Random, Settin
 const THEN_MS: i64 = 1_800_000_000_000;
 const HOUR_MS: i64 = 3_600_000;
 
-struct Node {
+struct ClockedKeyspace {
     layout: Layout,
     settings: Settings,
     shards: Vec<Shard>,
 }
 
-impl Node {
+impl ClockedKeyspace {
     fn new() -> Self {
         let config = Configured::default().config();
         let layout = Layout { shards: 4, databases: 1, hasher: KeyHasher::new(3) };
@@ -85,7 +85,7 @@ impl Node {
 
 /// A log of keys and fields that live for so many milliseconds, and of one whose end it has already seen.
 fn log() -> Vec<u8> {
-    let mut node = Node::new();
+    let mut node = ClockedKeyspace::new();
     let mut log = Vec::new();
     for (words, now_ms) in [
         (&["SET", "brief", "v", "PX", "60000"][..], THEN_MS),
@@ -108,7 +108,7 @@ fn log() -> Vec<u8> {
 fn d17_what_the_log_decided_stays_decided_wherever_the_clock_goes() {
     for jump_ms in [-HOUR_MS, 0, HOUR_MS] {
         let now_ms = THEN_MS + jump_ms;
-        let mut node = Node::started_with(&log(), now_ms);
+        let mut node = ClockedKeyspace::started_with(&log(), now_ms);
         assert_eq!(node.ask(&["EXISTS", "ended"], now_ms).0, b":0\r\n", "{jump_ms}: an expired key is back");
         let moment = format!(":{}\r\n", THEN_MS + 36_000_000);
         assert_eq!(node.ask(&["PEXPIRETIME", "long"], now_ms).0, moment.as_bytes(), "{jump_ms}: a moment moved");
@@ -124,11 +124,11 @@ fn d17_what_the_log_decided_stays_decided_wherever_the_clock_goes() {
 #[test]
 fn d17_a_start_with_a_wrong_clock_decides_only_what_it_logs() {
     let mut written = log();
-    let mut ahead = Node::started_with(&written, THEN_MS + HOUR_MS);
+    let mut ahead = ClockedKeyspace::started_with(&written, THEN_MS + HOUR_MS);
     let (reply, logged) = ahead.ask(&["GET", "brief"], THEN_MS + HOUR_MS);
     assert_eq!(reply, b"$-1\r\n");
     written.extend(logged);
-    let mut right = Node::started_with(&written, THEN_MS + 20);
+    let mut right = ClockedKeyspace::started_with(&written, THEN_MS + 20);
     assert_eq!(right.ask(&["EXISTS", "brief"], THEN_MS + 20).0, b":0\r\n", "what was told to a client is undone");
     assert_eq!(right.ask(&["HLEN", "hash"], THEN_MS + 20).0, b":2\r\n");
     assert_eq!(right.ask(&["EXISTS", "long"], THEN_MS + 20).0, b":1\r\n");

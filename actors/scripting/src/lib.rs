@@ -95,14 +95,14 @@ pub enum Callable<'a> {
 
 /// The error that ended a script.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fault {
+pub struct ScriptError {
     /// The whole of its text.
     pub text: Vec<u8>,
     /// A command of the script has failed with it.
     pub of_command: bool,
 }
 
-impl From<Vec<u8>> for Fault {
+impl From<Vec<u8>> for ScriptError {
     fn from(text: Vec<u8>) -> Self {
         Self { text, of_command: false }
     }
@@ -143,7 +143,7 @@ pub trait ScriptEngine {
     ///
     /// # Errors
     /// The error that ended it.
-    fn run(&mut self, run: &Run<'_>, host: &mut dyn Host, reply: &mut Reply) -> Result<(), Fault>;
+    fn run(&mut self, run: &Run<'_>, host: &mut dyn Host, reply: &mut Reply) -> Result<(), ScriptError>;
 
     /// Memory that the engine takes, in bytes.
     fn memory(&self) -> usize;

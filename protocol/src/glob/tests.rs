@@ -13,11 +13,11 @@ fn naive(pattern: &[u8], text: &[u8], any_case: bool) -> bool {
         [] => text.is_empty(),
         [b'*', rest @ ..] => (0..=text.len()).any(|skipped| naive(rest, &text[skipped..], any_case)),
         _ => {
-            let mut reader = Reader { rest: pattern, any_case };
+            let mut reader = GlobParser { rest: pattern, any_case };
             let token = match reader.next() {
-                Some(b'?') => Token::Any,
+                Some(b'?') => GlobToken::Any,
                 Some(b'[') => reader.class(),
-                Some(b'\\') => reader.next().map_or(Token::Byte(b'\\'), |byte| reader.byte(byte)),
+                Some(b'\\') => reader.next().map_or(GlobToken::Byte(b'\\'), |byte| reader.byte(byte)),
                 Some(byte) => reader.byte(byte),
                 None => return text.is_empty(),
             };

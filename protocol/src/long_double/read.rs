@@ -9,7 +9,7 @@ const LENGTH_MAX: usize = 5 * 1024 - 1;
 const POWER_MAX: i64 = 5000;
 
 /// A mantissa as written: its significant digits and the power of the base by which their integer is to be multiplied.
-struct Written {
+struct WrittenMantissa {
     digits: Vec<u8>,
     power: i64,
 }
@@ -45,7 +45,7 @@ pub(super) fn read(text: &[u8]) -> Option<LongDouble> {
 
 /// Takes digits, point and exponent apart; leading and trailing zeros fall away. `weight`: what one digit behind the point
 /// is worth in the exponent (four bits in a hexadecimal number).
-fn split(text: &[u8], is_digit: fn(&u8) -> bool, mark: u8, weight: i64) -> Option<Written> {
+fn split(text: &[u8], is_digit: fn(&u8) -> bool, mark: u8, weight: i64) -> Option<WrittenMantissa> {
     let (mantissa, power) = match text.iter().position(|byte| byte.to_ascii_lowercase() == mark && !is_digit(byte)) {
         Some(at) => (&text[..at], exponent(&text[at + 1..])?),
         None => (text, 0),
@@ -63,7 +63,7 @@ fn split(text: &[u8], is_digit: fn(&u8) -> bool, mark: u8, weight: i64) -> Optio
     }
     let zeros = digits.iter().take_while(|&&digit| digit == b'0').count();
     digits.drain(..zeros);
-    Some(Written { digits, power })
+    Some(WrittenMantissa { digits, power })
 }
 
 /// Digits of an exponent, with or without sign; a ridiculous one stops growing, which changes no result.
@@ -80,8 +80,8 @@ fn exponent(text: &[u8]) -> Option<i64> {
     Some(if negative { -value } else { value })
 }
 
-fn decimal(written: &Written) -> Size {
-    let Written { digits, power } = written;
+fn decimal(written: &WrittenMantissa) -> Size {
+    let WrittenMantissa { digits, power } = written;
     let magnitude = power + i64::try_from(digits.len()).unwrap_or(i64::MAX / 2);
     if digits.is_empty() || magnitude < -POWER_MAX {
         return ZERO;
@@ -114,7 +114,7 @@ fn short_decimal(digits: &[u8], divide: bool, count: u32) -> Size {
     round(quotient, -twos - i32::try_from(shift).unwrap_or(0), rest != 0)
 }
 
-fn hexadecimal(written: &Written) -> Size {
+fn hexadecimal(written: &WrittenMantissa) -> Size {
     let mut value = 0_u128;
     let mut power = written.power;
     let mut sticky = false;

@@ -2,7 +2,7 @@
 
 /// Why a value could not be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum RdbFault {
     /// The bytes end within it.
     #[error("the data ends too early")]
     Short,
@@ -54,21 +54,21 @@ impl<'a> Cursor<'a> {
     }
 
     /// The next `count` bytes.
-    pub fn take(&mut self, count: usize) -> Result<&'a [u8], Fault> {
-        let (taken, rest) = self.rest.split_at_checked(count).ok_or(Fault::Short)?;
+    pub fn take(&mut self, count: usize) -> Result<&'a [u8], RdbFault> {
+        let (taken, rest) = self.rest.split_at_checked(count).ok_or(RdbFault::Short)?;
         self.rest = rest;
         Ok(taken)
     }
 
     /// The next `N` bytes as an array.
-    pub fn array<const N: usize>(&mut self) -> Result<[u8; N], Fault> {
-        let (taken, rest) = self.rest.split_first_chunk::<N>().ok_or(Fault::Short)?;
+    pub fn array<const N: usize>(&mut self) -> Result<[u8; N], RdbFault> {
+        let (taken, rest) = self.rest.split_first_chunk::<N>().ok_or(RdbFault::Short)?;
         self.rest = rest;
         Ok(*taken)
     }
 
     /// The next byte.
-    pub fn byte(&mut self) -> Result<u8, Fault> {
+    pub fn byte(&mut self) -> Result<u8, RdbFault> {
         Ok(u8::from_le_bytes(self.array()?))
     }
 }

@@ -8,7 +8,7 @@
 //! 11xxxxxx                        no length: the number of a string encoding
 //! ```
 
-use super::cursor::{Cursor, Fault};
+use super::cursor::{Cursor, RdbFault};
 
 /// What stands where a length may stand.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -23,7 +23,7 @@ const WIDE_32: u8 = 0x80;
 const WIDE_64: u8 = 0x81;
 
 /// Reads a length or the number of an encoding.
-pub fn read_length_or_encoding(cursor: &mut Cursor<'_>) -> Result<Length, Fault> {
+pub fn read_length_or_encoding(cursor: &mut Cursor<'_>) -> Result<Length, RdbFault> {
     let first = cursor.byte()?;
     let low = first & 0x3f;
     match first >> 6 {
@@ -32,15 +32,15 @@ pub fn read_length_or_encoding(cursor: &mut Cursor<'_>) -> Result<Length, Fault>
         3 => Ok(Length::Encoding(low)),
         _ if first == WIDE_32 => Ok(Length::Plain(u64::from(u32::from_be_bytes(cursor.array()?)))),
         _ if first == WIDE_64 => Ok(Length::Plain(u64::from_be_bytes(cursor.array()?))),
-        _ => Err(Fault::Length),
+        _ => Err(RdbFault::Length),
     }
 }
 
 /// Reads a length.
-pub fn read_length(cursor: &mut Cursor<'_>) -> Result<u64, Fault> {
+pub fn read_length(cursor: &mut Cursor<'_>) -> Result<u64, RdbFault> {
     match read_length_or_encoding(cursor)? {
         Length::Plain(length) => Ok(length),
-        Length::Encoding(_) => Err(Fault::Length),
+        Length::Encoding(_) => Err(RdbFault::Length),
     }
 }
 
@@ -75,10 +75,10 @@ mod tests {
             assert_eq!(out.len(), bytes, "{length}");
             assert_eq!(read_length(&mut Cursor::new(&out)), Ok(length));
             for cut in 0..bytes {
-                assert_eq!(read_length(&mut Cursor::new(&out[..cut])), Err(Fault::Short), "{length} cut {cut}");
+                assert_eq!(read_length(&mut Cursor::new(&out[..cut])), Err(RdbFault::Short), "{length} cut {cut}");
             }
         }
-        assert_eq!(read_length(&mut Cursor::new(&[0x82, 0, 0, 0, 0])), Err(Fault::Length));
-        assert_eq!(read_length(&mut Cursor::new(&[0xc0])), Err(Fault::Length));
+        assert_eq!(read_length(&mut Cursor::new(&[0x82, 0, 0, 0, 0])), Err(RdbFault::Length));
+        assert_eq!(read_length(&mut Cursor::new(&[0xc0])), Err(RdbFault::Length));
     }
 }

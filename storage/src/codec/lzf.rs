@@ -6,7 +6,7 @@
 //! 111ooooo llllllll oooooooo        l + 9 bytes again from o + 1 bytes back
 //! ```
 
-use super::cursor::{Cursor, Fault};
+use super::cursor::{Cursor, RdbFault};
 
 /// Three bytes can stand for at most so many.
 const COPY_BYTES_MAX: usize = 264;
@@ -71,21 +71,21 @@ fn write_copy(out: &mut Vec<u8>, back: usize, length: usize) {
 }
 
 /// Unpacks `packed`, which must come to exactly `length` bytes.
-pub fn decompress(packed: &[u8], length: usize) -> Result<Vec<u8>, Fault> {
+pub fn decompress(packed: &[u8], length: usize) -> Result<Vec<u8>, RdbFault> {
     // Before anything is allocated: so much cannot come out.
     if length > packed.len().saturating_mul(COPY_BYTES_MAX / 3 + 1) {
-        return Err(Fault::Lzf);
+        return Err(RdbFault::Lzf);
     }
     let mut out = Vec::with_capacity(length);
     let mut cursor = Cursor::new(packed);
     while cursor.consumed() < packed.len() {
-        step(&mut cursor, &mut out, length).map_err(|_| Fault::Lzf)?;
+        step(&mut cursor, &mut out, length).map_err(|_| RdbFault::Lzf)?;
     }
-    if out.len() == length { Ok(out) } else { Err(Fault::Lzf) }
+    if out.len() == length { Ok(out) } else { Err(RdbFault::Lzf) }
 }
 
 /// One run of plain bytes, or one copy.
-fn step(cursor: &mut Cursor<'_>, out: &mut Vec<u8>, length: usize) -> Result<(), Fault> {
+fn step(cursor: &mut Cursor<'_>, out: &mut Vec<u8>, length: usize) -> Result<(), RdbFault> {
     let control = usize::from(cursor.byte()?);
     if control < 32 {
         out.extend_from_slice(cursor.take(control + 1)?);
@@ -95,14 +95,14 @@ fn step(cursor: &mut Cursor<'_>, out: &mut Vec<u8>, length: usize) -> Result<(),
             count += usize::from(cursor.byte()?);
         }
         let back = (control & 0x1f) << 8 | usize::from(cursor.byte()?);
-        let from = out.len().checked_sub(back + 1).ok_or(Fault::Lzf)?;
+        let from = out.len().checked_sub(back + 1).ok_or(RdbFault::Lzf)?;
         // Source and target may overlap: a copied byte may be copied again.
         let end = out.len() + count + 2;
         while out.len() < end {
             out.extend_from_within(from..out.len().min(from + end - out.len()));
         }
     }
-    if out.len() > length { Err(Fault::Lzf) } else { Ok(()) }
+    if out.len() > length { Err(RdbFault::Lzf) } else { Ok(()) }
 }
 
 #[cfg(test)]
@@ -122,13 +122,13 @@ mod tests {
     fn refuses_what_does_not_fit() {
         let good = b"\x01aa\xe0\n\x00";
         for cut in 0..good.len() {
-            assert_eq!(decompress(&good[..cut], 21), Err(Fault::Lzf), "cut {cut}");
+            assert_eq!(decompress(&good[..cut], 21), Err(RdbFault::Lzf), "cut {cut}");
         }
         for length in [0, 20, 22, usize::MAX] {
-            assert_eq!(decompress(good, length), Err(Fault::Lzf), "length {length}");
+            assert_eq!(decompress(good, length), Err(RdbFault::Lzf), "length {length}");
         }
-        assert_eq!(decompress(b"\x00a\x20\x01", 4), Err(Fault::Lzf));
-        assert_eq!(decompress(b"\x20\x00", 3), Err(Fault::Lzf));
+        assert_eq!(decompress(b"\x00a\x20\x01", 4), Err(RdbFault::Lzf));
+        assert_eq!(decompress(b"\x20\x00", 3), Err(RdbFault::Lzf));
     }
 
     #[test]

@@ -6,7 +6,7 @@
 //! C3 packed-length length bytes     LZF compressed
 //! ```
 
-use super::cursor::{Cursor, Fault};
+use super::cursor::{Cursor, RdbFault};
 use super::length::{Length, read_length, read_length_or_encoding, write_length};
 use super::lzf;
 use std::borrow::Cow;
@@ -28,7 +28,7 @@ pub(crate) mod encoding {
 const ENCODING: u8 = 0xc0;
 
 /// Reads a string of at most `bytes_max` bytes.
-pub fn read_string<'a>(cursor: &mut Cursor<'a>, bytes_max: usize) -> Result<Cow<'a, [u8]>, Fault> {
+pub fn read_string<'a>(cursor: &mut Cursor<'a>, bytes_max: usize) -> Result<Cow<'a, [u8]>, RdbFault> {
     match read_length_or_encoding(cursor)? {
         Length::Plain(length) => Ok(Cow::Borrowed(cursor.take(bounded(length, bytes_max)?)?)),
         Length::Encoding(encoding::INTEGER_8) => Ok(decimal(i8::from_le_bytes(cursor.array()?).into())),
@@ -39,12 +39,12 @@ pub fn read_string<'a>(cursor: &mut Cursor<'a>, bytes_max: usize) -> Result<Cow<
             let length = bounded(read_length(cursor)?, bytes_max)?;
             Ok(Cow::Owned(lzf::decompress(cursor.take(packed_length)?, length)?))
         }
-        Length::Encoding(_) => Err(Fault::StringEncoding),
+        Length::Encoding(_) => Err(RdbFault::StringEncoding),
     }
 }
 
-pub(crate) fn bounded(length: u64, bytes_max: usize) -> Result<usize, Fault> {
-    usize::try_from(length).ok().filter(|&length| length <= bytes_max).ok_or(Fault::TooLong)
+pub(crate) fn bounded(length: u64, bytes_max: usize) -> Result<usize, RdbFault> {
+    usize::try_from(length).ok().filter(|&length| length <= bytes_max).ok_or(RdbFault::TooLong)
 }
 
 fn decimal(number: i32) -> Cow<'static, [u8]> {
@@ -165,12 +165,12 @@ mod tests {
     #[test]
     fn refuses_by_name() {
         let read = |bytes: &[u8]| read_string(&mut Cursor::new(bytes), 10).unwrap_err();
-        assert_eq!(read(b"\x0b0123456789a"), Fault::TooLong);
-        assert_eq!(read(b"\x81\xff\xff\xff\xff\xff\xff\xff\xff"), Fault::TooLong);
-        assert_eq!(read(b"\xc4"), Fault::StringEncoding);
-        assert_eq!(read(b"\xc3\x06\x0b\x01aa\xe0\n\x00"), Fault::TooLong);
-        assert_eq!(read(b"\xc3\x01\x02\xff"), Fault::Lzf);
-        assert_eq!(read(b"\xc2abc"), Fault::Short);
+        assert_eq!(read(b"\x0b0123456789a"), RdbFault::TooLong);
+        assert_eq!(read(b"\x81\xff\xff\xff\xff\xff\xff\xff\xff"), RdbFault::TooLong);
+        assert_eq!(read(b"\xc4"), RdbFault::StringEncoding);
+        assert_eq!(read(b"\xc3\x06\x0b\x01aa\xe0\n\x00"), RdbFault::TooLong);
+        assert_eq!(read(b"\xc3\x01\x02\xff"), RdbFault::Lzf);
+        assert_eq!(read(b"\xc2abc"), RdbFault::Short);
     }
 
     #[test]

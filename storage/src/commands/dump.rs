@@ -33,14 +33,14 @@ pub fn dump(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
 
 /// The options behind a payload.
 #[derive(Default)]
-struct Options {
+struct RestoreOptions {
     replace: bool,
     is_absolute: bool,
     idle_seconds: Option<i64>,
     frequency: Option<u8>,
 }
 
-impl Options {
+impl RestoreOptions {
     fn parse(args: &Args<'_>) -> Result<Self, CommandError> {
         let mut options = Self::default();
         let mut index = 4;
@@ -88,7 +88,7 @@ impl Options {
 
 /// When a key restored with this time to live expires.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Deadline {
+enum RestoreDeadline {
     Never,
     At(i64),
     /// It has passed: the key does not even come to be.
@@ -96,21 +96,21 @@ enum Deadline {
 }
 
 /// The expiry that a time to live of RESTORE means; 0 is none.
-fn deadline(cx: &Context<'_>, ttl_ms: i64, is_absolute: bool) -> Deadline {
+fn deadline(cx: &Context<'_>, ttl_ms: i64, is_absolute: bool) -> RestoreDeadline {
     if ttl_ms == 0 {
-        return Deadline::Never;
+        return RestoreDeadline::Never;
     }
     // A sum beyond 64 bits counts as passed, as Redis's, which wraps around to the distant past, does.
     let at = if is_absolute { Some(ttl_ms) } else { ttl_ms.checked_add(cx.now_ms) };
     match at {
-        Some(at) if at > cx.past() => Deadline::At(at),
-        Some(_) | None => Deadline::Passed,
+        Some(at) if at > cx.past() => RestoreDeadline::At(at),
+        Some(_) | None => RestoreDeadline::Passed,
     }
 }
 
 /// `RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME seconds] [FREQ frequency]`.
 pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let options = Options::parse(args)?;
+    let options = RestoreOptions::parse(args)?;
     let key = cx.first_key(args);
     if !options.replace && cx.touch(&key) {
         return Err(CommandError::BusyKey);
@@ -124,9 +124,9 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     let loaded = read_payload(args.at(3), cx.settings.trust, &loading)
         .map_err(|error| CommandError::Owned(error.to_string()))?;
     let expires_at = match deadline(cx, ttl_ms, options.is_absolute) {
-        Deadline::Never => None,
-        Deadline::At(at) => Some(at),
-        Deadline::Passed => {
+        RestoreDeadline::Never => None,
+        RestoreDeadline::At(at) => Some(at),
+        RestoreDeadline::Passed => {
             if cx.remove(&key) {
                 cx.log_instead(&[b"DEL", key.bytes]);
                 cx.notify(Class::GENERIC, "del", &key);

@@ -10,36 +10,36 @@ use simurgh_protocol::{Args, CommandError};
 
 /// The unit of a command's times, in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Unit {
+enum TimeUnit {
     Seconds,
     Milliseconds,
 }
 
 /// What the times of a command count from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Origin {
+enum TimeBase {
     Now,
     Epoch,
 }
 
 /// `EXPIRE key seconds [NX|XX|GT|LT]`: 1, or 0 if the key is not there or the condition does not hold.
 pub fn expire(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    set(cx, args, "expire", Unit::Seconds, Origin::Now)
+    set(cx, args, "expire", TimeUnit::Seconds, TimeBase::Now)
 }
 
 /// `PEXPIRE key milliseconds [NX|XX|GT|LT]`.
 pub fn pexpire(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    set(cx, args, "pexpire", Unit::Milliseconds, Origin::Now)
+    set(cx, args, "pexpire", TimeUnit::Milliseconds, TimeBase::Now)
 }
 
 /// `EXPIREAT key unix-time-seconds [NX|XX|GT|LT]`.
 pub fn expireat(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    set(cx, args, "expireat", Unit::Seconds, Origin::Epoch)
+    set(cx, args, "expireat", TimeUnit::Seconds, TimeBase::Epoch)
 }
 
 /// `PEXPIREAT key unix-time-milliseconds [NX|XX|GT|LT]`.
 pub fn pexpireat(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    set(cx, args, "pexpireat", Unit::Milliseconds, Origin::Epoch)
+    set(cx, args, "pexpireat", TimeUnit::Milliseconds, TimeBase::Epoch)
 }
 
 /// When a new expiry is taken.
@@ -83,14 +83,14 @@ impl Conditions {
 }
 
 /// A client's time as milliseconds of Unix time; `None` if it lies beyond what 64 bits hold.
-fn absolute(time: i64, unit: Unit, origin: Origin, now_ms: i64) -> Option<i64> {
+fn absolute(time: i64, unit: TimeUnit, origin: TimeBase, now_ms: i64) -> Option<i64> {
     let milliseconds = match unit {
-        Unit::Seconds => time.checked_mul(1000)?,
-        Unit::Milliseconds => time,
+        TimeUnit::Seconds => time.checked_mul(1000)?,
+        TimeUnit::Milliseconds => time,
     };
     match origin {
-        Origin::Now => milliseconds.checked_add(now_ms),
-        Origin::Epoch => Some(milliseconds),
+        TimeBase::Now => milliseconds.checked_add(now_ms),
+        TimeBase::Epoch => Some(milliseconds),
     }
 }
 
@@ -99,8 +99,8 @@ fn set(
     cx: &mut Context<'_>,
     args: &Args<'_>,
     command: &'static str,
-    unit: Unit,
-    origin: Origin,
+    unit: TimeUnit,
+    origin: TimeBase,
 ) -> Result<(), CommandError> {
     let conditions = Conditions::parse(args)?;
     let time = parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)?;

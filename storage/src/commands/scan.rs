@@ -26,12 +26,12 @@ const SLOT_BITS: u32 = SLOTS.trailing_zeros();
 
 /// What a call asks for.
 #[derive(Debug)]
-struct Options {
+struct KeyScanOptions {
     common: ScanOptions,
     type_name: Option<Vec<u8>>,
 }
 
-impl Options {
+impl KeyScanOptions {
     fn parse(args: &Args<'_>) -> Result<Self, CommandError> {
         let mut type_name = None;
         let common = ScanOptions::parse(args, 2, |index| match args.get(index + 1) {
@@ -52,7 +52,7 @@ impl Options {
 
 /// `SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]`: the next cursor, 0 at the end, and some keys.
 pub fn scan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let mut call = Call::begin(args, cx.reply.protocol())?;
+    let mut call = ScanCall::begin(args, cx.reply.protocol())?;
     while call.step(cx, u64::MAX) != Step::Done {}
     call.finish(cx.reply);
     Ok(())
@@ -67,8 +67,8 @@ pub fn first_slot(cursor: &[u8]) -> Option<usize> {
 /// A call of SCAN under way. It can be taken in steps, each of which needs one shard; between two of them keys may come and go
 /// as they may between two calls.
 #[derive(Debug)]
-pub struct Call {
-    options: Options,
+pub struct ScanCall {
+    options: KeyScanOptions,
     slot: usize,
     position: u64,
     seen: u64,
@@ -77,7 +77,7 @@ pub struct Call {
     count: usize,
 }
 
-impl Call {
+impl ScanCall {
     /// Reads the request.
     ///
     /// # Errors
@@ -85,7 +85,14 @@ impl Call {
     pub fn begin(args: &Args<'_>, protocol: Protocol) -> Result<Self, CommandError> {
         let cursor = parse_cursor(args.at(1)).ok_or(CommandError::InvalidCursor)?;
         let (slot, position) = (cursor as usize & (SLOTS - 1), cursor >> SLOT_BITS);
-        Ok(Self { options: Options::parse(args)?, slot, position, seen: 0, found: Reply::new(protocol), count: 0 })
+        Ok(Self {
+            options: KeyScanOptions::parse(args)?,
+            slot,
+            position,
+            seen: 0,
+            found: Reply::new(protocol),
+            count: 0,
+        })
     }
 
     /// The slot in which it goes on.

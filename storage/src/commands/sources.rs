@@ -28,7 +28,7 @@ pub(crate) fn inspect<'k>(
 
 /// Calls `with` with the collections under `keys`, in order; a key that is named twice gives the same collection twice. `with` must not
 /// look at the keys themselves, under which there is nothing of meaning until it ends. [`inspect`] comes first.
-pub(crate) fn lend<'k, R>(
+pub(crate) fn with_collections<'k, R>(
     cx: &mut Context<'_>,
     keys: impl Iterator<Item = &'k [u8]> + Clone,
     with: impl FnOnce(&mut Context<'_>, &[Option<&Collection>]) -> R,

@@ -31,9 +31,9 @@ pub enum Step {
 #[derive(Debug)]
 pub enum Walk {
     /// KEYS, with more keys than are answered at once.
-    Keys(Keys),
+    Keys(KeysWalk),
     /// SCAN.
-    Scan(scan::Call),
+    Scan(scan::ScanCall),
 }
 
 impl Walk {
@@ -53,13 +53,13 @@ impl Walk {
         shards: &mut dyn Shards,
     ) -> Option<Self> {
         if command == DataCommand::Scan {
-            return scan::Call::begin(args, protocol).ok().map(Self::Scan);
+            return scan::ScanCall::begin(args, protocol).ok().map(Self::Scan);
         }
         let is_large = command == DataCommand::Keys && {
             let count: usize = (0..layout.shards).map(|index| shards.shard(index).database(database).len()).sum();
             count > KEYS_AT_ONCE
         };
-        is_large.then(|| Self::Keys(Keys::begin(args, protocol)))
+        is_large.then(|| Self::Keys(KeysWalk::begin(args, protocol)))
     }
 
     /// The shard that the next step needs.
@@ -90,14 +90,14 @@ impl Walk {
 
 /// A KEYS under way.
 #[derive(Debug)]
-pub struct Keys {
+pub struct KeysWalk {
     pattern: Glob,
     slot: usize,
     found: Reply,
     count: usize,
 }
 
-impl Keys {
+impl KeysWalk {
     fn begin(args: &Args<'_>, protocol: Protocol) -> Self {
         Self { pattern: Glob::new(args.at(1)), slot: 0, found: Reply::new(protocol), count: 0 }
     }
@@ -154,7 +154,7 @@ mod tests {
         let range = |start, length| simurgh_protocol::resp::Range { start, length };
         let line = format!("KEYS{pattern}");
         let ranges = [range(0, 4), range(4, pattern.len() as u32)];
-        let mut keys = Keys::begin(&Args::new(line.as_bytes(), &ranges), Protocol::Resp2);
+        let mut keys = KeysWalk::begin(&Args::new(line.as_bytes(), &ranges), Protocol::Resp2);
         let mut step = Step::Paused;
         while step != Step::Done {
             step = fixture.with(|cx| keys.step(cx, limit));

@@ -10,7 +10,7 @@ impl Context<'_> {
     #[inline]
     pub fn changed(&mut self, key: &Key<'_>) {
         self.effects.change();
-        self.tell_watchers(key);
+        self.invalidate_watches(key);
     }
 
     /// The same of a change that brings nothing to those who wait: elements are fewer, or the expiry is another.
@@ -23,30 +23,30 @@ impl Context<'_> {
 
     /// Tells those who watch a key, or wait for it, that it has changed.
     #[inline]
-    pub fn tell_watchers(&mut self, key: &Key<'_>) {
+    pub fn invalidate_watches(&mut self, key: &Key<'_>) {
         let shard = self.shards.shard(self.layout.shard_of(key));
-        tell_watchers_in(shard, self.effects, self.database, key);
+        invalidate_watches_in(shard, self.effects, self.database, key);
     }
 
     /// Those who wait for a key are to look at it again.
-    pub fn tell_waiters(&mut self, key: &Key<'_>) {
+    pub fn signal_ready(&mut self, key: &Key<'_>) {
         let shard = self.shards.shard(self.layout.shard_of(key));
-        tell_waiters_in(shard, self.effects, self.database, key);
+        signal_ready_in(shard, self.effects, self.database, key);
     }
 }
 
 /// Tells those who watch a key of this shard, or wait for it, that it has changed.
 #[inline]
-pub(super) fn tell_watchers_in(shard: &mut Shard, effects: &mut Effects, database: usize, key: &Key<'_>) {
+pub(super) fn invalidate_watches_in(shard: &mut Shard, effects: &mut Effects, database: usize, key: &Key<'_>) {
     effects.touch(key.bytes);
     if shard.is_observed() {
         shard.key_changed(database, key.bytes);
-        tell_waiters_in(shard, effects, database, key);
+        signal_ready_in(shard, effects, database, key);
     }
 }
 
 /// Tells those who wait for it.
-fn tell_waiters_in(shard: &Shard, effects: &mut Effects, database: usize, key: &Key<'_>) {
+fn signal_ready_in(shard: &Shard, effects: &mut Effects, database: usize, key: &Key<'_>) {
     if shard.is_awaited(database, key.bytes) {
         effects.wake(database, key.bytes);
     }

@@ -28,10 +28,10 @@ use crate::keyspace::shard::{Layout, Shard, Shards};
 use crate::primitives::key_hash::Key;
 use crate::primitives::random::Random;
 use crate::values::access::AccessPolicy;
-use crate::values::collection::{Collection, Kind, View};
+use crate::values::collection::{Collection, CollectionKind, View};
 use crate::values::entry::{Encoding, Entry, EntryRef, Expiry};
-use crate::values::string::Value;
-use changes::tell_watchers_in;
+use crate::values::string::StringValue;
+use changes::invalidate_watches_in;
 use find::{Traces, remove_expired};
 use simurgh_protocol::CommandError;
 use simurgh_protocol::config::Packing;
@@ -165,7 +165,10 @@ impl<'a> Context<'a> {
 
     /// Looks a collection up to answer a read, with the reply at hand: notes the access, counts the hit or miss.
     #[inline]
-    pub fn look<T: Kind>(&mut self, key: &Key<'_>) -> Result<(Option<View<'_, T>>, &mut Reply), CommandError> {
+    pub fn look<T: CollectionKind>(
+        &mut self,
+        key: &Key<'_>,
+    ) -> Result<(Option<View<'_, T>>, &mut Reply), CommandError> {
         let (entry, reply) = self.lookup(key);
         let Some(entry) = entry else { return Ok((None, reply)) };
         let view = entry.collection().and_then(View::new).ok_or(CommandError::WrongType)?;
@@ -174,7 +177,7 @@ impl<'a> Context<'a> {
 
     /// Looks a collection up to change it. Call [`Context::changed`] after the change; an emptied one is gone by then.
     #[inline]
-    pub fn edit<T: Kind>(&mut self, key: &Key<'_>) -> Result<Option<Edit<'_, T>>, CommandError> {
+    pub fn edit<T: CollectionKind>(&mut self, key: &Key<'_>) -> Result<Option<Edit<'_, T>>, CommandError> {
         match self.write(key) {
             Some(entry) => Edit::new(entry).map(Some).ok_or(CommandError::WrongType),
             None => Ok(None),
@@ -183,7 +186,7 @@ impl<'a> Context<'a> {
 
     /// [`Context::edit`], with the reply at hand: for handlers that write what they take out.
     #[inline]
-    pub fn edit_with_reply<T: Kind>(
+    pub fn edit_with_reply<T: CollectionKind>(
         &mut self,
         key: &Key<'_>,
     ) -> Result<(Option<Edit<'_, T>>, &mut Reply), CommandError> {
@@ -194,7 +197,7 @@ impl<'a> Context<'a> {
 
     /// [`Context::edit`], of a collection that comes to be if it is not there; one left empty does not stay.
     #[inline]
-    pub fn edit_or_create<T: Kind>(&mut self, key: &Key<'_>) -> Result<Edit<'_, T>, CommandError> {
+    pub fn edit_or_create<T: CollectionKind>(&mut self, key: &Key<'_>) -> Result<Edit<'_, T>, CommandError> {
         let access = self.settings.access.fresh(self.now_ms);
         if self.write(key).is_none() {
             self.database_of(key).insert_entry(key, Entry::of_collection(key.bytes, T::empty(), None, access));
@@ -266,13 +269,13 @@ impl<'a> Context<'a> {
 
     /// Stores a value under a key, new or not; where it is there, in place, with one look at the table.
     #[inline]
-    pub fn store(&mut self, key: &Key<'_>, value: Value<'_>, expiry: Expiry) {
+    pub fn store(&mut self, key: &Key<'_>, value: StringValue<'_>, expiry: Expiry) {
         self.store_as(key, value, value.encoding(), expiry);
     }
 
     /// Stores a value with a chosen encoding.
     #[inline]
-    pub fn store_as(&mut self, key: &Key<'_>, value: Value<'_>, encoding: Encoding, expiry: Expiry) {
+    pub fn store_as(&mut self, key: &Key<'_>, value: StringValue<'_>, encoding: Encoding, expiry: Expiry) {
         let old_type = self.store_update(key, value, encoding, expiry);
         if old_type.is_some() {
             self.notify_overwritten(key, old_type, "string");
@@ -284,7 +287,7 @@ impl<'a> Context<'a> {
     pub fn store_update(
         &mut self,
         key: &Key<'_>,
-        value: Value<'_>,
+        value: StringValue<'_>,
         encoding: Encoding,
         expiry: Expiry,
     ) -> Option<&'static str> {
@@ -314,7 +317,7 @@ impl<'a> Context<'a> {
         }
         let collection = entry.store(value, encoding, expires_at, access);
         self.effects.change();
-        tell_watchers_in(shard, self.effects, database, key);
+        invalidate_watches_in(shard, self.effects, database, key);
         let Some(collection) = collection else { return Some("string") };
         let old_type = collection.type_name();
         self.discard(collection);
@@ -322,7 +325,7 @@ impl<'a> Context<'a> {
     }
 
     /// Stores another form of the same value: logged, but no change to those who have read the key or watch it.
-    pub fn recast(&mut self, key: &Key<'_>, value: Value<'_>, encoding: Encoding) {
+    pub fn recast(&mut self, key: &Key<'_>, value: StringValue<'_>, encoding: Encoding) {
         if let Some(mut entry) = self.database_of(key).occupied(key) {
             entry.set_value(value, encoding);
             self.effects.change();
@@ -338,7 +341,7 @@ impl<'a> Context<'a> {
             self.free(old);
         }
         self.database_of(key).receive(key, entry);
-        self.tell_watchers(key);
+        self.invalidate_watches(key);
         self.notify(Class::NEW, "new", key);
         old_type
     }

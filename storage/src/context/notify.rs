@@ -1,7 +1,7 @@
 //! How handlers emit keyspace events.
 
 use super::Context;
-use crate::keyspace::notify::{Class, Event};
+use crate::keyspace::notify::{Class, KeyspaceEvent};
 use crate::primitives::key_hash::Key;
 
 impl Context<'_> {
@@ -9,7 +9,7 @@ impl Context<'_> {
     #[inline]
     pub fn notify(&mut self, class: Class, name: &'static str, key: &Key<'_>) {
         if self.settings.events.meets(class) && !self.replaying {
-            let event = Event { class, name, database: self.database, key: key.bytes.into() };
+            let event = KeyspaceEvent { class, name, database: self.database, key: key.bytes.into() };
             self.effects.events.push(event);
         }
     }

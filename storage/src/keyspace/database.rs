@@ -5,16 +5,16 @@
 //! here, in the allocator's size classes, so that `maxmemory` and `MEMORY USAGE` need no allocator (and give the same figure
 //! in the simulator).
 
-use crate::formats::rdb::value::Loaded;
+use crate::formats::rdb::value::LoadedValue;
 use crate::keyspace::key_sizes::{Bin, KeySizes, bin_of};
-use crate::keyspace::snapshot::Cut;
+use crate::keyspace::snapshot::DatabaseCut;
 use crate::keyspace::tables::Tables;
 use crate::primitives::key_hash::{Key, slot_of};
 use crate::primitives::prefetch::{CACHE_LINE, prefetch};
 use crate::values::collection::Collection;
 use crate::values::entry::{Encoding, Entry, EntryRef};
-use crate::values::string::Value;
-use crate::values::tables::slot_table::{Place, SlotTable};
+use crate::values::string::StringValue;
+use crate::values::tables::slot_table::{BucketPosition, SlotTable};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -26,9 +26,9 @@ const SPARSE_KEYS_MAX: usize = 128;
 const INDEX_BYTES: usize = 24;
 
 /// Where an entry is, until something changes.
-pub(crate) struct Spot {
+pub(crate) struct EntryPosition {
     pub slot: usize,
-    pub place: Place,
+    pub place: BucketPosition,
 }
 
 /// One shard's part of a database.
@@ -51,9 +51,9 @@ pub struct Database {
     sizes: Option<Box<KeySizes>>,
     pub(crate) bytes: usize,
     /// The mark of entries that a snapshot does not want: all of them while there is none.
-    pub(crate) parity: bool,
+    pub(crate) snapshot_mark: bool,
     /// The snapshot that is being made.
-    pub(crate) cut: Option<Box<Cut>>,
+    pub(crate) cut: Option<Box<DatabaseCut>>,
 }
 
 impl std::fmt::Debug for Database {
@@ -128,10 +128,10 @@ impl Database {
 
     /// Where the key's entry is, expired or not. To be used before anything else changes.
     #[inline(always)]
-    pub(crate) fn find(&self, key: &Key<'_>) -> Option<Spot> {
+    pub(crate) fn find(&self, key: &Key<'_>) -> Option<EntryPosition> {
         let slot = slot_of(key.hash).wrapping_sub(self.slots.start);
         let place = self.tables.get(slot)?.find(key.hash, key.bytes)?;
-        Some(Spot { slot, place })
+        Some(EntryPosition { slot, place })
     }
 
     /// The key's entry, expired or not.
@@ -145,7 +145,7 @@ impl Database {
     pub fn insert(
         &mut self,
         key: &Key<'_>,
-        value: Value<'_>,
+        value: StringValue<'_>,
         encoding: Encoding,
         expires_at: Option<i64>,
         access: u32,
@@ -154,7 +154,7 @@ impl Database {
     }
 
     /// Adds a key that is not there, with a value from a file.
-    pub fn insert_loaded(&mut self, key: &Key<'_>, value: Loaded<'_>, expires_at: Option<i64>, access: u32) {
+    pub fn insert_loaded(&mut self, key: &Key<'_>, value: LoadedValue<'_>, expires_at: Option<i64>, access: u32) {
         self.insert_entry(key, value.into_entry(key.bytes, expires_at, access));
     }
 
@@ -185,7 +185,7 @@ impl Database {
 
     /// Adds an entry whose key is not there.
     pub(crate) fn insert_entry(&mut self, key: &Key<'_>, mut entry: Entry) {
-        entry.set_parity(self.parity);
+        entry.set_snapshot_mark(self.snapshot_mark);
         if !self.tables.is_dense() {
             self.grow_tables();
         }

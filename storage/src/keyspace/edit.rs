@@ -4,7 +4,7 @@
 //! index of expiring fields, and removes the key if the collection is empty. A handler cannot forget any of these.
 
 use super::occupied::Occupied;
-use crate::values::collection::{Collection, Kind};
+use crate::values::collection::{Collection, CollectionKind};
 use std::marker::PhantomData;
 use std::ops::{Deref, DerefMut};
 
@@ -16,7 +16,7 @@ pub struct Edit<'a, T> {
     kind: PhantomData<T>,
 }
 
-impl<'a, T: Kind> Edit<'a, T> {
+impl<'a, T: CollectionKind> Edit<'a, T> {
     /// Takes the collection out of its entry, if it is of this type.
     pub(crate) fn new(mut entry: Occupied<'a>) -> Option<Self> {
         T::of(&*entry.view().collection()?)?;
@@ -25,7 +25,7 @@ impl<'a, T: Kind> Edit<'a, T> {
     }
 }
 
-impl<T: Kind> Deref for Edit<'_, T> {
+impl<T: CollectionKind> Deref for Edit<'_, T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -33,7 +33,7 @@ impl<T: Kind> Deref for Edit<'_, T> {
     }
 }
 
-impl<T: Kind> DerefMut for Edit<'_, T> {
+impl<T: CollectionKind> DerefMut for Edit<'_, T> {
     fn deref_mut(&mut self) -> &mut T {
         self.collection.as_mut().and_then(T::of_mut).expect("taken out when the edit began, and of this type")
     }

@@ -6,13 +6,13 @@
 //! it was left at.
 
 use crate::keyspace::blocking::{Block, ReadyKey};
-use crate::keyspace::notify::{Class, Event};
+use crate::keyspace::notify::{Class, KeyspaceEvent};
 use simurgh_protocol::resp::encode_command;
 use std::collections::VecDeque;
 
 /// A run of records that belong to one database.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Run {
+pub struct RecordRun {
     /// Number of the database.
     pub database: usize,
     /// Offset of the run's first byte in the buffer.
@@ -31,7 +31,7 @@ pub struct Effects {
     /// The client is the source of the import: what has expired is there for it as if it had not.
     pub shows_expired: bool,
     /// Keyspace events in the order in which they happened; whoever delivers them takes them away.
-    pub events: Vec<Event>,
+    pub events: Vec<KeyspaceEvent>,
     /// Whether anybody wants to know which keys change (client-side caching).
     pub watching: bool,
     /// What has changed, if so; whoever tells of it takes it away.
@@ -41,7 +41,7 @@ pub struct Effects {
     /// The command that ran has found nothing and wants to wait.
     pub block: Option<Block>,
     bytes: Vec<u8>,
-    runs: Vec<Run>,
+    runs: Vec<RecordRun>,
     records: usize,
     /// Changes made by the command that runs now.
     changes: u64,
@@ -51,7 +51,7 @@ pub struct Effects {
     /// The command is recorded although it changed nothing.
     forced: bool,
     /// Where the records of the command or transaction under way begin.
-    group: Option<Group>,
+    group: Option<TransactionStart>,
     in_transaction: bool,
     /// All databases were emptied.
     flushed_all: bool,
@@ -70,7 +70,7 @@ pub enum Touched {
 
 /// The start of records that must take effect together.
 #[derive(Clone, Copy, Debug)]
-struct Group {
+struct TransactionStart {
     bytes: usize,
     records: usize,
 }
@@ -117,12 +117,12 @@ impl Effects {
     /// Bytes that what has not been taken yet needs, roughly.
     #[must_use]
     pub fn memory(&self) -> usize {
-        let told = self.events.len() * size_of::<Event>() + self.touched.len() * size_of::<Touched>();
+        let told = self.events.len() * size_of::<KeyspaceEvent>() + self.touched.len() * size_of::<Touched>();
         self.bytes.len() + told + self.ready.len() * size_of::<ReadyKey>()
     }
 
     fn open_group(&mut self) {
-        self.group = Some(Group { bytes: self.bytes.len(), records: self.records });
+        self.group = Some(TransactionStart { bytes: self.bytes.len(), records: self.records });
     }
 
     /// Ends a group: several records of one belong together.
@@ -137,7 +137,7 @@ impl Effects {
 
     /// Puts the records since the group's start between MULTI and EXEC.
     #[cold]
-    fn wrap(&mut self, group: Group) {
+    fn wrap(&mut self, group: TransactionStart) {
         self.bytes.splice(group.bytes..group.bytes, MULTI.iter().copied());
         for run in self.runs.iter_mut().filter(|run| run.start > group.bytes) {
             run.start += MULTI.len();
@@ -148,7 +148,7 @@ impl Effects {
     /// Notes an event where no command runs, if `wanted` has its class.
     pub(crate) fn tell(&mut self, wanted: Class, class: Class, name: &'static str, database: usize, key: &[u8]) {
         if wanted.meets(class) {
-            self.events.push(Event { class, name, database, key: key.into() });
+            self.events.push(KeyspaceEvent { class, name, database, key: key.into() });
         }
     }
 
@@ -271,7 +271,7 @@ impl Effects {
 
     fn open_run(&mut self, database: usize) {
         if self.runs.last().is_none_or(|run| run.database != database) {
-            self.runs.push(Run { database, start: self.bytes.len() });
+            self.runs.push(RecordRun { database, start: self.bytes.len() });
         }
         self.records += 1;
     }

@@ -81,8 +81,8 @@ impl EvictionPolicy {
     #[must_use]
     pub fn access(self, log_factor: u32, decay_minutes: u32) -> AccessPolicy {
         match self.order() {
-            Order::Frequency => AccessPolicy::Lfu { log_factor, decay_minutes },
-            Order::Idle | Order::Expiry | Order::None => AccessPolicy::Lru,
+            EvictionOrder::Frequency => AccessPolicy::Lfu { log_factor, decay_minutes },
+            EvictionOrder::Idle | EvictionOrder::Expiry | EvictionOrder::None => AccessPolicy::Lru,
         }
     }
 
@@ -95,19 +95,19 @@ impl EvictionPolicy {
         }
     }
 
-    fn order(self) -> Order {
+    fn order(self) -> EvictionOrder {
         match self {
-            Self::AllkeysLru | Self::VolatileLru => Order::Idle,
-            Self::AllkeysLfu | Self::VolatileLfu => Order::Frequency,
-            Self::VolatileTtl => Order::Expiry,
-            Self::AllkeysRandom | Self::VolatileRandom | Self::NoEviction => Order::None,
+            Self::AllkeysLru | Self::VolatileLru => EvictionOrder::Idle,
+            Self::AllkeysLfu | Self::VolatileLfu => EvictionOrder::Frequency,
+            Self::VolatileTtl => EvictionOrder::Expiry,
+            Self::AllkeysRandom | Self::VolatileRandom | Self::NoEviction => EvictionOrder::None,
         }
     }
 }
 
 /// By what candidates are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Order {
+enum EvictionOrder {
     Idle,
     Frequency,
     Expiry,
@@ -158,9 +158,9 @@ impl Eviction<'_> {
     pub fn evict_one(&self, shard: &mut Shard, random: &mut Random, effects: &mut Effects) -> Option<usize> {
         let victim = match (self.policy, self.policy.order()) {
             (EvictionPolicy::NoEviction, _) => None,
-            (_, Order::None) => self.draw(shard, random),
-            (_, Order::Expiry) => soonest(shard),
-            (_, Order::Idle | Order::Frequency) => self.choose(shard, random),
+            (_, EvictionOrder::None) => self.draw(shard, random),
+            (_, EvictionOrder::Expiry) => soonest(shard),
+            (_, EvictionOrder::Idle | EvictionOrder::Frequency) => self.choose(shard, random),
         }?;
         let key = self.hasher.key(&victim.key);
         let database = shard.database_mut(victim.database);
@@ -221,9 +221,9 @@ impl Eviction<'_> {
     /// How much a candidate deserves to go.
     fn rank(&self, candidate: &Candidate) -> u64 {
         match self.policy.order() {
-            Order::Idle => u64::from(idle_seconds(candidate.access, self.now_ms)),
-            Order::Frequency => u64::from(u32::MAX - self.access.frequency(candidate.access, self.now_ms)),
-            Order::Expiry | Order::None => 0,
+            EvictionOrder::Idle => u64::from(idle_seconds(candidate.access, self.now_ms)),
+            EvictionOrder::Frequency => u64::from(u32::MAX - self.access.frequency(candidate.access, self.now_ms)),
+            EvictionOrder::Expiry | EvictionOrder::None => 0,
         }
     }
 

@@ -98,7 +98,7 @@ mod tests {
             let database = if index < 32 { 5 } else { 0 };
             shard.database_mut(database).insert(
                 &key,
-                crate::values::string::Value::Int(index),
+                crate::values::string::StringValue::Int(index),
                 crate::values::entry::Encoding::Int,
                 Some(index),
                 0,

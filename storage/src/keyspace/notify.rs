@@ -90,7 +90,7 @@ impl BitOr for Class {
 
 /// Something that happened to a key.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Event {
+pub struct KeyspaceEvent {
     /// Its class: one.
     pub class: Class,
     /// Its name, as subscribers get it.

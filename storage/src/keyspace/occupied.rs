@@ -4,19 +4,19 @@
 //! An [`Occupied`] borrows its database exclusively, and only `take`, which consumes it, changes a table. So its place stays current.
 #![allow(unsafe_code)]
 
-use crate::keyspace::database::{Database, GROUP, Spot};
+use crate::keyspace::database::{Database, EntryPosition, GROUP};
 use crate::keyspace::key_sizes::bin_of;
 use crate::primitives::key_hash::Key;
 use crate::values::collection::Collection;
 use crate::values::entry::{Encoding, Entry, EntryRef};
-use crate::values::string::Value;
-use crate::values::tables::slot_table::Place;
+use crate::values::string::StringValue;
+use crate::values::tables::slot_table::BucketPosition;
 
 /// An entry that is there, to be read, changed or removed.
 pub struct Occupied<'a> {
     database: &'a mut Database,
     slot: usize,
-    place: Place,
+    place: BucketPosition,
     hash: u64,
 }
 
@@ -34,14 +34,14 @@ impl<'a> Occupied<'a> {
     /// # Safety
     /// The spot is of this database, and no key has been added or removed since it was found.
     #[inline]
-    pub(crate) unsafe fn at(database: &'a mut Database, spot: Spot, hash: u64) -> Self {
+    pub(crate) unsafe fn at(database: &'a mut Database, spot: EntryPosition, hash: u64) -> Self {
         Self { database, slot: spot.slot, place: spot.place, hash }
     }
 
     /// Ends the borrow of the database.
     #[inline]
-    pub(crate) fn into_spot(self) -> Spot {
-        Spot { slot: self.slot, place: self.place }
+    pub(crate) fn into_spot(self) -> EntryPosition {
+        EntryPosition { slot: self.slot, place: self.place }
     }
 
     /// The entry, for as long as the database is borrowed.
@@ -72,7 +72,7 @@ impl<'a> Occupied<'a> {
         if let Some(cut) = &mut self.database.cut {
             std::hint::cold_path();
             // SAFETY: the place is current, `&mut self` gives exclusive access to its table, and a cut refers to no table.
-            unsafe { self.place.change(|entry| cut.hand_over(entry, self.database.parity)) }
+            unsafe { self.place.change(|entry| cut.hand_over(entry, self.database.snapshot_mark)) }
         }
     }
 
@@ -93,13 +93,13 @@ impl<'a> Occupied<'a> {
 
     /// Replaces the value; expiry and access field stay.
     #[inline]
-    pub fn set_value(&mut self, value: Value<'_>, encoding: Encoding) {
+    pub fn set_value(&mut self, value: StringValue<'_>, encoding: Encoding) {
         self.change(|entry| entry.set_value(value, encoding));
     }
 
     /// Replaces value and expiry; the access field stays.
     #[inline]
-    pub fn replace(&mut self, value: Value<'_>, encoding: Encoding, expires_at: Option<i64>) {
+    pub fn replace(&mut self, value: StringValue<'_>, encoding: Encoding, expires_at: Option<i64>) {
         let before = self.view().expires_at();
         self.change(|entry| entry.replace(value, encoding, expires_at));
         if before != expires_at {
@@ -111,12 +111,12 @@ impl<'a> Occupied<'a> {
     #[inline]
     pub(crate) fn store(
         &mut self,
-        value: Value<'_>,
+        value: StringValue<'_>,
         encoding: Encoding,
         expires_at: Option<i64>,
         access: u32,
     ) -> Option<Collection> {
-        if let (Value::Bytes(bytes), None) = (value, expires_at)
+        if let (StringValue::Bytes(bytes), None) = (value, expires_at)
             && self.view().is_plain(bytes.len())
         {
             self.hand_over();
@@ -224,12 +224,12 @@ mod tests {
 
     #[test]
     fn a_value_is_overwritten_in_place() {
-        let mut entry = Entry::new(b"key", Value::Bytes(&[1; 50]), Encoding::Raw, None, 3);
-        entry.set_parity(true);
+        let mut entry = Entry::new(b"key", StringValue::Bytes(&[1; 50]), Encoding::Raw, None, 3);
+        entry.set_snapshot_mark(true);
         entry.overwrite(&[2; 50], Encoding::Raw, 9);
         let view = entry.view();
-        assert_eq!((view.key(), view.access(), view.parity()), (&b"key"[..], 9, true));
-        assert_eq!(view.string().unwrap(), Value::Bytes(&[2; 50]));
+        assert_eq!((view.key(), view.access(), view.snapshot_mark()), (&b"key"[..], 9, true));
+        assert_eq!(view.string().unwrap(), StringValue::Bytes(&[2; 50]));
         assert!(!view.is_plain(49) && view.is_plain(50));
         entry.set_expiry(Some(1));
         assert!(!entry.view().is_plain(50));

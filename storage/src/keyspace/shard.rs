@@ -91,12 +91,12 @@ pub struct ShardStats {
 
 /// A watched key: its hash, and those who watch it.
 #[derive(Debug)]
-struct Watched {
+struct WatchedKey {
     hash: u64,
     flags: Vec<WatchFlag>,
 }
 
-impl Watched {
+impl WatchedKey {
     fn tell(&self) {
         self.flags.iter().for_each(WatchFlag::set);
     }
@@ -109,7 +109,7 @@ pub struct Shard {
     pub(crate) databases: Databases,
     /// What was flushed before a snapshot had seen it.
     pub(crate) detached: Vec<Database>,
-    watched: BTreeMap<(usize, Vec<u8>), Watched>,
+    watched: BTreeMap<(usize, Vec<u8>), WatchedKey>,
     /// Commands that wait for a key, in the order in which they came.
     pub(crate) waiting: BTreeMap<(usize, Vec<u8>), VecDeque<Arc<Waiter>>>,
     /// The keys that are the first to go when memory is short.
@@ -187,8 +187,8 @@ impl Shard {
 
     /// Exchanges two databases.
     pub fn swap_databases(&mut self, one: usize, other: usize) {
-        self.tell_watchers_of(one, Some(other));
-        self.tell_watchers_of(other, Some(one));
+        self.invalidate_watches_of(one, Some(other));
+        self.invalidate_watches_of(other, Some(one));
         if one != other {
             let first = self.databases.take(one);
             let second = std::mem::replace(self.database_mut(other), first);
@@ -235,12 +235,12 @@ impl Shard {
 
     /// Takes a database out of a shard that nobody else sees.
     pub fn take_database(&mut self, database: usize) -> Database {
-        self.tell_watchers_of(database, None);
+        self.invalidate_watches_of(database, None);
         self.databases.take(database)
     }
 
     /// A database's content is about to be replaced: whoever watches a key that is there before or afterwards sees a change.
-    fn tell_watchers_of(&self, database: usize, replacement: Option<usize>) {
+    fn invalidate_watches_of(&self, database: usize, replacement: Option<usize>) {
         let from = (database, Vec::new());
         for ((_, bytes), watched) in self.watched.range(from..).take_while(|((at, _), _)| *at == database) {
             let key = Key { bytes, hash: watched.hash };
@@ -261,7 +261,7 @@ impl Shard {
     /// Watches a key for a client.
     pub fn watch(&mut self, database: usize, key: &Key<'_>, flag: &WatchFlag) {
         let place = (database, key.bytes.to_vec());
-        let watched = self.watched.entry(place).or_insert(Watched { hash: key.hash, flags: Vec::new() });
+        let watched = self.watched.entry(place).or_insert(WatchedKey { hash: key.hash, flags: Vec::new() });
         watched.flags.push(flag.clone());
     }
 

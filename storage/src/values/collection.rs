@@ -113,7 +113,7 @@ impl Collection {
 }
 
 /// One of the collection types.
-pub trait Kind: Sized {
+pub trait CollectionKind: Sized {
     /// An empty one.
     fn empty() -> Collection;
     /// The collection as this type, if it is.
@@ -124,7 +124,7 @@ pub trait Kind: Sized {
 
 macro_rules! kind {
     ($type:ty, $variant:ident, $empty:expr) => {
-        impl Kind for $type {
+        impl CollectionKind for $type {
             fn empty() -> Collection {
                 Collection::$variant($empty)
             }
@@ -153,7 +153,7 @@ pub struct View<'a, T> {
     kind: PhantomData<T>,
 }
 
-impl<'a, T: Kind> View<'a, T> {
+impl<'a, T: CollectionKind> View<'a, T> {
     /// The collection as this type, if it is.
     pub(crate) fn new(collection: CollectionRef<'a>) -> Option<Self> {
         T::of(&collection)?;
@@ -161,7 +161,7 @@ impl<'a, T: Kind> View<'a, T> {
     }
 }
 
-impl<T: Kind> Deref for View<'_, T> {
+impl<T: CollectionKind> Deref for View<'_, T> {
     type Target = T;
 
     fn deref(&self) -> &T {
@@ -174,14 +174,14 @@ mod tests {
     use super::*;
     use crate::commands::{generic, keyspace, object, string};
     use crate::fixture::Fixture;
-    use crate::values::list::{End, Limit};
+    use crate::values::list::{ListEnd, ListLimit};
     use simurgh_protocol::{Args, CommandError};
 
     /// A command of the tests: adds its words to a list, or takes its first element away.
     fn push(cx: &mut crate::context::Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
         let key = cx.first_key(args);
         let mut list = cx.edit_or_create::<List>(&key)?;
-        args.from(2).for_each(|word| list.push(End::Back, word.into(), Limit::default()));
+        args.from(2).for_each(|word| list.push(ListEnd::Back, word.into(), ListLimit::default()));
         let length = list.len();
         drop(list);
         cx.changed(&key);
@@ -192,7 +192,7 @@ mod tests {
     fn pop(cx: &mut crate::context::Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
         let key = cx.first_key(args);
         let Some(mut list) = cx.edit::<List>(&key)? else { return Err(CommandError::NoSuchKey) };
-        list.pop(End::Front, |_| ());
+        list.pop(ListEnd::Front, |_| ());
         drop(list);
         cx.changed(&key);
         cx.notify_if_gone(&key);

@@ -138,7 +138,7 @@ impl Deref for CollectionRef<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::values::collection::Kind;
+    use crate::values::collection::CollectionKind;
 
     #[test]
     fn every_type_goes_into_its_word_and_comes_back() {

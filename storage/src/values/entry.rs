@@ -26,7 +26,7 @@ pub use view::EntryRef;
 
 use crate::primitives::size_class::size_class;
 use crate::values::collection::Collection;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use crate::values::string::encoding_beside;
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error, realloc};
 use std::ptr::NonNull;
@@ -34,7 +34,7 @@ use std::ptr::NonNull;
 const HEADER: usize = 12;
 pub(crate) const EXPIRY: usize = 8;
 const EXPIRY_FLAG: u32 = 1 << 31;
-const PARITY: u32 = 1 << 4;
+const SNAPSHOT_MARK: u32 = 1 << 4;
 /// The longest key or value, in bytes.
 pub const LENGTH_MAX: usize = (1 << 31) - 1;
 const _: () = assert!(simurgh_protocol::resp::ARGUMENT_MAX <= LENGTH_MAX, "every argument fits an entry");
@@ -93,7 +93,7 @@ fn layout(size: usize) -> Layout {
 impl Entry {
     /// A new entry. Key and value must be at most [`LENGTH_MAX`] bytes long, which the parser's limits see to.
     #[must_use]
-    pub fn new(key: &[u8], value: Value<'_>, encoding: Encoding, expires_at: Option<i64>, access: u32) -> Self {
+    pub fn new(key: &[u8], value: StringValue<'_>, encoding: Encoding, expires_at: Option<i64>, access: u32) -> Self {
         assert!(key.len() <= LENGTH_MAX && value.stored_length() <= LENGTH_MAX, "an entry's parts are below 2 GiB");
         let size = HEADER + key.len() + value.stored_length() + if expires_at.is_some() { EXPIRY } else { 0 };
         // SAFETY: `alloc` needs a size above zero, and `size_class` is at least 8.
@@ -118,7 +118,7 @@ impl Entry {
     /// A new entry that holds a collection.
     #[must_use]
     pub fn of_collection(key: &[u8], collection: Collection, expires_at: Option<i64>, access: u32) -> Self {
-        let mut entry = Self::new(key, Value::Bytes(&[0; COLLECTION]), Encoding::Raw, expires_at, access);
+        let mut entry = Self::new(key, StringValue::Bytes(&[0; COLLECTION]), Encoding::Raw, expires_at, access);
         entry.put_collection(collection);
         entry
     }
@@ -158,7 +158,7 @@ impl Entry {
     /// Puts a collection in place of the value.
     pub fn put_collection(&mut self, collection: Collection) {
         if self.view().encoding() != Encoding::Raw || self.view().value_length() != COLLECTION {
-            self.set_value(Value::Bytes(&[0; COLLECTION]), Encoding::Raw);
+            self.set_value(StringValue::Bytes(&[0; COLLECTION]), Encoding::Raw);
         }
         let offset = HEADER + self.view().key_length();
         let (of_type, word) = collection.into_word();
@@ -215,13 +215,13 @@ impl Entry {
 
     /// # Safety
     /// The header describes a string of this value's length, and the allocation has room for it.
-    unsafe fn write_value(&mut self, value: Value<'_>) {
+    unsafe fn write_value(&mut self, value: StringValue<'_>) {
         let offset = HEADER + self.view().key_length();
         // SAFETY: the caller has made the value area as long as the value.
         unsafe {
             match value {
-                Value::Int(number) => self.write(offset, &number.to_ne_bytes()),
-                Value::Bytes(bytes) => self.write(offset, bytes),
+                StringValue::Int(number) => self.write(offset, &number.to_ne_bytes()),
+                StringValue::Bytes(bytes) => self.write(offset, bytes),
             }
         }
     }
@@ -250,11 +250,11 @@ impl Entry {
 
     /// Marks the entry.
     #[inline]
-    pub(crate) fn set_parity(&mut self, parity: bool) {
-        let word = self.view().word(0) & !PARITY;
+    pub(crate) fn set_snapshot_mark(&mut self, snapshot_mark: bool) {
+        let word = self.view().word(0) & !SNAPSHOT_MARK;
         // SAFETY: the encoding and the lengths stay as they are.
         unsafe {
-            self.set_word(0, if parity { word | PARITY } else { word });
+            self.set_word(0, if snapshot_mark { word | SNAPSHOT_MARK } else { word });
         }
     }
 
@@ -266,12 +266,12 @@ impl Entry {
     }
 
     /// Replaces the value; key, expiry and access field stay.
-    pub fn set_value(&mut self, value: Value<'_>, encoding: Encoding) {
+    pub fn set_value(&mut self, value: StringValue<'_>, encoding: Encoding) {
         self.replace(value, encoding, self.view().expires_at());
     }
 
     /// Replaces value and expiry; key and access field stay.
-    pub fn replace(&mut self, value: Value<'_>, encoding: Encoding, expires_at: Option<i64>) {
+    pub fn replace(&mut self, value: StringValue<'_>, encoding: Encoding, expires_at: Option<i64>) {
         let (size, key_length, length) = (self.view().size(), self.view().key_length(), value.stored_length());
         assert!(length <= LENGTH_MAX, "a value is below 2 GiB");
         drop(self.take_collection());
@@ -291,7 +291,7 @@ impl Entry {
     pub(crate) fn overwrite(&mut self, bytes: &[u8], encoding: Encoding, access: u32) {
         assert!(self.view().is_plain(bytes.len()), "only as many bytes fit");
         let key_length = self.view().key_length();
-        self.set_string_encoding(encoding_beside(key_length, Value::Bytes(bytes), encoding, false));
+        self.set_string_encoding(encoding_beside(key_length, StringValue::Bytes(bytes), encoding, false));
         self.set_access(access);
         // SAFETY: `is_plain` has checked that the value is a string of this length.
         unsafe {
@@ -365,19 +365,19 @@ mod tests {
 
     #[test]
     fn parts_survive_every_change() {
-        let mut entry = Entry::new(b"key", Value::Bytes(b"hello"), Encoding::Embstr, None, 7);
+        let mut entry = Entry::new(b"key", StringValue::Bytes(b"hello"), Encoding::Embstr, None, 7);
         entry.set_expiry(Some(-5));
-        entry.set_value(Value::Int(i64::MIN), Encoding::Int);
-        assert_eq!(entry.view().string().unwrap(), Value::Int(i64::MIN));
+        entry.set_value(StringValue::Int(i64::MIN), Encoding::Int);
+        assert_eq!(entry.view().string().unwrap(), StringValue::Int(i64::MIN));
         assert_eq!(entry.view().expires_at(), Some(-5));
-        entry.set_value(Value::Bytes(b""), Encoding::Embstr);
+        entry.set_value(StringValue::Bytes(b""), Encoding::Embstr);
         entry.grow_value(100);
         entry.value_bytes_mut()[99] = b'x';
         assert_eq!(entry.view().expires_at(), Some(-5));
         entry.set_expiry(None);
         let view = entry.view();
         assert_eq!((view.key(), view.expires_at(), view.access()), (&b"key"[..], None, 7));
-        assert_eq!(view.string().unwrap(), Value::Bytes(&[&[0; 99][..], b"x"].concat()));
+        assert_eq!(view.string().unwrap(), StringValue::Bytes(&[&[0; 99][..], b"x"].concat()));
         assert_eq!(view.encoding(), Encoding::Raw);
         assert_eq!(view.size(), HEADER + 3 + 100);
         entry.free();
@@ -385,35 +385,38 @@ mod tests {
 
     #[test]
     fn a_value_that_stays_in_its_size_class_stays_where_it_is() {
-        let mut entry = Entry::new(b"key", Value::Bytes(&[1; 40]), Encoding::Embstr, None, 0);
+        let mut entry = Entry::new(b"key", StringValue::Bytes(&[1; 40]), Encoding::Embstr, None, 0);
         let base = entry.0;
         for length in [34, 49, 40] {
-            entry.set_value(Value::Bytes(&vec![2; length]), Encoding::Raw);
-            assert_eq!((entry.0, entry.view().string().unwrap()), (base, Value::Bytes(&vec![2; length])));
+            entry.set_value(StringValue::Bytes(&vec![2; length]), Encoding::Raw);
+            assert_eq!((entry.0, entry.view().string().unwrap()), (base, StringValue::Bytes(&vec![2; length])));
         }
-        entry.replace(Value::Int(-1), Encoding::Int, Some(i64::MAX));
-        assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (Value::Int(-1), Some(i64::MAX)));
+        entry.replace(StringValue::Int(-1), Encoding::Int, Some(i64::MAX));
+        assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (StringValue::Int(-1), Some(i64::MAX)));
         entry.free();
     }
 
     #[test]
     fn a_string_stays_a_string_whatever_encoding_is_asked_for() {
         for encoding in [Encoding::Raw, Encoding::Int, Encoding::Embstr, Encoding::Collection] {
-            let mut entry = Entry::new(b"k", Value::Bytes(&[0x10; 8]), encoding, None, 0);
-            assert_eq!(entry.view().string().unwrap(), Value::Bytes(&[0x10; 8]));
+            let mut entry = Entry::new(b"k", StringValue::Bytes(&[0x10; 8]), encoding, None, 0);
+            assert_eq!(entry.view().string().unwrap(), StringValue::Bytes(&[0x10; 8]));
             entry.overwrite(&[0x20; 8], encoding, 0);
-            assert_eq!(entry.view().string().unwrap(), Value::Bytes(&[0x20; 8]));
-            entry.set_value(Value::Int(16), encoding);
-            assert_eq!(entry.view().string().unwrap(), Value::Int(16));
+            assert_eq!(entry.view().string().unwrap(), StringValue::Bytes(&[0x20; 8]));
+            entry.set_value(StringValue::Int(16), encoding);
+            assert_eq!(entry.view().string().unwrap(), StringValue::Int(16));
             entry.free();
         }
     }
 
     #[test]
     fn growing_to_a_shorter_length_is_refused_before_anything_changes() {
-        let mut entry = Entry::new(b"k", Value::Bytes(&[1; 200]), Encoding::Raw, Some(5), 0);
+        let mut entry = Entry::new(b"k", StringValue::Bytes(&[1; 200]), Encoding::Raw, Some(5), 0);
         assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| entry.grow_value(3))).is_err());
-        assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (Value::Bytes(&[1; 200]), Some(5)));
+        assert_eq!(
+            (entry.view().string().unwrap(), entry.view().expires_at()),
+            (StringValue::Bytes(&[1; 200]), Some(5))
+        );
         entry.free();
     }
 }

@@ -4,7 +4,7 @@ use crate::values::entry::{EXPIRY, Encoding};
 
 /// A stored value, as it is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Value<'a> {
+pub enum StringValue<'a> {
     /// A string kept as an integer.
     Int(i64),
     /// A string kept as bytes.
@@ -20,13 +20,18 @@ const EMBEDDED_MAX: usize = 41;
 /// says `raw` of one that an expiry has once driven out, until the value is replaced.
 ///
 /// The value decides between integer and bytes, and the result is never `Collection`: an entry would read the bytes as a pointer.
-pub(crate) fn encoding_beside(key_length: usize, value: Value<'_>, encoding: Encoding, expires: bool) -> Encoding {
-    let Value::Bytes(bytes) = value else { return Encoding::Int };
+pub(crate) fn encoding_beside(
+    key_length: usize,
+    value: StringValue<'_>,
+    encoding: Encoding,
+    expires: bool,
+) -> Encoding {
+    let StringValue::Bytes(bytes) = value else { return Encoding::Int };
     let fits = || key_length + bytes.len() + usize::from(expires) * EXPIRY <= EMBEDDED_MAX;
     if encoding == Encoding::Embstr && fits() { Encoding::Embstr } else { Encoding::Raw }
 }
 
-impl<'a> Value<'a> {
+impl<'a> StringValue<'a> {
     /// The value a client's bytes are stored as: an integer when they are one in its only spelling.
     #[must_use]
     pub fn from_bytes(bytes: &'a [u8]) -> Self {
@@ -83,9 +88,9 @@ mod tests {
 
     #[test]
     fn values_are_integers_only_in_their_only_spelling() {
-        assert_eq!(Value::from_bytes(b"-12"), Value::Int(-12));
+        assert_eq!(StringValue::from_bytes(b"-12"), StringValue::Int(-12));
         for text in ["012", "+1", "1 ", "", "-0", "9223372036854775808"] {
-            assert_eq!(Value::from_bytes(text.as_bytes()), Value::Bytes(text.as_bytes()));
+            assert_eq!(StringValue::from_bytes(text.as_bytes()), StringValue::Bytes(text.as_bytes()));
         }
     }
 }

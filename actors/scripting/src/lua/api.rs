@@ -1,6 +1,6 @@
 //! `redis.*`: what a script may ask of the server (<https://redis.io/docs/latest/develop/programmability/lua-api/>).
 
-use super::Shared;
+use super::EngineShared;
 use super::native::call::{self, NO_ARGUMENT, NOT_WORDS};
 use super::native::guard::count_arguments;
 use super::number::format_g;
@@ -18,7 +18,7 @@ const VERSION_NUMBER: i64 = 0x0008_0203;
 const BAD_REPLICATION: &str = "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.";
 
 /// What a library may use while it is loaded, but for what registers functions.
-pub(super) fn load_table(lua: &Lua, shared: &Rc<Shared>) -> mlua::Result<Table> {
+pub(super) fn load_table(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Table> {
     let table = lua.create_table()?;
     table.raw_set("REDIS_VERSION", VERSION)?;
     table.raw_set("REDIS_VERSION_NUM", VERSION_NUMBER)?;
@@ -31,7 +31,7 @@ pub(super) fn load_table(lua: &Lua, shared: &Rc<Shared>) -> mlua::Result<Table> 
 }
 
 /// The library.
-pub(super) fn table(lua: &Lua, shared: &Rc<Shared>) -> mlua::Result<Table> {
+pub(super) fn table(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Table> {
     let table = load_table(lua, shared)?;
     let targets = [("REPL_NONE", 0), ("REPL_AOF", 1), ("REPL_SLAVE", 2), ("REPL_REPLICA", 2), ("REPL_ALL", 3)];
     for (name, value) in targets {
@@ -108,7 +108,7 @@ fn set_repl(lua: &Lua, args: &MultiValue) -> mlua::Result<()> {
     if flags & !3 != 0 { Err(command_error(BAD_REPLICATION)) } else { Ok(()) }
 }
 
-fn setresp(lua: &Lua, shared: &Shared, args: &MultiValue) -> mlua::Result<()> {
+fn setresp(lua: &Lua, shared: &EngineShared, args: &MultiValue) -> mlua::Result<()> {
     let Some(value) = args.front().filter(|_| args.len() == 1) else {
         return Err(command_error("ERR redis.setresp() requires one argument."));
     };
@@ -121,7 +121,7 @@ fn setresp(lua: &Lua, shared: &Shared, args: &MultiValue) -> mlua::Result<()> {
     Ok(())
 }
 
-fn log(lua: &Lua, shared: &Shared, args: &MultiValue) -> mlua::Result<()> {
+fn log(lua: &Lua, shared: &EngineShared, args: &MultiValue) -> mlua::Result<()> {
     let Some(level) = args.front().filter(|_| args.len() > 1) else {
         return Err(command_error("ERR redis.log() requires two arguments or more."));
     };

@@ -4,7 +4,7 @@
 use super::memory::{REFERENCES_MAX, RESULTS_MAX};
 use super::native::guard::count_arguments;
 use super::native::values::{self, Builder, TableRef, ValueRef};
-use super::raise::{Refusal, bad_argument, bad_type, fault};
+use super::raise::{CodecError, bad_argument, bad_type, fault};
 use mlua::{Lua, MultiValue, Table, Value, Variadic};
 
 /// Tables nested deeper are written as nil.
@@ -78,8 +78,8 @@ macro_rules! tagged {
     }};
 }
 
-fn write(value: ValueRef<'_>, depth: usize, out: &mut Vec<u8>) -> Result<(), Refusal> {
-    Refusal::bound(out.len())?;
+fn write(value: ValueRef<'_>, depth: usize, out: &mut Vec<u8>) -> Result<(), CodecError> {
+    CodecError::bound(out.len())?;
     match value {
         ValueRef::Text(text) => write_string(text, out),
         ValueRef::Boolean(value) => out.push(if value { 0xc3 } else { 0xc2 }),
@@ -125,12 +125,12 @@ fn write_number(number: f64, out: &mut Vec<u8>) {
 }
 
 /// A table whose keys are the whole numbers from 1 on without a gap is an array; so is an empty one.
-fn write_table(table: TableRef<'_>, depth: usize, out: &mut Vec<u8>) -> Result<(), Refusal> {
+fn write_table(table: TableRef<'_>, depth: usize, out: &mut Vec<u8>) -> Result<(), CodecError> {
     let (mut highest, mut length) = (Some(0), 0_i32);
     table.pairs(|key, _| {
         highest = highest.and_then(|highest| Some(key.as_index()?.max(highest)));
         length += 1;
-        Ok::<(), Refusal>(())
+        Ok::<(), CodecError>(())
     })?;
     if highest == Some(length) {
         match length {
@@ -170,7 +170,7 @@ fn read(lua: &Lua, args: &MultiValue, function: &str, limit: Option<i64>, offset
     }
     let most =
         limit.filter(|limit| *limit > 0).map_or(usize::MAX, |limit| usize::try_from(limit).unwrap_or(usize::MAX));
-    let mut reader = Reader { bytes: &bytes, at: start, held: 0 };
+    let mut reader = MsgpackReader { bytes: &bytes, at: start, held: 0 };
     // SAFETY: the reader and its methods own nothing that needs dropping, and a refusal ends the parse.
     let built = unsafe { values::build(lua, |out| reader.values(most, out)) }?;
     let mut values: MultiValue = built.map_err(|refusal| refusal.into_error(lua))?;
@@ -181,16 +181,16 @@ fn read(lua: &Lua, args: &MultiValue, function: &str, limit: Option<i64>, offset
     Ok(values)
 }
 
-struct Reader<'a> {
+struct MsgpackReader<'a> {
     bytes: &'a [u8],
     at: usize,
     /// References to values that have been read.
     held: usize,
 }
 
-impl Reader<'_> {
+impl MsgpackReader<'_> {
     /// Reads up to `most` values.
-    fn values(&mut self, most: usize, out: &mut Builder<'_>) -> Result<(), Refusal> {
+    fn values(&mut self, most: usize, out: &mut Builder<'_>) -> Result<(), CodecError> {
         let mut count = 0;
         while self.at < self.bytes.len() && count < most {
             self.value(0, out)?;
@@ -198,34 +198,34 @@ impl Reader<'_> {
             count += 1;
             if count > RESULTS_MAX || self.held > REFERENCES_MAX {
                 let many = "too many return values at once; use unpack_one or unpack_limit instead.";
-                return Refusal::of(format!("stack overflow ({many})"));
+                return CodecError::of(format!("stack overflow ({many})"));
             }
         }
         Ok(())
     }
 
-    fn take(&mut self, length: usize) -> Result<&[u8], Refusal> {
+    fn take(&mut self, length: usize) -> Result<&[u8], CodecError> {
         let end = self.at.checked_add(length).filter(|end| *end <= self.bytes.len());
-        let Some(end) = end else { return Refusal::of("Missing bytes in input.") };
+        let Some(end) = end else { return CodecError::of("Missing bytes in input.") };
         let taken = &self.bytes[self.at..end];
         self.at = end;
         Ok(taken)
     }
 
-    fn unsigned(&mut self, length: usize) -> Result<u64, Refusal> {
+    fn unsigned(&mut self, length: usize) -> Result<u64, CodecError> {
         Ok(self.take(length)?.iter().fold(0, |value, byte| value << 8 | u64::from(*byte)))
     }
 
-    fn signed(&mut self, length: usize) -> Result<i64, Refusal> {
+    fn signed(&mut self, length: usize) -> Result<i64, CodecError> {
         let unused = 64 - 8 * length as u32;
         Ok(((self.unsigned(length)? << unused) as i64) >> unused)
     }
 
-    fn length(&mut self, bytes: usize) -> Result<usize, Refusal> {
+    fn length(&mut self, bytes: usize) -> Result<usize, CodecError> {
         Ok(usize::try_from(self.unsigned(bytes)?).unwrap_or(usize::MAX))
     }
 
-    fn value(&mut self, depth: usize, out: &mut Builder<'_>) -> Result<(), Refusal> {
+    fn value(&mut self, depth: usize, out: &mut Builder<'_>) -> Result<(), CodecError> {
         let kind = self.take(1)?[0];
         let number = match kind {
             0x00..=0x7f => f64::from(kind),
@@ -241,7 +241,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn other(&mut self, kind: u8, depth: usize, out: &mut Builder<'_>) -> Result<(), Refusal> {
+    fn other(&mut self, kind: u8, depth: usize, out: &mut Builder<'_>) -> Result<(), CodecError> {
         match kind {
             0xc0 => out.push_nil(),
             0xc2 | 0xc3 => out.push_boolean(kind == 0xc3),
@@ -260,20 +260,20 @@ impl Reader<'_> {
                 let length = self.length(2 << (kind - 0xde))?;
                 self.map(length, depth, out)?
             }
-            _ => return Refusal::of("Bad data format in input."),
+            _ => return CodecError::of("Bad data format in input."),
         }
         Ok(())
     }
 
-    fn check(&self, depth: usize, what: &str) -> Result<(), Refusal> {
+    fn check(&self, depth: usize, what: &str) -> Result<(), CodecError> {
         // A table, a key and a value at each depth.
         if depth < DECODE_DEPTH_MAX && self.held + 3 * depth <= REFERENCES_MAX {
             return Ok(());
         }
-        Refusal::of(format!("stack overflow (in function mp_decode_to_lua_{what})"))
+        CodecError::of(format!("stack overflow (in function mp_decode_to_lua_{what})"))
     }
 
-    fn array(&mut self, length: usize, depth: usize, out: &mut Builder<'_>) -> Result<(), Refusal> {
+    fn array(&mut self, length: usize, depth: usize, out: &mut Builder<'_>) -> Result<(), CodecError> {
         self.check(depth, "array")?;
         out.push_table();
         for index in (1..=i32::MAX).take(length) {
@@ -283,7 +283,7 @@ impl Reader<'_> {
         Ok(())
     }
 
-    fn map(&mut self, length: usize, depth: usize, out: &mut Builder<'_>) -> Result<(), Refusal> {
+    fn map(&mut self, length: usize, depth: usize, out: &mut Builder<'_>) -> Result<(), CodecError> {
         self.check(depth, "hash")?;
         out.push_table();
         for _ in 0..length {

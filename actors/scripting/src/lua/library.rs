@@ -9,7 +9,7 @@ use super::api::{self, text_of};
 use super::memory::Budget;
 use super::native::guard::count_arguments;
 use super::raise::command_error;
-use super::{LuaEngine, Shared};
+use super::{EngineShared, LuaEngine};
 use crate::library::{Function as Registered, Library, is_name};
 use crate::{Host, MEMORY_MAX, ScriptFlags, Watch};
 use mlua::{Function, Lua, MultiValue, Table, Value};
@@ -58,7 +58,7 @@ struct Registering {
 }
 
 /// The functions that a state knows.
-pub(super) struct Libraries {
+pub(super) struct LoadedLibraries {
     environment: Table,
     load: Function,
     settle: Function,
@@ -73,11 +73,11 @@ pub(super) struct Libraries {
     functions: Table,
 }
 
-impl Libraries {
+impl LoadedLibraries {
     /// For a state whose sandbox stands.
     pub fn new(
         lua: &Lua,
-        shared: &Rc<Shared>,
+        shared: &Rc<EngineShared>,
         (protect, globals, missing, locate): (&Function, &Table, Function, Function),
     ) -> mlua::Result<Self> {
         let registering = Rc::new(RefCell::new(None));

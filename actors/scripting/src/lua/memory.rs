@@ -5,7 +5,7 @@
 //! left to wait until memory has doubled. What a run builds outside of the state (JSON, a request, its reply) has the same limit,
 //! each for itself: the same small table may stand in it any number of times.
 
-use super::{COLLECTOR_STEP, Shared};
+use super::{COLLECTOR_STEP, EngineShared};
 use crate::MEMORY_MAX;
 use mlua::Lua;
 use std::cell::Cell;
@@ -55,7 +55,7 @@ impl Budget {
     }
 
     /// In the middle of a run: collects what it no longer needs, if it has taken much.
-    pub fn look(&self, lua: &Lua, shared: &Shared) {
+    pub fn look(&self, lua: &Lua, shared: &EngineShared) {
         if lua.used_memory() < self.collect_at.get() {
             return;
         }

@@ -1,7 +1,7 @@
 //! Plain Lua 5.1, sandboxed as Redis does it.
 //!
 //! One state serves many scripts, one after the other: what a script can reach it cannot change (`sandbox.lua`), so none
-//! finds traces of another but in what it was given. The server's functions raise [`Raised`], which is no Lua value; `pcall`
+//! finds traces of another but in what it was given. The server's functions raise [`RaisedError`], which is no Lua value; `pcall`
 //! and its kin turn it into one when a script catches it.
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "the kinds of Lua's values and errors are not our enum")]
@@ -20,11 +20,11 @@ mod random;
 mod structure;
 
 use crate::library::{Function as Registered, Library};
-use crate::{Callable, Fault, Host, Run, Script, ScriptEngine, Watch};
+use crate::{Callable, Host, Run, Script, ScriptEngine, ScriptError, Watch};
 use memory::Budget;
 use mlua::{ChunkMode, Error, Function, HookTriggers, Lua, LuaOptions, RegistryKey, StdLib, Table, Value, VmState};
-use native::Called;
-use raise::Raised;
+use native::CallTarget;
+use raise::RaisedError;
 use simurgh_protocol::Reply;
 use simurgh_protocol::resp::Protocol;
 use std::cell::{Cell, RefCell};
@@ -42,7 +42,7 @@ const COLLECTOR_PAUSE: c_int = 200;
 const COLLECTOR_STEP: c_int = 200;
 
 /// The error that ended what ran.
-struct Ended {
+struct FinalError {
     text: Vec<u8>,
     /// The line of the script.
     place: Option<String>,
@@ -50,7 +50,7 @@ struct Ended {
 }
 
 /// What the state's functions share.
-pub(super) struct Shared {
+pub(super) struct EngineShared {
     watch: RefCell<Option<Rc<dyn Watch>>>,
     /// The server, for the run under way.
     host: current::CurrentHost,
@@ -62,7 +62,7 @@ pub(super) struct Shared {
     /// The script has changed how the collector works.
     has_set_collector: Cell<bool>,
     /// The text of the error that ended the script, and where it was raised.
-    error: RefCell<Option<Ended>>,
+    error: RefCell<Option<FinalError>>,
     /// The errors in the script's reply, by their lines, and which of them are of commands.
     pub errors: RefCell<Vec<(Vec<u8>, bool)>>,
     /// The protocol of the replies that the script sees.
@@ -76,13 +76,13 @@ pub(super) struct Shared {
 /// Lua 5.1.
 pub struct LuaEngine {
     lua: Lua,
-    shared: Rc<Shared>,
+    shared: Rc<EngineShared>,
     /// What scripts see as `redis`, from behind.
     redis: Table,
-    door: native::Door,
+    caller: native::NativeCaller,
     /// The settings of `cjson`.
-    json: cjson::Shared,
-    libraries: library::Libraries,
+    json: cjson::SharedJsonSettings,
+    libraries: library::LoadedLibraries,
     /// Scripts that have been read, by their digests.
     compiled: BTreeMap<String, RegistryKey>,
 }
@@ -117,7 +117,7 @@ impl LuaEngine {
     fn build() -> mlua::Result<Self> {
         let libraries = StdLib::STRING | StdLib::TABLE | StdLib::MATH;
         let lua = Lua::new_with(libraries, LuaOptions::default())?;
-        let shared = Rc::new(Shared {
+        let shared = Rc::new(EngineShared {
             watch: RefCell::new(None),
             host: current::CurrentHost::default(),
             request: RefCell::default(),
@@ -132,7 +132,7 @@ impl LuaEngine {
             budget: RefCell::new(Budget::new()),
         });
         let redis = api::table(&lua, &shared)?;
-        let json = cjson::Shared::new();
+        let json = cjson::SharedJsonSettings::new();
         let known = lua.create_table()?;
         known.raw_set("redis", &redis)?;
         known.raw_set("bit", bit::table(&lua)?)?;
@@ -153,10 +153,10 @@ impl LuaEngine {
         let sandbox = lua.load(include_str!("sandbox.lua")).set_name("=sandbox").into_function()?;
         let (outer, globals, protect): (Table, Table, Function) = sandbox.call(arguments)?;
         let parts = (&protect, &globals, missing(&lua)?, locate(&lua, &shared)?);
-        let libraries = library::Libraries::new(&lua, &shared, parts)?;
-        let door = native::Door::new(&lua, &globals, libraries.functions(), locate(&lua, &shared)?)?;
+        let libraries = library::LoadedLibraries::new(&lua, &shared, parts)?;
+        let caller = native::NativeCaller::new(&lua, &globals, libraries.functions(), locate(&lua, &shared)?)?;
         lua.set_globals(outer)?;
-        let engine = Self { lua, shared, redis, door, json, libraries, compiled: BTreeMap::new() };
+        let engine = Self { lua, shared, redis, caller, json, libraries, compiled: BTreeMap::new() };
         engine.set_hook(INSTRUCTIONS_PER_LOOK)?;
         Ok(engine)
     }
@@ -176,7 +176,7 @@ impl LuaEngine {
             watching.budget.borrow().look(lua, &watching);
             let is_killed = watching.watch.borrow().as_ref().is_some_and(|watch| watch.is_killed());
             watching.is_killed.set(watching.is_killed.get() || is_killed);
-            if watching.is_killed.get() { Err(Error::external(Raised::Killed)) } else { Ok(VmState::Continue) }
+            if watching.is_killed.get() { Err(Error::external(RaisedError::Killed)) } else { Ok(VmState::Continue) }
         })
     }
 
@@ -258,11 +258,12 @@ impl LuaEngine {
 
     /// The line that tells of the error that ended a script: its text, the script, the place. Where nothing could be noted
     /// (no memory), `fault` is all there is.
-    fn describe(&self, digest: &str, fault: impl FnOnce() -> Vec<u8>) -> Fault {
-        let nothing_noted = || Ended { text: fault(), place: None, of_command: false };
-        let Ended { text, place, of_command } = self.shared.error.borrow_mut().take().unwrap_or_else(nothing_noted);
+    fn describe(&self, digest: &str, fault: impl FnOnce() -> Vec<u8>) -> ScriptError {
+        let nothing_noted = || FinalError { text: fault(), place: None, of_command: false };
+        let FinalError { text, place, of_command } =
+            self.shared.error.borrow_mut().take().unwrap_or_else(nothing_noted);
         let place = place.map_or_else(String::new, |place| format!(", on {place}."));
-        Fault { text: [&text, format!(" script: {digest}{place}").as_bytes()].concat(), of_command }
+        ScriptError { text: [&text, format!(" script: {digest}{place}").as_bytes()].concat(), of_command }
     }
 }
 
@@ -284,17 +285,17 @@ impl ScriptEngine for LuaEngine {
         self.libraries.keep(ids);
     }
 
-    fn run(&mut self, run: &Run<'_>, host: &mut dyn Host, reply: &mut Reply) -> Result<(), Fault> {
+    fn run(&mut self, run: &Run<'_>, host: &mut dyn Host, reply: &mut Reply) -> Result<(), ScriptError> {
         let (name, called) = match run.callable {
-            Callable::Script { digest, script } => (digest, Called::Script(self.script(digest, script)?)),
+            Callable::Script { digest, script } => (digest, CallTarget::Script(self.script(digest, script)?)),
             Callable::Function { library, name, .. } => {
                 self.know(library, &run.watch, host)?;
-                (name, Called::Function { library: library.id, name })
+                (name, CallTarget::Function { library: library.id, name })
             }
         };
         self.prepare(run.watch.clone(), run.seed);
         let written = reply.len();
-        let ended = self.shared.host.enter(host, || self.door.run(&self.shared, called, run, reply));
+        let ended = self.shared.host.enter(host, || self.caller.run(&self.shared, called, run, reply));
         Budget::lift(&self.lua);
         let outcome = ended.map_err(|fault| {
             reply.truncate(written);
@@ -329,7 +330,7 @@ fn missing(lua: &Lua) -> mlua::Result<Function> {
 }
 
 /// Notes an error's text and where it was raised, while the stack still stands.
-fn locate(lua: &Lua, shared: &Rc<Shared>) -> mlua::Result<Function> {
+fn locate(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Function> {
     let shared = shared.clone();
     lua.create_function(move |lua, fault: Value| {
         let place = raise::place_of_error(lua);
@@ -339,24 +340,24 @@ fn locate(lua: &Lua, shared: &Rc<Shared>) -> mlua::Result<Function> {
         } else {
             raise::relocate(raise::text_of(&fault), place.as_deref())
         };
-        *shared.error.borrow_mut() = Some(Ended { text, place, of_command: raise::is_of_command(&fault) });
+        *shared.error.borrow_mut() = Some(FinalError { text, place, of_command: raise::is_of_command(&fault) });
         Ok(())
     })
 }
 
 /// What a script sees of an error that it has caught. `as_table`: errors of commands are tables, as `xpcall` shows them.
-fn repair(lua: &Lua, shared: &Rc<Shared>, as_table: bool) -> mlua::Result<Function> {
+fn repair(lua: &Lua, shared: &Rc<EngineShared>, as_table: bool) -> mlua::Result<Function> {
     let shared = shared.clone();
     lua.create_function(move |lua, fault: Value| {
         if shared.is_killed.get() {
-            return Err(Error::external(Raised::Killed));
+            return Err(Error::external(RaisedError::Killed));
         }
         raise::as_value(lua, fault, as_table)
     })
 }
 
 /// Notes that the collector does not work as it did.
-fn collector_set(lua: &Lua, shared: &Rc<Shared>) -> mlua::Result<Function> {
+fn collector_set(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Function> {
     let shared = shared.clone();
     lua.create_function(move |_, ()| {
         shared.has_set_collector.set(true);
@@ -364,7 +365,7 @@ fn collector_set(lua: &Lua, shared: &Rc<Shared>) -> mlua::Result<Function> {
     })
 }
 
-fn clock(lua: &Lua, shared: &Rc<Shared>) -> mlua::Result<Table> {
+fn clock(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Table> {
     let shared = shared.clone();
     let table = lua.create_table()?;
     let clock = lua

@@ -4,7 +4,7 @@ use mlua::{Error, Lua, Table, Value};
 
 /// An error on its way through Lua.
 #[derive(Clone, Debug, thiserror::Error)]
-pub(super) enum Raised {
+pub(super) enum RaisedError {
     /// Of a library: a string for who catches it.
     #[error("{}", String::from_utf8_lossy(.0))]
     Text(Vec<u8>),
@@ -25,16 +25,16 @@ pub(super) fn fault(lua: &Lua, text: &str) -> Error {
         let line = frame.current_line()?;
         Some(format!("{}:{line}: ", frame.source().short_src?))
     });
-    Error::external(Raised::Text([place.flatten().unwrap_or_default().as_bytes(), text.as_bytes()].concat()))
+    Error::external(RaisedError::Text([place.flatten().unwrap_or_default().as_bytes(), text.as_bytes()].concat()))
 }
 
 /// Why `cjson` or `cmsgpack` gave up. It becomes an error after their protected call, where the script's frame is the caller again.
-pub(super) enum Refusal {
+pub(super) enum CodecError {
     Text(Box<str>),
     NoMemory,
 }
 
-impl Refusal {
+impl CodecError {
     pub fn of<T>(text: impl Into<Box<str>>) -> Result<T, Self> {
         Err(Self::Text(text.into()))
     }
@@ -74,10 +74,10 @@ pub(super) fn type_name(value: &Value) -> &'static str {
 
 /// An error of a command, as a table for who catches it.
 pub(super) fn command_error(text: impl Into<Vec<u8>>) -> Error {
-    Error::external(Raised::Command(text.into()))
+    Error::external(RaisedError::Command(text.into()))
 }
 
-fn raised(error: &Error) -> Option<&Raised> {
+fn raised(error: &Error) -> Option<&RaisedError> {
     match error {
         Error::CallbackError { cause, .. } | Error::WithContext { cause, .. } => raised(cause),
         other => other.downcast_ref(),
@@ -131,9 +131,9 @@ pub(super) fn text_of(fault: &Value) -> Vec<u8> {
     let coded = |text: &[u8]| [b"ERR ", text].concat();
     match fault {
         Value::Error(error) => match raised(error) {
-            Some(Raised::Text(text)) => coded(text),
-            Some(Raised::Command(text)) => text.clone(),
-            Some(Raised::Killed) => KILLED.to_vec(),
+            Some(RaisedError::Text(text)) => coded(text),
+            Some(RaisedError::Command(text)) => text.clone(),
+            Some(RaisedError::Killed) => KILLED.to_vec(),
             None => coded(first_line(error).as_bytes()),
         },
         Value::Table(table) => err_field(table).unwrap_or_else(|| b"ERR unknown error".to_vec()),
@@ -147,9 +147,9 @@ pub(super) fn text_of(fault: &Value) -> Vec<u8> {
 pub(super) fn as_value(lua: &Lua, fault: Value, as_table: bool) -> mlua::Result<Value> {
     let text = match &fault {
         Value::Error(error) => match raised(error) {
-            Some(Raised::Command(text)) if as_table => return Ok(Value::Table(error_table(lua, text)?)),
-            Some(Raised::Text(text) | Raised::Command(text)) => text.clone(),
-            Some(Raised::Killed) => return Err(Error::external(Raised::Killed)),
+            Some(RaisedError::Command(text)) if as_table => return Ok(Value::Table(error_table(lua, text)?)),
+            Some(RaisedError::Text(text) | RaisedError::Command(text)) => text.clone(),
+            Some(RaisedError::Killed) => return Err(Error::external(RaisedError::Killed)),
             None => first_line(error).into_bytes(),
         },
         Value::Table(table) if !as_table => match err_field(table) {

@@ -1,6 +1,6 @@
 //! `math.random` with the generator that Redis uses, so that a script that seeds it draws the same numbers.
 
-use super::Shared;
+use super::EngineShared;
 use super::raise::{bad_argument, bad_type, fault};
 use mlua::{Lua, MultiValue, Table};
 use std::rc::Rc;
@@ -33,7 +33,7 @@ fn int(lua: &Lua, args: &MultiValue, index: usize, function: &str) -> mlua::Resu
 }
 
 /// Adds `random` and `randomseed`.
-pub(super) fn add(lua: &Lua, shared: &Rc<Shared>, table: &Table) -> mlua::Result<()> {
+pub(super) fn add(lua: &Lua, shared: &Rc<EngineShared>, table: &Table) -> mlua::Result<()> {
     let state = shared.clone();
     let random = lua.create_function(move |lua, args: MultiValue| {
         let (after, drawn) = next(state.random.get());

@@ -41,7 +41,7 @@ fn number(lua: &Lua, args: &MultiValue, index: usize, function: &str) -> mlua::R
 }
 
 /// A format being read.
-struct Format<'a> {
+struct StructFormat<'a> {
     lua: &'a Lua,
     function: &'static str,
     text: &'a [u8],
@@ -50,13 +50,13 @@ struct Format<'a> {
 }
 
 /// One item of a format: its letter, its size, and the padding before it.
-struct Item {
+struct StructItem {
     letter: u8,
     size: usize,
     padding: usize,
 }
 
-impl<'a> Format<'a> {
+impl<'a> StructFormat<'a> {
     fn new(lua: &'a Lua, function: &'static str, text: &'a [u8]) -> Self {
         Self { lua, function, text, is_little: cfg!(target_endian = "little"), align: 1 }
     }
@@ -76,7 +76,7 @@ impl<'a> Format<'a> {
     }
 
     /// The next item, at `position` of the structure; options between are obeyed.
-    fn next(&mut self, position: usize) -> mlua::Result<Option<Item>> {
+    fn next(&mut self, position: usize) -> mlua::Result<Option<StructItem>> {
         while let Some((&letter, rest)) = self.text.split_first() {
             self.text = rest;
             let size = match letter {
@@ -92,7 +92,7 @@ impl<'a> Format<'a> {
                     continue;
                 }
             };
-            return Ok(Some(Item { letter, size, padding: self.padding(letter, size, position) }));
+            return Ok(Some(StructItem { letter, size, padding: self.padding(letter, size, position) }));
         }
         Ok(None)
     }
@@ -147,7 +147,7 @@ impl<'a> Format<'a> {
 fn pack(lua: &Lua, args: &MultiValue) -> mlua::Result<mlua::String> {
     let text = string(lua, args, 0, "pack")?;
     let text = text.as_bytes();
-    let mut format = Format::new(lua, "pack", &text);
+    let mut format = StructFormat::new(lua, "pack", &text);
     let mut out = Vec::new();
     let mut index = 1;
     while let Some(item) = format.next(out.len())? {
@@ -208,7 +208,7 @@ fn unpack(lua: &Lua, args: &MultiValue) -> mlua::Result<MultiValue> {
         return Err(bad_argument(lua, 3, "unpack", "offset must be 1 or greater"));
     }
     let (text, data) = (text.as_bytes(), data.as_bytes());
-    let mut format = Format::new(lua, "unpack", &text);
+    let mut format = StructFormat::new(lua, "unpack", &text);
     // What is below wraps round in C, far behind the end.
     let mut at = if start < 0.0 { usize::MAX } else { start as usize - 1 };
     let (mut values, mut held): (Vec<Value>, usize) = (Vec::new(), 0);
@@ -257,7 +257,7 @@ fn unpack(lua: &Lua, args: &MultiValue) -> mlua::Result<MultiValue> {
 fn size(lua: &Lua, args: &MultiValue) -> mlua::Result<f64> {
     let text = string(lua, args, 0, "size")?;
     let text = text.as_bytes();
-    let mut format = Format::new(lua, "size", &text);
+    let mut format = StructFormat::new(lua, "size", &text);
     let mut position = 0_usize;
     while let Some(item) = format.next(position)? {
         match item.letter {

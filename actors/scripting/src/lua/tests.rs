@@ -6,11 +6,11 @@ use simurgh_protocol::Args;
 
 /// A server that knows ECHO and fails at everything else.
 #[derive(Default)]
-struct Server {
+struct EchoHost {
     lines: Vec<String>,
 }
 
-impl Host for Server {
+impl Host for EchoHost {
     fn call(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
         match args.at(0) {
             b"echo" => reply.bulk(args.at(1)),
@@ -33,9 +33,9 @@ impl Host for Server {
 }
 
 /// Kills after so many looks.
-pub(super) struct Patience(pub Cell<u32>);
+pub(super) struct CountingWatchdog(pub Cell<u32>);
 
-impl Watch for Patience {
+impl Watch for CountingWatchdog {
     fn is_killed(&self) -> bool {
         self.0.set(self.0.get().saturating_sub(1));
         self.0.get() == 0
@@ -46,12 +46,12 @@ impl Watch for Patience {
     }
 }
 
-fn run_on(engine: &mut LuaEngine, server: &mut Server, source: &str, protocol: Protocol) -> String {
+fn run_on(engine: &mut LuaEngine, server: &mut EchoHost, source: &str, protocol: Protocol) -> String {
     run_for(30, engine, server, source, protocol)
 }
 
 /// The same, killed only after so many looks.
-fn run_for(looks: u32, engine: &mut LuaEngine, server: &mut Server, source: &str, protocol: Protocol) -> String {
+fn run_for(looks: u32, engine: &mut LuaEngine, server: &mut EchoHost, source: &str, protocol: Protocol) -> String {
     let script = Script::new(source.as_bytes()).expect("a script");
     let digest = sha1_hex(source.as_bytes());
     let mut reply = Reply::new(protocol);
@@ -60,7 +60,7 @@ fn run_for(looks: u32, engine: &mut LuaEngine, server: &mut Server, source: &str
         keys: &[b"k1", b"k2"],
         args: &[b"a1"],
         seed: 7,
-        watch: Rc::new(Patience(Cell::new(looks))),
+        watch: Rc::new(CountingWatchdog(Cell::new(looks))),
     };
     let text = match engine.run(&run, server, &mut reply) {
         Ok(()) => reply.bytes().to_vec(),
@@ -71,7 +71,7 @@ fn run_for(looks: u32, engine: &mut LuaEngine, server: &mut Server, source: &str
 
 #[track_caller]
 fn check(cases: &[(&str, &str)]) {
-    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     for (source, expected) in cases {
         assert_eq!(run_on(&mut engine, &mut server, source, Protocol::Resp2), *expected, "{source}");
     }
@@ -148,7 +148,7 @@ fn errors_tell_where_they_were_raised() {
 #[test]
 fn nothing_that_scripts_share_can_be_changed() {
     let refused = "ERR user_script:1: Attempt to modify a readonly table script: SHA, on @user_script:1.";
-    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     for source in [
         "x = 1",
         "KEYS = 1",
@@ -182,9 +182,9 @@ fn nothing_that_scripts_share_can_be_changed() {
 /// The host's references to values are few; libraries are many.
 #[test]
 fn ten_thousand_libraries_are_loaded() {
-    let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), EchoHost::default());
     let source = b"#!lua name=l\nredis.register_function('f', function(keys, args) return args[1] end)";
-    let watch: Rc<dyn Watch> = Rc::new(Patience(Cell::new(u32::MAX)));
+    let watch: Rc<dyn Watch> = Rc::new(CountingWatchdog(Cell::new(u32::MAX)));
     for id in 1..=10_000 {
         let library = Library::new(id, source).expect("a library");
         let functions = engine.load(&library, watch.clone(), &mut server).expect("it loads");
@@ -202,9 +202,9 @@ fn ten_thousand_libraries_are_loaded() {
 /// As little as in Redis, also while they come.
 #[test]
 fn a_library_of_one_function_takes_little_memory() {
-    let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), EchoHost::default());
     let before = engine.memory();
-    let watch: Rc<dyn Watch> = Rc::new(Patience(Cell::new(u32::MAX)));
+    let watch: Rc<dyn Watch> = Rc::new(CountingWatchdog(Cell::new(u32::MAX)));
     for id in 1..=20_000 {
         let source = format!(
             "#!lua name=test{id}\nredis.register_function('test{id}', function(KEYS, ARGV)\n --xxxxxxxxxx\nreturn {id:06} \nend)"
@@ -219,11 +219,11 @@ fn a_library_of_one_function_takes_little_memory() {
 /// Descriptions are kept outside of Lua, and one long text may be that of many functions.
 #[test]
 fn descriptions_do_not_fill_the_memory() {
-    let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), EchoHost::default());
     let source = "#!lua name=l\nlocal text = ('x'):rep(2^20) for i = 1, 1000 do \
                   redis.register_function{function_name='f' .. i, callback=redis.log, description=text} end";
     let library = Library::new(1, source.as_bytes()).expect("a library");
-    let ended = engine.load(&library, Rc::new(Patience(Cell::new(1000))), &mut server);
+    let ended = engine.load(&library, Rc::new(CountingWatchdog(Cell::new(1000))), &mut server);
     let text = ended.map_err(|text| String::from_utf8_lossy(&text).into_owned()).expect_err("it is too much");
     assert!(text.starts_with("ERR Error registering functions: ERR not enough memory"), "{text}");
 }
@@ -231,11 +231,11 @@ fn descriptions_do_not_fill_the_memory() {
 /// As Redis words it; a library that has kept `redis` from its loading has no other way to get there.
 #[test]
 fn nothing_is_registered_but_while_a_library_loads() {
-    let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), EchoHost::default());
     let source =
         b"#!lua name=l\nlocal r = redis\nr.register_function('f', function() r.register_function('g', r.log) end)";
     let library = Library::new(1, source).expect("a library");
-    let watch: Rc<dyn Watch> = Rc::new(Patience(Cell::new(1000)));
+    let watch: Rc<dyn Watch> = Rc::new(CountingWatchdog(Cell::new(1000)));
     let callable = Callable::Function { library: &library, name: "f", request: &[] };
     let run = Run { callable, keys: &[], args: &[], seed: 7, watch };
     let ended = engine.run(&run, &mut server, &mut Reply::new(Protocol::Resp2));
@@ -267,7 +267,7 @@ fn go_too_far() {
         ("while true do pcall(function() while true do end end) end", killed),
         ("xpcall(function() while true do end end, function() while true do end end) while true do end", killed),
     ]);
-    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     for source in [
         "local t = {} for i = 1, 1e9 do t[i] = string.rep('x', 1e6) .. i end",
         "return string.rep('x', 2^30)",
@@ -292,7 +292,7 @@ fn no_run_takes_more_memory_than_its_due_whatever_it_builds() {
 }
 
 fn build_without_end() {
-    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     let doubled = "local t = {('x'):rep(1e5)} for i = 1, 40 do t = {t, t} end";
     for source in [
         "local s, t = ('x'):rep(1e6), {} while true do t[#t + 1] = s .. #t end",
@@ -324,7 +324,7 @@ fn build_without_end() {
 /// Lua 5.1 does not collect when memory runs out.
 #[test]
 fn what_a_run_no_longer_needs_does_not_count() {
-    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     let source = "local t = {} for i = 1, 140 do t[i] = ('x'):rep(2^17 - 10) .. i end \
                   for i = 1, 400 do local s = ('y'):rep(2^17 - 10) .. i for j = 1, 2000 do end end return #t";
     assert_eq!(run_on(&mut engine, &mut server, source, Protocol::Resp2), ":140");
@@ -333,7 +333,7 @@ fn what_a_run_no_longer_needs_does_not_count() {
 /// What libraries keep is not counted against who runs next, until it is too much for the engine.
 #[test]
 fn what_others_keep_does_not_count() {
-    let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), EchoHost::default());
     let source = b"#!lua name=l\nlocal kept = {}\n\
                    redis.register_function('keep', function() for i = 1, 100 do kept[#kept + 1] = ('x'):rep(2^17) .. #kept end return #kept end)\n\
                    redis.register_function('need', function() return #('x'):rep(2^20 * 5) end)";
@@ -341,7 +341,7 @@ fn what_others_keep_does_not_count() {
     let mut call = |engine: &mut LuaEngine, name: &str| {
         let mut reply = Reply::new(Protocol::Resp2);
         let callable = Callable::Function { library: &library, name, request: &[] };
-        let run = Run { callable, keys: &[], args: &[], seed: 7, watch: Rc::new(Patience(Cell::new(1000))) };
+        let run = Run { callable, keys: &[], args: &[], seed: 7, watch: Rc::new(CountingWatchdog(Cell::new(1000))) };
         engine.run(&run, &mut server, &mut reply).expect("a reply");
         String::from_utf8_lossy(reply.bytes()).trim_end().to_owned()
     };
@@ -352,7 +352,7 @@ fn what_others_keep_does_not_count() {
 
 #[test]
 fn scripts_that_are_kept_compiled_give_way() {
-    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     for number in 0..40 {
         let source =
             format!("local t = {{{}}} return {number}", format!("'{number}{}',", "x".repeat(1 << 17)).repeat(8));
@@ -366,7 +366,7 @@ fn scripts_that_are_kept_compiled_give_way() {
 fn more_values_than_there_are_places_for_are_refused() {
     let many = "local t = {} for i = 1, 7990 do t[i] = 'x' .. i end ";
     let too_many = "ERR user_script:1: stack overflow (too many arguments) script: SHA, on @user_script:1.";
-    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     for call in
         ["redis.log(3, unpack(t))", "redis.sha1hex(unpack(t))", "cjson.encode(unpack(t))", "bit.band(unpack(t))"]
     {
@@ -397,14 +397,14 @@ fn more_values_than_there_are_places_for_are_refused() {
 
 #[test]
 fn a_value_without_end_is_one_reply() {
-    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     let text = run_on(&mut engine, &mut server, "local t = {} t[1] = t return t", Protocol::Resp2);
     assert!(text.ends_with("-ERR reached lua stack limit"));
 }
 
 #[test]
 fn lines_of_the_log_reach_the_server() {
-    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), Server::default());
+    let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     run_on(&mut engine, &mut server, "redis.log(redis.LOG_WARNING, 'a', 1, {})", Protocol::Resp2);
     assert_eq!(server.lines, ["Warning a 1"]);
 }

@@ -7,11 +7,11 @@ use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::values::entry::Encoding;
 use crate::values::entry::Expiry;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::{Args, CommandError};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Operation {
+enum BitOperation {
     And,
     Or,
     Xor,
@@ -26,7 +26,7 @@ enum Operation {
     One,
 }
 
-impl Operation {
+impl BitOperation {
     const ALL: [(&'static str, Self); 8] = [
         ("AND", Self::And),
         ("OR", Self::Or),
@@ -55,8 +55,8 @@ impl Operation {
 }
 
 /// The keys seen so far.
-struct Combined {
-    operation: Operation,
+struct BitopAccumulator {
+    operation: BitOperation,
     keys: usize,
     /// AND, OR, XOR of all; for DIFF, DIFF1 and ANDOR the first key, for ONE what is in exactly one.
     bits: Vec<u8>,
@@ -74,24 +74,29 @@ fn each(bits: &mut Vec<u8>, key: &[u8], with: impl Fn(u8, u8) -> u8) {
     beyond.iter_mut().for_each(|bit| *bit = with(*bit, 0));
 }
 
-impl Combined {
+impl BitopAccumulator {
     fn add(&mut self, key: &[u8]) {
         let first = self.keys == 0;
         self.keys += 1;
         match self.operation {
-            Operation::Not => self.bits = key.iter().map(|byte| !byte).collect(),
-            Operation::And | Operation::Or | Operation::Xor | Operation::Diff | Operation::Diff1 | Operation::AndOr
+            BitOperation::Not => self.bits = key.iter().map(|byte| !byte).collect(),
+            BitOperation::And
+            | BitOperation::Or
+            | BitOperation::Xor
+            | BitOperation::Diff
+            | BitOperation::Diff1
+            | BitOperation::AndOr
                 if first =>
             {
                 self.bits = key.to_vec();
             }
-            Operation::And => each(&mut self.bits, key, |bit, other| bit & other),
-            Operation::Or => each(&mut self.bits, key, |bit, other| bit | other),
-            Operation::Xor => each(&mut self.bits, key, |bit, other| bit ^ other),
-            Operation::Diff | Operation::Diff1 | Operation::AndOr => {
+            BitOperation::And => each(&mut self.bits, key, |bit, other| bit & other),
+            BitOperation::Or => each(&mut self.bits, key, |bit, other| bit | other),
+            BitOperation::Xor => each(&mut self.bits, key, |bit, other| bit ^ other),
+            BitOperation::Diff | BitOperation::Diff1 | BitOperation::AndOr => {
                 each(&mut self.others, key, |bit, other| bit | other);
             }
-            Operation::One => {
+            BitOperation::One => {
                 let mut fresh = key.to_vec();
                 each(&mut fresh, &self.others, |bit, seen| bit & !seen);
                 each(&mut self.bits, key, |bit, other| bit & !other);
@@ -104,10 +109,10 @@ impl Combined {
     /// The result, as long as the longest key.
     fn finish(mut self) -> Vec<u8> {
         match self.operation {
-            Operation::And | Operation::Or | Operation::Xor | Operation::Not | Operation::One => {}
-            Operation::Diff => each(&mut self.bits, &self.others, |first, others| first & !others),
-            Operation::Diff1 => each(&mut self.bits, &self.others, |first, others| !first & others),
-            Operation::AndOr => each(&mut self.bits, &self.others, |first, others| first & others),
+            BitOperation::And | BitOperation::Or | BitOperation::Xor | BitOperation::Not | BitOperation::One => {}
+            BitOperation::Diff => each(&mut self.bits, &self.others, |first, others| first & !others),
+            BitOperation::Diff1 => each(&mut self.bits, &self.others, |first, others| !first & others),
+            BitOperation::AndOr => each(&mut self.bits, &self.others, |first, others| first & others),
         }
         self.bits
     }
@@ -115,8 +120,8 @@ impl Combined {
 
 /// `BITOP operation destkey key [key ...]`: the length of the result; an empty one deletes the key.
 pub fn bitop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let operation = Operation::parse(args)?;
-    let mut combined = Combined { operation, keys: 0, bits: Vec::new(), others: Vec::new() };
+    let operation = BitOperation::parse(args)?;
+    let mut combined = BitopAccumulator { operation, keys: 0, bits: Vec::new(), others: Vec::new() };
     for bytes in args.from(3) {
         let key = cx.key(bytes);
         match cx.read(&key) {
@@ -130,7 +135,7 @@ pub fn bitop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
             cx.notify(Class::GENERIC, "del", &target);
         }
     } else {
-        cx.store_as(&target, Value::Bytes(&result), Encoding::Raw, Expiry::Clear);
+        cx.store_as(&target, StringValue::Bytes(&result), Encoding::Raw, Expiry::Clear);
         cx.notify(Class::STRING, "set", &target);
     }
     cx.reply.count(result.len());

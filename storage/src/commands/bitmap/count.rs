@@ -1,6 +1,6 @@
 //! BITCOUNT: how many bits are set.
 
-use super::range::{self, Unit};
+use super::range::{self, OffsetUnit};
 use crate::context::Context;
 use simurgh_protocol::{Args, CommandError};
 
@@ -10,7 +10,7 @@ pub fn bitcount(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
         2 => None,
         4 | 5 => {
             let (start, end) = (range::offset(args.at(2))?, range::offset(args.at(3))?);
-            Some((start, end, Unit::parse(args, 4)?))
+            Some((start, end, OffsetUnit::parse(args, 4)?))
         }
         _ => return Err(CommandError::Syntax),
     };
@@ -23,7 +23,7 @@ pub fn bitcount(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
     Ok(())
 }
 
-fn count(bytes: &[u8], range: Option<(i64, i64, Unit)>) -> usize {
+fn count(bytes: &[u8], range: Option<(i64, i64, OffsetUnit)>) -> usize {
     let Some((start, end, unit)) = range else { return ones(bytes) };
     // Unlike elsewhere, two negative offsets in the wrong order mean nothing even if both lie before the string.
     if start < 0 && end < 0 && start > end {

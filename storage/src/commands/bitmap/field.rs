@@ -10,7 +10,7 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
 #[derive(Clone, Copy)]
-enum Action {
+enum BitfieldAction {
     Get,
     Set(i64),
     Increment(i64),
@@ -18,8 +18,8 @@ enum Action {
 
 /// One operation of a request.
 #[derive(Clone, Copy)]
-struct Operation {
-    action: Action,
+struct BitfieldOperation {
+    action: BitfieldAction,
     field: FieldType,
     offset: u64,
     overflow: Overflow,
@@ -40,7 +40,7 @@ fn overflow(args: &Args<'_>, index: usize) -> Result<Overflow, CommandError> {
     found.map(|(_, overflow)| *overflow).ok_or(CommandError::Text("ERR Invalid OVERFLOW type specified"))
 }
 
-fn parse(cx: &Context<'_>, args: &Args<'_>) -> Result<Vec<Operation>, CommandError> {
+fn parse(cx: &Context<'_>, args: &Args<'_>) -> Result<Vec<BitfieldOperation>, CommandError> {
     let mut operations = Vec::new();
     let (mut index, mut mode) = (2, Overflow::Wrap);
     while index < args.len() {
@@ -61,32 +61,32 @@ fn parse(cx: &Context<'_>, args: &Args<'_>) -> Result<Vec<Operation>, CommandErr
         let offset = offset(cx, args.at(index + 2), field)?;
         let action = if writes {
             let number = parse_i64(args.at(index + 3)).ok_or(CommandError::NotAnInteger)?;
-            if args.is(index, "SET") { Action::Set(number) } else { Action::Increment(number) }
+            if args.is(index, "SET") { BitfieldAction::Set(number) } else { BitfieldAction::Increment(number) }
         } else {
-            Action::Get
+            BitfieldAction::Get
         };
-        operations.push(Operation { action, field, offset, overflow: mode });
+        operations.push(BitfieldOperation { action, field, offset, overflow: mode });
         index += if writes { 4 } else { 3 };
     }
     Ok(operations)
 }
 
 /// Runs one operation; the number to answer, or `None` where it does not fit, and whether the string was changed.
-fn run(operation: &Operation, bytes: &mut [u8]) -> (Option<i64>, bool) {
-    let Operation { action, field, offset, overflow } = *operation;
+fn run(operation: &BitfieldOperation, bytes: &mut [u8]) -> (Option<i64>, bool) {
+    let BitfieldOperation { action, field, offset, overflow } = *operation;
     let old = field.read(bytes, offset);
     let fitting = match action {
-        Action::Get => return (Some(old), false),
-        Action::Set(value) => field.fit(value, 0, overflow),
-        Action::Increment(by) => field.fit(old, by, overflow),
+        BitfieldAction::Get => return (Some(old), false),
+        BitfieldAction::Set(value) => field.fit(value, 0, overflow),
+        BitfieldAction::Increment(by) => field.fit(old, by, overflow),
     };
     let Some(new) = fitting else { return (None, false) };
     field.write(bytes, offset, new);
-    (Some(if matches!(action, Action::Set(_)) { old } else { new }), field.read(bytes, offset) != old)
+    (Some(if matches!(action, BitfieldAction::Set(_)) { old } else { new }), field.read(bytes, offset) != old)
 }
 
 /// Answers operations that only read.
-fn read(cx: &mut Context<'_>, args: &Args<'_>, operations: &[Operation]) -> Result<(), CommandError> {
+fn read(cx: &mut Context<'_>, args: &Args<'_>, operations: &[BitfieldOperation]) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     let (entry, reply) = cx.lookup(&key);
     let mut answer = |bytes: &[u8]| {
@@ -104,7 +104,7 @@ fn read(cx: &mut Context<'_>, args: &Args<'_>, operations: &[Operation]) -> Resu
 /// each but OVERFLOW the number it read, replaced or made; null where it did not fit.
 pub fn bitfield(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let operations = parse(cx, args)?;
-    let writes = operations.iter().filter(|operation| !matches!(operation.action, Action::Get));
+    let writes = operations.iter().filter(|operation| !matches!(operation.action, BitfieldAction::Get));
     let Some(length) = writes.map(|operation| operation.field.end(operation.offset)).max() else {
         return read(cx, args, &operations);
     };
@@ -132,7 +132,7 @@ pub fn bitfield(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
 /// `BITFIELD_RO key [GET type offset ...]`.
 pub fn bitfield_ro(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let operations = parse(cx, args)?;
-    if operations.iter().any(|operation| !matches!(operation.action, Action::Get)) {
+    if operations.iter().any(|operation| !matches!(operation.action, BitfieldAction::Get)) {
         return Err(CommandError::Text("ERR BITFIELD_RO only supports the GET subcommand"));
     }
     read(cx, args, &operations)

@@ -26,7 +26,7 @@ pub enum Overflow {
 }
 
 /// Which way a number leaves the range.
-enum Beyond {
+enum OverflowDirection {
     Above,
     Below,
 }
@@ -71,30 +71,30 @@ impl FieldType {
         match (overflow, beyond) {
             (Overflow::Fail, _) => None,
             (Overflow::Wrap, _) => Some(self.wrap(value.wrapping_add(increment) as u64)),
-            (Overflow::Saturate, Beyond::Above) => Some(largest),
-            (Overflow::Saturate, Beyond::Below) => Some(least),
+            (Overflow::Saturate, OverflowDirection::Above) => Some(largest),
+            (Overflow::Saturate, OverflowDirection::Below) => Some(least),
         }
     }
 
     /// A negative value to set counts as a large one, as in Redis.
-    fn beyond_unsigned(self, value: i64, increment: i64) -> Option<Beyond> {
+    fn beyond_unsigned(self, value: i64, increment: i64) -> Option<OverflowDirection> {
         let (_, largest) = self.limits();
         let sum = i128::from(value as u64) + i128::from(increment);
         if value as u64 > largest as u64 || sum > i128::from(largest) {
-            Some(Beyond::Above)
+            Some(OverflowDirection::Above)
         } else {
-            (sum < 0).then_some(Beyond::Below)
+            (sum < 0).then_some(OverflowDirection::Below)
         }
     }
 
     /// The distances to the limits wrap around: a value to set that is far below counts as above, as in Redis.
-    fn beyond_signed(self, value: i64, increment: i64) -> Option<Beyond> {
+    fn beyond_signed(self, value: i64, increment: i64) -> Option<OverflowDirection> {
         let (least, largest) = self.limits();
         let (up, down) = (largest.wrapping_sub(value), least.wrapping_sub(value));
         if value > largest || (increment > up && (self.bits < 64 || (value >= 0 && increment > 0))) {
-            Some(Beyond::Above)
+            Some(OverflowDirection::Above)
         } else if value < least || (increment < down && (self.bits < 64 || (value < 0 && increment < 0))) {
-            Some(Beyond::Below)
+            Some(OverflowDirection::Below)
         } else {
             None
         }

@@ -1,19 +1,19 @@
 //! BITPOS: the first bit that is set, or clear.
 
-use super::range::{self, Unit};
+use super::range::{self, OffsetUnit};
 use crate::context::Context;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
 /// What is sought, and where.
-struct Request {
+struct BitposRequest {
     bit: bool,
     start: i64,
     end: Option<i64>,
-    unit: Unit,
+    unit: OffsetUnit,
 }
 
-impl Request {
+impl BitposRequest {
     fn parse(args: &Args<'_>) -> Result<Self, CommandError> {
         let bit = match parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)? {
             0 => false,
@@ -24,7 +24,7 @@ impl Request {
             return Err(CommandError::Syntax);
         }
         let start = args.get(3).map_or(Ok(0), range::offset)?;
-        let unit = Unit::parse(args, 5)?;
+        let unit = OffsetUnit::parse(args, 5)?;
         let end = args.get(4).map(range::offset).transpose()?;
         Ok(Self { bit, start, end, unit })
     }
@@ -39,7 +39,7 @@ impl Request {
 
 /// `BITPOS key bit [start [end [BYTE | BIT]]]`: the offset of the first such bit, or -1.
 pub fn bitpos(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let request = Request::parse(args)?;
+    let request = BitposRequest::parse(args)?;
     let key = cx.first_key(args);
     let (entry, reply) = cx.lookup(&key);
     let found = match entry {

@@ -7,14 +7,14 @@ use simurgh_protocol::{Args, CommandError};
 
 /// What the offsets of a request count.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Unit {
+pub enum OffsetUnit {
     /// Bytes, unless the request says otherwise.
     Byte,
     /// Single bits.
     Bit,
 }
 
-impl Unit {
+impl OffsetUnit {
     /// The argument at `index`, if there is one.
     pub fn parse(args: &Args<'_>, index: usize) -> Result<Self, CommandError> {
         match args.get(index) {
@@ -32,10 +32,10 @@ pub fn offset(word: &[u8]) -> Result<i64, CommandError> {
 }
 
 /// The first and the last bit of the range in a string of `length` bytes; `None` if it is empty.
-pub fn bits(length: usize, start: i64, end: i64, unit: Unit) -> Option<(usize, usize)> {
+pub fn bits(length: usize, start: i64, end: i64, unit: OffsetUnit) -> Option<(usize, usize)> {
     let total = match unit {
-        Unit::Byte => length as i64,
-        Unit::Bit => length as i64 * 8,
+        OffsetUnit::Byte => length as i64,
+        OffsetUnit::Bit => length as i64 * 8,
     };
     let from_start = |offset: i64| if offset < 0 { (total + offset).max(0) } else { offset };
     let (start, end) = (from_start(start), from_start(end).min(total - 1));
@@ -44,8 +44,8 @@ pub fn bits(length: usize, start: i64, end: i64, unit: Unit) -> Option<(usize, u
     }
     let (start, end) = (start as usize, end as usize);
     Some(match unit {
-        Unit::Byte => (start * 8, end * 8 + 7),
-        Unit::Bit => (start, end),
+        OffsetUnit::Byte => (start * 8, end * 8 + 7),
+        OffsetUnit::Bit => (start, end),
     })
 }
 

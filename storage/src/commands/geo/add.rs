@@ -1,14 +1,14 @@
 //! GEOADD: ZADD, with places for scores.
 
 use super::place;
-use crate::commands::sorted_set::{AddOptions, add_all};
+use crate::commands::sorted_set::{ZaddOptions, add_all};
 use crate::context::Context;
 use simurgh_protocol::{Args, CommandError};
 
 /// `GEOADD key [NX | XX] [CH] longitude latitude member [longitude latitude member ...]`: how many were added (with CH: or moved). Logged as
 /// the ZADD that it is.
 pub fn geoadd(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (mut options, mut first) = (AddOptions::default(), 2);
+    let (mut options, mut first) = (ZaddOptions::default(), 2);
     loop {
         match () {
             () if args.is(first, "NX") => options.absent = true,

@@ -3,7 +3,7 @@
 //! A search looks at the box that the place lies in, chosen about as wide as the area, and at its eight neighbours. The order in which
 //! these are looked at is the order of an answer that is not sorted, so it is Redis's: the middle, then N S E W, NE NW SE SW.
 
-use super::hash::{GeoHash, Place, STEPS_MAX, Span};
+use super::hash::{Coordinates, DegreeSpan, GeoHash, STEPS_MAX};
 use super::polygon::Polygon;
 
 /// Of the earth, in metres.
@@ -13,14 +13,14 @@ const MERCATOR_MAX: f64 = 20_037_726.37;
 
 /// What is searched, in metres around a place.
 #[derive(Clone, Debug, PartialEq)]
-pub(super) enum Shape {
+pub(super) enum SearchShape {
     Circle { radius: f64 },
     Box { width: f64, height: f64 },
     Polygon(Polygon),
 }
 
 /// The distance between two places, in metres, by the haversine formula.
-pub(super) fn distance(one: Place, other: Place) -> f64 {
+pub(super) fn distance(one: Coordinates, other: Coordinates) -> f64 {
     let half_longitude = ((other.longitude.to_radians_as_c() - one.longitude.to_radians_as_c()) / 2.0).sin();
     if half_longitude == 0.0 {
         return latitude_distance(one.latitude, other.latitude);
@@ -54,14 +54,14 @@ impl Degrees for f64 {
     }
 }
 
-impl Shape {
+impl SearchShape {
     /// The distance of a place from the middle, if it lies in the shape.
-    pub fn distance_within(&self, middle: Place, place: Place) -> Option<f64> {
+    pub fn distance_within(&self, middle: Coordinates, place: Coordinates) -> Option<f64> {
         match *self {
             Self::Circle { radius } => Some(distance(middle, place)).filter(|distance| *distance <= radius),
             Self::Box { width, height } => {
                 let is_beside = latitude_distance(place.latitude, middle.latitude) > height / 2.0
-                    || distance(place, Place { longitude: middle.longitude, ..place }) > width / 2.0;
+                    || distance(place, Coordinates { longitude: middle.longitude, ..place }) > width / 2.0;
                 (!is_beside).then(|| distance(middle, place))
             }
             Self::Polygon(ref polygon) => polygon.contains(place).then(|| distance(middle, place)),
@@ -75,7 +75,7 @@ impl Shape {
             Self::Circle { radius } => radius,
             Self::Box { width, height } => across(width, height),
             Self::Polygon(Polygon { bounds: (longitudes, latitudes), middle, .. }) => {
-                let at = |longitude| Place { longitude, latitude: middle.latitude };
+                let at = |longitude| Coordinates { longitude, latitude: middle.latitude };
                 let width = distance(at(longitudes.min), at(longitudes.max));
                 across(width, latitude_distance(latitudes.min, latitudes.max))
             }
@@ -83,7 +83,7 @@ impl Shape {
     }
 
     /// The longitudes and latitudes that it reaches to.
-    fn bounds(&self, middle: Place) -> (Span, Span) {
+    fn bounds(&self, middle: Coordinates) -> (DegreeSpan, DegreeSpan) {
         let (half_width, half_height) = match *self {
             Self::Circle { radius } => (radius, radius),
             Self::Box { width, height } => (width / 2.0, height / 2.0),
@@ -94,13 +94,13 @@ impl Shape {
         let widest = if middle.latitude < 0.0 { middle.latitude - north } else { middle.latitude + north };
         let east = (half_width / RADIUS_METRES / widest.to_radians_as_c().cos()).to_degrees_as_c();
         (
-            Span { min: middle.longitude - east, max: middle.longitude + east },
-            Span { min: middle.latitude - north, max: middle.latitude + north },
+            DegreeSpan { min: middle.longitude - east, max: middle.longitude + east },
+            DegreeSpan { min: middle.latitude - north, max: middle.latitude + north },
         )
     }
 
     /// The boxes that cover it, in the order in which they are looked at. None around a place that has no geohash.
-    pub fn boxes(&self, middle: Place) -> Vec<GeoHash> {
+    pub fn boxes(&self, middle: Coordinates) -> Vec<GeoHash> {
         let (longitudes, latitudes) = self.bounds(middle);
         let middle = if let Self::Polygon(polygon) = self { polygon.hashed_middle() } else { middle };
         let Some(mut hash) = middle.geohash(steps_for(self.reach(), middle.latitude)) else { return Vec::new() };
@@ -166,11 +166,11 @@ mod tests {
             longitude in -170.0..170.0_f64, latitude in -70.0..70.0_f64,
             radius in 1.0..500_000.0_f64, angle in 0.0..6.3_f64, share in 0.0..1.0_f64,
         ) {
-            let middle = Place { longitude, latitude };
+            let middle = Coordinates { longitude, latitude };
             let north = (radius * share * angle.sin() / RADIUS_METRES).to_degrees_as_c();
             let east = (radius * share * angle.cos() / RADIUS_METRES / latitude.to_radians_as_c().cos()).to_degrees_as_c();
-            let place = Place { longitude: longitude + east, latitude: latitude + north };
-            let shape = Shape::Circle { radius };
+            let place = Coordinates { longitude: longitude + east, latitude: latitude + north };
+            let shape = SearchShape::Circle { radius };
             prop_assume!(shape.distance_within(middle, place).is_some());
             let score = place.score();
             let covers = |hash: &GeoHash| (hash.range().0..hash.range().1).contains(&score);
@@ -180,8 +180,8 @@ mod tests {
 
     #[test]
     fn distances_are_those_of_redis() {
-        let palermo = Place::of_score(3_479_099_956_230_698.0);
-        let catania = Place::of_score(3_479_447_370_796_909.0);
+        let palermo = Coordinates::of_score(3_479_099_956_230_698.0);
+        let catania = Coordinates::of_score(3_479_447_370_796_909.0);
         assert_eq!(format!("{:.4}", distance(palermo, catania)), "166274.1516");
         assert_eq!(distance(palermo, palermo), 0.0);
     }

@@ -9,23 +9,23 @@
 
 /// A span of degrees.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Span {
+pub(super) struct DegreeSpan {
     pub min: f64,
     pub max: f64,
 }
 
-impl Span {
+impl DegreeSpan {
     fn middle(self) -> f64 {
         (self.min + self.max) / 2.0
     }
 }
 
 /// All longitudes.
-pub(super) const LONGITUDES: Span = Span { min: -180.0, max: 180.0 };
+pub(super) const LONGITUDES: DegreeSpan = DegreeSpan { min: -180.0, max: 180.0 };
 /// All latitudes that have a score.
-pub(super) const LATITUDES: Span = Span { min: -85.051_128_78, max: 85.051_128_78 };
+pub(super) const LATITUDES: DegreeSpan = DegreeSpan { min: -85.051_128_78, max: 85.051_128_78 };
 /// All latitudes, as other systems hash them.
-const LATITUDES_ON_EARTH: Span = Span { min: -90.0, max: 90.0 };
+const LATITUDES_ON_EARTH: DegreeSpan = DegreeSpan { min: -90.0, max: 90.0 };
 
 /// Steps of a score.
 pub(super) const STEPS_MAX: u8 = 26;
@@ -37,7 +37,7 @@ const LONGITUDE_BITS: u64 = !LATITUDE_BITS;
 
 /// Degrees east and north.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Place {
+pub(super) struct Coordinates {
     pub longitude: f64,
     pub latitude: f64,
 }
@@ -45,8 +45,8 @@ pub(super) struct Place {
 /// A box of a geohash.
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Area {
-    pub longitudes: Span,
-    pub latitudes: Span,
+    pub longitudes: DegreeSpan,
+    pub latitudes: DegreeSpan,
 }
 
 /// The name of a box: two bits for each step.
@@ -80,7 +80,7 @@ fn gather(bits: u64) -> u32 {
     ROUNDS.iter().fold(bits & LATITUDE_BITS, |bits, (shift, mask)| (bits | bits >> shift) & mask) as u32
 }
 
-impl Place {
+impl Coordinates {
     /// Whether it has a score.
     pub fn is_valid(self) -> bool {
         (LONGITUDES.min..=LONGITUDES.max).contains(&self.longitude)
@@ -88,8 +88,8 @@ impl Place {
     }
 
     /// The box of `steps` that it lies in, of a world that ends at these latitudes.
-    fn hash(self, steps: u8, latitudes: Span) -> GeoHash {
-        let offset = |value: f64, span: Span| {
+    fn hash(self, steps: u8, latitudes: DegreeSpan) -> GeoHash {
+        let offset = |value: f64, span: DegreeSpan| {
             let share = (value - span.min) / (span.max - span.min);
             (share * (1_u64 << steps) as f64) as u32
         };
@@ -146,10 +146,10 @@ impl GeoHash {
     /// The box.
     pub fn area(self) -> Area {
         let scale = (1_u64 << self.steps) as f64;
-        let span = |offset: u32, all: Span| {
+        let span = |offset: u32, all: DegreeSpan| {
             let width = all.max - all.min;
             let edge = |offset: f64| all.min + offset / scale * width;
-            Span { min: edge(f64::from(offset)), max: edge(f64::from(offset.wrapping_add(1))) }
+            DegreeSpan { min: edge(f64::from(offset)), max: edge(f64::from(offset.wrapping_add(1))) }
         };
         Area { latitudes: span(gather(self.bits), LATITUDES), longitudes: span(gather(self.bits >> 1), LONGITUDES) }
     }
@@ -176,20 +176,20 @@ impl GeoHash {
 mod tests {
     use super::*;
 
-    const PALERMO: Place = Place { longitude: 13.361389, latitude: 38.115556 };
+    const PALERMO: Coordinates = Coordinates { longitude: 13.361389, latitude: 38.115556 };
 
     /// Scores and texts that Redis 8.2.3 answered.
     #[test]
     fn places_become_scores_and_texts() {
         assert_eq!(PALERMO.score(), 3_479_099_956_230_698);
-        assert_eq!(Place { longitude: -180.0, latitude: LATITUDES.min }.score(), 0);
-        assert_eq!(Place { longitude: 180.0, latitude: LATITUDES.max }.score(), 13_510_798_882_111_488);
-        let place = Place::of_score(3_479_099_956_230_698.0);
-        assert_eq!(place, Place { longitude: 13.361389338970184, latitude: 38.1155563954963 });
+        assert_eq!(Coordinates { longitude: -180.0, latitude: LATITUDES.min }.score(), 0);
+        assert_eq!(Coordinates { longitude: 180.0, latitude: LATITUDES.max }.score(), 13_510_798_882_111_488);
+        let place = Coordinates::of_score(3_479_099_956_230_698.0);
+        assert_eq!(place, Coordinates { longitude: 13.361389338970184, latitude: 38.1155563954963 });
         assert_eq!(place.to_text(), *b"sqc8b49rny0");
-        assert_eq!(Place::of_score(-5.0), Place { longitude: 180.0, latitude: LATITUDES.max });
-        assert_eq!(Place::of_score(1e300), Place::of_score(0.0));
-        assert_eq!(Place::of_score(f64::INFINITY), Place::of_score(0.0));
+        assert_eq!(Coordinates::of_score(-5.0), Coordinates { longitude: 180.0, latitude: LATITUDES.max });
+        assert_eq!(Coordinates::of_score(1e300), Coordinates::of_score(0.0));
+        assert_eq!(Coordinates::of_score(f64::INFINITY), Coordinates::of_score(0.0));
     }
 
     #[test]

@@ -25,7 +25,7 @@ pub use add::geoadd;
 pub use read::{geodist, geohash, geopos};
 pub use search::{georadius, georadius_ro, georadiusbymember, georadiusbymember_ro, geosearch, geosearchstore};
 
-use hash::Place;
+use hash::Coordinates;
 use simurgh_protocol::number::parse_f64;
 use simurgh_protocol::{Args, CommandError, Reply};
 
@@ -46,11 +46,12 @@ fn number(args: &Args<'_>, index: usize, error: &'static str) -> Result<f64, Com
 }
 
 /// `longitude latitude`.
-fn place(args: &Args<'_>, index: usize) -> Result<Place, CommandError> {
+fn place(args: &Args<'_>, index: usize) -> Result<Coordinates, CommandError> {
     const NOT_A_FLOAT: &str = "ERR value is not a valid float";
-    let place = Place { longitude: number(args, index, NOT_A_FLOAT)?, latitude: number(args, index + 1, NOT_A_FLOAT)? };
+    let place =
+        Coordinates { longitude: number(args, index, NOT_A_FLOAT)?, latitude: number(args, index + 1, NOT_A_FLOAT)? };
     if !place.is_valid() {
-        let Place { longitude, latitude } = place;
+        let Coordinates { longitude, latitude } = place;
         return Err(CommandError::Owned(format!("ERR invalid longitude,latitude pair {longitude:.6},{latitude:.6}")));
     }
     Ok(place)
@@ -65,7 +66,7 @@ fn reply_distance(reply: &mut Reply, distance: f64) {
 }
 
 /// Writes longitude and latitude.
-fn reply_place(reply: &mut Reply, place: Place) {
+fn reply_place(reply: &mut Reply, place: Coordinates) {
     reply.array(2);
     reply.double(place.longitude);
     reply.double(place.latitude);

@@ -3,8 +3,8 @@
 //! The source is looked up first and members are found while options are read, as Redis does: so where several things are wrong, the
 //! same one is told.
 
-use super::area::Shape;
-use super::hash::Place;
+use super::area::SearchShape;
+use super::hash::Coordinates;
 use super::polygon::Polygon;
 use super::{metres, number, place};
 use crate::values::sorted_set::SortedSet;
@@ -13,7 +13,7 @@ use simurgh_protocol::{Args, CommandError};
 
 /// The grammar of a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Grammar {
+pub(super) enum GeoGrammar {
     /// `GEORADIUS key longitude latitude radius unit ...`
     Radius,
     /// `GEORADIUSBYMEMBER key member radius unit ...`
@@ -26,7 +26,7 @@ pub(super) enum Grammar {
 
 /// The order of an answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Order {
+pub(super) enum DistanceOrder {
     /// As the boxes come.
     None,
     /// The nearest first.
@@ -37,13 +37,13 @@ pub(super) enum Order {
 
 /// What a command asks for.
 #[derive(Debug)]
-pub(super) struct Query {
+pub(super) struct GeoQuery {
     /// Around which place; none if it was a member of a set that is not there.
-    pub middle: Option<Place>,
-    pub shape: Option<Shape>,
+    pub middle: Option<Coordinates>,
+    pub shape: Option<SearchShape>,
     /// Metres of the unit of distances.
     pub unit: f64,
-    pub order: Order,
+    pub order: DistanceOrder,
     /// How many are answered at most; all without.
     pub count: Option<usize>,
     /// Whether any will do.
@@ -58,16 +58,16 @@ pub(super) struct Query {
     is_from_member: bool,
 }
 
-fn place_of_member(set: &SortedSet, member: &[u8]) -> Result<Place, CommandError> {
+fn place_of_member(set: &SortedSet, member: &[u8]) -> Result<Coordinates, CommandError> {
     let error = CommandError::Text("ERR could not decode requested zset member");
-    set.score_of(member).map(Place::of_score).ok_or(error)
+    set.score_of(member).map(Coordinates::of_score).ok_or(error)
 }
 
-impl Query {
+impl GeoQuery {
     /// Reads a request. `may_store`: GEORADIUS and GEORADIUSBYMEMBER have forms that may not.
     pub fn parse(
         args: &Args<'_>,
-        grammar: Grammar,
+        grammar: GeoGrammar,
         may_store: bool,
         set: Option<&SortedSet>,
     ) -> Result<Self, CommandError> {
@@ -75,33 +75,33 @@ impl Query {
             middle: None,
             shape: None,
             unit: 1.0,
-            order: Order::None,
+            order: DistanceOrder::None,
             count: None,
             any: false,
             with_distance: false,
             with_hash: false,
             with_place: false,
-            destination: (grammar == Grammar::SearchStore).then_some(1),
+            destination: (grammar == GeoGrammar::SearchStore).then_some(1),
             stores_distance: false,
             is_from_member: false,
         };
         let mut index = match grammar {
-            Grammar::Radius => {
+            GeoGrammar::Radius => {
                 query.middle = Some(place(args, 2)?);
                 query.set_circle(args, 4)?;
                 6
             }
-            Grammar::RadiusByMember => {
+            GeoGrammar::RadiusByMember => {
                 if let Some(set) = set {
                     query.middle = Some(place_of_member(set, args.at(2))?);
                     query.set_circle(args, 3)?;
                 }
                 5
             }
-            Grammar::Search => 2,
-            Grammar::SearchStore => 3,
+            GeoGrammar::Search => 2,
+            GeoGrammar::SearchStore => 3,
         };
-        let is_search = matches!(grammar, Grammar::Search | Grammar::SearchStore);
+        let is_search = matches!(grammar, GeoGrammar::Search | GeoGrammar::SearchStore);
         while index < args.len() {
             let width = match query.read_option(args, index)? {
                 0 if is_search => query.read_search(args, index, grammar, set)?,
@@ -124,8 +124,8 @@ impl Query {
             () if args.is(index, "WITHHASH") => self.with_hash = true,
             () if args.is(index, "WITHCOORD") => self.with_place = true,
             () if args.is(index, "ANY") => self.any = true,
-            () if args.is(index, "ASC") => self.order = Order::Rising,
-            () if args.is(index, "DESC") => self.order = Order::Falling,
+            () if args.is(index, "ASC") => self.order = DistanceOrder::Rising,
+            () if args.is(index, "DESC") => self.order = DistanceOrder::Falling,
             () if args.is(index, "COUNT") && index + 1 < args.len() => {
                 let count = parse_i64(args.at(index + 1)).ok_or(CommandError::NotAnInteger)?;
                 let count = usize::try_from(count).ok().filter(|count| *count > 0);
@@ -152,14 +152,14 @@ impl Query {
         &mut self,
         args: &Args<'_>,
         index: usize,
-        grammar: Grammar,
+        grammar: GeoGrammar,
         set: Option<&SortedSet>,
     ) -> Result<usize, CommandError> {
         let left = args.len() - index;
         let (is_circle, is_box, is_polygon) = (
-            matches!(self.shape, Some(Shape::Circle { .. })),
-            matches!(self.shape, Some(Shape::Box { .. })),
-            matches!(self.shape, Some(Shape::Polygon(_))),
+            matches!(self.shape, Some(SearchShape::Circle { .. })),
+            matches!(self.shape, Some(SearchShape::Box { .. })),
+            matches!(self.shape, Some(SearchShape::Polygon(_))),
         );
         let is_from_place = self.middle.is_some() && !self.is_from_member && !is_polygon;
         match () {
@@ -188,7 +188,7 @@ impl Query {
                 }
                 self.set_polygon(args, index + 1)
             }
-            () if args.is(index, "STOREDIST") && grammar == Grammar::SearchStore => {
+            () if args.is(index, "STOREDIST") && grammar == GeoGrammar::SearchStore => {
                 self.stores_distance = true;
                 Ok(1)
             }
@@ -203,7 +203,7 @@ impl Query {
             return Err(CommandError::Text("ERR radius cannot be negative"));
         }
         self.unit = metres(args, index + 1)?;
-        self.shape = Some(Shape::Circle { radius: radius * self.unit });
+        self.shape = Some(SearchShape::Circle { radius: radius * self.unit });
         Ok(())
     }
 
@@ -215,7 +215,7 @@ impl Query {
             return Err(CommandError::Text("ERR height or width cannot be negative"));
         }
         self.unit = metres(args, index + 2)?;
-        self.shape = Some(Shape::Box { width: width * self.unit, height: height * self.unit });
+        self.shape = Some(SearchShape::Box { width: width * self.unit, height: height * self.unit });
         Ok(())
     }
 
@@ -229,12 +229,12 @@ impl Query {
         let vertices = (0..count).map(|at| place(args, index + 1 + 2 * at)).collect::<Result<Vec<_>, _>>()?;
         let polygon = Polygon::new(vertices);
         (self.middle, self.unit) = (Some(polygon.middle), 1.0);
-        self.shape = Some(Shape::Polygon(polygon));
+        self.shape = Some(SearchShape::Polygon(polygon));
         Ok(2 + 2 * count)
     }
 
-    fn check(&mut self, args: &Args<'_>, grammar: Grammar) -> Result<(), CommandError> {
-        let is_search = matches!(grammar, Grammar::Search | Grammar::SearchStore);
+    fn check(&mut self, args: &Args<'_>, grammar: GeoGrammar) -> Result<(), CommandError> {
+        let is_search = matches!(grammar, GeoGrammar::Search | GeoGrammar::SearchStore);
         if self.destination.is_some() && (self.with_distance || self.with_hash || self.with_place) {
             return Err(CommandError::Text(if is_search {
                 "ERR GEOSEARCHSTORE is not compatible with WITHDIST, WITHHASH and WITHCOORD options"
@@ -253,8 +253,8 @@ impl Query {
         if self.any && self.count.is_none() {
             return Err(CommandError::Text("ERR the ANY argument requires COUNT argument"));
         }
-        if self.count.is_some() && self.order == Order::None && !self.any {
-            self.order = Order::Rising;
+        if self.count.is_some() && self.order == DistanceOrder::None && !self.any {
+            self.order = DistanceOrder::Rising;
         }
         Ok(())
     }

@@ -1,6 +1,6 @@
 //! GEOPOS, GEODIST, GEOHASH: where members are.
 
-use super::hash::Place;
+use super::hash::Coordinates;
 use super::{area, metres, reply_distance, reply_place};
 use crate::context::Context;
 use crate::values::sorted_set::SortedSet;
@@ -13,7 +13,7 @@ pub fn geopos(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     reply.array(args.len() - 2);
     for member in args.from(2) {
         match set.as_ref().and_then(|set| set.score_of(member)) {
-            Some(score) => reply_place(reply, Place::of_score(score)),
+            Some(score) => reply_place(reply, Coordinates::of_score(score)),
             None => reply.null_array(),
         }
     }
@@ -27,7 +27,7 @@ pub fn geohash(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     reply.array(args.len() - 2);
     for member in args.from(2) {
         match set.as_ref().and_then(|set| set.score_of(member)) {
-            Some(score) => reply.bulk(&Place::of_score(score).to_text()),
+            Some(score) => reply.bulk(&Coordinates::of_score(score).to_text()),
             None => reply.null(),
         }
     }
@@ -42,7 +42,7 @@ pub fn geodist(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     let unit = if args.len() == 5 { metres(args, 4)? } else { 1.0 };
     let key = cx.first_key(args);
     let (set, reply) = cx.look::<SortedSet>(&key)?;
-    let place = |index| set.as_ref().and_then(|set| set.score_of(args.at(index))).map(Place::of_score);
+    let place = |index| set.as_ref().and_then(|set| set.score_of(args.at(index))).map(Coordinates::of_score);
     match place(2).zip(place(3)) {
         Some((one, other)) => reply_distance(reply, area::distance(one, other) / unit),
         None => reply.null(),

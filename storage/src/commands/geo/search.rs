@@ -1,8 +1,8 @@
 //! GEOSEARCH, GEOSEARCHSTORE and the commands that they have replaced: members in a circle, a box or a polygon.
 
-use super::area::Shape;
-use super::hash::Place;
-use super::query::{Grammar, Order, Query};
+use super::area::SearchShape;
+use super::hash::Coordinates;
+use super::query::{DistanceOrder, GeoGrammar, GeoQuery};
 use super::{reply_distance, reply_place};
 use crate::commands::sorted_set::limits_of;
 use crate::commands::sorted_set::{log_result, store};
@@ -12,16 +12,16 @@ use crate::values::sorted_set::SortedSet;
 use simurgh_protocol::{Args, CommandError, Reply};
 
 /// A member that was found.
-struct Found<'a> {
+struct GeoMatch<'a> {
     member: Item<'a>,
     score: f64,
-    place: Place,
+    place: Coordinates,
     /// From the middle, in metres.
     distance: f64,
 }
 
 /// The members that a query asks for.
-fn find<'a>(set: &'a SortedSet, query: &Query) -> Vec<Found<'a>> {
+fn find<'a>(set: &'a SortedSet, query: &GeoQuery) -> Vec<GeoMatch<'a>> {
     let (Some(middle), Some(shape)) = (query.middle, &query.shape) else { return Vec::new() };
     let enough = query.count.filter(|_| query.any).unwrap_or(usize::MAX);
     let mut found = Vec::new();
@@ -29,9 +29,9 @@ fn find<'a>(set: &'a SortedSet, query: &Query) -> Vec<Found<'a>> {
         let (from, to) = hash.range();
         let ranks = set.count_below(from as f64)..set.count_below(to as f64);
         for (member, score) in set.members(ranks) {
-            let place = Place::of_score(score);
+            let place = Coordinates::of_score(score);
             if let Some(distance) = shape.distance_within(middle, place) {
-                found.push(Found { member, score, place, distance });
+                found.push(GeoMatch { member, score, place, distance });
                 if found.len() >= enough {
                     break 'boxes;
                 }
@@ -39,15 +39,15 @@ fn find<'a>(set: &'a SortedSet, query: &Query) -> Vec<Found<'a>> {
         }
     }
     match query.order {
-        Order::None => {}
-        Order::Rising => found.sort_by(|one, other| one.distance.total_cmp(&other.distance)),
-        Order::Falling => found.sort_by(|one, other| other.distance.total_cmp(&one.distance)),
+        DistanceOrder::None => {}
+        DistanceOrder::Rising => found.sort_by(|one, other| one.distance.total_cmp(&other.distance)),
+        DistanceOrder::Falling => found.sort_by(|one, other| other.distance.total_cmp(&one.distance)),
     }
     found.truncate(query.count.unwrap_or(usize::MAX));
     found
 }
 
-fn reply_found(reply: &mut Reply, found: &[Found<'_>], query: &Query) {
+fn reply_found(reply: &mut Reply, found: &[GeoMatch<'_>], query: &GeoQuery) {
     let parts = [query.with_distance, query.with_hash, query.with_place].iter().filter(|part| **part).count();
     reply.array(found.len());
     for one in found {
@@ -67,11 +67,11 @@ fn reply_found(reply: &mut Reply, found: &[Found<'_>], query: &Query) {
     }
 }
 
-fn search(cx: &mut Context<'_>, args: &Args<'_>, grammar: Grammar, may_store: bool) -> Result<(), CommandError> {
-    let source = cx.key(args.at(if grammar == Grammar::SearchStore { 2 } else { 1 }));
+fn search(cx: &mut Context<'_>, args: &Args<'_>, grammar: GeoGrammar, may_store: bool) -> Result<(), CommandError> {
+    let source = cx.key(args.at(if grammar == GeoGrammar::SearchStore { 2 } else { 1 }));
     let limits = limits_of(cx);
     let (set, reply) = cx.look::<SortedSet>(&source)?;
-    let query = Query::parse(args, grammar, may_store, set.as_deref())?;
+    let query = GeoQuery::parse(args, grammar, may_store, set.as_deref())?;
     let found = set.as_deref().map_or_else(Vec::new, |set| find(set, &query));
     let Some(destination) = query.destination else {
         reply_found(reply, &found, &query);
@@ -82,9 +82,9 @@ fn search(cx: &mut Context<'_>, args: &Args<'_>, grammar: Grammar, may_store: bo
         let score = if query.stores_distance { one.distance / query.unit } else { one.score };
         one.member.with_text(|member| result.insert(member, score, &limits));
     }
-    let event = if grammar == Grammar::SearchStore { "geosearchstore" } else { "georadiusstore" };
+    let event = if grammar == GeoGrammar::SearchStore { "geosearchstore" } else { "georadiusstore" };
     let key = cx.key(args.at(destination));
-    let is_polygon = matches!(query.shape, Some(Shape::Polygon(_)));
+    let is_polygon = matches!(query.shape, Some(SearchShape::Polygon(_)));
     if is_polygon && (!result.is_empty() || cx.peek(&key).is_some()) {
         log_result(cx, key.bytes, &result);
     }
@@ -95,30 +95,30 @@ fn search(cx: &mut Context<'_>, args: &Args<'_>, grammar: Grammar, may_store: bo
 /// `GEOSEARCH key <<FROMMEMBER member | FROMLONLAT longitude latitude> <BYRADIUS radius unit | BYBOX width height unit> | BYPOLYGON
 /// vertices longitude latitude ...> [ASC | DESC] [COUNT count [ANY]] [WITHCOORD] [WITHDIST] [WITHHASH]`: the members in an area.
 pub fn geosearch(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    search(cx, args, Grammar::Search, false)
+    search(cx, args, GeoGrammar::Search, false)
 }
 
 /// `GEOSEARCHSTORE destination source ... [STOREDIST]`: stores what GEOSEARCH finds; how many there are.
 pub fn geosearchstore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    search(cx, args, Grammar::SearchStore, true)
+    search(cx, args, GeoGrammar::SearchStore, true)
 }
 
 /// `GEORADIUS key longitude latitude radius unit ... [STORE key | STOREDIST key]`: the members in a circle.
 pub fn georadius(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    search(cx, args, Grammar::Radius, true)
+    search(cx, args, GeoGrammar::Radius, true)
 }
 
 /// `GEORADIUS_RO key longitude latitude radius unit ...`: GEORADIUS that stores nothing.
 pub fn georadius_ro(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    search(cx, args, Grammar::Radius, false)
+    search(cx, args, GeoGrammar::Radius, false)
 }
 
 /// `GEORADIUSBYMEMBER key member radius unit ... [STORE key | STOREDIST key]`: the members in a circle around one of them.
 pub fn georadiusbymember(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    search(cx, args, Grammar::RadiusByMember, true)
+    search(cx, args, GeoGrammar::RadiusByMember, true)
 }
 
 /// `GEORADIUSBYMEMBER_RO key member radius unit ...`: GEORADIUSBYMEMBER that stores nothing.
 pub fn georadiusbymember_ro(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    search(cx, args, Grammar::RadiusByMember, false)
+    search(cx, args, GeoGrammar::RadiusByMember, false)
 }

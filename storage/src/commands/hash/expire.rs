@@ -4,7 +4,7 @@
 //! with those that are gone because the time has passed.
 
 use super::expired::forget_expired;
-use super::field_list::{FieldList, Form, record};
+use super::field_list::{FieldList, FieldTimeForm, record};
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
@@ -24,27 +24,27 @@ const DELETED: i64 = 2;
 
 /// `HEXPIRE key seconds [NX | XX | GT | LT] FIELDS numfields field ...`: what became of each field.
 pub fn hexpire(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    expire(cx, args, Form::Seconds, "hexpire")
+    expire(cx, args, FieldTimeForm::Seconds, "hexpire")
 }
 
 /// `HPEXPIRE key milliseconds [NX | XX | GT | LT] FIELDS numfields field ...`.
 pub fn hpexpire(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    expire(cx, args, Form::Milliseconds, "hpexpire")
+    expire(cx, args, FieldTimeForm::Milliseconds, "hpexpire")
 }
 
 /// `HEXPIREAT key unix-time-seconds [NX | XX | GT | LT] FIELDS numfields field ...`.
 pub fn hexpireat(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    expire(cx, args, Form::AtSeconds, "hexpireat")
+    expire(cx, args, FieldTimeForm::AtSeconds, "hexpireat")
 }
 
 /// `HPEXPIREAT key unix-time-milliseconds [NX | XX | GT | LT] FIELDS numfields field ...`.
 pub fn hpexpireat(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    expire(cx, args, Form::AtMilliseconds, "hpexpireat")
+    expire(cx, args, FieldTimeForm::AtMilliseconds, "hpexpireat")
 }
 
 /// When a new expiry is taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Condition {
+enum FieldExpiryCondition {
     Always,
     Absent,
     Present,
@@ -52,7 +52,7 @@ enum Condition {
     Sooner,
 }
 
-impl Condition {
+impl FieldExpiryCondition {
     fn read(args: &Args<'_>, index: usize) -> Option<Self> {
         let words = [("NX", Self::Absent), ("XX", Self::Present), ("GT", Self::Later), ("LT", Self::Sooner)];
         words.into_iter().find(|(word, _)| args.is(index, word)).map(|(_, condition)| condition)
@@ -70,21 +70,26 @@ impl Condition {
     }
 }
 
-fn expire(cx: &mut Context<'_>, args: &Args<'_>, form: Form, command: &'static str) -> Result<(), CommandError> {
+fn expire(
+    cx: &mut Context<'_>,
+    args: &Args<'_>,
+    form: FieldTimeForm,
+    command: &'static str,
+) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     let is_there = cx.edit::<Hash>(&key)?.is_some();
     let at = form.instant(args.at(2), cx.now_ms, command)?;
-    let condition = Condition::read(args, 3);
+    let condition = FieldExpiryCondition::read(args, 3);
     let index = if condition.is_some() { 4 } else { 3 };
     let fields = FieldList::read(args, index, "ERR Parameter `numFields` should be greater than 0")?;
-    let condition = condition.unwrap_or(Condition::Always);
+    let condition = condition.unwrap_or(FieldExpiryCondition::Always);
     if !is_there {
         reply_each(cx, std::iter::repeat_n(NO_FIELD, fields.len()));
         return Ok(());
     }
     forget_expired(cx, &key, fields.iter());
     let (mut touched, mut answers) = (Vec::new(), Vec::with_capacity(fields.len()));
-    let mut change = Change::to(cx, Some(at));
+    let mut change = FieldExpiryChange::to(cx, Some(at));
     if let Some(mut hash) = cx.edit::<Hash>(&key)? {
         hash.make_expiring();
         for field in fields.iter() {
@@ -113,7 +118,7 @@ fn reply_each(cx: &mut Context<'_>, answers: impl ExactSizeIterator<Item = i64>)
 
 /// What a command does to the expiry of fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Change {
+pub(super) enum FieldExpiryChange {
     /// It removes it.
     Persist,
     /// It sets it.
@@ -122,7 +127,7 @@ pub(super) enum Change {
     Delete,
 }
 
-impl Change {
+impl FieldExpiryChange {
     /// The change to this expiry, by the time at which the command runs.
     pub fn to(cx: &Context<'_>, expires_at: Option<i64>) -> Self {
         match expires_at {
@@ -194,6 +199,6 @@ pub fn hpersist(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
     }
     drop(hash);
     reply_each(cx, answers.into_iter());
-    Change::Persist.tell(cx, &key, &touched);
+    FieldExpiryChange::Persist.tell(cx, &key, &touched);
     Ok(())
 }

@@ -3,7 +3,7 @@
 use crate::context::Context;
 use crate::keyspace::edit::Edit;
 use crate::keyspace::effects::Effects;
-use crate::keyspace::notify::{Class, Event};
+use crate::keyspace::notify::{Class, KeyspaceEvent};
 use crate::keyspace::shard::Shard;
 use crate::primitives::key_hash::{Key, KeyHasher};
 use crate::values::hash::Hash;
@@ -30,7 +30,7 @@ pub(super) fn forget_before_set<'f>(
     let is_over = |hash: &Hash, field: &[u8]| hash.find(field).is_some_and(|row| !row.is_live(now_ms));
     let gone: Vec<&[u8]> = fields.filter(|field| is_over(&hash, field) && hash.remove(field)).collect();
     drop(hash);
-    tell_fields_gone(cx, key, &gone);
+    report_expired_fields(cx, key, &gone);
     !gone.is_empty()
 }
 
@@ -50,7 +50,7 @@ pub(super) fn forget_some_expired(cx: &mut Context<'_>, key: &Key<'_>) {
     let Some(mut hash) = with_due(cx, key) else { return };
     let gone: Vec<Vec<u8>> = std::iter::from_fn(|| hash.take_due(now_ms)).take(FORGOTTEN_MAX).collect();
     drop(hash);
-    tell_fields_gone(cx, key, &gone.iter().map(Vec::as_slice).collect::<Vec<_>>());
+    report_expired_fields(cx, key, &gone.iter().map(Vec::as_slice).collect::<Vec<_>>());
     if !gone.is_empty() {
         cx.notify_if_gone(key);
     }
@@ -66,14 +66,14 @@ fn with_due<'c>(cx: &'c mut Context<'_>, key: &Key<'_>) -> Option<Edit<'c, Hash>
     cx.database_of(key).occupied(key).and_then(Edit::new)
 }
 
-fn tell_fields_gone(cx: &mut Context<'_>, key: &Key<'_>, gone: &[&[u8]]) {
+fn report_expired_fields(cx: &mut Context<'_>, key: &Key<'_>, gone: &[&[u8]]) {
     if gone.is_empty() {
         return;
     }
     let database = cx.database;
     cx.shard_of(key).stats.expired_fields += gone.len() as u64;
     cx.effects.record(database, &[&[b"HDEL", key.bytes][..], gone].concat());
-    cx.tell_watchers(key);
+    cx.invalidate_watches(key);
     cx.notify(Class::HASH, "hexpired", key);
 }
 
@@ -120,7 +120,7 @@ fn tell(shard: &mut Shard, database: usize, key: &Key<'_>, gone: &[Vec<u8>], eve
     let told = [(Class::HASH, "hexpired", true), (Class::GENERIC, "del", is_gone)];
     for (class, name, happened) in told {
         if happened && events.meets(class) {
-            effects.events.push(Event { class, name, database, key: key.bytes.into() });
+            effects.events.push(KeyspaceEvent { class, name, database, key: key.bytes.into() });
         }
     }
 }

@@ -47,7 +47,7 @@ impl<'a> FieldList<'a> {
 
 /// In which unit a time was given, and from where it counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum FieldTimeForm {
     /// Seconds from now.
     Seconds,
     /// Milliseconds from now.
@@ -58,7 +58,7 @@ pub(super) enum Form {
     AtMilliseconds,
 }
 
-impl Form {
+impl FieldTimeForm {
     /// The form that the option at `index` names.
     pub fn read(args: &Args<'_>, index: usize) -> Option<Self> {
         let words = [

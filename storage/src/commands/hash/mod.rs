@@ -27,7 +27,7 @@ pub use ttl::{hexpiretime, hpexpiretime, hpttl, httl};
 pub use write::{hdel, hmset, hset, hsetnx};
 
 use crate::context::Context;
-use crate::values::hash::Limits;
+use crate::values::hash::HashLimits;
 
 /// The time by which fields are live.
 fn field_clock(cx: &Context<'_>) -> i64 {
@@ -35,6 +35,6 @@ fn field_clock(cx: &Context<'_>) -> i64 {
 }
 
 /// The packing limits of the configuration in force.
-pub(crate) fn limits_of<'a>(cx: &Context<'a>) -> Limits<'a> {
-    Limits::new(&cx.settings.packing, &cx.layout.hasher)
+pub(crate) fn limits_of<'a>(cx: &Context<'a>) -> HashLimits<'a> {
+    HashLimits::new(&cx.settings.packing, &cx.layout.hasher)
 }

@@ -5,7 +5,7 @@ use super::field_clock;
 use crate::commands::pick::{Choice, REPEATED_MAX, parse_count_with};
 use crate::context::Context;
 use crate::primitives::random::Random;
-use crate::values::hash::{Hash, Row};
+use crate::values::hash::{Hash, HashRow};
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError, Reply};
 use std::collections::BTreeSet;
@@ -37,7 +37,7 @@ pub fn hrandfield(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandEr
         reply.array(0);
         return Ok(());
     };
-    let mut writer = Writer { reply, has_values };
+    let mut writer = FieldWriter { reply, has_values };
     let wanted = usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX);
     if count < 0 {
         if wanted > REPEATED_MAX && !writer.reply.has_end() {
@@ -61,12 +61,12 @@ pub fn hrandfield(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandEr
 }
 
 /// Writes fields and, where they are wanted, values: in RESP3 as pairs.
-struct Writer<'a> {
+struct FieldWriter<'a> {
     reply: &'a mut Reply,
     has_values: bool,
 }
 
-impl Writer<'_> {
+impl FieldWriter<'_> {
     fn is_paired(&self) -> bool {
         self.has_values && self.reply.protocol() == Protocol::Resp3
     }
@@ -76,7 +76,7 @@ impl Writer<'_> {
         self.reply.array(if is_flat { rows * 2 } else { rows });
     }
 
-    fn row(&mut self, row: Row<'_>) {
+    fn row(&mut self, row: HashRow<'_>) {
         if self.is_paired() {
             self.reply.array(2);
         }
@@ -88,7 +88,7 @@ impl Writer<'_> {
 }
 
 /// A live field, each as likely as any other.
-fn pick<'a>(hash: &'a Hash, now_ms: i64, random: &mut Random) -> Option<Row<'a>> {
+fn pick<'a>(hash: &'a Hash, now_ms: i64, random: &mut Random) -> Option<HashRow<'a>> {
     let tries = if hash.is_due(now_ms) { TRIES } else { 1 };
     let picked = (0..tries).find_map(|_| hash.random(random).filter(|row| row.is_live(now_ms)));
     picked.or_else(|| {
@@ -105,7 +105,7 @@ fn pick_different(
     random: &mut Random,
     wanted: usize,
     live: usize,
-    mut with: impl FnMut(Row<'_>),
+    mut with: impl FnMut(HashRow<'_>),
 ) {
     let is_packed = hash.as_packed().is_some();
     if is_packed || wanted.saturating_mul(DENSE) > live || hash.is_due(now_ms) {

@@ -3,11 +3,11 @@
 use super::expired::forget_read;
 use super::field_clock;
 use crate::context::Context;
-use crate::values::hash::{Hash, Row};
+use crate::values::hash::{Hash, HashRow};
 use simurgh_protocol::{Args, CommandError, Reply};
 
 /// Answers a field's value, or null without the field.
-pub(super) fn reply_value(reply: &mut Reply, row: Option<Row<'_>>) {
+pub(super) fn reply_value(reply: &mut Reply, row: Option<HashRow<'_>>) {
     match row {
         Some(row) => row.value.write_to(reply),
         None => reply.null(),
@@ -61,7 +61,7 @@ pub fn hvals(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     list(cx, args, |row, reply| row.value.write_to(reply))
 }
 
-fn list(cx: &mut Context<'_>, args: &Args<'_>, write: impl Fn(Row<'_>, &mut Reply)) -> Result<(), CommandError> {
+fn list(cx: &mut Context<'_>, args: &Args<'_>, write: impl Fn(HashRow<'_>, &mut Reply)) -> Result<(), CommandError> {
     let (key, now_ms) = (cx.first_key(args), field_clock(cx));
     let (hash, reply) = cx.look::<Hash>(&key)?;
     let Some(hash) = hash else {

@@ -3,7 +3,7 @@
 //! A packed hash comes at once, as in Redis; a table in steps with the guarantee of `dict.rs`.
 
 use super::field_clock;
-use crate::commands::scan::found::Found;
+use crate::commands::scan::found::ScanResults;
 use crate::commands::scan::options::ScanOptions;
 use crate::commands::scan::parse_cursor;
 use crate::context::Context;
@@ -15,7 +15,7 @@ pub fn hscan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     let mut cursor = parse_cursor(args.at(2)).ok_or(CommandError::InvalidCursor)?;
     let (key, now_ms) = (cx.first_key(args), field_clock(cx));
     let (hash, reply) = cx.look::<Hash>(&key)?;
-    let mut found = Found::new(reply.protocol());
+    let mut found = ScanResults::new(reply.protocol());
     let Some(hash) = hash else {
         found.answer(0, reply);
         return Ok(());

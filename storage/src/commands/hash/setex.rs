@@ -1,8 +1,8 @@
 //! HSETEX: fields that are set together with their expiry.
 
-use super::expire::Change;
+use super::expire::FieldExpiryChange;
 use super::expired::forget_before_set;
-use super::field_list::{Form, record};
+use super::field_list::{FieldTimeForm, record};
 use super::limits_of;
 use crate::context::Context;
 use crate::keyspace::notify::Class;
@@ -14,7 +14,7 @@ use simurgh_protocol::{Args, CommandError};
 
 /// Whether fields are set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Condition {
+enum HsetexCondition {
     /// `FNX`: if none of them is there.
     NoneThere,
     /// `FXX`: if all of them are there.
@@ -22,17 +22,17 @@ enum Condition {
 }
 
 /// What a call asks for, and where its fields begin.
-struct Options {
-    condition: Option<Condition>,
+struct HsetexOptions {
+    condition: Option<HsetexCondition>,
     expiry: Option<Expiry>,
     first: usize,
 }
 
-impl Options {
+impl HsetexOptions {
     fn read(args: &Args<'_>, now_ms: i64) -> Result<Self, CommandError> {
         let (mut options, mut index) = (Self { condition: None, expiry: None, first: 0 }, 2);
         while index < args.len() {
-            let condition = [("FNX", Condition::NoneThere), ("FXX", Condition::AllThere)];
+            let condition = [("FNX", HsetexCondition::NoneThere), ("FXX", HsetexCondition::AllThere)];
             if args.is(index, "FIELDS") {
                 options.first = first_field(args, index)?;
                 return Ok(options);
@@ -50,7 +50,7 @@ impl Options {
 
     /// Reads the option at `index`, which is about the expiry or none at all: how many arguments it takes.
     fn read_expiry(&mut self, args: &Args<'_>, index: usize, now_ms: i64) -> Result<usize, CommandError> {
-        let form = Form::read(args, index);
+        let form = FieldTimeForm::read(args, index);
         if form.is_none() && !args.is(index, "KEEPTTL") {
             return Err(CommandError::repeats("ERR unknown argument: ", args.at(index), ""));
         }
@@ -86,7 +86,7 @@ fn first_field(args: &Args<'_>, index: usize) -> Result<usize, CommandError> {
 /// `HSETEX key [FNX | FXX] [EX seconds | PX milliseconds | EXAT seconds | PXAT milliseconds | KEEPTTL] FIELDS numfields field value ...`: 1 if
 /// the fields were set, 0 if the condition does not hold.
 pub fn hsetex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let options = Options::read(args, cx.now_ms)?;
+    let options = HsetexOptions::read(args, cx.now_ms)?;
     let (key, first) = (cx.first_key(args), options.first);
     cx.edit::<Hash>(&key)?;
     let has_forgotten = forget_before_set(cx, &key, args.from(first).step_by(2));
@@ -100,14 +100,14 @@ pub fn hsetex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     Ok(())
 }
 
-fn holds(cx: &mut Context<'_>, key: &Key<'_>, args: &Args<'_>, options: &Options) -> Result<bool, CommandError> {
+fn holds(cx: &mut Context<'_>, key: &Key<'_>, args: &Args<'_>, options: &HsetexOptions) -> Result<bool, CommandError> {
     let Some(condition) = options.condition else { return Ok(true) };
     let hash = cx.edit::<Hash>(key)?;
     let mut is_there =
         args.from(options.first).step_by(2).map(|field| hash.as_deref().is_some_and(|hash| hash.find(field).is_some()));
     Ok(match condition {
-        Condition::NoneThere => !is_there.any(|is_there| is_there),
-        Condition::AllThere => is_there.all(|is_there| is_there),
+        HsetexCondition::NoneThere => !is_there.any(|is_there| is_there),
+        HsetexCondition::AllThere => is_there.all(|is_there| is_there),
     })
 }
 
@@ -127,7 +127,7 @@ fn set(cx: &mut Context<'_>, key: &Key<'_>, args: &Args<'_>, first: usize, expir
     drop(hash);
     cx.notify(Class::HASH, "hset", key);
     if is_over {
-        Change::Delete.tell(cx, key, &fields);
+        FieldExpiryChange::Delete.tell(cx, key, &fields);
         return Ok(());
     }
     cx.changed(key);

@@ -1,9 +1,9 @@
 //! HGETEX and HGETDEL: commands that answer values and change what they read.
 
-use super::expire::Change;
+use super::expire::FieldExpiryChange;
 use super::expired::forget_expired;
 use super::field_clock;
-use super::field_list::{FieldList, Form};
+use super::field_list::{FieldList, FieldTimeForm};
 use super::read::reply_value;
 use crate::context::Context;
 use crate::primitives::key_hash::Key;
@@ -15,7 +15,7 @@ pub fn hgetdel(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     let key = cx.first_key(args);
     cx.edit::<Hash>(&key)?;
     let fields = FieldList::at(args, 2)?;
-    answer_and_change(cx, &key, &fields, Some(Change::Delete))
+    answer_and_change(cx, &key, &fields, Some(FieldExpiryChange::Delete))
 }
 
 /// `HGETEX key [EX seconds | PX milliseconds | EXAT seconds | PXAT milliseconds | PERSIST] FIELDS numfields field ...`: the values, null
@@ -23,11 +23,11 @@ pub fn hgetdel(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
 pub fn hgetex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     cx.edit::<Hash>(&key)?;
-    let (change, index) = if let Some(form) = Form::read(args, 2) {
+    let (change, index) = if let Some(form) = FieldTimeForm::read(args, 2) {
         let at = form.instant(args.at(3), cx.now_ms, "hgetex")?;
-        (Some(Change::to(cx, Some(at))), 4)
+        (Some(FieldExpiryChange::to(cx, Some(at))), 4)
     } else if args.is(2, "PERSIST") {
-        (Some(Change::Persist), 3)
+        (Some(FieldExpiryChange::Persist), 3)
     } else {
         (None, 2)
     };
@@ -46,7 +46,7 @@ fn answer_and_change(
     cx: &mut Context<'_>,
     key: &Key<'_>,
     fields: &FieldList<'_>,
-    change: Option<Change>,
+    change: Option<FieldExpiryChange>,
 ) -> Result<(), CommandError> {
     forget_expired(cx, key, fields.iter());
     let Some(mut change) = change else { return answer(cx, key, fields) };
@@ -58,7 +58,7 @@ fn answer_and_change(
     for field in fields.iter() {
         let row = hash.as_deref().and_then(|hash| hash.find(field));
         reply_value(&mut reply, row);
-        let is_changed = row.is_some_and(|row| change != Change::Persist || row.expires_at.is_some());
+        let is_changed = row.is_some_and(|row| change != FieldExpiryChange::Persist || row.expires_at.is_some());
         if let (true, Some(hash)) = (is_changed, &mut hash) {
             change.make(hash, field);
             touched.push(field);

@@ -7,9 +7,9 @@ use crate::keyspace::effects::Effects;
 use crate::keyspace::notify::Class;
 
 /// Handler, request, reply, records.
-type Case = (Handler, &'static str, &'static str, &'static [&'static str]);
+type HashCase = (Handler, &'static str, &'static str, &'static [&'static str]);
 
-fn check(fixture: &mut Fixture, cases: &[Case]) {
+fn check(fixture: &mut Fixture, cases: &[HashCase]) {
     for (handler, line, reply, log) in cases {
         let words: Vec<&str> = line.split(' ').collect();
         let expected = (format!("{reply} "), log.iter().map(ToString::to_string).collect());

@@ -1,13 +1,13 @@
 //! PFADD, PFCOUNT, PFMERGE.
 
-use super::sketch::{Draft, Encoding, Sketch, add_dense, count, set_cache};
+use super::sketch::{OwnedSketch, Sketch, SketchEncoding, add_dense, count, set_cache};
 use super::{REGISTERS, place};
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
 use crate::values::entry;
 use crate::values::entry::Expiry;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::{Args, CommandError};
 
 const CHANGED: &str = "pfadd";
@@ -19,7 +19,7 @@ pub(super) fn longest(cx: &Context<'_>) -> usize {
 
 /// Stores a sketch in place of the one that was there, and tells of it.
 fn store(cx: &mut Context<'_>, key: &Key<'_>, bytes: &[u8]) {
-    cx.store_as(key, Value::Bytes(bytes), entry::Encoding::Raw, Expiry::Keep);
+    cx.store_as(key, StringValue::Bytes(bytes), entry::Encoding::Raw, Expiry::Keep);
     cx.notify(Class::STRING, CHANGED, key);
 }
 
@@ -30,7 +30,7 @@ pub fn pfadd(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     let (mut draft, exists) = match cx.write(&key) {
         Some(mut entry) => {
             let sketch = Sketch::of(entry.view().string()?)?;
-            if sketch.encoding() == Encoding::Dense {
+            if sketch.encoding() == SketchEncoding::Dense {
                 let raised = entry.edit_value(0, |bytes| add_dense(bytes, args.from(2)));
                 if raised {
                     cx.changed(&key);
@@ -39,9 +39,9 @@ pub fn pfadd(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
                 cx.reply.integer(i64::from(raised));
                 return Ok(());
             }
-            (Draft::copy(sketch, longest), true)
+            (OwnedSketch::copy(sketch, longest), true)
         }
-        None => (Draft::empty(longest), false),
+        None => (OwnedSketch::empty(longest), false),
     };
     let mut raised = false;
     for element in args.from(2) {
@@ -90,7 +90,11 @@ fn reply_count(cx: &mut Context<'_>, count: u64) {
 }
 
 /// Raises registers to those of a key, if it is there; how its registers are stored.
-fn join(cx: &mut Context<'_>, key: &Key<'_>, all: &mut [u8; REGISTERS]) -> Result<Option<Encoding>, CommandError> {
+fn join(
+    cx: &mut Context<'_>,
+    key: &Key<'_>,
+    all: &mut [u8; REGISTERS],
+) -> Result<Option<SketchEncoding>, CommandError> {
     let Some(entry) = cx.read(key) else { return Ok(None) };
     let sketch = Sketch::of(entry.string()?)?;
     let registers = sketch.registers()?;
@@ -104,11 +108,11 @@ pub fn pfmerge(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     let mut all = Box::new([0; REGISTERS]);
     let mut dense = false;
     for bytes in args.from(1) {
-        dense |= join(cx, &cx.key(bytes), &mut all)? == Some(Encoding::Dense);
+        dense |= join(cx, &cx.key(bytes), &mut all)? == Some(SketchEncoding::Dense);
     }
     let mut draft = match cx.peek(&target) {
-        Some(entry) => Draft::copy(Sketch::of(entry.string()?)?, longest),
-        None => Draft::empty(longest),
+        Some(entry) => OwnedSketch::copy(Sketch::of(entry.string()?)?, longest),
+        None => OwnedSketch::empty(longest),
     };
     if dense {
         draft.make_dense()?;

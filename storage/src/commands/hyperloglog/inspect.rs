@@ -1,11 +1,11 @@
 //! PFDEBUG and PFSELFTEST: a look inside, for tests.
 
 use super::commands::longest;
-use super::sketch::{Draft, Encoding, Sketch};
+use super::sketch::{OwnedSketch, Sketch, SketchEncoding};
 use super::{REGISTERS, dense, place, sparse};
 use crate::context::Context;
 use crate::values::entry;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::{Args, CommandError};
 use std::fmt::Write;
 
@@ -22,7 +22,7 @@ pub fn pfdebug(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     if args.len() != 3 {
         return Err(CommandError::WrongArity("pfdebug"));
     }
-    let sparse = sketch.encoding() == Encoding::Sparse;
+    let sparse = sketch.encoding() == SketchEncoding::Sparse;
     if args.is(1, "DECODE") {
         if !sparse {
             return Err(CommandError::Text("ERR HLL encoding is not sparse"));
@@ -38,9 +38,9 @@ pub fn pfdebug(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     // The others need a dense sketch, and make it so.
     let registers = sketch.registers()?;
     if sparse {
-        let mut draft = Draft::copy(sketch, longest);
+        let mut draft = OwnedSketch::copy(sketch, longest);
         draft.make_dense()?;
-        cx.recast(&key, Value::Bytes(&draft.finish(false)), entry::Encoding::Raw);
+        cx.recast(&key, StringValue::Bytes(&draft.finish(false)), entry::Encoding::Raw);
     }
     if args.is(1, "TODENSE") {
         cx.reply.integer(i64::from(sparse));
@@ -96,7 +96,7 @@ fn check_registers(cx: &mut Context<'_>) -> Result<(), CommandError> {
 fn check_estimates() -> Result<(), CommandError> {
     const ERROR_MAX: f64 = 7.0 * 0.008_125;
     // Sparse at first, dense soon.
-    let mut draft = Draft::empty(500);
+    let mut draft = OwnedSketch::empty(500);
     for number in 1..=20_000_u64 {
         let (index, value) = place(&number.to_le_bytes());
         draft.raise(index, value)?;

@@ -8,9 +8,9 @@
 //! | 8..16 | the estimate when it was last computed; its highest bit says that registers have changed since |
 
 use super::estimate::{VALUES, estimate};
-use super::sparse::Raised;
+use super::sparse::RaiseOutcome;
 use super::{NOT_A_SKETCH, Registers, dense, place, sparse};
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::CommandError;
 
 /// The length of the header.
@@ -21,7 +21,7 @@ const STALE: u8 = 0x80;
 
 /// How registers are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Encoding {
+pub enum SketchEncoding {
     /// Six bits each.
     Dense,
     /// As runs.
@@ -44,16 +44,16 @@ impl<'a> Sketch<'a> {
     }
 
     /// The value of a key.
-    pub fn of(value: Value<'a>) -> Result<Self, CommandError> {
+    pub fn of(value: StringValue<'a>) -> Result<Self, CommandError> {
         match value {
-            Value::Bytes(bytes) => Self::parse(bytes),
-            Value::Int(_) => Err(NOT_A_SKETCH),
+            StringValue::Bytes(bytes) => Self::parse(bytes),
+            StringValue::Int(_) => Err(NOT_A_SKETCH),
         }
     }
 
     /// How its registers are stored.
-    pub fn encoding(&self) -> Encoding {
-        if self.0[ENCODING] == 0 { Encoding::Dense } else { Encoding::Sparse }
+    pub fn encoding(&self) -> SketchEncoding {
+        if self.0[ENCODING] == 0 { SketchEncoding::Dense } else { SketchEncoding::Sparse }
     }
 
     /// What comes behind the header.
@@ -83,10 +83,10 @@ impl<'a> Sketch<'a> {
     }
 }
 
-fn registers(encoding: Encoding, body: &[u8]) -> Result<Box<Registers>, CommandError> {
+fn registers(encoding: SketchEncoding, body: &[u8]) -> Result<Box<Registers>, CommandError> {
     match encoding {
-        Encoding::Dense => Ok(dense::registers(body)),
-        Encoding::Sparse => sparse::registers(body),
+        SketchEncoding::Dense => Ok(dense::registers(body)),
+        SketchEncoding::Sparse => sparse::registers(body),
     }
 }
 
@@ -124,15 +124,15 @@ pub fn add_dense<'e>(bytes: &mut [u8], elements: impl Iterator<Item = &'e [u8]>)
 
 /// A sketch of one's own, to be changed and stored.
 #[derive(Debug)]
-pub struct Draft {
+pub struct OwnedSketch {
     header: [u8; HEADER],
-    encoding: Encoding,
+    encoding: SketchEncoding,
     body: Vec<u8>,
     /// `hll-sparse-max-bytes`, less the header.
     longest: usize,
 }
 
-impl Draft {
+impl OwnedSketch {
     /// A copy; it turns dense when it is longer than `longest` in all.
     pub fn copy(sketch: Sketch<'_>, longest: usize) -> Self {
         let (header, body) = sketch.bytes().split_at(HEADER);
@@ -151,11 +151,11 @@ impl Draft {
 
     /// Raises a register to `value`; whether it was lower. A sparse sketch that has no room for it turns dense.
     pub fn raise(&mut self, index: usize, value: u8) -> Result<bool, CommandError> {
-        if self.encoding == Encoding::Sparse {
+        if self.encoding == SketchEncoding::Sparse {
             match sparse::raise(&mut self.body, index, value, self.longest)? {
-                Raised::No => return Ok(false),
-                Raised::Yes => return Ok(true),
-                Raised::TooLarge => self.make_dense()?,
+                RaiseOutcome::No => return Ok(false),
+                RaiseOutcome::Yes => return Ok(true),
+                RaiseOutcome::TooLarge => self.make_dense()?,
             }
         }
         Ok(dense::raise(&mut self.body, index, value))
@@ -163,9 +163,9 @@ impl Draft {
 
     /// Stores the registers densely.
     pub fn make_dense(&mut self) -> Result<(), CommandError> {
-        if self.encoding == Encoding::Sparse {
+        if self.encoding == SketchEncoding::Sparse {
             self.body = dense::bytes(&*sparse::registers(&self.body)?);
-            self.encoding = Encoding::Dense;
+            self.encoding = SketchEncoding::Dense;
             self.header[ENCODING] = 0;
         }
         Ok(())

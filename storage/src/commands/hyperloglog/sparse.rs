@@ -20,7 +20,7 @@ const MERGE_LOOKS: usize = 5;
 
 /// Registers of the same value.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Run {
+pub struct RegisterRun {
     /// The value of each.
     pub value: u8,
     /// How many there are.
@@ -31,21 +31,21 @@ pub struct Run {
 
 /// The run at the beginning of `bytes`, if there is one. A long run whose second byte is missing is read as if it were zero:
 /// Redis finds the zero there that ends each of its strings.
-fn first_run(bytes: &[u8]) -> Option<Run> {
+fn first_run(bytes: &[u8]) -> Option<RegisterRun> {
     let byte = *bytes.first()?;
     let low = usize::from(byte & 63);
     Some(match byte >> 6 {
-        0 => Run { value: 0, length: low + 1, size: 1 },
+        0 => RegisterRun { value: 0, length: low + 1, size: 1 },
         1 => {
             let next = bytes.get(1).copied().unwrap_or(0);
-            Run { value: 0, length: (low << 8 | usize::from(next)) + 1, size: 2 }
+            RegisterRun { value: 0, length: (low << 8 | usize::from(next)) + 1, size: 2 }
         }
-        _ => Run { value: (byte >> 2 & 31) + 1, length: low % VALUE_RUN_MAX + 1, size: 1 },
+        _ => RegisterRun { value: (byte >> 2 & 31) + 1, length: low % VALUE_RUN_MAX + 1, size: 1 },
     })
 }
 
 /// All runs.
-pub fn runs(mut bytes: &[u8]) -> impl Iterator<Item = Run> {
+pub fn runs(mut bytes: &[u8]) -> impl Iterator<Item = RegisterRun> {
     std::iter::from_fn(move || {
         let run = first_run(bytes)?;
         bytes = bytes.get(run.size..).unwrap_or_default();
@@ -66,7 +66,7 @@ pub fn registers(bytes: &[u8]) -> Result<Box<Registers>, CommandError> {
 
 /// What came of a register to be raised.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Raised {
+pub enum RaiseOutcome {
     /// It was as high already.
     No,
     /// It is higher now.
@@ -76,8 +76,8 @@ pub enum Raised {
 }
 
 /// The run that holds a register.
-struct Found {
-    run: Run,
+struct FoundRun {
+    run: RegisterRun,
     /// Where its bytes begin.
     at: usize,
     /// Where the bytes of the run before it begin.
@@ -86,12 +86,12 @@ struct Found {
     first: usize,
 }
 
-fn find(bytes: &[u8], index: usize) -> Result<Found, CommandError> {
+fn find(bytes: &[u8], index: usize) -> Result<FoundRun, CommandError> {
     let (mut at, mut before, mut first) = (0, 0, 0);
     loop {
         let run = bytes.get(at..).and_then(first_run).ok_or(CORRUPT)?;
         if index < first + run.length {
-            return Ok(Found { run, at, before, first });
+            return Ok(FoundRun { run, at, before, first });
         }
         (before, at, first) = (at, at + run.size, first + run.length);
     }
@@ -108,13 +108,13 @@ fn push(out: &mut Vec<u8>, value: u8, length: usize) {
 }
 
 /// Raises a register to `value`, which is at least 1. The bytes get no longer than `longest`, unless they are already.
-pub fn raise(bytes: &mut Vec<u8>, index: usize, value: u8, longest: usize) -> Result<Raised, CommandError> {
+pub fn raise(bytes: &mut Vec<u8>, index: usize, value: u8, longest: usize) -> Result<RaiseOutcome, CommandError> {
     if value > VALUE_MAX {
-        return Ok(Raised::TooLarge);
+        return Ok(RaiseOutcome::TooLarge);
     }
-    let Found { run, at, before, first } = find(bytes, index)?;
+    let FoundRun { run, at, before, first } = find(bytes, index)?;
     if run.value >= value {
-        return Ok(Raised::No);
+        return Ok(RaiseOutcome::No);
     }
     if at + run.size > bytes.len() {
         return Err(CORRUPT);
@@ -125,11 +125,11 @@ pub fn raise(bytes: &mut Vec<u8>, index: usize, value: u8, longest: usize) -> Re
     push(&mut split, value, 1);
     push(&mut split, run.value, first + run.length - 1 - index);
     if split.len() > run.size && bytes.len() + split.len() - run.size > longest {
-        return Ok(Raised::TooLarge);
+        return Ok(RaiseOutcome::TooLarge);
     }
     bytes.splice(at..at + run.size, split);
     merge(bytes, before);
-    Ok(Raised::Yes)
+    Ok(RaiseOutcome::Yes)
 }
 
 /// Merges neighbouring runs of the same value, from the one at `at` on.

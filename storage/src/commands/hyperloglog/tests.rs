@@ -1,7 +1,7 @@
 //! Sketches against Redis's own bytes, against registers one byte each, and hostile strings.
 
-use super::sketch::{Draft, Encoding, HEADER, Sketch, count};
-use super::sparse::Raised;
+use super::sketch::{HEADER, OwnedSketch, Sketch, SketchEncoding, count};
+use super::sparse::RaiseOutcome;
 use super::*;
 use crate::commands::string;
 use crate::fixture::{Fixture, Handler};
@@ -143,7 +143,7 @@ proptest! {
     fn registers_are_what_they_were_raised_to(
         raised in prop::collection::vec((prop_oneof![0..40usize, 0..REGISTERS, REGISTERS - 9..REGISTERS], 1..52u8), 1..200), longest in 0..600usize,
     ) {
-        let (mut plain, mut draft) = (Box::new([0; REGISTERS]), Draft::empty(longest));
+        let (mut plain, mut draft) = (Box::new([0; REGISTERS]), OwnedSketch::empty(longest));
         for (index, value) in raised {
             prop_assert_eq!(draft.raise(index, value), Ok(plain[index] < value));
             plain[index] = plain[index].max(value);
@@ -151,7 +151,7 @@ proptest! {
         let text = draft.finish(true);
         let sketch = Sketch::parse(&text).expect("it has the form");
         prop_assert_eq!(sketch.registers().expect("it is whole"), plain.clone());
-        prop_assert!(sketch.encoding() == Encoding::Dense || text.len() <= longest.max(18));
+        prop_assert!(sketch.encoding() == SketchEncoding::Dense || text.len() <= longest.max(18));
         prop_assert_eq!(dense::registers(&dense::bytes(&plain)), plain);
     }
 
@@ -163,13 +163,13 @@ proptest! {
         }
         let before = sparse::registers(&runs);
         match sparse::raise(&mut runs, index, value, 3000) {
-            Ok(Raised::Yes) => {
+            Ok(RaiseOutcome::Yes) => {
                 if let Ok(mut expected) = before {
                     expected[index] = value;
                     prop_assert_eq!(sparse::registers(&runs), Ok(expected));
                 }
             }
-            Ok(Raised::No | Raised::TooLarge) | Err(_) => prop_assert_eq!(sparse::registers(&runs), before),
+            Ok(RaiseOutcome::No | RaiseOutcome::TooLarge) | Err(_) => prop_assert_eq!(sparse::registers(&runs), before),
         }
     }
 

@@ -3,7 +3,7 @@
 use super::read::range;
 use crate::context::Context;
 use crate::keyspace::notify::Class;
-use crate::values::list::{End, Limit, List, Side};
+use crate::values::list::{InsertSide, List, ListEnd, ListLimit};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
@@ -14,7 +14,7 @@ pub(super) const OUT_OF_RANGE: CommandError =
 /// `LSET key index element`: OK.
 pub fn lset(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
-    let limit = Limit::new(&cx.settings.packing);
+    let limit = ListLimit::new(&cx.settings.packing);
     let Some(mut list) = cx.edit::<List>(&key)? else { return Err(CommandError::NoSuchKey) };
     let index = parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)?;
     let element = args.at(3);
@@ -33,12 +33,12 @@ pub fn lset(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
 /// `LINSERT key BEFORE | AFTER pivot element`: the new length, -1 without the pivot, 0 without a list.
 pub fn linsert(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let side = match () {
-        () if args.is(2, "BEFORE") => Side::Before,
-        () if args.is(2, "AFTER") => Side::After,
+        () if args.is(2, "BEFORE") => InsertSide::Before,
+        () if args.is(2, "AFTER") => InsertSide::After,
         () => return Err(CommandError::Syntax),
     };
     let key = cx.first_key(args);
-    let limit = Limit::new(&cx.settings.packing);
+    let limit = ListLimit::new(&cx.settings.packing);
     let Some(mut list) = cx.edit::<List>(&key)? else {
         cx.reply.integer(0);
         return Ok(());
@@ -65,12 +65,12 @@ pub fn lrem(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
         return Err(OUT_OF_RANGE);
     }
     let key = cx.first_key(args);
-    let limit = Limit::new(&cx.settings.packing);
+    let limit = ListLimit::new(&cx.settings.packing);
     let Some(mut list) = cx.edit::<List>(&key)? else {
         cx.reply.integer(0);
         return Ok(());
     };
-    let end = if count < 0 { End::Back } else { End::Front };
+    let end = if count < 0 { ListEnd::Back } else { ListEnd::Front };
     let count_max = if count == 0 { usize::MAX } else { usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX) };
     let removed = list.remove_equal(args.at(3).into(), end, count_max);
     if removed > 0 {
@@ -92,7 +92,7 @@ pub fn ltrim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     let start = parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)?;
     let stop = parse_i64(args.at(3)).ok_or(CommandError::NotAnInteger)?;
     let key = cx.first_key(args);
-    let limit = Limit::new(&cx.settings.packing);
+    let limit = ListLimit::new(&cx.settings.packing);
     let removed = cx.edit::<List>(&key)?.map(|mut list| {
         let (length, kept) = (list.len(), range(list.len(), start, stop));
         list.remove_run(kept.end, length - kept.end);
@@ -103,7 +103,7 @@ pub fn ltrim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     if let Some(removed) = removed {
         // One that removes nothing is told of, but not logged.
         cx.effects.change_many(removed as u64);
-        cx.tell_watchers(&key);
+        cx.invalidate_watches(&key);
         cx.notify(Class::LIST, "ltrim", &key);
         cx.notify_if_gone(&key);
     }

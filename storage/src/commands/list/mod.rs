@@ -14,7 +14,7 @@ mod transfer_several;
 mod wait;
 
 pub use edit::{linsert, lrem, lset, ltrim};
-pub use pop::{Several, lmpop, log_pop, lpop, pop_first_of, pop_one, pop_several, rpop};
+pub use pop::{LmpopArguments, lmpop, log_pop, lpop, pop_first_of, pop_one, pop_several, rpop};
 pub use push::{lpush, lpushx, rpush, rpushx};
 pub use read::{lindex, llen, lrange};
 pub use search::lpos;
@@ -22,10 +22,10 @@ pub use transfer::{lmove, move_one, rpoplpush};
 pub use transfer_several::{HowMany, lmovem, move_several};
 pub use wait::{blmove, blmovem, blmpop, blpop, brpop, brpoplpush};
 
-use crate::values::list::End;
+use crate::values::list::ListEnd;
 use simurgh_protocol::{Args, CommandError};
 
-impl End {
+impl ListEnd {
     /// The end that argument `index` names.
     pub fn parse(args: &Args<'_>, index: usize) -> Result<Self, CommandError> {
         match () {

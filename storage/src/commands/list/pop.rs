@@ -5,21 +5,21 @@
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
-use crate::values::list::{End, Limit, List};
+use crate::values::list::{List, ListEnd, ListLimit};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
 /// `LPOP key [count]`: the first element, or the first ones.
 pub fn lpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    pop(cx, args, End::Front, "lpop")
+    pop(cx, args, ListEnd::Front, "lpop")
 }
 
 /// `RPOP key [count]`: the last element, or the last ones, the last of them first.
 pub fn rpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    pop(cx, args, End::Back, "rpop")
+    pop(cx, args, ListEnd::Back, "rpop")
 }
 
-fn pop(cx: &mut Context<'_>, args: &Args<'_>, end: End, name: &'static str) -> Result<(), CommandError> {
+fn pop(cx: &mut Context<'_>, args: &Args<'_>, end: ListEnd, name: &'static str) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     let Some(count) = args.get(2) else {
         if !pop_one(cx, &key, end)? {
@@ -40,8 +40,8 @@ fn pop(cx: &mut Context<'_>, args: &Args<'_>, end: End, name: &'static str) -> R
 }
 
 /// Takes the element at one end of a list, answers with it and tells of it; false, and no answer, if there is no list.
-pub fn pop_one(cx: &mut Context<'_>, key: &Key<'_>, end: End) -> Result<bool, CommandError> {
-    let limit = Limit::new(&cx.settings.packing);
+pub fn pop_one(cx: &mut Context<'_>, key: &Key<'_>, end: ListEnd) -> Result<bool, CommandError> {
+    let limit = ListLimit::new(&cx.settings.packing);
     let (Some(mut list), reply) = cx.edit_with_reply::<List>(key)? else { return Ok(false) };
     list.pop(end, |item| item.write_to(reply));
     list.shrink(limit);
@@ -52,15 +52,20 @@ pub fn pop_one(cx: &mut Context<'_>, key: &Key<'_>, end: End) -> Result<bool, Co
 
 /// Takes up to `count` elements from one end of a list, answers with an array of them and tells of it; how many there were, or
 /// nothing, and no answer, if there is no list.
-pub fn pop_several(cx: &mut Context<'_>, key: &Key<'_>, end: End, count: usize) -> Result<Option<usize>, CommandError> {
-    let limit = Limit::new(&cx.settings.packing);
+pub fn pop_several(
+    cx: &mut Context<'_>,
+    key: &Key<'_>,
+    end: ListEnd,
+    count: usize,
+) -> Result<Option<usize>, CommandError> {
+    let limit = ListLimit::new(&cx.settings.packing);
     let (Some(mut list), reply) = cx.edit_with_reply::<List>(key)? else { return Ok(None) };
     let length = list.len();
     let count = count.min(length);
     reply.array(count);
     let (first, start, towards) = match end {
-        End::Front => (0, 0, End::Back),
-        End::Back => (length - 1, length - count, End::Front),
+        ListEnd::Front => (0, 0, ListEnd::Back),
+        ListEnd::Back => (length - 1, length - count, ListEnd::Front),
     };
     list.iter_from(first, towards).take(count).for_each(|item| item.write_to(reply));
     if count == 0 {
@@ -74,15 +79,15 @@ pub fn pop_several(cx: &mut Context<'_>, key: &Key<'_>, end: End, count: usize) 
     Ok(Some(count))
 }
 
-fn tell(cx: &mut Context<'_>, key: &Key<'_>, end: End) {
+fn tell(cx: &mut Context<'_>, key: &Key<'_>, end: ListEnd) {
     cx.changed(key);
     cx.notify(Class::LIST, end.pop_event(), key);
     cx.notify_if_gone(key);
 }
 
 /// Records LPOP or RPOP in place of the command that took the elements.
-pub fn log_pop(cx: &mut Context<'_>, key: &Key<'_>, end: End, count: Option<usize>) {
-    let name: &[u8] = if end == End::Front { b"LPOP" } else { b"RPOP" };
+pub fn log_pop(cx: &mut Context<'_>, key: &Key<'_>, end: ListEnd, count: Option<usize>) {
+    let name: &[u8] = if end == ListEnd::Front { b"LPOP" } else { b"RPOP" };
     match count {
         None => cx.log_instead(&[name, key.bytes]),
         Some(count) => cx.log_instead(&[name, key.bytes, itoa::Buffer::new().format(count).as_bytes()]),
@@ -90,21 +95,21 @@ pub fn log_pop(cx: &mut Context<'_>, key: &Key<'_>, end: End, count: Option<usiz
 }
 
 /// What follows the number of keys in LMPOP and BLMPOP.
-pub struct Several {
+pub struct LmpopArguments {
     /// The index behind the last key.
     pub end_of_keys: usize,
     /// From which end.
-    pub end: End,
+    pub end: ListEnd,
     /// How many at most.
     pub count: usize,
 }
 
-impl Several {
+impl LmpopArguments {
     /// Reads the number of keys at argument `index`, and what follows the keys.
     pub fn parse(args: &Args<'_>, index: usize) -> Result<Self, CommandError> {
         let keys = positive(args.at(index), "ERR numkeys should be greater than 0")?;
         let end_of_keys = keys.checked_add(index + 1).filter(|end| *end < args.len()).ok_or(CommandError::Syntax)?;
-        let end = End::parse(args, end_of_keys)?;
+        let end = ListEnd::parse(args, end_of_keys)?;
         let count = match args.len() - end_of_keys {
             1 => 1,
             3 if args.is(end_of_keys + 1, "COUNT") => {
@@ -129,7 +134,7 @@ pub(super) fn positive(text: &[u8], otherwise: &'static str) -> Result<usize, Co
 
 /// `LMPOP numkeys key [key ...] LEFT | RIGHT [COUNT count]`: the first key that holds a list, and elements from its end.
 pub fn lmpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let several = Several::parse(args, 1)?;
+    let several = LmpopArguments::parse(args, 1)?;
     if !pop_first_of(cx, args, 2..several.end_of_keys, &several)? {
         cx.reply.null_array();
     }
@@ -142,7 +147,7 @@ pub fn pop_first_of(
     cx: &mut Context<'_>,
     args: &Args<'_>,
     keys: std::ops::Range<usize>,
-    several: &Several,
+    several: &LmpopArguments,
 ) -> Result<bool, CommandError> {
     for index in keys {
         let key = cx.key(args.at(index));

@@ -2,32 +2,32 @@
 
 use crate::context::Context;
 use crate::keyspace::notify::Class;
-use crate::values::list::{End, Limit, List};
+use crate::values::list::{List, ListEnd, ListLimit};
 use simurgh_protocol::{Args, CommandError};
 
 /// `LPUSH key element [element ...]`: the new length. The last element named is then the first of the list.
 pub fn lpush(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    push(cx, args, End::Front, true)
+    push(cx, args, ListEnd::Front, true)
 }
 
 /// `RPUSH key element [element ...]`: the new length.
 pub fn rpush(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    push(cx, args, End::Back, true)
+    push(cx, args, ListEnd::Back, true)
 }
 
 /// `LPUSHX key element [element ...]`: as LPUSH, but 0 without a list.
 pub fn lpushx(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    push(cx, args, End::Front, false)
+    push(cx, args, ListEnd::Front, false)
 }
 
 /// `RPUSHX key element [element ...]`: as RPUSH, but 0 without a list.
 pub fn rpushx(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    push(cx, args, End::Back, false)
+    push(cx, args, ListEnd::Back, false)
 }
 
-fn push(cx: &mut Context<'_>, args: &Args<'_>, end: End, creates: bool) -> Result<(), CommandError> {
+fn push(cx: &mut Context<'_>, args: &Args<'_>, end: ListEnd, creates: bool) -> Result<(), CommandError> {
     let key = cx.first_key(args);
-    let limit = Limit::new(&cx.settings.packing);
+    let limit = ListLimit::new(&cx.settings.packing);
     let length = if creates {
         push_all(&mut *cx.edit_or_create::<List>(&key)?, args, end, limit)
     } else {
@@ -43,7 +43,7 @@ fn push(cx: &mut Context<'_>, args: &Args<'_>, end: End, creates: bool) -> Resul
 }
 
 /// Adds the elements from argument 2 on; the new length.
-fn push_all(list: &mut List, args: &Args<'_>, end: End, limit: Limit) -> usize {
+fn push_all(list: &mut List, args: &Args<'_>, end: ListEnd, limit: ListLimit) -> usize {
     let elements = args.from(2);
     list.make_room(elements.clone().map(<[u8]>::len).sum(), elements.len(), limit);
     for element in elements {

@@ -1,7 +1,7 @@
 //! LLEN, LINDEX, LRANGE: commands that only read.
 
 use crate::context::Context;
-use crate::values::list::{End, List};
+use crate::values::list::{List, ListEnd};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use std::ops::Range;
@@ -42,7 +42,7 @@ pub fn lrange(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     };
     let range = range(list.len(), start, stop);
     reply.array(range.len());
-    list.iter_from(range.start, End::Back).take(range.len()).for_each(|item| item.write_to(reply));
+    list.iter_from(range.start, ListEnd::Back).take(range.len()).for_each(|item| item.write_to(reply));
     Ok(())
 }
 

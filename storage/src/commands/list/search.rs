@@ -2,7 +2,7 @@
 
 use super::edit::OUT_OF_RANGE;
 use crate::context::Context;
-use crate::values::list::{End, List};
+use crate::values::list::{List, ListEnd};
 use crate::values::packed::listpack::Item;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -11,20 +11,20 @@ const RANK_ZERO: &str = "ERR RANK can't be zero: use 1 to start from the first m
      start from the end of the list";
 
 /// What a call asks for.
-struct Options {
+struct LposOptions {
     /// The match to begin with, 1 being the first.
     rank: u64,
     /// From which end.
-    end: End,
+    end: ListEnd,
     /// How many matches; 0 is all. Without it the answer is no array.
     count: Option<u64>,
     /// How many elements to look at; 0 is all.
     length_max: u64,
 }
 
-impl Options {
+impl LposOptions {
     fn parse(args: &Args<'_>) -> Result<Self, CommandError> {
-        let mut options = Self { rank: 1, end: End::Front, count: None, length_max: 0 };
+        let mut options = Self { rank: 1, end: ListEnd::Front, count: None, length_max: 0 };
         for index in (3..args.len()).step_by(2) {
             let value = args.get(index + 1).ok_or(CommandError::Syntax)?;
             if args.is(index, "RANK") {
@@ -34,7 +34,7 @@ impl Options {
                     0 => return Err(CommandError::Text(RANK_ZERO)),
                     _ => rank.unsigned_abs(),
                 };
-                options.end = if rank < 0 { End::Back } else { End::Front };
+                options.end = if rank < 0 { ListEnd::Back } else { ListEnd::Front };
             } else if args.is(index, "COUNT") {
                 options.count = Some(not_negative(value, "ERR COUNT can't be negative")?);
             } else if args.is(index, "MAXLEN") {
@@ -58,7 +58,7 @@ fn limit(number: u64) -> usize {
 
 /// `LPOS key element [RANK rank] [COUNT num-matches] [MAXLEN len]`: the index of a match or null; with COUNT an array of indexes.
 pub fn lpos(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let options = Options::parse(args)?;
+    let options = LposOptions::parse(args)?;
     let key = cx.first_key(args);
     let (list, reply) = cx.look::<List>(&key)?;
     let found = list.map_or_else(Vec::new, |list| find(&list, args.at(2).into(), &options));
@@ -74,16 +74,16 @@ pub fn lpos(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
 }
 
 /// The numbers of the matches, in the order in which they are met.
-fn find(list: &List, wanted: Item<'_>, options: &Options) -> Vec<usize> {
+fn find(list: &List, wanted: Item<'_>, options: &LposOptions) -> Vec<usize> {
     let length = list.len();
-    let towards = if options.end == End::Front { End::Back } else { End::Front };
-    let first = if options.end == End::Front { 0 } else { length - 1 };
+    let towards = if options.end == ListEnd::Front { ListEnd::Back } else { ListEnd::Front };
+    let first = if options.end == ListEnd::Front { 0 } else { length - 1 };
     let skipped = usize::try_from(options.rank - 1).unwrap_or(usize::MAX);
     list.iter_from(first, towards)
         .take(limit(options.length_max))
         .enumerate()
         .filter(|(_, item)| item.same(&wanted))
-        .map(|(seen, _)| if options.end == End::Front { seen } else { length - 1 - seen })
+        .map(|(seen, _)| if options.end == ListEnd::Front { seen } else { length - 1 - seen })
         .skip(skipped)
         .take(options.count.map_or(1, limit))
         .collect()

@@ -3,14 +3,14 @@
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
-use crate::values::collection::Kind as _;
-use crate::values::list::{End, Limit, List};
+use crate::values::collection::CollectionKind as _;
+use crate::values::list::{List, ListEnd, ListLimit};
 use crate::values::packed::listpack::Item;
 use simurgh_protocol::{Args, CommandError};
 
 /// `LMOVE source destination LEFT | RIGHT LEFT | RIGHT`: the element, or null without one.
 pub fn lmove(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (from, to) = (End::parse(args, 3)?, End::parse(args, 4)?);
+    let (from, to) = (ListEnd::parse(args, 3)?, ListEnd::parse(args, 4)?);
     let (source, destination) = (cx.first_key(args), cx.key(args.at(2)));
     if !move_one(cx, &source, &destination, from, to)? {
         cx.reply.null();
@@ -21,19 +21,19 @@ pub fn lmove(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 /// `RPOPLPUSH source destination`: LMOVE from the end to the beginning.
 pub fn rpoplpush(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (source, destination) = (cx.first_key(args), cx.key(args.at(2)));
-    if !move_one(cx, &source, &destination, End::Back, End::Front)? {
+    if !move_one(cx, &source, &destination, ListEnd::Back, ListEnd::Front)? {
         cx.reply.null();
     }
     Ok(())
 }
 
 /// An element between two lists.
-pub(super) enum Element {
+pub(super) enum MovedElement {
     Int(i64),
     Text(Vec<u8>),
 }
 
-impl Element {
+impl MovedElement {
     pub fn of(item: Item<'_>) -> Self {
         match item {
             Item::Int(number) => Self::Int(number),
@@ -69,16 +69,16 @@ pub fn move_one(
     cx: &mut Context<'_>,
     source: &Key<'_>,
     destination: &Key<'_>,
-    from: End,
-    to: End,
+    from: ListEnd,
+    to: ListEnd,
 ) -> Result<bool, CommandError> {
-    let limit = Limit::new(&cx.settings.packing);
+    let limit = ListLimit::new(&cx.settings.packing);
     if length(cx, source)?.is_none() {
         return Ok(false);
     }
     length(cx, destination)?;
     let (Some(mut list), reply) = cx.edit_with_reply::<List>(source)? else { return Ok(false) };
-    let Some(element) = list.pop(from, Element::of) else { return Ok(false) };
+    let Some(element) = list.pop(from, MovedElement::of) else { return Ok(false) };
     element.item().write_to(reply);
     let add = |list: &mut List| {
         list.make_room(element.counted_length(), 1, limit);
@@ -92,7 +92,7 @@ pub fn move_one(
         list.shrink(limit);
         drop(list);
         add(&mut *cx.edit_or_create::<List>(destination)?);
-        cx.tell_watchers(source);
+        cx.invalidate_watches(source);
     }
     cx.changed(destination);
     cx.notify(Class::LIST, to.push_event(), destination);

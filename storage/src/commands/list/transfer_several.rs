@@ -4,11 +4,11 @@
 //! answer is the piece as it then stands in the destination.
 
 use super::pop::positive;
-use super::transfer::{Element, length};
+use super::transfer::{MovedElement, length};
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
-use crate::values::list::{End, Limit, List};
+use crate::values::list::{List, ListEnd, ListLimit};
 use simurgh_protocol::{Args, CommandError};
 
 /// How many elements, and in which order.
@@ -43,7 +43,7 @@ impl HowMany {
 
 /// `LMOVEM source destination LEFT | RIGHT LEFT | RIGHT [COUNT | EXACTLY number OBO | BULK]`: the elements, or null without any.
 pub fn lmovem(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (from, to) = (End::parse(args, 3)?, End::parse(args, 4)?);
+    let (from, to) = (ListEnd::parse(args, 3)?, ListEnd::parse(args, 4)?);
     let how_many = HowMany::parse(args, 5)?;
     let (source, destination) = (cx.first_key(args), cx.key(args.at(2)));
     if !move_several(cx, [&source, &destination], [from, to], how_many)? {
@@ -57,7 +57,7 @@ pub fn lmovem(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 pub fn move_several(
     cx: &mut Context<'_>,
     [source, destination]: [&Key<'_>; 2],
-    [from, to]: [End; 2],
+    [from, to]: [ListEnd; 2],
     how_many: HowMany,
 ) -> Result<bool, CommandError> {
     let there = length(cx, source)?.unwrap_or(0);
@@ -67,13 +67,13 @@ pub fn move_several(
     length(cx, destination)?;
     let mut elements = take(cx, source, from, how_many.count)?;
     // In the order in which they stand in the destination.
-    let is_reversed = if how_many.is_bulk { from == End::Back } else { to == End::Front };
+    let is_reversed = if how_many.is_bulk { from == ListEnd::Back } else { to == ListEnd::Front };
     if is_reversed {
         elements.reverse();
     }
     put(cx, destination, to, &elements)?;
     if source.bytes != destination.bytes {
-        cx.tell_watchers(source);
+        cx.invalidate_watches(source);
     }
     cx.effects.change_many(elements.len() as u64 - 1);
     cx.changed(destination);
@@ -84,27 +84,27 @@ pub fn move_several(
     Ok(true)
 }
 
-fn take(cx: &mut Context<'_>, key: &Key<'_>, end: End, count: usize) -> Result<Vec<Element>, CommandError> {
-    let limit = Limit::new(&cx.settings.packing);
+fn take(cx: &mut Context<'_>, key: &Key<'_>, end: ListEnd, count: usize) -> Result<Vec<MovedElement>, CommandError> {
+    let limit = ListLimit::new(&cx.settings.packing);
     let Some(mut list) = cx.edit::<List>(key)? else { return Ok(Vec::new()) };
-    let elements = (0..count).map_while(|_| list.pop(end, Element::of)).collect();
+    let elements = (0..count).map_while(|_| list.pop(end, MovedElement::of)).collect();
     list.shrink(limit);
     Ok(elements)
 }
 
-fn put(cx: &mut Context<'_>, key: &Key<'_>, end: End, elements: &[Element]) -> Result<(), CommandError> {
-    let limit = Limit::new(&cx.settings.packing);
+fn put(cx: &mut Context<'_>, key: &Key<'_>, end: ListEnd, elements: &[MovedElement]) -> Result<(), CommandError> {
+    let limit = ListLimit::new(&cx.settings.packing);
     let mut list = cx.edit_or_create::<List>(key)?;
-    list.make_room(elements.iter().map(Element::counted_length).sum(), elements.len(), limit);
+    list.make_room(elements.iter().map(MovedElement::counted_length).sum(), elements.len(), limit);
     match end {
-        End::Back => elements.iter().for_each(|element| list.push(end, element.item(), limit)),
-        End::Front => elements.iter().rev().for_each(|element| list.push(end, element.item(), limit)),
+        ListEnd::Back => elements.iter().for_each(|element| list.push(end, element.item(), limit)),
+        ListEnd::Front => elements.iter().rev().for_each(|element| list.push(end, element.item(), limit)),
     }
     Ok(())
 }
 
 /// Of one list it tells that elements went and came, of two that they came and went, as Redis.
-fn tell(cx: &mut Context<'_>, [source, destination]: [&Key<'_>; 2], [from, to]: [End; 2]) {
+fn tell(cx: &mut Context<'_>, [source, destination]: [&Key<'_>; 2], [from, to]: [ListEnd; 2]) {
     if source.bytes == destination.bytes {
         cx.notify(Class::LIST, from.pop_event(), source);
         cx.notify(Class::LIST, to.push_event(), destination);
@@ -116,16 +116,21 @@ fn tell(cx: &mut Context<'_>, [source, destination]: [&Key<'_>; 2], [from, to]: 
 }
 
 /// Records the move in commands that Redis 8.2 knows.
-fn log(cx: &mut Context<'_>, [source, destination]: [&Key<'_>; 2], [from, to]: [End; 2], elements: &[Element]) {
+fn log(
+    cx: &mut Context<'_>,
+    [source, destination]: [&Key<'_>; 2],
+    [from, to]: [ListEnd; 2],
+    elements: &[MovedElement],
+) {
     super::log_pop(cx, source, from, Some(elements.len()));
     let texts: Vec<Vec<u8>> = elements.iter().map(|element| element.item().to_vec()).collect();
     let mut words: Vec<&[u8]> = texts.iter().map(Vec::as_slice).collect();
     let name: &[u8] = match to {
-        End::Front => {
+        ListEnd::Front => {
             words.reverse();
             b"LPUSH"
         }
-        End::Back => b"RPUSH",
+        ListEnd::Back => b"RPUSH",
     };
     cx.log_instead(&[&[name, destination.bytes], &words[..]].concat());
 }

@@ -3,24 +3,24 @@
 //! Each tries, and wants to wait if nothing is there; it is run again, the same from its beginning, when one of its keys is ready. The log
 //! gets what it did, so nobody who replays it waits.
 
-use super::{HowMany, Several, log_pop, move_one, move_several, pop_first_of, pop_one};
+use super::{HowMany, LmpopArguments, log_pop, move_one, move_several, pop_first_of, pop_one};
 use crate::context::Context;
 use crate::keyspace::blocking::{Awaits, Block, Null, deadline_of_seconds};
 use crate::primitives::key_hash::Key;
-use crate::values::list::End;
+use crate::values::list::ListEnd;
 use simurgh_protocol::{Args, CommandError};
 
 /// `BLPOP key [key ...] timeout`: the key and its first element, or null when the time is over.
 pub fn blpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    pop(cx, args, End::Front)
+    pop(cx, args, ListEnd::Front)
 }
 
 /// `BRPOP key [key ...] timeout`: the key and its last element, or null when the time is over.
 pub fn brpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    pop(cx, args, End::Back)
+    pop(cx, args, ListEnd::Back)
 }
 
-fn pop(cx: &mut Context<'_>, args: &Args<'_>, end: End) -> Result<(), CommandError> {
+fn pop(cx: &mut Context<'_>, args: &Args<'_>, end: ListEnd) -> Result<(), CommandError> {
     let last = args.len() - 1;
     let deadline_ms = deadline_of_seconds(args.at(last), cx.now_ms)?;
     for index in 1..last {
@@ -46,7 +46,7 @@ fn wait(cx: &mut Context<'_>, args: &Args<'_>, keys: std::ops::Range<usize>, dea
 
 /// `BLMPOP timeout numkeys key [key ...] LEFT | RIGHT [COUNT count]`: LMPOP's answer, or null when the time is over.
 pub fn blmpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let several = Several::parse(args, 2)?;
+    let several = LmpopArguments::parse(args, 2)?;
     let deadline_ms = deadline_of_seconds(args.at(1), cx.now_ms)?;
     let keys = 3..several.end_of_keys;
     if !pop_first_of(cx, args, keys.clone(), &several)? {
@@ -57,7 +57,7 @@ pub fn blmpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 
 /// `BLMOVE source destination LEFT | RIGHT LEFT | RIGHT timeout`: the element, or null when the time is over.
 pub fn blmove(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (from, to) = (End::parse(args, 3)?, End::parse(args, 4)?);
+    let (from, to) = (ListEnd::parse(args, 3)?, ListEnd::parse(args, 4)?);
     let deadline_ms = deadline_of_seconds(args.at(5), cx.now_ms)?;
     if transfer(cx, args, from, to)? {
         let [source, destination] = [1, 2].map(|index| args.at(index));
@@ -71,7 +71,7 @@ pub fn blmove(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 /// `BLMOVEM source destination LEFT | RIGHT LEFT | RIGHT timeout [COUNT | EXACTLY number OBO | BULK]`: the elements, or null when the time
 /// is over. With EXACTLY it waits until there are as many.
 pub fn blmovem(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (from, to) = (End::parse(args, 3)?, End::parse(args, 4)?);
+    let (from, to) = (ListEnd::parse(args, 3)?, ListEnd::parse(args, 4)?);
     let deadline_ms = deadline_of_seconds(args.at(5), cx.now_ms)?;
     let how_many = HowMany::parse(args, 6)?;
     let (source, destination) = (cx.key(args.at(1)), cx.key(args.at(2)));
@@ -84,7 +84,7 @@ pub fn blmovem(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
 /// `BRPOPLPUSH source destination timeout`: the element, or null when the time is over.
 pub fn brpoplpush(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let deadline_ms = deadline_of_seconds(args.at(3), cx.now_ms)?;
-    if transfer(cx, args, End::Back, End::Front)? {
+    if transfer(cx, args, ListEnd::Back, ListEnd::Front)? {
         cx.log_instead(&[b"RPOPLPUSH", args.at(1), args.at(2)]);
     } else {
         wait(cx, args, 1..2, deadline_ms, Null::Bulk);
@@ -92,7 +92,7 @@ pub fn brpoplpush(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandEr
     Ok(())
 }
 
-fn transfer(cx: &mut Context<'_>, args: &Args<'_>, from: End, to: End) -> Result<bool, CommandError> {
+fn transfer(cx: &mut Context<'_>, args: &Args<'_>, from: ListEnd, to: ListEnd) -> Result<bool, CommandError> {
     let (source, destination): (Key<'_>, Key<'_>) = (cx.key(args.at(1)), cx.key(args.at(2)));
     move_one(cx, &source, &destination, from, to)
 }

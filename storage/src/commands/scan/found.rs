@@ -9,13 +9,13 @@ use simurgh_protocol::resp::Protocol;
 const STEPS_PER_ELEMENT: u64 = 10;
 
 /// What has been found so far. The next cursor stands before it in the answer and is known after it.
-pub(crate) struct Found {
+pub(crate) struct ScanResults {
     reply: Reply,
     items: usize,
     seen: u64,
 }
 
-impl Found {
+impl ScanResults {
     /// Nothing yet.
     pub fn new(protocol: Protocol) -> Self {
         Self { reply: Reply::new(protocol), items: 0, seen: 0 }

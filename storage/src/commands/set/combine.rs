@@ -7,7 +7,7 @@ use crate::context::Context;
 use crate::primitives::key_hash::KeyHasher;
 use crate::values::packed::listpack::Item;
 use crate::values::set::probe::Probe;
-use crate::values::set::{Set, Shape};
+use crate::values::set::{Set, SetShape};
 use crate::values::tables::dict::Dict;
 use crate::values::tables::member::Member;
 use simurgh_protocol::number::parse_i64;
@@ -57,7 +57,7 @@ pub(super) fn intersect(sets: &[Option<&Set>], _: &KeyHasher, with: &mut With<'_
 /// The members of any set.
 fn unite(sets: &[Option<&Set>], hasher: &KeyHasher, with: &mut With<'_>) {
     let mut sets = distinct(sets);
-    let integers = sets.iter().map(|set| if let Shape::Ints(ints) = set.shape() { Some(ints) } else { None });
+    let integers = sets.iter().map(|set| if let SetShape::Ints(ints) = set.shape() { Some(ints) } else { None });
     if let Some(integers) = integers.collect::<Option<Vec<_>>>() {
         let mut all: Vec<i64> = integers.iter().flat_map(|ints| ints.iter()).collect();
         all.sort_unstable();

@@ -18,9 +18,9 @@ pub use store::{sdiffstore, sinterstore, sunionstore};
 pub use write::{sadd, smove, srem};
 
 use crate::context::Context;
-use crate::values::set::Limits;
+use crate::values::set::SetLimits;
 
 /// The packing limits of the configuration in force.
-pub(crate) fn limits_of<'a>(cx: &Context<'a>) -> Limits<'a> {
-    Limits::new(&cx.settings.packing, &cx.layout.hasher)
+pub(crate) fn limits_of<'a>(cx: &Context<'a>) -> SetLimits<'a> {
+    SetLimits::new(&cx.settings.packing, &cx.layout.hasher)
 }

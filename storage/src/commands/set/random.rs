@@ -11,7 +11,7 @@ use crate::primitives::key_hash::Key;
 use crate::primitives::random::Random;
 use crate::values::collection::Collection;
 use crate::values::packed::listpack::{Item, Listpack};
-use crate::values::set::{Limits, Set, Shape, ShapeMut};
+use crate::values::set::{Set, SetLimits, SetShape, SetShapeMut};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
 use std::collections::BTreeSet;
@@ -55,8 +55,8 @@ fn draw(set: &Set, count: u64, random: &mut Random, reply: &mut Reply) {
     reply.array(usize::try_from(count).unwrap_or(usize::MAX));
     // A listpack is walked through for each; a few draws are worth no more.
     let positions = match set.shape() {
-        Shape::Packed(list) if count > 2 => Some((list, list.iter().collect::<Vec<_>>())),
-        Shape::Packed(_) | Shape::Ints(_) | Shape::Table(_) => None,
+        SetShape::Packed(list) if count > 2 => Some((list, list.iter().collect::<Vec<_>>())),
+        SetShape::Packed(_) | SetShape::Ints(_) | SetShape::Table(_) => None,
     };
     for _ in 0..count {
         if reply.stops() {
@@ -74,7 +74,7 @@ fn pick(set: &Set, count: usize, random: &mut Random, reply: &mut Reply) {
     let length = set.len();
     let count = count.min(length);
     reply.array(count);
-    if let Shape::Table(table) = set.shape()
+    if let SetShape::Table(table) = set.shape()
         && count < length / DRAWN_SHARE
     {
         let mut drawn = BTreeSet::new();
@@ -167,15 +167,15 @@ impl Set {
 
     /// Removes `count` members picked at random, less than all, and returns them as a set. What stays of a table may be a packed set
     /// afterwards, as in Redis: where few stay, they are the ones that are taken out.
-    fn take_several(&mut self, count: usize, limits: &Limits<'_>, random: &mut Random) -> Self {
+    fn take_several(&mut self, count: usize, limits: &SetLimits<'_>, random: &mut Random) -> Self {
         let left = self.len() - count;
-        if let ShapeMut::Packed(list) = self.shape_mut() {
+        if let SetShapeMut::Packed(list) = self.shape_mut() {
             return Self::of_listpack(take_of_list(list, count, random));
         }
         let few_stay = left.saturating_mul(LEFT_SHARE) <= count;
         let mut out = match self.shape() {
-            Shape::Ints(_) => Self::default(),
-            Shape::Packed(_) | Shape::Table(_) => Self::of_listpack(Listpack::new()),
+            SetShape::Ints(_) => Self::default(),
+            SetShape::Packed(_) | SetShape::Table(_) => Self::of_listpack(Listpack::new()),
         };
         for _ in 0..if few_stay { left } else { count } {
             let Some(member) = self.take_random(random) else { break };

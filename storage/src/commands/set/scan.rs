@@ -2,12 +2,12 @@
 //!
 //! A packed set comes at once, as in Redis; a table in steps with the guarantee of `dict.rs`.
 
-use crate::commands::scan::found::Found;
+use crate::commands::scan::found::ScanResults;
 use crate::commands::scan::options::ScanOptions;
 use crate::commands::scan::parse_cursor;
 use crate::context::Context;
 use crate::values::packed::listpack::Item;
-use crate::values::set::{Set, Shape};
+use crate::values::set::{Set, SetShape};
 use simurgh_protocol::{Args, CommandError};
 
 /// `SSCAN key cursor [MATCH pattern] [COUNT count]`: the next cursor, 0 at the end, and some members.
@@ -15,7 +15,7 @@ pub fn sscan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     let mut cursor = parse_cursor(args.at(2)).ok_or(CommandError::InvalidCursor)?;
     let key = cx.first_key(args);
     let (set, reply) = cx.look::<Set>(&key)?;
-    let mut found = Found::new(reply.protocol());
+    let mut found = ScanResults::new(reply.protocol());
     match set {
         None => cursor = 0,
         Some(set) => {
@@ -28,14 +28,14 @@ pub fn sscan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 }
 
 /// Walks on from `cursor` until enough members were seen; the next cursor.
-fn walk(set: &Set, cursor: u64, options: &ScanOptions, found: &mut Found) -> u64 {
-    fn meet(found: &mut Found, member: &Item<'_>, options: &ScanOptions) {
+fn walk(set: &Set, cursor: u64, options: &ScanOptions, found: &mut ScanResults) -> u64 {
+    fn meet(found: &mut ScanResults, member: &Item<'_>, options: &ScanOptions) {
         found.meet(member, options, |reply| {
             member.write_to(reply);
             1
         });
     }
-    let Shape::Table(table) = set.shape() else {
+    let SetShape::Table(table) = set.shape() else {
         set.iter().for_each(|item| meet(found, &item, options));
         return 0;
     };

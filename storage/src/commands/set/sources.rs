@@ -2,7 +2,7 @@
 
 use crate::commands::sources;
 use crate::context::Context;
-use crate::values::collection::{Collection, Kind};
+use crate::values::collection::{Collection, CollectionKind};
 use crate::values::set::Set;
 use simurgh_protocol::CommandError;
 
@@ -15,7 +15,7 @@ pub(super) fn with_sets<'k, R>(
 ) -> Result<R, CommandError> {
     // All are looked at before the first is taken, so that a key of another type leaves everything in its place.
     sources::inspect(cx, keys.clone(), |found| matches!(found, Collection::Set(_)))?;
-    Ok(sources::lend(cx, keys, |cx, collections| {
+    Ok(sources::with_collections(cx, keys, |cx, collections| {
         let sets: Vec<Option<&Set>> = collections.iter().map(|found| found.and_then(Set::of)).collect();
         with(cx, &sets)
     }))

@@ -10,10 +10,10 @@ use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::values::collection::Collection;
 use crate::values::packed::listpack::Listpack;
-use crate::values::set::{Limits, Set, Shape};
+use crate::values::set::{Set, SetLimits, SetShape};
 use simurgh_protocol::{Args, CommandError};
 
-type Build = fn(&[Option<&Set>], &Limits<'_>) -> Set;
+type Build = fn(&[Option<&Set>], &SetLimits<'_>) -> Set;
 
 /// Stores what `build` makes of the sets, and tells of it under `event`.
 fn store(cx: &mut Context<'_>, args: &Args<'_>, build: Build, event: &'static str) -> Result<(), CommandError> {
@@ -31,11 +31,11 @@ fn store(cx: &mut Context<'_>, args: &Args<'_>, build: Build, event: &'static st
     Ok(())
 }
 
-fn intersection(sets: &[Option<&Set>], limits: &Limits<'_>) -> Set {
+fn intersection(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
     let smallest = by_size(sets).and_then(|sets| sets.first().copied());
     let mut result = match smallest.map(Set::shape) {
-        Some(Shape::Packed(_)) => Set::of_listpack(Listpack::new()),
-        Some(Shape::Ints(_) | Shape::Table(_)) | None => Set::default(),
+        Some(SetShape::Packed(_)) => Set::of_listpack(Listpack::new()),
+        Some(SetShape::Ints(_) | SetShape::Table(_)) | None => Set::default(),
     };
     intersect(sets, limits.hasher, &mut |item| {
         result.insert(item, limits);
@@ -45,7 +45,7 @@ fn intersection(sets: &[Option<&Set>], limits: &Limits<'_>) -> Set {
     result
 }
 
-fn union(sets: &[Option<&Set>], limits: &Limits<'_>) -> Set {
+fn union(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
     let mut result = Set::default();
     for item in sets.iter().flatten().flat_map(|set| set.iter()) {
         result.insert(item, limits);
@@ -53,7 +53,7 @@ fn union(sets: &[Option<&Set>], limits: &Limits<'_>) -> Set {
     result
 }
 
-fn difference(sets: &[Option<&Set>], limits: &Limits<'_>) -> Set {
+fn difference(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
     let mut result = Set::default();
     if is_asking_cheaper(sets) {
         subtract(sets, limits.hasher, &mut |item| {

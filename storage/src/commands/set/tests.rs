@@ -180,9 +180,9 @@ fn member() -> impl Strategy<Value = String> {
     ]
 }
 
-type Model = BTreeMap<usize, BTreeSet<String>>;
+type SetModel = BTreeMap<usize, BTreeSet<String>>;
 
-fn combined(model: &Model, keys: &[usize], what: usize) -> BTreeSet<String> {
+fn combined(model: &SetModel, keys: &[usize], what: usize) -> BTreeSet<String> {
     let of = |key: &usize| model.get(key).cloned().unwrap_or_default();
     let sets = keys.iter().map(of);
     let combine: fn(BTreeSet<String>, BTreeSet<String>) -> BTreeSet<String> =
@@ -194,7 +194,7 @@ fn combined(model: &Model, keys: &[usize], what: usize) -> BTreeSet<String> {
 const COMBINING: [[Handler; 3]; 3] =
     [[sinter, sintercard, sinterstore], [sunion, sunioncard, sunionstore], [sdiff, sdiffcard, sdiffstore]];
 
-fn check(fixture: &mut Fixture, model: &Model, key: usize) {
+fn check(fixture: &mut Fixture, model: &SetModel, key: usize) {
     let expected = model.get(&key).cloned().unwrap_or_default();
     let name = format!("k{key}");
     let all = listed(fixture, smembers, &["SMEMBERS", &name]);
@@ -206,7 +206,7 @@ fn check(fixture: &mut Fixture, model: &Model, key: usize) {
     }
 }
 
-fn combine(fixture: &mut Fixture, model: &mut Model, keys: &[usize], what: usize) {
+fn combine(fixture: &mut Fixture, model: &mut SetModel, keys: &[usize], what: usize) {
     let names: Vec<String> = keys.iter().map(|key| format!("k{key}")).collect();
     let names: Vec<&str> = names.iter().map(String::as_str).collect();
     let expected = combined(model, keys, what);
@@ -232,7 +232,7 @@ proptest! {
         limits in (0_u64..8, 0_u64..8),
         steps in prop::collection::vec((0..9_usize, prop::collection::vec(member(), 1..12), prop::collection::vec(0..4_usize, 1..12)), 1..40),
     ) {
-        let (mut fixture, mut model) = (Fixture::new(), Model::new());
+        let (mut fixture, mut model) = (Fixture::new(), SetModel::new());
         (fixture.settings.packing.set_integers, fixture.settings.packing.set_entries) = limits;
         for (what, members, keys) in steps {
             let (key, other) = (keys[0], keys[keys.len() - 1]);

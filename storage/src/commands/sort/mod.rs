@@ -14,27 +14,27 @@ use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
 use crate::values::collection::Collection;
-use crate::values::list::{End, Limit, List};
+use crate::values::list::{List, ListEnd, ListLimit};
 use crate::values::packed::listpack::Item;
-use options::Options;
-use pattern::Pattern;
+use options::SortOptions;
+use pattern::SortPattern;
 use simurgh_protocol::{Args, CommandError};
 use std::ops::Range;
 
 /// `SORT key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA] [STORE destination]`: the elements, or how many
 /// were stored.
 pub fn sort(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let options = Options::parse(args, true)?;
+    let options = SortOptions::parse(args, true)?;
     run(cx, args, &options)
 }
 
 /// `SORT_RO key [...]`: as SORT, without STORE.
 pub fn sort_ro(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let options = Options::parse(args, false)?;
+    let options = SortOptions::parse(args, false)?;
     run(cx, args, &options)
 }
 
-fn run(cx: &mut Context<'_>, args: &Args<'_>, options: &Options<'_>) -> Result<(), CommandError> {
+fn run(cx: &mut Context<'_>, args: &Args<'_>, options: &SortOptions<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     let picked = &pick(cx, &key, options)?;
     match options.store {
@@ -45,7 +45,7 @@ fn run(cx: &mut Context<'_>, args: &Args<'_>, options: &Options<'_>) -> Result<(
 }
 
 /// The elements that LIMIT picks, in the order asked for.
-fn pick(cx: &mut Context<'_>, key: &Key<'_>, options: &Options<'_>) -> Result<Vec<Vec<u8>>, CommandError> {
+fn pick(cx: &mut Context<'_>, key: &Key<'_>, options: &SortOptions<'_>) -> Result<Vec<Vec<u8>>, CommandError> {
     let must_repeat = options.store.is_some() || cx.in_script;
     let Some(entry) = cx.read(key) else { return Ok(Vec::new()) };
     let collection = entry.collection().ok_or(CommandError::WrongType)?;
@@ -71,7 +71,7 @@ fn elements(collection: &Collection, ranks: Range<usize>, is_reversed: bool) -> 
     let is_reversed = is_reversed && !matches!(collection, Collection::Set(_));
     let ranks = if is_reversed { collection.len() - ranks.end..collection.len() - ranks.start } else { ranks };
     match collection {
-        Collection::List(list) => list.iter_from(ranks.start, End::Back).take(ranks.len()).for_each(copy),
+        Collection::List(list) => list.iter_from(ranks.start, ListEnd::Back).take(ranks.len()).for_each(copy),
         Collection::SortedSet(set) => set.members(ranks).for_each(|(member, _)| copy(member)),
         Collection::Set(set) => set.iter().skip(ranks.start).take(ranks.len()).for_each(copy),
         Collection::Hash(_) | Collection::Stream(_) => return Err(CommandError::WrongType),
@@ -83,7 +83,7 @@ fn elements(collection: &Collection, ranks: Range<usize>, is_reversed: bool) -> 
 }
 
 /// Answers with the elements, or with what GET finds for each.
-fn answer(cx: &mut Context<'_>, elements: &[Vec<u8>], options: &Options<'_>) {
+fn answer(cx: &mut Context<'_>, elements: &[Vec<u8>], options: &SortOptions<'_>) {
     cx.reply.array(elements.len() * options.get.len().max(1));
     for element in elements {
         if options.get.is_empty() {
@@ -99,14 +99,14 @@ fn answer(cx: &mut Context<'_>, elements: &[Vec<u8>], options: &Options<'_>) {
 }
 
 /// Stores what [`answer`] would answer, empty texts in the place of nulls, and answers how many there are.
-fn store(cx: &mut Context<'_>, destination: &Key<'_>, elements: &[Vec<u8>], options: &Options<'_>) {
+fn store(cx: &mut Context<'_>, destination: &Key<'_>, elements: &[Vec<u8>], options: &SortOptions<'_>) {
     let found: Vec<Vec<u8>> = elements
         .iter()
         .flat_map(|element| options.get.iter().map(move |pattern| (pattern, element)))
         .map(|(pattern, element)| pattern.look_up(cx, element).unwrap_or_default().into_owned())
         .collect();
     let stored = if options.get.is_empty() { elements } else { &found };
-    let limit = Limit::new(&cx.settings.packing);
+    let limit = ListLimit::new(&cx.settings.packing);
     let list = List::of_items(stored.iter().map(Item::from), limit);
     let was_there = cx.peek(destination).is_some();
     let is_changed = cx.replace(destination, Collection::List(list));
@@ -124,7 +124,7 @@ fn store(cx: &mut Context<'_>, destination: &Key<'_>, elements: &[Vec<u8>], opti
         }
         cx.notify(Class::LIST, "sortstore", destination);
     }
-    if is_changed && options.patterns().any(Pattern::is_of_field) {
+    if is_changed && options.patterns().any(SortPattern::is_of_field) {
         log_outcome(cx, destination, stored);
     }
     cx.reply.count(stored.len());

@@ -1,14 +1,14 @@
 //! What a SORT asks for.
 
-use super::pattern::Pattern;
+use super::pattern::SortPattern;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use std::ops::Range;
 
 /// The options behind the key.
-pub(super) struct Options<'a> {
-    pub by: Option<Pattern<'a>>,
-    pub get: Vec<Pattern<'a>>,
+pub(super) struct SortOptions<'a> {
+    pub by: Option<SortPattern<'a>>,
+    pub get: Vec<SortPattern<'a>>,
     pub is_descending: bool,
     pub is_alphabetic: bool,
     pub store: Option<&'a [u8]>,
@@ -16,7 +16,7 @@ pub(super) struct Options<'a> {
     count: i64,
 }
 
-impl<'a> Options<'a> {
+impl<'a> SortOptions<'a> {
     pub fn parse(args: &Args<'a>, may_store: bool) -> Result<Self, CommandError> {
         let mut options = Self {
             by: None,
@@ -51,11 +51,11 @@ impl<'a> Options<'a> {
                 return Ok(2);
             }
             (Some(pattern), _) if args.is(index, "BY") => {
-                self.by = Some(Pattern::new(pattern));
+                self.by = Some(SortPattern::new(pattern));
                 return Ok(2);
             }
             (Some(pattern), _) if args.is(index, "GET") => {
-                self.get.push(Pattern::new(pattern));
+                self.get.push(SortPattern::new(pattern));
                 return Ok(2);
             }
             _ => return Err(CommandError::Syntax),
@@ -69,7 +69,7 @@ impl<'a> Options<'a> {
     }
 
     /// The patterns of BY and GET.
-    pub fn patterns(&self) -> impl Iterator<Item = &Pattern<'a>> {
+    pub fn patterns(&self) -> impl Iterator<Item = &SortPattern<'a>> {
         self.by.iter().chain(&self.get)
     }
 

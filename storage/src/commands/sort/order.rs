@@ -1,6 +1,6 @@
 //! The order: by number or by text, of the element or of what BY finds for it.
 
-use super::options::Options;
+use super::options::SortOptions;
 use crate::context::Context;
 use simurgh_protocol::CommandError;
 use std::borrow::Cow;
@@ -10,7 +10,7 @@ use std::cmp::Ordering;
 pub(super) fn sort(
     cx: &mut Context<'_>,
     elements: Vec<Vec<u8>>,
-    options: &Options<'_>,
+    options: &SortOptions<'_>,
 ) -> Result<Vec<Vec<u8>>, CommandError> {
     match (options.is_alphabetic, &options.by) {
         (true, None) if options.store.is_none() => Ok(collated(elements, options.is_descending)),

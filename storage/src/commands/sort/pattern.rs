@@ -6,7 +6,7 @@ use crate::values::collection::Collection;
 use std::borrow::Cow;
 
 /// A pattern, taken apart.
-pub(super) enum Pattern<'a> {
+pub(super) enum SortPattern<'a> {
     /// `#`: the element.
     Element,
     /// Without an asterisk: no key at all.
@@ -15,7 +15,7 @@ pub(super) enum Pattern<'a> {
     Key { before: &'a [u8], after: &'a [u8], field: Option<&'a [u8]> },
 }
 
-impl<'a> Pattern<'a> {
+impl<'a> SortPattern<'a> {
     pub fn new(text: &'a [u8]) -> Self {
         if text == b"#" {
             return Self::Element;
@@ -74,17 +74,20 @@ mod tests {
     /// What stands before and after the element, and the field.
     fn parts(text: &'static str) -> Option<(&'static str, &'static str, Option<&'static str>)> {
         let text_of = |bytes| std::str::from_utf8(bytes).unwrap();
-        match Pattern::new(text.as_bytes()) {
-            Pattern::Key { before, after, field } => Some((text_of(before), text_of(after), field.map(text_of))),
-            Pattern::Element | Pattern::Nothing => None,
+        match SortPattern::new(text.as_bytes()) {
+            SortPattern::Key { before, after, field } => Some((text_of(before), text_of(after), field.map(text_of))),
+            SortPattern::Element | SortPattern::Nothing => None,
         }
     }
 
     /// As the keys were that Redis 8.2.3 looked at.
     #[test]
     fn patterns_are_taken_apart_as_redis_does() {
-        assert!(matches!(Pattern::new(b"#"), Pattern::Element));
-        assert!(matches!(Pattern::new(b"##"), Pattern::Nothing) && matches!(Pattern::new(b"a\0*"), Pattern::Nothing));
+        assert!(matches!(SortPattern::new(b"#"), SortPattern::Element));
+        assert!(
+            matches!(SortPattern::new(b"##"), SortPattern::Nothing)
+                && matches!(SortPattern::new(b"a\0*"), SortPattern::Nothing)
+        );
         assert_eq!(parts("w_*"), Some(("w_", "", None)));
         assert_eq!(parts("w_*_x*"), Some(("w_", "_x*", None)));
         assert_eq!(parts("h_*->f"), Some(("h_", "", Some("f"))));

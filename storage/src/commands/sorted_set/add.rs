@@ -3,7 +3,7 @@
 use super::limits_of;
 use crate::context::Context;
 use crate::keyspace::notify::Class;
-use crate::values::sorted_set::{Limits, SortedSet};
+use crate::values::sorted_set::{SortedSet, SortedSetLimits};
 use simurgh_protocol::number::parse_f64;
 use simurgh_protocol::{Args, CommandError};
 
@@ -11,7 +11,7 @@ const NOT_A_NUMBER: CommandError = CommandError::Text("ERR resulting score is no
 
 /// Which members are touched, and how.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Options {
+pub(crate) struct ZaddOptions {
     /// `NX`: only members that are not there.
     pub absent: bool,
     /// `XX`: only members that are.
@@ -26,7 +26,7 @@ pub(crate) struct Options {
     pub increment: bool,
 }
 
-impl Options {
+impl ZaddOptions {
     /// The options from `index` on, and the index behind them.
     fn parse(args: &Args<'_>, mut index: usize) -> (Self, usize) {
         let mut options = Self::default();
@@ -59,7 +59,7 @@ impl Options {
 }
 
 /// What became of a member.
-enum Outcome {
+enum ZaddOutcome {
     /// It was left as it was, or out.
     Untouched,
     /// It came to be with this score.
@@ -75,31 +75,31 @@ impl SortedSet {
         &mut self,
         member: &[u8],
         score: f64,
-        options: Options,
-        limits: &Limits<'_>,
-    ) -> Result<Outcome, CommandError> {
-        let Options { absent, present, greater, lower, count_changed: _, increment } = options;
+        options: ZaddOptions,
+        limits: &SortedSetLimits<'_>,
+    ) -> Result<ZaddOutcome, CommandError> {
+        let ZaddOptions { absent, present, greater, lower, count_changed: _, increment } = options;
         let mut new = score;
         if absent || present || greater || lower || increment {
             match self.score_of(member) {
-                Some(_) if absent => return Ok(Outcome::Untouched),
+                Some(_) if absent => return Ok(ZaddOutcome::Untouched),
                 Some(old) => {
                     new = if increment { old + score } else { score };
                     if new.is_nan() {
                         return Err(NOT_A_NUMBER);
                     }
                     if (lower && new >= old) || (greater && new <= old) {
-                        return Ok(Outcome::Untouched);
+                        return Ok(ZaddOutcome::Untouched);
                     }
                 }
-                None if present => return Ok(Outcome::Untouched),
+                None if present => return Ok(ZaddOutcome::Untouched),
                 None => {}
             }
         }
         Ok(match self.insert(member, new, limits) {
-            None => Outcome::Added(new),
-            Some(old) if old == new => Outcome::Same(new),
-            Some(_) => Outcome::Changed(new),
+            None => ZaddOutcome::Added(new),
+            Some(old) if old == new => ZaddOutcome::Same(new),
+            Some(_) => ZaddOutcome::Changed(new),
         })
     }
 }
@@ -107,7 +107,7 @@ impl SortedSet {
 /// `ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]`: how many were added (with CH: or changed), or with INCR
 /// the new score.
 pub fn zadd(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (options, first) = Options::parse(args, 2);
+    let (options, first) = ZaddOptions::parse(args, 2);
     let words = args.len() - first;
     if words == 0 || !words.is_multiple_of(2) {
         return Err(CommandError::Syntax);
@@ -125,7 +125,7 @@ pub fn zadd(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
 /// `ZINCRBY key increment member`: the new score.
 pub fn zincrby(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let score = parse_f64(args.at(2)).ok_or(CommandError::NotAFloat)?;
-    add_all(cx, args, &[(score, args.at(3))], Options { increment: true, ..Options::default() }).map(drop)
+    add_all(cx, args, &[(score, args.at(3))], ZaddOptions { increment: true, ..ZaddOptions::default() }).map(drop)
 }
 
 /// Adds scores and members to the set at argument 1, and answers as ZADD does; how many came or changed.
@@ -133,7 +133,7 @@ pub(crate) fn add_all(
     cx: &mut Context<'_>,
     args: &Args<'_>,
     pairs: &[(f64, &[u8])],
-    options: Options,
+    options: ZaddOptions,
 ) -> Result<usize, CommandError> {
     let key = cx.first_key(args);
     let limits = limits_of(cx);
@@ -152,13 +152,13 @@ pub(crate) fn add_all(
     let (mut added, mut changed, mut last) = (0, 0, None);
     for (score, member) in pairs {
         last = match set.add(member, *score, options, &limits)? {
-            Outcome::Untouched => None,
-            Outcome::Same(score) => Some(score),
-            Outcome::Added(score) => {
+            ZaddOutcome::Untouched => None,
+            ZaddOutcome::Same(score) => Some(score),
+            ZaddOutcome::Added(score) => {
                 added += 1;
                 Some(score)
             }
-            Outcome::Changed(score) => {
+            ZaddOutcome::Changed(score) => {
                 changed += 1;
                 Some(score)
             }

@@ -4,7 +4,7 @@
 //! are rounded as Redis rounds them.
 
 use super::limits_of;
-use super::query::{self, Aggregate, Allowed, Options};
+use super::query::{self, Aggregate, AllowedOptions, CombineOptions};
 use super::range::store;
 use super::reply_members;
 use crate::commands::sources;
@@ -22,17 +22,17 @@ use std::cmp::Ordering;
 const LOGGED_AT_ONCE: usize = 1024;
 
 /// A member of a result with its score. The text is borrowed, unless it is an integer of a packed source.
-type Combined<'a> = (Cow<'a, [u8]>, f64);
+type CombinedMember<'a> = (Cow<'a, [u8]>, f64);
 
 /// Where members come from.
 #[derive(Clone, Copy)]
-enum Source<'a> {
+enum CombineSource<'a> {
     Absent,
     Sorted(&'a SortedSet),
     Plain(&'a Set),
 }
 
-impl<'a> Source<'a> {
+impl<'a> CombineSource<'a> {
     fn new(collection: Option<&'a Collection>) -> Self {
         match collection {
             Some(Collection::SortedSet(set)) => Self::Sorted(set),
@@ -75,15 +75,15 @@ fn text<'a>(member: Item<'a>) -> Cow<'a, [u8]> {
 
 /// What is made of the sources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Operation {
+enum CombineOperation {
     Union,
     Intersection,
     Difference,
 }
 
-impl Operation {
+impl CombineOperation {
     /// The members of the result, in order.
-    fn combine<'a>(self, sources: &[Source<'a>], options: &Options) -> Vec<Combined<'a>> {
+    fn combine<'a>(self, sources: &[CombineSource<'a>], options: &CombineOptions) -> Vec<CombinedMember<'a>> {
         let mut weighted: Vec<_> = sources.iter().copied().zip(options.weights.iter().copied()).collect();
         let mut result = match self {
             Self::Union => {
@@ -105,11 +105,11 @@ impl Operation {
     }
 }
 
-fn union<'a>(sources: &[(Source<'a>, f64)], aggregate: Aggregate) -> Vec<Combined<'a>> {
-    let weigh = |(source, weight): (Source<'a>, f64)| {
+fn union<'a>(sources: &[(CombineSource<'a>, f64)], aggregate: Aggregate) -> Vec<CombinedMember<'a>> {
+    let weigh = |(source, weight): (CombineSource<'a>, f64)| {
         source.members().map(move |(member, score)| (text(member), aggregate.weigh(score, weight)))
     };
-    let mut all: Vec<Combined<'a>> = sources.iter().copied().flat_map(weigh).collect();
+    let mut all: Vec<CombinedMember<'a>> = sources.iter().copied().flat_map(weigh).collect();
     // The sort is stable: the scores of a member stay in the order of the sources.
     all.sort_by(|(member, _), (other, _)| member.cmp(other));
     all.dedup_by(|later, kept| {
@@ -123,7 +123,7 @@ fn union<'a>(sources: &[(Source<'a>, f64)], aggregate: Aggregate) -> Vec<Combine
 }
 
 fn intersection<'a, 's>(
-    sources: &'s [(Source<'a>, f64)],
+    sources: &'s [(CombineSource<'a>, f64)],
     aggregate: Aggregate,
 ) -> impl Iterator<Item = (Item<'a>, f64)> + use<'a, 's> {
     let (smallest, others) = sources.split_first().expect("a command has a key");
@@ -136,7 +136,7 @@ fn intersection<'a, 's>(
     })
 }
 
-fn difference<'a>(sources: &[Source<'a>]) -> Vec<Combined<'a>> {
+fn difference<'a>(sources: &[CombineSource<'a>]) -> Vec<CombinedMember<'a>> {
     let (first, others) = sources.split_first().expect("a command has a key");
     let is_left = |(member, _): &(Item<'_>, f64)| !others.iter().any(|other| other.score_of(member).is_some());
     first.members().filter(is_left).map(|(member, score)| (text(member), score)).collect()
@@ -147,21 +147,21 @@ fn with_sources<R>(
     cx: &mut Context<'_>,
     args: &Args<'_>,
     (name, index): (&str, usize),
-    allowed: Allowed,
-    with: impl FnOnce(&mut Context<'_>, &[Source<'_>], &Options) -> R,
+    allowed: AllowedOptions,
+    with: impl FnOnce(&mut Context<'_>, &[CombineSource<'_>], &CombineOptions) -> R,
 ) -> Result<R, CommandError> {
     let range = query::keys(args, index, name)?;
     let keys = args.from(range.start).take(range.len());
     sources::inspect(cx, keys.clone(), |found| matches!(found, Collection::SortedSet(_) | Collection::Set(_)))?;
-    let options = Options::parse(args, range.end, range.len(), allowed)?;
-    Ok(sources::lend(cx, keys, |cx, collections| {
-        let sources: Vec<_> = collections.iter().copied().map(Source::new).collect();
+    let options = CombineOptions::parse(args, range.end, range.len(), allowed)?;
+    Ok(sources::with_collections(cx, keys, |cx, collections| {
+        let sources: Vec<_> = collections.iter().copied().map(CombineSource::new).collect();
         with(cx, &sources, &options)
     }))
 }
 
-fn answer(cx: &mut Context<'_>, args: &Args<'_>, operation: Operation, name: &str) -> Result<(), CommandError> {
-    let allowed = Allowed { weights: operation != Operation::Difference, scores: true, limit: false };
+fn answer(cx: &mut Context<'_>, args: &Args<'_>, operation: CombineOperation, name: &str) -> Result<(), CommandError> {
+    let allowed = AllowedOptions { weights: operation != CombineOperation::Difference, scores: true, limit: false };
     with_sources(cx, args, (name, 1), allowed, |cx, sources, options| {
         let result = operation.combine(sources, options);
         let members = result.iter().map(|(member, score)| (Item::Bytes(member), *score));
@@ -172,10 +172,10 @@ fn answer(cx: &mut Context<'_>, args: &Args<'_>, operation: Operation, name: &st
 fn combine_and_store(
     cx: &mut Context<'_>,
     args: &Args<'_>,
-    operation: Operation,
+    operation: CombineOperation,
     name: &'static str,
 ) -> Result<(), CommandError> {
-    let allowed = Allowed { weights: operation != Operation::Difference, scores: false, limit: false };
+    let allowed = AllowedOptions { weights: operation != CombineOperation::Difference, scores: false, limit: false };
     let limits = limits_of(cx);
     let (result, aggregate) = with_sources(cx, args, (name, 2), allowed, |_, sources, options| {
         (SortedSet::of_ordered(&operation.combine(sources, options), &limits), options.aggregate)
@@ -203,37 +203,37 @@ pub(crate) fn log_result(cx: &mut Context<'_>, key: &[u8], result: &SortedSet) {
 
 /// `ZUNION numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]`: the members of any.
 pub fn zunion(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    answer(cx, args, Operation::Union, "zunion")
+    answer(cx, args, CombineOperation::Union, "zunion")
 }
 
 /// `ZINTER numkeys key [key ...] [WEIGHTS weight [weight ...]] [AGGREGATE SUM | MIN | MAX | COUNT] [WITHSCORES]`: the members of all.
 pub fn zinter(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    answer(cx, args, Operation::Intersection, "zinter")
+    answer(cx, args, CombineOperation::Intersection, "zinter")
 }
 
 /// `ZDIFF numkeys key [key ...] [WITHSCORES]`: the members of the first that are in no other.
 pub fn zdiff(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    answer(cx, args, Operation::Difference, "zdiff")
+    answer(cx, args, CombineOperation::Difference, "zdiff")
 }
 
 /// `ZUNIONSTORE destination numkeys key [key ...] ...`: stores what ZUNION answers; how many there are.
 pub fn zunionstore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    combine_and_store(cx, args, Operation::Union, "zunionstore")
+    combine_and_store(cx, args, CombineOperation::Union, "zunionstore")
 }
 
 /// `ZINTERSTORE destination numkeys key [key ...] ...`: stores what ZINTER answers; how many there are.
 pub fn zinterstore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    combine_and_store(cx, args, Operation::Intersection, "zinterstore")
+    combine_and_store(cx, args, CombineOperation::Intersection, "zinterstore")
 }
 
 /// `ZDIFFSTORE destination numkeys key [key ...]`: stores what ZDIFF answers; how many there are.
 pub fn zdiffstore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    combine_and_store(cx, args, Operation::Difference, "zdiffstore")
+    combine_and_store(cx, args, CombineOperation::Difference, "zdiffstore")
 }
 
 /// `ZINTERCARD numkeys key [key ...] [LIMIT limit]`: the number of members of all, counted up to a limit.
 pub fn zintercard(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let allowed = Allowed { weights: false, scores: false, limit: true };
+    let allowed = AllowedOptions { weights: false, scores: false, limit: true };
     with_sources(cx, args, ("zintercard", 1), allowed, |cx, sources, options| {
         let mut weighted: Vec<_> = sources.iter().map(|source| (*source, 1.0)).collect();
         weighted.sort_by_key(|(source, _)| source.len());

@@ -25,7 +25,7 @@ mod scan;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use add::{Options as AddOptions, add_all};
+pub(crate) use add::{ZaddOptions, add_all};
 pub use add::{zadd, zincrby};
 pub(crate) use combine::log_result;
 pub use combine::{zdiff, zdiffstore, zinter, zintercard, zinterstore, zunion, zunionstore};
@@ -39,7 +39,7 @@ pub use scan::zscan;
 
 use crate::context::Context;
 use crate::values::packed::listpack::Item;
-use crate::values::sorted_set::Limits;
+use crate::values::sorted_set::SortedSetLimits;
 use simurgh_protocol::Reply;
 
 /// Writes members, with their scores or without: in RESP3 in pairs, in RESP2 one after the other.
@@ -69,6 +69,6 @@ fn reply_members<'a>(reply: &mut Reply, members: impl ExactSizeIterator<Item = (
 }
 
 /// The packing limits of the configuration in force.
-pub(crate) fn limits_of<'a>(cx: &Context<'a>) -> Limits<'a> {
-    Limits::new(&cx.settings.packing, &cx.layout.hasher)
+pub(crate) fn limits_of<'a>(cx: &Context<'a>) -> SortedSetLimits<'a> {
+    SortedSetLimits::new(&cx.settings.packing, &cx.layout.hasher)
 }

@@ -14,14 +14,14 @@ use std::ops::Range;
 
 /// An end of a sorted set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum End {
+enum ScoreEnd {
     /// The lowest scores.
     Min,
     /// The highest scores.
     Max,
 }
 
-impl End {
+impl ScoreEnd {
     fn parse(args: &Args<'_>, index: usize) -> Result<Self, CommandError> {
         match () {
             () if args.is(index, "MIN") => Ok(Self::Min),
@@ -55,7 +55,7 @@ impl End {
     }
 
     /// Writes members, this end's first.
-    fn reply(self, reply: &mut Reply, set: &SortedSet, ranks: Range<usize>, shape: Shape) {
+    fn reply(self, reply: &mut Reply, set: &SortedSet, ranks: Range<usize>, shape: PopReplyShape) {
         let members = set.members(ranks);
         match self {
             Self::Min => shape.reply(reply, members),
@@ -66,7 +66,7 @@ impl End {
 
 /// How an answer lies.
 #[derive(Clone, Copy, Debug)]
-enum Shape {
+enum PopReplyShape {
     /// Member and score, in pairs where the protocol has doubles.
     Several,
     /// Member and score of one, by themselves.
@@ -77,7 +77,7 @@ enum Shape {
     PairsBehindKey,
 }
 
-impl Shape {
+impl PopReplyShape {
     fn reply<'a>(
         self,
         reply: &mut Reply,
@@ -100,17 +100,23 @@ impl Shape {
 }
 
 /// Takes `count` members from the set at `key`, and answers with them; how many there were.
-fn take(cx: &mut Context<'_>, key: &Key<'_>, end: End, count: usize, shape: Shape) -> Result<usize, CommandError> {
+fn take(
+    cx: &mut Context<'_>,
+    key: &Key<'_>,
+    end: ScoreEnd,
+    count: usize,
+    shape: PopReplyShape,
+) -> Result<usize, CommandError> {
     let (set, reply) = cx.look::<SortedSet>(key)?;
     let Some(set) = set else { return Ok(0) };
     let ranks = end.ranks(count, set.len());
     match shape {
-        Shape::Several | Shape::One => {}
-        Shape::BehindKey => {
+        PopReplyShape::Several | PopReplyShape::One => {}
+        PopReplyShape::BehindKey => {
             reply.array(3);
             reply.bulk(key.bytes);
         }
-        Shape::PairsBehindKey => {
+        PopReplyShape::PairsBehindKey => {
             reply.array(2);
             reply.bulk(key.bytes);
         }
@@ -125,15 +131,15 @@ fn take(cx: &mut Context<'_>, key: &Key<'_>, end: End, count: usize, shape: Shap
 
 /// `ZPOPMIN key [count]`: takes the members with the lowest scores.
 pub fn zpopmin(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    pop(cx, args, End::Min)
+    pop(cx, args, ScoreEnd::Min)
 }
 
 /// `ZPOPMAX key [count]`: takes the members with the highest scores.
 pub fn zpopmax(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    pop(cx, args, End::Max)
+    pop(cx, args, ScoreEnd::Max)
 }
 
-fn pop(cx: &mut Context<'_>, args: &Args<'_>, end: End) -> Result<(), CommandError> {
+fn pop(cx: &mut Context<'_>, args: &Args<'_>, end: ScoreEnd) -> Result<(), CommandError> {
     if args.len() > 3 {
         return Err(CommandError::Syntax);
     }
@@ -144,7 +150,7 @@ fn pop(cx: &mut Context<'_>, args: &Args<'_>, end: End) -> Result<(), CommandErr
         None => None,
     };
     let key = cx.first_key(args);
-    let shape = if count.is_some() { Shape::Several } else { Shape::One };
+    let shape = if count.is_some() { PopReplyShape::Several } else { PopReplyShape::One };
     let mark = cx.reply.len();
     if take(cx, &key, end, count.unwrap_or(1), shape)? == 0 {
         cx.reply.truncate(mark);
@@ -154,13 +160,13 @@ fn pop(cx: &mut Context<'_>, args: &Args<'_>, end: End) -> Result<(), CommandErr
 }
 
 /// What ZMPOP and BZMPOP have in common: `numkeys key [key ...] <MIN | MAX> [COUNT count]`.
-struct Several {
+struct ZmpopArguments {
     keys: Range<usize>,
-    end: End,
+    end: ScoreEnd,
     count: usize,
 }
 
-impl Several {
+impl ZmpopArguments {
     fn parse(args: &Args<'_>, index: usize) -> Result<Self, CommandError> {
         let positive = |at: usize, text| {
             let number = parse_i64(args.at(at)).and_then(|number| usize::try_from(number).ok());
@@ -168,7 +174,7 @@ impl Several {
         };
         let keys = positive(index, "ERR numkeys should be greater than 0")?;
         let where_index = (index + 1).checked_add(keys).filter(|at| *at < args.len()).ok_or(CommandError::Syntax)?;
-        let end = End::parse(args, where_index)?;
+        let end = ScoreEnd::parse(args, where_index)?;
         let mut count = None;
         let mut option = where_index + 1;
         while option < args.len() {
@@ -185,7 +191,7 @@ impl Several {
     fn serve(&self, cx: &mut Context<'_>, args: &Args<'_>) -> Result<bool, CommandError> {
         for index in self.keys.clone() {
             let key = cx.key(args.at(index));
-            let taken = take(cx, &key, self.end, self.count, Shape::PairsBehindKey)?;
+            let taken = take(cx, &key, self.end, self.count, PopReplyShape::PairsBehindKey)?;
             if taken > 0 {
                 let text = itoa::Buffer::new().format(taken).to_owned();
                 cx.log_instead(&[self.end.command(), key.bytes, text.as_bytes()]);
@@ -198,7 +204,7 @@ impl Several {
 
 /// `ZMPOP numkeys key [key ...] <MIN | MAX> [COUNT count]`: takes members from the first sorted set that is there; its key and they.
 pub fn zmpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    if !Several::parse(args, 1)?.serve(cx, args)? {
+    if !ZmpopArguments::parse(args, 1)?.serve(cx, args)? {
         cx.reply.null_array();
     }
     Ok(())
@@ -206,7 +212,7 @@ pub fn zmpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 
 /// `BZMPOP timeout numkeys key [key ...] <MIN | MAX> [COUNT count]`: ZMPOP, waiting for a sorted set.
 pub fn bzmpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let several = Several::parse(args, 2)?;
+    let several = ZmpopArguments::parse(args, 2)?;
     let deadline_ms = deadline_of_seconds(args.at(1), cx.now_ms)?;
     if !several.serve(cx, args)? {
         wait(cx, args, several.keys, deadline_ms);
@@ -221,20 +227,20 @@ fn wait(cx: &mut Context<'_>, args: &Args<'_>, keys: Range<usize>, deadline_ms: 
 
 /// `BZPOPMIN key [key ...] timeout`: takes the member with the lowest score from the first sorted set that is there, waiting for one.
 pub fn bzpopmin(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    pop_or_wait(cx, args, End::Min)
+    pop_or_wait(cx, args, ScoreEnd::Min)
 }
 
 /// `BZPOPMAX key [key ...] timeout`: takes the member with the highest score from the first sorted set that is there, waiting for one.
 pub fn bzpopmax(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    pop_or_wait(cx, args, End::Max)
+    pop_or_wait(cx, args, ScoreEnd::Max)
 }
 
-fn pop_or_wait(cx: &mut Context<'_>, args: &Args<'_>, end: End) -> Result<(), CommandError> {
+fn pop_or_wait(cx: &mut Context<'_>, args: &Args<'_>, end: ScoreEnd) -> Result<(), CommandError> {
     let last = args.len() - 1;
     let deadline_ms = deadline_of_seconds(args.at(last), cx.now_ms)?;
     for index in 1..last {
         let key = cx.key(args.at(index));
-        if take(cx, &key, end, 1, Shape::BehindKey)? > 0 {
+        if take(cx, &key, end, 1, PopReplyShape::BehindKey)? > 0 {
             cx.log_instead(&[end.command(), key.bytes]);
             return Ok(());
         }

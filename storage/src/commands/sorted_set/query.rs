@@ -58,7 +58,7 @@ impl Aggregate {
 
 /// The options that a command has.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Allowed {
+pub(super) struct AllowedOptions {
     /// `WEIGHTS` and `AGGREGATE`.
     pub weights: bool,
     /// `WITHSCORES`.
@@ -69,7 +69,7 @@ pub(super) struct Allowed {
 
 /// The options that were given.
 #[derive(Debug)]
-pub(super) struct Options {
+pub(super) struct CombineOptions {
     /// One for each key.
     pub weights: Vec<f64>,
     pub aggregate: Aggregate,
@@ -88,9 +88,14 @@ pub(super) fn keys(args: &Args<'_>, index: usize, name: &str) -> Result<Range<us
     Ok(index + 1..index + 1 + count)
 }
 
-impl Options {
+impl CombineOptions {
     /// What follows `count` keys, from `index` on.
-    pub fn parse(args: &Args<'_>, mut index: usize, count: usize, allowed: Allowed) -> Result<Self, CommandError> {
+    pub fn parse(
+        args: &Args<'_>,
+        mut index: usize,
+        count: usize,
+        allowed: AllowedOptions,
+    ) -> Result<Self, CommandError> {
         let mut options =
             Self { weights: vec![1.0; count], aggregate: Aggregate::Sum, with_scores: false, limit: usize::MAX };
         while index < args.len() {

@@ -14,7 +14,7 @@ use std::ops::Range;
 
 /// What a command's name leaves to be said.
 #[derive(Clone, Copy)]
-struct Form {
+struct ZrangeForm {
     /// What it measures by, unless an option says it.
     measure: Option<Measure>,
     /// Whether it begins with the highest score, unless an option says it.
@@ -25,12 +25,12 @@ struct Form {
     is_stored: bool,
 }
 
-const fn form(measure: Measure, reverse: bool) -> Form {
-    Form { measure: Some(measure), reverse: Some(reverse), source: 1, is_stored: false }
+const fn form(measure: Measure, reverse: bool) -> ZrangeForm {
+    ZrangeForm { measure: Some(measure), reverse: Some(reverse), source: 1, is_stored: false }
 }
 
 /// What a command asks for.
-struct Query<'a> {
+struct ZrangeQuery<'a> {
     interval: Interval<'a>,
     reverse: bool,
     offset: i64,
@@ -38,8 +38,8 @@ struct Query<'a> {
     with_scores: bool,
 }
 
-impl<'a> Query<'a> {
-    fn parse(args: &Args<'a>, form: Form) -> Result<Self, CommandError> {
+impl<'a> ZrangeQuery<'a> {
+    fn parse(args: &Args<'a>, form: ZrangeForm) -> Result<Self, CommandError> {
         let (mut measure, mut reverse) = (form.measure, form.reverse);
         let (mut offset, mut count, mut with_scores) = (0, -1, false);
         let mut index = form.source + 3;
@@ -80,8 +80,8 @@ impl<'a> Query<'a> {
     }
 }
 
-fn answer(cx: &mut Context<'_>, args: &Args<'_>, form: Form) -> Result<(), CommandError> {
-    let query = Query::parse(args, form)?;
+fn answer(cx: &mut Context<'_>, args: &Args<'_>, form: ZrangeForm) -> Result<(), CommandError> {
+    let query = ZrangeQuery::parse(args, form)?;
     let key = cx.first_key(args);
     let (set, reply) = cx.look::<SortedSet>(&key)?;
     let Some(set) = set else {
@@ -99,7 +99,7 @@ fn answer(cx: &mut Context<'_>, args: &Args<'_>, form: Form) -> Result<(), Comma
 
 /// `ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]`: the members between two ranks, scores or members.
 pub fn zrange(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    answer(cx, args, Form { measure: None, reverse: None, source: 1, is_stored: false })
+    answer(cx, args, ZrangeForm { measure: None, reverse: None, source: 1, is_stored: false })
 }
 
 /// `ZREVRANGE key start stop [WITHSCORES]`: the members between two ranks, from the highest score.
@@ -129,7 +129,7 @@ pub fn zrevrangebylex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Comma
 
 /// `ZRANGESTORE destination source min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]`: stores what ZRANGE answers; how many there are.
 pub fn zrangestore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let query = Query::parse(args, Form { measure: None, reverse: None, source: 2, is_stored: true })?;
+    let query = ZrangeQuery::parse(args, ZrangeForm { measure: None, reverse: None, source: 2, is_stored: true })?;
     let limits = limits_of(cx);
     let source = cx.key(args.at(2));
     let (set, _) = cx.look::<SortedSet>(&source)?;

@@ -3,23 +3,23 @@
 //! A packed set comes at once, as in Redis; a large one in steps with the guarantee of `dict.rs`. Its scores come with 17 digits, as
 //! Redis writes them here and nowhere else.
 
-use crate::commands::scan::found::Found;
+use crate::commands::scan::found::ScanResults;
 use crate::commands::scan::options::ScanOptions;
 use crate::commands::scan::parse_cursor;
 use crate::context::Context;
 use crate::values::packed::listpack::Item;
-use crate::values::packed::packed_or::Form;
+use crate::values::packed::packed_or::PackedForm;
 use crate::values::sorted_set::SortedSet;
 use simurgh_protocol::number::{format_f64, format_f64_17};
 use simurgh_protocol::{Args, CommandError};
 
 /// What a call asks for.
-struct Options {
+struct ZscanOptions {
     common: ScanOptions,
     has_scores: bool,
 }
 
-impl Options {
+impl ZscanOptions {
     fn parse(args: &Args<'_>) -> Result<Self, CommandError> {
         let mut has_scores = true;
         let common = ScanOptions::parse(args, 3, |index| {
@@ -39,18 +39,18 @@ pub fn zscan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     let mut cursor = parse_cursor(args.at(2)).ok_or(CommandError::InvalidCursor)?;
     let key = cx.first_key(args);
     let (set, reply) = cx.look::<SortedSet>(&key)?;
-    let mut found = Found::new(reply.protocol());
+    let mut found = ScanResults::new(reply.protocol());
     match set {
         None => cursor = 0,
-        Some(set) => cursor = walk(&set, cursor, &Options::parse(args)?, &mut found),
+        Some(set) => cursor = walk(&set, cursor, &ZscanOptions::parse(args)?, &mut found),
     }
     found.answer(cursor, reply);
     Ok(())
 }
 
 /// Walks on from `cursor` until enough members were seen; the next cursor.
-fn walk(set: &SortedSet, cursor: u64, options: &Options, found: &mut Found) -> u64 {
-    let meet = |found: &mut Found, member: Item<'_>, score: &dyn Fn() -> String| {
+fn walk(set: &SortedSet, cursor: u64, options: &ZscanOptions, found: &mut ScanResults) -> u64 {
+    let meet = |found: &mut ScanResults, member: Item<'_>, score: &dyn Fn() -> String| {
         found.meet(&member, &options.common, |reply| {
             member.write_to(reply);
             if options.has_scores {
@@ -59,7 +59,7 @@ fn walk(set: &SortedSet, cursor: u64, options: &Options, found: &mut Found) -> u
             1 + usize::from(options.has_scores)
         });
     };
-    let Form::Large(ranked) = set.0.get() else {
+    let PackedForm::Large(ranked) = set.0.get() else {
         set.members(0..set.len()).for_each(|(member, score)| meet(found, member, &|| format_f64(score)));
         return 0;
     };

@@ -1,6 +1,6 @@
 //! XACK, XACKDEL: entries that a group has dealt with. Commands: <https://redis.io/docs/latest/commands/xack/>.
 
-use super::delete::{Outcome, Selection, read_ids};
+use super::delete::{DeleteOutcome, Selection, read_ids};
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::values::stream::Stream;
@@ -42,7 +42,7 @@ pub fn xackdel(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     ids.retain(|_| flags.next() == Some(&true));
     let outcomes = stream.delete_entries(&ids, selection.references);
     drop(stream);
-    if outcomes.contains(&Outcome::Deleted) {
+    if outcomes.contains(&DeleteOutcome::Deleted) {
         cx.notify(Class::STREAM, "xdel", &key);
         cx.changed_unawaited(&key);
     } else if !outcomes.is_empty() {
@@ -52,10 +52,10 @@ pub fn xackdel(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     let mut outcomes = outcomes.into_iter();
     for was_pending in were_pending {
         let outcome = match if was_pending { outcomes.next() } else { None } {
-            None => Outcome::Absent,
-            Some(Outcome::Spared) => Outcome::Spared,
+            None => DeleteOutcome::Absent,
+            Some(DeleteOutcome::Spared) => DeleteOutcome::Spared,
             // What is acknowledged counts as deleted even if the entry was gone before.
-            Some(Outcome::Deleted | Outcome::Absent) => Outcome::Deleted,
+            Some(DeleteOutcome::Deleted | DeleteOutcome::Absent) => DeleteOutcome::Deleted,
         };
         cx.reply.integer(outcome.code());
     }

@@ -3,7 +3,7 @@
 //! Its record has the id that the entry got and the exact place up to which the stream was trimmed, so a replay neither reads a
 //! clock nor depends on how entries are spread over nodes.
 
-use super::trim::{Command, Options, exact_words};
+use super::trim::{TrimCommand, TrimOptions, exact_words};
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
@@ -14,7 +14,7 @@ use simurgh_protocol::{Args, CommandError};
 
 /// `XADD key [NOMKSTREAM] [KEEPREF|DELREF|ACKED] [MAXLEN|MINID [=|~] threshold [LIMIT count]] *|id field value [field value ...]`.
 pub fn xadd(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let options = Options::read(args, Command::Xadd)?;
+    let options = TrimOptions::read(args, TrimCommand::Xadd)?;
     let trim = options.trim(cx)?;
     let pairs = args.from(options.end);
     let id = options.id.filter(|_| pairs.len() >= 2 && pairs.len().is_multiple_of(2));

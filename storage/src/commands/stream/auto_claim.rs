@@ -1,9 +1,11 @@
 //! XAUTOCLAIM: a consumer takes over whatever others have held for too long. Commands: <https://redis.io/docs/latest/commands/xautoclaim/>.
 
-use super::claim::{Claims, Member, Position, no_key_or_group, read_min_idle, tell_of_consumer, write_claimed};
+use super::claim::{
+    ClaimRecords, FoundConsumer, Position, no_key_or_group, read_min_idle, report_new_consumer, write_claimed,
+};
 use super::edit_replying;
 use crate::context::Context;
-use crate::values::stream::group::{Group, Pending};
+use crate::values::stream::group::{ConsumerGroup, Pending};
 use crate::values::stream::id::StreamId;
 use crate::values::stream::{Entries, Stream};
 use simurgh_protocol::number::parse_i64;
@@ -15,14 +17,14 @@ const LOOKS: u64 = 10;
 const COUNT_MAX: i64 = i64::MAX / 16;
 
 /// XAUTOCLAIM's arguments.
-struct Options {
+struct XautoclaimOptions {
     min_idle: i64,
     start: StreamId,
     count: u64,
     only_ids: bool,
 }
 
-impl Options {
+impl XautoclaimOptions {
     fn read(args: &Args<'_>) -> Result<Self, CommandError> {
         let min_idle = read_min_idle(args.at(4), "ERR Invalid min-idle-time argument for XAUTOCLAIM")?;
         let start = StreamId::parse_start(args.at(5))?;
@@ -45,15 +47,15 @@ impl Options {
 }
 
 /// What XAUTOCLAIM did.
-struct Done {
-    member: Member,
-    claims: Claims,
+struct XautoclaimResult {
+    member: FoundConsumer,
+    claims: ClaimRecords,
     position: Position,
 }
 
 /// `XAUTOCLAIM key group consumer min-idle-time start [COUNT count] [JUSTID]`: where to go on, what was claimed, what is gone.
 pub fn xautoclaim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let options = Options::read(args)?;
+    let options = XautoclaimOptions::read(args)?;
     let (key, group, name, now_ms) = (cx.first_key(args), args.at(2), args.at(3), cx.now_ms);
     let done = edit_replying(cx, &key, |stream, reply| {
         let Stream { entries, groups } = stream;
@@ -61,7 +63,7 @@ pub fn xautoclaim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandEr
     })?;
     let done = done.flatten().ok_or_else(|| no_key_or_group(key.bytes, group))?;
     if done.member.is_new {
-        tell_of_consumer(cx, &key, group, name, !done.claims.make(done.member.id));
+        report_new_consumer(cx, &key, group, name, !done.claims.make(done.member.id));
     }
     done.claims.log(cx, &key, group, done.position.last_id);
     if !done.claims.is_empty() {
@@ -70,8 +72,15 @@ pub fn xautoclaim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandEr
     Ok(())
 }
 
-fn claim(entries: &Entries, group: &mut Group, name: &[u8], options: &Options, now_ms: i64, reply: &mut Reply) -> Done {
-    let (member, mut claims) = (group.member(name, now_ms), Claims::default());
+fn claim(
+    entries: &Entries,
+    group: &mut ConsumerGroup,
+    name: &[u8],
+    options: &XautoclaimOptions,
+    now_ms: i64,
+    reply: &mut Reply,
+) -> XautoclaimResult {
+    let (member, mut claims) = (group.member(name, now_ms), ClaimRecords::default());
     let (mut looks, mut left) = (options.count.saturating_mul(LOOKS), options.count);
     let (mut claimed, mut gone, mut next) = (Vec::new(), Vec::new(), Some(options.start));
     while let Some(from) = next {
@@ -109,5 +118,5 @@ fn claim(entries: &Entries, group: &mut Group, name: &[u8], options: &Options, n
     }
     reply.array(gone.len());
     gone.iter().for_each(|id| id.write_to(reply));
-    Done { member, claims, position: group.position() }
+    XautoclaimResult { member, claims, position: group.position() }
 }

@@ -1,6 +1,6 @@
 //! XCLAIM: a consumer takes over entries that were delivered before. Commands: <https://redis.io/docs/latest/commands/xclaim/>.
 //!
-//! What a group holds changes by reading too, and all such changes are recorded as XCLAIM with their outcome ([`Claims`]): who holds
+//! What a group holds changes by reading too, and all such changes are recorded as XCLAIM with their outcome ([`ClaimRecords`]): who holds
 //! the entry, since when, and how often it was delivered.
 
 use super::edit_replying;
@@ -9,15 +9,15 @@ use super::range::write_entry;
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
-use crate::values::stream::group::{ConsumerId, Group, Pending};
+use crate::values::stream::group::{ConsumerGroup, ConsumerId, Pending};
 use crate::values::stream::id::StreamId;
-use crate::values::stream::{Entries, Entry, Stream};
+use crate::values::stream::{Entries, Stream, StreamEntry};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
 
 /// XCLAIM's options.
 #[derive(Debug, Default)]
-struct Options {
+struct XclaimOptions {
     /// The entries named.
     ids: Vec<StreamId>,
     /// `IDLE` and `TIME`: when they count as delivered.
@@ -32,7 +32,7 @@ struct Options {
     last_id: StreamId,
 }
 
-impl Options {
+impl XclaimOptions {
     fn read(args: &Args<'_>, now_ms: i64) -> Result<Self, CommandError> {
         let ids: Vec<StreamId> = args.from(5).map_while(|text| StreamId::parse(text, 0).ok()).collect();
         let mut at = 5 + ids.len();
@@ -88,14 +88,14 @@ pub(super) fn no_key_or_group(key: &[u8], group: &[u8]) -> CommandError {
 
 /// Changes of what a group holds, to be recorded by their outcome.
 #[derive(Debug, Default)]
-pub(super) struct Claims {
+pub(super) struct ClaimRecords {
     /// Entries that now are held so.
     held: Vec<(StreamId, Pending, Box<[u8]>)>,
 }
 
-impl Claims {
+impl ClaimRecords {
     /// An entry is held as `pending` says, or was until it went, in which case a replay finds that there is none.
-    pub(super) fn note(&mut self, group: &Group, entry: StreamId, pending: Pending) {
+    pub(super) fn note(&mut self, group: &ConsumerGroup, entry: StreamId, pending: Pending) {
         let same = self.held.last().filter(|(_, last, _)| last.consumer == pending.consumer);
         let name = same.map_or_else(|| group.consumer(pending.consumer).name.clone(), |(_, _, name)| name.clone());
         self.held.push((entry, pending, name));
@@ -129,25 +129,25 @@ impl Claims {
 
 /// A consumer that a command found, or made because it was not there.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Member {
+pub(super) struct FoundConsumer {
     pub id: ConsumerId,
     pub is_new: bool,
 }
 
-impl Group {
+impl ConsumerGroup {
     /// The consumer of this name, made if it is not there; it has been seen now.
-    pub(super) fn member(&mut self, name: &[u8], now_ms: i64) -> Member {
+    pub(super) fn member(&mut self, name: &[u8], now_ms: i64) -> FoundConsumer {
         let (id, is_new) = match self.consumer_named(name) {
             Some(id) => (id, false),
             None => (self.create_consumer(name, now_ms).expect("there is none of this name"), true),
         };
         self.consumer_mut(id).seen_ms = now_ms;
-        Member { id, is_new }
+        FoundConsumer { id, is_new }
     }
 }
 
 /// Tells and records that a consumer was made; the record is needed only where nothing else makes it in a replay.
-pub(super) fn tell_of_consumer(cx: &mut Context<'_>, key: &Key<'_>, group: &[u8], name: &[u8], is_recorded: bool) {
+pub(super) fn report_new_consumer(cx: &mut Context<'_>, key: &Key<'_>, group: &[u8], name: &[u8], is_recorded: bool) {
     cx.notify(Class::STREAM, "xgroup-createconsumer", key);
     if is_recorded {
         cx.log_instead(&[b"XGROUP", b"CREATECONSUMER", key.bytes, group, name]);
@@ -169,17 +169,17 @@ pub(super) struct Position {
     pub entries_read: Option<u64>,
 }
 
-impl Group {
+impl ConsumerGroup {
     pub(super) fn position(&self) -> Position {
         Position { last_id: self.last_id, entries_read: self.entries_read }
     }
 }
 
 /// What XCLAIM did.
-struct Done {
-    member: Member,
+struct XclaimResult {
+    member: FoundConsumer,
     has_moved: bool,
-    claims: Claims,
+    claims: ClaimRecords,
     position: Position,
 }
 
@@ -191,7 +191,7 @@ pub fn xclaim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
         return Err(no_key_or_group(key.bytes, group));
     }
     let min_idle = read_min_idle(args.at(4), "ERR Invalid min-idle-time argument for XCLAIM")?;
-    let mut options = Options::read(args, now_ms)?;
+    let mut options = XclaimOptions::read(args, now_ms)?;
     // What a replay says is what was; live, nothing was delivered before time began or after now.
     options.delivered_ms = options.delivered_ms.filter(|at| cx.replaying || (0..=now_ms).contains(at));
     let done = edit_replying(cx, &key, |stream, reply| {
@@ -200,7 +200,7 @@ pub fn xclaim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     })?;
     let Some(done) = done.flatten() else { return Ok(()) };
     if done.member.is_new {
-        tell_of_consumer(cx, &key, group, name, !done.claims.make(done.member.id));
+        report_new_consumer(cx, &key, group, name, !done.claims.make(done.member.id));
     }
     done.claims.log(cx, &key, group, done.position.last_id);
     if done.has_moved && done.claims.is_empty() {
@@ -214,16 +214,16 @@ pub fn xclaim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 
 fn claim(
     entries: &Entries,
-    group: &mut Group,
+    group: &mut ConsumerGroup,
     name: &[u8],
-    options: &Options,
+    options: &XclaimOptions,
     min_idle: i64,
     now_ms: i64,
     reply: &mut Reply,
-) -> Done {
+) -> XclaimResult {
     let has_moved = options.last_id > group.last_id;
     group.last_id = group.last_id.max(options.last_id);
-    let (member, mut claims) = (group.member(name, now_ms), Claims::default());
+    let (member, mut claims) = (group.member(name, now_ms), ClaimRecords::default());
     let (mark, mut count) = (reply.open_array(), 0);
     for id in &options.ids {
         let entry = entries.get(*id);
@@ -253,11 +253,11 @@ fn claim(
         count += 1;
     }
     reply.close_array(mark, count);
-    Done { member, has_moved, claims, position: group.position() }
+    XclaimResult { member, has_moved, claims, position: group.position() }
 }
 
 /// Writes a claimed entry, or only its id.
-pub(super) fn write_claimed(reply: &mut Reply, id: StreamId, entry: Option<Entry<'_>>) {
+pub(super) fn write_claimed(reply: &mut Reply, id: StreamId, entry: Option<StreamEntry<'_>>) {
     match entry {
         Some(entry) => write_entry(reply, &entry),
         None => id.write_to(reply),

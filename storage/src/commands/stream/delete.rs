@@ -76,13 +76,13 @@ impl Selection {
     /// Answers that there is none of the ids.
     pub(super) fn reply_none(&self, cx: &mut Context<'_>) {
         cx.reply.array(self.count);
-        (0..self.count).for_each(|_| cx.reply.integer(Outcome::Absent.code()));
+        (0..self.count).for_each(|_| cx.reply.integer(DeleteOutcome::Absent.code()));
     }
 }
 
 /// What became of one id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Outcome {
+pub(super) enum DeleteOutcome {
     /// It was not there.
     Absent,
     /// It was deleted (or acknowledged and deleted).
@@ -91,7 +91,7 @@ pub(super) enum Outcome {
     Spared,
 }
 
-impl Outcome {
+impl DeleteOutcome {
     /// The number that stands for it.
     pub(super) fn code(self) -> i64 {
         match self {
@@ -104,7 +104,7 @@ impl Outcome {
 
 impl Stream {
     /// Deletes entries, with regard to what groups hold of them. The groups are asked once for all ids.
-    pub(super) fn delete_entries(&mut self, ids: &[StreamId], references: References) -> Vec<Outcome> {
+    pub(super) fn delete_entries(&mut self, ids: &[StreamId], references: References) -> Vec<DeleteOutcome> {
         let mut deletable = ids.to_vec();
         deletable.sort_unstable();
         deletable.dedup();
@@ -114,9 +114,9 @@ impl Stream {
             References::Spare => self.groups.retain_unreferenced(&mut deletable),
         }
         let delete = |id: &StreamId| match deletable.binary_search(id) {
-            Ok(_) if self.entries.delete(*id) => Outcome::Deleted,
-            Ok(_) => Outcome::Absent,
-            Err(_) => Outcome::Spared,
+            Ok(_) if self.entries.delete(*id) => DeleteOutcome::Deleted,
+            Ok(_) => DeleteOutcome::Absent,
+            Err(_) => DeleteOutcome::Spared,
         };
         ids.iter().map(delete).collect()
     }
@@ -137,7 +137,7 @@ pub fn xdelex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     let outcomes = stream.delete_entries(&ids, selection.references);
     let forgot = stream.groups.pending() < pending;
     drop(stream);
-    let deleted = outcomes.contains(&Outcome::Deleted);
+    let deleted = outcomes.contains(&DeleteOutcome::Deleted);
     if deleted {
         cx.notify(Class::STREAM, "xdel", &key);
         cx.changed_unawaited(&key);

@@ -3,9 +3,9 @@
 use super::manage::no_group_of_key;
 use super::range::{write_entries, write_entry};
 use crate::context::Context;
-use crate::values::stream::group::{Consumer, Group};
+use crate::values::stream::group::{ConsumerGroup, StreamConsumer};
 use crate::values::stream::id::StreamId;
-use crate::values::stream::{Entry, Stream};
+use crate::values::stream::{Stream, StreamEntry};
 use simurgh_protocol::command::replies::help;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -84,7 +84,7 @@ fn radix_nodes(keys: &[[u8; 16]], depth: usize) -> u64 {
     run + 1 + children.map(|child| radix_nodes(child, at + 1)).sum::<u64>()
 }
 
-fn reply_entry_or_null(reply: &mut Reply, name: &str, entry: Option<Entry<'_>>) {
+fn reply_entry_or_null(reply: &mut Reply, name: &str, entry: Option<StreamEntry<'_>>) {
     reply.bulk(name.as_bytes());
     match entry {
         Some(entry) => write_entry(reply, &entry),
@@ -129,7 +129,7 @@ fn reply_full(stream: &Stream, count: usize, reply: &mut Reply) {
     }
 }
 
-fn reply_consumer(group: &Group, consumer: &Consumer, count: usize, reply: &mut Reply) {
+fn reply_consumer(group: &ConsumerGroup, consumer: &StreamConsumer, count: usize, reply: &mut Reply) {
     reply.map(5);
     reply.bulk(b"name");
     reply.bulk(&consumer.name);
@@ -150,7 +150,7 @@ fn reply_consumer(group: &Group, consumer: &Consumer, count: usize, reply: &mut 
 }
 
 /// How many entries a group was given, and how many it has yet to be given; null where that is not known.
-fn reply_progress(stream: &Stream, group: &Group, reply: &mut Reply) {
+fn reply_progress(stream: &Stream, group: &ConsumerGroup, reply: &mut Reply) {
     let read = group.entries_read.map(|read| i64::try_from(read).unwrap_or(i64::MAX));
     for (name, number) in [("entries-read", read), ("lag", stream.entries.lag(group))] {
         reply.bulk(name.as_bytes());

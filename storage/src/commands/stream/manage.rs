@@ -4,7 +4,7 @@ use crate::context::Context;
 use crate::keyspace::edit::Edit;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
-use crate::values::stream::group::Group;
+use crate::values::stream::group::ConsumerGroup;
 use crate::values::stream::id::StreamId;
 use crate::values::stream::{Entries, Stream};
 use simurgh_protocol::command::replies::help;
@@ -13,7 +13,7 @@ use simurgh_protocol::{Args, CommandError};
 
 /// The options of XGROUP CREATE and SETID.
 #[derive(Debug, Default)]
-struct Options {
+struct XgroupOptions {
     creates_stream: bool,
     entries_read: Option<u64>,
 }
@@ -23,7 +23,7 @@ const UNKNOWN_CREATE: CommandError =
 const UNKNOWN_SETID: CommandError =
     CommandError::Text("ERR unknown subcommand or wrong number of arguments for 'SETID'. Try XGROUP HELP.");
 
-impl Options {
+impl XgroupOptions {
     /// Reads the options of CREATE, which takes `MKSTREAM`, or else those of SETID.
     fn read(args: &Args<'_>, is_create: bool) -> Result<Self, CommandError> {
         let (mut options, mut at) = (Self::default(), 5);
@@ -92,7 +92,7 @@ fn edit_with_group<'c>(cx: &'c mut Context<'_>, key: &Key<'_>, group: &[u8]) -> 
 
 /// `XGROUP CREATE key group id|$ [MKSTREAM] [ENTRIESREAD entries-read]`.
 pub fn xgroup_create(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let options = Options::read(args, true)?;
+    let options = XgroupOptions::read(args, true)?;
     let (key, replaying) = (cx.key(args.at(2)), cx.replaying);
     let last = cx.edit::<Stream>(&key)?.map(|stream| stream.entries.last_id);
     if last.is_none() && !options.creates_stream {
@@ -108,7 +108,7 @@ pub fn xgroup_create(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Comman
     };
     let mut stream = cx.edit_or_create::<Stream>(&key)?;
     let entries_read = options.entries_read(&stream.entries, replaying);
-    let is_new = stream.groups.insert(args.at(3), Group::new(id, entries_read));
+    let is_new = stream.groups.insert(args.at(3), ConsumerGroup::new(id, entries_read));
     drop(stream);
     if !is_new {
         return Err(CommandError::Text("BUSYGROUP Consumer Group name already exists"));
@@ -126,7 +126,7 @@ pub fn xgroup_create(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Comman
 
 /// `XGROUP SETID key group id|$ [ENTRIESREAD entries-read]`.
 pub fn xgroup_setid(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let options = Options::read(args, false)?;
+    let options = XgroupOptions::read(args, false)?;
     let (key, replaying) = (cx.key(args.at(2)), cx.replaying);
     let mut stream = edit_with_group(cx, &key, args.at(3))?;
     if args.len() > 7 {
@@ -160,7 +160,7 @@ pub fn xgroup_destroy(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Comma
         cx.notify(Class::STREAM, "xgroup-destroy", &key);
         cx.effects.change();
         // Who waits as its member waits in vain.
-        cx.tell_waiters(&key);
+        cx.signal_ready(&key);
     }
     Ok(())
 }

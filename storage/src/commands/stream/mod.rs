@@ -24,9 +24,9 @@ pub use info::{xinfo_consumers, xinfo_groups, xinfo_help, xinfo_stream};
 pub use manage::{xgroup_create, xgroup_createconsumer, xgroup_delconsumer, xgroup_destroy, xgroup_help, xgroup_setid};
 pub use pending::xpending;
 pub use range::{xlen, xrange, xrevrange};
-pub use read::{From, Membership, Reading, Source, xread};
+pub use read::{Membership, ReadPosition, StreamRead, StreamSource, xread};
 pub use read_group::{serve, xreadgroup};
-pub use trim::{Bound, References, Trim, xtrim};
+pub use trim::{References, Trim, TrimBound, xtrim};
 
 use crate::context::Context;
 use crate::primitives::key_hash::Key;

@@ -3,7 +3,7 @@
 use super::claim::no_key_or_group;
 use crate::context::Context;
 use crate::values::stream::Stream;
-use crate::values::stream::group::{Group, Pending};
+use crate::values::stream::group::{ConsumerGroup, Pending};
 use crate::values::stream::id::StreamId;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -12,7 +12,7 @@ use simurgh_protocol::{Args, CommandError, Reply};
 const ARGUMENTS_MAX: usize = 9;
 
 /// Which pending entries are asked for, one by one.
-struct Query<'a> {
+struct XpendingQuery<'a> {
     start: StreamId,
     end: StreamId,
     count: usize,
@@ -20,7 +20,7 @@ struct Query<'a> {
     min_idle: i64,
 }
 
-impl<'a> Query<'a> {
+impl<'a> XpendingQuery<'a> {
     /// `[IDLE min-idle-time] start end count [consumer]`, if there are any arguments.
     fn read(args: &Args<'a>) -> Result<Option<Self>, CommandError> {
         if args.len() == 3 {
@@ -46,7 +46,7 @@ impl<'a> Query<'a> {
 
 /// `XPENDING key group [[IDLE min-idle-time] start end count [consumer]]`.
 pub fn xpending(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let query = Query::read(args)?;
+    let query = XpendingQuery::read(args)?;
     let (key, now_ms) = (cx.first_key(args), cx.now_ms);
     let (stream, reply) = cx.look::<Stream>(&key)?;
     let group = stream.as_ref().and_then(|stream| stream.groups.get(args.at(2)));
@@ -59,7 +59,7 @@ pub fn xpending(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
 }
 
 /// How many are pending, the first and the last of them, and how many each consumer holds.
-fn reply_summary(group: &Group, reply: &mut Reply) {
+fn reply_summary(group: &ConsumerGroup, reply: &mut Reply) {
     reply.array(4);
     reply.count(group.pending().len());
     let (Some((first, _)), Some((last, _))) = (group.pending().first_key_value(), group.pending().last_key_value())
@@ -80,7 +80,7 @@ fn reply_summary(group: &Group, reply: &mut Reply) {
     }
 }
 
-fn reply_entries(group: &Group, query: &Query<'_>, now_ms: i64, reply: &mut Reply) {
+fn reply_entries(group: &ConsumerGroup, query: &XpendingQuery<'_>, now_ms: i64, reply: &mut Reply) {
     let interval = query.start..=query.end;
     match query.consumer {
         None => reply_each(group, group.pending_in(interval), query, now_ms, reply),
@@ -93,9 +93,9 @@ fn reply_entries(group: &Group, query: &Query<'_>, now_ms: i64, reply: &mut Repl
 
 /// Writes the entries that are idle for long enough: id, consumer, idle time, number of deliveries.
 fn reply_each(
-    group: &Group,
+    group: &ConsumerGroup,
     entries: impl Iterator<Item = (StreamId, Pending)>,
-    query: &Query<'_>,
+    query: &XpendingQuery<'_>,
     now_ms: i64,
     reply: &mut Reply,
 ) {

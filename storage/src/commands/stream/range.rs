@@ -2,7 +2,7 @@
 
 use crate::context::Context;
 use crate::values::stream::id::StreamId;
-use crate::values::stream::{Entry, Stream};
+use crate::values::stream::{Stream, StreamEntry};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
 
@@ -16,24 +16,24 @@ pub fn xlen(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
 
 /// `XRANGE key start end [COUNT count]`.
 pub fn xrange(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    range(cx, args, Order::Ascending)
+    range(cx, args, RangeOrder::Ascending)
 }
 
 /// `XREVRANGE key end start [COUNT count]`.
 pub fn xrevrange(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    range(cx, args, Order::Descending)
+    range(cx, args, RangeOrder::Descending)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Order {
+enum RangeOrder {
     Ascending,
     Descending,
 }
 
-fn range(cx: &mut Context<'_>, args: &Args<'_>, order: Order) -> Result<(), CommandError> {
+fn range(cx: &mut Context<'_>, args: &Args<'_>, order: RangeOrder) -> Result<(), CommandError> {
     let (start, end) = match order {
-        Order::Ascending => (args.at(2), args.at(3)),
-        Order::Descending => (args.at(3), args.at(2)),
+        RangeOrder::Ascending => (args.at(2), args.at(3)),
+        RangeOrder::Descending => (args.at(3), args.at(2)),
     };
     let (start, end) = (StreamId::parse_start(start)?, StreamId::parse_end(end)?);
     let count = read_count(args)?;
@@ -49,8 +49,8 @@ fn range(cx: &mut Context<'_>, args: &Args<'_>, order: Order) -> Result<(), Comm
     }
     let (range, count) = (stream.entries.range(start, end), count.unwrap_or(usize::MAX));
     match order {
-        Order::Ascending => write_entries(reply, range.take(count)),
-        Order::Descending => write_entries(reply, range.rev().take(count)),
+        RangeOrder::Ascending => write_entries(reply, range.take(count)),
+        RangeOrder::Descending => write_entries(reply, range.rev().take(count)),
     };
     Ok(())
 }
@@ -68,7 +68,7 @@ fn read_count(args: &Args<'_>) -> Result<Option<usize>, CommandError> {
 }
 
 /// Writes entries as an array. How many there were.
-pub(super) fn write_entries<'a>(reply: &mut Reply, entries: impl Iterator<Item = Entry<'a>>) -> usize {
+pub(super) fn write_entries<'a>(reply: &mut Reply, entries: impl Iterator<Item = StreamEntry<'a>>) -> usize {
     let mark = reply.open_array();
     let mut count = 0;
     for entry in entries {
@@ -80,7 +80,7 @@ pub(super) fn write_entries<'a>(reply: &mut Reply, entries: impl Iterator<Item =
 }
 
 /// Writes an entry: its id, and its names and values in turn.
-pub(super) fn write_entry(reply: &mut Reply, entry: &Entry<'_>) {
+pub(super) fn write_entry(reply: &mut Reply, entry: &StreamEntry<'_>) {
     reply.array(2);
     entry.id.write_to(reply);
     reply.array(entry.fields() * 2);

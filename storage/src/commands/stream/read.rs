@@ -1,6 +1,6 @@
 //! XREAD: what follows given ids in streams. Commands: <https://redis.io/docs/latest/commands/xread/>.
 //!
-//! A read is parsed first ([`Reading::of_xread`]), then served ([`super::serve`], which knows groups too). `$` becomes the id that it stands for while parsing, so that a
+//! A read is parsed first ([`StreamRead::of_xread`]), then served ([`super::serve`], which knows groups too). `$` becomes the id that it stands for while parsing, so that a
 //! reading that waits means the same when it is tried again.
 
 use super::range::write_entries;
@@ -18,7 +18,7 @@ use std::ops::Range;
 
 /// From where on a stream is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum From {
+pub enum ReadPosition {
     /// Behind this id. Of a group: what the consumer holds behind this id.
     After(StreamId),
     /// `+`: the last entry.
@@ -29,11 +29,11 @@ pub enum From {
 
 /// One stream of a reading.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Source<'a> {
+pub struct StreamSource<'a> {
     /// The stream's key.
     pub key: &'a [u8],
     /// From where on it is read.
-    pub from: From,
+    pub from: ReadPosition,
 }
 
 /// The group and the consumer of XREADGROUP.
@@ -49,9 +49,9 @@ pub struct Membership<'a> {
 
 /// A reading, as XREAD or XREADGROUP asks for it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reading<'a> {
+pub struct StreamRead<'a> {
     /// The streams.
-    pub sources: Vec<Source<'a>>,
+    pub sources: Vec<StreamSource<'a>>,
     /// Most entries of each stream.
     pub count: usize,
     /// It waits when there is nothing.
@@ -64,7 +64,7 @@ pub struct Reading<'a> {
 
 /// The words before the keys, as they were typed.
 #[derive(Debug, Default)]
-struct Typed<'a> {
+struct XreadArguments<'a> {
     count: Option<usize>,
     waits: bool,
     deadline_ms: Option<i64>,
@@ -76,13 +76,13 @@ struct Typed<'a> {
 
 /// Which of the two commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Command {
+enum StreamReadCommand {
     Xread,
     Xreadgroup,
 }
 
-impl<'a> Typed<'a> {
-    fn read(args: &Args<'a>, command: Command, now_ms: i64) -> Result<Self, CommandError> {
+impl<'a> XreadArguments<'a> {
+    fn read(args: &Args<'a>, command: StreamReadCommand, now_ms: i64) -> Result<Self, CommandError> {
         let (mut typed, mut at) = (Self::default(), 1);
         while at < args.len() && typed.streams.is_none() {
             at += typed.read_one(args, at, command, now_ms)?;
@@ -90,14 +90,20 @@ impl<'a> Typed<'a> {
         if typed.streams.is_none() {
             return Err(CommandError::Syntax);
         }
-        if command == Command::Xreadgroup && typed.group.is_none() {
+        if command == StreamReadCommand::Xreadgroup && typed.group.is_none() {
             return Err(CommandError::Text("ERR Missing GROUP option for XREADGROUP"));
         }
         Ok(typed)
     }
 
     /// Reads the option at `at`. How many arguments it has.
-    fn read_one(&mut self, args: &Args<'a>, at: usize, command: Command, now_ms: i64) -> Result<usize, CommandError> {
+    fn read_one(
+        &mut self,
+        args: &Args<'a>,
+        at: usize,
+        command: StreamReadCommand,
+        now_ms: i64,
+    ) -> Result<usize, CommandError> {
         let more = args.len() - 1 - at;
         if more >= 1 && args.is(at, "BLOCK") {
             self.deadline_ms = deadline_of_milliseconds(args.at(at + 1), now_ms)?;
@@ -117,7 +123,7 @@ impl<'a> Typed<'a> {
             return Ok(1);
         }
         if more >= 2 && args.is(at, "GROUP") {
-            if command == Command::Xread {
+            if command == StreamReadCommand::Xread {
                 let text = "ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.";
                 return Err(CommandError::Text(text));
             }
@@ -125,7 +131,7 @@ impl<'a> Typed<'a> {
             return Ok(3);
         }
         if args.is(at, "NOACK") {
-            if command == Command::Xread {
+            if command == StreamReadCommand::Xread {
                 let text = "ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.";
                 return Err(CommandError::Text(text));
             }
@@ -136,30 +142,30 @@ impl<'a> Typed<'a> {
     }
 }
 
-fn unbalanced(command: Command) -> CommandError {
+fn unbalanced(command: StreamReadCommand) -> CommandError {
     CommandError::Text(match command {
-        Command::Xread => {
+        StreamReadCommand::Xread => {
             "ERR Unbalanced 'xread' list of streams: for each stream key an ID, '+', or '$' must be specified."
         }
-        Command::Xreadgroup => {
+        StreamReadCommand::Xreadgroup => {
             "ERR Unbalanced 'xreadgroup' list of streams: for each stream key an ID or '>' must be specified."
         }
     })
 }
 
-impl<'a> Reading<'a> {
+impl<'a> StreamRead<'a> {
     /// Parses XREAD.
     pub fn of_xread(cx: &mut Context<'_>, args: &Args<'a>) -> Result<Self, CommandError> {
-        Self::parse(cx, args, Command::Xread)
+        Self::parse(cx, args, StreamReadCommand::Xread)
     }
 
     /// Parses XREADGROUP.
     pub fn of_xreadgroup(cx: &mut Context<'_>, args: &Args<'a>) -> Result<Self, CommandError> {
-        Self::parse(cx, args, Command::Xreadgroup)
+        Self::parse(cx, args, StreamReadCommand::Xreadgroup)
     }
 
-    fn parse(cx: &mut Context<'_>, args: &Args<'a>, command: Command) -> Result<Self, CommandError> {
-        let typed = Typed::read(args, command, cx.now_ms)?;
+    fn parse(cx: &mut Context<'_>, args: &Args<'a>, command: StreamReadCommand) -> Result<Self, CommandError> {
+        let typed = XreadArguments::read(args, command, cx.now_ms)?;
         let membership = typed.group.map(|(group, consumer)| Membership {
             group,
             consumer,
@@ -171,7 +177,7 @@ impl<'a> Reading<'a> {
         for at in streams.take(half) {
             let key = args.at(at);
             let from = read_from(cx, key, args.at(at + half), membership.as_ref())?;
-            sources.push(Source { key, from });
+            sources.push(StreamSource { key, from });
         }
         Ok(Self {
             sources,
@@ -192,8 +198,8 @@ impl<'a> Reading<'a> {
         words.push(Box::from(&b"STREAMS"[..]));
         words.extend(self.sources.iter().map(|source| Box::from(source.key)));
         words.extend(self.sources.iter().map(|source| match source.from {
-            From::After(id) => id.to_text().into(),
-            From::Last | From::New => Box::from(&b"+"[..]),
+            ReadPosition::After(id) => id.to_text().into(),
+            ReadPosition::Last | ReadPosition::New => Box::from(&b"+"[..]),
         }));
         words
     }
@@ -208,7 +214,7 @@ fn read_from(
     key: &[u8],
     text: &[u8],
     membership: Option<&Membership<'_>>,
-) -> Result<From, CommandError> {
+) -> Result<ReadPosition, CommandError> {
     let key = cx.key(key);
     let stream = match cx.peek(&key) {
         Some(entry) => Some(entry.collection().and_then(View::<Stream>::new).ok_or(CommandError::WrongType)?),
@@ -220,21 +226,21 @@ fn read_from(
     }
     match text {
         b"$" | b"+" if membership.is_some() => Err(CommandError::Text(if text == b"$" { NO_LATEST } else { NO_LAST })),
-        b"+" if stream.as_ref().is_some_and(|stream| !stream.is_empty()) => Ok(From::Last),
+        b"+" if stream.as_ref().is_some_and(|stream| !stream.is_empty()) => Ok(ReadPosition::Last),
         // Where there is no last entry, the next one is.
-        b"$" | b"+" => Ok(From::After(stream.map_or(StreamId::MIN, |stream| stream.entries.last_id))),
+        b"$" | b"+" => Ok(ReadPosition::After(stream.map_or(StreamId::MIN, |stream| stream.entries.last_id))),
         b">" => {
             let text =
                 "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.";
-            membership.map(|_| From::New).ok_or(CommandError::Text(text))
+            membership.map(|_| ReadPosition::New).ok_or(CommandError::Text(text))
         }
-        text => StreamId::parse(text, 0).map(From::After),
+        text => StreamId::parse(text, 0).map(ReadPosition::After),
     }
 }
 
 /// `XREAD [COUNT count] [BLOCK milliseconds] STREAMS key [key ...] id [id ...]`.
 pub fn xread(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let reading = Reading::of_xread(cx, args)?;
+    let reading = StreamRead::of_xread(cx, args)?;
     if !serve(cx, &reading)? {
         wait_or_reply(cx, &reading);
     }
@@ -242,7 +248,7 @@ pub fn xread(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 }
 
 /// There is nothing to answer: waits for it, if the reading does; else says so.
-pub(super) fn wait_or_reply(cx: &mut Context<'_>, reading: &Reading<'_>) {
+pub(super) fn wait_or_reply(cx: &mut Context<'_>, reading: &StreamRead<'_>) {
     if !reading.waits {
         return cx.reply.null_array();
     }
@@ -256,7 +262,7 @@ pub(super) fn wait_or_reply(cx: &mut Context<'_>, reading: &Reading<'_>) {
 }
 
 /// Answers a reading of no group if there is anything to answer it with. Whether there was.
-pub(super) fn serve(cx: &mut Context<'_>, reading: &Reading<'_>) -> Result<bool, CommandError> {
+pub(super) fn serve(cx: &mut Context<'_>, reading: &StreamRead<'_>) -> Result<bool, CommandError> {
     let mark = cx.reply.len();
     let mut answered = 0;
     for source in &reading.sources {
@@ -268,16 +274,16 @@ pub(super) fn serve(cx: &mut Context<'_>, reading: &Reading<'_>) -> Result<bool,
 }
 
 /// Writes a stream's key and what is new in it, if anything is.
-fn serve_source(cx: &mut Context<'_>, key: &Key<'_>, from: From, count: usize) -> Result<bool, CommandError> {
+fn serve_source(cx: &mut Context<'_>, key: &Key<'_>, from: ReadPosition, count: usize) -> Result<bool, CommandError> {
     let (stream, reply) = cx.look::<Stream>(key)?;
     let Some(stream) = stream.filter(|stream| !stream.is_empty()) else { return Ok(false) };
     let (first, count) = match from {
-        From::After(id) => match id.next().filter(|next| *next <= stream.entries.greatest_id()) {
+        ReadPosition::After(id) => match id.next().filter(|next| *next <= stream.entries.greatest_id()) {
             Some(next) => (next, count),
             None => return Ok(false),
         },
-        From::Last => (stream.entries.greatest_id(), 1),
-        From::New => return Ok(false),
+        ReadPosition::Last => (stream.entries.greatest_id(), 1),
+        ReadPosition::New => return Ok(false),
     };
     open_answer(reply, key.bytes);
     write_entries(reply, stream.entries.range(first, StreamId::MAX).take(count));

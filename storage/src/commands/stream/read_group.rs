@@ -3,14 +3,14 @@
 //!
 //! The record is the outcome: XCLAIM for what a consumer was given, XGROUP SETID for up to where the group was given entries.
 
-use super::claim::{Claims, Member, Position, log_position, tell_of_consumer};
+use super::claim::{ClaimRecords, FoundConsumer, Position, log_position, report_new_consumer};
 use super::edit_replying;
 use super::manage::no_group;
 use super::range::write_entry;
-use super::read::{From, Membership, Reading, close_answers, open_answer, wait_or_reply};
+use super::read::{Membership, ReadPosition, StreamRead, close_answers, open_answer, wait_or_reply};
 use crate::context::Context;
 use crate::primitives::key_hash::Key;
-use crate::values::stream::group::{ConsumerId, Group, Pending};
+use crate::values::stream::group::{ConsumerGroup, ConsumerId, Pending};
 use crate::values::stream::id::StreamId;
 use crate::values::stream::{Entries, Stream};
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -22,7 +22,7 @@ pub(super) fn no_key_or_group(key: &[u8], group: &[u8]) -> CommandError {
 
 /// `XREADGROUP GROUP group consumer [COUNT count] [BLOCK milliseconds] [NOACK] STREAMS key [key ...] id [id ...]`.
 pub fn xreadgroup(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let reading = Reading::of_xreadgroup(cx, args)?;
+    let reading = StreamRead::of_xreadgroup(cx, args)?;
     if !serve(cx, &reading)? {
         wait_or_reply(cx, &reading);
     }
@@ -30,7 +30,7 @@ pub fn xreadgroup(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandEr
 }
 
 /// Answers a reading of a group if there is anything to answer it with. Whether there was. The consumer has come to be either way.
-pub fn serve(cx: &mut Context<'_>, reading: &Reading<'_>) -> Result<bool, CommandError> {
+pub fn serve(cx: &mut Context<'_>, reading: &StreamRead<'_>) -> Result<bool, CommandError> {
     let Some(membership) = &reading.membership else { return super::read::serve(cx, reading) };
     // What is read is logged by its outcome, and a reading that moves nothing on is no change.
     cx.effects.suppress();
@@ -47,10 +47,10 @@ pub fn serve(cx: &mut Context<'_>, reading: &Reading<'_>) -> Result<bool, Comman
 }
 
 /// What a reading did with one stream.
-struct Done {
+struct GroupReadResult {
     is_answered: bool,
-    member: Member,
-    claims: Claims,
+    member: FoundConsumer,
+    claims: ClaimRecords,
     /// Up to where the group was given entries, if that has changed.
     moved_to: Option<Position>,
     last_id: StreamId,
@@ -59,29 +59,41 @@ struct Done {
 fn serve_source(
     cx: &mut Context<'_>,
     key: &Key<'_>,
-    from: From,
+    from: ReadPosition,
     count: usize,
     membership: &Membership<'_>,
-) -> Result<Done, CommandError> {
+) -> Result<GroupReadResult, CommandError> {
     let now_ms = cx.now_ms;
     let done = edit_replying(cx, key, |stream, reply| {
         let Stream { entries, groups } = stream;
         groups.edit(membership.group, |group| {
             let member = group.member(membership.consumer, now_ms);
-            let mut delivery =
-                Delivery { entries, group, consumer: member.id, count, now_ms, claims: Claims::default() };
+            let mut delivery = ConsumerDelivery {
+                entries,
+                group,
+                consumer: member.id,
+                count,
+                now_ms,
+                claims: ClaimRecords::default(),
+            };
             let before = delivery.group.position();
             let is_answered = delivery.serve(key.bytes, from, !membership.is_unacknowledged, reply);
             let (claims, after) = (delivery.claims, group.position());
-            Done { is_answered, member, claims, moved_to: (after != before).then_some(after), last_id: after.last_id }
+            GroupReadResult {
+                is_answered,
+                member,
+                claims,
+                moved_to: (after != before).then_some(after),
+                last_id: after.last_id,
+            }
         })
     })?;
     done.flatten().ok_or_else(|| no_key_or_group(key.bytes, membership.group))
 }
 
-fn record(cx: &mut Context<'_>, key: &Key<'_>, membership: &Membership<'_>, done: &Done) {
+fn record(cx: &mut Context<'_>, key: &Key<'_>, membership: &Membership<'_>, done: &GroupReadResult) {
     if done.member.is_new {
-        tell_of_consumer(cx, key, membership.group, membership.consumer, !done.claims.make(done.member.id));
+        report_new_consumer(cx, key, membership.group, membership.consumer, !done.claims.make(done.member.id));
     }
     done.claims.log(cx, key, membership.group, done.last_id);
     if let Some(position) = done.moved_to {
@@ -94,26 +106,26 @@ fn record(cx: &mut Context<'_>, key: &Key<'_>, membership: &Membership<'_>, done
 }
 
 /// What one consumer is given of one stream.
-struct Delivery<'a> {
+struct ConsumerDelivery<'a> {
     entries: &'a Entries,
-    group: &'a mut Group,
+    group: &'a mut ConsumerGroup,
     consumer: ConsumerId,
     count: usize,
     now_ms: i64,
-    claims: Claims,
+    claims: ClaimRecords,
 }
 
-impl Delivery<'_> {
+impl ConsumerDelivery<'_> {
     /// Answers what there is; of what is held already also that it is nothing.
-    fn serve(&mut self, key: &[u8], from: From, is_acknowledged: bool, reply: &mut Reply) -> bool {
+    fn serve(&mut self, key: &[u8], from: ReadPosition, is_acknowledged: bool, reply: &mut Reply) -> bool {
         match from {
             // The greatest id stands for `>`, as in Redis.
-            From::After(id) if id != StreamId::MAX => {
+            ReadPosition::After(id) if id != StreamId::MAX => {
                 open_answer(reply, key);
                 self.give_again(id, reply);
                 true
             }
-            From::After(_) | From::New | From::Last => {
+            ReadPosition::After(_) | ReadPosition::New | ReadPosition::Last => {
                 let has_more = !self.entries.is_empty() && self.entries.greatest_id() > self.group.last_id;
                 if has_more {
                     open_answer(reply, key);

@@ -3,7 +3,7 @@
 use super::*;
 use crate::fixture::{Fixture, Handler};
 use crate::primitives::random::Random;
-use crate::values::stream::{Entries, Entry, NodeLimits, StreamId};
+use crate::values::stream::{Entries, NodeLimits, StreamEntry, StreamId};
 use proptest::prelude::*;
 use std::collections::BTreeMap;
 
@@ -186,7 +186,7 @@ fn a_parsed_reading_may_be_served_later() {
     let mut fixture = Fixture::new();
     reply(&mut fixture, "XADD k 1-1 a 1");
     fn add_between(cx: &mut Context<'_>, args: &simurgh_protocol::Args<'_>) -> Result<(), CommandError> {
-        let reading = Reading::of_xread(cx, args)?;
+        let reading = StreamRead::of_xread(cx, args)?;
         assert!(reading.waits && reading.deadline_ms.is_none());
         assert!(!serve(cx, &reading)?);
         let key = cx.key(b"k");
@@ -284,28 +284,28 @@ fn bytes_are_those_of_an_empty_keyspace_again() {
 
 /// One change of the entries.
 #[derive(Clone, Debug)]
-enum Change {
+enum StreamChange {
     Add(u64, Vec<(String, String)>),
     Delete(usize),
     Trim(u64, bool),
 }
 
-fn change() -> impl Strategy<Value = Change> {
+fn change() -> impl Strategy<Value = StreamChange> {
     let pair = ("[ab]{1,2}", prop_oneof!["[0-9]{1,6}", "[a-z]{0,70}"]);
     prop_oneof![
-        6 => (0..3_u64, proptest::collection::vec(pair, 1..4)).prop_map(|(step, pairs)| Change::Add(step, pairs)),
-        2 => any::<usize>().prop_map(Change::Delete),
-        1 => (0..20_u64, any::<bool>()).prop_map(|(length, exact)| Change::Trim(length, exact)),
+        6 => (0..3_u64, proptest::collection::vec(pair, 1..4)).prop_map(|(step, pairs)| StreamChange::Add(step, pairs)),
+        2 => any::<usize>().prop_map(StreamChange::Delete),
+        1 => (0..20_u64, any::<bool>()).prop_map(|(length, exact)| StreamChange::Trim(length, exact)),
     ]
 }
 
-type Model = BTreeMap<StreamId, Vec<String>>;
+type StreamModel = BTreeMap<StreamId, Vec<String>>;
 
-fn texts(entry: &Entry<'_>) -> Vec<String> {
+fn texts(entry: &StreamEntry<'_>) -> Vec<String> {
     entry.items().map(|item| String::from_utf8(item.to_vec()).unwrap()).collect()
 }
 
-fn check_against(entries: &Entries, model: &Model, from: StreamId, to: StreamId) {
+fn check_against(entries: &Entries, model: &StreamModel, from: StreamId, to: StreamId) {
     let forward: Vec<_> = entries.range(from, to).map(|entry| (entry.id, texts(&entry))).collect();
     let mut backward: Vec<_> = entries.range(from, to).rev().map(|entry| (entry.id, texts(&entry))).collect();
     backward.reverse();
@@ -318,23 +318,23 @@ fn check_against(entries: &Entries, model: &Model, from: StreamId, to: StreamId)
 proptest! {
     #[test]
     fn entries_are_those_of_a_model(changes in proptest::collection::vec(change(), 1..120), node in 1..6_u64) {
-        let (mut stream, mut model, mut id) = (Stream::default(), Model::new(), StreamId::new(5, 0));
+        let (mut stream, mut model, mut id) = (Stream::default(), StreamModel::new(), StreamId::new(5, 0));
         let limits = NodeLimits { bytes: 200, entries: node };
         for change in changes {
             match change {
-                Change::Add(step, pairs) => {
+                StreamChange::Add(step, pairs) => {
                     id = if step == 0 { id.next().unwrap() } else { StreamId::new(id.ms + step, 0) };
                     let words: Vec<String> = pairs.into_iter().flat_map(|(name, value)| [name, value]).collect();
                     stream.entries.append(id, words.iter().map(String::as_bytes), limits);
                     model.insert(id, words);
                 }
-                Change::Delete(number) => {
+                StreamChange::Delete(number) => {
                     let victim = model.keys().nth(number % model.len().max(1)).copied().unwrap_or(id);
                     prop_assert_eq!(stream.entries.delete(victim), model.remove(&victim).is_some());
                 }
-                Change::Trim(length, exact) => {
+                StreamChange::Trim(length, exact) => {
                     let trim = Trim {
-                        bound: Bound::Length(length),
+                        bound: TrimBound::Length(length),
                         is_approximate: !exact,
                         limit: 0,
                         references: References::Keep,

@@ -39,7 +39,7 @@ impl References {
 
 /// Up to where a stream is trimmed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Bound {
+pub enum TrimBound {
     /// `MAXLEN`: until it has no more entries than that.
     Length(u64),
     /// `MINID`: until it has none before that.
@@ -50,7 +50,7 @@ pub enum Bound {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trim {
     /// Up to where.
-    pub bound: Bound,
+    pub bound: TrimBound,
     /// `~`: only nodes are removed, whole.
     pub is_approximate: bool,
     /// `LIMIT`: no more entries than this are removed; 0 means any number.
@@ -63,8 +63,8 @@ pub struct Trim {
 
 /// The options of XADD and XTRIM.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Options {
-    pub bound: Option<Bound>,
+pub(super) struct TrimOptions {
+    pub bound: Option<TrimBound>,
     pub is_approximate: bool,
     limit: Option<u64>,
     pub references: Option<References>,
@@ -78,14 +78,14 @@ pub(super) struct Options {
 
 /// Which of the two commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Command {
+pub(super) enum TrimCommand {
     Xadd,
     Xtrim,
 }
 
-impl Options {
+impl TrimOptions {
     /// Reads the options; XADD's end with its id.
-    pub(super) fn read(args: &Args<'_>, command: Command) -> Result<Self, CommandError> {
+    pub(super) fn read(args: &Args<'_>, command: TrimCommand) -> Result<Self, CommandError> {
         let mut options = Self { end: 2, ..Self::default() };
         while options.end < args.len() && options.id.is_none() {
             options.read_one(args, command)?;
@@ -95,16 +95,16 @@ impl Options {
                 let text = "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy";
                 return Err(CommandError::Text(text));
             }
-            if command == Command::Xtrim {
+            if command == TrimCommand::Xtrim {
                 return Err(CommandError::Text("ERR syntax error, XTRIM must be called with a trimming strategy"));
             }
         }
         Ok(options)
     }
 
-    fn read_one(&mut self, args: &Args<'_>, command: Command) -> Result<(), CommandError> {
+    fn read_one(&mut self, args: &Args<'_>, command: TrimCommand) -> Result<(), CommandError> {
         let (at, has_more) = (self.end, self.end + 1 < args.len());
-        if command == Command::Xadd && args.at(at) == b"*" {
+        if command == TrimCommand::Xadd && args.at(at) == b"*" {
             self.id = Some(NewId::Auto);
         } else if has_more && (args.is(at, "MAXLEN") || args.is(at, "MINID")) {
             self.read_bound(args)?;
@@ -113,13 +113,13 @@ impl Options {
             let negative = CommandError::Text("ERR The LIMIT argument must be >= 0.");
             self.limit = Some(u64::try_from(limit).map_err(|_| negative)?);
             self.end += 1;
-        } else if command == Command::Xadd && args.is(at, "NOMKSTREAM") {
+        } else if command == TrimCommand::Xadd && args.is(at, "NOMKSTREAM") {
             self.only_existing = true;
         } else if self.references.is_none()
             && let Some(references) = References::named(args, at)
         {
             self.references = Some(references);
-        } else if command == Command::Xadd {
+        } else if command == TrimCommand::Xadd {
             self.id = Some(NewId::parse(args.at(at))?);
         } else {
             return Err(CommandError::Syntax);
@@ -145,9 +145,9 @@ impl Options {
         self.bound = Some(if is_length {
             let length = parse_i64(threshold).ok_or(CommandError::NotAnInteger)?;
             let negative = CommandError::Text("ERR The MAXLEN argument must be >= 0.");
-            Bound::Length(u64::try_from(length).map_err(|_| negative)?)
+            TrimBound::Length(u64::try_from(length).map_err(|_| negative)?)
         } else {
-            Bound::Id(StreamId::parse(threshold, 0)?)
+            TrimBound::Id(StreamId::parse(threshold, 0)?)
         });
         Ok(())
     }
@@ -171,7 +171,7 @@ impl Options {
 
     /// Whether a replay as it was sent could come to another result.
     pub(super) fn depends_on_nodes(&self) -> bool {
-        let is_spared = self.references == Some(References::Spare) && matches!(self.bound, Some(Bound::Length(_)));
+        let is_spared = self.references == Some(References::Spare) && matches!(self.bound, Some(TrimBound::Length(_)));
         self.is_approximate || self.limit.is_some() || is_spared
     }
 }
@@ -187,14 +187,14 @@ fn default_limit(node_entries: u64) -> u64 {
 /// Words that trim a stream as `trim` did, to what `entries` are now, wherever nodes begin and end.
 pub(super) fn exact_words(entries: &Entries, trim: &Trim) -> Vec<Vec<u8>> {
     let bound = match trim.bound {
-        Bound::Length(_) => Bound::Length(entries.len()),
-        Bound::Id(_) if trim.is_approximate && entries.is_empty() => Bound::Id(StreamId::MAX),
-        Bound::Id(_) if trim.is_approximate => Bound::Id(entries.first_id()),
-        Bound::Id(_) => trim.bound,
+        TrimBound::Length(_) => TrimBound::Length(entries.len()),
+        TrimBound::Id(_) if trim.is_approximate && entries.is_empty() => TrimBound::Id(StreamId::MAX),
+        TrimBound::Id(_) if trim.is_approximate => TrimBound::Id(entries.first_id()),
+        TrimBound::Id(_) => trim.bound,
     };
     let (name, threshold) = match bound {
-        Bound::Length(length) => (&b"MAXLEN"[..], length.to_string().into_bytes()),
-        Bound::Id(id) => (&b"MINID"[..], id.to_text()),
+        TrimBound::Length(length) => (&b"MAXLEN"[..], length.to_string().into_bytes()),
+        TrimBound::Id(id) => (&b"MINID"[..], id.to_text()),
     };
     let mut words = vec![name.to_vec(), b"=".to_vec(), threshold];
     if trim.references != References::Keep {
@@ -223,12 +223,12 @@ impl Stream {
                 return removed;
             }
             let goes = match trim.bound {
-                Bound::Length(length) => entries.len().checked_sub(valid).is_some_and(|left| left >= length),
-                Bound::Id(id) => last_ever < id,
+                TrimBound::Length(length) => entries.len().checked_sub(valid).is_some_and(|left| left >= length),
+                TrimBound::Id(id) => last_ever < id,
             };
             let is_done = match trim.bound {
-                Bound::Length(length) => entries.len() <= length,
-                Bound::Id(_) => false,
+                TrimBound::Length(length) => entries.len() <= length,
+                TrimBound::Id(_) => false,
             };
             if is_done || !goes {
                 break;
@@ -263,8 +263,8 @@ impl Stream {
         for (master, node) in self.entries.nodes().range(..=self.groups.delivered_up_to()) {
             let (is_met, is_last) = match trim.bound {
                 // Redis looks no further than the node that would be the last to lose entries if no group referred to any.
-                Bound::Length(_) => (surplus == 0, !trim.is_replayed && surplus < node::counts(node).valid),
-                Bound::Id(least) => (*master >= least, false),
+                TrimBound::Length(_) => (surplus == 0, !trim.is_replayed && surplus < node::counts(node).valid),
+                TrimBound::Id(least) => (*master >= least, false),
             };
             if is_met {
                 break;
@@ -281,28 +281,28 @@ impl Stream {
 }
 
 /// How many entries there are beyond `MAXLEN`.
-fn excess(entries: &Entries, bound: Bound) -> u64 {
+fn excess(entries: &Entries, bound: TrimBound) -> u64 {
     match bound {
-        Bound::Length(length) => entries.len().saturating_sub(length),
-        Bound::Id(_) => 0,
+        TrimBound::Length(length) => entries.len().saturating_sub(length),
+        TrimBound::Id(_) => 0,
     }
 }
 
 /// Whether the next entry from the front is one to go; `surplus` is how many more are there beyond `MAXLEN`.
-fn is_surplus(bound: Bound, surplus: &mut u64, id: StreamId) -> bool {
+fn is_surplus(bound: TrimBound, surplus: &mut u64, id: StreamId) -> bool {
     match bound {
-        Bound::Length(_) => {
+        TrimBound::Length(_) => {
             let goes = *surplus > 0;
             *surplus = surplus.saturating_sub(1);
             goes
         }
-        Bound::Id(least) => id < least,
+        TrimBound::Id(least) => id < least,
     }
 }
 
 /// `XTRIM key MAXLEN|MINID [=|~] threshold [LIMIT count] [KEEPREF|DELREF|ACKED]`.
 pub fn xtrim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let options = Options::read(args, Command::Xtrim)?;
+    let options = TrimOptions::read(args, TrimCommand::Xtrim)?;
     let Some(trim) = options.trim(cx)? else { return Err(CommandError::Syntax) };
     let key = cx.first_key(args);
     let Some(mut stream) = cx.edit::<Stream>(&key)? else {

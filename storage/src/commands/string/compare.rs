@@ -5,13 +5,13 @@
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::{Args, CommandError};
 use xxhash_rust::xxh3::xxh3_64;
 
 /// A condition on what is stored.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) enum Condition<'a> {
+pub(super) enum ValueCondition<'a> {
     /// None.
     #[default]
     Always,
@@ -29,7 +29,7 @@ pub(super) enum Condition<'a> {
     DigestDiffers(&'a [u8]),
 }
 
-impl<'a> Condition<'a> {
+impl<'a> ValueCondition<'a> {
     /// The comparison given by arguments `index` and `index + 1`, if they are one.
     pub fn comparison(args: &Args<'a>, index: usize) -> Option<Self> {
         let operand = args.get(index + 1)?;
@@ -43,7 +43,7 @@ impl<'a> Condition<'a> {
     }
 
     /// Whether it holds for the value that is stored, or for none.
-    pub fn holds(&self, value: Option<Value<'_>>) -> Result<bool, CommandError> {
+    pub fn holds(&self, value: Option<StringValue<'_>>) -> Result<bool, CommandError> {
         Ok(match (*self, value) {
             (Self::Always, _)
             | (Self::Absent | Self::Differs(_) | Self::DigestDiffers(_), None)
@@ -57,18 +57,18 @@ impl<'a> Condition<'a> {
     }
 }
 
-fn equals(value: Value<'_>, operand: &[u8]) -> bool {
+fn equals(value: StringValue<'_>, operand: &[u8]) -> bool {
     value.with_text(|text| text == operand)
 }
 
-fn digest_equals(value: Value<'_>, operand: &[u8]) -> Result<bool, CommandError> {
+fn digest_equals(value: StringValue<'_>, operand: &[u8]) -> Result<bool, CommandError> {
     if operand.len() != 16 {
         return Err(CommandError::Text("ERR must be exactly 16 hexadecimal characters"));
     }
     Ok(digest_of(value).as_bytes().eq_ignore_ascii_case(operand))
 }
 
-fn digest_of(value: Value<'_>) -> String {
+fn digest_of(value: StringValue<'_>) -> String {
     format!("{:016x}", value.with_text(xxh3_64))
 }
 
@@ -93,12 +93,12 @@ pub fn delex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
         return Ok(());
     };
     let condition = match args.len() {
-        2 => Condition::Always,
-        _ => Condition::comparison(args, 2)
+        2 => ValueCondition::Always,
+        _ => ValueCondition::comparison(args, 2)
             .ok_or(CommandError::Text("ERR Invalid condition. Use IFEQ, IFNE, IFDEQ, or IFDNE"))?,
     };
     let holds = match (condition, entry.view().string()) {
-        (Condition::Always, _) => true,
+        (ValueCondition::Always, _) => true,
         (_, Ok(value)) => condition.holds(Some(value))?,
         (_, Err(_)) => return Err(CommandError::Text("ERR Key should be of string type if conditions are specified")),
     };

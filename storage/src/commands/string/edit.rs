@@ -7,14 +7,14 @@ use crate::keyspace::occupied::Occupied;
 use crate::primitives::key_hash::Key;
 use crate::values::entry::Encoding;
 use crate::values::entry::Expiry;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
 /// Turns an integer into its text, so that its bytes can be changed.
 fn make_editable(entry: &mut Occupied<'_>) {
-    if let Ok(Value::Int(number)) = entry.view().string() {
-        entry.set_value(Value::Bytes(itoa::Buffer::new().format(number).as_bytes()), Encoding::Raw);
+    if let Ok(StringValue::Int(number)) = entry.view().string() {
+        entry.set_value(StringValue::Bytes(itoa::Buffer::new().format(number).as_bytes()), Encoding::Raw);
     }
 }
 
@@ -32,7 +32,7 @@ pub(crate) fn edit_bytes<R>(
         return Err(CommandError::StringTooLong);
     }
     let Some(mut entry) = cx.write(key) else {
-        cx.store_as(key, Value::Bytes(b""), Encoding::Raw, Expiry::Clear);
+        cx.store_as(key, StringValue::Bytes(b""), Encoding::Raw, Expiry::Clear);
         let mut entry = cx.database_of(key).occupied(key).expect("it was stored just now");
         let (result, _) = entry.edit_value(length, with);
         cx.notify(Class::STRING, event, key);
@@ -61,7 +61,7 @@ fn overwrite(entry: &mut Occupied<'_>, offset: usize, bytes: &[u8]) -> usize {
 pub fn append(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (key, bytes, longest) = (cx.first_key(args), args.at(2), longest(cx));
     let Some(mut entry) = cx.write(&key) else {
-        cx.store(&key, Value::from_bytes(bytes), Expiry::Clear);
+        cx.store(&key, StringValue::from_bytes(bytes), Expiry::Clear);
         cx.notify(Class::STRING, "append", &key);
         cx.reply.count(bytes.len());
         return Ok(());
@@ -98,7 +98,7 @@ pub fn setrange(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
             length
         }
         None => {
-            cx.store_as(&key, Value::Bytes(b""), Encoding::Raw, Expiry::Clear);
+            cx.store_as(&key, StringValue::Bytes(b""), Encoding::Raw, Expiry::Clear);
             let mut entry = cx.database_of(&key).occupied(&key).expect("it was stored just now");
             overwrite(&mut entry, offset, bytes)
         }

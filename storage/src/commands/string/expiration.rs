@@ -7,7 +7,7 @@ use simurgh_protocol::{Args, CommandError};
 
 /// In which words the expiry was given.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Form {
+pub(super) enum ExpirationForm {
     /// `EX`: seconds from now.
     Seconds,
     /// `PX`: milliseconds from now.
@@ -21,7 +21,7 @@ pub(super) enum Form {
 /// An expiry as it was typed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Expiration<'a> {
-    pub form: Form,
+    pub form: ExpirationForm,
     pub amount: &'a [u8],
 }
 
@@ -30,10 +30,10 @@ impl<'a> Expiration<'a> {
     pub fn read(args: &Args<'a>, index: usize) -> Option<Self> {
         let amount = args.get(index + 1)?;
         let forms = [
-            ("EX", Form::Seconds),
-            ("PX", Form::Milliseconds),
-            ("EXAT", Form::AtSeconds),
-            ("PXAT", Form::AtMilliseconds),
+            ("EX", ExpirationForm::Seconds),
+            ("PX", ExpirationForm::Milliseconds),
+            ("EXAT", ExpirationForm::AtSeconds),
+            ("PXAT", ExpirationForm::AtMilliseconds),
         ];
         let (_, form) = forms.into_iter().find(|(word, _)| args.is(index, word))?;
         Some(Self { form, amount })
@@ -47,10 +47,10 @@ impl<'a> Expiration<'a> {
             return Err(invalid);
         }
         let instant = match self.form {
-            Form::Seconds => amount.checked_mul(1000).and_then(|amount| amount.checked_add(now_ms)),
-            Form::Milliseconds => amount.checked_add(now_ms),
-            Form::AtSeconds => amount.checked_mul(1000),
-            Form::AtMilliseconds => Some(amount),
+            ExpirationForm::Seconds => amount.checked_mul(1000).and_then(|amount| amount.checked_add(now_ms)),
+            ExpirationForm::Milliseconds => amount.checked_add(now_ms),
+            ExpirationForm::AtSeconds => amount.checked_mul(1000),
+            ExpirationForm::AtMilliseconds => Some(amount),
         };
         instant.ok_or(invalid)
     }

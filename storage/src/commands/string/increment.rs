@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::values::entry::Encoding;
 use crate::values::entry::Expiry;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::long_double::LongDouble;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -32,10 +32,10 @@ pub fn decrby(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 }
 
 /// A stored value as an integer.
-pub(super) fn as_integer(value: Value<'_>) -> Result<i64, CommandError> {
+pub(super) fn as_integer(value: StringValue<'_>) -> Result<i64, CommandError> {
     match value {
-        Value::Int(number) => Ok(number),
-        Value::Bytes(bytes) => parse_i64(bytes).ok_or(CommandError::NotAnInteger),
+        StringValue::Int(number) => Ok(number),
+        StringValue::Bytes(bytes) => parse_i64(bytes).ok_or(CommandError::NotAnInteger),
     }
 }
 
@@ -45,12 +45,12 @@ fn add(cx: &mut Context<'_>, args: &Args<'_>, increment: i64) -> Result<(), Comm
         Some(mut entry) => {
             let before = as_integer(entry.view().string()?)?;
             let sum = before.checked_add(increment).ok_or(CommandError::IncrementOverflow)?;
-            entry.set_value(Value::Int(sum), Encoding::Int);
+            entry.set_value(StringValue::Int(sum), Encoding::Int);
             cx.changed(&key);
             sum
         }
         None => {
-            cx.store(&key, Value::Int(increment), Expiry::Clear);
+            cx.store(&key, StringValue::Int(increment), Expiry::Clear);
             increment
         }
     };
@@ -70,7 +70,7 @@ pub fn incrbyfloat(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandE
     let sum = before.checked_add(increment).filter(|sum| sum.is_finite());
     let text = sum.ok_or(CommandError::IncrementNotFinite)?.format();
     // Redis keeps the result as text even where it is a whole number.
-    let value = Value::Bytes(text.as_bytes());
+    let value = StringValue::Bytes(text.as_bytes());
     cx.store_update(&key, value, value.encoding(), Expiry::Keep);
     cx.notify(Class::STRING, "incrbyfloat", &key);
     log_set(cx, key.bytes, text.as_bytes(), Expiry::Keep);

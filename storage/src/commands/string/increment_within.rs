@@ -10,7 +10,7 @@ use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
 use crate::values::entry::Encoding;
 use crate::values::entry::Expiry;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::long_double::LongDouble;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::Protocol;
@@ -52,7 +52,7 @@ impl Number {
     }
 
     /// A stored value as a number of the same kind.
-    fn stored(self, value: Value<'_>) -> Result<Self, CommandError> {
+    fn stored(self, value: StringValue<'_>) -> Result<Self, CommandError> {
         match self {
             Self::Integer(_) => as_integer(value).map(Self::Integer),
             Self::Float(_) => {
@@ -120,19 +120,19 @@ impl BoundName {
 
 /// What INCREX does to the expiry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Change<'a> {
+enum IncrexExpiry<'a> {
     Persist,
     Set(Expiration<'a>),
 }
 
 /// The options as they were typed; each may be given once.
 #[derive(Debug, Default)]
-struct Typed<'a> {
+struct IncrexArguments<'a> {
     increment: Option<Number>,
     lower: Option<&'a [u8]>,
     upper: Option<&'a [u8]>,
     saturates: Option<()>,
-    change: Option<Change<'a>>,
+    change: Option<IncrexExpiry<'a>>,
     only_without_expiry: Option<()>,
 }
 
@@ -144,13 +144,13 @@ fn once<T>(option: &mut Option<T>, value: T) -> Result<(), CommandError> {
     }
 }
 
-impl<'a> Typed<'a> {
+impl<'a> IncrexArguments<'a> {
     fn read(args: &Args<'a>) -> Result<Self, CommandError> {
         let (mut typed, mut index) = (Self::default(), 2);
         while index < args.len() {
             index += typed.read_one(args, index)?;
             // Told at once, before a wrong number further on.
-            if typed.change == Some(Change::Persist) && typed.only_without_expiry.is_some() {
+            if typed.change == Some(IncrexExpiry::Persist) && typed.only_without_expiry.is_some() {
                 return Err(CommandError::Syntax);
             }
         }
@@ -166,7 +166,7 @@ impl<'a> Typed<'a> {
             return once(&mut self.only_without_expiry, ()).map(|()| 1);
         }
         if args.is(index, "PERSIST") {
-            return once(&mut self.change, Change::Persist).map(|()| 1);
+            return once(&mut self.change, IncrexExpiry::Persist).map(|()| 1);
         }
         let operand = args.get(index + 1).ok_or(CommandError::Syntax)?;
         if args.is(index, "LBOUND") {
@@ -181,7 +181,7 @@ impl<'a> Typed<'a> {
             self.increment = Some(if is_float { increment_float(operand)? } else { increment_integer(operand)? });
         } else {
             let expiration = Expiration::read(args, index).ok_or(CommandError::Syntax)?;
-            once(&mut self.change, Change::Set(expiration))?;
+            once(&mut self.change, IncrexExpiry::Set(expiration))?;
         }
         Ok(2)
     }
@@ -201,15 +201,15 @@ fn increment_float(text: &[u8]) -> Result<Number, CommandError> {
 
 /// What is to be added, and within which bounds.
 #[derive(Clone, Copy, Debug)]
-struct Step {
+struct BoundedIncrement {
     increment: Number,
     lower: Number,
     upper: Number,
     saturates: bool,
 }
 
-impl Step {
-    fn new(typed: &Typed<'_>) -> Result<Self, CommandError> {
+impl BoundedIncrement {
+    fn new(typed: &IncrexArguments<'_>) -> Result<Self, CommandError> {
         let increment = typed.increment.unwrap_or(Number::Integer(1));
         let (mut lower, mut upper) = increment.limits();
         if let Some(text) = typed.lower {
@@ -269,15 +269,15 @@ impl Step {
 /// `INCREX key [BYINT increment | BYFLOAT increment] [LBOUND bound] [UBOUND bound] [SATURATE] [EX seconds | PX milliseconds |
 /// EXAT seconds | PXAT milliseconds | PERSIST] [ENX]`: the number afterwards, and what was really added.
 pub fn increx(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let typed = Typed::read(args)?;
-    let step = Step::new(&typed)?;
+    let typed = IncrexArguments::read(args)?;
+    let step = BoundedIncrement::new(&typed)?;
     let expiry = match typed.change {
         None if typed.only_without_expiry.is_some() => {
             return Err(CommandError::Text("ERR ENX flag requires an expiration"));
         }
         None => Expiry::Keep,
-        Some(Change::Persist) => Expiry::Clear,
-        Some(Change::Set(expiration)) => Expiry::At(expiration.instant(cx.now_ms, "increx")?),
+        Some(IncrexExpiry::Persist) => Expiry::Clear,
+        Some(IncrexExpiry::Set(expiration)) => Expiry::At(expiration.instant(cx.now_ms, "increx")?),
     };
     let key = cx.first_key(args);
     let (before, expires) = match cx.write(&key) {
@@ -313,13 +313,13 @@ fn store(cx: &mut Context<'_>, key: &Key<'_>, number: Number, expiry: Expiry) {
     }
     match number {
         Number::Integer(number) => {
-            cx.store_update(key, Value::Int(number), Encoding::Int, expiry);
+            cx.store_update(key, StringValue::Int(number), Encoding::Int, expiry);
             cx.notify(Class::STRING, "incrby", key);
             log_set(cx, key.bytes, itoa::Buffer::new().format(number).as_bytes(), expiry);
         }
         Number::Float(number) => {
             let text = number.format();
-            let value = Value::Bytes(text.as_bytes());
+            let value = StringValue::Bytes(text.as_bytes());
             cx.store_update(key, value, value.encoding(), expiry);
             cx.notify(Class::STRING, "incrbyfloat", key);
             log_set(cx, key.bytes, text.as_bytes(), expiry);

@@ -15,14 +15,14 @@ use simurgh_protocol::{Args, CommandError, Reply};
 
 /// What is to be answered.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-struct Options {
+struct LcsOptions {
     length: bool,
     indexes: bool,
     shortest: usize,
     with_lengths: bool,
 }
 
-impl Options {
+impl LcsOptions {
     fn read(args: &Args<'_>) -> Result<Self, CommandError> {
         let (mut options, mut index) = (Self::default(), 3);
         while index < args.len() {
@@ -59,7 +59,7 @@ fn operand(cx: &mut Context<'_>, name: &[u8]) -> Result<Vec<u8>, CommandError> {
 /// `LCS key1 key2 [LEN] [IDX] [MINMATCHLEN length] [WITHMATCHLEN]`: the subsequence, its length, or where it lies.
 pub fn lcs(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (one, other) = (operand(cx, args.at(1))?, operand(cx, args.at(2))?);
-    let options = Options::read(args)?;
+    let options = LcsOptions::read(args)?;
     let cells = (one.len() as u128 + 1) * (other.len() as u128 + 1);
     if cells * size_of::<u32>() as u128 > u128::from(cx.settings.bulk_max) {
         return Err(CommandError::Text("ERR Insufficient memory, transient memory for LCS exceeds proto-max-bulk-len"));
@@ -121,27 +121,27 @@ fn common_pairs(one: &[u8], other: &[u8]) -> Vec<(usize, usize)> {
 
 /// A run of bytes that follow each other in both strings: where it begins in each, and its length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Run {
+struct CommonRun {
     one: usize,
     other: usize,
     length: usize,
 }
 
 /// The runs that the pairs form, last one first.
-fn runs(pairs: &[(usize, usize)]) -> Vec<Run> {
-    let mut runs: Vec<Run> = Vec::new();
+fn runs(pairs: &[(usize, usize)]) -> Vec<CommonRun> {
+    let mut runs: Vec<CommonRun> = Vec::new();
     for (one, other) in pairs.iter().copied() {
         match runs.last_mut() {
             Some(run) if run.one == one + 1 && run.other == other + 1 => {
-                *run = Run { one, other, length: run.length + 1 };
+                *run = CommonRun { one, other, length: run.length + 1 };
             }
-            _ => runs.push(Run { one, other, length: 1 }),
+            _ => runs.push(CommonRun { one, other, length: 1 }),
         }
     }
     runs
 }
 
-fn reply_matches(reply: &mut Reply, runs: &[Run], length: usize, options: Options) {
+fn reply_matches(reply: &mut Reply, runs: &[CommonRun], length: usize, options: LcsOptions) {
     let long_enough = || runs.iter().filter(|run| run.length >= options.shortest);
     reply.map(2);
     reply.bulk(b"matches");

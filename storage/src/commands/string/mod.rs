@@ -44,19 +44,19 @@ pub use take::{getdel, getex, getset};
 
 use crate::context::Context;
 use crate::values::entry::LENGTH_MAX;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::{CommandError, Reply};
 
 /// Writes a stored value as a bulk string.
-pub(crate) fn reply_value(reply: &mut Reply, value: Value<'_>) {
+pub(crate) fn reply_value(reply: &mut Reply, value: StringValue<'_>) {
     match value {
-        Value::Int(number) => reply.bulk_integer(number),
-        Value::Bytes(bytes) => reply.bulk(bytes),
+        StringValue::Int(number) => reply.bulk_integer(number),
+        StringValue::Bytes(bytes) => reply.bulk(bytes),
     }
 }
 
 /// Writes a stored value as a bulk string, or null.
-fn reply_value_or_null(reply: &mut Reply, value: Option<Value<'_>>) {
+fn reply_value_or_null(reply: &mut Reply, value: Option<StringValue<'_>>) {
     match value {
         Some(value) => reply_value(reply, value),
         None => reply.null(),

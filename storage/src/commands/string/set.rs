@@ -1,24 +1,24 @@
 //! SET with all its options, SETEX, PSETEX, SETNX.
 
-use super::compare::Condition;
-use super::expiration::{Expiration, Form, Lifetime};
+use super::compare::ValueCondition;
+use super::expiration::{Expiration, ExpirationForm, Lifetime};
 use super::reply_value_or_null;
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
 use crate::values::entry::Expiry;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::{Args, CommandError};
 
 /// The options of one SET, as they were typed.
 #[derive(Debug, Default)]
-struct Options<'a> {
-    condition: Condition<'a>,
+struct SetOptions<'a> {
+    condition: ValueCondition<'a>,
     answers_old: bool,
     lifetime: Lifetime<'a>,
 }
 
-impl<'a> Options<'a> {
+impl<'a> SetOptions<'a> {
     fn read(args: &Args<'a>) -> Result<Self, CommandError> {
         let (mut options, mut index) = (Self::default(), 3);
         while index < args.len() {
@@ -37,14 +37,14 @@ impl<'a> Options<'a> {
             return Ok(width);
         }
         let (condition, width) = if args.is(index, "NX") {
-            (Condition::Absent, 1)
+            (ValueCondition::Absent, 1)
         } else if args.is(index, "XX") {
-            (Condition::Present, 1)
+            (ValueCondition::Present, 1)
         } else {
-            (Condition::comparison(args, index).ok_or(CommandError::Syntax)?, 2)
+            (ValueCondition::comparison(args, index).ok_or(CommandError::Syntax)?, 2)
         };
         let is_same_kind = std::mem::discriminant(&condition) == std::mem::discriminant(&self.condition);
-        if self.condition != Condition::Always && !is_same_kind {
+        if self.condition != ValueCondition::Always && !is_same_kind {
             return Err(CommandError::Syntax);
         }
         self.condition = condition;
@@ -53,7 +53,7 @@ impl<'a> Options<'a> {
 
     /// Whether the command means the same whenever it is replayed.
     fn is_plain(&self, expiry: Expiry) -> bool {
-        self.condition == Condition::Always && !self.answers_old && !matches!(expiry, Expiry::At(_))
+        self.condition == ValueCondition::Always && !self.answers_old && !matches!(expiry, Expiry::At(_))
     }
 }
 
@@ -63,7 +63,7 @@ impl<'a> Options<'a> {
 pub fn set(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     if args.len() == 3 {
         let key = cx.first_key(args);
-        cx.store(&key, Value::from_bytes(args.at(2)), Expiry::Clear);
+        cx.store(&key, StringValue::from_bytes(args.at(2)), Expiry::Clear);
         cx.notify(Class::STRING, "set", &key);
         cx.reply.ok();
         return Ok(());
@@ -72,7 +72,7 @@ pub fn set(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
 }
 
 fn set_with_options(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let options = Options::read(args)?;
+    let options = SetOptions::read(args)?;
     let expiry = match options.lifetime {
         Lifetime::Unsaid => Expiry::Clear,
         Lifetime::Keep => Expiry::Keep,
@@ -83,7 +83,7 @@ fn set_with_options(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Command
         return Ok(());
     }
     let value = args.at(2);
-    cx.store(&key, Value::from_bytes(value), expiry);
+    cx.store(&key, StringValue::from_bytes(value), expiry);
     notify_set(cx, &key, expiry);
     if !options.is_plain(expiry) {
         log_set(cx, key.bytes, value, expiry);
@@ -92,7 +92,7 @@ fn set_with_options(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Command
 }
 
 /// Writes the reply; whether the condition holds.
-fn answer(cx: &mut Context<'_>, key: &Key<'_>, options: &Options<'_>) -> Result<bool, CommandError> {
+fn answer(cx: &mut Context<'_>, key: &Key<'_>, options: &SetOptions<'_>) -> Result<bool, CommandError> {
     if options.answers_old {
         let (entry, reply) = cx.lookup(key);
         let value = entry.map(|entry| entry.string()).transpose()?;
@@ -101,11 +101,11 @@ fn answer(cx: &mut Context<'_>, key: &Key<'_>, options: &Options<'_>) -> Result<
         return Ok(holds);
     }
     let condition = options.condition;
-    let holds = condition == Condition::Always
+    let holds = condition == ValueCondition::Always
         || match cx.write(key) {
             // A value of another type is there, or not, like a string.
-            Some(_) if condition == Condition::Present => true,
-            Some(_) if condition == Condition::Absent => false,
+            Some(_) if condition == ValueCondition::Present => true,
+            Some(_) if condition == ValueCondition::Absent => false,
             Some(entry) => condition.holds(Some(entry.view().string()?))?,
             None => condition.holds(None)?,
         };
@@ -136,18 +136,23 @@ pub(super) fn log_set(cx: &mut Context<'_>, key: &[u8], value: &[u8], expiry: Ex
 
 /// `SETEX key seconds value`.
 pub fn setex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    set_expiring(cx, args, Form::Seconds, "setex")
+    set_expiring(cx, args, ExpirationForm::Seconds, "setex")
 }
 
 /// `PSETEX key milliseconds value`.
 pub fn psetex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    set_expiring(cx, args, Form::Milliseconds, "psetex")
+    set_expiring(cx, args, ExpirationForm::Milliseconds, "psetex")
 }
 
-fn set_expiring(cx: &mut Context<'_>, args: &Args<'_>, form: Form, command: &'static str) -> Result<(), CommandError> {
+fn set_expiring(
+    cx: &mut Context<'_>,
+    args: &Args<'_>,
+    form: ExpirationForm,
+    command: &'static str,
+) -> Result<(), CommandError> {
     let expiry = Expiry::At(Expiration { form, amount: args.at(2) }.instant(cx.now_ms, command)?);
     let (key, value) = (cx.first_key(args), args.at(3));
-    cx.store(&key, Value::from_bytes(value), expiry);
+    cx.store(&key, StringValue::from_bytes(value), expiry);
     notify_set(cx, &key, expiry);
     log_set(cx, key.bytes, value, expiry);
     cx.reply.ok();
@@ -159,7 +164,7 @@ pub fn setnx(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
     let key = cx.first_key(args);
     let is_new = cx.write(&key).is_none();
     if is_new {
-        cx.store(&key, Value::from_bytes(args.at(2)), Expiry::Clear);
+        cx.store(&key, StringValue::from_bytes(args.at(2)), Expiry::Clear);
         cx.notify(Class::STRING, "set", &key);
     }
     cx.reply.integer(i64::from(is_new));

@@ -1,12 +1,12 @@
 //! MSET, MSETNX, MSETEX: several strings at one instant.
 
-use super::compare::Condition;
+use super::compare::ValueCondition;
 use super::expiration::Lifetime;
 use super::set::log_set;
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::values::entry::Expiry;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
@@ -45,13 +45,13 @@ pub fn msetex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     };
     let pairs = (end - 2) / 2;
     let holds = match condition {
-        Condition::Absent => count_present(cx, args, 2, end) == 0,
-        Condition::Present => count_present(cx, args, 2, end) == pairs,
-        Condition::Always
-        | Condition::Equals(_)
-        | Condition::Differs(_)
-        | Condition::DigestEquals(_)
-        | Condition::DigestDiffers(_) => true,
+        ValueCondition::Absent => count_present(cx, args, 2, end) == 0,
+        ValueCondition::Present => count_present(cx, args, 2, end) == pairs,
+        ValueCondition::Always
+        | ValueCondition::Equals(_)
+        | ValueCondition::Differs(_)
+        | ValueCondition::DigestEquals(_)
+        | ValueCondition::DigestDiffers(_) => true,
     };
     if holds {
         store_pairs(cx, args, 2, end, expiry);
@@ -72,19 +72,19 @@ fn end_of_pairs(args: &Args<'_>) -> Result<usize, CommandError> {
     end.ok_or(CommandError::Text("ERR wrong number of key-value pairs"))
 }
 
-fn read_options<'a>(args: &Args<'a>, end: usize) -> Result<(Condition<'a>, Lifetime<'a>), CommandError> {
-    let (mut condition, mut lifetime, mut index) = (Condition::Always, Lifetime::Unsaid, end);
+fn read_options<'a>(args: &Args<'a>, end: usize) -> Result<(ValueCondition<'a>, Lifetime<'a>), CommandError> {
+    let (mut condition, mut lifetime, mut index) = (ValueCondition::Always, Lifetime::Unsaid, end);
     while index < args.len() {
         if let Some(width) = lifetime.read(args, index)? {
             index += width;
             continue;
         }
         let said = match () {
-            () if args.is(index, "NX") => Condition::Absent,
-            () if args.is(index, "XX") => Condition::Present,
+            () if args.is(index, "NX") => ValueCondition::Absent,
+            () if args.is(index, "XX") => ValueCondition::Present,
             () => return Err(CommandError::Syntax),
         };
-        if condition != Condition::Always && condition != said {
+        if condition != ValueCondition::Always && condition != said {
             return Err(CommandError::Syntax);
         }
         condition = said;
@@ -101,7 +101,7 @@ fn count_present(cx: &mut Context<'_>, args: &Args<'_>, from: usize, end: usize)
 fn store_pairs(cx: &mut Context<'_>, args: &Args<'_>, from: usize, end: usize, expiry: Expiry) {
     for index in (from..end).step_by(2) {
         let key = cx.key(args.at(index));
-        cx.store(&key, Value::from_bytes(args.at(index + 1)), expiry);
+        cx.store(&key, StringValue::from_bytes(args.at(index + 1)), expiry);
         if matches!(expiry, Expiry::At(_)) {
             cx.notify(Class::GENERIC, "expire", &key);
         }

@@ -7,7 +7,7 @@ use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
 use crate::values::entry::Expiry;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::{Args, CommandError};
 
 /// Answers the value or null; whether the key is there.
@@ -35,7 +35,7 @@ pub fn getdel(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 pub fn getset(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (key, value) = (cx.first_key(args), args.at(2));
     answer(cx, &key)?;
-    cx.store(&key, Value::from_bytes(value), Expiry::Clear);
+    cx.store(&key, StringValue::from_bytes(value), Expiry::Clear);
     cx.notify(Class::STRING, "set", &key);
     log_set(cx, key.bytes, value, Expiry::Clear);
     Ok(())
@@ -43,13 +43,13 @@ pub fn getset(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 
 /// What GETEX does to the expiry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Change<'a> {
+enum GetexExpiry<'a> {
     Nothing,
     Persist,
     Set(Expiration<'a>),
 }
 
-impl<'a> Change<'a> {
+impl<'a> GetexExpiry<'a> {
     fn read(args: &Args<'a>) -> Result<Self, CommandError> {
         let (mut change, mut index) = (Self::Nothing, 2);
         while index < args.len() {
@@ -74,21 +74,21 @@ impl<'a> Change<'a> {
 
 /// `GETEX key [EX seconds | PX milliseconds | EXAT seconds | PXAT milliseconds | PERSIST]`: the value, or null.
 pub fn getex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let change = Change::read(args)?;
+    let change = GetexExpiry::read(args)?;
     let key = cx.first_key(args);
     if !answer(cx, &key)? {
         return Ok(());
     }
     match change {
-        Change::Nothing => {}
-        Change::Persist => {
+        GetexExpiry::Nothing => {}
+        GetexExpiry::Persist => {
             if cx.peek(&key).is_some_and(|entry| entry.expires_at().is_some()) {
                 cx.set_expiry(&key, None);
                 cx.log_instead(&[b"PERSIST", key.bytes]);
                 cx.notify(Class::GENERIC, "persist", &key);
             }
         }
-        Change::Set(expiration) => {
+        GetexExpiry::Set(expiration) => {
             let at = expiration.instant(cx.now_ms, "getex")?;
             expire_at(cx, &key, at);
         }

@@ -206,21 +206,21 @@ fn what_has_expired_is_gone_before_it_is_seen() {
 
 /// One command of the model test.
 #[derive(Clone, Debug)]
-enum Edit {
+enum StringEdit {
     Append(Vec<u8>),
     SetRange(usize, Vec<u8>),
     GetRange(i64, i64),
     SetInteger(i64),
 }
 
-fn edits() -> impl Strategy<Value = Edit> {
+fn edits() -> impl Strategy<Value = StringEdit> {
     let bytes = || proptest::collection::vec(any::<u8>(), 0..20);
     let offset = || prop_oneof![4 => -40i64..40, 1 => Just(i64::MIN), 1 => Just(i64::MAX), 1 => Just(1i64 << 32)];
     prop_oneof![
-        bytes().prop_map(Edit::Append),
-        (0usize..60, bytes()).prop_map(|(offset, bytes)| Edit::SetRange(offset, bytes)),
-        (offset(), offset()).prop_map(|(start, end)| Edit::GetRange(start, end)),
-        any::<i64>().prop_map(Edit::SetInteger),
+        bytes().prop_map(StringEdit::Append),
+        (0usize..60, bytes()).prop_map(|(offset, bytes)| StringEdit::SetRange(offset, bytes)),
+        (offset(), offset()).prop_map(|(start, end)| StringEdit::GetRange(start, end)),
+        any::<i64>().prop_map(StringEdit::SetInteger),
     ]
 }
 
@@ -242,13 +242,13 @@ proptest! {
         let (mut fixture, mut model) = (Fixture::new(), None::<Vec<u8>>);
         for edit in edits {
             let (reply, expected) = match edit {
-                Edit::Append(bytes) => {
+                StringEdit::Append(bytes) => {
                     let value = model.get_or_insert_default();
                     value.extend(&bytes);
                     let reply = fixture.run_bytes(append, &[b"APPEND", b"k", &bytes]).0;
                     (reply, format!(":{}\r\n", value.len()).into_bytes())
                 }
-                Edit::SetRange(offset, bytes) => {
+                StringEdit::SetRange(offset, bytes) => {
                     if !bytes.is_empty() {
                         let value = model.get_or_insert_default();
                         value.resize(value.len().max(offset + bytes.len()), 0);
@@ -258,14 +258,14 @@ proptest! {
                     let words: [&[u8]; 4] = [b"SETRANGE", b"k", &offset.to_string().into_bytes(), &bytes];
                     (fixture.run_bytes(setrange, &words).0, format!(":{length}\r\n").into_bytes())
                 }
-                Edit::GetRange(start, end) => {
+                StringEdit::GetRange(start, end) => {
                     let picked = naive_range(model.as_deref().unwrap_or_default(), start, end);
                     let (start, end) = (start.to_string(), end.to_string());
                     let words: [&[u8]; 4] = [b"GETRANGE", b"k", start.as_bytes(), end.as_bytes()];
                     let expected = [format!("${}\r\n", picked.len()).as_bytes(), &picked, b"\r\n"].concat();
                     (fixture.run_bytes(getrange, &words).0, expected)
                 }
-                Edit::SetInteger(number) => {
+                StringEdit::SetInteger(number) => {
                     let text = number.to_string().into_bytes();
                     model = Some(text.clone());
                     (fixture.run_bytes(set, &[b"SET", b"k", &text]).0, b"+OK\r\n".to_vec())

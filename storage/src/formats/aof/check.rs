@@ -1,7 +1,7 @@
 //! The logic of `simurgh check-aof [--fix]`: reads one file of a log as recovery would, and says how far it is good.
 //! An RDB file at the front (a base, or an old single-file log that was rewritten) is read too.
 
-use super::replay::{Before, Cut, Options, Reason, Replay, ReplayError};
+use super::replay::{Before, Options, Reason, Replay, ReplayError, TruncatedTail};
 use super::whole::Whole;
 use crate::formats::rdb::read::{ReadError, Reader, compressor, is_rdb};
 use crate::formats::rdb::value::Loading;
@@ -15,7 +15,7 @@ pub enum Verdict {
     /// Every byte counts.
     Sound,
     /// The tail is torn; the server would cut it on its own (with `aof-load-truncated yes`).
-    Torn(Cut),
+    Torn(TruncatedTail),
     /// Damaged within; the server refuses to start.
     Damaged {
         /// Where.
@@ -250,7 +250,7 @@ impl fmt::Display for Report {
         let lost = self.whole.bytes - self.keep;
         match self.verdict {
             Verdict::Sound => write!(f, "result: good"),
-            Verdict::Torn(Cut { offset, reason, .. }) => {
+            Verdict::Torn(TruncatedTail { offset, reason, .. }) => {
                 write!(
                     f,
                     "result: torn tail at byte {offset}: {reason}\ngood up to byte {}, {lost} bytes after it do not count",

@@ -158,7 +158,7 @@ impl Manifest {
         if bytes.is_empty() {
             return Err(ManifestError::Empty);
         }
-        let (mut manifest, mut claimed) = (Self::default(), Claims::default());
+        let (mut manifest, mut claimed) = (Self::default(), ManifestClaims::default());
         // Ours may hold a name of 255 bytes that are all escaped; its sum vouches for it.
         let is_ours = memchr::memmem::find(bytes, SUM).is_some();
         let line_bytes_max = if is_ours { 2 * LINE_BYTES_MAX } else { LINE_BYTES_MAX };
@@ -331,7 +331,7 @@ fn add_to_first_line(lines: &mut Vec<u8>, words: String) {
 
 /// What lines say that is not about their files.
 #[derive(Default)]
-struct Claims {
+struct ManifestClaims {
     id: Option<ReplicationId>,
     before: Option<(ReplicationId, u64)>,
     /// What all lines sum to.
@@ -339,7 +339,7 @@ struct Claims {
 }
 
 /// A file; what else the line says goes to `claims`.
-fn parse_line(line: &[u8], claims: &mut Claims) -> Result<ManifestFile, LineFault> {
+fn parse_line(line: &[u8], claims: &mut ManifestClaims) -> Result<ManifestFile, LineFault> {
     // A zero byte would end the line early, and is in none that anybody has written.
     if line.contains(&0) {
         return Err(LineFault::Format);

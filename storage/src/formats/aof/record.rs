@@ -32,7 +32,7 @@ const LENGTH_DIGITS_MAX: usize = 19;
 
 /// Why bytes are not a record.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Fault {
+pub enum RecordFault {
     /// A record must begin with `*`.
     #[error("expected '*' or '#'")]
     NoArray,
@@ -74,7 +74,7 @@ pub enum Parsed {
         /// First byte that does not fit, counted from the start of the slice.
         offset: usize,
         /// What is wrong there.
-        fault: Fault,
+        fault: RecordFault,
     },
 }
 
@@ -101,40 +101,40 @@ pub fn parse(bytes: &[u8], limits: &Limits, ranges: &mut Vec<Range>) -> Parsed {
         Err(stop) => {
             ranges.truncate(ranges_before);
             match stop {
-                Stop::Short { length_min } => Parsed::Incomplete { length_min },
-                Stop::Fault { offset, fault } => Parsed::Malformed { offset, fault },
+                RecordStop::Short { length_min } => Parsed::Incomplete { length_min },
+                RecordStop::Fault { offset, fault } => Parsed::Malformed { offset, fault },
             }
         }
     }
 }
 
 /// Why reading stopped before the end of a record.
-enum Stop {
+enum RecordStop {
     Short { length_min: usize },
-    Fault { offset: usize, fault: Fault },
+    Fault { offset: usize, fault: RecordFault },
 }
 
-fn parse_arguments(bytes: &[u8], limits: &Limits, ranges: &mut Vec<Range>) -> Result<usize, Stop> {
-    let (count, mut at) = take_length(bytes, 0, b'*', Fault::NoArray)?;
+fn parse_arguments(bytes: &[u8], limits: &Limits, ranges: &mut Vec<Range>) -> Result<usize, RecordStop> {
+    let (count, mut at) = take_length(bytes, 0, b'*', RecordFault::NoArray)?;
     if count == 0 || count > limits.arguments_max {
-        return Err(Stop::Fault { offset: 0, fault: Fault::ArgumentCount });
+        return Err(RecordStop::Fault { offset: 0, fault: RecordFault::ArgumentCount });
     }
     for index in 0..count {
         let rest_min = (count - index - 1).saturating_mul(ARGUMENT_BYTES_MIN);
         let line = at;
-        let (length, start) = match take_length(bytes, at, b'$', Fault::NoBulk) {
-            Err(Stop::Short { length_min }) => {
-                return Err(Stop::Short { length_min: length_min.saturating_add(rest_min) });
+        let (length, start) = match take_length(bytes, at, b'$', RecordFault::NoBulk) {
+            Err(RecordStop::Short { length_min }) => {
+                return Err(RecordStop::Short { length_min: length_min.saturating_add(rest_min) });
             }
             other => other?,
         };
         if length > limits.argument_bytes_max {
-            return Err(Stop::Fault { offset: line, fault: Fault::ArgumentBytes });
+            return Err(RecordStop::Fault { offset: line, fault: RecordFault::ArgumentBytes });
         }
         let end = start.saturating_add(length);
         at = take_line_end(bytes, end, rest_min)?;
         let (Ok(start), Ok(length), Ok(_)) = (u32::try_from(start), u32::try_from(length), u32::try_from(at)) else {
-            return Err(Stop::Fault { offset: line, fault: Fault::RecordBytes });
+            return Err(RecordStop::Fault { offset: line, fault: RecordFault::RecordBytes });
         };
         ranges.push(Range { start, length });
     }
@@ -142,11 +142,11 @@ fn parse_arguments(bytes: &[u8], limits: &Limits, ranges: &mut Vec<Range>) -> Re
 }
 
 /// Reads `kind`, a decimal number and CR LF at `at`; returns the number and what offset follows.
-fn take_length(bytes: &[u8], at: usize, kind: u8, wrong_kind: Fault) -> Result<(usize, usize), Stop> {
+fn take_length(bytes: &[u8], at: usize, kind: u8, wrong_kind: RecordFault) -> Result<(usize, usize), RecordStop> {
     match bytes.get(at) {
-        None => return Err(Stop::Short { length_min: at + 4 }),
+        None => return Err(RecordStop::Short { length_min: at + 4 }),
         Some(&byte) if byte != kind => {
-            return Err(Stop::Fault { offset: at, fault: wrong_kind });
+            return Err(RecordStop::Fault { offset: at, fault: wrong_kind });
         }
         Some(_) => {}
     }
@@ -155,26 +155,26 @@ fn take_length(bytes: &[u8], at: usize, kind: u8, wrong_kind: Fault) -> Result<(
     while let Some(digit) = bytes.get(end).filter(|byte| byte.is_ascii_digit()) {
         let leading_zero = end > at + 1 && number == 0;
         if leading_zero || end - at > LENGTH_DIGITS_MAX {
-            return Err(Stop::Fault { offset: end, fault: Fault::Length });
+            return Err(RecordStop::Fault { offset: end, fault: RecordFault::Length });
         }
         number = number.saturating_mul(10).saturating_add(usize::from(digit - b'0'));
         end += 1;
     }
     if end == at + 1 && end < bytes.len() {
-        return Err(Stop::Fault { offset: end, fault: Fault::Length });
+        return Err(RecordStop::Fault { offset: end, fault: RecordFault::Length });
     }
     Ok((number, take_line_end(bytes, end, 0)?))
 }
 
 /// CR LF at `at`; returns what offset follows. `rest_min` bytes follow at least.
-fn take_line_end(bytes: &[u8], at: usize, rest_min: usize) -> Result<usize, Stop> {
+fn take_line_end(bytes: &[u8], at: usize, rest_min: usize) -> Result<usize, RecordStop> {
     for (offset, wanted) in (at..).zip(*b"\r\n") {
         match bytes.get(offset) {
             None => {
-                return Err(Stop::Short { length_min: at.saturating_add(2).saturating_add(rest_min) });
+                return Err(RecordStop::Short { length_min: at.saturating_add(2).saturating_add(rest_min) });
             }
             Some(&byte) if byte != wanted => {
-                return Err(Stop::Fault { offset, fault: Fault::LineEnd });
+                return Err(RecordStop::Fault { offset, fault: RecordFault::LineEnd });
             }
             Some(_) => {}
         }
@@ -198,15 +198,15 @@ mod tests {
             let Parsed::Malformed { offset, fault } = parsed(bytes) else { panic!("{bytes:?}") };
             (offset, fault)
         };
-        assert_eq!(at(b"+OK\r\n"), (0, Fault::NoArray));
-        assert_eq!(at(b"*0\r\n"), (0, Fault::ArgumentCount));
-        assert_eq!(at(b"*-1\r\n"), (1, Fault::Length));
-        assert_eq!(at(b"*01\r\n"), (2, Fault::Length));
-        assert_eq!(at(b"*1\n"), (2, Fault::LineEnd));
-        assert_eq!(at(b"*1\r\n:3\r\n"), (4, Fault::NoBulk));
-        assert_eq!(at(b"*1\r\n$3\r\nabcd\r\n"), (11, Fault::LineEnd));
-        assert_eq!(at(b"*1\r\n$9999999999\r\n"), (4, Fault::ArgumentBytes));
-        assert_eq!(at(b"*1\r\n$99999999999999999999\r\n"), (24, Fault::Length));
+        assert_eq!(at(b"+OK\r\n"), (0, RecordFault::NoArray));
+        assert_eq!(at(b"*0\r\n"), (0, RecordFault::ArgumentCount));
+        assert_eq!(at(b"*-1\r\n"), (1, RecordFault::Length));
+        assert_eq!(at(b"*01\r\n"), (2, RecordFault::Length));
+        assert_eq!(at(b"*1\n"), (2, RecordFault::LineEnd));
+        assert_eq!(at(b"*1\r\n:3\r\n"), (4, RecordFault::NoBulk));
+        assert_eq!(at(b"*1\r\n$3\r\nabcd\r\n"), (11, RecordFault::LineEnd));
+        assert_eq!(at(b"*1\r\n$9999999999\r\n"), (4, RecordFault::ArgumentBytes));
+        assert_eq!(at(b"*1\r\n$99999999999999999999\r\n"), (24, RecordFault::Length));
     }
 
     #[test]

@@ -32,11 +32,11 @@
 
 pub use super::before::Before;
 use super::record::{self, Limits, Parsed};
-use super::role::Role;
+use super::role::RecordRole;
 use super::room::RoomLine;
-use super::seal::{self, Annotation, Line, Seal, Sealer};
+use super::seal::{self, Annotation, AnnotationLine, Seal, Sealer};
 use super::tail::SealSearch;
-pub use super::verdict::{Cut, End, Reason, ReplayError};
+pub use super::verdict::{End, Reason, ReplayError, TruncatedTail};
 use simurgh_protocol::resp::{Args, Range};
 
 mod judge;
@@ -98,7 +98,7 @@ pub struct Replay {
     scan: usize,
     /// Length of the buffer from which another look at the record at `scan` pays.
     look_again: usize,
-    held: Held,
+    held: BufferedRecords,
     database: u32,
     /// File offset of the MULTI that is open.
     transaction: Option<u64>,
@@ -113,14 +113,14 @@ pub struct Replay {
     /// The last seal says that everything before it was synced.
     is_vouched: bool,
     has_timestamps: bool,
-    damage: Option<Damage>,
+    damage: Option<AofDamage>,
     misplaced: Option<ReplayError>,
     finished: bool,
 }
 
 /// Records that were read, in order: some were handed out (`next`), some may be (`ready`), some wait for their seal.
 #[derive(Debug, Clone, Default)]
-struct Held {
+struct BufferedRecords {
     records: Vec<HeldRecord>,
     ranges: Vec<Range>,
     next: usize,
@@ -146,7 +146,7 @@ struct Sealed {
     running: Sealer,
     summed: u64,
     /// Whole records and transactions since.
-    units: Vec<Unit>,
+    units: Vec<RecordBoundary>,
     /// The tail grew longer than a group may be: it is handed out as it is read.
     streaming: bool,
     /// An annotation that we did not write, since the last seal.
@@ -155,13 +155,13 @@ struct Sealed {
 
 /// The end of a record, transaction or annotation outside of one; and how many records are held up to there.
 #[derive(Debug, Clone)]
-struct Unit {
+struct RecordBoundary {
     end: u64,
     records: usize,
 }
 
 #[derive(Debug, Clone)]
-struct Damage {
+struct AofDamage {
     offset: u64,
     reason: Reason,
     /// So far nothing but zeros was seen from `offset` on.
@@ -171,7 +171,7 @@ struct Damage {
 
 /// Whether a step found something to do.
 #[derive(PartialEq, Eq)]
-enum Step {
+enum ReplayProgress {
     Advanced,
     Starved,
 }
@@ -187,7 +187,7 @@ impl Replay {
             fed: offset,
             scan: 0,
             look_again: 0,
-            held: Held::default(),
+            held: BufferedRecords::default(),
             database: 0,
             transaction: None,
             seals: None,
@@ -219,7 +219,7 @@ impl Replay {
 
     /// The next record that counts; none when more bytes are needed (or, after [`Replay::finish`], at the end).
     pub fn next_record(&mut self) -> Result<Option<Record<'_>>, ReplayError> {
-        while self.held.next == self.held.ready && self.step() == Step::Advanced {}
+        while self.held.next == self.held.ready && self.step() == ReplayProgress::Advanced {}
         if let Some(error) = self.misplaced {
             return Err(error);
         }
@@ -242,20 +242,20 @@ impl Replay {
     }
 
     /// Parses one record or annotation.
-    fn step(&mut self) -> Step {
+    fn step(&mut self) -> ReplayProgress {
         if self.damage.is_some() || self.misplaced.is_some() || self.finished {
-            return Step::Starved;
+            return ReplayProgress::Starved;
         }
         match self.buffer.get(self.scan) {
-            None => Step::Starved,
+            None => ReplayProgress::Starved,
             Some(b'#') => self.step_annotation(),
             Some(_) => self.step_record(),
         }
     }
 
-    fn step_record(&mut self) -> Step {
+    fn step_record(&mut self) -> ReplayProgress {
         if self.buffer.len() < self.look_again {
-            return Step::Starved;
+            return ReplayProgress::Starved;
         }
         self.forget_handed_out();
         let ranges_before = self.held.ranges.len();
@@ -265,39 +265,39 @@ impl Replay {
                 // Looking again only after a good part more has come keeps huge records from costing their square.
                 let wait = length_min.max(rest.len() + rest.len() / 4);
                 self.look_again = self.scan.saturating_add(wait);
-                return Step::Starved;
+                return ReplayProgress::Starved;
             }
             Parsed::Malformed { offset, fault } => {
                 self.damage_at(self.scan + offset, Reason::Format(fault));
-                return Step::Advanced;
+                return ReplayProgress::Advanced;
             }
             Parsed::Complete { length } if self.leave_room() => self.take_record(ranges_before, length),
             Parsed::Complete { .. } => {}
         }
-        Step::Advanced
+        ReplayProgress::Advanced
     }
 
     fn take_record(&mut self, ranges_before: usize, length: usize) {
         let offset = self.offset_of(self.scan);
         let arguments = Args::new(&self.buffer[self.scan..], &self.held.ranges[ranges_before..]);
-        let role = Role::of(&arguments);
+        let role = RecordRole::of(&arguments);
         let wrong = match role {
             // Old versions of Redis nested the MULTI of a script in that of its client. Redis ignores the surplus ones.
-            Role::Multi | Role::Exec if self.seals.is_none() => None,
-            Role::Multi if self.transaction.is_some() => Some(Reason::NestedMulti),
-            Role::Exec if self.transaction.is_none() => Some(Reason::ExecWithoutMulti),
-            Role::Select(None) => Some(Reason::Select),
-            Role::Multi | Role::Exec | Role::Select(Some(_)) | Role::Command => None,
+            RecordRole::Multi | RecordRole::Exec if self.seals.is_none() => None,
+            RecordRole::Multi if self.transaction.is_some() => Some(Reason::NestedMulti),
+            RecordRole::Exec if self.transaction.is_none() => Some(Reason::ExecWithoutMulti),
+            RecordRole::Select(None) => Some(Reason::Select),
+            RecordRole::Multi | RecordRole::Exec | RecordRole::Select(Some(_)) | RecordRole::Command => None,
         };
         if let Some(reason) = wrong {
             return self.damage_at(self.scan, reason);
         }
         self.scan += length;
         match role {
-            Role::Multi => self.transaction = self.transaction.or(Some(offset)),
-            Role::Exec => self.transaction = None,
-            Role::Select(database) => self.database = database.unwrap_or(self.database),
-            Role::Command => {
+            RecordRole::Multi => self.transaction = self.transaction.or(Some(offset)),
+            RecordRole::Exec => self.transaction = None,
+            RecordRole::Select(database) => self.database = database.unwrap_or(self.database),
+            RecordRole::Command => {
                 let ranges = ranges_before..self.held.ranges.len();
                 let in_transaction = self.transaction.is_some();
                 self.held.records.push(HeldRecord { offset, ranges, database: self.database, in_transaction });
@@ -314,7 +314,7 @@ impl Replay {
         let end = self.offset_of(self.scan);
         let records = self.held.records.len();
         if let Some(sealed) = &mut self.seals {
-            sealed.units.push(Unit { end, records });
+            sealed.units.push(RecordBoundary { end, records });
             sealed.streaming |= end - sealed.end > self.options.group_bytes_max as u64;
             if sealed.streaming {
                 self.accept_units(end);
@@ -325,14 +325,14 @@ impl Replay {
         }
     }
 
-    fn step_annotation(&mut self) -> Step {
+    fn step_annotation(&mut self) -> ReplayProgress {
         let rest = &self.buffer[self.scan..];
         let line = match seal::first_line(rest, self.seals.is_some()) {
-            Line::Whole(line) => line,
-            Line::Unfinished => return Step::Starved,
-            Line::Endless { damaged_at } => {
+            AnnotationLine::Whole(line) => line,
+            AnnotationLine::Unfinished => return ReplayProgress::Starved,
+            AnnotationLine::Endless { damaged_at } => {
                 self.damage_at(self.scan + damaged_at, Reason::LongLine);
-                return Step::Advanced;
+                return ReplayProgress::Advanced;
             }
         };
         let end = self.scan + line.len();
@@ -340,10 +340,10 @@ impl Replay {
         self.has_timestamps |= annotation == Annotation::Timestamp;
         if let Annotation::Room(kind) = annotation {
             self.take_room(kind, end);
-            return Step::Advanced;
+            return ReplayProgress::Advanced;
         }
         if !self.leave_room() {
-            return Step::Advanced;
+            return ReplayProgress::Advanced;
         }
         match annotation {
             Annotation::Start(start) => self.take_start(start, end),
@@ -358,7 +358,7 @@ impl Replay {
                 self.close_unit();
             }
         }
-        Step::Advanced
+        ReplayProgress::Advanced
     }
 
     fn take_start(&mut self, start: Sealer, end: usize) {
@@ -433,7 +433,7 @@ impl Replay {
             search
         });
         let zeros_only = self.buffer.get(at..).is_some_and(|rest| rest.iter().all(|&byte| byte == 0));
-        self.damage = Some(Damage { offset: self.offset_of(at), reason, zeros_only, search });
+        self.damage = Some(AofDamage { offset: self.offset_of(at), reason, zeros_only, search });
     }
 
     fn offset_of(&self, at: usize) -> u64 {

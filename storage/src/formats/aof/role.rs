@@ -3,14 +3,14 @@
 use simurgh_protocol::resp::Args;
 
 /// What a record is to the structure of the log.
-pub(super) enum Role {
+pub(super) enum RecordRole {
     Multi,
     Exec,
     Select(Option<u32>),
     Command,
 }
 
-impl Role {
+impl RecordRole {
     pub(super) fn of(arguments: &Args<'_>) -> Self {
         let name = arguments.get(0).unwrap_or_default();
         match arguments.len() {

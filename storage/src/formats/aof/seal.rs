@@ -148,7 +148,7 @@ pub enum Annotation {
 }
 
 /// The annotation at the front of some bytes.
-pub(super) enum Line<'a> {
+pub(super) enum AnnotationLine<'a> {
     Whole(&'a [u8]),
     Unfinished,
     Endless { damaged_at: usize },
@@ -156,15 +156,15 @@ pub(super) enum Line<'a> {
 
 /// Finds the end of the annotation that `bytes` begin with. Only another program's may be long, and then without zeros: those
 /// are sectors that were never written.
-pub(super) fn first_line(bytes: &[u8], is_ours: bool) -> Line<'_> {
+pub(super) fn first_line(bytes: &[u8], is_ours: bool) -> AnnotationLine<'_> {
     let limit = if is_ours { LINE_BYTES_MAX } else { FOREIGN_LINE_BYTES_MAX };
     let window = &bytes[..bytes.len().min(limit)];
     let line = memchr::memchr(b'\n', window).map(|line_feed| &window[..=line_feed]);
     match (line, memchr::memchr(0, line.unwrap_or(window))) {
-        (Some(line), zero) if zero.is_none() || line.len() <= LINE_BYTES_MAX => Line::Whole(line),
-        (None, Some(_)) if window.len() < LINE_BYTES_MAX => Line::Unfinished,
-        (None, None) if window.len() < limit => Line::Unfinished,
-        (_, zero) => Line::Endless { damaged_at: zero.unwrap_or(0) },
+        (Some(line), zero) if zero.is_none() || line.len() <= LINE_BYTES_MAX => AnnotationLine::Whole(line),
+        (None, Some(_)) if window.len() < LINE_BYTES_MAX => AnnotationLine::Unfinished,
+        (None, None) if window.len() < limit => AnnotationLine::Unfinished,
+        (_, zero) => AnnotationLine::Endless { damaged_at: zero.unwrap_or(0) },
     }
 }
 

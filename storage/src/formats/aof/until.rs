@@ -3,9 +3,9 @@
 //! A moment is a second of the clock, told by the annotations of `aof-timestamp-enabled`, or a position of the log, told by seals.
 //! Cuts lie between records, never within a transaction.
 
-use super::record::{self, Fault, Limits, Parsed};
-use super::role::Role;
-use super::seal::{self, Annotation, Line, Sealer, TIME_UNKNOWN};
+use super::record::{self, Limits, Parsed, RecordFault};
+use super::role::RecordRole;
+use super::seal::{self, Annotation, AnnotationLine, Sealer, TIME_UNKNOWN};
 use simurgh_protocol::resp::{Args, Range};
 
 /// A moment.
@@ -26,7 +26,7 @@ pub enum UntilError {
         /// Where.
         offset: u64,
         /// What.
-        fault: Fault,
+        fault: RecordFault,
     },
     /// A line that does not end.
     #[error("damaged at byte {0}: an annotation that does not end")]
@@ -131,9 +131,9 @@ impl Finder {
             None => return Ok(false),
             Some(b'#') => {
                 match seal::first_line(rest, false) {
-                    Line::Whole(line) => self.take_annotation(line.len()),
-                    Line::Unfinished => return Ok(false),
-                    Line::Endless { .. } => return Err(UntilError::Line(offset)),
+                    AnnotationLine::Whole(line) => self.take_annotation(line.len()),
+                    AnnotationLine::Unfinished => return Ok(false),
+                    AnnotationLine::Endless { .. } => return Err(UntilError::Line(offset)),
                 }
                 return Ok(true);
             }
@@ -144,23 +144,23 @@ impl Finder {
             Parsed::Incomplete { .. } => Ok(false),
             Parsed::Malformed { offset: at, fault } => Err(UntilError::Damaged { offset: offset + at as u64, fault }),
             Parsed::Complete { length } => {
-                self.take_record(&Role::of(&Args::new(rest, &self.ranges)));
+                self.take_record(&RecordRole::of(&Args::new(rest, &self.ranges)));
                 self.advance(length);
                 Ok(true)
             }
         }
     }
 
-    fn take_record(&mut self, role: &Role) {
+    fn take_record(&mut self, role: &RecordRole) {
         match *role {
-            Role::Multi => self.in_transaction = true,
-            Role::Exec => self.in_transaction = false,
-            Role::Select(database) => {
+            RecordRole::Multi => self.in_transaction = true,
+            RecordRole::Exec => self.in_transaction = false,
+            RecordRole::Select(database) => {
                 // Only a server that has just started selects the same database again. With timestamps on, it writes one first.
                 self.is_timed &= database != self.database || self.follows_timestamp;
                 self.database = database;
             }
-            Role::Command => {
+            RecordRole::Command => {
                 self.may_be_later |= !self.is_timed;
                 self.follows_timestamp = false;
             }
@@ -277,7 +277,7 @@ mod tests {
     fn damage_is_told_and_a_log_of_others_has_no_position() {
         assert_eq!(
             Finder::new(Until::Position(5), 3).feed(b"*1\r\n$4\r\nPING\r\nx"),
-            Err(UntilError::Damaged { offset: 17, fault: Fault::NoArray })
+            Err(UntilError::Damaged { offset: 17, fault: RecordFault::NoArray })
         );
         let mut finder = Finder::new(Until::Position(0), 0);
         assert_eq!(finder.feed(b"*1\r\n$4\r\nPING\r\n"), Ok(None));

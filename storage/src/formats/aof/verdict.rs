@@ -1,6 +1,6 @@
 //! What a log can be found to be: good up to somewhere, cut there, or refused. The rules are in `replay.rs`.
 
-use super::record::Fault;
+use super::record::RecordFault;
 use super::seal::Sealer;
 
 /// What is wrong at some byte of a log.
@@ -11,7 +11,7 @@ pub enum Reason {
     EndsEarly,
     /// The bytes are not a record.
     #[error("bad file format: {0}")]
-    Format(Fault),
+    Format(RecordFault),
     /// An annotation that does not end.
     #[error("bad file format: an annotation that does not end")]
     LongLine,
@@ -117,7 +117,7 @@ impl ReplayError {
 
 /// What was cut from the end of a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Cut {
+pub struct TruncatedTail {
     /// Where the damage was noticed.
     pub offset: u64,
     /// What it was.
@@ -140,7 +140,7 @@ pub struct End {
     /// The last seal says so of everything before it: what follows `synced` is that seal.
     pub vouched: bool,
     /// What was cut, if anything.
-    pub cut: Option<Cut>,
+    pub cut: Option<TruncatedTail>,
     /// Where the log stands after the good bytes; none if the file has no start line (another server's, or empty).
     pub sealer: Option<Sealer>,
     /// Records that count, those of transactions included, without SELECT, MULTI and EXEC.

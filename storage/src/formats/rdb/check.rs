@@ -10,7 +10,7 @@ use std::fmt;
 
 /// What a check found.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Report {
+pub struct RdbReport {
     /// Length of the file.
     pub file_bytes: u64,
     /// `REDIS0012` or the like, if the file begins so.
@@ -37,7 +37,7 @@ pub struct Report {
     pub error: Option<ReadError>,
 }
 
-impl Report {
+impl RdbReport {
     /// Whether the server would read it. Bytes after the end are ignored, as in Redis.
     #[must_use]
     pub fn is_good(&self) -> bool {
@@ -58,7 +58,7 @@ pub struct Check {
     packing: Packing,
     hasher: KeyHasher,
     now_ms: i64,
-    report: Report,
+    report: RdbReport,
 }
 
 impl Check {
@@ -70,7 +70,7 @@ impl Check {
             packing: Settings::default().config().packing,
             hasher: KeyHasher::new(0),
             now_ms,
-            report: Report {
+            report: RdbReport {
                 file_bytes: 0,
                 signature: None,
                 aux: Vec::new(),
@@ -101,7 +101,7 @@ impl Check {
 
     /// The file has no more bytes.
     #[must_use]
-    pub fn finish(mut self) -> Report {
+    pub fn finish(mut self) -> RdbReport {
         if self.report.error.is_none() {
             self.reader.finish();
             self.drain();
@@ -139,7 +139,7 @@ impl Check {
     }
 }
 
-impl Report {
+impl RdbReport {
     fn note(&mut self, item: RawItem<'_>, loading: &Loading<'_>, now_ms: i64) -> Result<(), ReadError> {
         match item {
             RawItem::Key(raw) => {
@@ -171,7 +171,7 @@ fn shown(bytes: &[u8]) -> String {
     bytes.escape_ascii().to_string()
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for RdbReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let signature = self.signature.as_deref().unwrap_or("none");
         writeln!(f, "file: {} bytes, signature {signature}", self.file_bytes)?;
@@ -208,7 +208,7 @@ impl fmt::Display for Report {
 
 #[cfg(test)]
 mod tests {
-    use super::super::value::Loaded;
+    use super::super::value::LoadedValue;
     use super::super::write::{Access, Origin, Writer};
     use super::*;
 
@@ -219,13 +219,13 @@ mod tests {
         let mut writer = Writer::begin(&mut out, &origin);
         writer.database(&mut out, 3, 2, 1);
         for (key, expire_at_ms) in [("a", None), ("b", Some(5)), ("c", Some(50))] {
-            writer.value(&mut out, key.as_bytes(), Loaded::String(b"v"[..].into()), expire_at_ms, Access::Unknown);
+            writer.value(&mut out, key.as_bytes(), LoadedValue::String(b"v"[..].into()), expire_at_ms, Access::Unknown);
         }
         writer.end(&mut out);
         out
     }
 
-    fn check(bytes: &[u8]) -> Report {
+    fn check(bytes: &[u8]) -> RdbReport {
         let mut check = Check::new(10);
         bytes.chunks(11).for_each(|chunk| check.feed(chunk));
         check.finish()

@@ -8,7 +8,9 @@
 //! written byte for byte as they do (long texts they compress, we do not). We read every version of both. Unlike they do, we do not let a value
 //! reach into the footer: `\0\5abc` is refused here, and restored as `abc\n\0` there.
 
-use super::value::{Loaded, Loading, Refusal, kind_in, kind_of, read_value, refusal_of, version_of, write_value};
+use super::value::{
+    LoadedValue, Loading, ValueRefusal, kind_in, kind_of, read_value, refusal_of, version_of, write_value,
+};
 use super::{REDIS_VERSION_MAX, VALKEY_VERSIONS};
 use crate::codec::crc64::crc64;
 use crate::codec::cursor::Cursor;
@@ -54,7 +56,7 @@ pub(super) fn seal(out: &mut Vec<u8>, start: usize, version: u16) {
 }
 
 /// Appends the payload of a value that was read.
-pub fn dump_loaded(out: &mut Vec<u8>, value: Loaded<'_>) {
+pub fn dump_loaded(out: &mut Vec<u8>, value: LoadedValue<'_>) {
     let entry = value.into_entry(b"", None, 0);
     dump(out, entry.view());
     entry.free();
@@ -75,21 +77,25 @@ fn verify_trusting(payload: &[u8], trust: Trust) -> Result<(&[u8], u16), DumpErr
 }
 
 /// Checks a payload and reads its value.
-pub fn restore<'a>(payload: &'a [u8], loading: &Loading<'_>) -> Result<Loaded<'a>, DumpError> {
+pub fn restore<'a>(payload: &'a [u8], loading: &Loading<'_>) -> Result<LoadedValue<'a>, DumpError> {
     restore_trusting(payload, Trust::default(), loading)
 }
 
 /// The same, without all checks.
-pub fn restore_trusting<'a>(payload: &'a [u8], trust: Trust, loading: &Loading<'_>) -> Result<Loaded<'a>, DumpError> {
+pub fn restore_trusting<'a>(
+    payload: &'a [u8],
+    trust: Trust,
+    loading: &Loading<'_>,
+) -> Result<LoadedValue<'a>, DumpError> {
     let (body, version) = verify_trusting(payload, trust)?;
     let mut cursor = Cursor::new(body);
     let kind = cursor.byte().map_err(|_| DumpError::Format)?;
     // Bytes after the value are ignored, as there.
     let value = refusal_of(kind).map_or_else(|| read_value(kind_in(kind, version), &mut cursor, loading), Err);
     value.map_err(|refusal| match refusal {
-        Refusal::Fault(_) | Refusal::Unknown(_) => DumpError::Format,
-        Refusal::Unsupported(name) => DumpError::Unsupported(name),
-        Refusal::Module(_) => DumpError::Unsupported("module value"),
+        ValueRefusal::Fault(_) | ValueRefusal::Unknown(_) => DumpError::Format,
+        ValueRefusal::Unsupported(name) => DumpError::Unsupported(name),
+        ValueRefusal::Module(_) => DumpError::Unsupported("module value"),
     })
 }
 
@@ -108,13 +114,13 @@ mod tests {
 
     fn restored(payload: &[u8]) -> Result<Vec<u8>, DumpError> {
         match restore(payload, &Fixture::new().loading())? {
-            Loaded::String(value) => Ok(value.into_owned()),
-            Loaded::Collection(_) => panic!("a collection where a string was dumped"),
+            LoadedValue::String(value) => Ok(value.into_owned()),
+            LoadedValue::Collection(_) => panic!("a collection where a string was dumped"),
         }
     }
 
     fn dump_string(out: &mut Vec<u8>, value: &[u8]) {
-        let entry: Entry = Loaded::String(value.into()).into_entry(b"key", None, 0);
+        let entry: Entry = LoadedValue::String(value.into()).into_entry(b"key", None, 0);
         dump(out, entry.view());
         entry.free();
     }

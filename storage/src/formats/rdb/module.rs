@@ -8,7 +8,7 @@
 //! ```
 
 use super::skip::skip_string;
-use crate::codec::cursor::{Cursor, Fault};
+use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::read_length;
 use std::fmt;
 
@@ -38,7 +38,7 @@ impl fmt::Display for ModuleType {
 }
 
 /// Skips the pieces of a value, and their end.
-pub(super) fn skip_pieces(cursor: &mut Cursor<'_>, string_bytes_max: usize) -> Result<(), Fault> {
+pub(super) fn skip_pieces(cursor: &mut Cursor<'_>, string_bytes_max: usize) -> Result<(), RdbFault> {
     loop {
         match read_length(cursor)? {
             END => return Ok(()),
@@ -52,17 +52,17 @@ pub(super) fn skip_pieces(cursor: &mut Cursor<'_>, string_bytes_max: usize) -> R
                 cursor.take(8)?;
             }
             STRING => skip_string(cursor, string_bytes_max)?,
-            _ => return Err(Fault::Module),
+            _ => return Err(RdbFault::Module),
         }
     }
 }
 
 /// Skips what a module keeps beside the keys; returns whose it is.
-pub(super) fn skip_aux(cursor: &mut Cursor<'_>, string_bytes_max: usize) -> Result<ModuleType, Fault> {
+pub(super) fn skip_aux(cursor: &mut Cursor<'_>, string_bytes_max: usize) -> Result<ModuleType, RdbFault> {
     let module = ModuleType(read_length(cursor)?);
     // Whether it goes before or after the keys, as a piece of its own.
     if read_length(cursor)? != UNSIGNED {
-        return Err(Fault::Module);
+        return Err(RdbFault::Module);
     }
     read_length(cursor)?;
     skip_pieces(cursor, string_bytes_max)?;
@@ -92,8 +92,8 @@ mod tests {
         skip_pieces(&mut cursor, STRING_BYTES_MAX).unwrap();
         assert_eq!(cursor.consumed(), pieces.len() - 4);
         for cut in 0..pieces.len() - 4 {
-            assert_eq!(skip_pieces(&mut Cursor::new(&pieces[..cut]), STRING_BYTES_MAX), Err(Fault::Short));
+            assert_eq!(skip_pieces(&mut Cursor::new(&pieces[..cut]), STRING_BYTES_MAX), Err(RdbFault::Short));
         }
-        assert_eq!(skip_pieces(&mut Cursor::new(b"\x06"), STRING_BYTES_MAX), Err(Fault::Module));
+        assert_eq!(skip_pieces(&mut Cursor::new(b"\x06"), STRING_BYTES_MAX), Err(RdbFault::Module));
     }
 }

@@ -10,11 +10,11 @@
 
 use super::module::{self, ModuleType};
 use super::skip::skip_value;
-use super::value::{Loaded, Loading, Refusal, kind, kind_in, read_value, refusal_of};
+use super::value::{LoadedValue, Loading, ValueRefusal, kind, kind_in, read_value, refusal_of};
 use super::write::Access;
 use super::{REDIS_VERSION_MAX, VALKEY_VERSIONS};
 use crate::codec::crc64::crc64;
-use crate::codec::cursor::{Cursor, Fault};
+use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::read_length;
 use crate::codec::opcode;
 use crate::codec::string::read_string;
@@ -74,7 +74,7 @@ pub enum Item<'a> {
         /// The key.
         key: Cow<'a, [u8]>,
         /// The value.
-        value: Loaded<'a>,
+        value: LoadedValue<'a>,
         /// When it expires, in ms since 1970; may have passed.
         expire_at_ms: Option<i64>,
         /// What is known of its use.
@@ -118,12 +118,19 @@ pub struct RawKey<'a> {
 }
 
 /// Builds the value that [`Reader::next_raw`] found: `bytes` behind the type byte `kind`, of the entry at `offset`.
-pub fn build_value<'a>(kind: u8, bytes: &'a [u8], offset: u64, loading: &Loading<'_>) -> Result<Loaded<'a>, ReadError> {
+pub fn build_value<'a>(
+    kind: u8,
+    bytes: &'a [u8],
+    offset: u64,
+    loading: &Loading<'_>,
+) -> Result<LoadedValue<'a>, ReadError> {
     let mut cursor = Cursor::new(bytes);
     match read_value(kind, &mut cursor, loading) {
         Ok(value) if cursor.consumed() == bytes.len() => Ok(value),
         // It does not reach as far as its lengths say, or further.
-        Ok(_) | Err(Refusal::Fault(Fault::Short)) => Err(ReadError::Damaged { offset, fault: Fault::Packed }),
+        Ok(_) | Err(ValueRefusal::Fault(RdbFault::Short)) => {
+            Err(ReadError::Damaged { offset, fault: RdbFault::Packed })
+        }
         Err(refusal) => Err(refused(refusal, offset)),
     }
 }
@@ -179,7 +186,7 @@ pub enum ReadError {
         /// Where the entry begins.
         offset: u64,
         /// What is wrong.
-        fault: Fault,
+        fault: RdbFault,
     },
     /// The sum of the file does not fit.
     #[error("wrong RDB checksum: expected {expected:016x}, found {found:016x}")]
@@ -197,7 +204,7 @@ pub enum ReadError {
 impl ReadError {
     /// Whether a value is a collection without elements. Old versions of Redis wrote those; the key is skipped.
     pub fn is_empty_value(&self) -> bool {
-        matches!(self, Self::Damaged { fault: Fault::Empty, .. })
+        matches!(self, Self::Damaged { fault: RdbFault::Empty, .. })
     }
 }
 
@@ -205,12 +212,12 @@ impl ReadError {
 #[derive(Debug, Default)]
 pub struct Reader {
     buffer: Vec<u8>,
-    state: State,
+    state: RdbReaderState,
 }
 
 /// Apart from the buffer, so that entries can borrow from that while this moves on.
 #[derive(Debug, Default)]
-struct State {
+struct RdbReaderState {
     /// File offset of the buffer's first byte.
     buffer_offset: u64,
     /// How far the buffer is read.
@@ -229,7 +236,7 @@ struct State {
 }
 
 /// What one step came to.
-enum Step<'a> {
+enum RdbProgress<'a> {
     Item(RawItem<'a>),
     Advanced,
     Starved,
@@ -249,7 +256,7 @@ impl Reader {
     /// Takes the file's next bytes. Call [`Reader::next_item`] until it has no more before feeding again.
     pub fn feed(&mut self, bytes: &[u8]) {
         self.state.sum_up(&self.buffer);
-        let State { buffer_offset, scan, look_again, summed, .. } = &mut self.state;
+        let RdbReaderState { buffer_offset, scan, look_again, summed, .. } = &mut self.state;
         if *scan > self.buffer.len() / 2 {
             self.buffer.drain(..*scan);
             *buffer_offset += *scan as u64;
@@ -276,9 +283,9 @@ impl Reader {
         }
         loop {
             match state.step(buffer, string_bytes_max)? {
-                Step::Item(item) => return Ok(Some(item)),
-                Step::Advanced => {}
-                Step::Starved => return Ok(None),
+                RdbProgress::Item(item) => return Ok(Some(item)),
+                RdbProgress::Advanced => {}
+                RdbProgress::Starved => return Ok(None),
             }
         }
     }
@@ -304,7 +311,7 @@ impl Reader {
     }
 }
 
-impl State {
+impl RdbReaderState {
     fn offset(&self) -> u64 {
         self.buffer_offset + self.scan as u64
     }
@@ -315,9 +322,9 @@ impl State {
         self.summed = self.scan;
     }
 
-    fn step<'a>(&mut self, buffer: &'a [u8], string_bytes_max: usize) -> Result<Step<'a>, ReadError> {
+    fn step<'a>(&mut self, buffer: &'a [u8], string_bytes_max: usize) -> Result<RdbProgress<'a>, ReadError> {
         if self.ended {
-            return Ok(Step::Starved);
+            return Ok(RdbProgress::Starved);
         }
         let rest = &buffer[self.scan..];
         let Some(version) = self.version else { return self.step_header(rest) };
@@ -333,20 +340,20 @@ impl State {
                 self.scan += entry.len();
                 Ok(step)
             }
-            Err(Refusal::Fault(Fault::Short)) => {
+            Err(ValueRefusal::Fault(RdbFault::Short)) => {
                 // Looking again only after a good part more has come keeps large values from costing their square.
                 self.look_again = buffer.len() + rest.len() / 4;
-                Ok(Step::Starved)
+                Ok(RdbProgress::Starved)
             }
             Err(refusal) => Err(refused(refusal, offset)),
         }
     }
 
-    fn step_header(&mut self, rest: &[u8]) -> Result<Step<'static>, ReadError> {
-        let Some(header) = rest.get(..HEADER_BYTES) else { return Ok(Step::Starved) };
+    fn step_header(&mut self, rest: &[u8]) -> Result<RdbProgress<'static>, ReadError> {
+        let Some(header) = rest.get(..HEADER_BYTES) else { return Ok(RdbProgress::Starved) };
         self.version = Some(read_header(header, self.any_version)?);
         self.scan += HEADER_BYTES;
-        Ok(Step::Advanced)
+        Ok(RdbProgress::Advanced)
     }
 
     fn read_entry<'a>(
@@ -354,10 +361,10 @@ impl State {
         cursor: &mut Cursor<'a>,
         version: u16,
         string_bytes_max: usize,
-    ) -> Result<Step<'a>, Refusal> {
+    ) -> Result<RdbProgress<'a>, ValueRefusal> {
         match cursor.byte()? {
             opcode::DATABASE => {
-                self.database = u32::try_from(read_length(cursor)?).map_err(|_| Fault::Length)?;
+                self.database = u32::try_from(read_length(cursor)?).map_err(|_| RdbFault::Length)?;
             }
             opcode::EXPIRE_MS => self.expire_at_ms = Some(i64::from_le_bytes(cursor.array()?)),
             opcode::EXPIRE_S => self.expire_at_ms = Some(i64::from(i32::from_le_bytes(cursor.array()?)) * 1000),
@@ -388,23 +395,28 @@ impl State {
                 return Ok(other(Item::Library { source: read_string(cursor, string_bytes_max)? }));
             }
             opcode::FUNCTION_EARLY => {
-                return Err(Refusal::Unsupported("function library of a release candidate of Redis 7.0"));
+                return Err(ValueRefusal::Unsupported("function library of a release candidate of Redis 7.0"));
             }
             opcode::MODULE_AUX => {
                 return Ok(other(Item::ModuleAux { module: module::skip_aux(cursor, string_bytes_max)? }));
             }
-            opcode::SLOT_IMPORT => return Err(Refusal::Unsupported("slot migration under way")),
+            opcode::SLOT_IMPORT => return Err(ValueRefusal::Unsupported("slot migration under way")),
             kind => return self.read_key(kind, cursor, string_bytes_max),
         }
-        Ok(Step::Advanced)
+        Ok(RdbProgress::Advanced)
     }
 
-    fn read_key<'a>(&mut self, kind: u8, cursor: &mut Cursor<'a>, bytes_max: usize) -> Result<Step<'a>, Refusal> {
+    fn read_key<'a>(
+        &mut self,
+        kind: u8,
+        cursor: &mut Cursor<'a>,
+        bytes_max: usize,
+    ) -> Result<RdbProgress<'a>, ValueRefusal> {
         // The cursor stands behind the type byte.
         let offset = self.offset();
         if kind == kind::MODULE_2 {
             read_string(cursor, bytes_max)?;
-            return Err(Refusal::Module(ModuleType(read_length(cursor)?)));
+            return Err(ValueRefusal::Module(ModuleType(read_length(cursor)?)));
         }
         if let Some(refusal) = refusal_of(kind) {
             return Err(refusal);
@@ -417,7 +429,15 @@ impl State {
         // Taken only now that the key is whole: a key that is read again after more bytes came still needs them.
         let expire_at_ms = self.expire_at_ms.take();
         let access = std::mem::replace(&mut self.access, Access::Unknown);
-        Ok(Step::Item(RawItem::Key(RawKey { database: self.database, key, kind, value, expire_at_ms, access, offset })))
+        Ok(RdbProgress::Item(RawItem::Key(RawKey {
+            database: self.database,
+            key,
+            kind,
+            value,
+            expire_at_ms,
+            access,
+            offset,
+        })))
     }
 
     /// `entry` is the end marker and, in files that have one, the sum.
@@ -429,16 +449,16 @@ impl State {
     }
 }
 
-fn other(item: Item<'_>) -> Step<'_> {
-    Step::Item(RawItem::Other(item))
+fn other(item: Item<'_>) -> RdbProgress<'_> {
+    RdbProgress::Item(RawItem::Other(item))
 }
 
-fn refused(refusal: Refusal, offset: u64) -> ReadError {
+fn refused(refusal: ValueRefusal, offset: u64) -> ReadError {
     match refusal {
-        Refusal::Fault(fault) => ReadError::Damaged { offset, fault },
-        Refusal::Unsupported(name) => ReadError::Unsupported { name, offset },
-        Refusal::Module(module) => ReadError::Module { module, offset },
-        Refusal::Unknown(code) => ReadError::Unknown { code, offset },
+        ValueRefusal::Fault(fault) => ReadError::Damaged { offset, fault },
+        ValueRefusal::Unsupported(name) => ReadError::Unsupported { name, offset },
+        ValueRefusal::Module(module) => ReadError::Module { module, offset },
+        ValueRefusal::Unknown(code) => ReadError::Unknown { code, offset },
     }
 }
 

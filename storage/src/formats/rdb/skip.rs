@@ -3,7 +3,7 @@
 //! Only lengths are looked at. Whoever builds the value checks it, and that it reaches as far as was found here.
 
 use super::value::kind;
-use crate::codec::cursor::{Cursor, Fault};
+use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{Length, read_length, read_length_or_encoding};
 use crate::codec::string::{bounded, encoding};
 
@@ -11,7 +11,7 @@ use crate::codec::string::{bounded, encoding};
 const SCORE_TEXT_MAX: u8 = 252;
 
 /// Skips a string of at most `bytes_max` bytes.
-pub(super) fn skip_string(cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), Fault> {
+pub(super) fn skip_string(cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), RdbFault> {
     let length = match read_length_or_encoding(cursor)? {
         Length::Plain(length) => bounded(length, bytes_max)?,
         Length::Encoding(encoding::INTEGER_8) => 1,
@@ -22,13 +22,13 @@ pub(super) fn skip_string(cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(
             bounded(read_length(cursor)?, bytes_max)?;
             packed_length
         }
-        Length::Encoding(_) => return Err(Fault::StringEncoding),
+        Length::Encoding(_) => return Err(RdbFault::StringEncoding),
     };
     cursor.take(length).map(|_| ())
 }
 
 /// Skips the value behind the type byte `kind`, which must be one that can be read.
-pub(super) fn skip_value(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), Fault> {
+pub(super) fn skip_value(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), RdbFault> {
     let string = |cursor: &mut Cursor<'_>| skip_string(cursor, bytes_max);
     match kind {
         kind::LIST | kind::SET | kind::LIST_QUICKLIST => repeat(cursor, string),
@@ -71,19 +71,19 @@ pub(super) fn skip_value(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) ->
 /// A count, and so many of something.
 fn repeat<'a>(
     cursor: &mut Cursor<'a>,
-    mut skip: impl FnMut(&mut Cursor<'a>) -> Result<(), Fault>,
-) -> Result<(), Fault> {
+    mut skip: impl FnMut(&mut Cursor<'a>) -> Result<(), RdbFault>,
+) -> Result<(), RdbFault> {
     for _ in 0..read_length(cursor)? {
         skip(cursor)?;
     }
     Ok(())
 }
 
-fn skip_lengths(cursor: &mut Cursor<'_>, count: usize) -> Result<(), Fault> {
+fn skip_lengths(cursor: &mut Cursor<'_>, count: usize) -> Result<(), RdbFault> {
     (0..count).try_for_each(|_| read_length(cursor).map(|_| ()))
 }
 
-fn skip_stream(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), Fault> {
+fn skip_stream(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), RdbFault> {
     let is_oldest = kind == kind::STREAM_LISTPACKS;
     let has_active = kind == kind::STREAM_LISTPACKS_3 || kind == kind::STREAM_LISTPACKS_5;
     let ids = |cursor: &mut Cursor<'_>| repeat(cursor, |cursor| cursor.take(16).map(|_| ()));
@@ -111,7 +111,7 @@ fn skip_stream(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<()
 }
 
 /// What a stream remembers of its producers: how long, how many, and for each the names and ids of what it added.
-pub(super) fn skip_producers(cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), Fault> {
+pub(super) fn skip_producers(cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), RdbFault> {
     skip_lengths(cursor, 2)?;
     repeat(cursor, |cursor| {
         skip_string(cursor, bytes_max)?;

@@ -2,7 +2,7 @@
 //! Valkey read.
 
 use super::VERSION_WRITTEN;
-use super::value::{self, Loaded, kind_of, write_value_to};
+use super::value::{self, LoadedValue, kind_of, write_value_to};
 use crate::codec::crc64::crc64;
 use crate::codec::length::write_length;
 use crate::codec::opcode::{self};
@@ -121,7 +121,7 @@ impl Writer {
         &mut self,
         out: &mut Vec<u8>,
         key: &[u8],
-        value: Loaded<'_>,
+        value: LoadedValue<'_>,
         expire_at_ms: Option<i64>,
         access: Access,
     ) {

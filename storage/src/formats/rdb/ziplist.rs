@@ -41,7 +41,7 @@ impl<'a> Ziplist<'a> {
         is_whole.then_some(())?;
         let (mut rest, mut len, mut before) = (entries, 0, 0);
         while !rest.is_empty() {
-            let entry = Entry::read(rest)?;
+            let entry = ZiplistEntry::read(rest)?;
             (entry.before == before).then_some(())?;
             (rest, len, before) = (&rest[entry.length..], len + 1, entry.length);
         }
@@ -68,7 +68,7 @@ impl<'a> Ziplist<'a> {
     pub fn iter(&self) -> impl Iterator<Item = Item<'a>> + Clone + use<'a> {
         let mut rest = self.entries;
         std::iter::from_fn(move || {
-            let entry = Entry::read(rest)?;
+            let entry = ZiplistEntry::read(rest)?;
             rest = &rest[entry.length..];
             Some(entry.item)
         })
@@ -91,13 +91,13 @@ impl<'a> Ziplist<'a> {
 }
 
 /// An entry, and what it says of the one before it.
-struct Entry<'a> {
+struct ZiplistEntry<'a> {
     before: usize,
     item: Item<'a>,
     length: usize,
 }
 
-impl<'a> Entry<'a> {
+impl<'a> ZiplistEntry<'a> {
     /// The entry at the front of `bytes`.
     fn read(bytes: &'a [u8]) -> Option<Self> {
         let (before, rest) = match *bytes {

@@ -10,7 +10,7 @@ fn what_is_due_goes_in_order_of_time_and_within_the_limit() {
     let mut database = Database::new(0..SLOTS);
     for at in 0..100i64 {
         let name = format!("k{at}");
-        database.insert(&hasher.key(name.as_bytes()), Value::Int(at), Encoding::Int, Some(at), 0);
+        database.insert(&hasher.key(name.as_bytes()), StringValue::Int(at), Encoding::Int, Some(at), 0);
     }
     let mut gone = Vec::new();
     assert!(database.expire_due(49, 30, |key| gone.push(key.to_vec())));
@@ -31,14 +31,14 @@ fn c21_memory_is_counted_exactly() {
         if let Some(mut entry) = database.occupied(&key) {
             match round % 6 {
                 0 => entry.set_expiry(Some(round as i64)),
-                1 => entry.set_value(Value::Bytes(&vec![1; round % 700]), Encoding::Raw),
+                1 => entry.set_value(StringValue::Bytes(&vec![1; round % 700]), Encoding::Raw),
                 2 => entry.set_expiry(None),
-                3 => entry.replace(Value::Int(3), Encoding::Int, (round % 2 == 0).then_some(7)),
-                4 => assert!(entry.store(Value::Bytes(&[b'v'; 9]), Encoding::Embstr, None, 1).is_none()),
+                3 => entry.replace(StringValue::Int(3), Encoding::Int, (round % 2 == 0).then_some(7)),
+                4 => assert!(entry.store(StringValue::Bytes(&[b'v'; 9]), Encoding::Embstr, None, 1).is_none()),
                 _ => entry.remove(),
             }
         } else {
-            database.insert(&key, Value::Bytes(b"v"), Encoding::Embstr, None, 0);
+            database.insert(&key, StringValue::Bytes(b"v"), Encoding::Embstr, None, 0);
         }
         let (mut entries, mut tables) = (0, 0);
         database.for_each(|entry| entries += size_class(entry.size()));
@@ -68,7 +68,7 @@ fn a_sparse_database_answers_as_a_dense_one_while_it_grows() {
         let [dense, sparse] = both.each_mut().map(|database| {
             database.insert(
                 &hasher.key(name.as_bytes()),
-                Value::Int(0),
+                StringValue::Int(0),
                 Encoding::Int,
                 (round % 3 == 0).then_some(9),
                 0,

@@ -3,9 +3,9 @@
 use super::*;
 use crate::keyspace::shard::{Layout, WatchFlag};
 use crate::values::entry::Encoding;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 
-struct World {
+struct EvictionFixture {
     layout: Layout,
     shard: Shard,
     random: Random,
@@ -13,7 +13,7 @@ struct World {
     now_ms: i64,
 }
 
-impl World {
+impl EvictionFixture {
     fn new() -> Self {
         let layout = Layout { shards: 1, databases: 16, hasher: KeyHasher::new(3) };
         let mut effects = Effects::default();
@@ -23,7 +23,7 @@ impl World {
 
     fn insert(&mut self, database: usize, name: &str, expires_at: Option<i64>, access: u32) {
         let key = self.layout.hasher.key(name.as_bytes());
-        self.shard.database_mut(database).insert(&key, Value::Bytes(b"v"), Encoding::Embstr, expires_at, access);
+        self.shard.database_mut(database).insert(&key, StringValue::Bytes(b"v"), Encoding::Embstr, expires_at, access);
     }
 
     /// Evicts up to `count` keys; their names.
@@ -63,7 +63,7 @@ fn names_are_redis_s() {
 
 #[test]
 fn noeviction_evicts_nothing_and_an_empty_shard_has_nothing() {
-    let mut world = World::new();
+    let mut world = EvictionFixture::new();
     for policy in EvictionPolicy::ALL {
         assert_eq!(world.evict(policy, 1), Vec::<String>::new());
     }
@@ -75,7 +75,7 @@ fn noeviction_evicts_nothing_and_an_empty_shard_has_nothing() {
 /// drawing at random would give (mean 500).
 #[test]
 fn lru_takes_old_keys() {
-    let mut world = World::new();
+    let mut world = EvictionFixture::new();
     for age in 0..1000u32 {
         world.insert(age as usize % 3, &format!("k{age}"), None, crate::values::access::lru_of_idle(age, world.now_ms));
     }
@@ -89,7 +89,7 @@ fn lru_takes_old_keys() {
 
 #[test]
 fn lfu_takes_rarely_used_keys() {
-    let mut world = World::new();
+    let mut world = EvictionFixture::new();
     for count in 0..250u8 {
         let access = crate::values::access::lfu_of_frequency(count, world.now_ms);
         world.insert(0, &format!("k{count}"), Some(i64::MAX), access);
@@ -101,7 +101,7 @@ fn lfu_takes_rarely_used_keys() {
 
 #[test]
 fn volatile_ttl_takes_what_expires_soonest_over_all_databases() {
-    let mut world = World::new();
+    let mut world = EvictionFixture::new();
     for place in 0..300usize {
         let seconds = place * 7 % 300;
         let expires_at = world.now_ms + 1000 * seconds as i64;
@@ -115,7 +115,7 @@ fn volatile_ttl_takes_what_expires_soonest_over_all_databases() {
 fn volatile_policies_leave_keys_without_expiry_alone() {
     use EvictionPolicy::{VolatileLfu, VolatileLru, VolatileRandom, VolatileTtl};
     for policy in [VolatileLru, VolatileLfu, VolatileRandom, VolatileTtl] {
-        let mut world = World::new();
+        let mut world = EvictionFixture::new();
         for index in 0..400usize {
             let expires_at = (index % 10 == 0).then_some(world.now_ms + 5);
             world.insert(index % 2, &format!("k{index}"), expires_at, 0);
@@ -128,7 +128,7 @@ fn volatile_policies_leave_keys_without_expiry_alone() {
 
 #[test]
 fn random_draws_are_even_over_databases_and_keys() {
-    let mut world = World::new();
+    let mut world = EvictionFixture::new();
     for index in 0..1000usize {
         world.insert(usize::from(index >= 100), &format!("k{index}"), (index % 2 == 0).then_some(i64::MAX), 0);
     }
@@ -156,7 +156,7 @@ fn random_draws_are_even_over_databases_and_keys() {
 
 #[test]
 fn a_candidate_that_was_used_since_is_spared_and_watchers_are_told() {
-    let mut world = World::new();
+    let mut world = EvictionFixture::new();
     let old = |idle| crate::values::access::lru_of_idle(idle, 1_700_000_000_000);
     for index in 0..3 {
         world.insert(0, &format!("k{index}"), None, old(1000 - index));

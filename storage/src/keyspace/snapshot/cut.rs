@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// A database's part in a snapshot.
-pub(crate) struct Cut {
+pub(crate) struct DatabaseCut {
     plan: Arc<Plan>,
     /// The number that the database had at the cut.
     database: u32,
@@ -27,7 +27,7 @@ pub(crate) struct Cut {
     detached_bytes: usize,
 }
 
-impl Cut {
+impl DatabaseCut {
     fn new(plan: &Arc<Plan>, database: u32, left: usize, slot: usize) -> Self {
         Self {
             plan: plan.clone(),
@@ -50,8 +50,8 @@ impl Cut {
     }
 
     /// Takes an entry that is about to change, unless it has the database's `parity` already.
-    pub(crate) fn hand_over(&mut self, entry: &mut Entry, parity: bool) {
-        if entry.view().parity() == parity {
+    pub(crate) fn hand_over(&mut self, entry: &mut Entry, snapshot_mark: bool) {
+        if entry.view().snapshot_mark() == snapshot_mark {
             return;
         }
         if is_large(entry.view(), &self.plan) {
@@ -64,7 +64,7 @@ impl Cut {
             self.plan.hand_over(handed.len() - before);
             self.handed = handed;
         }
-        entry.set_parity(parity);
+        entry.set_snapshot_mark(snapshot_mark);
     }
 
     fn see(&mut self, entry: EntryRef<'_>, out: &mut Vec<u8>) {
@@ -82,8 +82,8 @@ impl Database {
         if self.is_empty() {
             return;
         }
-        self.parity = !self.parity;
-        self.cut = Some(Box::new(Cut::new(plan, database, self.len(), self.slots().start)));
+        self.snapshot_mark = !self.snapshot_mark;
+        self.cut = Some(Box::new(DatabaseCut::new(plan, database, self.len(), self.slots().start)));
     }
 
     /// The plan of a snapshot that still has something to see here.
@@ -124,7 +124,7 @@ impl Database {
     }
 
     /// Ends the cut if there is nothing left to see or to take; whether there is not.
-    fn end_cut(&mut self, cut: Box<Cut>) -> bool {
+    fn end_cut(&mut self, cut: Box<DatabaseCut>) -> bool {
         if cut.left > 0 || !cut.open.is_empty() || !cut.handed.is_empty() {
             self.cut = Some(cut);
             return false;
@@ -134,8 +134,8 @@ impl Database {
     }
 
     /// Goes on with the entries, until there is a large one among them.
-    fn walk(&mut self, cut: &mut Cut, step: Step, piece: &mut Piece) {
-        let (parity, mut looked, mut looked_bytes) = (self.parity, 0, 0);
+    fn walk(&mut self, cut: &mut DatabaseCut, step: Step, piece: &mut Piece) {
+        let (snapshot_mark, mut looked, mut looked_bytes) = (self.snapshot_mark, 0, 0);
         if cut.left > 0 && !cut.plan.is_cancelled() {
             piece.choose(cut.plan.format, cut.database);
         }
@@ -153,7 +153,7 @@ impl Database {
             let position = cut.position;
             cut.position = self.tables.get_mut(index).scan_mut(position, |entry| {
                 looked += 1;
-                if entry.view().parity() == parity {
+                if entry.view().snapshot_mark() == snapshot_mark {
                     return;
                 }
                 if is_large(entry.view(), &cut.plan) {
@@ -163,7 +163,7 @@ impl Database {
                     looked_bytes += entry.view().memory();
                     cut.see(entry.view(), &mut piece.bytes);
                 }
-                entry.set_parity(parity);
+                entry.set_snapshot_mark(snapshot_mark);
             });
             if cut.position == 0 {
                 cut.slot += 1;
@@ -171,12 +171,12 @@ impl Database {
         }
     }
 
-    fn step_in_open(&mut self, cut: &mut Cut, step: Step, piece: &mut Piece) -> bool {
+    fn step_in_open(&mut self, cut: &mut DatabaseCut, step: Step, piece: &mut Piece) -> bool {
         while let Some(bytes) = cut.open.pop_front() {
             let Some(mut entry) = self.occupied(&cut.plan.hasher.key(&bytes)) else { continue };
             let Some(mut collection) = entry.borrow_collection() else { continue };
             let mut stays = false;
-            let visited = match collection.owing() {
+            let visited = match collection.as_stepwise() {
                 None => None,
                 Some(large) if piece.is_open() && !is_writing(large) => {
                     stays = true;
@@ -202,7 +202,7 @@ impl Database {
     pub(crate) fn receive(&mut self, key: &Key<'_>, mut entry: Entry) {
         let mut going_on = None;
         if let Some(mut collection) = entry.take_collection() {
-            let record = collection.owing().and_then(|large| large.record());
+            let record = collection.as_stepwise().and_then(|large| large.record());
             going_on = record.map(|record| (record.plan().clone(), record.is_writing()));
             entry.put_collection(collection);
         }
@@ -210,7 +210,7 @@ impl Database {
         let Some((plan, is_writing)) = going_on else { return };
         plan.note_move();
         let first = self.slots().start;
-        let open = &mut self.cut.get_or_insert_with(|| Box::new(Cut::new(&plan, 0, 0, first))).open;
+        let open = &mut self.cut.get_or_insert_with(|| Box::new(DatabaseCut::new(&plan, 0, 0, first))).open;
         if is_writing {
             open.push_front(key.bytes.into());
         } else {

@@ -3,7 +3,7 @@
 use super::encode;
 use crate::values::collection::Collection;
 use crate::values::entry::EntryRef;
-use crate::values::handover::{Format, Plan, Record};
+use crate::values::handover::{Format, Handover, Plan};
 use std::sync::Arc;
 
 /// Whether a snapshot sees an entry in steps.
@@ -12,7 +12,7 @@ pub(super) fn is_large(entry: EntryRef<'_>, plan: &Plan) -> bool {
         Some(collection) => {
             // No commands make a stream with all that is to be known of it.
             let is_possible = plan.format == Format::Rdb || !matches!(&*collection, Collection::Stream(_));
-            is_possible && collection.may_owe(plan.large_bytes())
+            is_possible && collection.is_stepwise(plan.large_bytes())
         }
         None => false,
     }
@@ -26,9 +26,9 @@ pub(super) fn begin(entry: &mut crate::values::entry::Entry, plan: &Arc<Plan>, d
     let (front, tail) = encode::around(plan, entry.view());
     let key = (plan.format == Format::Commands).then(|| entry.view().key().into());
     let Some(mut collection) = entry.take_collection() else { return };
-    let mut record = Record::new(plan, database, front, collection.len());
+    let mut record = Handover::new(plan, database, front, collection.len());
     record.form.key = key;
     record.end_with(|out| out.extend_from_slice(&tail));
-    collection.owe(record);
+    collection.begin_handover(record);
     entry.put_collection(collection);
 }

@@ -1,7 +1,7 @@
 //! Whatever happens to large collections between the cut and the end of a snapshot, its file holds what there was at the cut; and
 //! no command hands over more than the elements near those that it changes.
 
-use super::tests::{Content, Taking, content, load, pass, run};
+use super::tests::{KeyspaceContent, RunningSnapshot, content, load, pass, run};
 use crate::fixture::Fixture;
 use crate::values::handover::{Format, Step};
 use proptest::prelude::*;
@@ -90,7 +90,7 @@ const COMMANDS: &[&str] = &[
 
 /// What happens in a test.
 #[derive(Debug, Clone)]
-enum Deed {
+enum CollectionAction {
     Command { line: String, database: usize, is_freed: bool },
     Time(i64),
     Step,
@@ -109,7 +109,7 @@ fn key_for(command: &str, choice: usize) -> String {
     format!("{own}{}", choice / 5 % 3)
 }
 
-fn deed() -> impl Strategy<Value = Deed> {
+fn action() -> impl Strategy<Value = CollectionAction> {
     // The last are as frequent as the others, though some of them end what the others build.
     let command = (0..COMMANDS.len(), prop::collection::vec(0..60usize, 16), 0..2usize, any::<bool>());
     let command = command.prop_map(|(index, choices, database, is_freed)| {
@@ -121,22 +121,22 @@ fn deed() -> impl Strategy<Value = Deed> {
             "N" => format!("element:{}{}", next(), "x".repeat(next() % 40)),
             other => other.to_owned(),
         });
-        Deed::Command { line: words.collect::<Vec<_>>().join(" "), database, is_freed }
+        CollectionAction::Command { line: words.collect::<Vec<_>>().join(" "), database, is_freed }
     });
-    prop_oneof![20 => command, 1 => (1..20i64).prop_map(Deed::Time), 6 => Just(Deed::Step)]
+    prop_oneof![20 => command, 1 => (1..20i64).prop_map(CollectionAction::Time), 6 => Just(CollectionAction::Step)]
 }
 
-fn perform(fixture: &mut Fixture, deed: &Deed, taking: Option<&mut Taking>) {
-    match deed {
-        Deed::Command { line, database, is_freed } => {
+fn perform(fixture: &mut Fixture, action: &CollectionAction, taking: Option<&mut RunningSnapshot>) {
+    match action {
+        CollectionAction::Command { line, database, is_freed } => {
             fixture.database = *database;
             run(fixture, line);
             if *is_freed {
                 fixture.discarded.clear();
             }
         }
-        Deed::Time(ms) => pass(fixture, *ms),
-        Deed::Step => {
+        CollectionAction::Time(ms) => pass(fixture, *ms),
+        CollectionAction::Step => {
             taking.map(|taking| taking.step(fixture));
         }
     }
@@ -169,7 +169,7 @@ fn fill(fixture: &mut Fixture) {
     }
 }
 
-fn taken(fixture: &mut Fixture, taking: Taking) -> Content {
+fn taken(fixture: &mut Fixture, taking: RunningSnapshot) -> KeyspaceContent {
     content(&load(Format::Rdb, &taking.finish(fixture)))
 }
 
@@ -177,20 +177,20 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(if cfg!(miri) { 1 } else { 100 }))]
     #[test]
     fn a_snapshot_is_the_collections_at_the_cut(
-        before in prop::collection::vec(deed(), 0..40),
-        during in prop::collection::vec(deed(), 0..120),
-        later in prop::collection::vec(deed(), 0..40),
+        before in prop::collection::vec(action(), 0..40),
+        during in prop::collection::vec(action(), 0..120),
+        later in prop::collection::vec(action(), 0..40),
         gives_up: bool,
         as_commands: bool,
     ) {
         let format = if as_commands { Format::Commands } else { Format::Rdb };
         let mut fixture = fixture();
         fill(&mut fixture);
-        before.iter().for_each(|deed| perform(&mut fixture, deed, None));
+        before.iter().for_each(|action| perform(&mut fixture, action, None));
         if gives_up {
-            let mut taking = Taking::begin_with(&mut fixture, format, 0);
-            for (index, deed) in later.iter().enumerate() {
-                perform(&mut fixture, deed, Some(&mut taking));
+            let mut taking = RunningSnapshot::begin_with(&mut fixture, format, 0);
+            for (index, action) in later.iter().enumerate() {
+                perform(&mut fixture, action, Some(&mut taking));
                 if index == later.len() / 2 {
                     taking.plan.cancel();
                 }
@@ -199,12 +199,12 @@ proptest! {
             taking.finish(&mut fixture);
         }
         let expected = content(&fixture);
-        let mut taking = Taking::begin_with(&mut fixture, format, 0);
-        during.iter().for_each(|deed| perform(&mut fixture, deed, Some(&mut taking)));
+        let mut taking = RunningSnapshot::begin_with(&mut fixture, format, 0);
+        during.iter().for_each(|action| perform(&mut fixture, action, Some(&mut taking)));
         prop_assert_eq!(content(&load(format, &taking.finish(&mut fixture))), expected);
         // Nothing of it is left for the next one.
         let expected = content(&fixture);
-        let taking = Taking::begin_with(&mut fixture, Format::Rdb, 0);
+        let taking = RunningSnapshot::begin_with(&mut fixture, Format::Rdb, 0);
         prop_assert_eq!(taken(&mut fixture, taking), expected);
     }
 }
@@ -242,7 +242,7 @@ fn tables_that_split_and_shrink_are_seen_as_they_were() {
         for grows in [true, false] {
             let mut fixture = large(kind, 4000);
             let expected = content(&fixture);
-            let mut taking = Taking::begin_with(&mut fixture, Format::Rdb, 1 << 16);
+            let mut taking = RunningSnapshot::begin_with(&mut fixture, Format::Rdb, 1 << 16);
             for number in 0..4000usize {
                 let at = if grows { 2000 + number * 2 } else { number * 7 % 4000 };
                 run(&mut fixture, &if grows { add } else { remove }.replace('#', &at.to_string()));
@@ -260,7 +260,7 @@ fn tables_that_split_and_shrink_are_seen_as_they_were() {
 fn a_step_and_a_change_are_bounded_whatever_the_size() {
     for (kind, change) in KINDS_AND_CHANGES {
         let mut fixture = large(kind, 20_000);
-        let mut taking = Taking::begin_with(&mut fixture, Format::Rdb, 1 << 16);
+        let mut taking = RunningSnapshot::begin_with(&mut fixture, Format::Rdb, 1 << 16);
         taking.step = Step { bytes: 2000, entries: 64 };
         let mut before = 0;
         for number in 0..300 {

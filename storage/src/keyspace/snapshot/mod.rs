@@ -14,6 +14,7 @@
 //! What is handed over lies in memory until the next visit: that, and what a flush would have freed, is all that a snapshot costs.
 //! [`Plan::held_bytes`] counts it.
 
+mod cursor;
 mod cut;
 mod encode;
 mod file;
@@ -22,12 +23,11 @@ mod large;
 mod large_tests;
 #[cfg(test)]
 mod tests;
-mod tour;
 
 pub use crate::values::handover::{Format, Piece, Plan, Step};
-pub(crate) use cut::Cut;
+pub use cursor::{Stop, Tour};
+pub(crate) use cut::DatabaseCut;
 pub use file::{Front, Hint, SnapshotFile};
-pub use tour::{Stop, Tour};
 
 use crate::keyspace::database::Database;
 use crate::keyspace::shard::Shard;

@@ -17,7 +17,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Everything that a keyspace holds, in a form that does not depend on how it came to be.
-pub(super) type Content = BTreeMap<(usize, Vec<u8>), (Option<i64>, &'static str, Vec<Vec<u8>>)>;
+pub(super) type KeyspaceContent = BTreeMap<(usize, Vec<u8>), (Option<i64>, &'static str, Vec<Vec<u8>>)>;
 
 fn value_of(entry: EntryRef<'_>) -> Vec<Vec<u8>> {
     match entry.collection().as_deref() {
@@ -40,8 +40,8 @@ fn value_of(entry: EntryRef<'_>) -> Vec<Vec<u8>> {
     }
 }
 
-pub(super) fn content(fixture: &Fixture) -> Content {
-    let mut content = Content::new();
+pub(super) fn content(fixture: &Fixture) -> KeyspaceContent {
+    let mut content = KeyspaceContent::new();
     for shard in &fixture.shards {
         for number in 0..shard.databases() {
             shard.database(number).for_each(|entry| {
@@ -117,18 +117,18 @@ fn load_commands(loaded: &mut Fixture, bytes: &[u8]) {
 const STEP: Step = Step { bytes: 200, entries: 3 };
 
 /// A snapshot under way, and its file so far.
-pub(super) struct Taking {
+pub(super) struct RunningSnapshot {
     pub plan: Arc<Plan>,
     file: Option<SnapshotFile>,
     piece: Piece,
     bytes: Vec<u8>,
-    tour: Tour,
+    cursor: Tour,
     pub step: Step,
     /// Bytes that the last step wrote.
     pub written: usize,
 }
 
-impl Taking {
+impl RunningSnapshot {
     pub fn begin(fixture: &mut Fixture, format: Format) -> Self {
         Self::begin_with(fixture, format, usize::MAX)
     }
@@ -160,7 +160,7 @@ impl Taking {
             file: Some(file),
             piece: Piece::default(),
             bytes,
-            tour: Tour::new(fixture.layout.shards),
+            cursor: Tour::new(fixture.layout.shards),
             step: STEP,
             written: 0,
         }
@@ -179,10 +179,10 @@ impl Taking {
             self.piece = Piece::default();
         }
         if !self.plan.visit_orphans(self.step, &mut self.piece) {
-            match self.tour.next(&self.plan, &self.piece) {
+            match self.cursor.next(&self.plan, &self.piece) {
                 Stop::Shard(index) => {
-                    let (shard, tour) = (&mut fixture.shards[index], &mut self.tour);
-                    drop(tour.step(shard, self.step, &mut self.piece));
+                    let (shard, cursor) = (&mut fixture.shards[index], &mut self.cursor);
+                    drop(cursor.step(shard, self.step, &mut self.piece));
                 }
                 // What it waits for may be on its way to being freed.
                 Stop::Wait => fixture.discarded.clear(),
@@ -259,13 +259,13 @@ const COMMANDS: &[&str] = &[
 
 /// What happens in a test.
 #[derive(Debug, Clone)]
-enum Deed {
+enum SnapshotAction {
     Command { line: String, database: usize },
     Time(i64),
     Step,
 }
 
-fn deed() -> impl Strategy<Value = Deed> {
+fn action() -> impl Strategy<Value = SnapshotAction> {
     let word = prop_oneof![Just("a"), Just("b"), Just("c"), Just("d"), Just("e"), Just("f"), Just("g")];
     // The rare ones, at the end, come up as often as one of the others.
     let command = (0..COMMANDS.len(), prop::collection::vec(word, 8), 0..3usize, any::<bool>());
@@ -280,9 +280,9 @@ fn deed() -> impl Strategy<Value = Deed> {
                 other => other.to_owned(),
             });
         }
-        Deed::Command { line: line.join(" "), database }
+        SnapshotAction::Command { line: line.join(" "), database }
     });
-    prop_oneof![12 => command, 1 => (1..20i64).prop_map(Deed::Time), 3 => Just(Deed::Step)]
+    prop_oneof![12 => command, 1 => (1..20i64).prop_map(SnapshotAction::Time), 3 => Just(SnapshotAction::Step)]
 }
 
 /// Time passes, and what has expired goes.
@@ -300,15 +300,15 @@ pub(super) fn pass(fixture: &mut Fixture, ms: i64) {
     }
 }
 
-fn perform(fixture: &mut Fixture, deed: &Deed, taking: Option<&mut Taking>) {
-    match deed {
-        Deed::Command { line, database } => {
+fn perform(fixture: &mut Fixture, action: &SnapshotAction, taking: Option<&mut RunningSnapshot>) {
+    match action {
+        SnapshotAction::Command { line, database } => {
             fixture.database = *database;
             run(fixture, line);
             fixture.discarded.clear();
         }
-        Deed::Time(ms) => pass(fixture, *ms),
-        Deed::Step => {
+        SnapshotAction::Time(ms) => pass(fixture, *ms),
+        SnapshotAction::Step => {
             taking.map(|taking| taking.step(fixture));
         }
     }
@@ -318,9 +318,9 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(400))]
     #[test]
     fn a_snapshot_is_the_keyspace_at_the_cut(
-        before in prop::collection::vec(deed(), 0..60),
-        during in prop::collection::vec(deed(), 0..80),
-        later in prop::collection::vec(deed(), 0..30),
+        before in prop::collection::vec(action(), 0..60),
+        during in prop::collection::vec(action(), 0..80),
+        later in prop::collection::vec(action(), 0..30),
         as_commands: bool,
         gives_up: bool,
         in_steps: bool,
@@ -328,12 +328,12 @@ proptest! {
         let mut fixture = Fixture::new();
         let large_bytes = if in_steps { 0 } else { usize::MAX };
         let format = if as_commands { Format::Commands } else { Format::Rdb };
-        before.iter().for_each(|deed| perform(&mut fixture, deed, None));
+        before.iter().for_each(|action| perform(&mut fixture, action, None));
         if gives_up {
             // One that is given up leaves nothing behind that could disturb the next.
-            let mut taking = Taking::begin_with(&mut fixture, format, large_bytes);
-            for (index, deed) in later.iter().enumerate() {
-                perform(&mut fixture, deed, Some(&mut taking));
+            let mut taking = RunningSnapshot::begin_with(&mut fixture, format, large_bytes);
+            for (index, action) in later.iter().enumerate() {
+                perform(&mut fixture, action, Some(&mut taking));
                 if index == later.len() / 2 {
                     taking.plan.cancel();
                 }
@@ -342,13 +342,13 @@ proptest! {
             taking.finish(&mut fixture);
         }
         let expected = content(&fixture);
-        let mut taking = Taking::begin_with(&mut fixture, format, large_bytes);
-        during.iter().for_each(|deed| perform(&mut fixture, deed, Some(&mut taking)));
+        let mut taking = RunningSnapshot::begin_with(&mut fixture, format, large_bytes);
+        during.iter().for_each(|action| perform(&mut fixture, action, Some(&mut taking)));
         let written = taking.finish(&mut fixture);
         prop_assert_eq!(content(&load(format, &written)), expected);
         // Nothing of it is left for the next one.
         let expected = content(&fixture);
-        let written = Taking::begin(&mut fixture, Format::Rdb).finish(&mut fixture);
+        let written = RunningSnapshot::begin(&mut fixture, Format::Rdb).finish(&mut fixture);
         prop_assert_eq!(content(&load(Format::Rdb, &written)), expected);
     }
 }
@@ -367,7 +367,7 @@ fn noise(seed: u32) -> String {
 fn what_is_handed_over_is_counted_until_it_is_taken() {
     let mut fixture = Fixture::with_shards(1);
     (0..100).for_each(|index| run(&mut fixture, &format!("SET key:{index} {}", noise(index))));
-    let taking = Taking::begin(&mut fixture, Format::Rdb);
+    let taking = RunningSnapshot::begin(&mut fixture, Format::Rdb);
     (0..50).for_each(|index| run(&mut fixture, &format!("SET key:{index} w")));
     (0..50).for_each(|index| run(&mut fixture, &format!("GET key:{index}")));
     let held = taking.plan.held_bytes();
@@ -388,7 +388,7 @@ fn snapshots_follow_each_other() {
     for round in 0..5 {
         run(&mut fixture, &format!("SET before:{round} x"));
         let expected = content(&fixture);
-        let taking = Taking::begin(&mut fixture, Format::Rdb);
+        let taking = RunningSnapshot::begin(&mut fixture, Format::Rdb);
         run(&mut fixture, &format!("SET during:{round} x"));
         run(&mut fixture, &format!("RENAME before:{round} moved:{round}"));
         let written = taking.finish(&mut fixture);

@@ -1,9 +1,9 @@
 //! Reading an entry. The layout and encoding rules are stated in `entry.rs`.
 
-use super::{ENCODING, EXPIRY, EXPIRY_FLAG, Encoding, FIRST_TYPE, HEADER, PARITY};
+use super::{ENCODING, EXPIRY, EXPIRY_FLAG, Encoding, FIRST_TYPE, HEADER, SNAPSHOT_MARK};
 use crate::primitives::size_class::size_class;
 use crate::values::collection_word::{CollectionRef, Type};
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::CommandError;
 use std::ptr::NonNull;
 
@@ -61,14 +61,14 @@ impl<'a> EntryRef<'a> {
 
     /// The value, if it is a string; the error is the client's.
     #[inline]
-    pub fn string(&self) -> Result<Value<'a>, CommandError> {
+    pub fn string(&self) -> Result<StringValue<'a>, CommandError> {
         // SAFETY: the range is one of the parts that `size()` adds up.
         let bytes = unsafe { self.slice(HEADER + self.key_length(), self.value_length()) };
         match self.encoding() {
             Encoding::Int => {
-                Ok(Value::Int(i64::from_ne_bytes(bytes.try_into().expect("an integer takes eight bytes"))))
+                Ok(StringValue::Int(i64::from_ne_bytes(bytes.try_into().expect("an integer takes eight bytes"))))
             }
-            Encoding::Raw | Encoding::Embstr => Ok(Value::Bytes(bytes)),
+            Encoding::Raw | Encoding::Embstr => Ok(StringValue::Bytes(bytes)),
             Encoding::Collection => Err(CommandError::WrongType),
         }
     }
@@ -124,8 +124,8 @@ impl<'a> EntryRef<'a> {
     /// One of two marks, by which a snapshot knows what it has seen (`snapshot/`).
     #[must_use]
     #[inline]
-    pub(crate) fn parity(&self) -> bool {
-        self.word(0) & PARITY != 0
+    pub(crate) fn snapshot_mark(&self) -> bool {
+        self.word(0) & SNAPSHOT_MARK != 0
     }
 
     /// When the key expires, in milliseconds of Unix time.

@@ -8,7 +8,7 @@ mod record;
 
 pub(crate) use piece::write_command;
 pub use piece::{Format, Piece, Step};
-pub(crate) use plan::Held;
 pub use plan::Plan;
-pub use record::{Form, Saved};
-pub(crate) use record::{Large, Owed, Record, is_writing, save_all};
+pub(crate) use plan::SnapshotMemory;
+pub use record::{ElementFormat, SnapshotElement};
+pub(crate) use record::{Handover, HandoverSlot, Stepwise, is_writing, save_all};

@@ -2,7 +2,7 @@
 //! let go of before they were written.
 
 use super::{Format, Piece, Step};
-use super::{Large, is_writing};
+use super::{Stepwise, is_writing};
 use crate::primitives::key_hash::KeyHasher;
 use crate::values::access::AccessPolicy;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -36,7 +36,7 @@ pub struct Plan {
 
 /// A large collection that belongs to nobody else any more.
 struct Orphan {
-    collection: Box<dyn Large>,
+    collection: Box<dyn Stepwise>,
     /// What it counts for.
     bytes: usize,
 }
@@ -190,7 +190,7 @@ impl Plan {
     }
 
     /// A large collection that is not written yet is about to be freed: it is kept until it is.
-    pub(crate) fn adopt(&self, collection: Box<dyn Large>, bytes: usize) {
+    pub(crate) fn adopt(&self, collection: Box<dyn Stepwise>, bytes: usize) {
         self.detach(bytes);
         self.orphans().push(Orphan { collection, bytes });
     }
@@ -217,12 +217,12 @@ impl Plan {
 
 /// Memory that is held for a snapshot elsewhere, until it is written: it counts for as long as this lives.
 #[derive(Debug)]
-pub(crate) struct Held {
+pub(crate) struct SnapshotMemory {
     plan: Arc<Plan>,
     bytes: usize,
 }
 
-impl Held {
+impl SnapshotMemory {
     /// So many bytes are held.
     pub fn new(plan: &Arc<Plan>, bytes: usize) -> Self {
         plan.hand_over_early(bytes);
@@ -230,7 +230,7 @@ impl Held {
     }
 
     /// Nothing is to be written any more.
-    pub fn is_given_up(&self) -> bool {
+    pub fn is_cancelled(&self) -> bool {
         self.plan.is_cancelled()
     }
 
@@ -253,7 +253,7 @@ impl Held {
     }
 }
 
-impl Drop for Held {
+impl Drop for SnapshotMemory {
     fn drop(&mut self) {
         self.plan.take_early(self.bytes);
     }

@@ -8,7 +8,7 @@
 //! end        no element is unseen
 //! ```
 //!
-//! A [`Record`] is part of the collection's own structure while this lasts, so whatever changes the structure meets it. Renamed or
+//! A [`Handover`] is part of the collection's own structure while this lasts, so whatever changes the structure meets it. Renamed or
 //! moved, the collection takes it along; a structure that is dropped with it is not freed but given to the [`Plan`], which has it visited
 //! to its end. An RDB file has the elements of a collection in one piece: while one is being written, nothing else is.
 
@@ -22,36 +22,36 @@ use std::sync::Arc;
 
 /// What a structure owes to a snapshot, while it does. A copy of the structure owes nothing.
 #[derive(Debug)]
-pub(crate) struct Owed<T>(Option<Box<T>>);
+pub(crate) struct HandoverSlot<T>(Option<Box<T>>);
 
-impl<T> Default for Owed<T> {
+impl<T> Default for HandoverSlot<T> {
     fn default() -> Self {
         Self(None)
     }
 }
 
-impl<T> Clone for Owed<T> {
+impl<T> Clone for HandoverSlot<T> {
     fn clone(&self) -> Self {
         Self(None)
     }
 }
 
-impl<T> Owed<T> {
+impl<T> HandoverSlot<T> {
     /// From here on it owes this.
-    pub fn of(owed: T) -> Self {
-        Self(Some(Box::new(owed)))
+    pub fn of(unsaved: T) -> Self {
+        Self(Some(Box::new(unsaved)))
     }
 
     pub fn take(&mut self) -> Option<Box<T>> {
         self.0.take()
     }
 
-    pub fn put_back(&mut self, owed: Box<T>) {
-        self.0 = Some(owed);
+    pub fn put_back(&mut self, unsaved: Box<T>) {
+        self.0 = Some(unsaved);
     }
 }
 
-impl<T> Deref for Owed<T> {
+impl<T> Deref for HandoverSlot<T> {
     type Target = Option<Box<T>>;
 
     fn deref(&self) -> &Option<Box<T>> {
@@ -59,38 +59,38 @@ impl<T> Deref for Owed<T> {
     }
 }
 
-impl<T> DerefMut for Owed<T> {
+impl<T> DerefMut for HandoverSlot<T> {
     fn deref_mut(&mut self) -> &mut Option<Box<T>> {
         &mut self.0
     }
 }
 
 /// A structure that is seen in steps.
-pub(crate) trait Large: Send + Sync {
+pub(crate) trait Stepwise: Send + Sync {
     /// What the snapshot keeps of it, until it has been seen.
-    fn record(&self) -> Option<&Record>;
+    fn record(&self) -> Option<&Handover>;
 
     /// Takes a step; whether everything has been seen.
     fn visit(&mut self, step: Step, piece: &mut Piece) -> bool;
 
     /// The snapshot that has not seen everything of it and still wants to: who frees it keeps it for that.
     fn wanted_by(&self) -> Option<Arc<Plan>> {
-        self.record().filter(|record| !record.is_given_up()).map(|record| record.plan().clone())
+        self.record().filter(|record| !record.is_cancelled()).map(|record| record.plan().clone())
     }
 }
 
 /// Whether the file stands in the midst of its elements.
-pub(crate) fn is_writing(large: &dyn Large) -> bool {
-    large.record().is_some_and(Record::is_writing)
+pub(crate) fn is_writing(large: &dyn Stepwise) -> bool {
+    large.record().is_some_and(Handover::is_writing)
 }
 
 /// An element that is written by itself.
-pub trait Saved: Element {
+pub trait SnapshotElement: Element {
     /// The command that adds such elements to a key.
     const COMMAND: &'static [u8];
 
     /// Appends it as in an RDB file.
-    fn save(view: Self::View<'_>, form: &Form, out: &mut Sink<'_>);
+    fn save(view: Self::View<'_>, form: &ElementFormat, out: &mut Sink<'_>);
 
     /// Gives its words, as the command has them, to `with`.
     fn words(view: Self::View<'_>, with: &mut dyn FnMut(&[u8]));
@@ -101,14 +101,14 @@ pub trait Saved: Element {
     }
 
     /// Whether the visit, which goes by an order of its own, has come past it.
-    fn is_passed(_view: Self::View<'_>, _form: &Form) -> bool {
+    fn is_passed(_view: Self::View<'_>, _form: &ElementFormat) -> bool {
         false
     }
 }
 
 /// What the form of elements depends on.
 #[derive(Debug, Default)]
-pub struct Form {
+pub struct ElementFormat {
     /// The key, if elements are written as commands.
     pub key: Option<Box<[u8]>>,
     /// When the first field of a hash expired at the cut, if any did.
@@ -118,7 +118,7 @@ pub struct Form {
 }
 
 /// Writes elements; how many.
-pub(crate) fn save_all<E: Saved>(elements: &[E::View<'_>], form: &Form, out: &mut Sink<'_>) -> u64 {
+pub(crate) fn save_all<E: SnapshotElement>(elements: &[E::View<'_>], form: &ElementFormat, out: &mut Sink<'_>) -> u64 {
     match &form.key {
         None => elements.iter().for_each(|element| E::save(*element, form, out)),
         Some(_) if elements.is_empty() => {}
@@ -136,7 +136,7 @@ pub(crate) fn save_all<E: Saved>(elements: &[E::View<'_>], form: &Form, out: &mu
 
 /// What a snapshot keeps of a large collection from its beginning to its end.
 #[derive(Debug)]
-pub(crate) struct Record {
+pub(crate) struct Handover {
     plan: Arc<Plan>,
     database: u32,
     /// What stands before the elements, until it is written.
@@ -148,17 +148,17 @@ pub(crate) struct Record {
     /// Bytes that the structure keeps for the visit in places of its own.
     kept: usize,
     /// What the form of the elements depends on.
-    pub form: Form,
+    pub form: ElementFormat,
     /// Elements or nodes, of those at the cut, that are in neither place yet.
     pub left: u64,
     is_writing: bool,
 }
 
-impl Record {
+impl Handover {
     pub(crate) fn new(plan: &Arc<Plan>, database: u32, front: Vec<u8>, left: usize) -> Self {
         plan.begin_large();
         plan.hand_over_early(front.len());
-        let (early, tail, form) = (Vec::new(), Vec::new(), Form::default());
+        let (early, tail, form) = (Vec::new(), Vec::new(), ElementFormat::default());
         let (plan, left) = (plan.clone(), left as u64);
         Self { plan, database, front, early, tail, kept: 0, form, left, is_writing: false }
     }
@@ -172,13 +172,13 @@ impl Record {
     }
 
     /// Nothing is to be written any more.
-    pub fn is_given_up(&self) -> bool {
+    pub fn is_cancelled(&self) -> bool {
         self.plan.is_cancelled()
     }
 
     /// Hands elements over by `write`, which tells how many those are.
-    pub fn hand_over(&mut self, write: impl FnOnce(&Form, &mut Sink<'_>) -> u64) {
-        if self.is_given_up() {
+    pub fn hand_over(&mut self, write: impl FnOnce(&ElementFormat, &mut Sink<'_>) -> u64) {
+        if self.is_cancelled() {
             return;
         }
         let before = self.early.len();
@@ -218,7 +218,7 @@ impl Record {
     }
 
     /// Writes elements by `write`, which tells how many those are.
-    pub fn write(&mut self, piece: &mut Piece, write: impl FnOnce(&Form, &mut Sink<'_>) -> u64) {
+    pub fn write(&mut self, piece: &mut Piece, write: impl FnOnce(&ElementFormat, &mut Sink<'_>) -> u64) {
         self.left -= write(&self.form, &mut Sink::new(&mut piece.bytes, self.plan.compresses));
     }
 
@@ -236,7 +236,7 @@ impl Record {
     }
 }
 
-impl Drop for Record {
+impl Drop for Handover {
     fn drop(&mut self) {
         self.plan.take_early(self.front.len() + self.early.len() + self.tail.len() + self.kept);
         self.plan.end_large();
@@ -245,10 +245,10 @@ impl Drop for Record {
 
 impl Collection {
     /// Whether it is a structure of elements, of at least so many bytes, that a snapshot sees in steps.
-    pub(crate) fn may_owe(&self, bytes_min: usize) -> bool {
+    pub(crate) fn is_stepwise(&self, bytes_min: usize) -> bool {
         let is_structure = match self {
             Self::Hash(hash) => hash.as_packed().is_none(),
-            Self::Set(set) => matches!(set.shape(), crate::values::set::Shape::Table(_)),
+            Self::Set(set) => matches!(set.shape(), crate::values::set::SetShape::Table(_)),
             Self::SortedSet(set) => set.as_listpack().is_none(),
             Self::List(list) => list.is_large(),
             Self::Stream(_) => true,
@@ -256,24 +256,24 @@ impl Collection {
         is_structure && self.bytes() >= bytes_min
     }
 
-    pub(crate) fn owe(&mut self, record: Record) {
+    pub(crate) fn begin_handover(&mut self, record: Handover) {
         match self {
-            Self::Hash(hash) => hash.owe(record),
-            Self::Set(set) => set.owe(record),
-            Self::SortedSet(set) => set.owe(record),
-            Self::List(list) => list.owe(record),
-            Self::Stream(stream) => stream.owe(record),
+            Self::Hash(hash) => hash.begin_handover(record),
+            Self::Set(set) => set.begin_handover(record),
+            Self::SortedSet(set) => set.begin_handover(record),
+            Self::List(list) => list.begin_handover(record),
+            Self::Stream(stream) => stream.begin_handover(record),
         }
     }
 
     /// What is seen in steps, if a snapshot has begun with it and not come to its end.
-    pub(crate) fn owing(&mut self) -> Option<&mut dyn Large> {
+    pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         match self {
-            Self::Hash(hash) => hash.owing(),
-            Self::Set(set) => set.owing(),
-            Self::SortedSet(set) => set.owing(),
-            Self::List(list) => list.owing(),
-            Self::Stream(stream) => stream.owing(),
+            Self::Hash(hash) => hash.as_stepwise(),
+            Self::Set(set) => set.as_stepwise(),
+            Self::SortedSet(set) => set.as_stepwise(),
+            Self::List(list) => list.as_stepwise(),
+            Self::Stream(stream) => stream.as_stepwise(),
         }
     }
 }

@@ -16,34 +16,34 @@ mod tests;
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
 use crate::values::entry::Expiry;
-use crate::values::handover::Record;
+use crate::values::handover::Handover;
 use crate::values::packed::listpack::{Item, Listpack};
-use crate::values::packed::packed_or::{Form, PackedOr};
+use crate::values::packed::packed_or::{PackedForm, PackedOr};
 use packed::{PAIR, TRIPLE};
 use simurgh_protocol::config::Packing;
-use table::Table;
+use table::FieldTable;
 
 /// A value that holds fields.
 #[derive(Clone, Debug, Default)]
 #[repr(transparent)]
-pub struct Hash(PackedOr<Listpack, Large>);
+pub struct Hash(PackedOr<Listpack, BoxedHash>);
 
 /// What is not a packed list of pairs.
 #[derive(Clone, Debug)]
-enum Large {
+enum BoxedHash {
     Expiring(Listpack),
-    Table(Box<Table>),
+    Table(Box<FieldTable>),
 }
 
 /// The representations, to be read.
-enum Shape<'a> {
+enum HashShape<'a> {
     Packed(&'a Listpack, usize),
-    Table(&'a Table),
+    Table(&'a FieldTable),
 }
 
 /// A field with what belongs to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Row<'a> {
+pub struct HashRow<'a> {
     /// Its name.
     pub field: Item<'a>,
     /// Its value.
@@ -52,7 +52,7 @@ pub struct Row<'a> {
     pub expires_at: Option<i64>,
 }
 
-impl Row<'_> {
+impl HashRow<'_> {
     /// Whether its time has not come.
     #[must_use]
     pub fn is_live(&self, now_ms: i64) -> bool {
@@ -62,13 +62,13 @@ impl Row<'_> {
 
 /// Up to which size a hash is packed, and how its fields are hashed when it is not.
 #[derive(Clone, Copy)]
-pub(crate) struct Limits<'a> {
+pub(crate) struct HashLimits<'a> {
     entries: u64,
     value: u64,
     hasher: &'a KeyHasher,
 }
 
-impl<'a> Limits<'a> {
+impl<'a> HashLimits<'a> {
     /// Those of `packing`.
     pub fn new(packing: &Packing, hasher: &'a KeyHasher) -> Self {
         Self { entries: packing.hash_entries, value: packing.hash_value, hasher }
@@ -89,11 +89,11 @@ fn expiry_after(expiry: Expiry, before: Option<i64>) -> Option<i64> {
 }
 
 impl Hash {
-    fn shape(&self) -> Shape<'_> {
+    fn shape(&self) -> HashShape<'_> {
         match self.0.get() {
-            Form::Packed(list) => Shape::Packed(list, PAIR),
-            Form::Large(Large::Expiring(list)) => Shape::Packed(list, TRIPLE),
-            Form::Large(Large::Table(table)) => Shape::Table(table),
+            PackedForm::Packed(list) => HashShape::Packed(list, PAIR),
+            PackedForm::Large(BoxedHash::Expiring(list)) => HashShape::Packed(list, TRIPLE),
+            PackedForm::Large(BoxedHash::Table(table)) => HashShape::Table(table),
         }
     }
 
@@ -101,8 +101,8 @@ impl Hash {
     #[must_use]
     pub fn len(&self) -> usize {
         match self.shape() {
-            Shape::Packed(list, stride) => packed::len(list, stride),
-            Shape::Table(table) => table.len(),
+            HashShape::Packed(list, stride) => packed::len(list, stride),
+            HashShape::Table(table) => table.len(),
         }
     }
 
@@ -116,12 +116,12 @@ impl Hash {
     #[must_use]
     pub fn bytes(&self) -> usize {
         match self.0.get() {
-            Form::Packed(list) => list.bytes(),
-            Form::Large(Large::Expiring(list)) => {
-                crate::primitives::size_class::size_class(size_of::<Large>()) + list.bytes()
+            PackedForm::Packed(list) => list.bytes(),
+            PackedForm::Large(BoxedHash::Expiring(list)) => {
+                crate::primitives::size_class::size_class(size_of::<BoxedHash>()) + list.bytes()
             }
-            Form::Large(Large::Table(table)) => {
-                crate::primitives::size_class::size_class(size_of::<Large>()) + table.bytes()
+            PackedForm::Large(BoxedHash::Table(table)) => {
+                crate::primitives::size_class::size_class(size_of::<BoxedHash>()) + table.bytes()
             }
         }
     }
@@ -130,9 +130,9 @@ impl Hash {
     #[must_use]
     pub fn encoding_name(&self) -> &'static str {
         match self.shape() {
-            Shape::Packed(_, PAIR) => "listpack",
-            Shape::Packed(..) => "listpackex",
-            Shape::Table(_) => "hashtable",
+            HashShape::Packed(_, PAIR) => "listpack",
+            HashShape::Packed(..) => "listpackex",
+            HashShape::Table(_) => "hashtable",
         }
     }
 
@@ -152,8 +152,8 @@ impl Hash {
     #[must_use]
     pub fn free_effort(&self) -> usize {
         match self.shape() {
-            Shape::Packed(..) => 1,
-            Shape::Table(table) => table.len(),
+            HashShape::Packed(..) => 1,
+            HashShape::Table(table) => table.len(),
         }
     }
 
@@ -161,9 +161,9 @@ impl Hash {
     #[must_use]
     pub fn next_field_expiry(&self) -> Option<i64> {
         match self.shape() {
-            Shape::Packed(_, PAIR) => None,
-            Shape::Packed(list, stride) => packed::nth(list, 0, stride).and_then(|row| row.expires_at),
-            Shape::Table(table) => table.next_expiry(),
+            HashShape::Packed(_, PAIR) => None,
+            HashShape::Packed(list, stride) => packed::nth(list, 0, stride).and_then(|row| row.expires_at),
+            HashShape::Table(table) => table.next_expiry(),
         }
     }
 
@@ -173,15 +173,15 @@ impl Hash {
     }
 
     /// Calls `with` for each field, live or not.
-    pub fn each_row(&self, mut with: impl FnMut(Row<'_>)) {
+    pub fn each_row(&self, mut with: impl FnMut(HashRow<'_>)) {
         match self.shape() {
-            Shape::Packed(list, stride) => packed::rows(list, stride).for_each(with),
-            Shape::Table(table) => table.rows().for_each(&mut with),
+            HashShape::Packed(list, stride) => packed::rows(list, stride).for_each(with),
+            HashShape::Table(table) => table.rows().for_each(&mut with),
         }
     }
 
     /// Calls `with` for each live field.
-    pub fn each_live(&self, now_ms: i64, mut with: impl FnMut(Row<'_>)) {
+    pub fn each_live(&self, now_ms: i64, mut with: impl FnMut(HashRow<'_>)) {
         self.each_row(|row| {
             if row.is_live(now_ms) {
                 with(row);
@@ -202,61 +202,61 @@ impl Hash {
 
     /// A field, live or not.
     #[must_use]
-    pub fn find(&self, field: &[u8]) -> Option<Row<'_>> {
+    pub fn find(&self, field: &[u8]) -> Option<HashRow<'_>> {
         match self.shape() {
-            Shape::Packed(list, stride) => packed::find(list, field, stride),
-            Shape::Table(table) => table.find(field),
+            HashShape::Packed(list, stride) => packed::find(list, field, stride),
+            HashShape::Table(table) => table.find(field),
         }
     }
 
     /// A live field.
     #[must_use]
-    pub fn get(&self, field: &[u8], now_ms: i64) -> Option<Row<'_>> {
+    pub fn get(&self, field: &[u8], now_ms: i64) -> Option<HashRow<'_>> {
         self.find(field).filter(|row| row.is_live(now_ms))
     }
 
     /// A field picked at random, live or not.
     #[must_use]
-    pub fn random(&self, random: &mut Random) -> Option<Row<'_>> {
+    pub fn random(&self, random: &mut Random) -> Option<HashRow<'_>> {
         match self.shape() {
-            Shape::Packed(list, stride) => {
+            HashShape::Packed(list, stride) => {
                 let len = packed::len(list, stride);
                 (len > 0).then(|| random.below(len)).and_then(|rank| packed::nth(list, rank, stride))
             }
-            Shape::Table(table) => table.random(random),
+            HashShape::Table(table) => table.random(random),
         }
     }
 
     /// The live field that has `rank` others before it.
-    pub(crate) fn nth_live(&self, rank: usize, now_ms: i64) -> Option<Row<'_>> {
+    pub(crate) fn nth_live(&self, rank: usize, now_ms: i64) -> Option<HashRow<'_>> {
         match self.shape() {
-            Shape::Packed(list, stride) => packed::rows(list, stride).filter(|row| row.is_live(now_ms)).nth(rank),
-            Shape::Table(table) => table.rows().filter(|row| row.is_live(now_ms)).nth(rank),
+            HashShape::Packed(list, stride) => packed::rows(list, stride).filter(|row| row.is_live(now_ms)).nth(rank),
+            HashShape::Table(table) => table.rows().filter(|row| row.is_live(now_ms)).nth(rank),
         }
     }
 
     /// One step of a scan, which gives all of a packed hash at once.
-    pub fn scan(&self, cursor: u64, with: impl FnMut(Row<'_>)) -> u64 {
+    pub fn scan(&self, cursor: u64, with: impl FnMut(HashRow<'_>)) -> u64 {
         match self.shape() {
-            Shape::Packed(list, stride) => {
+            HashShape::Packed(list, stride) => {
                 packed::rows(list, stride).for_each(with);
                 0
             }
-            Shape::Table(table) => table.scan(cursor, with),
+            HashShape::Table(table) => table.scan(cursor, with),
         }
     }
 
     /// Sets a field; whether it is new.
-    pub(crate) fn set(&mut self, field: &[u8], value: &[u8], expiry: Expiry, limits: &Limits<'_>) -> bool {
+    pub(crate) fn set(&mut self, field: &[u8], value: &[u8], expiry: Expiry, limits: &HashLimits<'_>) -> bool {
         if !limits.allow(field) || !limits.allow(value) || !self.fits(field, value) {
             self.make_table(limits.hasher);
         } else if matches!(expiry, Expiry::At(_)) {
             self.make_expiring();
         }
         let is_new = match self.0.get_mut() {
-            Form::Packed(list) => packed::set(list, field, Item::from(value), expiry, PAIR),
-            Form::Large(Large::Expiring(list)) => packed::set(list, field, Item::from(value), expiry, TRIPLE),
-            Form::Large(Large::Table(table)) => table.set(field, value, expiry),
+            PackedForm::Packed(list) => packed::set(list, field, Item::from(value), expiry, PAIR),
+            PackedForm::Large(BoxedHash::Expiring(list)) => packed::set(list, field, Item::from(value), expiry, TRIPLE),
+            PackedForm::Large(BoxedHash::Table(table)) => table.set(field, value, expiry),
         };
         if is_new {
             self.keep_within(limits);
@@ -269,8 +269,8 @@ impl Hash {
         /// What head and tail of two items and an expiry take at most.
         const FRAMES: usize = 64;
         match self.shape() {
-            Shape::Packed(list, _) => list.fits(field.len().saturating_add(value.len()).saturating_add(FRAMES)),
-            Shape::Table(_) => true,
+            HashShape::Packed(list, _) => list.fits(field.len().saturating_add(value.len()).saturating_add(FRAMES)),
+            HashShape::Table(_) => true,
         }
     }
 
@@ -280,42 +280,42 @@ impl Hash {
             self.make_expiring();
         }
         match self.0.get_mut() {
-            Form::Packed(_) => {}
-            Form::Large(Large::Expiring(list)) => packed::set_expiry(list, field, expires_at),
-            Form::Large(Large::Table(table)) => table.set_expiry(field, expires_at),
+            PackedForm::Packed(_) => {}
+            PackedForm::Large(BoxedHash::Expiring(list)) => packed::set_expiry(list, field, expires_at),
+            PackedForm::Large(BoxedHash::Table(table)) => table.set_expiry(field, expires_at),
         }
     }
 
     /// Removes a field; whether it was there.
     pub(crate) fn remove(&mut self, field: &[u8]) -> bool {
         match self.0.get_mut() {
-            Form::Packed(list) => packed::remove(list, field, PAIR),
-            Form::Large(Large::Expiring(list)) => packed::remove(list, field, TRIPLE),
-            Form::Large(Large::Table(table)) => table.remove(field),
+            PackedForm::Packed(list) => packed::remove(list, field, PAIR),
+            PackedForm::Large(BoxedHash::Expiring(list)) => packed::remove(list, field, TRIPLE),
+            PackedForm::Large(BoxedHash::Table(table)) => table.remove(field),
         }
     }
 
     /// Takes out the field that expires first, if its time has come.
     pub(crate) fn take_due(&mut self, now_ms: i64) -> Option<Vec<u8>> {
         let due = match self.shape() {
-            Shape::Packed(list, stride) => {
+            HashShape::Packed(list, stride) => {
                 packed::nth(list, 0, stride).filter(|row| !row.is_live(now_ms)).map(|row| row.field.to_vec())
             }
-            Shape::Table(table) => table.due(now_ms),
+            HashShape::Table(table) => table.due(now_ms),
         }?;
         self.remove(&due);
         Some(due)
     }
 
     /// Makes it a table if it has more fields than a packed one may have.
-    fn keep_within(&mut self, limits: &Limits<'_>) {
+    fn keep_within(&mut self, limits: &HashLimits<'_>) {
         if self.len() as u64 > limits.entries {
             self.make_table(limits.hasher);
         }
     }
 
     /// Makes it a table if that is what it will be when so many fields are written, all of them new or not.
-    pub(crate) fn prepare(&mut self, count: usize, limits: &Limits<'_>) {
+    pub(crate) fn prepare(&mut self, count: usize, limits: &HashLimits<'_>) {
         if count as u64 > limits.entries {
             self.make_table(limits.hasher);
         }
@@ -323,31 +323,31 @@ impl Hash {
 
     /// Gives its fields room for expiries.
     pub(crate) fn make_expiring(&mut self) {
-        if let Form::Packed(list) = self.0.get() {
+        if let PackedForm::Packed(list) = self.0.get() {
             let list = packed::with_expiries(list);
-            self.0 = PackedOr::large(Box::new(Large::Expiring(list)));
+            self.0 = PackedOr::large(Box::new(BoxedHash::Expiring(list)));
         }
     }
 
     fn make_table(&mut self, hasher: &KeyHasher) {
-        if let Shape::Packed(list, stride) = self.shape() {
-            let table = Table::of(packed::rows(list, stride), hasher);
-            self.0 = PackedOr::large(Box::new(Large::Table(Box::new(table))));
+        if let HashShape::Packed(list, stride) = self.shape() {
+            let table = FieldTable::of(packed::rows(list, stride), hasher);
+            self.0 = PackedOr::large(Box::new(BoxedHash::Table(Box::new(table))));
         }
     }
 
     /// A snapshot begins with it; it is a table.
-    pub(crate) fn owe(&mut self, record: Record) {
-        if let Form::Large(Large::Table(table)) = self.0.get_mut() {
-            table.owe(record);
+    pub(crate) fn begin_handover(&mut self, record: Handover) {
+        if let PackedForm::Large(BoxedHash::Table(table)) = self.0.get_mut() {
+            table.begin_handover(record);
         }
     }
 
     /// Its fields, if a snapshot has begun with them and not come to their end.
-    pub(crate) fn owing(&mut self) -> Option<&mut dyn crate::values::handover::Large> {
+    pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn crate::values::handover::Stepwise> {
         match self.0.get_mut() {
-            Form::Large(Large::Table(table)) => table.owing(),
-            Form::Packed(_) | Form::Large(Large::Expiring(_)) => None,
+            PackedForm::Large(BoxedHash::Table(table)) => table.as_stepwise(),
+            PackedForm::Packed(_) | PackedForm::Large(BoxedHash::Expiring(_)) => None,
         }
     }
 
@@ -355,8 +355,8 @@ impl Hash {
     #[must_use]
     pub fn as_packed(&self) -> Option<(&Listpack, bool)> {
         match self.shape() {
-            Shape::Packed(list, stride) => Some((list, stride == TRIPLE)),
-            Shape::Table(_) => None,
+            HashShape::Packed(list, stride) => Some((list, stride == TRIPLE)),
+            HashShape::Table(_) => None,
         }
     }
 }

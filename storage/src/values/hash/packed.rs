@@ -8,7 +8,7 @@
 //! In the second form the first row tells when the next field expires, and what is due is a prefix. A row that gets an expiry goes
 //! before those of the same moment, one that loses it goes to the end; clients see that order in HGETALL.
 
-use super::{Row, expiry_after};
+use super::{HashRow, expiry_after};
 use crate::values::entry::Expiry;
 use crate::values::packed::listpack::{Item, Listpack};
 
@@ -19,7 +19,7 @@ pub(super) const TRIPLE: usize = 3;
 
 /// The rows of a packed list, `stride` items each.
 pub(super) struct Rows<'a> {
-    items: crate::values::packed::listpack::Iter<'a>,
+    items: crate::values::packed::listpack::ListpackIter<'a>,
     stride: usize,
 }
 
@@ -29,12 +29,12 @@ pub(super) fn rows(list: &Listpack, stride: usize) -> Rows<'_> {
 }
 
 impl<'a> Iterator for Rows<'a> {
-    type Item = Row<'a>;
+    type Item = HashRow<'a>;
 
-    fn next(&mut self) -> Option<Row<'a>> {
+    fn next(&mut self) -> Option<HashRow<'a>> {
         let (field, value) = (self.items.next()?, self.items.next()?);
         let expires_at = if self.stride == TRIPLE { expiry_of(self.items.next()?) } else { None };
-        Some(Row { field, value, expires_at })
+        Some(HashRow { field, value, expires_at })
     }
 }
 
@@ -49,17 +49,17 @@ pub(super) fn len(list: &Listpack, stride: usize) -> usize {
 }
 
 /// The row at a position.
-fn row_at(list: &Listpack, at: usize, stride: usize) -> Option<Row<'_>> {
+fn row_at(list: &Listpack, at: usize, stride: usize) -> Option<HashRow<'_>> {
     Rows { items: list.iter_from(at), stride }.next()
 }
 
 /// The row of a field.
-pub(super) fn find<'a>(list: &'a Listpack, field: &[u8], stride: usize) -> Option<Row<'a>> {
+pub(super) fn find<'a>(list: &'a Listpack, field: &[u8], stride: usize) -> Option<HashRow<'a>> {
     row_at(list, list.find(field, stride)?, stride)
 }
 
 /// The row with this number.
-pub(super) fn nth(list: &Listpack, rank: usize, stride: usize) -> Option<Row<'_>> {
+pub(super) fn nth(list: &Listpack, rank: usize, stride: usize) -> Option<HashRow<'_>> {
     let index = isize::try_from(rank * stride).ok()?;
     row_at(list, list.seek(index)?, stride)
 }

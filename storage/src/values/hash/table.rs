@@ -3,10 +3,10 @@
 //! The index holds `(when, hash of the field)` in order of time, as that of the keyspace does, so that what is due is found by time.
 //! Fields without an expiry have no part in it.
 
-use super::{Row, expiry_after};
+use super::{HashRow, expiry_after};
 use crate::primitives::key_hash::KeyHasher;
 use crate::values::entry::Expiry;
-use crate::values::handover::{Large, Record};
+use crate::values::handover::{Handover, Stepwise};
 use crate::values::packed::listpack::Item;
 use crate::values::tables::dict::Dict;
 use crate::values::tables::member::{Field, FieldRef};
@@ -17,25 +17,25 @@ const INDEX_BYTES: usize = 24;
 
 /// A large hash.
 #[derive(Clone, Debug)]
-pub(super) struct Table {
+pub(super) struct FieldTable {
     fields: Dict<Field>,
     expiries: BTreeSet<(i64, u64)>,
 }
 
-impl<'a> From<FieldRef<'a>> for Row<'a> {
+impl<'a> From<FieldRef<'a>> for HashRow<'a> {
     fn from(field: FieldRef<'a>) -> Self {
         Self { field: Item::Bytes(field.field()), value: Item::Bytes(field.value()), expires_at: field.expires_at() }
     }
 }
 
-impl Table {
+impl FieldTable {
     /// An empty one.
     pub fn new(hasher: &KeyHasher) -> Self {
         Self { fields: Dict::new(hasher), expiries: BTreeSet::new() }
     }
 
     /// One of these rows, whose fields differ.
-    pub fn of<'a>(rows: impl Iterator<Item = Row<'a>>, hasher: &KeyHasher) -> Self {
+    pub fn of<'a>(rows: impl Iterator<Item = HashRow<'a>>, hasher: &KeyHasher) -> Self {
         let mut table = Self::new(hasher);
         for row in rows {
             row.field.with_text(|field| {
@@ -60,20 +60,20 @@ impl Table {
         self.expiries.first().map(|(at, _)| *at)
     }
 
-    pub fn find(&self, field: &[u8]) -> Option<Row<'_>> {
-        self.fields.get(field).map(Row::from)
+    pub fn find(&self, field: &[u8]) -> Option<HashRow<'_>> {
+        self.fields.get(field).map(HashRow::from)
     }
 
-    pub fn rows(&self) -> impl ExactSizeIterator<Item = Row<'_>> {
-        self.fields.iter().map(Row::from)
+    pub fn rows(&self) -> impl ExactSizeIterator<Item = HashRow<'_>> {
+        self.fields.iter().map(HashRow::from)
     }
 
-    pub fn random(&self, random: &mut crate::primitives::random::Random) -> Option<Row<'_>> {
-        self.fields.random(random).map(Row::from)
+    pub fn random(&self, random: &mut crate::primitives::random::Random) -> Option<HashRow<'_>> {
+        self.fields.random(random).map(HashRow::from)
     }
 
-    pub fn scan(&self, cursor: u64, mut with: impl FnMut(Row<'_>)) -> u64 {
-        self.fields.scan(cursor, |field| with(Row::from(field)))
+    pub fn scan(&self, cursor: u64, mut with: impl FnMut(HashRow<'_>)) -> u64 {
+        self.fields.scan(cursor, |field| with(HashRow::from(field)))
     }
 
     /// Sets a field; whether it is new.
@@ -128,14 +128,14 @@ impl Table {
     }
 
     /// A snapshot begins with it.
-    pub fn owe(&mut self, mut record: Record) {
+    pub fn begin_handover(&mut self, mut record: Handover) {
         record.form.soonest = self.next_expiry();
-        self.fields.owe(record);
+        self.fields.begin_handover(record);
     }
 
     /// Its fields, if a snapshot has begun with them and not come to their end.
-    pub fn owing(&mut self) -> Option<&mut dyn Large> {
-        self.fields.owing()
+    pub fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
+        self.fields.as_stepwise()
     }
 
     /// The field that expires first, if its time has come. (Two that share hash and moment share their place in the index.)

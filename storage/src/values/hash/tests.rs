@@ -6,20 +6,20 @@ use std::collections::BTreeMap;
 
 /// One change of the structure.
 #[derive(Clone, Debug)]
-enum Step {
+enum HashChange {
     Set(u8, u8, Expiry),
     SetExpiry(u8, Option<i64>),
     Remove(u8),
     TakeDue(i64),
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = HashChange> {
     let expiry = prop_oneof![Just(Expiry::Keep), Just(Expiry::Clear), (1..40i64).prop_map(Expiry::At)];
     prop_oneof![
-        4 => (0..30u8, any::<u8>(), expiry).prop_map(|(field, value, expiry)| Step::Set(field, value, expiry)),
-        2 => (0..30u8, proptest::option::of(1..40i64)).prop_map(|(field, at)| Step::SetExpiry(field, at)),
-        2 => (0..30u8).prop_map(Step::Remove),
-        1 => (0..40i64).prop_map(Step::TakeDue),
+        4 => (0..30u8, any::<u8>(), expiry).prop_map(|(field, value, expiry)| HashChange::Set(field, value, expiry)),
+        2 => (0..30u8, proptest::option::of(1..40i64)).prop_map(|(field, at)| HashChange::SetExpiry(field, at)),
+        2 => (0..30u8).prop_map(HashChange::Remove),
+        1 => (0..40i64).prop_map(HashChange::TakeDue),
     ]
 }
 
@@ -36,26 +36,26 @@ proptest! {
     #[test]
     fn a_hash_is_a_map(steps in prop::collection::vec(step(), 1..200), entries in 0..40u64) {
         let hasher = KeyHasher::new(3);
-        let limits = Limits { entries, value: 64, hasher: &hasher };
+        let limits = HashLimits { entries, value: 64, hasher: &hasher };
         let (mut hash, mut model) = (Hash::default(), BTreeMap::<Vec<u8>, (Vec<u8>, Option<i64>)>::new());
         // Some fields are integers, some values are long.
         let name = |field: u8| if field.is_multiple_of(3) { field.to_string().into_bytes() } else { vec![b'f', field] };
         for step in steps {
             match step {
-                Step::Set(field, value, expiry) => {
+                HashChange::Set(field, value, expiry) => {
                     let text = if value > 250 { vec![value; 100] } else { value.to_string().into_bytes() };
                     let before = model.get(&name(field)).and_then(|(_, at)| *at);
                     let is_new = model.insert(name(field), (text.clone(), expiry_after(expiry, before))).is_none();
                     prop_assert_eq!(hash.set(&name(field), &text, expiry, &limits), is_new);
                 }
-                Step::SetExpiry(field, at) => {
+                HashChange::SetExpiry(field, at) => {
                     if let Some((_, before)) = model.get_mut(&name(field)) {
                         *before = at;
                         hash.set_expiry(&name(field), at);
                     }
                 }
-                Step::Remove(field) => prop_assert_eq!(hash.remove(&name(field)), model.remove(&name(field)).is_some()),
-                Step::TakeDue(now_ms) => {
+                HashChange::Remove(field) => prop_assert_eq!(hash.remove(&name(field)), model.remove(&name(field)).is_some()),
+                HashChange::TakeDue(now_ms) => {
                     while let Some(field) = hash.take_due(now_ms) {
                         let taken = model.remove(&field).and_then(|(_, at)| at);
                         prop_assert!(taken.is_some_and(|at| at <= now_ms));

@@ -4,26 +4,26 @@
 //! takes it out keeps a copy, or the node itself, under its number. Nodes do not change places, so those with numbers stand in the
 //! order of these, and the visit goes through the list once, with what was kept in between.
 
-use super::node::{Node, NodeIter, NodeRef};
+use super::node::{ListNode, NodeIter, NodeRef};
 use super::quicklist::Quicklist;
-use crate::values::handover::{Large, Owed, Piece, Record, Step, write_command};
+use crate::values::handover::{Handover, HandoverSlot, Piece, Step, Stepwise, write_command};
 use crate::values::list::encode::{count_in_file, write_node};
 use std::collections::BTreeMap;
 use std::ops::Range;
 
 /// A list's part in a snapshot.
 #[derive(Debug)]
-pub(super) struct OwedNodes {
-    record: Record,
+pub(super) struct ListHandover {
+    record: Handover,
     /// Nodes that have changed or gone since, by number.
-    kept: BTreeMap<u32, Node>,
+    kept: BTreeMap<u32, ListNode>,
     /// The number of the node to be written next.
     next: u32,
     /// Where those nodes of the list begin that the visit has not come to.
     at: usize,
 }
 
-impl OwedNodes {
+impl ListHandover {
     /// A node has been put at this place.
     pub fn inserted(&mut self, index: usize) {
         if index < self.at {
@@ -37,8 +37,8 @@ impl OwedNodes {
     }
 
     /// A node is no more in the list.
-    pub fn keep(&mut self, node: Node) {
-        if node.number != 0 && !self.record.is_given_up() {
+    pub fn keep(&mut self, node: ListNode) {
+        if node.number != 0 && !self.record.is_cancelled() {
             self.record.keep(node.bytes());
             self.kept.insert(node.number, node);
         }
@@ -49,26 +49,26 @@ impl Quicklist {
     /// The node at this place is about to change, or to go.
     #[inline]
     pub fn hand_over(&mut self, index: usize) {
-        if let Some(owed) = &mut *self.owed
+        if let Some(unsaved) = &mut *self.unsaved
             && let Some(node) = self.nodes.get_mut(index).filter(|node| node.number != 0)
         {
-            owed.keep(node.clone());
+            unsaved.keep(node.clone());
             node.number = 0;
         }
     }
 
     /// A snapshot begins with it.
-    pub fn owe(&mut self, mut record: Record) {
+    pub fn begin_handover(&mut self, mut record: Handover) {
         for (node, number) in self.nodes.iter_mut().zip(1..) {
             node.number = number;
         }
         record.left = self.nodes.len() as u64;
-        self.owed = Owed::of(OwedNodes { record, kept: BTreeMap::new(), next: 1, at: 0 });
+        self.unsaved = HandoverSlot::of(ListHandover { record, kept: BTreeMap::new(), next: 1, at: 0 });
     }
 
     /// It, if a snapshot has begun with it and not come to its end.
-    pub fn owing(&mut self) -> Option<&mut dyn Large> {
-        if self.owed.is_some() { Some(self) } else { None }
+    pub fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
+        if self.unsaved.is_some() { Some(self) } else { None }
     }
 
     /// How many nodes it has in a file. Only a packed node beyond a certain size may have to be written as several.
@@ -79,41 +79,41 @@ impl Quicklist {
     }
 }
 
-impl Large for Quicklist {
-    fn record(&self) -> Option<&Record> {
-        self.owed.as_ref().map(|owed| &owed.record)
+impl Stepwise for Quicklist {
+    fn record(&self) -> Option<&Handover> {
+        self.unsaved.as_ref().map(|unsaved| &unsaved.record)
     }
 
     fn visit(&mut self, step: Step, piece: &mut Piece) -> bool {
-        let Some(mut owed) = self.owed.take() else { return true };
-        if owed.record.is_given_up() {
+        let Some(mut unsaved) = self.unsaved.take() else { return true };
+        if unsaved.record.is_cancelled() {
             return true;
         }
-        owed.record.resume(piece);
+        unsaved.record.resume(piece);
         let (mut looked, mut looked_bytes) = (0, 0);
-        while owed.record.left > 0 {
-            if let Some(node) = owed.kept.remove(&owed.next) {
-                owed.record.release(node.bytes());
-                looked_bytes += owed.write(node.as_ref(), piece);
+        while unsaved.record.left > 0 {
+            if let Some(node) = unsaved.kept.remove(&unsaved.next) {
+                unsaved.record.release(node.bytes());
+                looked_bytes += unsaved.write(node.as_ref(), piece);
             } else {
-                let Some(node) = self.nodes.get_mut(owed.at) else { break };
-                owed.at += 1;
-                if std::mem::take(&mut node.number) == owed.next {
-                    looked_bytes += owed.write(node.as_ref(), piece);
+                let Some(node) = self.nodes.get_mut(unsaved.at) else { break };
+                unsaved.at += 1;
+                if std::mem::take(&mut node.number) == unsaved.next {
+                    looked_bytes += unsaved.write(node.as_ref(), piece);
                 }
             }
             looked += 1;
             if looked >= step.entries || piece.bytes.len().max(looked_bytes) >= step.bytes {
-                self.owed.put_back(owed);
+                self.unsaved.put_back(unsaved);
                 return false;
             }
         }
-        owed.record.end(piece);
+        unsaved.record.end(piece);
         true
     }
 }
 
-impl OwedNodes {
+impl ListHandover {
     /// Writes the next node; its bytes in memory.
     fn write(&mut self, node: NodeRef<'_>, piece: &mut Piece) -> usize {
         self.next += 1;

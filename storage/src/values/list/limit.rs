@@ -16,7 +16,7 @@ const LISTPACK_OVERHEAD: usize = 7;
 
 /// The limit of a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Limit {
+pub struct ListLimit {
     /// Bytes.
     pub(super) bytes: usize,
     /// Elements.
@@ -25,14 +25,14 @@ pub struct Limit {
     pub(super) plain: usize,
 }
 
-impl Default for Limit {
+impl Default for ListLimit {
     /// The default setting's: 8 KiB.
     fn default() -> Self {
         Self::of(-2)
     }
 }
 
-impl Limit {
+impl ListLimit {
     /// The limit that the configuration says.
     #[must_use]
     pub fn new(packing: &Packing) -> Self {
@@ -99,10 +99,10 @@ mod tests {
             (128, 8192, 128),
             (i32::MAX, 8192, 2_147_483_647),
         ] {
-            assert_eq!(Limit::of(setting), Limit { bytes, count, plain: bytes + 1 }, "{setting}");
+            assert_eq!(ListLimit::of(setting), ListLimit { bytes, count, plain: bytes + 1 }, "{setting}");
         }
-        assert!(Limit::of(-2).packs((4096, 9999), true) && !Limit::of(-2).packs((4097, 1), true));
-        assert!(Limit::of(-2).packs((8192, 9999), false) && !Limit::of(-2).packs((8193, 1), false));
-        assert!(Limit::of(100).packs((1 << 20, 50), true) && !Limit::of(100).packs((10, 51), true));
+        assert!(ListLimit::of(-2).packs((4096, 9999), true) && !ListLimit::of(-2).packs((4097, 1), true));
+        assert!(ListLimit::of(-2).packs((8192, 9999), false) && !ListLimit::of(-2).packs((8193, 1), false));
+        assert!(ListLimit::of(100).packs((1 << 20, 50), true) && !ListLimit::of(100).packs((10, 51), true));
     }
 }

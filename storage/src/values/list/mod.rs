@@ -8,20 +8,20 @@ pub(crate) mod quicklist;
 #[cfg(test)]
 mod tests;
 
-pub use limit::Limit;
+pub use limit::ListLimit;
 pub use node::NodeRef;
-pub use quicklist::Side;
+pub use quicklist::InsertSide;
 
-use crate::values::handover::{Large, Record};
+use crate::values::handover::{Handover, Stepwise};
 use crate::values::list::encode::count_in_file;
 use crate::values::packed::listpack::{Item, Listpack};
-use crate::values::packed::packed_or::{Form, PackedOr};
+use crate::values::packed::packed_or::{PackedForm, PackedOr};
 use node::{NodeIter, position};
-use quicklist::{Place, Quicklist};
+use quicklist::{ListPosition, Quicklist};
 
 /// One end of a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum End {
+pub enum ListEnd {
     /// Where the first element is: LEFT.
     Front,
     /// Where the last one is: RIGHT.
@@ -35,7 +35,7 @@ pub struct List(PackedOr<Listpack, Quicklist>);
 
 impl List {
     /// A list of packed nodes and large elements as a file has them, in order; empty nodes are left out.
-    pub fn of_nodes(nodes: impl IntoIterator<Item = OwnedNode>, limit: Limit) -> Self {
+    pub fn of_nodes(nodes: impl IntoIterator<Item = OwnedNode>, limit: ListLimit) -> Self {
         let mut quick = Quicklist::default();
         for node in nodes {
             match node {
@@ -49,9 +49,9 @@ impl List {
     }
 
     /// A list of these elements.
-    pub fn of_items<'a>(items: impl IntoIterator<Item = Item<'a>>, limit: Limit) -> Self {
+    pub fn of_items<'a>(items: impl IntoIterator<Item = Item<'a>>, limit: ListLimit) -> Self {
         let mut quick = Quicklist::default();
-        items.into_iter().for_each(|item| quick.push(End::Back, item, limit));
+        items.into_iter().for_each(|item| quick.push(ListEnd::Back, item, limit));
         let mut list = Self(PackedOr::large(Box::new(quick)));
         list.pack(limit, false);
         list
@@ -59,7 +59,7 @@ impl List {
 
     /// A list of a packed list.
     #[must_use]
-    pub fn of_listpack(list: Listpack, limit: Limit) -> Self {
+    pub fn of_listpack(list: Listpack, limit: ListLimit) -> Self {
         let mut list = Self(PackedOr::packed(list));
         list.make_room(0, 0, limit);
         list
@@ -68,8 +68,8 @@ impl List {
     /// The nodes, of which a small list is one.
     pub fn nodes(&self) -> impl Iterator<Item = NodeRef<'_>> {
         let (packed, large) = match self.0.get() {
-            Form::Packed(list) => (Some(NodeRef::Packed(list)), None),
-            Form::Large(list) => (None, Some(list.nodes())),
+            PackedForm::Packed(list) => (Some(NodeRef::Packed(list)), None),
+            PackedForm::Large(list) => (None, Some(list.nodes())),
         };
         packed.into_iter().chain(large.into_iter().flatten())
     }
@@ -78,8 +78,8 @@ impl List {
     #[must_use]
     pub fn len(&self) -> usize {
         match self.0.get() {
-            Form::Packed(list) => list.len(),
-            Form::Large(list) => list.len(),
+            PackedForm::Packed(list) => list.len(),
+            PackedForm::Large(list) => list.len(),
         }
     }
 
@@ -87,8 +87,8 @@ impl List {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         match self.0.get() {
-            Form::Packed(list) => list.is_empty(),
-            Form::Large(list) => list.len() == 0,
+            PackedForm::Packed(list) => list.is_empty(),
+            PackedForm::Large(list) => list.len() == 0,
         }
     }
 
@@ -96,8 +96,8 @@ impl List {
     #[must_use]
     pub fn bytes(&self) -> usize {
         match self.0.get() {
-            Form::Packed(list) => list.bytes(),
-            Form::Large(list) => list.bytes(),
+            PackedForm::Packed(list) => list.bytes(),
+            PackedForm::Large(list) => list.bytes(),
         }
     }
 
@@ -105,8 +105,8 @@ impl List {
     #[must_use]
     pub fn encoding_name(&self) -> &'static str {
         match self.0.get() {
-            Form::Packed(_) => "listpack",
-            Form::Large(_) => "quicklist",
+            PackedForm::Packed(_) => "listpack",
+            PackedForm::Large(_) => "quicklist",
         }
     }
 
@@ -114,8 +114,8 @@ impl List {
     #[must_use]
     pub fn free_effort(&self) -> usize {
         match self.0.get() {
-            Form::Packed(_) => 1,
-            Form::Large(list) => list.node_count() + 2,
+            PackedForm::Packed(_) => 1,
+            PackedForm::Large(list) => list.node_count() + 2,
         }
     }
 
@@ -128,18 +128,18 @@ impl List {
 
     /// All elements in order.
     pub fn iter(&self) -> impl Iterator<Item = Item<'_>> {
-        self.iter_from(0, End::Back)
+        self.iter_from(0, ListEnd::Back)
     }
 
     /// The elements from the one with this number on, towards `end`; none if there is no such element.
-    pub(crate) fn iter_from(&self, index: usize, end: End) -> impl Iterator<Item = Item<'_>> {
-        let is_forward = end == End::Back;
+    pub(crate) fn iter_from(&self, index: usize, end: ListEnd) -> impl Iterator<Item = Item<'_>> {
+        let is_forward = end == ListEnd::Back;
         match self.0.get() {
-            Form::Packed(list) if index < list.len() => {
-                Iter::Packed(NodeIter::from(NodeRef::Packed(list), index, is_forward))
+            PackedForm::Packed(list) if index < list.len() => {
+                ListIter::Packed(NodeIter::from(NodeRef::Packed(list), index, is_forward))
             }
-            Form::Packed(_) => Iter::Packed(NodeIter::Plain(None)),
-            Form::Large(list) => Iter::Large(list.iter_from(index, is_forward)),
+            PackedForm::Packed(_) => ListIter::Packed(NodeIter::Plain(None)),
+            PackedForm::Large(list) => ListIter::Large(list.iter_from(index, is_forward)),
         }
     }
 
@@ -158,14 +158,14 @@ impl List {
     pub fn get(&self, index: i64) -> Option<Item<'_>> {
         let number = self.number(index)?;
         match self.0.get() {
-            Form::Packed(list) => Some(list.get(position(list, number))),
-            Form::Large(list) => list.get(number),
+            PackedForm::Packed(list) => Some(list.get(position(list, number))),
+            PackedForm::Large(list) => list.get(number),
         }
     }
 
     /// Prepares for `count` more elements of `bytes` in all: a packed list that would grow beyond the limit becomes a large one.
-    pub fn make_room(&mut self, bytes: usize, count: usize, limit: Limit) {
-        let Form::Packed(list) = self.0.get_mut() else { return };
+    pub fn make_room(&mut self, bytes: usize, count: usize, limit: ListLimit) {
+        let PackedForm::Packed(list) = self.0.get_mut() else { return };
         if limit.is_exceeded(list.as_bytes().len().saturating_add(bytes), list.len() + count) {
             let mut quick = Quicklist::default();
             quick.append(std::mem::take(list));
@@ -174,43 +174,43 @@ impl List {
     }
 
     /// Packs a large list that has become small, after elements went.
-    pub fn shrink(&mut self, limit: Limit) {
+    pub fn shrink(&mut self, limit: ListLimit) {
         self.pack(limit, true);
     }
 
-    fn pack(&mut self, limit: Limit, is_shrinking: bool) {
-        let Form::Large(list) = self.0.get() else { return };
-        let packs = match list.only_node().and_then(node::Node::size) {
+    fn pack(&mut self, limit: ListLimit, is_shrinking: bool) {
+        let PackedForm::Large(list) = self.0.get() else { return };
+        let packs = match list.only_node().and_then(node::ListNode::size) {
             Some(size) => limit.packs(size, is_shrinking),
             None => list.len() == 0,
         };
-        if packs && let Form::Large(list) = std::mem::take(&mut self.0).into_form() {
+        if packs && let PackedForm::Large(list) = std::mem::take(&mut self.0).into_form() {
             self.0 = PackedOr::packed(list.into_only_list().unwrap_or_default());
         }
     }
 
     /// Adds an element at one end. Call [`List::make_room`] before.
-    pub fn push(&mut self, end: End, item: Item<'_>, limit: Limit) {
+    pub fn push(&mut self, end: ListEnd, item: Item<'_>, limit: ListLimit) {
         match self.0.get_mut() {
-            Form::Packed(list) => quicklist::push(list, end, item),
-            Form::Large(list) => list.push(end, item, limit),
+            PackedForm::Packed(list) => quicklist::push(list, end, item),
+            PackedForm::Large(list) => list.push(end, item, limit),
         }
     }
 
     /// Removes the element at one end, if there is one, after `with` has looked at it. Call [`List::shrink`] after the last.
-    pub fn pop<R>(&mut self, end: End, with: impl FnOnce(Item<'_>) -> R) -> Option<R> {
+    pub fn pop<R>(&mut self, end: ListEnd, with: impl FnOnce(Item<'_>) -> R) -> Option<R> {
         match self.0.get_mut() {
-            Form::Packed(list) => quicklist::pop(list, end, with),
-            Form::Large(list) => list.pop(end, with),
+            PackedForm::Packed(list) => quicklist::pop(list, end, with),
+            PackedForm::Large(list) => list.pop(end, with),
         }
     }
 
     /// Puts an element beside the first that is `pivot`, seen from the front; whether there is one. Call [`List::make_room`] before.
-    pub fn insert(&mut self, pivot: Item<'_>, side: Side, item: Item<'_>, limit: Limit) -> bool {
+    pub fn insert(&mut self, pivot: Item<'_>, side: InsertSide, item: Item<'_>, limit: ListLimit) -> bool {
         let Some(number) = self.iter().position(|element| element.same(&pivot)) else { return false };
         match self.0.get_mut() {
-            Form::Packed(list) => quicklist::insert(list, number + usize::from(side == Side::After), item),
-            Form::Large(list) => {
+            PackedForm::Packed(list) => quicklist::insert(list, number + usize::from(side == InsertSide::After), item),
+            PackedForm::Large(list) => {
                 if let Some(place) = list.locate(number) {
                     list.insert(place, side, item, limit);
                 }
@@ -220,15 +220,15 @@ impl List {
     }
 
     /// Puts an element in the place of the one at an index; whether there is one. Call [`List::make_room`] before.
-    pub fn set(&mut self, index: i64, item: Item<'_>, limit: Limit) -> bool {
+    pub fn set(&mut self, index: i64, item: Item<'_>, limit: ListLimit) -> bool {
         let Some(number) = self.number(index) else { return false };
         match self.0.get_mut() {
-            Form::Packed(list) => {
+            PackedForm::Packed(list) => {
                 let at = position(list, number);
                 list.replace(at, item);
             }
-            Form::Large(list) => {
-                let place: Option<Place> = list.locate(number);
+            PackedForm::Large(list) => {
+                let place: Option<ListPosition> = list.locate(number);
                 list.replace(place.expect("there is an element with this number"), item, limit);
             }
         }
@@ -238,48 +238,48 @@ impl List {
     /// Removes `count` elements from the one with the number `start` on. Call [`List::shrink`] after.
     pub fn remove_run(&mut self, start: usize, count: usize) {
         match self.0.get_mut() {
-            Form::Packed(list) => {
+            PackedForm::Packed(list) => {
                 if let Ok(start) = isize::try_from(start) {
                     list.remove_range(start, count);
                 }
             }
-            Form::Large(list) => list.remove_run(start, count),
+            PackedForm::Large(list) => list.remove_run(start, count),
         }
     }
 
     /// Whether it is a sequence of nodes.
     pub(crate) fn is_large(&self) -> bool {
-        matches!(self.0.get(), Form::Large(_))
+        matches!(self.0.get(), PackedForm::Large(_))
     }
 
     /// How many nodes it has in a file.
     pub(crate) fn nodes_in_file(&self) -> usize {
         match self.0.get() {
-            Form::Packed(list) => count_in_file(NodeRef::Packed(list)),
-            Form::Large(list) => list.nodes_in_file(),
+            PackedForm::Packed(list) => count_in_file(NodeRef::Packed(list)),
+            PackedForm::Large(list) => list.nodes_in_file(),
         }
     }
 
     /// A snapshot begins with it; it is large.
-    pub(crate) fn owe(&mut self, record: Record) {
-        if let Form::Large(list) = self.0.get_mut() {
-            list.owe(record);
+    pub(crate) fn begin_handover(&mut self, record: Handover) {
+        if let PackedForm::Large(list) = self.0.get_mut() {
+            list.begin_handover(record);
         }
     }
 
     /// What is seen in steps, if a snapshot has begun with it and not come to its end.
-    pub(crate) fn owing(&mut self) -> Option<&mut dyn Large> {
+    pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         match self.0.get_mut() {
-            Form::Large(list) => list.owing(),
-            Form::Packed(_) => None,
+            PackedForm::Large(list) => list.as_stepwise(),
+            PackedForm::Packed(_) => None,
         }
     }
 
     /// Removes up to `count` elements equal to `wanted` from one end on; how many. Call [`List::shrink`] after.
-    pub fn remove_equal(&mut self, wanted: Item<'_>, end: End, count: usize) -> usize {
+    pub fn remove_equal(&mut self, wanted: Item<'_>, end: ListEnd, count: usize) -> usize {
         match self.0.get_mut() {
-            Form::Packed(list) => quicklist::remove_equal(list, wanted, end, count),
-            Form::Large(list) => list.remove_equal(wanted, end, count),
+            PackedForm::Packed(list) => quicklist::remove_equal(list, wanted, end, count),
+            PackedForm::Large(list) => list.remove_equal(wanted, end, count),
         }
     }
 }
@@ -294,14 +294,14 @@ pub enum OwnedNode {
 }
 
 /// The elements of a list, towards one end.
-enum Iter<'a> {
+enum ListIter<'a> {
     /// Of a packed one.
     Packed(NodeIter<'a>),
     /// Of a large one.
-    Large(quicklist::Iter<'a>),
+    Large(quicklist::QuicklistIter<'a>),
 }
 
-impl<'a> Iterator for Iter<'a> {
+impl<'a> Iterator for ListIter<'a> {
     type Item = Item<'a>;
 
     #[inline]

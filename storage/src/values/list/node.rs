@@ -1,12 +1,12 @@
 //! A node of a large list: a packed list of some elements, or one element that is too large to be packed.
 
-use super::limit::Limit;
+use super::limit::ListLimit;
 use crate::primitives::size_class::size_class;
 use crate::values::packed::listpack::{self, Item, Listpack};
 
 /// A node.
 #[derive(Clone, Debug)]
-pub(super) struct Node {
+pub(super) struct ListNode {
     body: Body,
     /// Elements, beside the body so that a walk over the nodes need not look into them.
     count: u32,
@@ -20,7 +20,7 @@ enum Body {
     Plain(Box<[u8]>),
 }
 
-const _: () = assert!(size_of::<Node>() == 24, "below a node of Redis, which takes 32 bytes");
+const _: () = assert!(size_of::<ListNode>() == 24, "below a node of Redis, which takes 32 bytes");
 
 /// A node to look into.
 #[derive(Clone, Copy, Debug)]
@@ -31,9 +31,9 @@ pub enum NodeRef<'a> {
     Plain(&'a [u8]),
 }
 
-impl Node {
+impl ListNode {
     /// A node of one element.
-    pub fn of(item: Item<'_>, limit: Limit) -> Self {
+    pub fn of(item: Item<'_>, limit: ListLimit) -> Self {
         if limit.is_large(item.text_length()) {
             Self::plain(item.to_vec())
         } else {
@@ -94,7 +94,7 @@ impl Node {
     }
 
     /// Whether it is packed and has room for an element of this length.
-    pub fn has_room(&self, length: usize, limit: Limit) -> bool {
+    pub fn has_room(&self, length: usize, limit: ListLimit) -> bool {
         self.size().is_some_and(|(bytes, count)| limit.has_room(bytes, count, length))
     }
 
@@ -141,7 +141,7 @@ pub(super) fn position(list: &Listpack, offset: usize) -> usize {
 
 /// The elements of one node, in one direction.
 pub(super) enum NodeIter<'a> {
-    Forward(listpack::Iter<'a>),
+    Forward(listpack::ListpackIter<'a>),
     Backward(&'a Listpack, Option<usize>),
     Plain(Option<&'a [u8]>),
 }

@@ -8,18 +8,18 @@
 //! the middle moves one node's bytes and perhaps some pointers. How nodes come to be, split and merge is Redis's way, since
 //! `OBJECT ENCODING` shows whether there is one node or more.
 
-use super::End;
-use super::handover::OwedNodes;
-use super::limit::Limit;
-use super::node::{Node, NodeIter, NodeRef, position};
+use super::ListEnd;
+use super::handover::ListHandover;
+use super::limit::ListLimit;
+use super::node::{ListNode, NodeIter, NodeRef, position};
 use crate::primitives::size_class::size_class;
-use crate::values::handover::Owed;
+use crate::values::handover::HandoverSlot;
 use crate::values::packed::listpack::{Item, Listpack};
 use std::collections::VecDeque;
 
 /// Before or behind an element.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Side {
+pub enum InsertSide {
     /// Before.
     Before,
     /// Behind.
@@ -29,7 +29,7 @@ pub enum Side {
 /// A sequence of nodes, none of them empty.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Quicklist {
-    pub nodes: VecDeque<Node>,
+    pub nodes: VecDeque<ListNode>,
     /// Elements.
     count: usize,
     /// Bytes of the nodes' own allocations.
@@ -37,12 +37,12 @@ pub(super) struct Quicklist {
     /// No packed node has, or has had, more bytes than this.
     pub packed_max: usize,
     /// What a snapshot has not seen.
-    pub owed: Owed<OwedNodes>,
+    pub unsaved: HandoverSlot<ListHandover>,
 }
 
 /// Where an element is: the number of its node, and its number in the node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Place {
+pub(super) struct ListPosition {
     pub node: usize,
     pub offset: usize,
 }
@@ -58,32 +58,32 @@ impl Quicklist {
 
     /// What the allocator spends on everything.
     pub fn bytes(&self) -> usize {
-        let ring = self.nodes.capacity() * size_of::<Node>();
+        let ring = self.nodes.capacity() * size_of::<ListNode>();
         self.bytes + size_class(size_of::<Self>()) + if ring == 0 { 0 } else { size_class(ring) }
     }
 
     pub fn nodes(&self) -> impl DoubleEndedIterator<Item = NodeRef<'_>> + ExactSizeIterator {
-        self.nodes.iter().map(Node::as_ref)
+        self.nodes.iter().map(ListNode::as_ref)
     }
 
     /// The only node, if it is a packed one.
-    pub fn only_node(&self) -> Option<&Node> {
+    pub fn only_node(&self) -> Option<&ListNode> {
         if self.nodes.len() == 1 { self.nodes.front().filter(|node| node.list().is_some()) } else { None }
     }
 
     pub fn into_only_list(mut self) -> Option<Listpack> {
         self.hand_over(0);
-        self.nodes.pop_front().and_then(Node::into_list)
+        self.nodes.pop_front().and_then(ListNode::into_list)
     }
 
     /// Where the element with this number is.
-    pub fn locate(&self, index: usize) -> Option<Place> {
+    pub fn locate(&self, index: usize) -> Option<ListPosition> {
         (index < self.count).then_some(())?;
         if index < self.count / 2 {
             let mut offset = index;
             for (node, body) in self.nodes.iter().enumerate() {
                 if offset < body.len() {
-                    return Some(Place { node, offset });
+                    return Some(ListPosition { node, offset });
                 }
                 offset -= body.len();
             }
@@ -91,7 +91,7 @@ impl Quicklist {
             let mut from_back = self.count - index;
             for (node, body) in self.nodes.iter().enumerate().rev() {
                 if from_back <= body.len() {
-                    return Some(Place { node, offset: body.len() - from_back });
+                    return Some(ListPosition { node, offset: body.len() - from_back });
                 }
                 from_back -= body.len();
             }
@@ -105,9 +105,9 @@ impl Quicklist {
     }
 
     /// The elements from the one with the number `index` on, towards one end.
-    pub fn iter_from(&self, index: usize, is_forward: bool) -> Iter<'_> {
+    pub fn iter_from(&self, index: usize, is_forward: bool) -> QuicklistIter<'_> {
         let Some(place) = self.locate(index) else {
-            return Iter { nodes: Nodes::Forward(self.nodes.range(..0)), current: NodeIter::Plain(None) };
+            return QuicklistIter { nodes: Nodes::Forward(self.nodes.range(..0)), current: NodeIter::Plain(None) };
         };
         let current = NodeIter::from(self.nodes[place.node].as_ref(), place.offset, is_forward);
         let nodes = if is_forward {
@@ -115,20 +115,20 @@ impl Quicklist {
         } else {
             Nodes::Backward(self.nodes.range(..place.node).rev())
         };
-        Iter { nodes, current }
+        QuicklistIter { nodes, current }
     }
 
-    fn insert_node(&mut self, index: usize, node: Node) {
+    fn insert_node(&mut self, index: usize, node: ListNode) {
         self.count += node.len();
         self.bytes += node.bytes();
         self.packed_max = self.packed_max.max(node.packed_bytes());
         self.nodes.insert(index, node);
-        if let Some(owed) = &mut *self.owed {
-            owed.inserted(index);
+        if let Some(unsaved) = &mut *self.unsaved {
+            unsaved.inserted(index);
         }
     }
 
-    fn remove_node(&mut self, index: usize) -> Option<Node> {
+    fn remove_node(&mut self, index: usize) -> Option<ListNode> {
         self.hand_over(index);
         self.take_node(index)
     }
@@ -136,17 +136,17 @@ impl Quicklist {
     /// Removes a node that nobody wants but a snapshot.
     fn drop_node(&mut self, index: usize) {
         let node = self.take_node(index);
-        if let (Some(owed), Some(node)) = (&mut *self.owed, node) {
-            owed.keep(node);
+        if let (Some(unsaved), Some(node)) = (&mut *self.unsaved, node) {
+            unsaved.keep(node);
         }
     }
 
-    fn take_node(&mut self, index: usize) -> Option<Node> {
+    fn take_node(&mut self, index: usize) -> Option<ListNode> {
         let node = self.nodes.remove(index)?;
         self.count -= node.len();
         self.bytes -= node.bytes();
-        if let Some(owed) = &mut *self.owed {
-            owed.removed(index..index + 1);
+        if let Some(unsaved) = &mut *self.unsaved {
+            unsaved.removed(index..index + 1);
         }
         self.give_back();
         Some(node)
@@ -160,7 +160,7 @@ impl Quicklist {
     }
 
     /// Changes a node and brings counts up to date; an emptied one goes.
-    fn change<R>(&mut self, index: usize, with: impl FnOnce(&mut Node) -> R) -> R {
+    fn change<R>(&mut self, index: usize, with: impl FnOnce(&mut ListNode) -> R) -> R {
         self.hand_over(index);
         let node = &mut self.nodes[index];
         self.count -= node.len();
@@ -178,32 +178,32 @@ impl Quicklist {
     /// Puts a packed list behind the last node.
     pub fn append(&mut self, list: Listpack) {
         if !list.is_empty() {
-            self.insert_node(self.nodes.len(), Node::packed(list));
+            self.insert_node(self.nodes.len(), ListNode::packed(list));
         }
     }
 
     /// Puts an element behind the last node, as a node of its own.
     pub fn append_plain(&mut self, text: Vec<u8>) {
-        self.insert_node(self.nodes.len(), Node::plain(text));
+        self.insert_node(self.nodes.len(), ListNode::plain(text));
     }
 
-    fn end_node(&self, end: End) -> Option<usize> {
+    fn end_node(&self, end: ListEnd) -> Option<usize> {
         let last = self.nodes.len().checked_sub(1)?;
-        Some(if end == End::Front { 0 } else { last })
+        Some(if end == ListEnd::Front { 0 } else { last })
     }
 
-    pub fn push(&mut self, end: End, item: Item<'_>, limit: Limit) {
+    pub fn push(&mut self, end: ListEnd, item: Item<'_>, limit: ListLimit) {
         match self.end_node(end).filter(|index| self.nodes[*index].has_room(item.text_length(), limit)) {
             Some(index) => self.change(index, |node| node.change(1, |list| push(list, end, item))),
             None => {
-                let index = if end == End::Front { 0 } else { self.nodes.len() };
-                self.insert_node(index, Node::of(item, limit));
+                let index = if end == ListEnd::Front { 0 } else { self.nodes.len() };
+                self.insert_node(index, ListNode::of(item, limit));
             }
         }
     }
 
     /// Removes the element at one end, after `with` has looked at it.
-    pub fn pop<R>(&mut self, end: End, with: impl FnOnce(Item<'_>) -> R) -> Option<R> {
+    pub fn pop<R>(&mut self, end: ListEnd, with: impl FnOnce(Item<'_>) -> R) -> Option<R> {
         let index = self.end_node(end)?;
         let node = &self.nodes[index];
         if let NodeRef::Plain(text) = node.as_ref() {
@@ -215,15 +215,15 @@ impl Quicklist {
     }
 
     /// Puts an element beside the one at `place`.
-    pub fn insert(&mut self, place: Place, side: Side, item: Item<'_>, limit: Limit) {
+    pub fn insert(&mut self, place: ListPosition, side: InsertSide, item: Item<'_>, limit: ListLimit) {
         let length = item.text_length();
         let (index, node) = (place.node, &self.nodes[place.node]);
         let (is_at_edge, beside) = match side {
-            Side::After => (place.offset + 1 == node.len(), Some(index + 1)),
-            Side::Before => (place.offset == 0, index.checked_sub(1)),
+            InsertSide::After => (place.offset + 1 == node.len(), Some(index + 1)),
+            InsertSide::Before => (place.offset == 0, index.checked_sub(1)),
         };
         if node.has_room(length, limit) {
-            let offset = place.offset + usize::from(side == Side::After);
+            let offset = place.offset + usize::from(side == InsertSide::After);
             self.change(index, |node| node.change(1, |list| insert(list, offset, item)));
             return;
         }
@@ -231,34 +231,35 @@ impl Quicklist {
             beside.filter(|beside| self.nodes.get(*beside).is_some_and(|node| node.has_room(length, limit)));
         match neighbour {
             Some(neighbour) if is_at_edge => {
-                let end = if side == Side::After { End::Front } else { End::Back };
+                let end = if side == InsertSide::After { ListEnd::Front } else { ListEnd::Back };
                 self.change(neighbour, |node| node.change(1, |list| push(list, end, item)));
             }
             Some(_) | None if is_at_edge => {
-                self.insert_node(index + usize::from(side == Side::After), Node::of(item, limit));
+                self.insert_node(index + usize::from(side == InsertSide::After), ListNode::of(item, limit));
             }
             Some(_) | None => self.insert_by_split(place, side, item, limit),
         }
     }
 
     /// Puts an element into a full node, which is split for it.
-    fn insert_by_split(&mut self, place: Place, side: Side, item: Item<'_>, limit: Limit) {
-        let at = place.offset + usize::from(side == Side::After);
+    fn insert_by_split(&mut self, place: ListPosition, side: InsertSide, item: Item<'_>, limit: ListLimit) {
+        let at = place.offset + usize::from(side == InsertSide::After);
         let tail = self.change(place.node, |node| node.split_off(at));
         self.insert_node(place.node + 1, tail);
         if limit.is_large(item.text_length()) {
-            self.insert_node(place.node + 1, Node::of(item, limit));
+            self.insert_node(place.node + 1, ListNode::of(item, limit));
             return;
         }
         // The element joins the half that the pivot is not in.
-        let (half, end) = if side == Side::After { (place.node + 1, End::Front) } else { (place.node, End::Back) };
+        let (half, end) =
+            if side == InsertSide::After { (place.node + 1, ListEnd::Front) } else { (place.node, ListEnd::Back) };
         self.change(half, |node| node.change(1, |list| push(list, end, item)));
-        let pivot = if side == Side::After { place.node } else { place.node + 1 };
+        let pivot = if side == InsertSide::After { place.node } else { place.node + 1 };
         self.merge_around(pivot, limit);
     }
 
     /// Puts an element in the place of the one at `place`.
-    pub fn replace(&mut self, place: Place, item: Item<'_>, limit: Limit) {
+    pub fn replace(&mut self, place: ListPosition, item: Item<'_>, limit: ListLimit) {
         let is_large = limit.is_large(item.text_length());
         let (index, node) = (place.node, &self.nodes[place.node]);
         match node.as_ref() {
@@ -270,11 +271,11 @@ impl Quicklist {
             }),
             NodeRef::Plain(_) => {
                 if !is_large {
-                    self.insert(place, Side::After, item, limit);
+                    self.insert(place, InsertSide::After, item, limit);
                 }
                 self.drop_node(index);
                 if is_large {
-                    self.insert_node(index, Node::of(item, limit));
+                    self.insert_node(index, ListNode::of(item, limit));
                 }
             }
             NodeRef::Packed(_) => self.replace_by_split(place, item, limit),
@@ -282,13 +283,13 @@ impl Quicklist {
     }
 
     /// Puts an element that its node cannot take in the place of another one: a node of its own, between the parts of that node.
-    fn replace_by_split(&mut self, place: Place, item: Item<'_>, limit: Limit) {
-        let Place { node: index, offset } = place;
+    fn replace_by_split(&mut self, place: ListPosition, item: Item<'_>, limit: ListLimit) {
+        let ListPosition { node: index, offset } = place;
         let tail = self.change(index, |node| node.split_off(offset + 1));
         if tail.len() > 0 {
             self.insert_node(index + 1, tail);
         }
-        self.insert_node(index + 1, Node::of(item, limit));
+        self.insert_node(index + 1, ListNode::of(item, limit));
         let is_alone = self.nodes[index].len() == 1;
         self.change(index, |node| node.remove_run(offset, 1));
         if !is_alone {
@@ -297,20 +298,20 @@ impl Quicklist {
     }
 
     /// Removes the node behind `index` after it was appended to the one at `index`, if both together are small enough.
-    fn merge_with_next(&mut self, index: usize, limit: Limit) -> bool {
-        let size = |index: usize| self.nodes.get(index).and_then(Node::size);
+    fn merge_with_next(&mut self, index: usize, limit: ListLimit) -> bool {
+        let size = |index: usize| self.nodes.get(index).and_then(ListNode::size);
         let (Some(one), Some(other)) = (size(index), size(index + 1)) else { return false };
         if !limit.may_merge(one, other) {
             return false;
         }
-        let next = self.remove_node(index + 1).and_then(Node::into_list).unwrap_or_default();
+        let next = self.remove_node(index + 1).and_then(ListNode::into_list).unwrap_or_default();
         self.change(index, |node| node.change(other.1 as isize, |list| list.append(&next)));
         true
     }
 
     /// Merges the node at `centre` and its neighbours where they have become small: those two before it, those two behind it, and then
     /// it with each side.
-    fn merge_around(&mut self, centre: usize, limit: Limit) {
+    fn merge_around(&mut self, centre: usize, limit: ListLimit) {
         let mut centre = centre;
         if centre >= 2 && self.merge_with_next(centre - 2, limit) {
             centre -= 1;
@@ -324,7 +325,7 @@ impl Quicklist {
 
     /// Removes `count` elements from the one with the number `start` on (fewer if the list ends).
     pub fn remove_run(&mut self, start: usize, count: usize) {
-        let Some(Place { node: mut index, offset }) = self.locate(start) else { return };
+        let Some(ListPosition { node: mut index, offset }) = self.locate(start) else { return };
         let mut left = count.min(self.count - start);
         if offset > 0 {
             left -= self.change(index, |node| node.remove_run(offset, left));
@@ -338,12 +339,12 @@ impl Quicklist {
         for node in self.nodes.drain(index..end) {
             self.count -= node.len();
             self.bytes -= node.bytes();
-            if let Some(owed) = &mut *self.owed {
-                owed.keep(node);
+            if let Some(unsaved) = &mut *self.unsaved {
+                unsaved.keep(node);
             }
         }
-        if let Some(owed) = &mut *self.owed {
-            owed.removed(index..end);
+        if let Some(unsaved) = &mut *self.unsaved {
+            unsaved.removed(index..end);
         }
         if left > 0 {
             self.change(index, |node| node.remove_run(0, left));
@@ -352,18 +353,18 @@ impl Quicklist {
     }
 
     /// Removes elements equal to `wanted`, up to `count`, from one end on; how many.
-    pub fn remove_equal(&mut self, wanted: Item<'_>, end: End, count: usize) -> usize {
+    pub fn remove_equal(&mut self, wanted: Item<'_>, end: ListEnd, count: usize) -> usize {
         let (mut removed, mut seen, nodes) = (0, 0, self.nodes.len());
         while seen < nodes && removed < count {
             // Nodes that go lie before the index from the front, behind it from the back.
-            let index = if end == End::Front { seen - (nodes - self.nodes.len()) } else { nodes - 1 - seen };
+            let index = if end == ListEnd::Front { seen - (nodes - self.nodes.len()) } else { nodes - 1 - seen };
             removed += self.remove_equal_in(index, wanted, end, count - removed);
             seen += 1;
         }
         removed
     }
 
-    fn remove_equal_in(&mut self, index: usize, wanted: Item<'_>, end: End, count: usize) -> usize {
+    fn remove_equal_in(&mut self, index: usize, wanted: Item<'_>, end: ListEnd, count: usize) -> usize {
         if let NodeRef::Plain(text) = self.nodes[index].as_ref() {
             let is_wanted = wanted.equals(text);
             if is_wanted {
@@ -379,16 +380,16 @@ impl Quicklist {
 }
 
 /// Puts an element at one end of a packed list.
-pub(super) fn push(list: &mut Listpack, end: End, item: Item<'_>) {
+pub(super) fn push(list: &mut Listpack, end: ListEnd, item: Item<'_>) {
     match end {
-        End::Front => list.push_front(item),
-        End::Back => list.push_back(item),
+        ListEnd::Front => list.push_front(item),
+        ListEnd::Back => list.push_back(item),
     }
 }
 
 /// Removes the element at one end of a packed list, after `with` has looked at it.
-pub(super) fn pop<R>(list: &mut Listpack, end: End, with: impl FnOnce(Item<'_>) -> R) -> Option<R> {
-    let at = if end == End::Front { list.first()? } else { list.last()? };
+pub(super) fn pop<R>(list: &mut Listpack, end: ListEnd, with: impl FnOnce(Item<'_>) -> R) -> Option<R> {
+    let at = if end == ListEnd::Front { list.first()? } else { list.last()? };
     let result = with(list.get(at));
     list.remove(at);
     Some(result)
@@ -401,31 +402,31 @@ pub(super) fn insert(list: &mut Listpack, offset: usize, item: Item<'_>) {
 }
 
 /// Removes elements equal to `wanted` from a packed list, up to `count`, from one end on; how many.
-pub(super) fn remove_equal(list: &mut Listpack, wanted: Item<'_>, end: End, count: usize) -> usize {
+pub(super) fn remove_equal(list: &mut Listpack, wanted: Item<'_>, end: ListEnd, count: usize) -> usize {
     let mut removed = 0;
-    let mut next = if end == End::Front { list.first() } else { list.last() };
+    let mut next = if end == ListEnd::Front { list.first() } else { list.last() };
     while let Some(at) = next.filter(|_| removed < count) {
         let is_wanted = list.get(at).same(&wanted);
-        let before = if end == End::Back { list.prev(at) } else { None };
+        let before = if end == ListEnd::Back { list.prev(at) } else { None };
         let after = if is_wanted { list.remove(at) } else { list.next(at) };
-        next = if end == End::Front { after } else { before };
+        next = if end == ListEnd::Front { after } else { before };
         removed += usize::from(is_wanted);
     }
     removed
 }
 
 enum Nodes<'a> {
-    Forward(std::collections::vec_deque::Iter<'a, Node>),
-    Backward(std::iter::Rev<std::collections::vec_deque::Iter<'a, Node>>),
+    Forward(std::collections::vec_deque::Iter<'a, ListNode>),
+    Backward(std::iter::Rev<std::collections::vec_deque::Iter<'a, ListNode>>),
 }
 
 /// The elements of a large list, from some one on towards one end.
-pub(super) struct Iter<'a> {
+pub(super) struct QuicklistIter<'a> {
     nodes: Nodes<'a>,
     current: NodeIter<'a>,
 }
 
-impl<'a> Iterator for Iter<'a> {
+impl<'a> Iterator for QuicklistIter<'a> {
     type Item = Item<'a>;
 
     #[inline]

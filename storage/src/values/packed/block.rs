@@ -5,8 +5,8 @@
 //! class of the length. A change within the class asks the allocator for nothing, and the classes are at least an eighth apart,
 //! which keeps growth amortised.
 //!
-//! All `unsafe` code of the packed values is here. The invariant behind it: a [`Block`] points to a live allocation of exactly
-//! `size_class(header().size())` bytes, owned by that `Block` alone, of which the first `header().size()` are initialised. Safe
+//! All `unsafe` code of the packed values is here. The invariant behind it: a [`PackedBlock`] points to a live allocation of exactly
+//! `size_class(header().size())` bytes, owned by that `PackedBlock` alone, of which the first `header().size()` are initialised. Safe
 //! code cannot break it, since the header is written by this file only.
 #![allow(unsafe_code)]
 
@@ -41,7 +41,7 @@ pub(crate) unsafe trait Header: Copy {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct ListpackHeader(pub(crate) u32);
 
-// SAFETY: four bytes out, the same four in; no length below them can be made, as `Block::new` and `splice` check.
+// SAFETY: four bytes out, the same four in; no length below them can be made, as `PackedBlock::new` and `splice` check.
 unsafe impl Header for ListpackHeader {
     const BYTES: usize = 4;
 
@@ -92,21 +92,21 @@ unsafe impl Header for IntsetHeader {
 
 /// A self-sized buffer. See the file's head.
 #[repr(transparent)]
-pub(crate) struct Block<H: Header> {
+pub(crate) struct PackedBlock<H: Header> {
     base: NonNull<u8>,
     header: PhantomData<H>,
 }
 
 // SAFETY: the allocation is owned and is plain bytes.
-unsafe impl<H: Header> Send for Block<H> {}
+unsafe impl<H: Header> Send for PackedBlock<H> {}
 // SAFETY: a shared block is only read.
-unsafe impl<H: Header> Sync for Block<H> {}
+unsafe impl<H: Header> Sync for PackedBlock<H> {}
 
 fn layout(size: usize) -> Layout {
     Layout::from_size_align(size_class(size), 4).expect("a block's size fits its header")
 }
 
-impl<H: Header> Block<H> {
+impl<H: Header> PackedBlock<H> {
     /// A block of `header` and, behind it, `body`.
     pub(crate) fn new(header: H, body: &[u8]) -> Self {
         let size = H::BYTES + body.len();
@@ -206,13 +206,13 @@ impl<H: Header> Block<H> {
     }
 }
 
-impl<H: Header> Clone for Block<H> {
+impl<H: Header> Clone for PackedBlock<H> {
     fn clone(&self) -> Self {
         Self::new(self.header(), &self.as_slice()[H::BYTES..])
     }
 }
 
-impl<H: Header> Drop for Block<H> {
+impl<H: Header> Drop for PackedBlock<H> {
     fn drop(&mut self) {
         // SAFETY: allocated with this layout, and `self` was its only owner.
         unsafe { dealloc(self.base.as_ptr(), layout(self.header().size())) }
@@ -224,13 +224,13 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    fn block(body: &[u8]) -> Block<ListpackHeader> {
-        Block::new(ListpackHeader(4 + body.len() as u32), body)
+    fn block(body: &[u8]) -> PackedBlock<ListpackHeader> {
+        PackedBlock::new(ListpackHeader(4 + body.len() as u32), body)
     }
 
     #[test]
     fn it_is_a_thin_pointer() {
-        assert_eq!(size_of::<Option<Block<ListpackHeader>>>(), 8);
+        assert_eq!(size_of::<Option<PackedBlock<ListpackHeader>>>(), 8);
     }
 
     #[test]

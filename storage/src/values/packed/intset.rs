@@ -7,14 +7,14 @@
 //! A small set of integers is kept so: a member costs its width alone, is found by halving, and DUMP and RDB copy the bytes as
 //! they are. The width is that of the widest member there ever was; as in Redis it does not shrink again.
 
-use crate::values::packed::block::{Block, Header, IntsetHeader, Malformed};
+use crate::values::packed::block::{Header, IntsetHeader, Malformed, PackedBlock};
 
 const HEADER: usize = IntsetHeader::BYTES;
 
 /// A sorted set of integers without duplicates. See the file's head.
 #[derive(Clone)]
 #[repr(transparent)]
-pub struct Intset(Block<IntsetHeader>);
+pub struct Intset(PackedBlock<IntsetHeader>);
 
 impl Default for Intset {
     fn default() -> Self {
@@ -55,7 +55,7 @@ impl Intset {
     /// An empty set.
     #[must_use]
     pub fn new() -> Self {
-        Self(Block::new(IntsetHeader { width: 2, count: 0 }, &[]))
+        Self(PackedBlock::new(IntsetHeader { width: 2, count: 0 }, &[]))
     }
 
     /// Takes bytes from elsewhere, of which every one is checked. An empty set is a good one.
@@ -66,7 +66,7 @@ impl Intset {
         if !matches!(header.width, 2 | 4 | 8) || usize::try_from(size) != Ok(body.len()) {
             return Err(Malformed);
         }
-        let set = Self(Block::new(header, body));
+        let set = Self(PackedBlock::new(header, body));
         if set.iter().is_sorted_by(|one, next| one < next) { Ok(set) } else { Err(Malformed) }
     }
 

@@ -27,7 +27,7 @@ unsafe impl Thin for Intset {}
 
 /// One of two forms.
 #[derive(Debug)]
-pub(crate) enum Form<P, L> {
+pub(crate) enum PackedForm<P, L> {
     /// The packed one.
     Packed(P),
     /// The large one.
@@ -79,37 +79,37 @@ impl<P: Thin, L> PackedOr<P, L> {
 
     /// The form that it has.
     #[inline]
-    pub fn get(&self) -> Form<&P, &L> {
+    pub fn get(&self) -> PackedForm<&P, &L> {
         if self.is_large() {
             // SAFETY: with the bit set, the word is the box from `large`, which lives as long as `self` is borrowed.
-            Form::Large(unsafe { &*self.large_pointer() })
+            PackedForm::Large(unsafe { &*self.large_pointer() })
         } else {
             // SAFETY: with the bit clear, the word is the `P` from `packed`.
-            Form::Packed(unsafe { &*std::ptr::from_ref(&self.word).cast::<P>() })
+            PackedForm::Packed(unsafe { &*std::ptr::from_ref(&self.word).cast::<P>() })
         }
     }
 
     /// The form that it has, to be changed.
     #[inline]
-    pub fn get_mut(&mut self) -> Form<&mut P, &mut L> {
+    pub fn get_mut(&mut self) -> PackedForm<&mut P, &mut L> {
         if self.is_large() {
             // SAFETY: with the bit set, the word is the box from `large`, and `&mut self` is exclusive.
-            Form::Large(unsafe { &mut *self.large_pointer() })
+            PackedForm::Large(unsafe { &mut *self.large_pointer() })
         } else {
             // SAFETY: with the bit clear, the word is a `P`, and `Thin` keeps the bit clear in any `P` written there.
-            Form::Packed(unsafe { &mut *std::ptr::from_mut(&mut self.word).cast::<P>() })
+            PackedForm::Packed(unsafe { &mut *std::ptr::from_mut(&mut self.word).cast::<P>() })
         }
     }
 
     /// Takes it apart.
-    pub fn into_form(self) -> Form<P, Box<L>> {
+    pub fn into_form(self) -> PackedForm<P, Box<L>> {
         let this = ManuallyDrop::new(self);
         if this.is_large() {
             // SAFETY: with the bit set, the word is the box from `large`; `this` is not dropped, so that the box has one owner.
-            Form::Large(unsafe { Box::from_raw(this.large_pointer()) })
+            PackedForm::Large(unsafe { Box::from_raw(this.large_pointer()) })
         } else {
             // SAFETY: with the bit clear, the word is the `P` from `packed`; `this` is not dropped, so that has one owner.
-            Form::Packed(unsafe { std::ptr::from_ref(&this.word).cast::<P>().read() })
+            PackedForm::Packed(unsafe { std::ptr::from_ref(&this.word).cast::<P>().read() })
         }
     }
 }
@@ -124,8 +124,8 @@ impl<P: Thin, L> Drop for PackedOr<P, L> {
 impl<P: Thin + Clone, L: Clone> Clone for PackedOr<P, L> {
     fn clone(&self) -> Self {
         match self.get() {
-            Form::Packed(value) => Self::packed(value.clone()),
-            Form::Large(value) => Self::large(Box::new(value.clone())),
+            PackedForm::Packed(value) => Self::packed(value.clone()),
+            PackedForm::Large(value) => Self::large(Box::new(value.clone())),
         }
     }
 }
@@ -139,8 +139,8 @@ impl<P: Thin + Default, L> Default for PackedOr<P, L> {
 impl<P: Thin + std::fmt::Debug, L: std::fmt::Debug> std::fmt::Debug for PackedOr<P, L> {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self.get() {
-            Form::Packed(value) => value.fmt(formatter),
-            Form::Large(value) => value.fmt(formatter),
+            PackedForm::Packed(value) => value.fmt(formatter),
+            PackedForm::Large(value) => value.fmt(formatter),
         }
     }
 }
@@ -159,17 +159,19 @@ mod tests {
         let mut either = Either::large(Box::new(counted.clone()));
         let copy = either.clone();
         assert_eq!(Rc::strong_count(&counted), 3);
-        assert!(matches!(either.get(), Form::Large(value) if **value == 7));
+        assert!(matches!(either.get(), PackedForm::Large(value) if **value == 7));
         either = Either::default();
         assert_eq!(Rc::strong_count(&counted), 2);
         drop(copy);
         assert_eq!(Rc::strong_count(&counted), 1);
-        let Form::Packed(list) = either.get_mut() else { panic!("the empty one is packed") };
+        let PackedForm::Packed(list) = either.get_mut() else { panic!("the empty one is packed") };
         (0..100_i64).for_each(|number| list.push_back(number));
         let copy = either.clone();
-        let (Form::Packed(list), Form::Packed(same)) = (either.into_form(), copy.get()) else { panic!("still packed") };
+        let (PackedForm::Packed(list), PackedForm::Packed(same)) = (either.into_form(), copy.get()) else {
+            panic!("still packed")
+        };
         assert_eq!((list.len(), list.as_bytes()), (100, same.as_bytes()));
-        let Form::Large(value) = Either::large(Box::new(counted.clone())).into_form() else { panic!("large") };
+        let PackedForm::Large(value) = Either::large(Box::new(counted.clone())).into_form() else { panic!("large") };
         assert_eq!(Rc::strong_count(&value), 2);
     }
 }

@@ -1,26 +1,26 @@
 //! The members of a set, one after the other, whatever its representation.
 
-use super::Shape;
+use super::SetShape;
 use crate::values::packed::intset::Intset;
 use crate::values::packed::listpack::{self, Item};
 use crate::values::tables::dict;
 use crate::values::tables::member::Member;
 
 /// The members of a [`super::Set`], as they lie.
-pub struct Members<'a>(Walk<'a>);
+pub struct Members<'a>(MemberIter<'a>);
 
-enum Walk<'a> {
+enum MemberIter<'a> {
     Ints { set: &'a Intset, index: usize },
-    Packed(listpack::Iter<'a>),
-    Table(dict::Iter<'a, Member>),
+    Packed(listpack::ListpackIter<'a>),
+    Table(dict::DictIter<'a, Member>),
 }
 
 impl<'a> Members<'a> {
-    pub(super) fn new(shape: Shape<'a>) -> Self {
+    pub(super) fn new(shape: SetShape<'a>) -> Self {
         Self(match shape {
-            Shape::Ints(set) => Walk::Ints { set, index: 0 },
-            Shape::Packed(list) => Walk::Packed(list.iter()),
-            Shape::Table(table) => Walk::Table(table.iter()),
+            SetShape::Ints(set) => MemberIter::Ints { set, index: 0 },
+            SetShape::Packed(list) => MemberIter::Packed(list.iter()),
+            SetShape::Table(table) => MemberIter::Table(table.iter()),
         })
     }
 }
@@ -31,12 +31,12 @@ impl<'a> Iterator for Members<'a> {
     #[inline]
     fn next(&mut self) -> Option<Item<'a>> {
         match &mut self.0 {
-            Walk::Ints { set, index } => {
+            MemberIter::Ints { set, index } => {
                 *index += 1;
                 set.get(*index - 1).map(Item::Int)
             }
-            Walk::Packed(items) => items.next(),
-            Walk::Table(members) => members.next().map(Item::Bytes),
+            MemberIter::Packed(items) => items.next(),
+            MemberIter::Table(members) => members.next().map(Item::Bytes),
         }
     }
 }

@@ -12,13 +12,13 @@ pub use members::Members;
 
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
-use crate::values::handover::{Large, Record};
+use crate::values::handover::{Handover, Stepwise};
 use crate::values::packed::intset::Intset;
 use crate::values::packed::listpack::{Item, Listpack};
-use crate::values::packed::packed_or::{Form, PackedOr};
+use crate::values::packed::packed_or::{PackedForm, PackedOr};
 use crate::values::tables::dict::Dict;
 use crate::values::tables::member::Member;
-use packed::{PackedSet, Which};
+use packed::{PackedSet, PackedSetForm};
 use simurgh_protocol::config::Packing;
 
 /// A value that holds members.
@@ -28,7 +28,7 @@ pub struct Set(PackedOr<PackedSet, Dict<Member>>);
 
 /// A set's representation, to be read.
 #[derive(Debug)]
-pub enum Shape<'a> {
+pub enum SetShape<'a> {
     /// `intset`.
     Ints(&'a Intset),
     /// `listpack`.
@@ -38,7 +38,7 @@ pub enum Shape<'a> {
 }
 
 /// A set's representation, to be changed.
-pub(crate) enum ShapeMut<'a> {
+pub(crate) enum SetShapeMut<'a> {
     Ints(&'a mut Intset),
     Packed(&'a mut Listpack),
     Table(&'a mut Dict<Member>),
@@ -46,7 +46,7 @@ pub(crate) enum ShapeMut<'a> {
 
 /// Up to which size a set is packed, and how its members are hashed when it is not.
 #[derive(Clone, Copy)]
-pub struct Limits<'a> {
+pub struct SetLimits<'a> {
     /// Integers of an intset.
     integers: u64,
     /// Members of a listpack.
@@ -59,7 +59,7 @@ pub struct Limits<'a> {
 /// More integers than this are never packed, as Redis has it.
 const INTEGERS_MAX: u64 = 1 << 30;
 
-impl<'a> Limits<'a> {
+impl<'a> SetLimits<'a> {
     /// Those of `packing`.
     #[must_use]
     pub fn new(packing: &Packing, hasher: &'a KeyHasher) -> Self {
@@ -89,7 +89,7 @@ impl Set {
 
     /// An empty set in the representation that suits `count` members of which `first` is one.
     #[must_use]
-    pub fn for_members(first: &Item<'_>, count: usize, limits: &Limits<'_>) -> Self {
+    pub fn for_members(first: &Item<'_>, count: usize, limits: &SetLimits<'_>) -> Self {
         if first.to_i64().is_some() && count as u64 <= limits.integers {
             Self::default()
         } else if count as u64 <= limits.entries {
@@ -102,23 +102,23 @@ impl Set {
     /// How the members lie.
     #[must_use]
     #[inline]
-    pub fn shape(&self) -> Shape<'_> {
+    pub fn shape(&self) -> SetShape<'_> {
         match self.0.get() {
-            Form::Packed(packed) => match packed.get() {
-                Which::Ints(set) => Shape::Ints(set),
-                Which::List(list) => Shape::Packed(list),
+            PackedForm::Packed(packed) => match packed.get() {
+                PackedSetForm::Ints(set) => SetShape::Ints(set),
+                PackedSetForm::List(list) => SetShape::Packed(list),
             },
-            Form::Large(table) => Shape::Table(table),
+            PackedForm::Large(table) => SetShape::Table(table),
         }
     }
 
-    pub(crate) fn shape_mut(&mut self) -> ShapeMut<'_> {
+    pub(crate) fn shape_mut(&mut self) -> SetShapeMut<'_> {
         match self.0.get_mut() {
-            Form::Packed(packed) => match packed.get_mut() {
-                Which::Ints(set) => ShapeMut::Ints(set),
-                Which::List(list) => ShapeMut::Packed(list),
+            PackedForm::Packed(packed) => match packed.get_mut() {
+                PackedSetForm::Ints(set) => SetShapeMut::Ints(set),
+                PackedSetForm::List(list) => SetShapeMut::Packed(list),
             },
-            Form::Large(table) => ShapeMut::Table(table),
+            PackedForm::Large(table) => SetShapeMut::Table(table),
         }
     }
 
@@ -126,9 +126,9 @@ impl Set {
     #[must_use]
     pub fn len(&self) -> usize {
         match self.shape() {
-            Shape::Ints(set) => set.len(),
-            Shape::Packed(list) => list.len(),
-            Shape::Table(table) => table.len(),
+            SetShape::Ints(set) => set.len(),
+            SetShape::Packed(list) => list.len(),
+            SetShape::Table(table) => table.len(),
         }
     }
 
@@ -142,9 +142,9 @@ impl Set {
     #[must_use]
     pub fn bytes(&self) -> usize {
         match self.shape() {
-            Shape::Ints(set) => set.bytes(),
-            Shape::Packed(list) => list.bytes(),
-            Shape::Table(table) => table.bytes(),
+            SetShape::Ints(set) => set.bytes(),
+            SetShape::Packed(list) => list.bytes(),
+            SetShape::Table(table) => table.bytes(),
         }
     }
 
@@ -152,9 +152,9 @@ impl Set {
     #[must_use]
     pub fn encoding_name(&self) -> &'static str {
         match self.shape() {
-            Shape::Ints(_) => "intset",
-            Shape::Packed(_) => "listpack",
-            Shape::Table(_) => "hashtable",
+            SetShape::Ints(_) => "intset",
+            SetShape::Packed(_) => "listpack",
+            SetShape::Table(_) => "hashtable",
         }
     }
 
@@ -162,8 +162,8 @@ impl Set {
     #[must_use]
     pub fn free_effort(&self) -> usize {
         match self.shape() {
-            Shape::Ints(_) | Shape::Packed(_) => 1,
-            Shape::Table(table) => table.len(),
+            SetShape::Ints(_) | SetShape::Packed(_) => 1,
+            SetShape::Table(table) => table.len(),
         }
     }
 
@@ -184,16 +184,16 @@ impl Set {
     #[must_use]
     pub fn contains(&self, item: &Item<'_>) -> bool {
         match self.shape() {
-            Shape::Ints(set) => item.to_i64().is_some_and(|number| set.contains(number)),
-            Shape::Packed(list) => item.with_text(|text| list.find(text, 1)).is_some(),
-            Shape::Table(table) => item.with_text(|text| table.contains(text)),
+            SetShape::Ints(set) => item.to_i64().is_some_and(|number| set.contains(number)),
+            SetShape::Packed(list) => item.with_text(|text| list.find(text, 1)).is_some(),
+            SetShape::Table(table) => item.with_text(|text| table.contains(text)),
         }
     }
 
     /// Adds a member; whether it was none before. The set goes over to a representation that has room for it.
-    pub fn insert(&mut self, item: Item<'_>, limits: &Limits<'_>) -> bool {
+    pub fn insert(&mut self, item: Item<'_>, limits: &SetLimits<'_>) -> bool {
         match self.shape_mut() {
-            ShapeMut::Ints(set) => {
+            SetShapeMut::Ints(set) => {
                 let Some(number) = item.to_i64() else { return self.insert_text_among_ints(item, limits) };
                 let is_new = set.insert(number);
                 if is_new && set.len() as u64 > limits.integers {
@@ -201,7 +201,7 @@ impl Set {
                 }
                 is_new
             }
-            ShapeMut::Packed(list) => {
+            SetShapeMut::Packed(list) => {
                 if item.with_text(|text| list.find(text, 1)).is_some() {
                     return false;
                 }
@@ -215,13 +215,13 @@ impl Set {
                 self.become_table(limits);
                 self.insert(item, limits)
             }
-            ShapeMut::Table(table) => item.with_text(|text| table.insert_with(text, || Member::new(text))),
+            SetShapeMut::Table(table) => item.with_text(|text| table.insert_with(text, || Member::new(text))),
         }
     }
 
     /// Adds the first member that is no integer.
-    fn insert_text_among_ints(&mut self, item: Item<'_>, limits: &Limits<'_>) -> bool {
-        let Shape::Ints(set) = self.shape() else { return false };
+    fn insert_text_among_ints(&mut self, item: Item<'_>, limits: &SetLimits<'_>) -> bool {
+        let SetShape::Ints(set) = self.shape() else { return false };
         let longest =
             [set.first(), set.last()].into_iter().flatten().map(|number| Item::Int(number).text_length()).max();
         let longest = longest.unwrap_or(0).max(item.text_length());
@@ -238,13 +238,13 @@ impl Set {
     /// Removes a member; whether it was one.
     pub fn remove(&mut self, item: &Item<'_>) -> bool {
         match self.shape_mut() {
-            ShapeMut::Ints(set) => item.to_i64().is_some_and(|number| set.remove(number)),
-            ShapeMut::Packed(list) => {
+            SetShapeMut::Ints(set) => item.to_i64().is_some_and(|number| set.remove(number)),
+            SetShapeMut::Packed(list) => {
                 let Some(at) = item.with_text(|text| list.find(text, 1)) else { return false };
                 list.remove(at);
                 true
             }
-            ShapeMut::Table(table) => item.with_text(|text| table.remove(text)).is_some(),
+            SetShapeMut::Table(table) => item.with_text(|text| table.remove(text)).is_some(),
         }
     }
 
@@ -252,24 +252,24 @@ impl Set {
     #[must_use]
     pub fn random(&self, random: &mut Random) -> Option<Item<'_>> {
         match self.shape() {
-            Shape::Ints(set) => {
+            SetShape::Ints(set) => {
                 (!set.is_empty()).then(|| random.below(set.len())).and_then(|at| set.get(at)).map(Item::Int)
             }
-            Shape::Packed(list) => {
+            SetShape::Packed(list) => {
                 let count = list.len();
                 let index = (count > 0).then(|| random.below(count))?;
                 list.seek(isize::try_from(index).ok()?).map(|at| list.get(at))
             }
-            Shape::Table(table) => table.random(random).map(Item::Bytes),
+            SetShape::Table(table) => table.random(random).map(Item::Bytes),
         }
     }
 
     /// Makes it a hash table, if it is none, when `count` members are about to be added and would not fit what it is.
-    pub fn make_room(&mut self, count: usize, limits: &Limits<'_>) {
+    pub fn make_room(&mut self, count: usize, limits: &SetLimits<'_>) {
         let max = match self.shape() {
-            Shape::Ints(_) => limits.integers,
-            Shape::Packed(_) => limits.entries,
-            Shape::Table(_) => return,
+            SetShape::Ints(_) => limits.integers,
+            SetShape::Packed(_) => limits.entries,
+            SetShape::Table(_) => return,
         };
         if count as u64 > max {
             self.become_table(limits);
@@ -277,8 +277,8 @@ impl Set {
     }
 
     /// Makes it an intset, if it is a listpack of integers and not of too many.
-    pub(crate) fn make_ints(&mut self, limits: &Limits<'_>) {
-        let Shape::Packed(list) = self.shape() else { return };
+    pub(crate) fn make_ints(&mut self, limits: &SetLimits<'_>) {
+        let SetShape::Packed(list) = self.shape() else { return };
         if list.len() as u64 > limits.integers {
             return;
         }
@@ -291,21 +291,21 @@ impl Set {
     }
 
     /// A snapshot begins with it; it is a table.
-    pub(crate) fn owe(&mut self, record: Record) {
-        if let ShapeMut::Table(table) = self.shape_mut() {
-            table.owe(record);
+    pub(crate) fn begin_handover(&mut self, record: Handover) {
+        if let SetShapeMut::Table(table) = self.shape_mut() {
+            table.begin_handover(record);
         }
     }
 
     /// Its table, if a snapshot has begun with it and not come to its end.
-    pub(crate) fn owing(&mut self) -> Option<&mut dyn Large> {
+    pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         match self.shape_mut() {
-            ShapeMut::Table(table) => table.owing(),
-            ShapeMut::Ints(_) | ShapeMut::Packed(_) => None,
+            SetShapeMut::Table(table) => table.as_stepwise(),
+            SetShapeMut::Ints(_) | SetShapeMut::Packed(_) => None,
         }
     }
 
-    fn become_table(&mut self, limits: &Limits<'_>) {
+    fn become_table(&mut self, limits: &SetLimits<'_>) {
         let mut table = Dict::new(limits.hasher);
         for item in self.iter() {
             item.with_text(|text| table.insert_with(text, || Member::new(text)));

@@ -36,7 +36,7 @@ unsafe impl Sync for PackedSet {}
 
 /// Which of the two it is.
 #[derive(Debug)]
-pub(crate) enum Which<I, L> {
+pub(crate) enum PackedSetForm<I, L> {
     /// An intset.
     Ints(I),
     /// A listpack.
@@ -53,25 +53,25 @@ impl PackedSet {
 
     /// The set, to be read.
     #[inline]
-    pub fn get(&self) -> Which<&Intset, &Listpack> {
+    pub fn get(&self) -> PackedSetForm<&Intset, &Listpack> {
         if self.is_ints() {
             // SAFETY: the block begins as only an intset's does.
-            Which::Ints(unsafe { &self.0.ints })
+            PackedSetForm::Ints(unsafe { &self.0.ints })
         } else {
             // SAFETY: the block begins as no intset's does.
-            Which::List(unsafe { &self.0.list })
+            PackedSetForm::List(unsafe { &self.0.list })
         }
     }
 
     /// The set, to be changed.
     #[inline]
-    pub fn get_mut(&mut self) -> Which<&mut Intset, &mut Listpack> {
+    pub fn get_mut(&mut self) -> PackedSetForm<&mut Intset, &mut Listpack> {
         if self.is_ints() {
             // SAFETY: as in `get`; whatever is written there is an intset again.
-            Which::Ints(unsafe { &mut self.0.ints })
+            PackedSetForm::Ints(unsafe { &mut self.0.ints })
         } else {
             // SAFETY: as in `get`; whatever is written there is a listpack again.
-            Which::List(unsafe { &mut self.0.list })
+            PackedSetForm::List(unsafe { &mut self.0.list })
         }
     }
 }
@@ -109,8 +109,8 @@ impl Drop for PackedSet {
 impl Clone for PackedSet {
     fn clone(&self) -> Self {
         match self.get() {
-            Which::Ints(set) => Self::from(set.clone()),
-            Which::List(list) => Self::from(list.clone()),
+            PackedSetForm::Ints(set) => Self::from(set.clone()),
+            PackedSetForm::List(list) => Self::from(list.clone()),
         }
     }
 }
@@ -129,19 +129,19 @@ mod tests {
     fn each_is_known_at_every_size_and_width() {
         let mut ints = PackedSet::default();
         for (bits, count) in (0..63).flat_map(|bits| [(bits, 2 * bits), (bits, 2 * bits + 1)]) {
-            let Which::Ints(set) = ints.get_mut() else { panic!("an intset stays one") };
+            let PackedSetForm::Ints(set) = ints.get_mut() else { panic!("an intset stays one") };
             assert_eq!(set.len(), count);
             set.insert((1 << bits) * if count % 2 == 0 { 1 } else { -1 });
         }
         let mut list = PackedSet::from(Listpack::new());
         for count in 0..300_i64 {
-            let Which::List(inner) = list.clone().get_mut().into_list() else { panic!("a listpack stays one") };
+            let PackedSetForm::List(inner) = list.clone().get_mut().into_list() else { panic!("a listpack stays one") };
             assert_eq!(inner, count as usize);
-            let Which::List(inner) = list.get_mut() else { panic!("a listpack stays one") };
+            let PackedSetForm::List(inner) = list.get_mut() else { panic!("a listpack stays one") };
             inner.push_back(count);
         }
         list = PackedSet::from(Intset::new());
-        assert!(matches!(list.get(), Which::Ints(_)));
+        assert!(matches!(list.get(), PackedSetForm::Ints(_)));
     }
 
     #[test]
@@ -153,11 +153,11 @@ mod tests {
         list.split_off(list.end() - 1);
     }
 
-    impl Which<&mut Intset, &mut Listpack> {
-        fn into_list(self) -> Which<(), usize> {
+    impl PackedSetForm<&mut Intset, &mut Listpack> {
+        fn into_list(self) -> PackedSetForm<(), usize> {
             match self {
-                Self::Ints(_) => Which::Ints(()),
-                Self::List(list) => Which::List(list.len()),
+                Self::Ints(_) => PackedSetForm::Ints(()),
+                Self::List(list) => PackedSetForm::List(list.len()),
             }
         }
     }

@@ -1,6 +1,6 @@
 //! One member looked for in several sets: read as an integer once, hashed once.
 
-use super::{Set, Shape};
+use super::{Set, SetShape};
 use crate::values::packed::listpack::Item;
 
 /// A member, and what is known of it.
@@ -18,13 +18,13 @@ impl<'a> Probe<'a> {
 
     pub fn is_in(&mut self, set: &Set) -> bool {
         match set.shape() {
-            Shape::Ints(ints) => {
+            SetShape::Ints(ints) => {
                 let number = *self.number.get_or_insert_with(|| self.item.to_i64());
                 number.is_some_and(|number| ints.contains(number))
             }
-            Shape::Packed(list) => self.item.with_text(|text| list.find(text, 1)).is_some(),
+            SetShape::Packed(list) => self.item.with_text(|text| list.find(text, 1)).is_some(),
             // All tables of a process have one hasher.
-            Shape::Table(table) => self.item.with_text(|text| {
+            SetShape::Table(table) => self.item.with_text(|text| {
                 let hash = *self.hash.get_or_insert_with(|| table.hash(text));
                 table.get_hashed(hash, text).is_some()
             }),

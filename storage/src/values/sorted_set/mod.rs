@@ -13,10 +13,10 @@ pub(crate) mod packed;
 mod tests;
 
 use crate::primitives::key_hash::KeyHasher;
-use crate::values::handover::{Large, Record};
+use crate::values::handover::{Handover, Stepwise};
 use crate::values::packed::block::Malformed;
 use crate::values::packed::listpack::{Item, Listpack};
-use crate::values::packed::packed_or::{Form, PackedOr};
+use crate::values::packed::packed_or::{PackedForm, PackedOr};
 use crate::values::tables::scored::ScoredDict;
 use packed::Pairs;
 use simurgh_protocol::config::Packing;
@@ -30,7 +30,7 @@ pub struct SortedSet(pub(crate) PackedOr<Listpack, ScoredDict>);
 
 /// Up to which size a sorted set is packed, and how its members are hashed when it is not.
 #[derive(Clone, Copy)]
-pub struct Limits<'a> {
+pub struct SortedSetLimits<'a> {
     /// `zset-max-listpack-entries`.
     entries: u64,
     /// `zset-max-listpack-value`.
@@ -38,7 +38,7 @@ pub struct Limits<'a> {
     hasher: &'a KeyHasher,
 }
 
-impl<'a> Limits<'a> {
+impl<'a> SortedSetLimits<'a> {
     /// Those of `packing`.
     #[must_use]
     pub fn new(packing: &Packing, hasher: &'a KeyHasher) -> Self {
@@ -91,13 +91,13 @@ impl<T, P: ExactSizeIterator<Item = T>, R: ExactSizeIterator<Item = T>> ExactSiz
 impl SortedSet {
     /// A set of a listpack from elsewhere: pairs of a member and a score. One that is out of order is put into it; one with a member
     /// twice, or with a score that is none, is refused.
-    pub fn from_listpack(list: Listpack, limits: &Limits<'_>) -> Result<Self, Malformed> {
+    pub fn from_listpack(list: Listpack, limits: &SortedSetLimits<'_>) -> Result<Self, Malformed> {
         packed::check(&list)?;
         if packed::is_ordered(&list) {
             return Ok(Self(PackedOr::packed(list)));
         }
         let mut ordered = Self::default();
-        let no_limits = Limits { entries: u64::MAX, value: u64::MAX, ..*limits };
+        let no_limits = SortedSetLimits { entries: u64::MAX, value: u64::MAX, ..*limits };
         for (member, score) in Pairs::new(&list, 0..list.len() / 2) {
             member.with_text(|member| ordered.insert(member, score, &no_limits));
         }
@@ -105,7 +105,7 @@ impl SortedSet {
     }
 
     /// A set of members that differ and are in order, in the representation that suits them.
-    pub(crate) fn of_ordered(members: &[(impl AsRef<[u8]>, f64)], limits: &Limits<'_>) -> Self {
+    pub(crate) fn of_ordered(members: &[(impl AsRef<[u8]>, f64)], limits: &SortedSetLimits<'_>) -> Self {
         let longest = members.iter().map(|(member, _)| member.as_ref().len()).max().unwrap_or(0);
         let members = members.iter().map(|(member, score)| (member.as_ref(), *score));
         if limits.allow(members.len(), longest) {
@@ -126,8 +126,8 @@ impl SortedSet {
     #[must_use]
     pub fn as_listpack(&self) -> Option<&Listpack> {
         match self.0.get() {
-            Form::Packed(list) => Some(list),
-            Form::Large(_) => None,
+            PackedForm::Packed(list) => Some(list),
+            PackedForm::Large(_) => None,
         }
     }
 
@@ -135,8 +135,8 @@ impl SortedSet {
     #[must_use]
     pub fn len(&self) -> usize {
         match self.0.get() {
-            Form::Packed(list) => list.len() / 2,
-            Form::Large(ranked) => ranked.len(),
+            PackedForm::Packed(list) => list.len() / 2,
+            PackedForm::Large(ranked) => ranked.len(),
         }
     }
 
@@ -150,8 +150,8 @@ impl SortedSet {
     #[must_use]
     pub fn bytes(&self) -> usize {
         match self.0.get() {
-            Form::Packed(list) => list.bytes(),
-            Form::Large(ranked) => ranked.bytes(),
+            PackedForm::Packed(list) => list.bytes(),
+            PackedForm::Large(ranked) => ranked.bytes(),
         }
     }
 
@@ -159,8 +159,8 @@ impl SortedSet {
     #[must_use]
     pub fn encoding_name(&self) -> &'static str {
         match self.0.get() {
-            Form::Packed(_) => "listpack",
-            Form::Large(_) => "skiplist",
+            PackedForm::Packed(_) => "listpack",
+            PackedForm::Large(_) => "skiplist",
         }
     }
 
@@ -168,8 +168,8 @@ impl SortedSet {
     #[must_use]
     pub fn free_effort(&self) -> usize {
         match self.0.get() {
-            Form::Packed(_) => 1,
-            Form::Large(ranked) => ranked.len(),
+            PackedForm::Packed(_) => 1,
+            PackedForm::Large(ranked) => ranked.len(),
         }
     }
 
@@ -187,8 +187,8 @@ impl SortedSet {
         ranks: Range<usize>,
     ) -> impl DoubleEndedIterator<Item = (Item<'_>, f64)> + ExactSizeIterator + use<'_> {
         match self.0.get() {
-            Form::Packed(list) => Either::Packed(Pairs::new(list, ranks)),
-            Form::Large(ranked) => {
+            PackedForm::Packed(list) => Either::Packed(Pairs::new(list, ranks)),
+            PackedForm::Large(ranked) => {
                 Either::Ranked(ranked.range(ranks).map(|found| (Item::Bytes(found.member()), found.score())))
             }
         }
@@ -198,8 +198,8 @@ impl SortedSet {
     #[must_use]
     pub fn score_of(&self, member: &[u8]) -> Option<f64> {
         match self.0.get() {
-            Form::Packed(list) => packed::find(list, member).map(|(_, score)| score),
-            Form::Large(ranked) => ranked.score_of(member),
+            PackedForm::Packed(list) => packed::find(list, member).map(|(_, score)| score),
+            PackedForm::Large(ranked) => ranked.score_of(member),
         }
     }
 
@@ -207,41 +207,41 @@ impl SortedSet {
     #[must_use]
     pub fn rank_of(&self, member: &[u8]) -> Option<(usize, f64)> {
         match self.0.get() {
-            Form::Packed(list) => packed::rank_of(list, member),
-            Form::Large(ranked) => ranked.rank_of(member).zip(ranked.score_of(member)),
+            PackedForm::Packed(list) => packed::rank_of(list, member),
+            PackedForm::Large(ranked) => ranked.rank_of(member).zip(ranked.score_of(member)),
         }
     }
 
     /// How many members have a score below this one.
     pub(crate) fn count_below(&self, score: f64) -> usize {
         match self.0.get() {
-            Form::Packed(list) => packed::count_while(list, |other| other < score),
-            Form::Large(ranked) => ranked.count_below(score),
+            PackedForm::Packed(list) => packed::count_while(list, |other| other < score),
+            PackedForm::Large(ranked) => ranked.count_below(score),
         }
     }
 
     /// How many members have at most this score.
     pub(crate) fn count_up_to(&self, score: f64) -> usize {
         match self.0.get() {
-            Form::Packed(list) => packed::count_while(list, |other| other <= score),
-            Form::Large(ranked) => ranked.count_up_to(score),
+            PackedForm::Packed(list) => packed::count_while(list, |other| other <= score),
+            PackedForm::Large(ranked) => ranked.count_up_to(score),
         }
     }
 
     /// How many members `is_before` holds for. It must hold for all up to some rank, and for none from there on.
     pub(crate) fn partition_point(&self, mut is_before: impl FnMut(&[u8]) -> bool) -> usize {
         match self.0.get() {
-            Form::Packed(list) => {
+            PackedForm::Packed(list) => {
                 let is_before = |(member, _): &(Item<'_>, f64)| member.with_text(&mut is_before);
                 Pairs::new(list, 0..usize::MAX).take_while(is_before).count()
             }
-            Form::Large(ranked) => ranked.partition_point(|_, member| is_before(member)),
+            PackedForm::Large(ranked) => ranked.partition_point(|_, member| is_before(member)),
         }
     }
 
     /// Adds a member, or gives it another score; the score that it had. The set goes over to a representation that has room for it.
-    pub fn insert(&mut self, member: &[u8], score: f64, limits: &Limits<'_>) -> Option<f64> {
-        if let Form::Packed(list) = self.0.get_mut() {
+    pub fn insert(&mut self, member: &[u8], score: f64, limits: &SortedSetLimits<'_>) -> Option<f64> {
+        if let PackedForm::Packed(list) = self.0.get_mut() {
             match packed::find(list, member) {
                 Some((at, old)) => {
                     if old != score {
@@ -257,28 +257,28 @@ impl SortedSet {
             }
         }
         match self.0.get_mut() {
-            Form::Packed(_) => unreachable!("it has just become large"),
-            Form::Large(ranked) => ranked.insert(member, score),
+            PackedForm::Packed(_) => unreachable!("it has just become large"),
+            PackedForm::Large(ranked) => ranked.insert(member, score),
         }
     }
 
     /// Removes a member; the score that it had.
     pub fn remove(&mut self, member: &[u8]) -> Option<f64> {
         match self.0.get_mut() {
-            Form::Packed(list) => {
+            PackedForm::Packed(list) => {
                 let (at, score) = packed::find(list, member)?;
                 list.remove_run(at, 2);
                 Some(score)
             }
-            Form::Large(ranked) => ranked.remove(member),
+            PackedForm::Large(ranked) => ranked.remove(member),
         }
     }
 
     /// Removes the members of these ranks, which there are.
     pub fn remove_ranks(&mut self, ranks: Range<usize>) {
         match self.0.get_mut() {
-            Form::Packed(list) => packed::remove_ranks(list, ranks),
-            Form::Large(ranked) => {
+            PackedForm::Packed(list) => packed::remove_ranks(list, ranks),
+            PackedForm::Large(ranked) => {
                 ranked.remove_range(ranks.start, ranks.len(), |_| {});
             }
         }
@@ -286,28 +286,28 @@ impl SortedSet {
 
     /// Makes it large, if it is not, when `count` members, one of `longest` bytes, are about to be added and would not fit by themselves
     /// (whoever names one twice has it so, in Redis too).
-    pub(crate) fn make_room(&mut self, count: usize, longest: usize, limits: &Limits<'_>) {
+    pub(crate) fn make_room(&mut self, count: usize, longest: usize, limits: &SortedSetLimits<'_>) {
         if self.as_listpack().is_some() && !limits.allow(count, longest) {
             self.become_ranked(limits);
         }
     }
 
     /// A snapshot begins with it; it is large.
-    pub(crate) fn owe(&mut self, record: Record) {
-        if let Form::Large(ranked) = self.0.get_mut() {
-            ranked.owe(record);
+    pub(crate) fn begin_handover(&mut self, record: Handover) {
+        if let PackedForm::Large(ranked) = self.0.get_mut() {
+            ranked.begin_handover(record);
         }
     }
 
     /// What is seen in steps, if a snapshot has begun with it and not come to its end.
-    pub(crate) fn owing(&mut self) -> Option<&mut dyn Large> {
+    pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         match self.0.get_mut() {
-            Form::Large(ranked) => ranked.owing(),
-            Form::Packed(_) => None,
+            PackedForm::Large(ranked) => ranked.as_stepwise(),
+            PackedForm::Packed(_) => None,
         }
     }
 
-    fn become_ranked(&mut self, limits: &Limits<'_>) {
+    fn become_ranked(&mut self, limits: &SortedSetLimits<'_>) {
         let mut ranked = ScoredDict::new(limits.hasher);
         for (member, score) in self.members(0..self.len()) {
             member.with_text(|member| ranked.insert(member, score));

@@ -3,7 +3,7 @@
 //! A score is written as Redis writes it: a whole number below 2^62 as an integer (so -0 becomes 0), all else as its shortest text.
 
 use crate::values::packed::block::Malformed;
-use crate::values::packed::listpack::{Item, Iter, Listpack};
+use crate::values::packed::listpack::{Item, Listpack, ListpackIter};
 use simurgh_protocol::number::{format_f64, parse_f64};
 use std::collections::BTreeSet;
 use std::ops::Range;
@@ -29,7 +29,7 @@ fn with_score<R>(score: f64, with: impl FnOnce(Item<'_>) -> R) -> R {
 
 /// The members of some ranks with their scores.
 pub(super) struct Pairs<'a> {
-    iter: Iter<'a>,
+    iter: ListpackIter<'a>,
     left: usize,
     /// Pairs behind the last one wanted, passed over when the first is taken from the back.
     behind: usize,

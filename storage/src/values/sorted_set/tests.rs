@@ -6,17 +6,17 @@ use std::collections::BTreeMap;
 
 /// A change of a set.
 #[derive(Clone, Debug)]
-enum Change {
+enum SortedSetChange {
     Insert(u8, i8),
     Remove(u8),
     RemoveRanks(usize, usize),
 }
 
-fn change() -> impl Strategy<Value = Change> {
+fn change() -> impl Strategy<Value = SortedSetChange> {
     prop_oneof![
-        8 => (0..60_u8, any::<i8>()).prop_map(|(member, score)| Change::Insert(member, score)),
-        3 => (0..60_u8).prop_map(Change::Remove),
-        1 => (0..30_usize, 0..4_usize).prop_map(|(start, count)| Change::RemoveRanks(start, count)),
+        8 => (0..60_u8, any::<i8>()).prop_map(|(member, score)| SortedSetChange::Insert(member, score)),
+        3 => (0..60_u8).prop_map(SortedSetChange::Remove),
+        1 => (0..30_usize, 0..4_usize).prop_map(|(start, count)| SortedSetChange::RemoveRanks(start, count)),
     ]
 }
 
@@ -34,16 +34,16 @@ proptest! {
     #[test]
     fn both_representations_are_a_sorted_map(changes in prop::collection::vec(change(), 1..120), entries in 0..40_u64) {
         let hasher = KeyHasher::new(3);
-        let limits = Limits { entries, value: 64, hasher: &hasher };
+        let limits = SortedSetLimits { entries, value: 64, hasher: &hasher };
         let (mut set, mut model) = (SortedSet::default(), BTreeMap::new());
         for change in changes {
             match change {
-                Change::Insert(member, score) => {
+                SortedSetChange::Insert(member, score) => {
                     let (member, score) = (name(member), f64::from(score) / 2.0);
                     prop_assert_eq!(set.insert(&member, score, &limits), model.insert(member, score));
                 }
-                Change::Remove(member) => prop_assert_eq!(set.remove(&name(member)), model.remove(&name(member))),
-                Change::RemoveRanks(start, count) => {
+                SortedSetChange::Remove(member) => prop_assert_eq!(set.remove(&name(member)), model.remove(&name(member))),
+                SortedSetChange::RemoveRanks(start, count) => {
                     let (start, end) = (start.min(set.len()), (start + count).min(set.len()));
                     let gone = contents(&set)[start..end].to_vec();
                     set.remove_ranks(start..end);
@@ -77,7 +77,7 @@ proptest! {
 #[test]
 fn a_listpack_from_elsewhere_is_checked_and_put_in_order() {
     let hasher = KeyHasher::new(3);
-    let limits = Limits { entries: 128, value: 64, hasher: &hasher };
+    let limits = SortedSetLimits { entries: 128, value: 64, hasher: &hasher };
     let of = |words: &[&str]| {
         let items: Vec<Item<'_>> = words.iter().map(|word| Item::from(word.as_bytes())).collect();
         SortedSet::from_listpack(Listpack::of(&items), &limits)
@@ -96,7 +96,7 @@ fn a_listpack_from_elsewhere_is_checked_and_put_in_order() {
 #[test]
 fn scores_are_packed_as_redis_packs_them() {
     let hasher = KeyHasher::new(3);
-    let limits = Limits { entries: 128, value: 64, hasher: &hasher };
+    let limits = SortedSetLimits { entries: 128, value: 64, hasher: &hasher };
     let mut set = SortedSet::default();
     for (member, score) in [("a", -0.0), ("b", 3.0), ("c", 1e20), ("d", 0.1), ("e", f64::INFINITY)] {
         set.insert(member.as_bytes(), score, &limits);

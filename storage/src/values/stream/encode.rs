@@ -1,6 +1,6 @@
 //! The parts of a stream in RDB form. `formats/rdb/value/stream.rs` describes the layout.
 
-use super::{Consumer, Entries, Group, Groups, Pending, StreamId};
+use super::{ConsumerGroup, Entries, Groups, Pending, StreamConsumer, StreamId};
 use crate::codec::length::write_length;
 use crate::codec::string::Sink;
 use crate::values::packed::listpack::Listpack;
@@ -10,7 +10,7 @@ pub(crate) const UNKNOWN: u64 = u64::MAX;
 
 /// Whether it must be told when consumers were active.
 pub(crate) fn consumers_have_active(groups: &Groups) -> bool {
-    let is_as_seen = |consumer: &Consumer| consumer.active_ms == Some(consumer.seen_ms);
+    let is_as_seen = |consumer: &StreamConsumer| consumer.active_ms == Some(consumer.seen_ms);
     !groups.iter().all(|(_, group)| group.consumers().all(is_as_seen))
 }
 
@@ -34,7 +34,7 @@ pub(crate) fn write_counters(out: &mut Sink<'_>, entries: &Entries) {
 }
 
 /// What stands before that which is pending in a group.
-pub(crate) fn write_group_head(out: &mut Sink<'_>, name: &[u8], group: &Group) {
+pub(crate) fn write_group_head(out: &mut Sink<'_>, name: &[u8], group: &ConsumerGroup) {
     out.string(name);
     write_id(out, group.last_id);
     write_length(out, group.entries_read.unwrap_or(UNKNOWN));
@@ -48,7 +48,7 @@ pub(crate) fn write_pending(out: &mut Sink<'_>, id: StreamId, pending: &Pending)
 }
 
 /// What stands before the ids that a consumer holds.
-pub(crate) fn write_consumer_head(out: &mut Sink<'_>, consumer: &Consumer, has_active: bool) {
+pub(crate) fn write_consumer_head(out: &mut Sink<'_>, consumer: &StreamConsumer, has_active: bool) {
     out.string(&consumer.name);
     out.extend_from_slice(&consumer.seen_ms.to_le_bytes());
     if has_active {

@@ -3,10 +3,10 @@
 //! A node lies under the id that its first entry had. Entries only join at the end, and so the last node alone grows; nodes before
 //! it lose entries to XDEL and XTRIM and go when the last is lost.
 
-use super::handover::OwedNodes;
+use super::handover::EntriesHandover;
 use super::id::StreamId;
-use super::node::{self, Counts, Entry, NodeEntries};
-use crate::values::handover::Owed;
+use super::node::{self, EntryCounts, NodeEntries, StreamEntry};
+use crate::values::handover::HandoverSlot;
 use crate::values::packed::block::Malformed;
 use crate::values::packed::listpack::{Item, Listpack};
 use simurgh_protocol::config::Packing;
@@ -42,7 +42,7 @@ impl NodeLimits {
             Ok(bytes) if (1..=NODE_BYTES_MAX).contains(&bytes) => bytes,
             _ => NODE_BYTES_MAX,
         };
-        let Counts { valid, deleted } = node::counts(node);
+        let EntryCounts { valid, deleted } = node::counts(node);
         let is_short = self.entries == 0 || valid + deleted < self.entries;
         is_short && node.as_bytes().len().saturating_add(text) < bytes_max
     }
@@ -68,7 +68,7 @@ pub struct Entries {
     /// What the allocator spends on the nodes.
     bytes: usize,
     /// What a snapshot has not seen.
-    pub(super) owed: Owed<OwedNodes>,
+    pub(super) unsaved: HandoverSlot<EntriesHandover>,
 }
 
 impl Entries {
@@ -104,7 +104,7 @@ impl Entries {
 
     /// Takes a node from elsewhere, of which every byte is checked; it must lie behind those that are there.
     pub fn push_node(&mut self, id: StreamId, node: Listpack) -> Result<(), Malformed> {
-        let Counts { valid, .. } = node::check(id, &node)?;
+        let EntryCounts { valid, .. } = node::check(id, &node)?;
         let last = self.nodes.last_key_value().and_then(|(id, node)| NodeEntries::new(*id, node).last_ever());
         if last.is_some_and(|last| id <= last) {
             return Err(Malformed);
@@ -163,23 +163,29 @@ impl Entries {
 
     /// The entries between two ids, both of them included.
     #[must_use]
-    pub fn range(&self, from: StreamId, to: StreamId) -> Range<'_> {
+    pub fn range(&self, from: StreamId, to: StreamId) -> EntryRange<'_> {
         if from > to {
-            return Range { nodes: self.nodes.range(StreamId::MAX..StreamId::MAX), front: None, back: None, from, to };
+            return EntryRange {
+                nodes: self.nodes.range(StreamId::MAX..StreamId::MAX),
+                front: None,
+                back: None,
+                from,
+                to,
+            };
         }
         let start = self.nodes.range(..=from).next_back().map_or(from, |(id, _)| *id);
-        Range { nodes: self.nodes.range(start..=to), front: None, back: None, from, to }
+        EntryRange { nodes: self.nodes.range(start..=to), front: None, back: None, from, to }
     }
 
     /// All entries.
     #[must_use]
-    pub fn iter(&self) -> Range<'_> {
+    pub fn iter(&self) -> EntryRange<'_> {
         self.range(StreamId::MIN, StreamId::MAX)
     }
 
     /// The entry with this id.
     #[must_use]
-    pub fn get(&self, id: StreamId) -> Option<Entry<'_>> {
+    pub fn get(&self, id: StreamId) -> Option<StreamEntry<'_>> {
         self.range(id, id).next()
     }
 
@@ -265,8 +271,8 @@ impl Entries {
     fn drop_node(&mut self, master: StreamId) {
         if let Some(node) = self.nodes.remove(&master) {
             self.bytes -= node.bytes();
-            if let Some(owed) = &mut *self.owed {
-                owed.keep(master, || node);
+            if let Some(unsaved) = &mut *self.unsaved {
+                unsaved.keep(master, || node);
             }
         }
     }
@@ -278,7 +284,7 @@ impl Entries {
 
 /// The entries between two ids, from either end.
 #[derive(Clone)]
-pub struct Range<'a> {
+pub struct EntryRange<'a> {
     nodes: btree_map::Range<'a, StreamId, Listpack>,
     front: Option<NodeEntries<'a>>,
     back: Option<NodeEntries<'a>>,
@@ -286,10 +292,10 @@ pub struct Range<'a> {
     to: StreamId,
 }
 
-impl<'a> Iterator for Range<'a> {
-    type Item = Entry<'a>;
+impl<'a> Iterator for EntryRange<'a> {
+    type Item = StreamEntry<'a>;
 
-    fn next(&mut self) -> Option<Entry<'a>> {
+    fn next(&mut self) -> Option<StreamEntry<'a>> {
         loop {
             if self.front.is_none() {
                 self.front = self.nodes.next().map(|(master, node)| NodeEntries::new(*master, node));
@@ -306,8 +312,8 @@ impl<'a> Iterator for Range<'a> {
     }
 }
 
-impl<'a> DoubleEndedIterator for Range<'a> {
-    fn next_back(&mut self) -> Option<Entry<'a>> {
+impl<'a> DoubleEndedIterator for EntryRange<'a> {
+    fn next_back(&mut self) -> Option<StreamEntry<'a>> {
         loop {
             if self.back.is_none() {
                 self.back = self.nodes.next_back().map(|(master, node)| NodeEntries::new(*master, node));

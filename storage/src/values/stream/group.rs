@@ -3,10 +3,10 @@
 //! What is pending is kept twice, by id for the group and by id for each consumer, as clients ask for both; a consumer is known
 //! there by a number, so that a long name costs once.
 
-use super::group_handover::OwedPending;
-use super::handover::Pace;
+use super::group_handover::PendingHandover;
+use super::handover::StepProgress;
 use super::id::StreamId;
-use crate::values::handover::{Owed, Piece, Record};
+use crate::values::handover::{Handover, HandoverSlot, Piece};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
@@ -27,7 +27,7 @@ pub struct Pending {
 
 /// One who reads for a group.
 #[derive(Clone, Debug)]
-pub struct Consumer {
+pub struct StreamConsumer {
     /// The name.
     pub name: Box<[u8]>,
     /// When it last tried to do something.
@@ -37,7 +37,7 @@ pub struct Consumer {
     pending: BTreeSet<StreamId>,
 }
 
-impl Consumer {
+impl StreamConsumer {
     /// The entries that it holds.
     #[must_use]
     pub fn pending(&self) -> &BTreeSet<StreamId> {
@@ -48,25 +48,26 @@ impl Consumer {
 /// What an entry costs that is pending: places in two B-trees.
 const PENDING_BYTES: usize = (2 * size_of::<StreamId>() + size_of::<Pending>()) * 3 / 2;
 /// What a consumer costs beside its name.
-const CONSUMER_BYTES: usize = (size_of::<Consumer>() + 2 * size_of::<ConsumerId>() + size_of::<Box<[u8]>>()) * 3 / 2;
+const CONSUMER_BYTES: usize =
+    (size_of::<StreamConsumer>() + 2 * size_of::<ConsumerId>() + size_of::<Box<[u8]>>()) * 3 / 2;
 
 /// A consumer group.
 #[derive(Clone, Debug, Default)]
-pub struct Group {
+pub struct ConsumerGroup {
     /// The last entry that it was given.
     pub last_id: StreamId,
     /// How many entries it was given, those deleted counted too; not always known.
     pub entries_read: Option<u64>,
     pending: BTreeMap<StreamId, Pending>,
-    consumers: BTreeMap<ConsumerId, Consumer>,
+    consumers: BTreeMap<ConsumerId, StreamConsumer>,
     names: BTreeMap<Box<[u8]>, ConsumerId>,
     names_length: usize,
     next: u32,
     /// What a snapshot has not seen.
-    pub(super) owed: Owed<OwedPending>,
+    pub(super) unsaved: HandoverSlot<PendingHandover>,
 }
 
-impl Group {
+impl ConsumerGroup {
     /// A group that was given the entries up to `last_id`.
     #[must_use]
     pub fn new(last_id: StreamId, entries_read: Option<u64>) -> Self {
@@ -89,33 +90,33 @@ impl Group {
     }
 
     /// The consumers, by name.
-    pub fn consumers(&self) -> impl ExactSizeIterator<Item = &Consumer> {
+    pub fn consumers(&self) -> impl ExactSizeIterator<Item = &StreamConsumer> {
         self.names.values().map(|id| self.consumer(*id))
     }
 
     /// The same with their numbers.
-    pub(super) fn numbered_consumers(&self) -> impl Iterator<Item = (ConsumerId, &Consumer)> {
+    pub(super) fn numbered_consumers(&self) -> impl Iterator<Item = (ConsumerId, &StreamConsumer)> {
         self.names.values().map(|id| (*id, self.consumer(*id)))
     }
 
     /// The consumer with this number, if it is there.
-    pub(super) fn find_consumer(&self, id: ConsumerId) -> Option<&Consumer> {
+    pub(super) fn find_consumer(&self, id: ConsumerId) -> Option<&StreamConsumer> {
         self.consumers.get(&id)
     }
 
     /// What is pending under an id is about to change.
     fn hand_over(&mut self, entry: StreamId) {
-        if let Some(owed) = &mut *self.owed {
-            owed.keep(entry, self.pending.get(&entry).copied());
+        if let Some(unsaved) = &mut *self.unsaved {
+            unsaved.keep(entry, self.pending.get(&entry).copied());
         }
     }
 
     /// Takes a step of a snapshot; whether all of it is written.
-    pub(super) fn visit(&mut self, record: &mut Record, pace: &mut Pace, piece: &mut Piece) -> bool {
-        let Some(mut owed) = self.owed.take() else { return true };
-        let is_done = owed.visit(self, record, pace, piece);
+    pub(super) fn visit(&mut self, record: &mut Handover, pace: &mut StepProgress, piece: &mut Piece) -> bool {
+        let Some(mut unsaved) = self.unsaved.take() else { return true };
+        let is_done = unsaved.visit(self, record, pace, piece);
         if !is_done {
-            self.owed.put_back(owed);
+            self.unsaved.put_back(unsaved);
         }
         is_done
     }
@@ -128,12 +129,12 @@ impl Group {
 
     /// The consumer with this number, which must be one of the group's.
     #[must_use]
-    pub fn consumer(&self, id: ConsumerId) -> &Consumer {
+    pub fn consumer(&self, id: ConsumerId) -> &StreamConsumer {
         self.consumers.get(&id).expect("a number is its consumer's for as long as that is there")
     }
 
-    /// As [`Group::consumer`], to be changed.
-    pub fn consumer_mut(&mut self, id: ConsumerId) -> &mut Consumer {
+    /// As [`ConsumerGroup::consumer`], to be changed.
+    pub fn consumer_mut(&mut self, id: ConsumerId) -> &mut StreamConsumer {
         self.consumers.get_mut(&id).expect("a number is its consumer's for as long as that is there")
     }
 
@@ -147,7 +148,7 @@ impl Group {
         let name: Box<[u8]> = name.into();
         self.names_length += name.len();
         self.names.insert(name.clone(), id);
-        let consumer = Consumer { name, seen_ms: now_ms, active_ms: None, pending: BTreeSet::new() };
+        let consumer = StreamConsumer { name, seen_ms: now_ms, active_ms: None, pending: BTreeSet::new() };
         self.consumers.insert(id, consumer);
         Some(id)
     }
@@ -218,7 +219,7 @@ mod tests {
 
     #[test]
     fn what_is_pending_is_held_by_one_consumer() {
-        let mut group = Group::new(StreamId::MIN, Some(0));
+        let mut group = ConsumerGroup::new(StreamId::MIN, Some(0));
         let one = group.create_consumer(b"one", 5).unwrap();
         let other = group.create_consumer(b"other", 6).unwrap();
         assert_eq!(group.create_consumer(b"one", 7), None);
@@ -236,7 +237,7 @@ mod tests {
 
     #[test]
     fn bytes_come_and_go() {
-        let mut group = Group::default();
+        let mut group = ConsumerGroup::default();
         let before = group.bytes();
         let consumer = group.create_consumer(b"name", 0).unwrap();
         group.assign(id(1), Pending { consumer, delivered_ms: 1, deliveries: 1 });

@@ -4,13 +4,13 @@
 //! in each group and with each consumer. The lists themselves are visited in steps. Who changes what is pending under an id keeps
 //! what it was at the cut, or that there was nothing; whatever was not kept is as it was. A group that is removed is kept whole.
 
-use super::group::{Consumer, ConsumerId, Group, Pending};
+use super::group::{ConsumerGroup, ConsumerId, Pending, StreamConsumer};
 use super::groups::Groups;
-use super::handover::Pace;
+use super::handover::StepProgress;
 use super::id::StreamId;
 use crate::codec::length::write_length;
 use crate::codec::string::Sink;
-use crate::values::handover::{Held, Owed, Piece, Plan, Record};
+use crate::values::handover::{Handover, HandoverSlot, Piece, Plan, SnapshotMemory};
 use crate::values::stream::encode::{consumers_have_active, write_consumer_head, write_group_head, write_pending};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
@@ -21,19 +21,19 @@ const KEPT_BYTES: usize = (2 * size_of::<StreamId>() + size_of::<Option<Pending>
 
 /// The groups of a stream that a snapshot has not seen.
 #[derive(Debug)]
-pub(super) struct OwedGroups {
+pub(super) struct GroupsHandover {
     /// What stands before the groups.
     front: Vec<u8>,
     /// The names of the groups at the cut that are not written, in order.
     left: VecDeque<Box<[u8]>>,
     /// Those of them that were removed.
-    gone: BTreeMap<Box<[u8]>, Group>,
-    held: Held,
+    gone: BTreeMap<Box<[u8]>, ConsumerGroup>,
+    held: SnapshotMemory,
 }
 
 /// What is pending in a group at the cut.
 #[derive(Debug)]
-pub(super) struct OwedPending {
+pub(super) struct PendingHandover {
     /// What stands before it, until it is written.
     head: Vec<u8>,
     /// The consumers at the cut that are not written, in the order of their names, each with what stands before what it holds.
@@ -48,7 +48,7 @@ pub(super) struct OwedPending {
     passed: Option<StreamId>,
     /// What is pending is written by id.
     is_listed: bool,
-    held: Held,
+    held: SnapshotMemory,
 }
 
 /// What follows an id that was passed.
@@ -56,8 +56,8 @@ fn after(passed: Option<StreamId>) -> Bound<StreamId> {
     passed.map_or(Bound::Unbounded, Bound::Excluded)
 }
 
-impl OwedPending {
-    fn of(group: &Group, name: &[u8], has_active: bool, plan: &Arc<Plan>) -> Self {
+impl PendingHandover {
+    fn of(group: &ConsumerGroup, name: &[u8], has_active: bool, plan: &Arc<Plan>) -> Self {
         let (mut head, mut consumers, mut bytes) = (Vec::new(), VecDeque::new(), 0);
         write_group_head(&mut Sink::new(&mut head, plan.compresses), name, group);
         for (id, consumer) in group.numbered_consumers() {
@@ -67,14 +67,14 @@ impl OwedPending {
             consumers.push_back((id, front));
         }
         let last = group.pending().last_key_value().map_or(StreamId::MIN, |(id, _)| *id);
-        let held = Held::new(plan, head.len() + bytes);
+        let held = SnapshotMemory::new(plan, head.len() + bytes);
         let (kept, kept_by) = (BTreeMap::new(), BTreeSet::new());
         Self { head, consumers, kept, kept_by, last, passed: None, is_listed: false, held }
     }
 
     /// What is pending under an id is about to change, or to be there.
     pub fn keep(&mut self, id: StreamId, pending: Option<Pending>) {
-        if id > self.last || self.held.is_given_up() || self.kept.contains_key(&id) {
+        if id > self.last || self.held.is_cancelled() || self.kept.contains_key(&id) {
             return;
         }
         self.kept.insert(id, pending);
@@ -85,7 +85,13 @@ impl OwedPending {
     }
 
     /// Writes what was pending; whether all of it is written.
-    pub fn visit(&mut self, group: &Group, record: &mut Record, pace: &mut Pace, piece: &mut Piece) -> bool {
+    pub fn visit(
+        &mut self,
+        group: &ConsumerGroup,
+        record: &mut Handover,
+        pace: &mut StepProgress,
+        piece: &mut Piece,
+    ) -> bool {
         if !self.is_listed {
             self.held.write(&mut self.head, piece);
             let (from, to) = (after(self.passed), Bound::Included(self.last));
@@ -112,12 +118,18 @@ impl OwedPending {
     }
 
     /// Writes what the next consumer held; whether all of it is written, and the one after it is the next.
-    fn visit_consumer(&mut self, group: &Group, record: &mut Record, pace: &mut Pace, piece: &mut Piece) -> bool {
+    fn visit_consumer(
+        &mut self,
+        group: &ConsumerGroup,
+        record: &mut Handover,
+        pace: &mut StepProgress,
+        piece: &mut Piece,
+    ) -> bool {
         let Some((id, front)) = self.consumers.front_mut() else { return true };
         let id = *id;
         pace.look(front.len());
         self.held.write(front, piece);
-        let held = group.find_consumer(id).map(Consumer::pending);
+        let held = group.find_consumer(id).map(StreamConsumer::pending);
         let unseen = (after(self.passed), Bound::Included(self.last));
         let here = held.into_iter().flat_map(|held| held.range(unseen));
         let here = here.map(|entry| (*entry, (!self.kept.contains_key(entry)).then_some(())));
@@ -159,7 +171,7 @@ fn merge<T>(
 fn write_list<T>(
     mut list: impl Iterator<Item = (StreamId, Option<T>)>,
     passed: &mut Option<StreamId>,
-    pace: &mut Pace,
+    pace: &mut StepProgress,
     piece: &mut Piece,
     mut write: impl FnMut(StreamId, T, &mut Piece),
 ) -> bool {
@@ -178,39 +190,39 @@ fn write_list<T>(
 
 impl Groups {
     /// A snapshot begins with them; `front` stands before them.
-    pub(super) fn owe(&mut self, plan: &Arc<Plan>, mut front: Vec<u8>) {
+    pub(super) fn begin_handover(&mut self, plan: &Arc<Plan>, mut front: Vec<u8>) {
         let has_active = consumers_have_active(self);
         write_length(&mut front, self.len() as u64);
         let mut left = VecDeque::with_capacity(self.len());
         for (name, group) in self.by_name.iter_mut() {
-            group.owed = Owed::of(OwedPending::of(group, name, has_active, plan));
+            group.unsaved = HandoverSlot::of(PendingHandover::of(group, name, has_active, plan));
             left.push_back(name.clone());
         }
-        let held = Held::new(plan, front.len() + left.iter().map(|name| name.len()).sum::<usize>());
-        self.owed = Owed::of(OwedGroups { front, left, gone: BTreeMap::new(), held });
+        let held = SnapshotMemory::new(plan, front.len() + left.iter().map(|name| name.len()).sum::<usize>());
+        self.unsaved = HandoverSlot::of(GroupsHandover { front, left, gone: BTreeMap::new(), held });
     }
 
     /// The snapshot was given up.
-    pub(super) fn owe_nothing(&mut self) {
-        self.owed.take();
-        self.by_name.values_mut().for_each(|group| drop(group.owed.take()));
+    pub(super) fn end_handover(&mut self) {
+        self.unsaved.take();
+        self.by_name.values_mut().for_each(|group| drop(group.unsaved.take()));
     }
 
     /// A group was removed: it is kept if a snapshot has not seen all of it.
-    pub(super) fn keep(&mut self, name: &[u8], group: Group) {
-        if group.owed.is_some()
-            && let Some(owed) = &mut *self.owed
-            && !owed.held.is_given_up()
+    pub(super) fn keep(&mut self, name: &[u8], group: ConsumerGroup) {
+        if group.unsaved.is_some()
+            && let Some(unsaved) = &mut *self.unsaved
+            && !unsaved.held.is_cancelled()
         {
-            owed.held.keep(group.bytes());
-            owed.gone.insert(name.into(), group);
+            unsaved.held.keep(group.bytes());
+            unsaved.gone.insert(name.into(), group);
         }
     }
 
     /// Writes them; whether all of them are written.
-    pub(super) fn visit(&mut self, record: &mut Record, pace: &mut Pace, piece: &mut Piece) -> bool {
-        let Some(owed) = &mut *self.owed else { return true };
-        let OwedGroups { front, left, gone, held } = &mut **owed;
+    pub(super) fn visit(&mut self, record: &mut Handover, pace: &mut StepProgress, piece: &mut Piece) -> bool {
+        let Some(unsaved) = &mut *self.unsaved else { return true };
+        let GroupsHandover { front, left, gone, held } = &mut **unsaved;
         held.write(front, piece);
         while let Some(name) = left.front() {
             let group = match gone.get_mut(name) {
@@ -226,7 +238,7 @@ impl Groups {
             held.release(name.len());
             left.pop_front();
         }
-        self.owed.take();
+        self.unsaved.take();
         true
     }
 }

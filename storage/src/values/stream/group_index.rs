@@ -2,7 +2,7 @@
 //!
 //! The index has two items for each group, not one for each pending entry: delivering and acknowledging update it once per command.
 
-use super::group::Group;
+use super::group::ConsumerGroup;
 use super::id::StreamId;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,7 @@ pub(super) struct Marks {
 
 impl Marks {
     /// The marks of a group. The default stands for no group.
-    pub fn of(group: &Group) -> Self {
+    pub fn of(group: &ConsumerGroup) -> Self {
         Self { last_id: Some(group.last_id), first_pending: group.pending().first_key_value().map(|(id, _)| *id) }
     }
 }

@@ -1,10 +1,10 @@
 //! The consumer groups of a stream, by name.
 
-use super::group::Group;
-use super::group_handover::OwedGroups;
+use super::group::ConsumerGroup;
+use super::group_handover::GroupsHandover;
 use super::group_index::{GroupIndex, Marks};
 use super::id::StreamId;
-use crate::values::handover::Owed;
+use crate::values::handover::HandoverSlot;
 use std::collections::BTreeMap;
 
 /// A stream gets an index when it has more groups than this.
@@ -15,14 +15,14 @@ const LOOKUP_COST: usize = 8;
 /// The groups.
 #[derive(Clone, Debug, Default)]
 pub struct Groups {
-    pub(super) by_name: BTreeMap<Box<[u8]>, Group>,
+    pub(super) by_name: BTreeMap<Box<[u8]>, ConsumerGroup>,
     /// What they take, kept up to date by all that changes one.
     bytes: usize,
     /// How many entries are pending in all of them.
     pending: usize,
     index: Option<Box<GroupIndex>>,
     /// What a snapshot has not seen.
-    pub(super) owed: Owed<OwedGroups>,
+    pub(super) unsaved: HandoverSlot<GroupsHandover>,
 }
 
 impl Groups {
@@ -51,18 +51,18 @@ impl Groups {
     }
 
     /// Each with its name, by name.
-    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&[u8], &Group)> {
+    pub fn iter(&self) -> impl ExactSizeIterator<Item = (&[u8], &ConsumerGroup)> {
         self.by_name.iter().map(|(name, group)| (&**name, group))
     }
 
     /// The group of this name.
     #[must_use]
-    pub fn get(&self, name: &[u8]) -> Option<&Group> {
+    pub fn get(&self, name: &[u8]) -> Option<&ConsumerGroup> {
         self.by_name.get(name)
     }
 
     /// Changes the group of this name, if it is there.
-    pub fn edit<R>(&mut self, name: &[u8], change: impl FnOnce(&mut Group) -> R) -> Option<R> {
+    pub fn edit<R>(&mut self, name: &[u8], change: impl FnOnce(&mut ConsumerGroup) -> R) -> Option<R> {
         let group = self.by_name.get_mut(name)?;
         let (bytes, pending) = (group.bytes(), group.pending().len());
         let indexed = self.index.as_mut().map(|index| (index, Marks::of(group)));
@@ -76,7 +76,7 @@ impl Groups {
     }
 
     /// Puts a group under a new name. Whether the name was free; if not, nothing has changed.
-    pub fn insert(&mut self, name: &[u8], group: Group) -> bool {
+    pub fn insert(&mut self, name: &[u8], group: ConsumerGroup) -> bool {
         if self.by_name.contains_key(name) {
             return false;
         }
@@ -115,7 +115,7 @@ impl Groups {
     }
 
     /// Groups that include all with a pending entry at or before `id`: those that the index names if they are few, else all.
-    fn candidates(&self, id: StreamId) -> impl Iterator<Item = (&[u8], &Group)> {
+    fn candidates(&self, id: StreamId) -> impl Iterator<Item = (&[u8], &ConsumerGroup)> {
         let index = self.index.as_ref().filter(|index| index.pending_up_to(id).nth(self.len() / LOOKUP_COST).is_none());
         let named = index.into_iter().flat_map(move |index| index.pending_up_to(id));
         named.map(|name| (name, &self.by_name[name])).chain(self.iter().take_while(move |_| index.is_none()))
@@ -148,7 +148,7 @@ impl Groups {
 }
 
 /// Those of the ascending `ids` that are pending in a group. Each side skips ahead to the other, so the shorter one sets the cost.
-fn held_among(group: &Group, mut ids: &[StreamId]) -> Vec<StreamId> {
+fn held_among(group: &ConsumerGroup, mut ids: &[StreamId]) -> Vec<StreamId> {
     let mut held = Vec::new();
     while let Some((pending, _)) = ids.first().and_then(|first| group.pending().range(first..).next()) {
         let passed;
@@ -164,7 +164,7 @@ mod tests {
     use crate::primitives::random::Random;
     use crate::values::stream::Pending;
 
-    fn hold(group: &mut Group, id: StreamId) {
+    fn hold(group: &mut ConsumerGroup, id: StreamId) {
         let consumer = group.create_consumer(b"c", 0).or(group.consumer_named(b"c")).unwrap();
         group.assign(id, Pending { consumer, delivered_ms: 0, deliveries: 1 });
     }
@@ -177,7 +177,7 @@ mod tests {
             let (name, ms) = ([random.below(40) as u8], random.below(30));
             let mut ids: Vec<_> = (0..random.below(30)).filter(|_| random.below(3) == 0).map(id).collect();
             match random.below(8) {
-                0 | 1 => _ = groups.insert(&name, Group::new(id(ms + 15), None)),
+                0 | 1 => _ = groups.insert(&name, ConsumerGroup::new(id(ms + 15), None)),
                 2 => _ = groups.remove(&name),
                 3 => _ = groups.edit(&name, |group| group.last_id = id(ms + 15)),
                 4 => {

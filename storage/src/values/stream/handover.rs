@@ -6,7 +6,7 @@
 
 use super::{Entries, Stream, StreamId};
 use crate::codec::string::Sink;
-use crate::values::handover::{Large, Owed, Piece, Record, Step};
+use crate::values::handover::{Handover, HandoverSlot, Piece, Step, Stepwise};
 use crate::values::packed::listpack::Listpack;
 use crate::values::stream::encode::{write_counters, write_node};
 use std::collections::BTreeMap;
@@ -14,8 +14,8 @@ use std::ops::Bound;
 
 /// The nodes of a stream that a snapshot has not seen, and what it keeps of the whole stream.
 #[derive(Debug)]
-pub(super) struct OwedNodes {
-    record: Record,
+pub(super) struct EntriesHandover {
+    record: Handover,
     /// Nodes of the cut that are not written.
     left: usize,
     /// Nodes that have changed or gone since.
@@ -27,13 +27,13 @@ pub(super) struct OwedNodes {
 }
 
 /// How much a step has done.
-pub(super) struct Pace {
+pub(super) struct StepProgress {
     step: Step,
     looked: usize,
     looked_bytes: usize,
 }
 
-impl Pace {
+impl StepProgress {
     fn new(step: Step) -> Self {
         Self { step, looked: 0, looked_bytes: 0 }
     }
@@ -50,11 +50,11 @@ impl Pace {
     }
 }
 
-impl OwedNodes {
+impl EntriesHandover {
     /// A node is about to change, or has been removed; keeps what `node` gives if it is unseen.
     pub fn keep(&mut self, master: StreamId, node: impl FnOnce() -> Listpack) {
         let is_unseen = Some(master) > self.passed && master <= self.last && !self.kept.contains_key(&master);
-        if is_unseen && !self.record.is_given_up() {
+        if is_unseen && !self.record.is_cancelled() {
             let node = node();
             self.record.keep(node.bytes());
             self.kept.insert(master, node);
@@ -62,7 +62,7 @@ impl OwedNodes {
     }
 
     /// Writes nodes, of those that are there or were kept; whether all of them are written.
-    fn visit(&mut self, nodes: &BTreeMap<StreamId, Listpack>, pace: &mut Pace, piece: &mut Piece) -> bool {
+    fn visit(&mut self, nodes: &BTreeMap<StreamId, Listpack>, pace: &mut StepProgress, piece: &mut Piece) -> bool {
         while self.left > 0 && !pace.is_over(piece) {
             let from = self.passed.map_or(Bound::Unbounded, Bound::Excluded);
             let here = nodes.range((from, Bound::Included(self.last))).next();
@@ -91,16 +91,16 @@ impl OwedNodes {
 impl Entries {
     /// A node is about to change.
     pub(super) fn hand_over(&mut self, master: StreamId) {
-        if let Some(owed) = &mut *self.owed
+        if let Some(unsaved) = &mut *self.unsaved
             && let Some(node) = self.nodes.get(&master)
         {
-            owed.keep(master, || node.clone());
+            unsaved.keep(master, || node.clone());
         }
     }
 
     /// The last node is about to change.
     pub(super) fn hand_over_last(&mut self) {
-        if self.owed.is_some()
+        if self.unsaved.is_some()
             && let Some((last, _)) = self.nodes.last_key_value()
         {
             self.hand_over(*last);
@@ -110,41 +110,42 @@ impl Entries {
 
 impl Stream {
     /// A snapshot begins with it.
-    pub(crate) fn owe(&mut self, mut record: Record) {
+    pub(crate) fn begin_handover(&mut self, mut record: Handover) {
         let (mut counters, compresses) = (Vec::new(), record.plan().compresses);
         write_counters(&mut Sink::new(&mut counters, compresses), &self.entries);
-        self.groups.owe(record.plan(), counters);
+        self.groups.begin_handover(record.plan(), counters);
         let nodes = self.entries.nodes.len();
         record.left = nodes as u64 + self.groups.pending() as u64 * 2;
         let last = self.entries.nodes.last_key_value().map_or(StreamId::MIN, |(id, _)| *id);
-        self.entries.owed = Owed::of(OwedNodes { record, left: nodes, kept: BTreeMap::new(), passed: None, last });
+        self.entries.unsaved =
+            HandoverSlot::of(EntriesHandover { record, left: nodes, kept: BTreeMap::new(), passed: None, last });
     }
 
     /// It, if a snapshot has begun with it and not come to its end.
-    pub(crate) fn owing(&mut self) -> Option<&mut dyn Large> {
-        if self.entries.owed.is_some() { Some(self) } else { None }
+    pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
+        if self.entries.unsaved.is_some() { Some(self) } else { None }
     }
 }
 
-impl Large for Stream {
-    fn record(&self) -> Option<&Record> {
-        self.entries.owed.as_ref().map(|owed| &owed.record)
+impl Stepwise for Stream {
+    fn record(&self) -> Option<&Handover> {
+        self.entries.unsaved.as_ref().map(|unsaved| &unsaved.record)
     }
 
     fn visit(&mut self, step: Step, piece: &mut Piece) -> bool {
-        let Some(mut owed) = self.entries.owed.take() else { return true };
-        if owed.record.is_given_up() {
-            self.groups.owe_nothing();
+        let Some(mut unsaved) = self.entries.unsaved.take() else { return true };
+        if unsaved.record.is_cancelled() {
+            self.groups.end_handover();
             return true;
         }
-        owed.record.resume(piece);
-        let mut pace = Pace::new(step);
-        let is_done =
-            owed.visit(&self.entries.nodes, &mut pace, piece) && self.groups.visit(&mut owed.record, &mut pace, piece);
+        unsaved.record.resume(piece);
+        let mut pace = StepProgress::new(step);
+        let is_done = unsaved.visit(&self.entries.nodes, &mut pace, piece)
+            && self.groups.visit(&mut unsaved.record, &mut pace, piece);
         if is_done {
-            owed.record.end(piece);
+            unsaved.record.end(piece);
         } else {
-            self.entries.owed.put_back(owed);
+            self.entries.unsaved.put_back(unsaved);
         }
         is_done
     }

@@ -145,9 +145,9 @@ impl NewId {
             return Ok(Self::Auto);
         }
         match read(text).ok_or(INVALID)? {
-            Typed { ms, seq: TypedSeq::Given(seq) } => Ok(Self::Exact(StreamId { ms, seq })),
-            Typed { ms, seq: TypedSeq::Missing } => Ok(Self::Exact(StreamId { ms, seq: 0 })),
-            Typed { ms, seq: TypedSeq::Star } => Ok(Self::AutoSeq(ms)),
+            IdArgument { ms, seq: TypedSeq::Given(seq) } => Ok(Self::Exact(StreamId { ms, seq })),
+            IdArgument { ms, seq: TypedSeq::Missing } => Ok(Self::Exact(StreamId { ms, seq: 0 })),
+            IdArgument { ms, seq: TypedSeq::Star } => Ok(Self::AutoSeq(ms)),
         }
     }
 
@@ -166,7 +166,7 @@ impl NewId {
 }
 
 /// An id as it was typed.
-struct Typed {
+struct IdArgument {
     ms: u64,
     seq: TypedSeq,
 }
@@ -177,7 +177,7 @@ enum TypedSeq {
     Given(u64),
 }
 
-impl Typed {
+impl IdArgument {
     fn with_missing(&self, missing: u64) -> Option<StreamId> {
         match self.seq {
             TypedSeq::Given(seq) => Some(StreamId { ms: self.ms, seq }),
@@ -187,17 +187,17 @@ impl Typed {
     }
 }
 
-fn read(text: &[u8]) -> Option<Typed> {
+fn read(text: &[u8]) -> Option<IdArgument> {
     (text.len() <= TEXT_MAX).then_some(())?;
     let text = text.split(|byte| *byte == 0).next()?;
     let Some(dash) = memchr::memchr(b'-', text) else {
-        return Some(Typed { ms: read_number(text)?, seq: TypedSeq::Missing });
+        return Some(IdArgument { ms: read_number(text)?, seq: TypedSeq::Missing });
     };
     let seq = match &text[dash + 1..] {
         b"*" => TypedSeq::Star,
         seq => TypedSeq::Given(read_number(seq)?),
     };
-    Some(Typed { ms: read_number(&text[..dash])?, seq })
+    Some(IdArgument { ms: read_number(&text[..dash])?, seq })
 }
 
 /// Reads a number as generously as Redis does: what is not in its only spelling is read as C's `strtoull` reads it, blanks and

@@ -5,7 +5,7 @@
 //! had from where the group stands: at the end, or before the first entry. Else it is not known, and is told as null.
 
 use super::entries::Entries;
-use super::group::Group;
+use super::group::ConsumerGroup;
 use super::id::StreamId;
 use std::cmp::Ordering;
 
@@ -44,7 +44,7 @@ impl Entries {
 
     /// How many entries the group has yet to be given, if that can be told.
     #[must_use]
-    pub fn lag(&self, group: &Group) -> Option<i64> {
+    pub fn lag(&self, group: &ConsumerGroup) -> Option<i64> {
         if self.is_empty() {
             return Some(0);
         }
@@ -56,7 +56,7 @@ impl Entries {
     }
 
     /// Moves a group on to an entry that it is given now.
-    pub fn advance(&self, group: &mut Group, entry: StreamId) {
+    pub fn advance(&self, group: &mut ConsumerGroup, entry: StreamId) {
         group.entries_read = match group.entries_read {
             Some(read) if self.may_count_from(group.last_id) => Some(read.saturating_add(1)),
             Some(_) | None => self.count_up_to(entry),

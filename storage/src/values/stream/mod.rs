@@ -16,11 +16,11 @@ pub(crate) mod id;
 pub(crate) mod lag;
 pub(crate) mod node;
 
-pub use entries::{Entries, NodeLimits, Range};
-pub use group::{Consumer, ConsumerId, Group, Pending};
+pub use entries::{Entries, EntryRange, NodeLimits};
+pub use group::{ConsumerGroup, ConsumerId, Pending, StreamConsumer};
 pub use groups::Groups;
 pub use id::{NewId, StreamId};
-pub use node::Entry;
+pub use node::StreamEntry;
 
 /// A value that is a stream.
 #[derive(Clone, Debug, Default)]

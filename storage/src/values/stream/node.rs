@@ -12,7 +12,7 @@
 
 use super::id::StreamId;
 use crate::values::packed::block::Malformed;
-use crate::values::packed::listpack::{Item, Iter, Listpack};
+use crate::values::packed::listpack::{Item, Listpack, ListpackIter};
 
 /// The entry is deleted.
 const DELETED: i64 = 1;
@@ -23,7 +23,7 @@ const FIXED: usize = 3;
 
 /// How many entries a node has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Counts {
+pub(crate) struct EntryCounts {
     /// Those that are there.
     pub valid: u64,
     /// Those that are deleted and still take their place.
@@ -32,21 +32,21 @@ pub(crate) struct Counts {
 
 /// The master entry.
 struct Master<'a> {
-    counts: Counts,
+    counts: EntryCounts,
     fields: usize,
-    names: Iter<'a>,
+    names: ListpackIter<'a>,
     /// Where the first entry is.
     first: usize,
 }
 
 /// The next element, which is an integer.
 #[inline]
-fn integer(iter: &mut Iter<'_>) -> i64 {
+fn integer(iter: &mut ListpackIter<'_>) -> i64 {
     iter.next_integer().expect("a node is checked when it comes from elsewhere")
 }
 
 /// As [`integer`], of a count.
-fn count(iter: &mut Iter<'_>) -> usize {
+fn count(iter: &mut ListpackIter<'_>) -> usize {
     usize::try_from(integer(iter)).expect("a node is checked when it comes from elsewhere")
 }
 
@@ -56,18 +56,23 @@ impl<'a> Master<'a> {
         let (valid, deleted, fields) = (integer(&mut iter), integer(&mut iter), count(&mut iter));
         let names = iter.clone();
         iter.skip_elements(fields + 1);
-        Self { counts: Counts { valid: valid as u64, deleted: deleted as u64 }, fields, names, first: iter.position() }
+        Self {
+            counts: EntryCounts { valid: valid as u64, deleted: deleted as u64 },
+            fields,
+            names,
+            first: iter.position(),
+        }
     }
 }
 
 /// How many entries a node has.
-pub(crate) fn counts(node: &Listpack) -> Counts {
+pub(crate) fn counts(node: &Listpack) -> EntryCounts {
     let mut iter = node.iter();
     let (valid, deleted) = (integer(&mut iter), integer(&mut iter));
-    Counts { valid: valid as u64, deleted: deleted as u64 }
+    EntryCounts { valid: valid as u64, deleted: deleted as u64 }
 }
 
-fn set_counts(node: &mut Listpack, counts: Counts) {
+fn set_counts(node: &mut Listpack, counts: EntryCounts) {
     let first = node.first().expect("a node has its master");
     node.splice(first, 2, &[Item::Int(counts.valid as i64), Item::Int(counts.deleted as i64)]);
 }
@@ -90,7 +95,7 @@ pub(super) fn append<'a>(
     let head = Master::of(node);
     let fields = pairs.len() / 2;
     let is_same = head.fields == fields && head.names.zip(pairs.clone().step_by(2)).all(|(own, name)| own.equals(name));
-    let counts = Counts { valid: head.counts.valid + 1, ..head.counts };
+    let counts = EntryCounts { valid: head.counts.valid + 1, ..head.counts };
     let flags = if is_same { SAME_FIELDS } else { 0 };
     // Differences wrap, as Redis's do: a number may be less than the node's.
     let differences = [id.ms.wrapping_sub(master.ms) as i64, id.seq.wrapping_sub(master.seq) as i64];
@@ -116,14 +121,14 @@ pub(super) fn delete(node: &mut Listpack, places: &[usize]) -> bool {
         node.replace(*at, flags | DELETED);
     }
     let count = places.len() as u64;
-    let after = Counts { valid: before.valid.saturating_sub(count), deleted: before.deleted + count };
+    let after = EntryCounts { valid: before.valid.saturating_sub(count), deleted: before.deleted + count };
     set_counts(node, after);
     after.valid > 0
 }
 
 /// An entry where it lies.
 #[derive(Clone)]
-pub struct Entry<'a> {
+pub struct StreamEntry<'a> {
     /// Its id.
     pub id: StreamId,
     /// Where it is in its node.
@@ -131,12 +136,12 @@ pub struct Entry<'a> {
     is_deleted: bool,
     fields: usize,
     /// The names, if they are the master's.
-    names: Option<Iter<'a>>,
+    names: Option<ListpackIter<'a>>,
     /// The values, or names and values in turn.
-    rest: Iter<'a>,
+    rest: ListpackIter<'a>,
 }
 
-impl<'a> Entry<'a> {
+impl<'a> StreamEntry<'a> {
     /// How many fields it has.
     #[must_use]
     pub fn fields(&self) -> usize {
@@ -161,7 +166,7 @@ impl<'a> Entry<'a> {
 pub(crate) struct NodeEntries<'a> {
     node: &'a Listpack,
     master: StreamId,
-    names: Iter<'a>,
+    names: ListpackIter<'a>,
     fields: usize,
     front: usize,
     back: usize,
@@ -174,7 +179,7 @@ impl<'a> NodeEntries<'a> {
     }
 
     /// The entry at `at` and what is behind it.
-    fn read(&self, at: usize) -> (Entry<'a>, usize) {
+    fn read(&self, at: usize) -> (StreamEntry<'a>, usize) {
         let mut iter = self.node.iter_from(at);
         let (flags, ms, seq) = (integer(&mut iter), integer(&mut iter), integer(&mut iter));
         let is_same = flags & SAME_FIELDS != 0;
@@ -183,7 +188,7 @@ impl<'a> NodeEntries<'a> {
         let rest = iter.clone();
         iter.skip_elements(if is_same { fields } else { fields * 2 } + 1);
         let names = is_same.then(|| self.names.clone());
-        (Entry { id, at, is_deleted: flags & DELETED != 0, fields, names, rest }, iter.position())
+        (StreamEntry { id, at, is_deleted: flags & DELETED != 0, fields, names, rest }, iter.position())
     }
 
     /// The last entry that was ever put in, deleted or not.
@@ -201,9 +206,9 @@ impl<'a> NodeEntries<'a> {
 }
 
 impl<'a> Iterator for NodeEntries<'a> {
-    type Item = Entry<'a>;
+    type Item = StreamEntry<'a>;
 
-    fn next(&mut self) -> Option<Entry<'a>> {
+    fn next(&mut self) -> Option<StreamEntry<'a>> {
         while self.front < self.back {
             let (entry, after) = self.read(self.front);
             self.front = after;
@@ -216,7 +221,7 @@ impl<'a> Iterator for NodeEntries<'a> {
 }
 
 impl<'a> DoubleEndedIterator for NodeEntries<'a> {
-    fn next_back(&mut self) -> Option<Entry<'a>> {
+    fn next_back(&mut self) -> Option<StreamEntry<'a>> {
         while self.front < self.back {
             self.back = self.start_of(self.back);
             let (entry, _) = self.read(self.back);
@@ -230,16 +235,16 @@ impl<'a> DoubleEndedIterator for NodeEntries<'a> {
 
 /// Checks a node that comes from elsewhere, so that nobody need check it again: its parts fit together, its counts are those of
 /// its entries, and their ids rise from the node's own on.
-pub(super) fn check(master: StreamId, node: &Listpack) -> Result<Counts, Malformed> {
+pub(super) fn check(master: StreamId, node: &Listpack) -> Result<EntryCounts, Malformed> {
     let mut iter = node.iter();
     // Numbers are kept as such, not as texts: they are changed where they lie.
     let size = |number: Option<i64>| number.and_then(|number| usize::try_from(number).ok()).ok_or(Malformed);
-    let counted = Counts { valid: size(iter.next_integer())? as u64, deleted: size(iter.next_integer())? as u64 };
+    let counted = EntryCounts { valid: size(iter.next_integer())? as u64, deleted: size(iter.next_integer())? as u64 };
     let names = size(iter.next_integer())?;
     if iter.skip_elements(names) != names || iter.next_integer() != Some(0) {
         return Err(Malformed);
     }
-    let (mut found, mut least) = (Counts { valid: 0, deleted: 0 }, Some(master));
+    let (mut found, mut least) = (EntryCounts { valid: 0, deleted: 0 }, Some(master));
     while iter.position() < node.end() {
         let (Some(flags), Some(ms), Some(seq)) = (iter.next_integer(), iter.next_integer(), iter.next_integer()) else {
             return Err(Malformed);

@@ -21,8 +21,8 @@ pub(super) mod handover;
 
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
-use crate::values::handover::{Owed, Saved};
-use crate::values::tables::dict::handover::OwedElements;
+use crate::values::handover::{HandoverSlot, SnapshotElement};
+use crate::values::tables::dict::handover::DictHandover;
 use crate::values::tables::slot_table::{Elements, SlotTable};
 
 /// A table with more elements than this (as many as 128 buckets hold) is split, in one or two hundred microseconds: each element's
@@ -42,22 +42,22 @@ const COUNTED_MAX: usize = 128;
 /// How often a pick among more tries a bucket before it counts too.
 const TRIES: usize = 64;
 
-pub(crate) struct Part<E: Saved> {
+pub(crate) struct DictPart<E: SnapshotElement> {
     pub table: SlotTable<E>,
     /// How many bits of the hash all its elements share.
     depth: u32,
 }
 
-impl<E: Saved> Default for Part<E> {
+impl<E: SnapshotElement> Default for DictPart<E> {
     fn default() -> Self {
         Self { table: SlotTable::default(), depth: 0 }
     }
 }
 
 /// A hash table of elements found by their keys.
-pub struct Dict<E: Saved + 'static> {
+pub struct Dict<E: SnapshotElement + 'static> {
     hasher: KeyHasher,
-    pub(crate) parts: Vec<Part<E>>,
+    pub(crate) parts: Vec<DictPart<E>>,
     /// Which part the top `depth` bits of a hash lead to.
     directory: Vec<u32>,
     depth: u32,
@@ -65,21 +65,21 @@ pub struct Dict<E: Saved + 'static> {
     /// Bytes of elements and buckets.
     bytes: usize,
     /// What a snapshot has not seen.
-    pub(crate) owed: Owed<OwedElements>,
+    pub(crate) unsaved: HandoverSlot<DictHandover>,
 }
 
-impl<E: Saved> std::fmt::Debug for Dict<E> {
+impl<E: SnapshotElement> std::fmt::Debug for Dict<E> {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.debug_struct("Dict").field("len", &self.len).field("parts", &self.parts.len()).finish_non_exhaustive()
     }
 }
 
-impl<E: Saved> Dict<E> {
+impl<E: SnapshotElement> Dict<E> {
     /// An empty table, for keys hashed by `hasher`.
     #[must_use]
     pub fn new(hasher: &KeyHasher) -> Self {
-        let (parts, directory) = (vec![Part::default()], vec![0]);
-        Self { hasher: hasher.clone(), parts, directory, depth: 0, len: 0, bytes: 0, owed: Owed::default() }
+        let (parts, directory) = (vec![DictPart::default()], vec![0]);
+        Self { hasher: hasher.clone(), parts, directory, depth: 0, len: 0, bytes: 0, unsaved: HandoverSlot::default() }
     }
 
     /// Number of elements.
@@ -99,7 +99,7 @@ impl<E: Saved> Dict<E> {
     pub fn bytes(&self) -> usize {
         size_of::<Self>()
             + self.bytes
-            + self.parts.capacity() * size_of::<Part<E>>()
+            + self.parts.capacity() * size_of::<DictPart<E>>()
             + self.directory.capacity() * size_of::<u32>()
     }
 
@@ -119,8 +119,8 @@ impl<E: Saved> Dict<E> {
     /// An element with this hash, of this part, is about to come, go or change.
     #[inline]
     fn hand_over(&mut self, index: usize, hash: u64) {
-        if let Some(owed) = &mut *self.owed {
-            owed.hand_over(index, &self.parts[index].table, hash);
+        if let Some(unsaved) = &mut *self.unsaved {
+            unsaved.hand_over(index, &self.parts[index].table, hash);
         }
     }
 
@@ -155,8 +155,8 @@ impl<E: Saved> Dict<E> {
         let hash = self.hash(key);
         let index = self.index(hash);
         let mut found = self.parts[index].table.find_mut(hash, key)?;
-        if let Some(owed) = &mut *self.owed {
-            owed.hand_over(index, found.table(), hash);
+        if let Some(unsaved) = &mut *self.unsaved {
+            unsaved.hand_over(index, found.table(), hash);
         }
         Some(found.change(|element| {
             let before = E::bytes(element.view_of());
@@ -236,10 +236,10 @@ impl<E: Saved> Dict<E> {
         let first = ((hash >> 1 >> (63 - self.depth)) as usize) & !(places - 1);
         let added = u32::try_from(self.parts.len()).expect("fewer tables than places");
         self.directory[first + places / 2..first + places].fill(added);
-        self.parts[index] = Part { table: low, depth: depth + 1 };
-        self.parts.push(Part { table: high, depth: depth + 1 });
-        if let Some(owed) = &mut *self.owed {
-            owed.split(index);
+        self.parts[index] = DictPart { table: low, depth: depth + 1 };
+        self.parts.push(DictPart { table: high, depth: depth + 1 });
+        if let Some(unsaved) = &mut *self.unsaved {
+            unsaved.split(index);
         }
     }
 
@@ -249,8 +249,8 @@ impl<E: Saved> Dict<E> {
         let index = self.index(hash);
         let table = &mut self.parts[index].table;
         let found = table.find_mut(hash, key)?;
-        if let Some(owed) = &mut *self.owed {
-            owed.hand_over(index, found.table(), hash);
+        if let Some(unsaved) = &mut *self.unsaved {
+            unsaved.hand_over(index, found.table(), hash);
         }
         let before = found.table().bytes();
         let element = found.remove();
@@ -264,12 +264,12 @@ impl<E: Saved> Dict<E> {
 
     /// Gives tables and directory back when every element has gone.
     fn clear(&mut self) {
-        let mut owed = std::mem::take(&mut self.owed);
-        if let Some(owed) = &mut *owed {
-            owed.clear();
+        let mut unsaved = std::mem::take(&mut self.unsaved);
+        if let Some(unsaved) = &mut *unsaved {
+            unsaved.clear();
         }
         *self = self.emptied();
-        self.owed = owed;
+        self.unsaved = unsaved;
     }
 
     /// An empty table for keys hashed in the same way.
@@ -293,8 +293,8 @@ impl<E: Saved> Dict<E> {
     }
 
     /// The elements, in no particular order (but the same for the same seed and history).
-    pub fn iter(&self) -> Iter<'_, E> {
-        Iter { parts: self.parts.iter(), elements: None, left: self.len }
+    pub fn iter(&self) -> DictIter<'_, E> {
+        DictIter { parts: self.parts.iter(), elements: None, left: self.len }
     }
 
     /// One step of a scan: calls `with` for some elements and returns the next cursor, 0 at the end; the first is 0 too. What is
@@ -351,26 +351,26 @@ impl<E: Saved> Dict<E> {
     }
 }
 
-impl<E: Saved + Clone> Clone for Dict<E> {
+impl<E: SnapshotElement + Clone> Clone for Dict<E> {
     /// Copies elements and directory; buckets are filled anew.
     fn clone(&self) -> Self {
         let mut bytes = 0;
-        let mut copied = |part: &Part<E>| {
+        let mut copied = |part: &DictPart<E>| {
             let mut table = SlotTable::with_room(part.table.len());
             part.table.for_each_owned(|element| {
                 bytes += E::bytes(element.view_of());
                 table.insert(self.hasher.hash(E::key(element.view_of())), element.clone());
             });
             bytes += table.bytes();
-            Part { table, depth: part.depth }
+            DictPart { table, depth: part.depth }
         };
         let parts = self.parts.iter().map(&mut copied).collect();
         let (hasher, directory) = (self.hasher.clone(), self.directory.clone());
-        Self { hasher, parts, directory, depth: self.depth, len: self.len, bytes, owed: Owed::default() }
+        Self { hasher, parts, directory, depth: self.depth, len: self.len, bytes, unsaved: HandoverSlot::default() }
     }
 }
 
-impl<E: Saved> Part<E> {
+impl<E: SnapshotElement> DictPart<E> {
     /// Where the part behind this one begins, which `prefix` lies in: the top 32 bits of the hash.
     fn following(&self, prefix: u32) -> Option<u32> {
         let width = 1u64 << (32 - self.depth);
@@ -379,13 +379,13 @@ impl<E: Saved> Part<E> {
 }
 
 /// The elements of a [`Dict`].
-pub struct Iter<'a, E: Saved> {
-    parts: std::slice::Iter<'a, Part<E>>,
+pub struct DictIter<'a, E: SnapshotElement> {
+    parts: std::slice::Iter<'a, DictPart<E>>,
     elements: Option<Elements<'a, E>>,
     left: usize,
 }
 
-impl<'a, E: Saved> Iterator for Iter<'a, E> {
+impl<'a, E: SnapshotElement> Iterator for DictIter<'a, E> {
     type Item = E::View<'a>;
 
     fn next(&mut self) -> Option<E::View<'a>> {
@@ -403,7 +403,7 @@ impl<'a, E: Saved> Iterator for Iter<'a, E> {
     }
 }
 
-impl<E: Saved> ExactSizeIterator for Iter<'_, E> {}
+impl<E: SnapshotElement> ExactSizeIterator for DictIter<'_, E> {}
 
 #[cfg(test)]
 mod tests;

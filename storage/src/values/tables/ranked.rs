@@ -28,7 +28,7 @@ pub trait Ranking: Copy {
     fn score(self) -> f64;
 }
 
-enum Node<T> {
+enum TreeNode<T> {
     /// As many items as the branch counts; the rest of the array is of no meaning.
     Leaf(Box<[T; LEAF]>),
     Inner(Box<Inner<T>>),
@@ -38,7 +38,7 @@ struct Branch<T> {
     score: f64,
     first: T,
     count: usize,
-    node: Node<T>,
+    node: TreeNode<T>,
 }
 
 /// Branches, of which all are leaves or none is.
@@ -46,7 +46,7 @@ struct Inner<T>(Vec<Branch<T>>);
 
 /// How many nodes there are, for the memory they take.
 #[derive(Default)]
-struct Tally {
+struct TreeNodeCounts {
     leaves: usize,
     inners: usize,
 }
@@ -55,7 +55,7 @@ struct Tally {
 pub struct Ranked<T> {
     root: Inner<T>,
     len: usize,
-    tally: Tally,
+    tally: TreeNodeCounts,
 }
 
 impl<T> std::fmt::Debug for Ranked<T> {
@@ -66,7 +66,7 @@ impl<T> std::fmt::Debug for Ranked<T> {
 
 impl<T: Ranking> Default for Ranked<T> {
     fn default() -> Self {
-        Self { root: Inner(Vec::new()), len: 0, tally: Tally::default() }
+        Self { root: Inner(Vec::new()), len: 0, tally: TreeNodeCounts::default() }
     }
 }
 
@@ -109,8 +109,8 @@ impl<T: Ranking> Ranked<T> {
         assert!(rank < self.len, "a rank is below the length");
         let item = self.root.remove(rank, &mut self.tally);
         self.len -= 1;
-        while let [Branch { node: Node::Inner(_), .. }] = self.root.0[..] {
-            if let Some(Branch { node: Node::Inner(only), .. }) = self.root.0.pop() {
+        while let [Branch { node: TreeNode::Inner(_), .. }] = self.root.0[..] {
+            if let Some(Branch { node: TreeNode::Inner(only), .. }) = self.root.0.pop() {
                 self.root = *only;
                 self.tally.inners -= 1;
             }
@@ -132,8 +132,8 @@ impl<T: Ranking> Ranked<T> {
             let (at, below) = inner.holding(rank);
             rank -= below;
             match &inner.0[at].node {
-                Node::Leaf(items) => return (&items[..inner.0[at].count], rank),
-                Node::Inner(next) => inner = next,
+                TreeNode::Leaf(items) => return (&items[..inner.0[at].count], rank),
+                TreeNode::Inner(next) => inner = next,
             }
         }
     }
@@ -162,24 +162,24 @@ impl<T: Ranking> Ranked<T> {
             rank += skipped.iter().map(|branch| branch.count).sum::<usize>();
             match &last.node {
                 // The first is known to be before.
-                Node::Leaf(items) => {
+                TreeNode::Leaf(items) => {
                     return rank + 1 + items[1..last.count].partition_point(|item| is_before(item.score(), *item));
                 }
-                Node::Inner(next) => inner = next,
+                TreeNode::Inner(next) => inner = next,
             }
         }
     }
 
     /// The items of these ranks, in order; may be taken from both ends.
     #[must_use]
-    pub fn range(&self, ranks: Range<usize>) -> Run<'_, T> {
+    pub fn range(&self, ranks: Range<usize>) -> RankRange<'_, T> {
         let to = ranks.end.min(self.len);
-        Run { tree: self, ranks: ranks.start.min(to)..to, front: [].iter(), back: [].iter() }
+        RankRange { tree: self, ranks: ranks.start.min(to)..to, front: [].iter(), back: [].iter() }
     }
 }
 
 /// Items of a range of ranks.
-pub struct Run<'a, T: Ranking> {
+pub struct RankRange<'a, T: Ranking> {
     tree: &'a Ranked<T>,
     /// The ranks that are still to come.
     ranks: Range<usize>,
@@ -187,7 +187,7 @@ pub struct Run<'a, T: Ranking> {
     back: std::slice::Iter<'a, T>,
 }
 
-impl<T: Ranking> Iterator for Run<'_, T> {
+impl<T: Ranking> Iterator for RankRange<'_, T> {
     type Item = T;
 
     fn next(&mut self) -> Option<T> {
@@ -204,7 +204,7 @@ impl<T: Ranking> Iterator for Run<'_, T> {
     }
 }
 
-impl<T: Ranking> DoubleEndedIterator for Run<'_, T> {
+impl<T: Ranking> DoubleEndedIterator for RankRange<'_, T> {
     fn next_back(&mut self) -> Option<T> {
         let rank = self.ranks.next_back()?;
         if self.back.as_slice().is_empty() {
@@ -215,29 +215,29 @@ impl<T: Ranking> DoubleEndedIterator for Run<'_, T> {
     }
 }
 
-impl<T: Ranking> ExactSizeIterator for Run<'_, T> {}
+impl<T: Ranking> ExactSizeIterator for RankRange<'_, T> {}
 
 impl<T: Ranking> Branch<T> {
     fn of(inner: Inner<T>) -> Self {
         let (score, first) = (inner.0[0].score, inner.0[0].first);
         let count = inner.0.iter().map(|branch| branch.count).sum();
-        Self { score, first, count, node: Node::Inner(Box::new(inner)) }
+        Self { score, first, count, node: TreeNode::Inner(Box::new(inner)) }
     }
 
     /// A leaf for `item` to go into.
     fn empty_leaf(item: T) -> Self {
-        Self { score: item.score(), first: item, count: 0, node: Node::Leaf(Box::new([item; LEAF])) }
+        Self { score: item.score(), first: item, count: 0, node: TreeNode::Leaf(Box::new([item; LEAF])) }
     }
 
     fn is_leaf(&self) -> bool {
-        matches!(self.node, Node::Leaf(_))
+        matches!(self.node, TreeNode::Leaf(_))
     }
 
     /// The items of a leaf, the places without meaning included.
     fn items(&mut self) -> &mut [T; LEAF] {
         match &mut self.node {
-            Node::Leaf(items) => items,
-            Node::Inner(_) => unreachable!("callers have a leaf"),
+            TreeNode::Leaf(items) => items,
+            TreeNode::Inner(_) => unreachable!("callers have a leaf"),
         }
     }
 
@@ -293,7 +293,7 @@ impl<T: Ranking> Inner<T> {
     }
 
     /// Adds an item below; may leave the node with `FAN` branches, for its owner to split.
-    fn insert(&mut self, mut rank: usize, item: T, tally: &mut Tally) {
+    fn insert(&mut self, mut rank: usize, item: T, tally: &mut TreeNodeCounts) {
         if self.0.is_empty() {
             self.0.reserve_exact(FAN);
             self.0.push(Branch::empty_leaf(item));
@@ -309,7 +309,7 @@ impl<T: Ranking> Inner<T> {
         }
         let branch = &mut self.0[at];
         match &mut branch.node {
-            Node::Leaf(items) => {
+            TreeNode::Leaf(items) => {
                 items.copy_within(rank..branch.count, rank + 1);
                 items[rank] = item;
                 branch.count += 1;
@@ -317,7 +317,7 @@ impl<T: Ranking> Inner<T> {
                     branch.set_first(item.score(), item);
                 }
             }
-            Node::Inner(inner) => {
+            TreeNode::Inner(inner) => {
                 inner.insert(rank, item, tally);
                 let (score, first) = (inner.0[0].score, inner.0[0].first);
                 // Rising scores fill nodes from the left.
@@ -336,7 +336,7 @@ impl<T: Ranking> Inner<T> {
     }
 
     /// Makes room for `item` at `rank` of the full leaf at `at`; returns where it is to go instead.
-    fn make_room(&mut self, at: usize, rank: usize, item: T, tally: &mut Tally) -> (usize, usize) {
+    fn make_room(&mut self, at: usize, rank: usize, item: T, tally: &mut TreeNodeCounts) -> (usize, usize) {
         let room = |index: Option<usize>| index.and_then(|index| self.0.get(index)).map_or(0, |leaf| LEAF - leaf.count);
         let (before, behind) = (room(at.checked_sub(1)), room(Some(at + 1)));
         if rank == LEAF && behind > 0 {
@@ -366,19 +366,19 @@ impl<T: Ranking> Inner<T> {
     }
 
     /// Takes out the item of this rank; may leave the node without branches, for its owner to drop.
-    fn remove(&mut self, rank: usize, tally: &mut Tally) -> T {
+    fn remove(&mut self, rank: usize, tally: &mut TreeNodeCounts) -> T {
         let (at, below) = self.holding(rank);
         let rank = rank - below;
         let branch = &mut self.0[at];
         branch.count -= 1;
         let (item, first) = match &mut branch.node {
-            Node::Leaf(items) => {
+            TreeNode::Leaf(items) => {
                 let item = items[rank];
                 items.copy_within(rank + 1..=branch.count, rank);
                 let first = (rank == 0 && branch.count > 0).then(|| (items[0].score(), items[0]));
                 (item, first)
             }
-            Node::Inner(inner) => {
+            TreeNode::Inner(inner) => {
                 let item = inner.remove(rank, tally);
                 (item, inner.0.first().map(|branch| (branch.score, branch.first)))
             }
@@ -394,18 +394,18 @@ impl<T: Ranking> Inner<T> {
         item
     }
 
-    fn drop_branch(&mut self, at: usize, tally: &mut Tally) {
+    fn drop_branch(&mut self, at: usize, tally: &mut TreeNodeCounts) {
         match self.0.remove(at).node {
-            Node::Leaf(_) => tally.leaves -= 1,
-            Node::Inner(_) => tally.inners -= 1,
+            TreeNode::Leaf(_) => tally.leaves -= 1,
+            TreeNode::Inner(_) => tally.inners -= 1,
         }
     }
 
     /// Joins a node that has become small with a neighbour, when the two leave a quarter of one free.
-    fn merge_around(&mut self, at: usize, tally: &mut Tally) {
+    fn merge_around(&mut self, at: usize, tally: &mut TreeNodeCounts) {
         let size = |branch: &Branch<T>| match &branch.node {
-            Node::Leaf(_) => (branch.count, LEAF),
-            Node::Inner(inner) => (inner.0.len(), FAN),
+            TreeNode::Leaf(_) => (branch.count, LEAF),
+            TreeNode::Inner(inner) => (inner.0.len(), FAN),
         };
         let (own, full) = size(&self.0[at]);
         if own > full / 4 {
@@ -420,11 +420,11 @@ impl<T: Ranking> Inner<T> {
         let (head, tail) = self.0.split_at_mut(left + 1);
         let (into, from) = (&mut head[left], &mut tail[0]);
         match (&mut into.node, &mut from.node) {
-            (Node::Inner(into), Node::Inner(from)) => into.0.append(&mut from.0),
-            (Node::Leaf(items), Node::Leaf(more)) => {
+            (TreeNode::Inner(into), TreeNode::Inner(from)) => into.0.append(&mut from.0),
+            (TreeNode::Leaf(items), TreeNode::Leaf(more)) => {
                 items[into.count..into.count + from.count].copy_from_slice(&more[..from.count]);
             }
-            (Node::Inner(_), Node::Leaf(_)) | (Node::Leaf(_), Node::Inner(_)) => {
+            (TreeNode::Inner(_), TreeNode::Leaf(_)) | (TreeNode::Leaf(_), TreeNode::Inner(_)) => {
                 unreachable!("the branches of a node are of one kind")
             }
         }
@@ -433,9 +433,9 @@ impl<T: Ranking> Inner<T> {
     }
 
     /// Drops the last node whose branches are leaves, and nodes that this leaves empty. Returns how many items went.
-    fn shed(&mut self, tally: &mut Tally) -> usize {
+    fn shed(&mut self, tally: &mut TreeNodeCounts) -> usize {
         let Some(last) = self.0.last_mut() else { return 0 };
-        if let Node::Inner(inner) = &mut last.node {
+        if let TreeNode::Inner(inner) = &mut last.node {
             let count = inner.shed(tally);
             last.count -= count;
             if last.count == 0 {

@@ -15,9 +15,9 @@
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
 use crate::values::entry::LENGTH_MAX;
-use crate::values::handover::{Large, Piece, Record, Step, save_all};
+use crate::values::handover::{Handover, Piece, Step, Stepwise, save_all};
 use crate::values::tables::dict::Dict;
-use crate::values::tables::dict::handover::OwedElements;
+use crate::values::tables::dict::handover::DictHandover;
 use crate::values::tables::ranked::{Ranked, Ranking};
 use crate::values::tables::tagged_block::{BlockElement, TaggedBlock, length_width};
 use std::marker::PhantomData;
@@ -321,57 +321,57 @@ impl Clone for ScoredDict {
 
 impl ScoredDict {
     /// A snapshot begins with it.
-    pub(crate) fn owe(&mut self, record: Record) {
-        self.dict.owe(record);
+    pub(crate) fn begin_handover(&mut self, record: Handover) {
+        self.dict.begin_handover(record);
     }
 
     /// Writes unseen members from where the visit was to where it comes to, if that is not the end.
-    fn write_some(&self, owed: &mut OwedElements, step: Step, piece: &mut Piece) {
-        let passed = owed.record.form.passed.take();
+    fn write_some(&self, unsaved: &mut DictHandover, step: Step, piece: &mut Piece) {
+        let passed = unsaved.record.form.passed.take();
         let end = passed.map_or(self.len(), |(score, member)| self.place(score, &member));
         let (mut looked, mut unseen) = (0, Vec::with_capacity(TOGETHER));
         let mut found = self.range(0..end).rev().peekable();
         while let Some(last) = found.next() {
             let hash = self.dict.hash(last.member());
-            if owed.is_unseen(self.dict.index(hash), hash) {
+            if unsaved.is_unseen(self.dict.index(hash), hash) {
                 unseen.push(last);
             }
             looked += 1;
             if unseen.len() == TOGETHER || looked == step.entries || found.peek().is_none() {
-                owed.record.write(piece, |form, out| save_all::<Scored>(&unseen, form, out));
+                unsaved.record.write(piece, |form, out| save_all::<Scored>(&unseen, form, out));
                 unseen.clear();
             }
             if (looked == step.entries || piece.bytes.len() >= step.bytes) && unseen.is_empty() {
-                owed.record.form.passed = Some((last.score(), last.member().into()));
+                unsaved.record.form.passed = Some((last.score(), last.member().into()));
                 break;
             }
         }
     }
 
     /// It, if a snapshot has begun with it and not come to its end.
-    pub(crate) fn owing(&mut self) -> Option<&mut dyn Large> {
-        if self.dict.owed.is_some() { Some(self) } else { None }
+    pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
+        if self.dict.unsaved.is_some() { Some(self) } else { None }
     }
 }
 
 /// The visit goes from the greatest member on: whoever loads the file has the least to do so.
-impl Large for ScoredDict {
-    fn record(&self) -> Option<&Record> {
+impl Stepwise for ScoredDict {
+    fn record(&self) -> Option<&Handover> {
         self.dict.record()
     }
 
     fn visit(&mut self, step: Step, piece: &mut Piece) -> bool {
-        let Some(mut owed) = self.dict.owed.take() else { return true };
-        if owed.record.is_given_up() {
+        let Some(mut unsaved) = self.dict.unsaved.take() else { return true };
+        if unsaved.record.is_cancelled() {
             return true;
         }
-        owed.record.resume(piece);
-        self.write_some(&mut owed, step, piece);
-        if owed.record.form.passed.is_some() {
-            self.dict.owed.put_back(owed);
+        unsaved.record.resume(piece);
+        self.write_some(&mut unsaved, step, piece);
+        if unsaved.record.form.passed.is_some() {
+            self.dict.unsaved.put_back(unsaved);
             return false;
         }
-        owed.record.end(piece);
+        unsaved.record.end(piece);
         true
     }
 }
@@ -379,7 +379,7 @@ impl Large for ScoredDict {
 /// One that is freed before a snapshot has seen it is kept for that.
 impl Drop for ScoredDict {
     fn drop(&mut self) {
-        let Some(plan) = self.dict.owed.as_ref().map(|owed| owed.record.plan().clone()) else { return };
+        let Some(plan) = self.dict.unsaved.as_ref().map(|unsaved| unsaved.record.plan().clone()) else { return };
         if let Some(dict) = self.dict.rescue() {
             let kept = Self { dict, ranked: std::mem::take(&mut self.ranked) };
             let bytes = kept.bytes();

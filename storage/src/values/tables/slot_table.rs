@@ -104,13 +104,13 @@ impl Bucket {
 
 /// Where a table holds an element. A place is *current* until an element is added to or removed from its table, or the table is
 /// dropped.
-pub(crate) struct Place<E: Element = Entry> {
+pub(crate) struct BucketPosition<E: Element = Entry> {
     bucket: NonNull<Bucket>,
     way: u8,
     element: PhantomData<*mut E>,
 }
 
-impl<E: Element> Place<E> {
+impl<E: Element> BucketPosition<E> {
     #[inline]
     fn word(&self) -> *mut u64 {
         let words = self.bucket.as_ptr().wrapping_byte_add(std::mem::offset_of!(Bucket, words));
@@ -144,9 +144,9 @@ impl<E: Element> Place<E> {
 /// The word owns an `E`.
 #[inline]
 unsafe fn change_word<E: Element, R>(word: &mut u64, with: impl FnOnce(&mut E) -> R) -> R {
-    struct Lent<'a, E: Element>(&'a mut u64, ManuallyDrop<E>);
+    struct WriteBack<'a, E: Element>(&'a mut u64, ManuallyDrop<E>);
 
-    impl<E: Element> Drop for Lent<'_, E> {
+    impl<E: Element> Drop for WriteBack<'_, E> {
         #[inline]
         fn drop(&mut self) {
             // SAFETY: the element may be taken once, and `drop` runs once.
@@ -154,10 +154,10 @@ unsafe fn change_word<E: Element, R>(word: &mut u64, with: impl FnOnce(&mut E) -
         }
     }
 
-    // SAFETY: the caller's word owns the element, and stays borrowed until `Lent` has given the element back.
+    // SAFETY: the caller's word owns the element, and stays borrowed until `WriteBack` has given the element back.
     let element = ManuallyDrop::new(unsafe { E::from_raw(element_of(*word)) });
-    let mut lent = Lent(word, element);
-    with(&mut lent.1)
+    let mut guard = WriteBack(word, element);
+    with(&mut guard.1)
 }
 
 /// The elements of one slot, or of one part of a collection.
@@ -268,7 +268,7 @@ impl<E: Element> SlotTable<E> {
 
     /// Finds the element of a key.
     #[inline]
-    pub fn find(&self, hash: u64, key: &[u8]) -> Option<Place<E>> {
+    pub fn find(&self, hash: u64, key: &[u8]) -> Option<BucketPosition<E>> {
         if self.buckets.is_null() {
             return None;
         }
@@ -288,7 +288,7 @@ impl<E: Element> SlotTable<E> {
                 }
                 // SAFETY: `matches` names used words only, which hold live elements by the ownership rule.
                 if word >> 48 == hash & 0xffff && E::key(unsafe { E::view(element_of(word)) }) == key {
-                    return Some(Place { bucket: NonNull::new(at)?, way: way as u8, element: PhantomData });
+                    return Some(BucketPosition { bucket: NonNull::new(at)?, way: way as u8, element: PhantomData });
                 }
             }
             at = bucket.next();
@@ -305,8 +305,8 @@ impl<E: Element> SlotTable<E> {
 
     /// The element of a key, to be changed or removed.
     #[inline]
-    pub fn find_mut(&mut self, hash: u64, key: &[u8]) -> Option<Found<'_, E>> {
-        self.find(hash, key).map(|place| Found { table: self, place })
+    pub fn find_mut(&mut self, hash: u64, key: &[u8]) -> Option<FoundElement<'_, E>> {
+        self.find(hash, key).map(|place| FoundElement { table: self, place })
     }
 
     /// Adds an element whose key is not in the table.
@@ -356,7 +356,7 @@ impl<E: Element> SlotTable<E> {
     ///
     /// # Safety
     /// The place is a current one of this table.
-    pub unsafe fn remove(&mut self, mut place: Place<E>) -> E {
+    pub unsafe fn remove(&mut self, mut place: BucketPosition<E>) -> E {
         // SAFETY: the caller's place names a bucket of this table, which is borrowed exclusively.
         let bucket = unsafe { place.bucket.as_mut() };
         bucket.head[WAYS] &= !(1 << place.way);
@@ -406,12 +406,12 @@ impl<E: Element> SlotTable<E> {
 }
 
 /// An element that is there. The exclusive borrow of the table keeps the place current.
-pub(crate) struct Found<'a, E: Element> {
+pub(crate) struct FoundElement<'a, E: Element> {
     table: &'a mut SlotTable<E>,
-    place: Place<E>,
+    place: BucketPosition<E>,
 }
 
-impl<E: Element> Found<'_, E> {
+impl<E: Element> FoundElement<'_, E> {
     /// The table that holds the element.
     pub fn table(&self) -> &SlotTable<E> {
         self.table

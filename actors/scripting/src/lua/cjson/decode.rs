@@ -2,23 +2,23 @@
 
 use super::super::native::values::{self, Builder};
 use super::super::number::read_f64;
-use super::super::raise::{Refusal, fault};
-use super::{DEPTH_MAX, Settings};
+use super::super::raise::{CodecError, fault};
+use super::{DEPTH_MAX, JsonSettings};
 use mlua::{Lua, Value};
 
 /// A JSON text as a value.
 #[allow(unsafe_code)]
-pub(super) fn decode(lua: &Lua, text: &[u8], settings: &Settings) -> mlua::Result<Value> {
+pub(super) fn decode(lua: &Lua, text: &[u8], settings: &JsonSettings) -> mlua::Result<Value> {
     if text.len() >= 2 && (text[0] == 0 || text[1] == 0) {
         return Err(fault(lua, "JSON parser does not support UTF-16 or UTF-32"));
     }
-    let mut reader = Reader { text, at: 0, settings, depth: 0, string: Vec::new() };
+    let mut reader = JsonReader { text, at: 0, settings, depth: 0, string: Vec::new() };
     // SAFETY: the reader's buffer is owned here. Its methods hold only tokens, which are `Copy`, and a refusal ends the parse.
     unsafe { values::build(lua, |out| reader.document(out)) }?.map_err(|refusal| refusal.into_error(lua))
 }
 
 #[derive(Clone, Copy)]
-enum Kind {
+enum JsonTokenKind {
     ObjectBegin,
     ObjectEnd,
     ArrayBegin,
@@ -34,7 +34,7 @@ enum Kind {
     Error(&'static str),
 }
 
-impl Kind {
+impl JsonTokenKind {
     fn name(&self) -> &'static str {
         match self {
             Self::ObjectBegin => "T_OBJ_BEGIN",
@@ -54,68 +54,72 @@ impl Kind {
 }
 
 #[derive(Clone, Copy)]
-struct Token {
-    kind: Kind,
+struct JsonToken {
+    kind: JsonTokenKind,
     at: usize,
 }
 
-struct Reader<'a> {
+struct JsonReader<'a> {
     text: &'a [u8],
     at: usize,
-    settings: &'a Settings,
+    settings: &'a JsonSettings,
     depth: i64,
     /// The last string that was read.
     string: Vec<u8>,
 }
 
-impl Reader<'_> {
-    fn document(&mut self, out: &mut Builder<'_>) -> Result<(), Refusal> {
+impl JsonReader<'_> {
+    fn document(&mut self, out: &mut Builder<'_>) -> Result<(), CodecError> {
         let first = self.next();
         self.value(first, out)?;
         let last = self.next();
-        if matches!(last.kind, Kind::End) { Ok(()) } else { self.expected("the end", &last) }
+        if matches!(last.kind, JsonTokenKind::End) { Ok(()) } else { self.expected("the end", &last) }
     }
 
-    fn expected(&self, what: &str, found: &Token) -> Result<(), Refusal> {
+    fn expected(&self, what: &str, found: &JsonToken) -> Result<(), CodecError> {
         let text = format!("Expected {what} but found {} at character {}", found.kind.name(), found.at + 1);
-        Refusal::of(text)
+        CodecError::of(text)
     }
 
     fn peek(&self) -> u8 {
         self.text.get(self.at).copied().unwrap_or(0)
     }
 
-    fn next(&mut self) -> Token {
+    fn next(&mut self) -> JsonToken {
         while matches!(self.peek(), b' ' | b'\t' | b'\n' | b'\r') {
             self.at += 1;
         }
         let at = self.at;
         let single = match self.peek() {
-            b'{' => Kind::ObjectBegin,
-            b'}' => Kind::ObjectEnd,
-            b'[' => Kind::ArrayBegin,
-            b']' => Kind::ArrayEnd,
-            b':' => Kind::Colon,
-            b',' => Kind::Comma,
+            b'{' => JsonTokenKind::ObjectBegin,
+            b'}' => JsonTokenKind::ObjectEnd,
+            b'[' => JsonTokenKind::ArrayBegin,
+            b']' => JsonTokenKind::ArrayEnd,
+            b':' => JsonTokenKind::Colon,
+            b',' => JsonTokenKind::Comma,
             // A zero byte ends the text too.
-            0 => return Token { kind: Kind::End, at },
+            0 => return JsonToken { kind: JsonTokenKind::End, at },
             b'"' => return self.string(),
-            _ => return Token { kind: self.word(), at },
+            _ => return JsonToken { kind: self.word(), at },
         };
         self.at += 1;
-        Token { kind: single, at }
+        JsonToken { kind: single, at }
     }
 
     /// A number or a name.
-    fn word(&mut self) -> Kind {
+    fn word(&mut self) -> JsonTokenKind {
         let rest = &self.text[self.at..];
         if matches!(rest[0], b'-' | b'0'..=b'9') {
             if !self.settings.decode_invalid && is_invalid_number(rest) {
-                return Kind::Error("invalid number");
+                return JsonTokenKind::Error("invalid number");
             }
             return self.number();
         }
-        for (name, kind) in [("true", Kind::Boolean(true)), ("false", Kind::Boolean(false)), ("null", Kind::Null)] {
+        for (name, kind) in [
+            ("true", JsonTokenKind::Boolean(true)),
+            ("false", JsonTokenKind::Boolean(false)),
+            ("null", JsonTokenKind::Null),
+        ] {
             if rest.starts_with(name.as_bytes()) {
                 self.at += name.len();
                 return kind;
@@ -124,20 +128,20 @@ impl Reader<'_> {
         if self.settings.decode_invalid && is_invalid_number(rest) {
             return self.number();
         }
-        Kind::Error("invalid token")
+        JsonTokenKind::Error("invalid token")
     }
 
-    fn number(&mut self) -> Kind {
+    fn number(&mut self) -> JsonTokenKind {
         match read_f64(&self.text[self.at..]) {
             Some((number, length)) => {
                 self.at += length;
-                Kind::Number(number)
+                JsonTokenKind::Number(number)
             }
-            None => Kind::Error("invalid number"),
+            None => JsonTokenKind::Error("invalid number"),
         }
     }
 
-    fn string(&mut self) -> Token {
+    fn string(&mut self) -> JsonToken {
         let start = self.at;
         self.at += 1;
         self.string.clear();
@@ -145,12 +149,12 @@ impl Reader<'_> {
             match self.peek() {
                 b'"' => {
                     self.at += 1;
-                    return Token { kind: Kind::Text, at: start };
+                    return JsonToken { kind: JsonTokenKind::Text, at: start };
                 }
-                0 => return Token { kind: Kind::Error("unexpected end of string"), at: self.at },
+                0 => return JsonToken { kind: JsonTokenKind::Error("unexpected end of string"), at: self.at },
                 b'\\' => {
                     if let Err(error) = self.escape() {
-                        return Token { kind: Kind::Error(error), at: self.at };
+                        return JsonToken { kind: JsonTokenKind::Error(error), at: self.at };
                     }
                 }
                 byte => {
@@ -200,71 +204,76 @@ impl Reader<'_> {
         digits.iter().try_fold(0, |value, digit| Some(value << 4 | char::from(*digit).to_digit(16)?))
     }
 
-    fn value(&mut self, token: Token, out: &mut Builder<'_>) -> Result<(), Refusal> {
+    fn value(&mut self, token: JsonToken, out: &mut Builder<'_>) -> Result<(), CodecError> {
         match token.kind {
-            Kind::Text => out.push_text(&self.string),
-            Kind::Number(number) => out.push_number(number),
-            Kind::Boolean(value) => out.push_boolean(value),
-            Kind::Null => out.push_null(),
-            Kind::ObjectBegin | Kind::ArrayBegin => return self.nested(token.kind, out),
-            Kind::ObjectEnd | Kind::ArrayEnd | Kind::Colon | Kind::Comma | Kind::End | Kind::Error(_) => {
+            JsonTokenKind::Text => out.push_text(&self.string),
+            JsonTokenKind::Number(number) => out.push_number(number),
+            JsonTokenKind::Boolean(value) => out.push_boolean(value),
+            JsonTokenKind::Null => out.push_null(),
+            JsonTokenKind::ObjectBegin | JsonTokenKind::ArrayBegin => return self.nested(token.kind, out),
+            JsonTokenKind::ObjectEnd
+            | JsonTokenKind::ArrayEnd
+            | JsonTokenKind::Colon
+            | JsonTokenKind::Comma
+            | JsonTokenKind::End
+            | JsonTokenKind::Error(_) => {
                 return self.expected("value", &token);
             }
         }
         Ok(())
     }
 
-    fn nested(&mut self, begin: Kind, out: &mut Builder<'_>) -> Result<(), Refusal> {
+    fn nested(&mut self, begin: JsonTokenKind, out: &mut Builder<'_>) -> Result<(), CodecError> {
         self.depth += 1;
         if self.depth > self.settings.decode_depth_max.min(DEPTH_MAX) {
             let text = format!("Found too many nested data structures ({}) at character {}", self.depth, self.at);
-            return Refusal::of(text);
+            return CodecError::of(text);
         }
         out.push_table();
-        if matches!(begin, Kind::ObjectBegin) { self.object(out) } else { self.array(out) }?;
+        if matches!(begin, JsonTokenKind::ObjectBegin) { self.object(out) } else { self.array(out) }?;
         self.depth -= 1;
         Ok(())
     }
 
-    fn object(&mut self, out: &mut Builder<'_>) -> Result<(), Refusal> {
+    fn object(&mut self, out: &mut Builder<'_>) -> Result<(), CodecError> {
         let mut token = self.next();
-        if matches!(token.kind, Kind::ObjectEnd) {
+        if matches!(token.kind, JsonTokenKind::ObjectEnd) {
             return Ok(());
         }
         loop {
-            let Kind::Text = token.kind else { return self.expected("object key string", &token) };
+            let JsonTokenKind::Text = token.kind else { return self.expected("object key string", &token) };
             out.push_text(&self.string);
             let colon = self.next();
-            if !matches!(colon.kind, Kind::Colon) {
+            if !matches!(colon.kind, JsonTokenKind::Colon) {
                 return self.expected("colon", &colon);
             }
             let first = self.next();
             self.value(first, out)?;
             out.set_pair();
             let after = self.next();
-            if matches!(after.kind, Kind::ObjectEnd) {
+            if matches!(after.kind, JsonTokenKind::ObjectEnd) {
                 return Ok(());
             }
-            if !matches!(after.kind, Kind::Comma) {
+            if !matches!(after.kind, JsonTokenKind::Comma) {
                 return self.expected("comma or object end", &after);
             }
             token = self.next();
         }
     }
 
-    fn array(&mut self, out: &mut Builder<'_>) -> Result<(), Refusal> {
+    fn array(&mut self, out: &mut Builder<'_>) -> Result<(), CodecError> {
         let mut token = self.next();
-        if matches!(token.kind, Kind::ArrayEnd) {
+        if matches!(token.kind, JsonTokenKind::ArrayEnd) {
             return Ok(());
         }
         for index in 1.. {
             self.value(token, out)?;
             out.set_item(index);
             let after = self.next();
-            if matches!(after.kind, Kind::ArrayEnd) {
+            if matches!(after.kind, JsonTokenKind::ArrayEnd) {
                 break;
             }
-            if !matches!(after.kind, Kind::Comma) {
+            if !matches!(after.kind, JsonTokenKind::Comma) {
                 return self.expected("comma or array end", &after);
             }
             token = self.next();

@@ -2,37 +2,37 @@
 
 use super::super::native::values::{self, TableRef, ValueRef};
 use super::super::number::push_g;
-use super::super::raise::Refusal;
-use super::{DEPTH_MAX, Invalid, Settings};
+use super::super::raise::CodecError;
+use super::{DEPTH_MAX, Invalid, JsonSettings};
 use mlua::{Lua, Value};
 
 /// A value as JSON text.
 #[allow(unsafe_code)]
-pub(super) fn encode(lua: &Lua, value: &Value, settings: &Settings) -> mlua::Result<mlua::String> {
-    let mut writer = Writer { settings, out: Vec::new() };
+pub(super) fn encode(lua: &Lua, value: &Value, settings: &JsonSettings) -> mlua::Result<mlua::String> {
+    let mut writer = JsonWriter { settings, out: Vec::new() };
     // SAFETY: the output is owned here. The writer's methods own nothing across a call of a table, and a refusal ends the walk.
     unsafe { values::read(lua, value, |value| writer.value(value, 0)) }?.map_err(|refusal| refusal.into_error(lua))?;
     lua.create_string(writer.out)
 }
 
-struct Writer<'a> {
-    settings: &'a Settings,
+struct JsonWriter<'a> {
+    settings: &'a JsonSettings,
     out: Vec<u8>,
 }
 
 /// What a table is written as.
-enum Shape {
+enum JsonShape {
     Array(i32),
     Object,
 }
 
-fn refuse<T>(value: ValueRef<'_>, reason: &str) -> Result<T, Refusal> {
-    Refusal::of(format!("Cannot serialise {}: {reason}", value.type_name()))
+fn refuse<T>(value: ValueRef<'_>, reason: &str) -> Result<T, CodecError> {
+    CodecError::of(format!("Cannot serialise {}: {reason}", value.type_name()))
 }
 
-impl Writer<'_> {
-    fn value(&mut self, value: ValueRef<'_>, depth: i64) -> Result<(), Refusal> {
-        Refusal::bound(self.out.len())?;
+impl JsonWriter<'_> {
+    fn value(&mut self, value: ValueRef<'_>, depth: i64) -> Result<(), CodecError> {
+        CodecError::bound(self.out.len())?;
         match value {
             ValueRef::Text(text) => self.string(text),
             ValueRef::Number(number) => self.number(number)?,
@@ -45,7 +45,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    fn number(&mut self, number: f64) -> Result<(), Refusal> {
+    fn number(&mut self, number: f64) -> Result<(), CodecError> {
         if !number.is_finite() {
             match self.settings.encode_invalid {
                 Invalid::Refused => return refuse(ValueRef::Number(number), "must not be NaN or Inf"),
@@ -64,7 +64,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    fn number_key(&mut self, number: f64) -> Result<(), Refusal> {
+    fn number_key(&mut self, number: f64) -> Result<(), CodecError> {
         self.out.push(b'"');
         self.number(number)?;
         self.out.push(b'"');
@@ -89,18 +89,18 @@ impl Writer<'_> {
         self.out.push(b'"');
     }
 
-    fn table(&mut self, table: TableRef<'_>, depth: i64) -> Result<(), Refusal> {
+    fn table(&mut self, table: TableRef<'_>, depth: i64) -> Result<(), CodecError> {
         if depth > self.settings.encode_depth_max.min(DEPTH_MAX) {
-            return Refusal::of(format!("Cannot serialise, excessive nesting ({depth})"));
+            return CodecError::of(format!("Cannot serialise, excessive nesting ({depth})"));
         }
         match self.shape(table)? {
-            Shape::Array(length) => self.array(table, length, depth),
-            Shape::Object => self.object(table, depth),
+            JsonShape::Array(length) => self.array(table, length, depth),
+            JsonShape::Object => self.object(table, depth),
         }
     }
 
     /// An array has only whole numbers above 0 as keys, and not too few of them for the highest.
-    fn shape(&self, table: TableRef<'_>) -> Result<Shape, Refusal> {
+    fn shape(&self, table: TableRef<'_>) -> Result<JsonShape, CodecError> {
         let (mut highest, mut items) = (0, 0_i64);
         let indexes: Result<(), ()> = table.pairs(|key, _| {
             highest = key.as_index().ok_or(())?.max(highest);
@@ -108,19 +108,19 @@ impl Writer<'_> {
             Ok(())
         });
         if indexes.is_err() {
-            return Ok(Shape::Object);
+            return Ok(JsonShape::Object);
         }
-        let Settings { sparse_convert, sparse_ratio, sparse_safe, .. } = *self.settings;
+        let JsonSettings { sparse_convert, sparse_ratio, sparse_safe, .. } = *self.settings;
         if sparse_ratio > 0 && i64::from(highest) > items.saturating_mul(sparse_ratio).max(sparse_safe) {
             if !sparse_convert {
                 return refuse(ValueRef::Table(table), "excessively sparse array");
             }
-            return Ok(Shape::Object);
+            return Ok(JsonShape::Object);
         }
-        Ok(if highest > 0 { Shape::Array(highest) } else { Shape::Object })
+        Ok(if highest > 0 { JsonShape::Array(highest) } else { JsonShape::Object })
     }
 
-    fn array(&mut self, table: TableRef<'_>, length: i32, depth: i64) -> Result<(), Refusal> {
+    fn array(&mut self, table: TableRef<'_>, length: i32, depth: i64) -> Result<(), CodecError> {
         self.out.push(b'[');
         table.items(length, |index, value| {
             if index > 1 {
@@ -132,7 +132,7 @@ impl Writer<'_> {
         Ok(())
     }
 
-    fn object(&mut self, table: TableRef<'_>, depth: i64) -> Result<(), Refusal> {
+    fn object(&mut self, table: TableRef<'_>, depth: i64) -> Result<(), CodecError> {
         self.out.push(b'{');
         let start = self.out.len();
         table.pairs(|key, value| {

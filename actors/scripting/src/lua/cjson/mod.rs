@@ -20,7 +20,7 @@ enum Invalid {
 
 /// The settings, as `cjson.encode_max_depth` and its kin change them.
 #[derive(Clone, Copy, Debug)]
-struct Settings {
+struct JsonSettings {
     sparse_convert: bool,
     sparse_ratio: i64,
     sparse_safe: i64,
@@ -32,7 +32,7 @@ struct Settings {
     decode_invalid: bool,
 }
 
-const FIRST: Settings = Settings {
+const FIRST: JsonSettings = JsonSettings {
     sparse_convert: false,
     sparse_ratio: 2,
     sparse_safe: 10,
@@ -49,9 +49,9 @@ const DEPTH_MAX: i64 = 2000;
 
 /// The settings of a library, so that what one script sets is not what the next one finds.
 #[derive(Clone)]
-pub(super) struct Shared(Rc<Cell<Settings>>);
+pub(super) struct SharedJsonSettings(Rc<Cell<JsonSettings>>);
 
-impl Shared {
+impl SharedJsonSettings {
     pub(super) fn new() -> Self {
         Self(Rc::new(Cell::new(FIRST)))
     }
@@ -61,22 +61,22 @@ impl Shared {
         self.0.set(FIRST);
     }
 
-    fn get(&self) -> Settings {
+    fn get(&self) -> JsonSettings {
         self.0.get()
     }
 
-    fn set(&self, settings: Settings) {
+    fn set(&self, settings: JsonSettings) {
         self.0.set(settings);
     }
 }
 
 /// The library.
-pub(super) fn table(lua: &Lua, settings: &Shared) -> mlua::Result<Table> {
+pub(super) fn table(lua: &Lua, settings: &SharedJsonSettings) -> mlua::Result<Table> {
     let table = lua.create_table()?;
     table.raw_set("_NAME", "cjson")?;
     table.raw_set("_VERSION", "2.1.0")?;
     table.raw_set("null", Value::NULL)?;
-    table.raw_set("new", lua.create_function(|lua, ()| self::table(lua, &Shared::new()))?)?;
+    table.raw_set("new", lua.create_function(|lua, ()| self::table(lua, &SharedJsonSettings::new()))?)?;
     let of = settings.clone();
     let encode = lua.create_function(move |lua, args: MultiValue| {
         let Some(value) = args.front().filter(|_| args.len() == 1) else {
@@ -151,10 +151,10 @@ fn shown(value: Invalid, lua: &Lua) -> mlua::Result<Value> {
     })
 }
 
-type Field = fn(&mut Settings) -> &mut i64;
+type JsonSettingField = fn(&mut JsonSettings) -> &mut i64;
 
-fn add_numbers(lua: &Lua, table: &Table, settings: &Shared) -> mlua::Result<()> {
-    let fields: [(&'static str, Field, i64); 3] = [
+fn add_numbers(lua: &Lua, table: &Table, settings: &SharedJsonSettings) -> mlua::Result<()> {
+    let fields: [(&'static str, JsonSettingField, i64); 3] = [
         ("encode_max_depth", |settings| &mut settings.encode_depth_max, i64::from(i32::MAX)),
         ("decode_max_depth", |settings| &mut settings.decode_depth_max, i64::from(i32::MAX)),
         ("encode_number_precision", |settings| &mut settings.precision, 14),
@@ -173,7 +173,7 @@ fn add_numbers(lua: &Lua, table: &Table, settings: &Shared) -> mlua::Result<()> 
     Ok(())
 }
 
-fn add_switches(lua: &Lua, table: &Table, settings: &Shared) -> mlua::Result<()> {
+fn add_switches(lua: &Lua, table: &Table, settings: &SharedJsonSettings) -> mlua::Result<()> {
     let of = settings.clone();
     let sparse = lua.create_function(move |lua, args: MultiValue| {
         let name = "encode_sparse_array";

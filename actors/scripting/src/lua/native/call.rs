@@ -1,6 +1,6 @@
 //! `redis.call` and `redis.pcall`.
 
-use super::super::Shared;
+use super::super::EngineShared;
 use super::super::number::push_argument;
 use super::{function, push_bytes, push_error, push_field, read};
 use crate::{CallError, MEMORY_MAX};
@@ -73,7 +73,7 @@ impl Request {
 }
 
 /// Lets go of the memory that a long request or reply has taken.
-pub(in super::super) fn tidy_up(shared: &Shared) {
+pub(in super::super) fn tidy_up(shared: &EngineShared) {
     let mut request = shared.request.borrow_mut();
     if request.buffer.capacity() > KEPT_MAX || request.ranges.capacity() > KEPT_MAX {
         *request = Request::default();
@@ -87,7 +87,7 @@ pub(in super::super) fn tidy_up(shared: &Shared) {
 /// What has become of a call.
 #[derive(Clone, Copy)]
 #[repr(C)]
-enum Outcome {
+enum CallOutcome {
     /// The answer is a reply.
     Answered,
     /// The answer is the text of an error of the command.
@@ -101,37 +101,37 @@ enum Outcome {
 }
 
 /// `redis.call` and `redis.pcall`.
-pub(in super::super) fn functions(lua: &Lua, shared: &Rc<Shared>) -> mlua::Result<(Function, Function)> {
+pub(in super::super) fn functions(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<(Function, Function)> {
     // SAFETY: `call` expects these upvalues, and checks the types of its arguments.
     unsafe { Ok((function(lua, shared, true, call)?, function(lua, shared, false, call)?)) }
 }
 
-/// Calls a command; the upvalues are a [`Shared`], and whether errors are raised. Raises.
+/// Calls a command; the upvalues are a [`EngineShared`], and whether errors are raised. Raises.
 unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
-    // SAFETY: `function` has made the first upvalue point to a `Shared` that the third keeps alive. The
+    // SAFETY: `function` has made the first upvalue point to a `EngineShared` that the third keeps alive. The
     // answer changes only in `ask`, so it stands still while it is read. The rest is by the contract.
     unsafe {
-        let shared = &*lua_touserdata(state, lua_upvalueindex(1)).cast::<Shared>();
+        let shared = &*lua_touserdata(state, lua_upvalueindex(1)).cast::<EngineShared>();
         let raises = lua_toboolean(state, lua_upvalueindex(2)) != 0;
         let outcome = ask(state, shared);
         lua_settop(state, 0);
         let answer = (*shared.answer.as_ptr()).bytes();
         let text = match outcome {
-            Outcome::Answered => match read::read(state, answer, shared.protocol.get()) {
-                read::Read::Value => return 1,
-                read::Read::Error(text) => text,
-                read::Read::Nothing => UNREADABLE,
+            CallOutcome::Answered => match read::read(state, answer, shared.protocol.get()) {
+                read::ReplyRead::Value => return 1,
+                read::ReplyRead::Error(text) => text,
+                read::ReplyRead::Nothing => UNREADABLE,
             },
-            Outcome::Refused | Outcome::Misused => answer,
-            Outcome::Inside => INSIDE_ITSELF,
-            Outcome::Ends => {
+            CallOutcome::Refused | CallOutcome::Misused => answer,
+            CallOutcome::Inside => INSIDE_ITSELF,
+            CallOutcome::Ends => {
                 push_bytes(state, b"the script ends");
                 lua_error(state);
             }
         };
         match outcome {
-            Outcome::Answered | Outcome::Refused => push_error(state, text),
-            Outcome::Misused | Outcome::Inside | Outcome::Ends => push_field(state, b"err", text),
+            CallOutcome::Answered | CallOutcome::Refused => push_error(state, text),
+            CallOutcome::Misused | CallOutcome::Inside | CallOutcome::Ends => push_field(state, b"err", text),
         }
         if raises { lua_error(state) } else { 1 }
     }
@@ -142,9 +142,9 @@ unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
 ///
 /// # Safety
 /// `state` runs a function.
-unsafe extern "C" fn ask(state: *mut lua_State, shared: &Shared) -> Outcome {
+unsafe extern "C" fn ask(state: *mut lua_State, shared: &EngineShared) -> CallOutcome {
     let (Ok(mut request), Ok(mut answer)) = (shared.request.try_borrow_mut(), shared.answer.try_borrow_mut()) else {
-        return Outcome::Inside;
+        return CallOutcome::Inside;
     };
     answer.truncate(0);
     // SAFETY: `fill` needs a state that runs a function, which the caller passes.
@@ -152,21 +152,21 @@ unsafe extern "C" fn ask(state: *mut lua_State, shared: &Shared) -> Outcome {
         Ok(args) => args,
         Err(text) => {
             answer.buffer().extend_from_slice(text.as_bytes());
-            return Outcome::Misused;
+            return CallOutcome::Misused;
         }
     };
     answer.set_protocol(shared.protocol.get());
     match shared.host.with(|host| host.call(&args, &mut answer)) {
-        Some(Ok(())) => Outcome::Answered,
+        Some(Ok(())) => CallOutcome::Answered,
         Some(Err(CallError::Refused(text))) => {
             answer.truncate(0);
             answer.buffer().extend_from_slice(text.as_bytes());
-            Outcome::Refused
+            CallOutcome::Refused
         }
         Some(Err(CallError::Ends)) => {
             shared.is_killed.set(true);
-            Outcome::Ends
+            CallOutcome::Ends
         }
-        None => Outcome::Inside,
+        None => CallOutcome::Inside,
     }
 }

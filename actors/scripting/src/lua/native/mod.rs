@@ -23,7 +23,7 @@ mod read;
 pub(super) mod values;
 mod write;
 
-use super::Shared;
+use super::EngineShared;
 use super::raise::OF_COMMAND;
 use crate::{MEMORY_MAX, Run};
 use mlua::ffi::{
@@ -81,7 +81,7 @@ impl Upvalue {
 
 /// What is to run.
 #[derive(Clone, Copy)]
-pub(super) enum Called<'a> {
+pub(super) enum CallTarget<'a> {
     /// A script, by its place in the registry.
     Script(c_int),
     /// A library's function.
@@ -94,15 +94,15 @@ pub(super) enum Called<'a> {
 }
 
 /// What [`enter`] is given.
-struct Entry<'a> {
-    called: Called<'a>,
+struct CallFrame<'a> {
+    called: CallTarget<'a>,
     run: &'a Run<'a>,
-    shared: &'a Shared,
+    shared: &'a EngineShared,
     reply: *mut Reply,
 }
 
 /// The door to a state.
-pub(super) struct Door {
+pub(super) struct NativeCaller {
     /// The state's main thread, on whose stack nothing stands between two runs.
     state: *mut lua_State,
     /// Keeps the state alive.
@@ -111,7 +111,7 @@ pub(super) struct Door {
     locate: RegistryKey,
 }
 
-impl Door {
+impl NativeCaller {
     /// Of a state whose sandbox stands: what scripts see as `_G`, from behind, the functions of libraries, and what is told of errors.
     pub fn new(lua: &Lua, globals: &Table, functions: &Table, locate: Function) -> mlua::Result<Self> {
         let mut upvalues = vec![Value::Table(globals.clone()), Value::Table(functions.clone())];
@@ -131,7 +131,7 @@ impl Door {
                 lua_pushcclosure(state, enter, count);
             })?
         };
-        assert!(!main.is_null(), "a door is not made in a coroutine, which could be collected");
+        assert!(!main.is_null(), "a caller is not made in a coroutine, which could be collected");
         let (enter, locate) = (lua.create_registry_value(enter)?, lua.create_registry_value(locate)?);
         Ok(Self { state: main, lua: lua.clone(), enter, locate })
     }
@@ -140,9 +140,15 @@ impl Door {
     ///
     /// # Errors
     /// The value that was raised; what the handler made of it has been noted.
-    pub fn run(&self, shared: &Shared, called: Called<'_>, run: &Run<'_>, reply: &mut Reply) -> Result<(), Value> {
+    pub fn run(
+        &self,
+        shared: &EngineShared,
+        called: CallTarget<'_>,
+        run: &Run<'_>,
+        reply: &mut Reply,
+    ) -> Result<(), Value> {
         shared.reply_max.set(reply.len().saturating_add(MEMORY_MAX));
-        let mut entry = Entry { called, run, shared, reply };
+        let mut entry = CallFrame { called, run, shared, reply };
         let (lua, state) = (&self.lua, self.state);
         // SAFETY: `lua` keeps the state, whose main thread it is, and nothing else uses that meanwhile. Its stack has room for three
         // values, none of which is allocated; all that may raise is inside of the protected call. `entry` outlives it.
@@ -159,15 +165,15 @@ impl Door {
     }
 }
 
-/// A run: its one argument is an [`Entry`]. Raises.
+/// A run: its one argument is an [`CallFrame`]. Raises.
 unsafe extern "C-unwind" fn enter(state: *mut lua_State) -> c_int {
-    // SAFETY: by the contract; `Door::run` is the only one that calls this, with an entry of its own that nobody else touches. The
+    // SAFETY: by the contract; `NativeCaller::run` is the only one that calls this, with an entry of its own that nobody else touches. The
     // stack has five values at most before the call.
     unsafe {
-        let entry = &*lua_touserdata(state, 1).cast::<Entry<'_>>();
+        let entry = &*lua_touserdata(state, 1).cast::<CallFrame<'_>>();
         lua_settop(state, 0);
         let words = match entry.called {
-            Called::Script(place) => {
+            CallTarget::Script(place) => {
                 lua_pushvalue(state, Upvalue::Keys.index());
                 push_words(state, entry.run.keys);
                 lua_rawset(state, Upvalue::Globals.index());
@@ -177,7 +183,7 @@ unsafe extern "C-unwind" fn enter(state: *mut lua_State) -> c_int {
                 lua_rawgeti_(state, LUA_REGISTRYINDEX, place);
                 0
             }
-            Called::Function { library, name } => {
+            CallTarget::Function { library, name } => {
                 push_function(state, library, name);
                 push_words(state, entry.run.keys);
                 push_words(state, entry.run.args);
@@ -252,7 +258,12 @@ unsafe fn push_error(state: *mut lua_State, text: &[u8]) {
 ///
 /// # Safety
 /// `code` is sound with these upvalues and any arguments.
-unsafe fn function(lua: &Lua, shared: &Rc<Shared>, flag: bool, code: mlua::lua_CFunction) -> mlua::Result<Function> {
+unsafe fn function(
+    lua: &Lua,
+    shared: &Rc<EngineShared>,
+    flag: bool,
+    code: mlua::lua_CFunction,
+) -> mlua::Result<Function> {
     // The third upvalue keeps alive what the first points to.
     let owner = lua.create_any_userdata(shared.clone())?;
     let shared = mlua::LightUserData(Rc::as_ptr(shared).cast_mut().cast::<c_void>());

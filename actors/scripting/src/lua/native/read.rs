@@ -13,7 +13,7 @@ use std::ffi::c_int;
 const DEPTH_MAX: usize = 64;
 
 /// What a reply is.
-pub(super) enum Read<'a> {
+pub(super) enum ReplyRead<'a> {
     /// A value, which has been pushed.
     Value,
     /// An error, of which nothing has been pushed.
@@ -23,26 +23,26 @@ pub(super) enum Read<'a> {
 }
 
 /// Pushes a reply as the script sees it. Raises.
-pub(super) unsafe fn read(state: *mut lua_State, bytes: &[u8], protocol: Protocol) -> Read<'_> {
-    let mut reader = Reader { bytes, at: 0, protocol };
+pub(super) unsafe fn read(state: *mut lua_State, bytes: &[u8], protocol: Protocol) -> ReplyRead<'_> {
+    let mut reader = ReplyReader { bytes, at: 0, protocol };
     if matches!(bytes.first(), Some(b'-' | b'!')) {
-        return reader.error().map_or(Read::Nothing, Read::Error);
+        return reader.error().map_or(ReplyRead::Nothing, ReplyRead::Error);
     }
     // SAFETY: `call` is in a protected call with an empty stack, and the reader has nothing to drop.
     match unsafe { reader.push(state, 0) } {
-        Some(()) => Read::Value,
-        None => Read::Nothing,
+        Some(()) => ReplyRead::Value,
+        None => ReplyRead::Nothing,
     }
 }
 
 /// Where in a reply we are. It has nothing to drop.
-struct Reader<'a> {
+struct ReplyReader<'a> {
     bytes: &'a [u8],
     at: usize,
     protocol: Protocol,
 }
 
-impl<'a> Reader<'a> {
+impl<'a> ReplyReader<'a> {
     fn line(&mut self) -> Option<&'a [u8]> {
         let rest = self.bytes.get(self.at..)?;
         let end = rest.iter().position(|byte| *byte == b'\r')?;

@@ -1,6 +1,6 @@
 //! The unsafe part of the engine with arguments, errors and limits that it does not expect. `valgrind` finds nothing to say of these.
 
-use super::super::tests::Patience;
+use super::super::tests::CountingWatchdog;
 use crate::{CallError, Callable, Host, LogLevel, LuaEngine, Run, Script, ScriptEngine, sha1_hex};
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, Reply};
@@ -8,9 +8,9 @@ use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
 /// Answers what a test asks for.
-struct Server;
+struct ScriptedHost;
 
-impl Host for Server {
+impl Host for ScriptedHost {
     fn call(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
         match args.at(0) {
             b"words" => {
@@ -56,9 +56,9 @@ fn run_in(engine: &mut LuaEngine, source: &str, protocol: Protocol) -> String {
         keys: &[b"k", b""],
         args: &[b"a\0b"],
         seed: 7,
-        watch: Rc::new(Patience(Cell::new(1000))),
+        watch: Rc::new(CountingWatchdog(Cell::new(1000))),
     };
-    let text = match engine.run(&run, &mut Server, &mut reply) {
+    let text = match engine.run(&run, &mut ScriptedHost, &mut reply) {
         Ok(()) => reply.bytes()[4..].to_vec(),
         Err(fault) => {
             assert_eq!(reply.bytes(), b":7\r\n", "half a reply of {source}");
@@ -332,9 +332,9 @@ fn an_error_that_ends_a_script_says_whose_it_is() {
             keys: &[],
             args: &[],
             seed: 7,
-            watch: Rc::new(Patience(Cell::new(1000))),
+            watch: Rc::new(CountingWatchdog(Cell::new(1000))),
         };
-        let ended = engine.run(&run, &mut Server, &mut Reply::new(Protocol::Resp2));
+        let ended = engine.run(&run, &mut ScriptedHost, &mut Reply::new(Protocol::Resp2));
         assert_eq!(ended.expect_err("an error").of_command, expected, "{source}");
     }
 }

@@ -1,6 +1,6 @@
 //! Values of Lua as replies (<https://redis.io/docs/latest/develop/programmability/lua-api/>, "Data type conversion").
 
-use super::super::Shared;
+use super::super::EngineShared;
 use super::super::memory::NO_MEMORY;
 use super::{Upvalue, push_bytes};
 use mlua::ffi::{
@@ -18,7 +18,13 @@ const DEPTH_MAX: usize = 1000;
 
 /// Writes the value at `index`, counted from the bottom of the stack, which stays as it is. If the script has asked for RESP3, booleans are
 /// booleans. Raises; [`super::enter`] runs, whose upvalues are used.
-pub(super) unsafe fn write(state: *mut lua_State, index: c_int, reply: &mut Reply, shared: &Shared, depth: usize) {
+pub(super) unsafe fn write(
+    state: *mut lua_State,
+    index: c_int,
+    reply: &mut Reply,
+    shared: &EngineShared,
+    depth: usize,
+) {
     // SAFETY: `enter` is in a protected call, nothing here needs dropping, and each level reserves its places.
     unsafe {
         if reply.len() > shared.reply_max.get() {
@@ -52,7 +58,7 @@ pub(super) unsafe fn write(state: *mut lua_State, index: c_int, reply: &mut Repl
 const NOTED_MAX: usize = 1 << 16;
 
 /// Notes an error of the reply, by its line. Does not raise.
-fn note(shared: &Shared, line: &[u8], of_command: bool) {
+fn note(shared: &EngineShared, line: &[u8], of_command: bool) {
     let mut errors = shared.errors.borrow_mut();
     if errors.len() < NOTED_MAX {
         errors.push((line.to_vec(), of_command));
@@ -89,7 +95,7 @@ unsafe fn field(state: *mut lua_State, table: c_int, name: Upvalue) -> c_int {
 }
 
 /// Leaves a value where it ends early. Raises.
-unsafe fn write_table(state: *mut lua_State, table: c_int, reply: &mut Reply, shared: &Shared, depth: usize) {
+unsafe fn write_table(state: *mut lua_State, table: c_int, reply: &mut Reply, shared: &EngineShared, depth: usize) {
     // SAFETY: by the contract: `write` has asked for eight places, or they are of the twenty; with those of what it calls no more than four are in use at once.
     unsafe {
         if field(state, table, Upvalue::Err) == LUA_TSTRING {
@@ -143,7 +149,7 @@ unsafe fn write_verbatim(state: *mut lua_State, reply: &mut Reply) -> bool {
     }
 }
 
-unsafe fn write_array(state: *mut lua_State, table: c_int, reply: &mut Reply, shared: &Shared, depth: usize) {
+unsafe fn write_array(state: *mut lua_State, table: c_int, reply: &mut Reply, shared: &EngineShared, depth: usize) {
     let mark = reply.open_array();
     let mut length: c_int = 0;
     // SAFETY: by the contract: one place.
@@ -178,7 +184,7 @@ unsafe fn pair_count(state: *mut lua_State) -> usize {
 }
 
 /// Writes the map whose table is on top.
-unsafe fn write_map(state: *mut lua_State, reply: &mut Reply, shared: &Shared, depth: usize) {
+unsafe fn write_map(state: *mut lua_State, reply: &mut Reply, shared: &EngineShared, depth: usize) {
     // SAFETY: by the contract: two places; as of `pair_count`.
     unsafe {
         let table = lua_gettop(state);
@@ -193,7 +199,7 @@ unsafe fn write_map(state: *mut lua_State, reply: &mut Reply, shared: &Shared, d
 }
 
 /// Writes the set whose table is on top.
-unsafe fn write_set(state: *mut lua_State, reply: &mut Reply, shared: &Shared, depth: usize) {
+unsafe fn write_set(state: *mut lua_State, reply: &mut Reply, shared: &EngineShared, depth: usize) {
     // SAFETY: by the contract: two places; as of `pair_count`.
     unsafe {
         let table = lua_gettop(state);

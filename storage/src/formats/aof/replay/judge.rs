@@ -1,9 +1,9 @@
 //! The end of a file is known: what of the bytes after the last good seal counts. The rules stand at the head of
 //! `replay.rs`.
 
-use super::{Damage, Replay, Sealed, Step};
+use super::{AofDamage, Replay, ReplayProgress, Sealed};
 use crate::formats::aof::tail::{SealSearch, missing_sector};
-use crate::formats::aof::verdict::{Cut, End, Reason, ReplayError};
+use crate::formats::aof::verdict::{End, Reason, ReplayError, TruncatedTail};
 use crate::formats::aof::{room, seal};
 
 /// Whether the tail of a file is what another server appended to ours, and no group that lost sectors: it begins with SELECT, as Redis does
@@ -19,7 +19,7 @@ impl Replay {
     /// The file has no more bytes: decides about its tail. Records of it that count come from [`Replay::next_record`] then.
     pub fn finish(&mut self) -> Result<End, ReplayError> {
         self.look_again = 0;
-        while self.step() == Step::Advanced {}
+        while self.step() == ReplayProgress::Advanced {}
         self.finished = true;
         if let Some(error) = self.misplaced {
             return Err(error);
@@ -101,8 +101,8 @@ impl Replay {
     }
 
     /// Damage and the end of the file are known: cut, or refuse. Returns where and what was wrong.
-    fn judge(&mut self, damage: Damage) -> Result<(u64, Reason), ReplayError> {
-        let Damage { offset, reason, zeros_only, search } = damage;
+    fn judge(&mut self, damage: AofDamage) -> Result<(u64, Reason), ReplayError> {
+        let AofDamage { offset, reason, zeros_only, search } = damage;
         let torn = match (&self.seals, &search) {
             (Some(sealed), Some(search)) => !search.synced_past && !sealed.streaming,
             (Some(_) | None, _) => zeros_only,
@@ -130,7 +130,7 @@ impl Replay {
             sealed,
             vouched: self.is_vouched && sealed == keep,
             synced: self.marks.first().map_or(keep, |(_, end)| keep.min(*end)),
-            cut: (dropped > 0).then_some(Cut { offset, reason, dropped }),
+            cut: (dropped > 0).then_some(TruncatedTail { offset, reason, dropped }),
             sealer: self.seals.as_ref().map(|sealed| sealed.running),
             records: self.held.count + waiting,
             seals: self.seal_count,

@@ -7,10 +7,10 @@ use proptest::prelude::*;
 mod room;
 
 /// Records as they are compared: database, in a transaction, words.
-type Seen = Vec<(u32, bool, Vec<Vec<u8>>)>;
+type ReplayedRecords = Vec<(u32, bool, Vec<Vec<u8>>)>;
 
-fn read_with(options: Options, bytes: &[u8], chunk: usize) -> (Seen, Result<End, ReplayError>) {
-    let mut seen = Seen::new();
+fn read_with(options: Options, bytes: &[u8], chunk: usize) -> (ReplayedRecords, Result<End, ReplayError>) {
+    let mut seen = ReplayedRecords::new();
     let mut replay = Replay::new(options);
     let mut drain = |replay: &mut Replay| -> Result<(), ReplayError> {
         while let Some(record) = replay.next_record()? {
@@ -30,24 +30,24 @@ fn read_with(options: Options, bytes: &[u8], chunk: usize) -> (Seen, Result<End,
     (seen, end.and_then(|end| drained.map(|()| end)))
 }
 
-fn read(bytes: &[u8]) -> (Seen, Result<End, ReplayError>) {
+fn read(bytes: &[u8]) -> (ReplayedRecords, Result<End, ReplayError>) {
     read_with(Options::default(), bytes, 61)
 }
 
 /// A log of a few groups, and where everything in it ends.
-struct Sample {
+struct SampleAof {
     bytes: Vec<u8>,
     start_end: usize,
     /// End of each group's seal.
     groups: Vec<usize>,
     /// End of each whole unit, and the records up to there.
     units: Vec<(usize, usize)>,
-    records: Seen,
+    records: ReplayedRecords,
     sealer: Sealer,
 }
 
 /// `lag`: how many groups the sync is behind when a group is sealed; 1 is `always`. None: no seals at all.
-fn sample(lag: Option<usize>) -> Sample {
+fn sample(lag: Option<usize>) -> SampleAof {
     let mut sealer = Sealer::new(77, 0x0123_4567_89ab_cdef);
     let mut bytes = Vec::new();
     if lag.is_some() {
@@ -55,7 +55,7 @@ fn sample(lag: Option<usize>) -> Sample {
     }
     let start_end = bytes.len();
     let mut positions = vec![77];
-    let (mut groups, mut units, mut records, mut database) = (Vec::new(), Vec::new(), Seen::new(), 0);
+    let (mut groups, mut units, mut records, mut database) = (Vec::new(), Vec::new(), ReplayedRecords::new(), 0);
     let lines =
         ["SELECT 3|SET a 1", "MULTI|SET b 22|INCR a|EXEC|SET c 333", "DEL a", "SELECT 0|SET some longer", "SET x y"];
     for group in lines {
@@ -81,10 +81,10 @@ fn sample(lag: Option<usize>) -> Sample {
         positions.push(sealer.position());
         groups.push(bytes.len());
     }
-    Sample { bytes, start_end, groups, units, records, sealer }
+    SampleAof { bytes, start_end, groups, units, records, sealer }
 }
 
-impl Sample {
+impl SampleAof {
     /// The records of units that end at `limit` or before.
     fn records_to(&self, limit: usize) -> &[(u32, bool, Vec<Vec<u8>>)] {
         let count = self.units.iter().rev().find(|unit| unit.0 <= limit).map_or(0, |unit| unit.1);

@@ -5,15 +5,15 @@ use super::*;
 use crate::fixture::Fixture;
 use proptest::prelude::*;
 
-type Keys = Vec<(u32, Vec<u8>, Vec<u8>, Option<i64>, Access)>;
+type LoadedKeys = Vec<(u32, Vec<u8>, Vec<u8>, Option<i64>, Access)>;
 
-fn read(bytes: &[u8], chunk: usize) -> Result<(Keys, u64), ReadError> {
+fn read(bytes: &[u8], chunk: usize) -> Result<(LoadedKeys, u64), ReadError> {
     let fixture = Fixture::new();
     let mut reader = Reader::default();
-    let mut keys = Keys::new();
+    let mut keys = LoadedKeys::new();
     let mut drain = |reader: &mut Reader| -> Result<(), ReadError> {
         while let Some(item) = reader.next_item(&fixture.loading())? {
-            if let Item::Key { database, key, value: Loaded::String(value), expire_at_ms, access } = item {
+            if let Item::Key { database, key, value: LoadedValue::String(value), expire_at_ms, access } = item {
                 keys.push((database, key.into_owned(), value.into_owned(), expire_at_ms, access));
             }
         }
@@ -31,8 +31,8 @@ fn read(bytes: &[u8], chunk: usize) -> Result<(Keys, u64), ReadError> {
 const ORIGIN: Origin<'static> =
     Origin { version: "8.2.3", created_s: 1_700_000_000, used_memory_bytes: 5, is_aof_base: true, replicated: None };
 
-fn sample() -> (Vec<u8>, Keys) {
-    let keys: Keys = vec![
+fn sample() -> (Vec<u8>, LoadedKeys) {
+    let keys: LoadedKeys = vec![
         (0, b"a".into(), b"1".into(), None, Access::Unknown),
         (0, b"12345".into(), vec![b'x'; 300], Some(1_800_000_000_123), Access::IdleSeconds(70_000)),
         (3, b"".into(), b"".into(), Some(-5), Access::Frequency(200)),
@@ -44,7 +44,7 @@ fn sample() -> (Vec<u8>, Keys) {
         if database.replace(*of) != Some(*of) {
             writer.database(&mut out, *of, 2, 1);
         }
-        writer.value(&mut out, key, Loaded::String(value.into()), *expire_at_ms, *access);
+        writer.value(&mut out, key, LoadedValue::String(value.into()), *expire_at_ms, *access);
     }
     writer.end(&mut out);
     (out, keys)
@@ -136,10 +136,10 @@ fn refused_by_name_and_offset() {
     );
     assert_eq!(after_header(b"\xf3"), ReadError::Unsupported { name: "slot migration under way", offset: 9 });
     assert_eq!(after_header(b"\x63"), ReadError::Unknown { code: 0x63, offset: 9 });
-    assert_eq!(after_header(b"\xfe\xc0"), ReadError::Damaged { offset: 9, fault: Fault::Length });
+    assert_eq!(after_header(b"\xfe\xc0"), ReadError::Damaged { offset: 9, fault: RdbFault::Length });
     assert_eq!(
         after_header(b"\x00\x81\xff\xff\xff\xff\xff\xff\xff\xff"),
-        ReadError::Damaged { offset: 9, fault: Fault::TooLong }
+        ReadError::Damaged { offset: 9, fault: RdbFault::TooLong }
     );
     assert_eq!(read(b"REDIS0016", 9), Err(ReadError::Version(16)));
     assert_eq!(read(b"VALKEY012", 9), Err(ReadError::Version(12)));

@@ -3,40 +3,40 @@
 //! Redis keeps the soonest expiry in front and each field's beyond it; Valkey keeps each field's as it is.
 
 use super::{Loading, kind, read_listpack, read_ziplist};
-use crate::codec::cursor::{Cursor, Fault};
+use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
 use crate::formats::rdb::zipmap::Zipmap;
 use crate::values::entry::Expiry;
-use crate::values::handover::{Form, Saved};
-use crate::values::hash::{Hash, Limits, Row};
+use crate::values::handover::{ElementFormat, SnapshotElement};
+use crate::values::hash::{Hash, HashLimits, HashRow};
 use crate::values::packed::listpack::Listpack;
 use crate::values::tables::member::{Field, FieldRef};
 
 /// Valkey's expiry of a field that has none.
 const NEVER: i64 = -1;
 
-struct Builder<'a> {
+struct HashBuilder<'a> {
     hash: Hash,
-    limits: Limits<'a>,
+    limits: HashLimits<'a>,
 }
 
-impl Builder<'_> {
-    fn add(&mut self, field: &[u8], value: &[u8], expires_at: Option<i64>) -> Result<(), Fault> {
+impl HashBuilder<'_> {
+    fn add(&mut self, field: &[u8], value: &[u8], expires_at: Option<i64>) -> Result<(), RdbFault> {
         let expiry = expires_at.map_or(Expiry::Clear, Expiry::At);
-        if self.hash.set(field, value, expiry, &self.limits) { Ok(()) } else { Err(Fault::Repeated) }
+        if self.hash.set(field, value, expiry, &self.limits) { Ok(()) } else { Err(RdbFault::Repeated) }
     }
 
     /// Rows of `stride` items: field, value and, if there is a third, the expiry.
-    fn add_rows(&mut self, list: &Listpack, stride: usize) -> Result<(), Fault> {
+    fn add_rows(&mut self, list: &Listpack, stride: usize) -> Result<(), RdbFault> {
         let mut items = list.iter();
         while let Some(field) = items.next() {
-            let value = items.next().ok_or(Fault::Packed)?;
+            let value = items.next().ok_or(RdbFault::Packed)?;
             let expires_at = match stride {
                 3 => items
                     .next()
                     .and_then(|item| item.to_i64())
-                    .ok_or(Fault::Packed)
+                    .ok_or(RdbFault::Packed)
                     .map(|at| (at != 0).then_some(at))?,
                 _ => None,
             };
@@ -46,8 +46,8 @@ impl Builder<'_> {
     }
 }
 
-pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Hash, Fault> {
-    let mut builder = Builder { hash: Hash::default(), limits: Limits::new(loading.packing, loading.hasher) };
+pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Hash, RdbFault> {
+    let mut builder = HashBuilder { hash: Hash::default(), limits: HashLimits::new(loading.packing, loading.hasher) };
     match kind {
         kind::HASH_LISTPACK => builder.add_rows(&read_listpack(cursor, loading)?, 2)?,
         kind::HASH_ZIPLIST => builder.add_rows(&read_ziplist(cursor, loading)?, 2)?,
@@ -72,8 +72,8 @@ fn read_fields(
     kind: u8,
     cursor: &mut Cursor<'_>,
     loading: &Loading<'_>,
-    builder: &mut Builder<'_>,
-) -> Result<(), Fault> {
+    builder: &mut HashBuilder<'_>,
+) -> Result<(), RdbFault> {
     // The early form has absolute times, which is the same as counting from one.
     let soonest = if kind == kind::HASH_METADATA { i64::from_le_bytes(cursor.array()?) } else { 1 };
     let has_expiry_first = matches!(kind, kind::HASH_METADATA | kind::HASH_METADATA_EARLY);
@@ -85,8 +85,8 @@ fn read_fields(
         let expires_at = match kind {
             kind::HASH_2 => Some(i64::from_le_bytes(cursor.array()?)).filter(|at| *at != NEVER),
             _ if beyond > 0 => {
-                let beyond = i64::try_from(beyond - 1).map_err(|_| Fault::Length)?;
-                Some(soonest.checked_add(beyond).ok_or(Fault::Length)?)
+                let beyond = i64::try_from(beyond - 1).map_err(|_| RdbFault::Length)?;
+                Some(soonest.checked_add(beyond).ok_or(RdbFault::Length)?)
             }
             _ => None,
         };
@@ -137,11 +137,11 @@ pub(super) fn write_front(out: &mut Vec<u8>, hash: &Hash) {
     write_length(out, hash.len() as u64);
 }
 
-impl Saved for Field {
+impl SnapshotElement for Field {
     const COMMAND: &'static [u8] = b"HSET";
 
-    fn save(field: FieldRef<'_>, form: &Form, out: &mut Sink<'_>) {
-        write_row(out, Row::from(field), form.soonest);
+    fn save(field: FieldRef<'_>, form: &ElementFormat, out: &mut Sink<'_>) {
+        write_row(out, HashRow::from(field), form.soonest);
     }
 
     fn words(field: FieldRef<'_>, with: &mut dyn FnMut(&[u8])) {
@@ -155,7 +155,7 @@ impl Saved for Field {
 }
 
 /// In the form with expiries if there is a soonest one.
-fn write_row(out: &mut Sink<'_>, row: Row<'_>, soonest: Option<i64>) {
+fn write_row(out: &mut Sink<'_>, row: HashRow<'_>, soonest: Option<i64>) {
     if let Some(soonest) = soonest {
         let beyond = row.expires_at.map_or(0, |at| at.saturating_sub(soonest).saturating_add(1));
         write_length(out, u64::try_from(beyond).unwrap_or(0));

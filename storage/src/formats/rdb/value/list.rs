@@ -1,15 +1,15 @@
 //! Lists: nodes as the quicklists of Redis have them.
 
 use super::{Loading, kind, read_listpack, read_ziplist};
-use crate::codec::cursor::{Cursor, Fault};
+use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
 use crate::values::list::encode::{PACKED, PLAIN, write_node};
-use crate::values::list::{Limit, List, OwnedNode};
+use crate::values::list::{List, ListLimit, OwnedNode};
 use crate::values::packed::listpack::Item;
 
-pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<List, Fault> {
-    let limit = Limit::new(loading.packing);
+pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<List, RdbFault> {
+    let limit = ListLimit::new(loading.packing);
     if kind == kind::LIST_ZIPLIST {
         return Ok(List::of_listpack(read_ziplist(cursor, loading)?, limit));
     }
@@ -20,7 +20,7 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> 
         for _ in 0..count {
             let element = read_string(cursor, loading.string_bytes_max)?;
             list.make_room(element.len(), 1, limit);
-            list.push(crate::values::list::End::Back, Item::from(&*element), limit);
+            list.push(crate::values::list::ListEnd::Back, Item::from(&*element), limit);
         }
         return Ok(list);
     }
@@ -30,14 +30,14 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> 
     Ok(List::of_nodes(nodes, limit))
 }
 
-fn read_node(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<OwnedNode, Fault> {
+fn read_node(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<OwnedNode, RdbFault> {
     if kind == kind::LIST_QUICKLIST {
         return read_ziplist(cursor, loading).map(OwnedNode::Packed);
     }
     match read_length(cursor)? {
         PLAIN => Ok(OwnedNode::Plain(read_string(cursor, loading.string_bytes_max)?.into_owned())),
         PACKED => read_listpack(cursor, loading).map(OwnedNode::Packed),
-        _ => Err(Fault::Packed),
+        _ => Err(RdbFault::Packed),
     }
 }
 

@@ -14,7 +14,7 @@ pub(crate) mod version_9;
 use super::kind::type_name;
 use super::module::ModuleType;
 use super::{TYPE_STRING, VERSION_WRITTEN};
-use crate::codec::cursor::{Cursor, Fault};
+use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
 use crate::formats::rdb::ziplist::Ziplist;
@@ -23,7 +23,7 @@ use crate::values::collection::Collection;
 use crate::values::entry::{Entry, EntryRef};
 use crate::values::packed::block::Malformed;
 use crate::values::packed::listpack::Listpack;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use simurgh_protocol::config::Packing;
 use std::borrow::Cow;
 
@@ -79,19 +79,19 @@ pub struct Loading<'a> {
 
 /// A value that was read.
 #[derive(Clone, Debug)]
-pub enum Loaded<'a> {
+pub enum LoadedValue<'a> {
     /// A string.
     String(Cow<'a, [u8]>),
     /// Anything else.
     Collection(Collection),
 }
 
-impl Loaded<'_> {
+impl LoadedValue<'_> {
     /// The entry that holds it.
     pub(crate) fn into_entry(self, key: &[u8], expires_at: Option<i64>, access: u32) -> Entry {
         match self {
             Self::String(bytes) => {
-                let value = Value::from_bytes(&bytes);
+                let value = StringValue::from_bytes(&bytes);
                 Entry::new(key, value, value.encoding(), expires_at, access)
             }
             Self::Collection(collection) => Entry::of_collection(key, collection, expires_at, access),
@@ -101,9 +101,9 @@ impl Loaded<'_> {
 
 /// Why a value was not taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Refusal {
+pub enum ValueRefusal {
     /// It cannot be read.
-    Fault(Fault),
+    Fault(RdbFault),
     /// Its type is not built.
     Unsupported(&'static str),
     /// A value of a module.
@@ -112,31 +112,31 @@ pub enum Refusal {
     Unknown(u8),
 }
 
-impl From<Fault> for Refusal {
-    fn from(fault: Fault) -> Self {
+impl From<RdbFault> for ValueRefusal {
+    fn from(fault: RdbFault) -> Self {
         Self::Fault(fault)
     }
 }
 
-impl From<Malformed> for Refusal {
+impl From<Malformed> for ValueRefusal {
     fn from(malformed: Malformed) -> Self {
         Self::Fault(malformed.into())
     }
 }
 
-impl From<Malformed> for Fault {
+impl From<Malformed> for RdbFault {
     fn from(_: Malformed) -> Self {
         Self::Packed
     }
 }
 
 /// Why a value with this type byte cannot be read here, before anything of it is.
-pub(crate) fn refusal_of(kind: u8) -> Option<Refusal> {
+pub(crate) fn refusal_of(kind: u8) -> Option<ValueRefusal> {
     let is_known = matches!(
         kind,
         TYPE_STRING..=kind::ZSET_2 | kind::HASH_ZIPMAP..=kind::HASH_LISTPACK_EX | kind::STREAM_LISTPACKS_5
     );
-    if is_known { None } else { Some(type_name(kind).map_or(Refusal::Unknown(kind), Refusal::Unsupported)) }
+    if is_known { None } else { Some(type_name(kind).map_or(ValueRefusal::Unknown(kind), ValueRefusal::Unsupported)) }
 }
 
 /// The form that a type byte means in a file of `version`: Redis and Valkey use byte 22 differently.
@@ -146,9 +146,13 @@ pub(crate) fn kind_in(byte: u8, version: u16) -> u8 {
 }
 
 /// Reads the value behind the type byte `kind`.
-pub fn read_value<'a>(kind: u8, cursor: &mut Cursor<'a>, loading: &Loading<'_>) -> Result<Loaded<'a>, Refusal> {
+pub fn read_value<'a>(
+    kind: u8,
+    cursor: &mut Cursor<'a>,
+    loading: &Loading<'_>,
+) -> Result<LoadedValue<'a>, ValueRefusal> {
     let collection = match kind {
-        TYPE_STRING => return Ok(Loaded::String(read_string(cursor, loading.string_bytes_max)?)),
+        TYPE_STRING => return Ok(LoadedValue::String(read_string(cursor, loading.string_bytes_max)?)),
         kind::LIST | kind::LIST_ZIPLIST | kind::LIST_QUICKLIST | kind::LIST_QUICKLIST_2 => {
             Collection::List(list::read(kind, cursor, loading)?)
         }
@@ -168,13 +172,13 @@ pub fn read_value<'a>(kind: u8, cursor: &mut Cursor<'a>, loading: &Loading<'_>) 
         kind::STREAM_LISTPACKS | kind::STREAM_LISTPACKS_2 | kind::STREAM_LISTPACKS_3 | kind::STREAM_LISTPACKS_5 => {
             Collection::Stream(Box::new(stream::read(kind, cursor, loading)?))
         }
-        kind::MODULE_2 => return Err(Refusal::Module(ModuleType(read_length(cursor)?))),
-        other => return Err(type_name(other).map_or(Refusal::Unknown(other), Refusal::Unsupported)),
+        kind::MODULE_2 => return Err(ValueRefusal::Module(ModuleType(read_length(cursor)?))),
+        other => return Err(type_name(other).map_or(ValueRefusal::Unknown(other), ValueRefusal::Unsupported)),
     };
     if collection.is_void() {
-        return Err(Fault::Empty.into());
+        return Err(RdbFault::Empty.into());
     }
-    Ok(Loaded::Collection(collection))
+    Ok(LoadedValue::Collection(collection))
 }
 
 /// The type byte of a value as it is written here.
@@ -231,14 +235,14 @@ pub(crate) fn write_front(out: &mut Vec<u8>, collection: &Collection) {
 }
 
 /// Reads a string that is a listpack, and checks all of it.
-fn read_listpack(cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Listpack, Fault> {
+fn read_listpack(cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Listpack, RdbFault> {
     Ok(Listpack::from_bytes(&read_string(cursor, loading.string_bytes_max)?)?)
 }
 
 /// Reads a string that is a ziplist, checks all of it, and repacks it.
-fn read_ziplist(cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Listpack, Fault> {
+fn read_ziplist(cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Listpack, RdbFault> {
     let bytes = read_string(cursor, loading.string_bytes_max)?;
-    Ziplist::read(&bytes)?.to_listpack().ok_or(Fault::TooLong)
+    Ziplist::read(&bytes)?.to_listpack().ok_or(RdbFault::TooLong)
 }
 
 #[cfg(test)]

@@ -1,19 +1,19 @@
 //! Sets. A packed one is written member by member: listpacks of sets are younger than Redis 7.0.
 
 use super::{Loading, kind, read_listpack};
-use crate::codec::cursor::{Cursor, Fault};
+use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
-use crate::values::handover::{Form, Saved};
+use crate::values::handover::{ElementFormat, SnapshotElement};
 use crate::values::packed::intset::Intset;
 use crate::values::packed::listpack::Item;
-use crate::values::set::{Limits, Set, Shape};
+use crate::values::set::{Set, SetLimits, SetShape};
 use crate::values::tables::member::Member;
 
-pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Set, Fault> {
-    let limits = Limits::new(loading.packing, loading.hasher);
+pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Set, RdbFault> {
+    let limits = SetLimits::new(loading.packing, loading.hasher);
     let mut set = Set::default();
-    let mut add = |item: Item<'_>| set.insert(item, &limits).then_some(()).ok_or(Fault::Repeated);
+    let mut add = |item: Item<'_>| set.insert(item, &limits).then_some(()).ok_or(RdbFault::Repeated);
     match kind {
         kind::SET_INTSET => {
             let bytes = read_string(cursor, loading.string_bytes_max)?;
@@ -37,23 +37,23 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> 
 
 pub(super) fn kind_of(set: &Set) -> u8 {
     match set.shape() {
-        Shape::Ints(_) => kind::SET_INTSET,
-        Shape::Packed(_) | Shape::Table(_) => kind::SET,
+        SetShape::Ints(_) => kind::SET_INTSET,
+        SetShape::Packed(_) | SetShape::Table(_) => kind::SET,
     }
 }
 
 pub(super) fn write(out: &mut Sink<'_>, set: &Set) {
-    if let Shape::Ints(set) = set.shape() {
+    if let SetShape::Ints(set) = set.shape() {
         return out.string(set.as_bytes());
     }
     write_length(out, set.len() as u64);
     set.for_each(&mut |parts| out.string(parts[0]));
 }
 
-impl Saved for Member {
+impl SnapshotElement for Member {
     const COMMAND: &'static [u8] = b"SADD";
 
-    fn save(member: &[u8], _form: &Form, out: &mut Sink<'_>) {
+    fn save(member: &[u8], _form: &ElementFormat, out: &mut Sink<'_>) {
         out.string(member);
     }
 

@@ -1,12 +1,12 @@
 //! Sorted sets: a listpack of members and scores, or members with their scores as eight bytes.
 
 use super::{Loading, kind, read_listpack, read_ziplist};
-use crate::codec::cursor::{Cursor, Fault};
+use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
-use crate::values::handover::{Form, Saved};
+use crate::values::handover::{ElementFormat, SnapshotElement};
 use crate::values::packed::listpack::Listpack;
-use crate::values::sorted_set::{Limits, SortedSet};
+use crate::values::sorted_set::{SortedSet, SortedSetLimits};
 use crate::values::tables::scored::{Scored, ScoredRef};
 use simurgh_protocol::number::{format_f64, parse_f64};
 
@@ -15,8 +15,8 @@ const NOT_A_NUMBER: u8 = 253;
 const INFINITE: u8 = 254;
 const MINUS_INFINITE: u8 = 255;
 
-pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<SortedSet, Fault> {
-    let limits = Limits::new(loading.packing, loading.hasher);
+pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<SortedSet, RdbFault> {
+    let limits = SortedSetLimits::new(loading.packing, loading.hasher);
     match kind {
         kind::ZSET_LISTPACK => of_listpack(read_listpack(cursor, loading)?, &limits),
         kind::ZSET_ZIPLIST => of_listpack(read_ziplist(cursor, loading)?, &limits),
@@ -33,14 +33,14 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> 
     }
 }
 
-fn add(set: &mut SortedSet, member: &[u8], score: f64, limits: &Limits<'_>) -> Result<(), Fault> {
+fn add(set: &mut SortedSet, member: &[u8], score: f64, limits: &SortedSetLimits<'_>) -> Result<(), RdbFault> {
     if score.is_nan() {
-        return Err(Fault::Score);
+        return Err(RdbFault::Score);
     }
-    if set.insert(member, score, limits).is_none() { Ok(()) } else { Err(Fault::Repeated) }
+    if set.insert(member, score, limits).is_none() { Ok(()) } else { Err(RdbFault::Repeated) }
 }
 
-fn of_listpack(list: Listpack, limits: &Limits<'_>) -> Result<SortedSet, Fault> {
+fn of_listpack(list: Listpack, limits: &SortedSetLimits<'_>) -> Result<SortedSet, RdbFault> {
     let packed = SortedSet::from_listpack(list, limits)?;
     let (count, longest) = packed
         .members(0..usize::MAX)
@@ -55,12 +55,12 @@ fn of_listpack(list: Listpack, limits: &Limits<'_>) -> Result<SortedSet, Fault> 
     Ok(set)
 }
 
-fn read_old_score(cursor: &mut Cursor<'_>) -> Result<f64, Fault> {
+fn read_old_score(cursor: &mut Cursor<'_>) -> Result<f64, RdbFault> {
     match cursor.byte()? {
-        NOT_A_NUMBER => Err(Fault::Score),
+        NOT_A_NUMBER => Err(RdbFault::Score),
         INFINITE => Ok(f64::INFINITY),
         MINUS_INFINITE => Ok(f64::NEG_INFINITY),
-        length => parse_f64(cursor.take(length.into())?).ok_or(Fault::Score),
+        length => parse_f64(cursor.take(length.into())?).ok_or(RdbFault::Score),
     }
 }
 
@@ -91,10 +91,10 @@ fn write_member(out: &mut Sink<'_>, member: &[u8], score: f64) {
     out.extend_from_slice(&score.to_le_bytes());
 }
 
-impl Saved for Scored {
+impl SnapshotElement for Scored {
     const COMMAND: &'static [u8] = b"ZADD";
 
-    fn save(found: ScoredRef<'_>, _form: &Form, out: &mut Sink<'_>) {
+    fn save(found: ScoredRef<'_>, _form: &ElementFormat, out: &mut Sink<'_>) {
         write_member(out, found.member(), found.score());
     }
 
@@ -103,7 +103,7 @@ impl Saved for Scored {
         with(found.member());
     }
 
-    fn is_passed(found: ScoredRef<'_>, form: &Form) -> bool {
+    fn is_passed(found: ScoredRef<'_>, form: &ElementFormat) -> bool {
         match &form.passed {
             Some((score, member)) => found.score() > *score || (found.score() == *score && found.member() >= &**member),
             None => false,

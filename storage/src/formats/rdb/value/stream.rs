@@ -12,8 +12,8 @@
 //! producers: two limits; count, then for each its name and what it added; two counters   in Redis 8.10's form only
 //! ```
 
-use super::{Loading, Refusal, kind, read_listpack};
-use crate::codec::cursor::{Cursor, Fault};
+use super::{Loading, ValueRefusal, kind, read_listpack};
+use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
 use crate::formats::rdb::skip::skip_producers;
@@ -21,7 +21,7 @@ use crate::values::stream::encode::{
     UNKNOWN, consumers_have_active, write_consumer_head, write_counters, write_group_head, write_id, write_node,
     write_pending,
 };
-use crate::values::stream::{ConsumerId, Entries, Group, Pending, Stream, StreamId};
+use crate::values::stream::{ConsumerGroup, ConsumerId, Entries, Pending, Stream, StreamId};
 use std::collections::BTreeMap;
 
 /// The form that holds when consumers were active is needed only where that is not when they were seen.
@@ -55,12 +55,12 @@ pub(super) fn write_oldest(out: &mut Sink<'_>, stream: &Stream) {
     }
 }
 
-fn write_group(out: &mut Sink<'_>, name: &[u8], group: &Group, has_active: bool) {
+fn write_group(out: &mut Sink<'_>, name: &[u8], group: &ConsumerGroup, has_active: bool) {
     write_group_head(out, name, group);
     write_group_body(out, group, has_active);
 }
 
-fn write_group_body(out: &mut Sink<'_>, group: &Group, has_active: bool) {
+fn write_group_body(out: &mut Sink<'_>, group: &ConsumerGroup, has_active: bool) {
     group.pending().iter().for_each(|(id, pending)| write_pending(out, *id, pending));
     write_length(out, group.consumers().len() as u64);
     for consumer in group.consumers() {
@@ -69,21 +69,22 @@ fn write_group_body(out: &mut Sink<'_>, group: &Group, has_active: bool) {
     }
 }
 
-fn read_id(cursor: &mut Cursor<'_>) -> Result<StreamId, Fault> {
+fn read_id(cursor: &mut Cursor<'_>) -> Result<StreamId, RdbFault> {
     Ok(StreamId::new(read_length(cursor)?, read_length(cursor)?))
 }
 
-fn read_moment(cursor: &mut Cursor<'_>) -> Result<i64, Fault> {
+fn read_moment(cursor: &mut Cursor<'_>) -> Result<i64, RdbFault> {
     Ok(i64::from_le_bytes(cursor.array()?))
 }
 
 /// Entries that nobody holds (XNACK) there are none here: such a stream is refused. What producers added is skipped; it serves to
 /// know repeated requests within some seconds.
-pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Stream, Refusal> {
+pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Stream, ValueRefusal> {
     let mut stream = Stream::default();
     let entries = &mut stream.entries;
     for _ in 0..read_length(cursor)? {
-        let id: [u8; 16] = (&*read_string(cursor, loading.string_bytes_max)?).try_into().map_err(|_| Fault::Packed)?;
+        let id: [u8; 16] =
+            (&*read_string(cursor, loading.string_bytes_max)?).try_into().map_err(|_| RdbFault::Packed)?;
         entries.push_node(StreamId::from_bytes(id), read_listpack(cursor, loading)?)?;
     }
     let length = read_length(cursor)?;
@@ -96,13 +97,13 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> 
         entries.added = read_length(cursor)?;
     }
     if length != entries.len() || entries.greatest_id() > entries.last_id {
-        return Err(Fault::Packed.into());
+        return Err(RdbFault::Packed.into());
     }
     for _ in 0..read_length(cursor)? {
         let name = read_string(cursor, loading.string_bytes_max)?;
         let group = read_group(kind, cursor, loading, &stream.entries)?;
         if !stream.groups.insert(&name, group) {
-            return Err(Fault::Repeated.into());
+            return Err(RdbFault::Repeated.into());
         }
     }
     if kind == kind::STREAM_LISTPACKS_5 {
@@ -114,47 +115,52 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> 
 /// What is pending in a group, before its consumers are known.
 type Unowned = BTreeMap<StreamId, (i64, u64)>;
 
-fn read_group(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>, entries: &Entries) -> Result<Group, Refusal> {
+fn read_group(
+    kind: u8,
+    cursor: &mut Cursor<'_>,
+    loading: &Loading<'_>,
+    entries: &Entries,
+) -> Result<ConsumerGroup, ValueRefusal> {
     let last_id = read_id(cursor)?;
     let entries_read = match kind {
         // How far it has read was not counted then.
         kind::STREAM_LISTPACKS => entries.count_up_to(last_id),
         _ => Some(read_length(cursor)?).filter(|read| *read != UNKNOWN),
     };
-    let (mut group, mut unowned) = (Group::new(last_id, entries_read), Unowned::new());
+    let (mut group, mut unowned) = (ConsumerGroup::new(last_id, entries_read), Unowned::new());
     for _ in 0..read_length(cursor)? {
         let id = StreamId::from_bytes(cursor.array()?);
         let pending = (read_moment(cursor)?, read_length(cursor)?);
         if unowned.insert(id, pending).is_some() {
-            return Err(Fault::Repeated.into());
+            return Err(RdbFault::Repeated.into());
         }
     }
     for _ in 0..read_length(cursor)? {
         let name = read_string(cursor, loading.string_bytes_max)?;
         let seen_ms = read_moment(cursor)?;
-        let consumer = group.create_consumer(&name, seen_ms).ok_or(Fault::Repeated)?;
+        let consumer = group.create_consumer(&name, seen_ms).ok_or(RdbFault::Repeated)?;
         let has_active = kind == kind::STREAM_LISTPACKS_3 || kind == kind::STREAM_LISTPACKS_5;
         let active_ms = if has_active { read_moment(cursor)? } else { seen_ms };
         group.consumer_mut(consumer).active_ms = Some(active_ms).filter(|at| *at >= 0);
         read_held(cursor, &mut group, consumer, &mut unowned)?;
     }
     if kind == kind::STREAM_LISTPACKS_5 && read_length(cursor)? > 0 {
-        return Err(Refusal::Unsupported("stream with entries that were given back (XNACK)"));
+        return Err(ValueRefusal::Unsupported("stream with entries that were given back (XNACK)"));
     }
     // What is pending is held by somebody.
-    if unowned.is_empty() { Ok(group) } else { Err(Fault::Packed.into()) }
+    if unowned.is_empty() { Ok(group) } else { Err(RdbFault::Packed.into()) }
 }
 
 /// Reads what a consumer holds: entries that are pending and that nobody else holds.
 fn read_held(
     cursor: &mut Cursor<'_>,
-    group: &mut Group,
+    group: &mut ConsumerGroup,
     consumer: ConsumerId,
     unowned: &mut Unowned,
-) -> Result<(), Fault> {
+) -> Result<(), RdbFault> {
     for _ in 0..read_length(cursor)? {
         let id = StreamId::from_bytes(cursor.array()?);
-        let (delivered_ms, deliveries) = unowned.remove(&id).ok_or(Fault::Packed)?;
+        let (delivered_ms, deliveries) = unowned.remove(&id).ok_or(RdbFault::Packed)?;
         group.assign(id, Pending { consumer, delivered_ms, deliveries });
     }
     Ok(())

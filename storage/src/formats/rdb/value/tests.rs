@@ -19,8 +19,8 @@ fn contents(collection: &Collection) -> Vec<String> {
 
 fn restored(fixture: &Fixture, payload: &[u8]) -> Result<Collection, DumpError> {
     match restore(payload, &fixture.loading())? {
-        Loaded::Collection(collection) => Ok(collection),
-        Loaded::String(_) => panic!("a string where a collection was dumped"),
+        LoadedValue::Collection(collection) => Ok(collection),
+        LoadedValue::String(_) => panic!("a string where a collection was dumped"),
     }
 }
 
@@ -141,7 +141,7 @@ proptest! {
         } else {
             body[place] = byte;
         }
-        if let Ok(Loaded::Collection(collection)) = restore(&payload_of(&body), &fixture.loading()) {
+        if let Ok(LoadedValue::Collection(collection)) = restore(&payload_of(&body), &fixture.loading()) {
             let again = restored(&fixture, &dumped(&collection)).unwrap();
             prop_assert_eq!(contents(&again), contents(&collection));
         }

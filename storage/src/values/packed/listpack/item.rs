@@ -9,7 +9,7 @@ const INTEGER_TEXT_MAX: usize = 20;
 
 /// An element. Made from bytes by `Item::from`, it is an integer when the bytes are one in its only spelling; a payload from elsewhere
 /// may keep even an integer as bytes.
-pub use crate::values::string::Value as Item;
+pub use crate::values::string::StringValue as Item;
 
 impl<'a> From<&'a [u8]> for Item<'a> {
     fn from(text: &'a [u8]) -> Self {

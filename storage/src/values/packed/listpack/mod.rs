@@ -20,7 +20,7 @@ mod wire;
 
 pub use item::Item;
 
-use crate::values::packed::block::{Block, Header, ListpackHeader, Malformed};
+use crate::values::packed::block::{Header, ListpackHeader, Malformed, PackedBlock};
 use std::ops::Range;
 use wire::END;
 
@@ -37,7 +37,7 @@ const BYTES_MAX: usize = 1 << 30;
 /// A packed list of texts and integers. See the module's head.
 #[derive(Clone)]
 #[repr(transparent)]
-pub struct Listpack(Block<ListpackHeader>);
+pub struct Listpack(PackedBlock<ListpackHeader>);
 
 impl Default for Listpack {
     fn default() -> Self {
@@ -55,7 +55,7 @@ impl Listpack {
     /// An empty list.
     #[must_use]
     pub fn new() -> Self {
-        Self(Block::new(ListpackHeader(EMPTY.len() as u32), &EMPTY[ListpackHeader::BYTES..]))
+        Self(PackedBlock::new(ListpackHeader(EMPTY.len() as u32), &EMPTY[ListpackHeader::BYTES..]))
     }
 
     /// A list of `items`, in one allocation.
@@ -68,12 +68,12 @@ impl Listpack {
 
     /// Takes bytes from elsewhere, of which every one is checked. An empty list is a good one.
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, Malformed> {
-        let Checked { count, is_ours } = check(bytes).ok_or(Malformed)?;
+        let CheckedListpack { count, is_ours } = check(bytes).ok_or(Malformed)?;
         let total = u32::try_from(bytes.len()).map_err(|_| Malformed)?;
         if !is_ours {
             return rewritten(bytes);
         }
-        let mut list = Self(Block::new(ListpackHeader(total), &bytes[ListpackHeader::BYTES..]));
+        let mut list = Self(PackedBlock::new(ListpackHeader(total), &bytes[ListpackHeader::BYTES..]));
         list.set_count(Some(count));
         Ok(list)
     }
@@ -224,14 +224,14 @@ impl Listpack {
 
     /// All elements, from either end.
     #[must_use]
-    pub fn iter(&self) -> Iter<'_> {
+    pub fn iter(&self) -> ListpackIter<'_> {
         self.iter_from(FRONT)
     }
 
     /// The elements from the one at `at` on; `at` may be the end.
     #[must_use]
-    pub fn iter_from(&self, at: usize) -> Iter<'_> {
-        Iter { bytes: self.as_bytes(), front: at, back: self.end() }
+    pub fn iter_from(&self, at: usize) -> ListpackIter<'_> {
+        ListpackIter { bytes: self.as_bytes(), front: at, back: self.end() }
     }
 
     /// The position of the first element that is `text`, looking at every `stride`-th from the first on: 1 looks at all, 2 at the
@@ -350,19 +350,19 @@ impl Listpack {
 }
 
 /// What is known of bytes that are a listpack in every part.
-struct Checked {
+struct CheckedListpack {
     count: usize,
     /// Whether every backlen is as we write it.
     is_ours: bool,
 }
 
-fn check(bytes: &[u8]) -> Option<Checked> {
+fn check(bytes: &[u8]) -> Option<CheckedListpack> {
     let (header, rest) = bytes.split_first_chunk::<FRONT>()?;
     let [a, b, c, d, e, f] = *header;
     let (&end, mut rest) = rest.split_last()?;
     let is_whole = usize::try_from(u32::from_le_bytes([a, b, c, d])) == Ok(bytes.len()) && end == END;
     is_whole.then_some(())?;
-    let mut checked = Checked { count: 0, is_ours: true };
+    let mut checked = CheckedListpack { count: 0, is_ours: true };
     while !rest.is_empty() {
         checked.count += 1;
         if let Some(length) = wire::short_length(rest) {
@@ -393,13 +393,13 @@ fn rewritten(bytes: &[u8]) -> Result<Listpack, Malformed> {
 
 /// The elements of a list, from either end.
 #[derive(Clone)]
-pub struct Iter<'a> {
+pub struct ListpackIter<'a> {
     bytes: &'a [u8],
     front: usize,
     back: usize,
 }
 
-impl Iter<'_> {
+impl ListpackIter<'_> {
     /// The position of the element that comes next; the end, if none does.
     #[must_use]
     #[inline]
@@ -433,7 +433,7 @@ impl Iter<'_> {
     }
 }
 
-impl<'a> Iterator for Iter<'a> {
+impl<'a> Iterator for ListpackIter<'a> {
     type Item = Item<'a>;
 
     #[inline]
@@ -449,7 +449,7 @@ impl<'a> Iterator for Iter<'a> {
     }
 }
 
-impl DoubleEndedIterator for Iter<'_> {
+impl DoubleEndedIterator for ListpackIter<'_> {
     fn next_back(&mut self) -> Option<Self::Item> {
         (self.front < self.back).then_some(())?;
         self.back = wire::start_of_last(&self.bytes[..self.back]).expect("a position is an element's");
@@ -457,13 +457,13 @@ impl DoubleEndedIterator for Iter<'_> {
     }
 }
 
-impl std::iter::FusedIterator for Iter<'_> {}
+impl std::iter::FusedIterator for ListpackIter<'_> {}
 
 impl<'a> IntoIterator for &'a Listpack {
     type Item = Item<'a>;
-    type IntoIter = Iter<'a>;
+    type IntoIter = ListpackIter<'a>;
 
-    fn into_iter(self) -> Iter<'a> {
+    fn into_iter(self) -> ListpackIter<'a> {
         self.iter()
     }
 }

@@ -250,7 +250,7 @@ fn a_list_is_a_thin_pointer_and_counts_its_memory() {
 
 /// One change, with numbers to be brought into range.
 #[derive(Clone, Debug)]
-enum Step {
+enum ListpackChange {
     Splice(usize, usize, Vec<Vec<u8>>),
     Push(Vec<u8>, bool),
     InsertAfter(usize, Vec<u8>),
@@ -271,16 +271,16 @@ fn text() -> impl Strategy<Value = Vec<u8>> {
     ]
 }
 
-fn step() -> impl Strategy<Value = Step> {
+fn step() -> impl Strategy<Value = ListpackChange> {
     let index = 0_usize..200;
     prop_oneof![
-        3 => (index.clone(), 0_usize..5, prop::collection::vec(text(), 0..6)).prop_map(|(at, removed, items)| Step::Splice(at, removed, items)),
-        6 => (text(), any::<bool>()).prop_map(|(text, back)| Step::Push(text, back)),
-        2 => (index.clone(), text()).prop_map(|(at, text)| Step::InsertAfter(at, text)),
-        2 => index.clone().prop_map(Step::Remove),
-        1 => (-200_isize..200, 0_usize..9).prop_map(|(index, count)| Step::RemoveRange(index, count)),
-        1 => index.clone().prop_map(Step::Truncate),
-        1 => index.prop_map(Step::SplitAndAppend),
+        3 => (index.clone(), 0_usize..5, prop::collection::vec(text(), 0..6)).prop_map(|(at, removed, items)| ListpackChange::Splice(at, removed, items)),
+        6 => (text(), any::<bool>()).prop_map(|(text, back)| ListpackChange::Push(text, back)),
+        2 => (index.clone(), text()).prop_map(|(at, text)| ListpackChange::InsertAfter(at, text)),
+        2 => index.clone().prop_map(ListpackChange::Remove),
+        1 => (-200_isize..200, 0_usize..9).prop_map(|(index, count)| ListpackChange::RemoveRange(index, count)),
+        1 => index.clone().prop_map(ListpackChange::Truncate),
+        1 => index.prop_map(ListpackChange::SplitAndAppend),
     ]
 }
 
@@ -288,50 +288,50 @@ fn at(list: &Listpack, index: usize) -> usize {
     list.seek(index as isize).unwrap_or(list.end())
 }
 
-fn apply(step: Step, list: &mut Listpack, model: &mut Vec<Vec<u8>>) {
+fn apply(step: ListpackChange, list: &mut Listpack, model: &mut Vec<Vec<u8>>) {
     let within = |index: usize| index % (model.len() + 1);
     match step {
-        Step::Splice(index, removed, items) => {
+        ListpackChange::Splice(index, removed, items) => {
             let index = within(index);
             let packed: Vec<_> = items.iter().map(Item::from).collect();
             let behind = list.splice(at(list, index), removed, &packed);
             assert_eq!(behind, at(list, index + items.len()));
             model.splice(index..model.len().min(index + removed), items);
         }
-        Step::Push(text, true) => {
+        ListpackChange::Push(text, true) => {
             list.push_back(&text);
             model.push(text);
         }
-        Step::Push(text, false) => {
+        ListpackChange::Push(text, false) => {
             list.push_front(&text);
             model.insert(0, text);
         }
-        Step::InsertAfter(index, text) => {
+        ListpackChange::InsertAfter(index, text) => {
             if let Some(at) = list.seek(within(index) as isize) {
                 let new = list.insert_after(at, &text);
                 assert!(list.get(new).equals(&text));
                 model.insert(within(index) + 1, text);
             }
         }
-        Step::Remove(index) => {
+        ListpackChange::Remove(index) => {
             if let Some(at) = list.seek(within(index) as isize) {
                 let index = within(index);
                 model.remove(index);
                 assert_eq!(list.remove(at).map(|at| list.get(at).to_vec()), model.get(index).cloned());
             }
         }
-        Step::RemoveRange(index, count) => {
+        ListpackChange::RemoveRange(index, count) => {
             list.remove_range(index, count);
             let start = if index < 0 { model.len().checked_add_signed(index) } else { Some(index as usize) };
             if let Some(start) = start.filter(|start| *start < model.len()) {
                 model.drain(start..model.len().min(start + count));
             }
         }
-        Step::Truncate(count) => {
+        ListpackChange::Truncate(count) => {
             list.truncate(count);
             model.truncate(count);
         }
-        Step::SplitAndAppend(index) => {
+        ListpackChange::SplitAndAppend(index) => {
             let tail = list.split_off(at(list, within(index)));
             assert_eq!((list.len(), tail.len()), (within(index), model.len() - within(index)));
             list.append(&tail);

@@ -171,7 +171,7 @@ pub(super) fn short_length(bytes: &[u8]) -> Option<usize> {
 }
 
 /// An element whose backlen was checked.
-pub(super) struct Checked<'a> {
+pub(super) struct CheckedElement<'a> {
     pub(super) item: Item<'a>,
     /// The length, backlen included.
     pub(super) length: usize,
@@ -180,7 +180,7 @@ pub(super) struct Checked<'a> {
 }
 
 /// The element at the front of `bytes`, with a backlen that fits, of one form or the other.
-pub(super) fn read_checked(bytes: &[u8]) -> Option<Checked<'_>> {
+pub(super) fn read_checked(bytes: &[u8]) -> Option<CheckedElement<'_>> {
     let (item, length) = read(bytes)?;
     let ours = backlen_length(length);
     let (is_ours, taken) = if is_backlen(length, bytes.get(length..)?, ours) {
@@ -189,7 +189,7 @@ pub(super) fn read_checked(bytes: &[u8]) -> Option<Checked<'_>> {
         let fits = is_disputed(length) && is_backlen(length, &bytes[length..], ours - 1);
         fits.then_some((false, ours - 1))?
     };
-    Some(Checked { item, length: length + taken, is_ours })
+    Some(CheckedElement { item, length: length + taken, is_ours })
 }
 
 fn is_backlen(length: usize, bytes: &[u8], taken: usize) -> bool {

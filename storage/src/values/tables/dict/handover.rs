@@ -5,28 +5,30 @@
 //! the group over first. Growing, shrinking and splitting move no element from one group to another, since parts are split by the
 //! highest bits of the hash.
 
-use crate::values::handover::{Form, Large, Owed, Piece, Record, Saved, Step, save_all};
+use crate::values::handover::{
+    ElementFormat, Handover, HandoverSlot, Piece, SnapshotElement, Step, Stepwise, save_all,
+};
 use crate::values::tables::dict::Dict;
 use crate::values::tables::slot_table::{GROUPS, SlotTable, group_of};
 
 /// A hash table's part in a snapshot.
 #[derive(Debug)]
-pub(crate) struct OwedElements {
-    pub record: Record,
+pub(crate) struct DictHandover {
+    pub record: Handover,
     /// For each part, the groups that are unseen.
     parts: Vec<u64>,
     /// Parts before this one have been seen.
     at: usize,
 }
 
-impl OwedElements {
+impl DictHandover {
     /// Whether an element with this hash, of this part, is as it was at the cut and was not handed over.
     pub fn is_unseen(&self, part: usize, hash: u64) -> bool {
         self.parts[part] >> group_of(hash) & 1 == 1
     }
 
     /// An element with this hash is about to come, go or change.
-    pub fn hand_over<E: Saved>(&mut self, part: usize, table: &SlotTable<E>, hash: u64) {
+    pub fn hand_over<E: SnapshotElement>(&mut self, part: usize, table: &SlotTable<E>, hash: u64) {
         let group = group_of(hash);
         if self.parts[part] >> group & 1 == 1 {
             self.parts[part] &= !(1 << group);
@@ -47,7 +49,12 @@ impl OwedElements {
 }
 
 /// Writes the elements of a group; how many.
-fn save<E: Saved>(table: &SlotTable<E>, group: u32, form: &Form, out: &mut crate::codec::string::Sink<'_>) -> u64 {
+fn save<E: SnapshotElement>(
+    table: &SlotTable<E>,
+    group: u32,
+    form: &ElementFormat,
+    out: &mut crate::codec::string::Sink<'_>,
+) -> u64 {
     let mut elements = Vec::new();
     table.for_group(group, |element| {
         if !E::is_passed(element, form) {
@@ -57,67 +64,67 @@ fn save<E: Saved>(table: &SlotTable<E>, group: u32, form: &Form, out: &mut crate
     save_all::<E>(&elements, form, out)
 }
 
-impl<E: Saved> Dict<E> {
+impl<E: SnapshotElement> Dict<E> {
     /// A snapshot begins with it.
-    pub(crate) fn owe(&mut self, record: Record) {
+    pub(crate) fn begin_handover(&mut self, record: Handover) {
         let (parts, at) = (vec![u64::MAX; self.parts.len()], 0);
-        self.owed = Owed::of(OwedElements { record, parts, at });
+        self.unsaved = HandoverSlot::of(DictHandover { record, parts, at });
     }
 
     /// It, if a snapshot has begun with it and not come to its end.
-    pub(crate) fn owing(&mut self) -> Option<&mut dyn Large>
+    pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise>
     where
         E: 'static,
     {
-        if self.owed.is_some() { Some(self) } else { None }
+        if self.unsaved.is_some() { Some(self) } else { None }
     }
 
     /// Takes everything out if a snapshot still owes it a visit, so that it can be kept for that.
     pub(crate) fn rescue(&mut self) -> Option<Self> {
-        let emptied = self.owed.as_ref().filter(|owed| !owed.record.is_given_up()).map(|_| self.emptied())?;
+        let emptied = self.unsaved.as_ref().filter(|unsaved| !unsaved.record.is_cancelled()).map(|_| self.emptied())?;
         Some(std::mem::replace(self, emptied))
     }
 }
 
-impl<E: Saved + 'static> Large for Dict<E> {
-    fn record(&self) -> Option<&Record> {
-        self.owed.as_ref().map(|owed| &owed.record)
+impl<E: SnapshotElement + 'static> Stepwise for Dict<E> {
+    fn record(&self) -> Option<&Handover> {
+        self.unsaved.as_ref().map(|unsaved| &unsaved.record)
     }
 
     fn visit(&mut self, step: Step, piece: &mut Piece) -> bool {
-        let Some(mut owed) = self.owed.take() else { return true };
-        if owed.record.is_given_up() {
+        let Some(mut unsaved) = self.unsaved.take() else { return true };
+        if unsaved.record.is_cancelled() {
             return true;
         }
-        owed.record.resume(piece);
+        unsaved.record.resume(piece);
         // An empty group or part counts as an element.
         let mut looked = 0;
-        while owed.at < self.parts.len() {
-            let (unseen, left) = (owed.parts[owed.at], owed.record.left);
+        while unsaved.at < self.parts.len() {
+            let (unseen, left) = (unsaved.parts[unsaved.at], unsaved.record.left);
             if unseen == 0 {
-                owed.at += 1;
+                unsaved.at += 1;
             } else {
-                let (group, table) = (unseen.trailing_zeros(), &self.parts[owed.at].table);
+                let (group, table) = (unseen.trailing_zeros(), &self.parts[unsaved.at].table);
                 debug_assert!(group < GROUPS);
-                owed.parts[owed.at] &= unseen - 1;
-                owed.record.write(piece, |form, out| save(table, group, form, out));
+                unsaved.parts[unsaved.at] &= unseen - 1;
+                unsaved.record.write(piece, |form, out| save(table, group, form, out));
             }
-            looked += 1 + (left - owed.record.left) as usize;
+            looked += 1 + (left - unsaved.record.left) as usize;
             if looked >= step.entries || piece.bytes.len() >= step.bytes {
-                self.owed.put_back(owed);
+                self.unsaved.put_back(unsaved);
                 return false;
             }
         }
-        owed.record.end(piece);
+        unsaved.record.end(piece);
         true
     }
 }
 
 /// A table that is freed before a snapshot has seen it is kept for that. (Nothing is left to be freed here but its directory.)
-impl<E: Saved + 'static> Drop for Dict<E> {
+impl<E: SnapshotElement + 'static> Drop for Dict<E> {
     fn drop(&mut self) {
         if let Some(table) = self.rescue()
-            && let Some(plan) = table.owed.as_ref().map(|owed| owed.record.plan().clone())
+            && let Some(plan) = table.unsaved.as_ref().map(|unsaved| unsaved.record.plan().clone())
         {
             let bytes = table.bytes();
             plan.adopt(Box::new(table), bytes);

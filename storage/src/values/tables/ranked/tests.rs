@@ -5,26 +5,26 @@ use crate::primitives::random::Random;
 use proptest::prelude::*;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct Item(f64, u32);
+struct RankedItem(f64, u32);
 
-impl Ranking for Item {
+impl Ranking for RankedItem {
     fn score(self) -> f64 {
         self.0
     }
 }
 
 /// Every branch knows its first item and its count, no node is empty or too large, and the tally is right.
-fn assert_sound(tree: &Ranked<Item>) {
-    fn visit(inner: &Inner<Item>, is_root: bool, tally: &mut Tally) -> usize {
+fn assert_sound(tree: &Ranked<RankedItem>) {
+    fn visit(inner: &Inner<RankedItem>, is_root: bool, tally: &mut TreeNodeCounts) -> usize {
         assert!(inner.0.len() < FAN && (is_root || !inner.0.is_empty()));
         for branch in &inner.0 {
             let first = match &branch.node {
-                Node::Leaf(items) => {
+                TreeNode::Leaf(items) => {
                     assert!((1..=LEAF).contains(&branch.count));
                     tally.leaves += 1;
                     items[0]
                 }
-                Node::Inner(inner) => {
+                TreeNode::Inner(inner) => {
                     tally.inners += 1;
                     assert_eq!(visit(inner, false, tally), branch.count);
                     inner.0[0].first
@@ -35,12 +35,12 @@ fn assert_sound(tree: &Ranked<Item>) {
         assert!(inner.0.iter().all(Branch::is_leaf) || !inner.0.iter().any(Branch::is_leaf));
         inner.0.iter().map(|branch| branch.count).sum()
     }
-    let mut tally = Tally::default();
+    let mut tally = TreeNodeCounts::default();
     assert_eq!(visit(&tree.root, true, &mut tally), tree.len());
     assert_eq!((tally.leaves, tally.inners), (tree.tally.leaves, tree.tally.inners));
 }
 
-fn insert_in_order(tree: &mut Ranked<Item>, item: Item) {
+fn insert_in_order(tree: &mut Ranked<RankedItem>, item: RankedItem) {
     let rank = tree.partition_point(|score, other| (score, other.1) < (item.0, item.1));
     tree.insert(rank, item);
 }
@@ -52,13 +52,13 @@ proptest! {
     fn behaves_as_a_sorted_vector(
         rounds in proptest::collection::vec((any::<bool>(), 0u64..1 << 40, 1usize..1500, 1u64..2000), 1..12),
     ) {
-        let (mut tree, mut model, mut number) = (Ranked::default(), Vec::<Item>::new(), 0);
+        let (mut tree, mut model, mut number) = (Ranked::default(), Vec::<RankedItem>::new(), 0);
         for (add, seed, count, spread) in rounds {
             let mut random = Random::new(seed);
             for _ in 0..count {
                 if add {
                     number += 1;
-                    let item = Item(random.below(spread as usize) as f64, number);
+                    let item = RankedItem(random.below(spread as usize) as f64, number);
                     insert_in_order(&mut tree, item);
                     model.insert(model.partition_point(|other| (other.0, other.1) < (item.0, item.1)), item);
                 } else if !model.is_empty() {
@@ -82,7 +82,7 @@ proptest! {
     #[test]
     fn a_range_may_be_taken_from_both_ends(count in 0u32..1000, ends in proptest::collection::vec(any::<bool>(), 0..1100)) {
         let mut tree = Ranked::default();
-        (0..count).for_each(|number| tree.insert(number as usize, Item(1.0, number)));
+        (0..count).for_each(|number| tree.insert(number as usize, RankedItem(1.0, number)));
         let (mut run, mut model) = (tree.range(0..count as usize), 0..count);
         for front in ends {
             prop_assert_eq!(run.len(), model.len());
@@ -101,9 +101,9 @@ fn memory_for_each_item_is_bounded() {
     for (name, most, score) in [("rising", 9.5, rising), ("falling", 10.0, falling), ("random", 12.0, random)] {
         let mut tree = Ranked::default();
         // Pointers, as in a sorted set, are eight bytes; an item of the test is sixteen.
-        (0..COUNT).for_each(|number| insert_in_order(&mut tree, Item(score(number), number)));
+        (0..COUNT).for_each(|number| insert_in_order(&mut tree, RankedItem(score(number), number)));
         assert_sound(&tree);
-        let inner = FAN * (size_of::<Branch<Item>>() - 8) + size_of::<Inner<Item>>();
+        let inner = FAN * (size_of::<Branch<RankedItem>>() - 8) + size_of::<Inner<RankedItem>>();
         let bytes = tree.tally.leaves * LEAF * 8 + tree.tally.inners * inner;
         let each = bytes as f64 / f64::from(COUNT);
         assert!(each < most, "{name}: {each} bytes for each item");
@@ -113,7 +113,7 @@ fn memory_for_each_item_is_bounded() {
 #[test]
 fn shedding_drops_a_bounded_part_at_a_time() {
     let mut tree = Ranked::default();
-    (0..30_000).for_each(|number| tree.insert(number, Item(1.0, number as u32)));
+    (0..30_000).for_each(|number| tree.insert(number, RankedItem(1.0, number as u32)));
     loop {
         let (before, shed) = (tree.len(), tree.shed());
         assert!(shed <= FAN * LEAF);

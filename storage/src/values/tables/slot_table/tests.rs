@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::values::entry::Encoding;
-use crate::values::string::Value;
+use crate::values::string::StringValue;
 use crate::values::tables::member::Field;
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -24,13 +24,13 @@ fn run(operations: &[(bool, u16)], hash: fn(u16) -> u64) {
         assert_eq!(place.is_some(), model.contains_key(key));
         match (insert, place) {
             (true, None) => {
-                let entry = Entry::new(&bytes, Value::Int(step as i64), Encoding::Int, None, 0);
+                let entry = Entry::new(&bytes, StringValue::Int(step as i64), Encoding::Int, None, 0);
                 table.insert(hash(*key), entry);
                 assert_eq!(table.get(hash(*key), &bytes).unwrap().key(), bytes);
                 model.insert(*key, step as i64);
             }
             (true, Some(mut place)) => {
-                place.change(|entry| entry.set_value(Value::Int(step as i64), Encoding::Int));
+                place.change(|entry| entry.set_value(StringValue::Int(step as i64), Encoding::Int));
                 model.insert(*key, step as i64);
             }
             (false, Some(place)) => {
@@ -43,7 +43,7 @@ fn run(operations: &[(bool, u16)], hash: fn(u16) -> u64) {
     }
     let mut seen = BTreeMap::new();
     table.for_each(|entry| {
-        let Value::Int(value) = entry.string().unwrap() else { panic!("integers went in") };
+        let StringValue::Int(value) = entry.string().unwrap() else { panic!("integers went in") };
         let key = u16::from_be_bytes(entry.key().try_into().expect("two bytes"));
         assert!(seen.insert(key, value).is_none());
     });
@@ -65,7 +65,7 @@ proptest! {
         let mut table = SlotTable::default();
         let add = |table: &mut SlotTable, key: u16| {
             if table.find(good_hash(key), &key.to_be_bytes()).is_none() {
-                table.insert(good_hash(key), Entry::new(&key.to_be_bytes(), Value::Int(0), Encoding::Int, None, 0));
+                table.insert(good_hash(key), Entry::new(&key.to_be_bytes(), StringValue::Int(0), Encoding::Int, None, 0));
             }
         };
         (0..before).for_each(|key| add(&mut table, key));

@@ -33,14 +33,14 @@ impl<'a, E: Element> Iterator for Buckets<'a, E> {
 }
 
 /// The tags and words of a table.
-pub(super) struct Words<'a, E: Element> {
+pub(super) struct TaggedWords<'a, E: Element> {
     buckets: Buckets<'a, E>,
     bucket: Option<&'a Bucket>,
     /// The ways of `bucket` that are still to come, as bits.
     ways: u8,
 }
 
-impl<E: Element> Iterator for Words<'_, E> {
+impl<E: Element> Iterator for TaggedWords<'_, E> {
     type Item = (u8, u64);
 
     #[inline]
@@ -57,7 +57,7 @@ impl<E: Element> Iterator for Words<'_, E> {
 
 /// The elements of a table, in no particular order.
 pub(crate) struct Elements<'a, E: Element> {
-    words: Words<'a, E>,
+    words: TaggedWords<'a, E>,
     elements: PhantomData<&'a E>,
 }
 
@@ -84,8 +84,8 @@ impl<E: Element> SlotTable<E> {
         Buckets { table: self, index: count, chain: first }
     }
 
-    pub(super) fn words(&self) -> Words<'_, E> {
-        Words { buckets: self.buckets(), bucket: None, ways: 0 }
+    pub(super) fn words(&self) -> TaggedWords<'_, E> {
+        TaggedWords { buckets: self.buckets(), bucket: None, ways: 0 }
     }
 
     /// The elements, in no particular order.
