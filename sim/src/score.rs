@@ -1,4 +1,4 @@
-//! The score: what a campaign did to the node and how much of it was seen, as the tables in `docs/simulation.md`.
+//! The score of a campaign: tables of the injected faults and of the code points reached.
 
 use std::fmt::Write;
 use std::ops::Range;
@@ -10,12 +10,9 @@ use crate::coverage::Coverage;
 use crate::runner::Ending;
 use crate::tally::{CLASSES, all_points};
 
-/// The page, and where in it the score stands.
-const PAGE: &str = "docs/simulation.md";
-const BEGIN: &str = "<!-- score: written by `cargo sim -- score A..B` -->\n";
-const END: &str = "<!-- end of score -->\n";
+const FOLDER: &str = "target/sim";
+const PAGE: &str = "target/sim/score.md";
 
-/// What the page says.
 #[derive(Debug, Default)]
 struct Score {
     failed: u64,
@@ -29,8 +26,8 @@ impl Score {
         let per = |number: u64| number / timelines.max(1);
         let _ = writeln!(
             text,
-            "{} timelines of `{}` (seeds {}..{}), {} failed; {per_minute:.0} a minute with {} at once, on a machine that did other \
-             things besides. {} operations were answered, {} a timeline, {} of them judged for linearizability and {} left \
+            "{} timelines of `{}` (seeds {}..{}), {} failed; {per_minute:.0} a minute with {} at once. \
+             {} operations were answered, {} a timeline, {} of them judged for linearizability and {} left \
              undecided, {} steps of transactions for strict serializability; a timeline lasted {} simulated seconds.\n",
             timelines,
             plan.scenario,
@@ -60,7 +57,7 @@ impl Score {
     }
 }
 
-/// Runs seeds and writes the score into the page.
+/// Runs seeds and prints and saves the score.
 #[allow(clippy::disallowed_methods, reason = "the page is outside of every simulation")]
 pub fn write(seeds: Range<u64>, plan: &Plan) -> anyhow::Result<Ending> {
     let mut score = Score::default();
@@ -76,11 +73,10 @@ pub fn write(seeds: Range<u64>, plan: &Plan) -> anyhow::Result<Ending> {
         score.coverage.note(tally_of(output).as_ref());
         Enough::No
     })?;
-    let page = std::fs::read_to_string(PAGE).with_context(|| format!("read {PAGE}: run this from the repository"))?;
-    let (before, rest) = page.split_once(BEGIN).with_context(|| format!("{PAGE} has no place for the score"))?;
-    let (_, after) = rest.split_once(END).with_context(|| format!("the score in {PAGE} has no end"))?;
     let table = score.page(plan, &seeds, progress.per_minute());
-    std::fs::write(PAGE, format!("{before}{BEGIN}{table}{END}{after}")).with_context(|| format!("write {PAGE}"))?;
     println!("{table}");
+    std::fs::create_dir_all(FOLDER).with_context(|| format!("create {FOLDER}"))?;
+    std::fs::write(PAGE, table).with_context(|| format!("write {PAGE}"))?;
+    println!("The score is saved in {PAGE}.");
     Ok(if score.failed == 0 { Ending::Passed } else { Ending::Broken })
 }

@@ -159,11 +159,20 @@ pub struct Step {
 pub struct Held {
     /// After how many steps: the latest moment that explains what was found.
     pub done: usize,
+    /// The earliest such moment. The steps from here to `done` left no trace, so the server may not have run them yet.
+    pub surely_done: usize,
     /// The state at that moment.
     pub state: State,
     /// Whether other moments that explain it leave the same. They do not where a look cannot tell: two fields that are both past
     /// their time are not seen, whichever is there.
     pub is_certain: bool,
+}
+
+impl Held {
+    /// The unanswered steps that the read does not prove finished. A closed connection's requests can still run after the read.
+    pub fn pending<'a>(&self, steps: &'a [Step]) -> impl Iterator<Item = &'a Step> {
+        steps[self.surely_done..].iter().filter(|step| step.fate == Fate::Unknown)
+    }
 }
 
 /// What explains what was found, with `least` steps done at least; nothing if nothing does. A field whose time had come by `gone_ms`
@@ -181,7 +190,8 @@ pub fn judge(
         for state in states.iter().filter(|state| done >= least && is_found(state)) {
             let agrees = |other: &Held| other.is_certain && other.state.without(gone_ms) == state.without(gone_ms);
             let is_certain = held.as_ref().is_none_or(agrees);
-            held = Some(Held { done, state: state.clone(), is_certain });
+            let surely_done = held.as_ref().map_or(done, |earlier| earlier.surely_done);
+            held = Some(Held { done, surely_done, state: state.clone(), is_certain });
         }
         let Some(step) = steps.get(done) else { break };
         let without = if step.fate == Fate::Refused { states.clone() } else { Vec::new() };
@@ -264,7 +274,26 @@ mod tests {
         let same = [step(Change::Append(1), Fate::Unknown), step(Change::RemoveMember("a"), Fate::Unknown)];
         let found = after(&[Change::Append(1)]);
         let held = judge(&State::default(), &same, 0, i64::MIN, |state| state.is(&found, 0, 0)).unwrap();
-        assert_eq!(held, Held { done: 2, state: found.clone(), is_certain: true }, "a change that changes nothing");
+        assert_eq!(
+            held,
+            Held { done: 2, surely_done: 1, state: found.clone(), is_certain: true },
+            "a change that changes nothing"
+        );
+    }
+
+    #[test]
+    fn unanswered_steps_stay_pending_until_a_read_proves_them_finished() {
+        let pending = |changes: &[Change], judged_as: Fate, visible: &[Change]| {
+            let steps = |fate| changes.iter().map(|change| step(change.clone(), fate)).collect::<Vec<_>>();
+            let held = judge(&State::default(), &steps(judged_as), 0, 0, |state| *state == after(visible)).unwrap();
+            held.pending(&steps(Fate::Unknown)).count()
+        };
+        let two = [Change::Append(1), Change::AddEntry(2)];
+        assert_eq!(pending(&two, Fate::Refused, &two[..1]), 1, "the last step is refused or late");
+        assert_eq!(pending(&two, Fate::Refused, &two[1..]), 0, "a later step proves the refusal");
+        assert_eq!(pending(&two, Fate::Refused, &two), 0, "both are visible");
+        assert_eq!(pending(&[Change::RemoveMember("a")], Fate::Unknown, &[]), 1, "a step without effect");
+        assert_eq!(pending(&[Change::Append(1), Change::TakeLast], Fate::Unknown, &[]), 2, "steps that cancel out");
     }
 
     #[test]

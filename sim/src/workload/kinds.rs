@@ -10,7 +10,7 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::think;
 use crate::client::{Client, number};
-use crate::judge::model::{self, ALL, COUNT, Change, Fate, Held, State, Step};
+use crate::judge::model::{self, ALL, COUNT, Change, Fate, State, Step};
 use crate::random::Random;
 use crate::trouble::Kind;
 use crate::world::{Finding, World};
@@ -206,7 +206,7 @@ impl Kinds {
         let gone_ms = if self.world.options.trouble.kinds.contains(&Kind::Step) { i64::MIN } else { from_ms };
         let is_found = |state: &State| state.is(found, from_ms, to_ms);
         let judged = model::judge(&self.before, &self.refusable(), least, gone_ms, is_found);
-        let Some(Held { done, state, is_certain }) = judged else {
+        let Some(held) = judged else {
             let what = format!(
                 "{} holds {found:?}, which is no state from {least} on: {:?} after {:?}",
                 self.name, self.steps, self.before
@@ -214,12 +214,12 @@ impl Kinds {
             self.world.find(Finding::Broken, what);
             return;
         };
-        let left = self.steps.split_off(done);
-        let may_come = |step: &Step| step.fate == Fate::Unknown && self.world.may_still_come(step.sent_ns);
-        let is_certain = is_certain && !left.iter().any(may_come);
+        let may_change = held.pending(&self.steps).any(|step| self.world.may_still_come(step.sent_ns));
+        let is_certain = held.is_certain && !may_change;
+        self.steps.truncate(held.done);
         let is_settled = is_certain && !self.refusable().iter().any(|step| step.fate == Fate::Refused);
         if is_certain && self.world.options.nothing_may_be_lost() {
-            (self.before, self.steps) = (state, Vec::new());
+            (self.before, self.steps) = (held.state, Vec::new());
         } else if !is_settled {
             self.generation += 1;
             (self.before, self.steps) = (State::default(), Vec::new());
