@@ -8,7 +8,7 @@ use crate::options::Scenario;
 
 /// What to do.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Task {
+pub enum SimTask {
     /// `run --seeds A..B`.
     Run(Range<u64>),
     /// `replay SEED`.
@@ -29,9 +29,9 @@ pub enum Task {
 
 /// Everything that was asked.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Arguments {
+pub struct SimArguments {
     /// What to do.
-    pub task: Task,
+    pub task: SimTask,
     /// `--scenario NAME`.
     pub scenario: Scenario,
     /// `--jobs N`.
@@ -48,7 +48,7 @@ pub const USAGE: &str = "cargo sim -- run --seeds A..B | replay SEED [--trace] |
     [--scenario node | toy | mutant-NAME | flawed-NAME | canary-NAME] [--jobs N] [--without PART,PART]";
 
 /// Reads the words after the program's name.
-pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<Arguments> {
+pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArguments> {
     let (mut positional, mut seeds, mut without) = (Vec::new(), None, Vec::new());
     let (mut scenario, mut jobs, mut trace) = (Scenario::Node, 2, false);
     while let Some(word) = words.next() {
@@ -65,17 +65,17 @@ pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<Argument
         }
     }
     let task = match positional.iter().map(String::as_str).collect::<Vec<_>>().as_slice() {
-        ["run"] => Task::Run(seeds.context("run needs --seeds A..B")?),
-        ["replay", seed] => Task::Replay(seed.parse().context("replay needs a seed")?),
-        ["shrink", seed] => Task::Shrink(seed.parse().context("shrink needs a seed")?),
-        ["check-replay", seeds] => Task::CheckReplay(range(seeds)?),
-        ["regressions"] => Task::Regressions,
-        ["mutants", seeds] => Task::Mutants(range(seeds)?),
-        ["canaries", seeds] => Task::Canaries(range(seeds)?),
-        ["score", seeds] => Task::Score(range(seeds)?),
+        ["run"] => SimTask::Run(seeds.context("run needs --seeds A..B")?),
+        ["replay", seed] => SimTask::Replay(seed.parse().context("replay needs a seed")?),
+        ["shrink", seed] => SimTask::Shrink(seed.parse().context("shrink needs a seed")?),
+        ["check-replay", seeds] => SimTask::CheckReplay(range(seeds)?),
+        ["regressions"] => SimTask::Regressions,
+        ["mutants", seeds] => SimTask::Mutants(range(seeds)?),
+        ["canaries", seeds] => SimTask::Canaries(range(seeds)?),
+        ["score", seeds] => SimTask::Score(range(seeds)?),
         _ => bail!("{USAGE}"),
     };
-    Ok(Arguments { task, scenario, jobs, trace, without })
+    Ok(SimArguments { task, scenario, jobs, trace, without })
 }
 
 fn range(text: &str) -> anyhow::Result<Range<u64>> {
@@ -87,22 +87,22 @@ fn range(text: &str) -> anyhow::Result<Range<u64>> {
 mod tests {
     use super::*;
 
-    fn read(line: &str) -> anyhow::Result<Arguments> {
+    fn read(line: &str) -> anyhow::Result<SimArguments> {
         parse(line.split_whitespace().map(str::to_owned))
     }
 
     #[test]
     fn tasks_and_options_in_any_order() {
         let arguments = read("run --jobs 3 --seeds 5..9").unwrap();
-        assert_eq!(arguments.task, Task::Run(5..9));
+        assert_eq!(arguments.task, SimTask::Run(5..9));
         assert_eq!(arguments.jobs, 3);
-        assert_eq!(read("-- --trace replay 7").unwrap().task, Task::Replay(7));
+        assert_eq!(read("-- --trace replay 7").unwrap().task, SimTask::Replay(7));
         assert_eq!(read("replay 7 --without cuts,bank").unwrap().without, ["cuts", "bank"]);
-        assert_eq!(read("shrink 7").unwrap().task, Task::Shrink(7));
-        assert_eq!(read("check-replay 0..2").unwrap().task, Task::CheckReplay(0..2));
-        assert_eq!(read("mutants 0..2").unwrap().task, Task::Mutants(0..2));
-        assert_eq!(read("score 0..2").unwrap().task, Task::Score(0..2));
-        assert_eq!(read("regressions").unwrap().task, Task::Regressions);
+        assert_eq!(read("shrink 7").unwrap().task, SimTask::Shrink(7));
+        assert_eq!(read("check-replay 0..2").unwrap().task, SimTask::CheckReplay(0..2));
+        assert_eq!(read("mutants 0..2").unwrap().task, SimTask::Mutants(0..2));
+        assert_eq!(read("score 0..2").unwrap().task, SimTask::Score(0..2));
+        assert_eq!(read("regressions").unwrap().task, SimTask::Regressions);
         for wrong in ["", "run", "run --seeds 5", "replay", "replay x", "run --seeds 1..2 --scenario no"] {
             assert!(read(wrong).is_err(), "{wrong}");
         }

@@ -10,11 +10,11 @@ use simurgh_kernel::{core, time};
 use simurgh_system::node::Node;
 
 use crate::options::Busy;
-use crate::random::Random;
+use crate::random::SeededRandom;
 
 /// Holds shards until the node is asked to end; `queued` counts the clients that met a busy one.
 pub async fn hold_now_and_then(node: Arc<Node>, busy: Busy, seed: u64, queued: Arc<AtomicU64>) {
-    let mut random = Random::of(seed, &format!("busy shards from {} on", time::monotonic_ns()));
+    let mut random = SeededRandom::of(seed, &format!("busy shards from {} on", time::monotonic_ns()));
     let mut counted = node.stats.queued_at_shard.get();
     while busy.hold_us_max > 0 && !node.shutdown.is_asked() {
         time::sleep(Duration::from_micros(random.below(busy.pause_us_max))).await;

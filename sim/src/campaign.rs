@@ -11,15 +11,15 @@ use anyhow::Context;
 
 use crate::coverage::Coverage;
 use crate::options::Scenario;
-use crate::runner::{Ending, TALLY};
-use crate::tally::{Tally, all_points};
+use crate::runner::{TALLY, TimelineResult};
+use crate::tally::{TimelineTally, all_points};
 
 /// Where each campaign leaves a line.
 const LEDGER: &str = "target/sim/ledger.txt";
 
 /// What is run, and how.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub struct CampaignPlan {
     /// The server under test.
     pub scenario: Scenario,
     /// How many processes run at once.
@@ -30,7 +30,7 @@ pub struct Plan {
     pub directory: Option<PathBuf>,
 }
 
-impl Plan {
+impl CampaignPlan {
     /// The line that replays a seed.
     pub fn replay_line(&self, seed: u64) -> String {
         let mut line = format!("cargo sim -- replay {seed} --scenario {}", self.scenario);
@@ -103,25 +103,25 @@ struct Started {
 }
 
 /// The ending of a seed's process.
-pub fn ending_of(output: &Output) -> Ending {
-    Ending::of_code(output.status.code())
+pub fn ending_of(output: &Output) -> TimelineResult {
+    TimelineResult::of_code(output.status.code())
 }
 
 /// What a seed's process has counted, if it lived to tell.
-pub fn tally_of(output: &Output) -> Option<Tally> {
+pub fn tally_of(output: &Output) -> Option<TimelineTally> {
     let text = String::from_utf8_lossy(&output.stdout);
     text.lines().find_map(|line| line.strip_prefix(TALLY)?.parse().ok())
 }
 
 /// A bar on the terminal, and nothing elsewhere.
-pub struct Progress {
+pub struct CampaignProgress {
     began: Instant,
     total: u64,
     done: u64,
     failed: u64,
 }
 
-impl Progress {
+impl CampaignProgress {
     /// Begins with so many seeds to come.
     #[allow(clippy::disallowed_methods, reason = "the campaign runs in real time, outside of every simulation")]
     pub fn new(total: u64) -> Self {
@@ -157,15 +157,15 @@ impl Progress {
 }
 
 /// Runs seeds, reports those that found something and what no seed reached. Returns the gravest ending.
-pub fn run(seeds: impl Iterator<Item = u64>, plan: &Plan) -> anyhow::Result<Ending> {
+pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
     let seeds: Vec<u64> = seeds.collect();
-    let mut progress = Progress::new(seeds.len() as u64);
-    let (mut worst, mut coverage) = (Ending::Passed, Coverage::default());
+    let mut progress = CampaignProgress::new(seeds.len() as u64);
+    let (mut worst, mut coverage) = (TimelineResult::Passed, Coverage::default());
     plan.each(seeds.iter().copied(), |seed, output| {
         let ending = ending_of(output);
-        progress.step(ending != Ending::Passed);
+        progress.step(ending != TimelineResult::Passed);
         coverage.note(tally_of(output).as_ref());
-        if ending != Ending::Passed {
+        if ending != TimelineResult::Passed {
             report(seed, plan, ending, output);
             worst = if worst.code() > ending.code() { worst } else { ending };
         }
@@ -180,7 +180,7 @@ pub fn run(seeds: impl Iterator<Item = u64>, plan: &Plan) -> anyhow::Result<Endi
         let unreached: Vec<&str> = all_points().filter(|point| !sum.reached.contains_key(*point)).collect();
         println!("reached by no seed: {}", if unreached.is_empty() { "nothing".into() } else { unreached.join("; ") });
     }
-    let Tally { operations, linearized, undecided, serialized, .. } = sum;
+    let TimelineTally { operations, linearized, undecided, serialized, .. } = sum;
     println!(
         "{operations} operations answered, {linearized} judged for linearizability, {undecided} undecided, {serialized} steps of \
          transactions judged for serializability"
@@ -222,7 +222,7 @@ pub fn regressions() -> impl Iterator<Item = u64> {
 }
 
 /// Tells how a seed ended, what it printed, and the line that replays it.
-pub fn report(seed: u64, plan: &Plan, ending: Ending, output: &Output) {
+pub fn report(seed: u64, plan: &CampaignPlan, ending: TimelineResult, output: &Output) {
     println!("{ending:?}: replay with `{} --trace`", plan.replay_line(seed));
     for text in [&output.stdout, &output.stderr] {
         for line in String::from_utf8_lossy(text).lines() {
@@ -233,24 +233,28 @@ pub fn report(seed: u64, plan: &Plan, ending: Ending, output: &Output) {
 
 /// Tests the simulator: how many seeds it takes to find each planted mistake. All must be found, each by a timeline that
 /// passes without the mistake.
-pub fn mutants(seeds: &Range<u64>, scenarios: impl Iterator<Item = Scenario>, plan: &Plan) -> anyhow::Result<Ending> {
+pub fn mutants(
+    seeds: &Range<u64>,
+    scenarios: impl Iterator<Item = Scenario>,
+    plan: &CampaignPlan,
+) -> anyhow::Result<TimelineResult> {
     let (mut counts, mut missed) = (Vec::new(), 0);
     for scenario in scenarios {
-        let plan = Plan { scenario, ..plan.clone() };
+        let plan = CampaignPlan { scenario, ..plan.clone() };
         let (mut found, mut run) = (None, 0_u64);
         plan.each(seeds.clone(), |seed, output| {
             run += 1;
             let ending = ending_of(output);
-            if ending != Ending::Passed {
+            if ending != TimelineResult::Passed {
                 found = Some((seed, ending));
                 return Enough::Yes;
             }
             Enough::No
         })?;
         if let Some((seed, _)) = found {
-            let control = Plan { without: [&plan.without[..], &["mistake".into()]].concat(), ..plan.clone() };
+            let control = CampaignPlan { without: [&plan.without[..], &["mistake".into()]].concat(), ..plan.clone() };
             let output = control.one(seed)?;
-            if ending_of(&output) != Ending::Passed {
+            if ending_of(&output) != TimelineResult::Passed {
                 report(seed, &control, ending_of(&output), &output);
                 found = None;
             }
@@ -267,5 +271,5 @@ pub fn mutants(seeds: &Range<u64>, scenarios: impl Iterator<Item = Scenario>, pl
     let summary = format!("{} planted mistakes, {missed} not found, median {median} timelines", counts.len());
     println!("{summary}");
     note_in_ledger(&format!("mutants {}..{}: {summary}", seeds.start, seeds.end));
-    Ok(if missed == 0 { Ending::Passed } else { Ending::Broken })
+    Ok(if missed == 0 { TimelineResult::Passed } else { TimelineResult::Broken })
 }

@@ -23,7 +23,7 @@ const RETRY: Duration = Duration::from_millis(20);
 
 /// A connection to the server, or none at the moment.
 #[derive(Debug)]
-pub struct Client {
+pub struct SimClient {
     address: SocketAddr,
     /// Selected on every connection.
     database: u64,
@@ -33,7 +33,7 @@ pub struct Client {
     under_way: u64,
 }
 
-impl Client {
+impl SimClient {
     /// A client that is not connected.
     pub fn new(address: SocketAddr) -> Self {
         Self::in_database(address, 0)

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::ops::Bound::{Excluded, Unbounded};
 
-use crate::tally::{CLASSES, Tally};
+use crate::tally::{CLASSES, TimelineTally};
 
 /// Of so many timelines,
 const PER: u64 = 10_000;
@@ -20,7 +20,7 @@ pub struct Coverage {
     /// How many timelines there were.
     pub timelines: u64,
     /// Everything that they counted.
-    pub sum: Tally,
+    pub sum: TimelineTally,
     classes: BTreeMap<String, u64>,
     pairs: BTreeMap<(String, String), u64>,
     points: BTreeMap<String, u64>,
@@ -28,7 +28,7 @@ pub struct Coverage {
 
 impl Coverage {
     /// A timeline more. One that did not live to tell has no tally.
-    pub fn note(&mut self, tally: Option<&Tally>) {
+    pub fn note(&mut self, tally: Option<&TimelineTally>) {
         self.timelines += 1;
         let Some(tally) = tally else { return };
         self.sum.add(tally);
@@ -110,9 +110,9 @@ impl Coverage {
 mod tests {
     use super::*;
 
-    fn struck(classes: &[&str]) -> Tally {
+    fn struck(classes: &[&str]) -> TimelineTally {
         let fired = classes.iter().map(|class| ((*class).to_owned(), 3)).collect();
-        Tally { fired, operations: 10, ..Tally::default() }
+        TimelineTally { fired, operations: 10, ..TimelineTally::default() }
     }
 
     #[test]

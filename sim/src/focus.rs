@@ -4,9 +4,9 @@
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
 use simurgh_kernel::rehearsal::Mistake as Node;
 
-use crate::disk::Faults;
-use crate::options::{Busy, Crash, Mistake as Toy, Mode, Options, Scenario};
-use crate::trouble::{Kind, Trouble};
+use crate::disk::DiskFaults;
+use crate::options::{Busy, Crash, DurabilityMode, Scenario, TimelineOptions, ToyMistake as Toy};
+use crate::trouble::{Trouble, TroubleKind};
 
 /// The seeds of `sim/seeds.txt`, each with the parts in its brackets.
 pub fn regressions() -> impl Iterator<Item = (u64, &'static str)> {
@@ -17,7 +17,7 @@ pub fn regressions() -> impl Iterator<Item = (u64, &'static str)> {
 }
 
 /// Aims the timeline at its planted mistake or at its story, if it has one.
-pub fn apply(options: &mut Options) {
+pub fn apply(options: &mut TimelineOptions) {
     let parts = match options.scenario {
         Scenario::Mutant(mistake) => shows_in_node(mistake),
         Scenario::Canary(mistake) => shows_in_toy(mistake),
@@ -35,7 +35,7 @@ pub fn apply(options: &mut Options) {
     options.crashes.clear();
     options.is_disk_quick = false;
     options.network = NetworkFaults { latency_ns: options.network.latency_ns.clone(), ..NetworkFaults::default() };
-    (options.faults, options.trouble, options.busy.hold_us_max) = (Faults::default(), Trouble::default(), 0);
+    (options.faults, options.trouble, options.busy.hold_us_max) = (DiskFaults::default(), Trouble::default(), 0);
     options.life_ms_max = options.life_ms_max.min(1000);
     add_all(options, parts);
 }
@@ -84,7 +84,7 @@ fn shows_in_toy(mistake: Toy) -> &'static str {
     }
 }
 
-fn add_all(options: &mut Options, parts: &str) {
+fn add_all(options: &mut TimelineOptions, parts: &str) {
     options.has_operator = false;
     parts.split_whitespace().for_each(|part| add(options, part));
     if !options.may_rot() {
@@ -92,10 +92,10 @@ fn add_all(options: &mut Options, parts: &str) {
     }
 }
 
-fn add(options: &mut Options, part: &str) {
+fn add(options: &mut TimelineOptions, part: &str) {
     match part {
         "operator" => options.has_operator = true,
-        "always" => options.mode = Mode::Always,
+        "always" => options.mode = DurabilityMode::Always,
         "kills" => options.crashes.extend([Crash::Kill; 4]),
         "power" => options.crashes.extend([Crash::Power; 4]),
         "stops" => options.crashes.extend([Crash::Shutdown; 4]),
@@ -106,7 +106,7 @@ fn add(options: &mut Options, part: &str) {
         "stalls" => (options.faults.stall_one_in, options.faults.stall_ms_max) = (6, 20),
         "resets" => options.network.reset_one_in = 200,
         "small-windows" => options.network.window_bytes = 500..1001,
-        "clock" => options.trouble.kinds.push(Kind::Step),
+        "clock" => options.trouble.kinds.push(TroubleKind::Step),
         "shards" => options.shards = 5,
         "busy-shards" => (options.shards, options.busy) = (5, Busy { hold_us_max: 5000, pause_us_max: 200 }),
         workload => {
@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn every_planted_mistake_has_a_workload() {
         for scenario in Scenario::with_mistakes().chain(Scenario::leaking()) {
-            let options = Options::draw(1, scenario);
+            let options = TimelineOptions::draw(1, scenario);
             assert!(options.has_operator || options.clients.values().any(|count| *count > 0), "{scenario}");
         }
     }
@@ -138,7 +138,7 @@ mod tests {
         let lines = include_str!("../seeds.txt").lines();
         assert_eq!(lines.filter(|line| line.starts_with(char::is_numeric)).count(), regressions().count());
         for (seed, parts) in regressions() {
-            let options = Options::draw(seed, Scenario::Node);
+            let options = TimelineOptions::draw(seed, Scenario::Node);
             assert_eq!(options.has_operator, parts.contains("operator"), "{seed}");
             assert!(parts.split(' ').all(|part| options.clients.get(part) != Some(&0)), "{seed}");
         }

@@ -7,14 +7,14 @@ use simurgh_kernel::net::{faults, wires};
 use simurgh_kernel::simulation::Task;
 use simurgh_kernel::time;
 
-use crate::disk::{Damage, Faults, INJECTED, Platter, SimDisk};
+use crate::disk::{DiskDamage, DiskFaults, INJECTED, Platter, SimDisk};
 use crate::flawed::FlawedDisk;
 use crate::options::{Crash, Flaw, Scenario};
-use crate::random::Random;
-use crate::server::Persistence;
+use crate::random::SeededRandom;
+use crate::server::PersistenceSettings;
 use crate::tally;
 use crate::timeline::{CLIENTS, PATIENCE, SERVER};
-use crate::world::{Finding, World};
+use crate::world::{Finding, SimWorld};
 
 /// How long the clients go on after the last crash, and again once everything is healed.
 const QUIET: Duration = Duration::from_millis(500);
@@ -35,8 +35,8 @@ const RESTART: Duration = Duration::from_millis(100);
 const IDLE: Duration = Duration::from_millis(3500);
 
 /// The server's machine and its lives.
-pub struct Server {
-    world: World,
+pub struct ServerMachine {
+    world: SimWorld,
     platter: Platter,
     task: Option<Task<io::Result<()>>>,
     /// How many injected failures an end was already excused with.
@@ -44,16 +44,16 @@ pub struct Server {
     /// How many crashes came before the server served again.
     crashes_in_a_row: u64,
     /// What comes on top of everything else.
-    misfortune: Random,
+    misfortune: SeededRandom,
     /// When the power goes, because the server ended by itself.
     power_goes_ns: Option<u64>,
 }
 
-impl Server {
+impl ServerMachine {
     /// A server that has not started.
-    pub fn new(world: &World) -> Self {
+    pub fn new(world: &SimWorld) -> Self {
         let platter = world.platter.clone();
-        let misfortune = Random::of(world.options.seed, "misfortune");
+        let misfortune = SeededRandom::of(world.options.seed, "misfortune");
         Self {
             world: world.clone(),
             platter,
@@ -67,7 +67,7 @@ impl Server {
 
     /// Every life but the last ends in a crash; then the faults are healed.
     pub async fn live_and_die(mut self) {
-        let mut random = Random::of(self.world.options.seed, "crashes");
+        let mut random = SeededRandom::of(self.world.options.seed, "crashes");
         self.start();
         for crash in self.world.options.crashes.clone() {
             // Now and then it has hardly started.
@@ -108,7 +108,7 @@ impl Server {
     async fn heal(&mut self) {
         self.power_goes_ns = None;
         self.world.heal();
-        self.platter.set_faults(Faults::default());
+        self.platter.set_faults(DiskFaults::default());
         wires::heal();
         wires::set_faults(faults::Faults::default());
         self.world.server.resume();
@@ -140,7 +140,7 @@ impl Server {
     }
 
     fn start_node(&self, disk: SimDisk, flaw: Option<Flaw>) -> Task<io::Result<()>> {
-        let persistence = Persistence { mode: self.world.options.mode, ..Persistence::default() };
+        let persistence = PersistenceSettings { mode: self.world.options.mode, ..PersistenceSettings::default() };
         self.world.server.spawn(crate::server::run(FlawedDisk::over(disk, flaw), self.world.clone(), persistence))
     }
 
@@ -152,7 +152,7 @@ impl Server {
         let mut ended = time::timeout(SHUTDOWN, task.output()).await;
         if ended.is_err() && self.world.options.faults.may_hold_up() {
             // It waits for room on a full disk: an operator makes some, and asks again.
-            self.platter.set_faults(Faults::default());
+            self.platter.set_faults(DiskFaults::default());
             self.world.server.terminate();
             ended = time::timeout(SHUTDOWN, task.output()).await;
         }
@@ -263,7 +263,7 @@ impl Server {
 
     /// Lets the server come to rest, kills it, and damages what lies on its disk. It must refuse that, or serve what it should
     /// all the same. What it refuses is undone, as by an operator who has a copy.
-    async fn rot(&mut self, random: &mut Random) {
+    async fn rot(&mut self, random: &mut SeededRandom) {
         let span = IDLE + Duration::from_nanos(self.world.options.slack_ns());
         let until_ns = time::monotonic_ns() + u64::try_from(span.as_nanos()).unwrap_or(0);
         wires::cut(CLIENTS, SERVER, until_ns);
@@ -285,7 +285,7 @@ impl Server {
         }
     }
 
-    fn undo(&self, damage: Damage) {
+    fn undo(&self, damage: DiskDamage) {
         self.platter.undo(damage);
     }
 

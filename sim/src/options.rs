@@ -1,5 +1,5 @@
 //! What a seed decides before its timeline begins. Every seed draws another mix (a *swarm*): few faults or many, few
-//! clients or many, so that no combination is always hidden by another. [`Options::without`] takes parts of it away again, to
+//! clients or many, so that no combination is always hidden by another. [`TimelineOptions::without`] takes parts of it away again, to
 //! find out which of them a failure needs.
 
 use std::collections::BTreeMap;
@@ -7,15 +7,15 @@ use std::fmt;
 
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
 
-use crate::disk::Faults;
-use crate::random::Random;
-pub use crate::scenario::{Flaw, MISTAKES, Mistake, Scenario};
+use crate::disk::DiskFaults;
+use crate::random::SeededRandom;
+pub use crate::scenario::{Flaw, MISTAKES, Scenario, ToyMistake};
 use crate::trouble::Trouble;
 use crate::{focus, workload};
 
 /// When the server must have an effect on the disk before it answers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mode {
+pub enum DurabilityMode {
     /// Synced: survives power loss.
     Always,
     /// Handed to the kernel: survives a killed process.
@@ -26,17 +26,17 @@ pub enum Mode {
     No,
 }
 
-impl Mode {
+impl DurabilityMode {
     /// What a mode is drawn from; `always` promises most and comes twice.
     pub const DRAWN: [Self; 5] = [Self::Always, Self::Always, Self::Write, Self::EverySecond, Self::No];
 
     /// The word of `appendfsync`.
     pub fn word(self) -> &'static str {
         match self {
-            Mode::Always => "always",
-            Mode::Write => "write",
-            Mode::EverySecond => "everysec",
-            Mode::No => "no",
+            DurabilityMode::Always => "always",
+            DurabilityMode::Write => "write",
+            DurabilityMode::EverySecond => "everysec",
+            DurabilityMode::No => "no",
         }
     }
 }
@@ -63,13 +63,13 @@ impl Crash {
 
 /// Everything that was drawn.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct TimelineOptions {
     /// The seed it was drawn from.
     pub seed: u64,
     /// The server under test.
     pub scenario: Scenario,
     /// The durability mode.
-    pub mode: Mode,
+    pub mode: DurabilityMode,
     /// Whether this is a timeline of [`crate::operator`], in which the persistence settings change.
     pub has_operator: bool,
     /// Whether the scenario's mistake is made. Without it the same timeline must pass.
@@ -89,7 +89,7 @@ pub struct Options {
     /// How many shards there are; 0 lets the node choose.
     pub shards: u64,
     /// The disk's other faults, until they are healed.
-    pub faults: Faults,
+    pub faults: DiskFaults,
     /// The network's faults, until they are healed.
     pub network: NetworkFaults,
     /// Cuts, pauses and clocks.
@@ -109,7 +109,7 @@ pub struct Busy {
     pub pause_us_max: u64,
 }
 
-impl Options {
+impl TimelineOptions {
     /// Draws a timeline's options.
     pub fn draw(seed: u64, scenario: Scenario) -> Self {
         let mut options = Self::draw_swarm(seed, scenario);
@@ -118,8 +118,8 @@ impl Options {
     }
 
     fn draw_swarm(seed: u64, scenario: Scenario) -> Self {
-        let mut random = Random::of(seed, "options");
-        let mode = *random.pick(&Mode::DRAWN);
+        let mut random = SeededRandom::of(seed, "options");
+        let mode = *random.pick(&DurabilityMode::DRAWN);
         let is_node = scenario.is_node();
         let life_ms_max = *random.pick(&[200, 1000, 3000, 10_000]);
         let faults = draw_faults(&mut random, seed, is_node, mode);
@@ -127,10 +127,10 @@ impl Options {
             seed,
             scenario,
             mode,
-            has_operator: is_node && Random::of(seed, "operator").chance(4),
+            has_operator: is_node && SeededRandom::of(seed, "operator").chance(4),
             is_planted: true,
-            is_disk_quick: is_node && Random::of(seed, "quick disk").chance(5),
-            database: if is_node { *Random::of(seed, "database").pick(&[0, 0, 1, 7]) } else { 0 },
+            is_disk_quick: is_node && SeededRandom::of(seed, "quick disk").chance(5),
+            database: if is_node { *SeededRandom::of(seed, "database").pick(&[0, 0, 1, 7]) } else { 0 },
             clients: workload::draw(seed, is_node),
             crashes: Vec::new(),
             life_ms_max,
@@ -153,7 +153,7 @@ impl Options {
     /// stays, because its rule holds under every setting.
     fn fit_operator(mut self) -> Self {
         if self.has_operator {
-            let mut random = Random::of(self.seed, "ends of the operator's lives");
+            let mut random = SeededRandom::of(self.seed, "ends of the operator's lives");
             self.crashes = (0..random.between(4, 12)).map(|_| *random.pick(&Crash::USUAL)).collect();
             self.clients = BTreeMap::from([("bank", *random.pick(&[0, 0, 0, 2]))]);
             self.network = NetworkFaults { latency_ns: 1_000_000..2_000_000, ..NetworkFaults::default() };
@@ -166,12 +166,13 @@ impl Options {
 
     /// Damage is told from a torn write only where the disk has let the node say what was synced.
     pub fn may_rot(&self) -> bool {
-        let Faults { stall_ms_max, short_one_in, .. } = self.faults;
-        self.mode != Mode::No && self.faults == Faults { stall_ms_max, short_one_in, ..Faults::default() }
+        let DiskFaults { stall_ms_max, short_one_in, .. } = self.faults;
+        self.mode != DurabilityMode::No
+            && self.faults == DiskFaults { stall_ms_max, short_one_in, ..DiskFaults::default() }
     }
 
     fn draw_crashes(&self) -> Vec<Crash> {
-        let mut random = Random::of(self.seed, "ends of lives");
+        let mut random = SeededRandom::of(self.seed, "ends of lives");
         // The toy knows no order to end.
         let kinds: &[&[Crash]] =
             &[&[Crash::Kill], &[Crash::Power], &[Crash::Kill, Crash::Power], &[Crash::Shutdown], &Crash::USUAL];
@@ -193,13 +194,15 @@ impl Options {
         let has = |crash| self.crashes.contains(&crash);
         !has(Crash::Wipe)
             && match self.mode {
-                Mode::Always => !(has(Crash::Power) && self.faults.sync_lies_one_in > 0),
-                Mode::Write => !has(Crash::Power),
-                Mode::EverySecond | Mode::No if self.scenario.is_node() => {
+                DurabilityMode::Always => !(has(Crash::Power) && self.faults.sync_lies_one_in > 0),
+                DurabilityMode::Write => !has(Crash::Power),
+                DurabilityMode::EverySecond | DurabilityMode::No if self.scenario.is_node() => {
                     !has(Crash::Power) && !self.faults.may_hold_up()
                 }
                 // In these modes the toy answers before it writes.
-                Mode::EverySecond | Mode::No => self.crashes.is_empty() && !self.faults.may_end_the_server(),
+                DurabilityMode::EverySecond | DurabilityMode::No => {
+                    self.crashes.is_empty() && !self.faults.may_end_the_server()
+                }
             }
     }
 
@@ -230,7 +233,7 @@ impl Options {
         if self.faults.stall_one_in > 0 { steps * 1_000_000 * self.faults.stall_ms_max } else { 0 }
     }
 
-    /// The same without a part: a workload's name, or one of the words that [`Options::parts`] gives.
+    /// The same without a part: a workload's name, or one of the words that [`TimelineOptions::parts`] gives.
     pub fn without(&mut self, part: &str) -> anyhow::Result<()> {
         let calm = NetworkFaults::default();
         let numbered = |prefix: &str| part.strip_prefix(prefix).and_then(|number| number.parse::<u64>().ok());
@@ -308,25 +311,25 @@ impl Options {
 const SLOW: u64 = 6;
 
 /// The toy ends when the disk is full, so only a node meets one that fills up.
-fn draw_faults(random: &mut Random, seed: u64, is_node: bool, mode: Mode) -> Faults {
+fn draw_faults(random: &mut SeededRandom, seed: u64, is_node: bool, mode: DurabilityMode) -> DiskFaults {
     let least = *random.pick(&[5000, 20_000, 80_000]);
     let full = if is_node { least + random.index(2 * least) } else { usize::MAX };
     let (stall_one_in, stall_ms_max) = (*random.pick(&[0, 0, 50, SLOW]), *random.pick(&[5, 100, 700, 4000]));
     // Where one sync serves a second's writes, or none is asked for, a failure is as rare as that unless it is likelier.
-    let is_synced_seldom = mode != Mode::Always;
-    let faults = Faults {
+    let is_synced_seldom = mode != DurabilityMode::Always;
+    let faults = DiskFaults {
         sync_fails_one_in: *random.pick(if is_synced_seldom { &[0, 0, 6, 20] } else { &[0, 0, 60, 300] }),
         stall_one_in,
         stall_ms_max: stall_ms_max.min(if stall_one_in == SLOW { 100 } else { u64::MAX }),
         capacity: *random.pick(&[usize::MAX, usize::MAX, full]),
-        ..Faults::default()
+        ..DiskFaults::default()
     };
     if !is_node {
         return faults;
     }
     // Drawn apart, so that it changes nothing else.
-    let mut apart = Random::of(seed, "short transfers");
-    Faults {
+    let mut apart = SeededRandom::of(seed, "short transfers");
+    DiskFaults {
         short_one_in: *apart.pick(&[0, 0, 2, 10]),
         sync_lies_one_in: *random.pick(&[0, 0, 0, 0, if is_synced_seldom { 3 } else { 20 }]),
         read_fails_one_in: *random.pick(&[0, 0, 0, 10]),
@@ -336,7 +339,7 @@ fn draw_faults(random: &mut Random, seed: u64, is_node: bool, mode: Mode) -> Fau
 }
 
 fn draw_network(seed: u64, is_node: bool) -> NetworkFaults {
-    let mut random = Random::of(seed, "network");
+    let mut random = SeededRandom::of(seed, "network");
     let latency_us_max = *random.pick(&[1100, 2000, 10_000]);
     let calm = NetworkFaults { latency_ns: 1_000_000..latency_us_max * 1000, ..NetworkFaults::default() };
     if !is_node || random.chance(3) {
@@ -354,7 +357,7 @@ fn draw_network(seed: u64, is_node: bool) -> NetworkFaults {
     }
 }
 
-impl fmt::Display for Options {
+impl fmt::Display for TimelineOptions {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -386,7 +389,7 @@ mod tests {
     fn the_swarm_covers_every_mode_with_every_promise() {
         let mut seen = std::collections::BTreeSet::new();
         for seed in 0..300 {
-            let options = Options::draw(seed, Scenario::Toy);
+            let options = TimelineOptions::draw(seed, Scenario::Toy);
             seen.insert((options.mode.word(), options.nothing_may_be_lost()));
         }
         let expected = [
@@ -404,7 +407,7 @@ mod tests {
     #[test]
     fn every_part_can_be_taken_away() {
         for seed in 0..50 {
-            let mut options = Options::draw(seed, Scenario::Node);
+            let mut options = TimelineOptions::draw(seed, Scenario::Node);
             for part in options.parts() {
                 options.without(&part).unwrap();
             }

@@ -3,9 +3,9 @@
 
 /// A generator.
 #[derive(Debug, Clone)]
-pub struct Random(u64);
+pub struct SeededRandom(u64);
 
-impl Random {
+impl SeededRandom {
     /// The generator of one part of the timeline `seed`.
     pub fn of(seed: u64, part: &str) -> Self {
         let mut random = Self(seed);
@@ -57,7 +57,7 @@ mod tests {
     #[test]
     fn the_same_seed_and_part_give_the_same_numbers_and_others_do_not() {
         let draw = |seed, part| {
-            let mut random = Random::of(seed, part);
+            let mut random = SeededRandom::of(seed, part);
             [random.bits(), random.bits(), random.bits()]
         };
         assert_eq!(draw(7, "disk"), draw(7, "disk"));
@@ -67,7 +67,7 @@ mod tests {
 
     #[test]
     fn every_number_of_a_range_is_drawn() {
-        let mut random = Random::of(1, "");
+        let mut random = SeededRandom::of(1, "");
         let mut seen = [false; 5];
         for _ in 0..200 {
             seen[usize::try_from(random.between(3, 7)).unwrap() - 3] = true;

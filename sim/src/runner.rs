@@ -10,8 +10,8 @@ use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
-use crate::options::{Options, Scenario};
-use crate::tally::{self, Tally};
+use crate::options::{Scenario, TimelineOptions};
+use crate::tally::{self, TimelineTally};
 use crate::timeline;
 use crate::trace::Trace;
 use crate::world::Finding;
@@ -21,7 +21,7 @@ pub const TALLY: &str = "tally ";
 
 /// How a timeline ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Ending {
+pub enum TimelineResult {
     /// Nothing was found.
     Passed,
     /// A promise was broken.
@@ -34,35 +34,35 @@ pub enum Ending {
     Divergent,
 }
 
-impl Ending {
+impl TimelineResult {
     /// The exit code.
     pub fn code(self) -> u8 {
         match self {
-            Ending::Passed => 0,
-            Ending::Broken => 10,
-            Ending::Stuck => 11,
-            Ending::Crashed => 12,
-            Ending::Divergent => 13,
+            TimelineResult::Passed => 0,
+            TimelineResult::Broken => 10,
+            TimelineResult::Stuck => 11,
+            TimelineResult::Crashed => 12,
+            TimelineResult::Divergent => 13,
         }
     }
 
     /// What a process that ended with this code says.
     pub fn of_code(code: Option<i32>) -> Self {
         match code {
-            Some(0) => Ending::Passed,
-            Some(10) => Ending::Broken,
-            Some(11) => Ending::Stuck,
-            Some(_) | None => Ending::Crashed,
+            Some(0) => TimelineResult::Passed,
+            Some(10) => TimelineResult::Broken,
+            Some(11) => TimelineResult::Stuck,
+            Some(_) | None => TimelineResult::Crashed,
         }
     }
 }
 
 /// Runs one timeline.
-pub fn one(seed: u64, scenario: Scenario, without: &[String], print: bool) -> anyhow::Result<Ending> {
+pub fn one(seed: u64, scenario: Scenario, without: &[String], print: bool) -> anyhow::Result<TimelineResult> {
     fail_on_panic();
     let errors = Errors::default();
     errors.catch(print);
-    let mut options = Options::draw(seed, scenario);
+    let mut options = TimelineOptions::draw(seed, scenario);
     for part in without {
         options.without(part)?;
     }
@@ -85,15 +85,15 @@ pub fn one(seed: u64, scenario: Scenario, without: &[String], print: bool) -> an
     println!("{TALLY}{}", tally_of(lasted_ms));
     println!("hash {:032x} of {} events", trace.hash(), trace.count());
     Ok(match findings.iter().map(|(finding, _)| *finding).min() {
-        None => Ending::Passed,
-        Some(Finding::Broken) => Ending::Broken,
-        Some(Finding::Stuck) => Ending::Stuck,
+        None => TimelineResult::Passed,
+        Some(Finding::Broken) => TimelineResult::Broken,
+        Some(Finding::Stuck) => TimelineResult::Stuck,
     })
 }
 
 /// What the simulator and the node have counted.
-fn tally_of(lasted_ms: u64) -> Tally {
-    let mut tally = Tally { lasted_ms, ..tally::tally() };
+fn tally_of(lasted_ms: u64) -> TimelineTally {
+    let mut tally = TimelineTally { lasted_ms, ..tally::tally() };
     for (point, count) in rehearsal::points() {
         let name = rehearsal::Point::ALL.iter().find(|(known, _)| *known == point).map_or("", |(_, name)| name);
         tally.reached.insert(name.into(), count);
@@ -110,7 +110,7 @@ fn fail_on_panic() {
             return;
         }
         usual(panic);
-        std::process::exit(i32::from(Ending::Crashed.code()));
+        std::process::exit(i32::from(TimelineResult::Crashed.code()));
     }));
 }
 
@@ -134,7 +134,7 @@ impl Errors {
             .without_time()
             .with_ansi(false)
             .with_max_level(level)
-            .with_writer(move || Line { errors: errors.clone(), print })
+            .with_writer(move || LogLine { errors: errors.clone(), print })
             .finish();
         // The simulator enters a span for every step of every task: a fifth of a timeline's time, and only a reader wants them.
         lines.with(filter_fn(move |seen| print || seen.is_event())).init();
@@ -147,12 +147,12 @@ impl Errors {
 }
 
 /// One line of the log.
-struct Line {
+struct LogLine {
     errors: Errors,
     print: bool,
 }
 
-impl Write for Line {
+impl Write for LogLine {
     fn write(&mut self, bytes: &[u8]) -> std::io::Result<usize> {
         let line = String::from_utf8_lossy(bytes);
         if self.print {

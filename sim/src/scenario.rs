@@ -19,7 +19,7 @@ pub enum Scenario {
     /// A small server inside the simulator, without mistakes: the judges must pass it.
     Toy,
     /// The toy, with one planted mistake that the judges must find.
-    Canary(Mistake),
+    Canary(ToyMistake),
 }
 
 /// A mistake that a node makes with its files.
@@ -45,7 +45,7 @@ pub const FLAWS: [(Flaw, &str); 4] = [
 
 /// A mistake planted in the toy server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Mistake {
+pub enum ToyMistake {
     /// Answers before the sync.
     EarlyReply,
     /// Never syncs the directory of a new log.
@@ -71,18 +71,18 @@ pub enum Mistake {
 }
 
 /// Every mistake of the toy, with the word that names it.
-pub const MISTAKES: [(Mistake, &str); 11] = [
-    (Mistake::EarlyReply, "early-reply"),
-    (Mistake::ForgottenDirectory, "forgotten-directory"),
-    (Mistake::SplitTransaction, "split-transaction"),
-    (Mistake::TrustingReplay, "trusting-replay"),
-    (Mistake::PhantomRead, "phantom-read"),
-    (Mistake::RetriedSync, "retried-sync"),
-    (Mistake::HastyServing, "hasty-serving"),
-    (Mistake::UnloggedServing, "unlogged-serving"),
-    (Mistake::Overtaking, "overtaking"),
-    (Mistake::ImmortalFields, "immortal-fields"),
-    (Mistake::ForgottenWaiter, "forgotten-waiter"),
+pub const MISTAKES: [(ToyMistake, &str); 11] = [
+    (ToyMistake::EarlyReply, "early-reply"),
+    (ToyMistake::ForgottenDirectory, "forgotten-directory"),
+    (ToyMistake::SplitTransaction, "split-transaction"),
+    (ToyMistake::TrustingReplay, "trusting-replay"),
+    (ToyMistake::PhantomRead, "phantom-read"),
+    (ToyMistake::RetriedSync, "retried-sync"),
+    (ToyMistake::HastyServing, "hasty-serving"),
+    (ToyMistake::UnloggedServing, "unlogged-serving"),
+    (ToyMistake::Overtaking, "overtaking"),
+    (ToyMistake::ImmortalFields, "immortal-fields"),
+    (ToyMistake::ForgottenWaiter, "forgotten-waiter"),
 ];
 
 impl Scenario {

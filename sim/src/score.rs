@@ -5,9 +5,9 @@ use std::ops::Range;
 
 use anyhow::Context;
 
-use crate::campaign::{Enough, Plan, Progress, ending_of, report, tally_of};
+use crate::campaign::{CampaignPlan, CampaignProgress, Enough, ending_of, report, tally_of};
 use crate::coverage::Coverage;
-use crate::runner::Ending;
+use crate::runner::TimelineResult;
 use crate::tally::{CLASSES, all_points};
 
 const FOLDER: &str = "target/sim";
@@ -20,7 +20,7 @@ struct Score {
 }
 
 impl Score {
-    fn page(&self, plan: &Plan, seeds: &Range<u64>, per_minute: f64) -> String {
+    fn page(&self, plan: &CampaignPlan, seeds: &Range<u64>, per_minute: f64) -> String {
         let mut text = String::new();
         let (sum, timelines) = (&self.coverage.sum, self.coverage.timelines);
         let per = |number: u64| number / timelines.max(1);
@@ -59,12 +59,12 @@ impl Score {
 
 /// Runs seeds and prints and saves the score.
 #[allow(clippy::disallowed_methods, reason = "the page is outside of every simulation")]
-pub fn write(seeds: Range<u64>, plan: &Plan) -> anyhow::Result<Ending> {
+pub fn write(seeds: Range<u64>, plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
     let mut score = Score::default();
-    let mut progress = Progress::new(seeds.end.saturating_sub(seeds.start));
+    let mut progress = CampaignProgress::new(seeds.end.saturating_sub(seeds.start));
     plan.each(seeds.clone(), |seed, output| {
         let ending = ending_of(output);
-        let has_failed = ending != Ending::Passed;
+        let has_failed = ending != TimelineResult::Passed;
         if has_failed {
             report(seed, plan, ending, output);
         }
@@ -78,5 +78,5 @@ pub fn write(seeds: Range<u64>, plan: &Plan) -> anyhow::Result<Ending> {
     std::fs::create_dir_all(FOLDER).with_context(|| format!("create {FOLDER}"))?;
     std::fs::write(PAGE, table).with_context(|| format!("write {PAGE}"))?;
     println!("The score is saved in {PAGE}.");
-    Ok(if score.failed == 0 { Ending::Passed } else { Ending::Broken })
+    Ok(if score.failed == 0 { TimelineResult::Passed } else { TimelineResult::Broken })
 }

@@ -10,17 +10,17 @@ use simurgh_protocol::config::{Given, Key, Origin, Settings};
 use simurgh_system::node::{Node, Options as NodeOptions};
 
 use crate::busy;
-use crate::options::{Mode, Options};
-use crate::random::Random;
-use crate::world::World;
+use crate::options::{DurabilityMode, TimelineOptions};
+use crate::random::SeededRandom;
+use crate::world::SimWorld;
 
 /// The settings that decide what a restart finds.
 #[derive(Debug, Clone, Copy)]
-pub struct Persistence {
+pub struct PersistenceSettings {
     /// `appendonly`.
     pub append_only: bool,
     /// `appendfsync`.
-    pub mode: Mode,
+    pub mode: DurabilityMode,
     /// Whether `save` has a save point.
     pub saves: bool,
     /// `aof-use-rdb-preamble`.
@@ -29,18 +29,18 @@ pub struct Persistence {
     pub timestamps: bool,
 }
 
-impl Default for Persistence {
+impl Default for PersistenceSettings {
     fn default() -> Self {
-        Self { append_only: true, mode: Mode::Always, saves: false, preamble: true, timestamps: true }
+        Self { append_only: true, mode: DurabilityMode::Always, saves: false, preamble: true, timestamps: true }
     }
 }
 
-impl Persistence {
+impl PersistenceSettings {
     /// Draws every setting.
-    pub fn draw(random: &mut Random) -> Self {
+    pub fn draw(random: &mut SeededRandom) -> Self {
         Self {
             append_only: !random.chance(4),
-            mode: *random.pick(&Mode::DRAWN),
+            mode: *random.pick(&DurabilityMode::DRAWN),
             saves: random.chance(2),
             preamble: random.chance(2),
             timestamps: !random.chance(4),
@@ -59,7 +59,7 @@ pub fn save_points(is_on: bool) -> &'static str {
 }
 
 /// Runs one life of a node, until it is told to end.
-pub async fn run(disk: Arc<dyn Disk>, world: World, persistence: Persistence) -> io::Result<()> {
+pub async fn run(disk: Arc<dyn Disk>, world: SimWorld, persistence: PersistenceSettings) -> io::Result<()> {
     let options = &world.options;
     let mut signals = Signals::catch()?;
     let started = Node::start(NodeOptions {
@@ -81,7 +81,7 @@ pub async fn run(disk: Arc<dyn Disk>, world: World, persistence: Persistence) ->
     }
 }
 
-fn settings(options: &Options, persistence: Persistence) -> Settings {
+fn settings(options: &TimelineOptions, persistence: PersistenceSettings) -> Settings {
     let mut settings = Settings::default();
     let (threads, shards) = (options.threads.to_string(), options.shards.to_string());
     for (key, value) in [

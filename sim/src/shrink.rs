@@ -1,16 +1,16 @@
 //! The smallest timeline that still fails: parts are taken away one by one, and stay away if the failure is of the same kind
 //! without them. (The seed stays, but every part less makes another timeline of it, so each is tried and none is inferred.)
 
-use crate::campaign::{Plan, ending_of};
-use crate::options::Options;
-use crate::runner::Ending;
+use crate::campaign::{CampaignPlan, ending_of};
+use crate::options::TimelineOptions;
+use crate::runner::TimelineResult;
 
 /// Shrinks a failing seed; prints what is left and the line that replays it.
-pub fn shrink(seed: u64, mut plan: Plan) -> anyhow::Result<Ending> {
+pub fn shrink(seed: u64, mut plan: CampaignPlan) -> anyhow::Result<TimelineResult> {
     let wanted = ending_of(&plan.one(seed)?);
-    if wanted == Ending::Passed {
+    if wanted == TimelineResult::Passed {
         println!("seed {seed} of {} passes: there is nothing to shrink", plan.scenario);
-        return Ok(Ending::Passed);
+        return Ok(TimelineResult::Passed);
     }
     let mut tries = 1;
     loop {
@@ -20,7 +20,7 @@ pub fn shrink(seed: u64, mut plan: Plan) -> anyhow::Result<Ending> {
                 continue;
             }
             let smaller =
-                Plan { without: plan.without.iter().cloned().chain([part.clone()]).collect(), ..plan.clone() };
+                CampaignPlan { without: plan.without.iter().cloned().chain([part.clone()]).collect(), ..plan.clone() };
             tries += 1;
             if ending_of(&smaller.one(seed)?) == wanted {
                 println!("{wanted:?} without {part}");
@@ -41,8 +41,8 @@ pub fn shrink(seed: u64, mut plan: Plan) -> anyhow::Result<Ending> {
     Ok(wanted)
 }
 
-fn options(seed: u64, plan: &Plan) -> anyhow::Result<Options> {
-    let mut options = Options::draw(seed, plan.scenario);
+fn options(seed: u64, plan: &CampaignPlan) -> anyhow::Result<TimelineOptions> {
+    let mut options = TimelineOptions::draw(seed, plan.scenario);
     for part in &plan.without {
         options.without(part)?;
     }

@@ -62,7 +62,7 @@ pub const POINTS: [&str; 20] = [
 
 /// Everything counted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct TimelineTally {
     /// How often each class of faults struck while an operation was under way.
     pub fired: BTreeMap<String, u64>,
     /// How often each point was reached.
@@ -79,7 +79,7 @@ pub struct Tally {
     pub lasted_ms: u64,
 }
 
-impl Tally {
+impl TimelineTally {
     fn numbers(&self) -> [(&'static str, u64); 5] {
         self.clone().numbers_mut().map(|(name, number)| (name, *number))
     }
@@ -104,7 +104,7 @@ impl Tally {
 }
 
 thread_local! {
-    static TALLY: RefCell<Tally> = RefCell::default();
+    static TALLY: RefCell<TimelineTally> = RefCell::default();
     static IN_FLIGHT: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -164,7 +164,7 @@ pub fn undecided(operations: usize) {
 }
 
 /// Everything so far.
-pub fn tally() -> Tally {
+pub fn tally() -> TimelineTally {
     TALLY.with_borrow(Clone::clone)
 }
 
@@ -174,7 +174,7 @@ pub fn all_points() -> impl Iterator<Item = &'static str> {
 }
 
 /// One line, which reads back.
-impl fmt::Display for Tally {
+impl fmt::Display for TimelineTally {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let numbers = self.numbers().map(|(name, number)| format!("{name} {number}"));
         f.write_str(&numbers.join(" "))?;
@@ -187,7 +187,7 @@ impl fmt::Display for Tally {
     }
 }
 
-impl FromStr for Tally {
+impl FromStr for TimelineTally {
     type Err = ();
 
     fn from_str(line: &str) -> Result<Self, ()> {
@@ -221,9 +221,10 @@ mod tests {
     fn a_tally_reads_back_as_written() {
         let counts = |name: &str| BTreeMap::from([(name.to_owned(), 3)]);
         let (fired, reached) = (counts("N9-reset"), counts("a crash inside recovery"));
-        let tally = Tally { fired, reached, operations: 7, linearized: 5, undecided: 1, serialized: 4, lasted_ms: 60 };
+        let tally =
+            TimelineTally { fired, reached, operations: 7, linearized: 5, undecided: 1, serialized: 4, lasted_ms: 60 };
         assert_eq!(tally.to_string().parse(), Ok(tally));
-        assert_eq!("nonsense".parse::<Tally>(), Err(()));
+        assert_eq!("nonsense".parse::<TimelineTally>(), Err(()));
     }
 
     #[test]

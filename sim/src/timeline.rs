@@ -10,15 +10,15 @@ use simurgh_kernel::simulation::{Machine, Task};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
-use crate::client::Client;
-use crate::judge::linear::{Content, Operation, Verdict};
-use crate::judge::queue::{End, Part};
-use crate::judge::{self, counting, crew, linear};
-use crate::lives::Server;
-use crate::options::Options;
+use crate::client::SimClient;
+use crate::judge::linear::{InitialValue, Linearizability, RegisterOperation};
+use crate::judge::queue::{FinalQueues, QueuePeriod};
+use crate::judge::{self, consumer_group, counting, linear};
+use crate::lives::ServerMachine;
+use crate::options::TimelineOptions;
 use crate::trace::Trace;
 use crate::workload::{self, Histories, append, bank, counter, expiry, groups, kinds, mirror, queue, swap};
-use crate::world::{Finding, World};
+use crate::world::{Finding, SimWorld};
 use crate::{operator, tally, trouble};
 
 /// How long anything may take once nothing goes wrong any more.
@@ -34,15 +34,15 @@ pub const CLIENTS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 2));
 const PORT: u16 = 6379;
 
 /// Runs the timeline to its end and returns what was found.
-pub async fn run(options: Options, trace: Trace) -> Vec<(Finding, String)> {
+pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String)> {
     let server = Machine::new("server", SERVER);
-    let world = World::new(options, trace, SocketAddr::new(SERVER, PORT), server);
-    let mut clients = Clients::start(&world);
+    let world = SimWorld::new(options, trace, SocketAddr::new(SERVER, PORT), server);
+    let mut clients = ClientMachine::start(&world);
     if world.options.has_operator {
         clients.machine.spawn(operator::lives::run(world.clone())).output().await;
         return world.findings();
     }
-    core::spawn(Server::new(&world).live_and_die());
+    core::spawn(ServerMachine::new(&world).live_and_die());
     core::spawn(trouble::make(world.clone(), SERVER, CLIENTS));
     if time::timeout(PATIENCE, clients.finish(&world)).await.is_err() {
         world.find(Finding::Stuck, "the clients did not end".into());
@@ -55,7 +55,7 @@ pub async fn run(options: Options, trace: Trace) -> Vec<(Finding, String)> {
 }
 
 /// Counts what went wrong in the network, and how the clock was.
-fn count(world: &World) {
+fn count(world: &SimWorld) {
     let counts = wires::counts();
     // Each of these strikes a request or a reply on its way.
     tally::sent(1);
@@ -71,7 +71,7 @@ fn count(world: &World) {
 }
 
 /// The clients' machine, what runs on it, and what they saw.
-struct Clients {
+struct ClientMachine {
     machine: Machine,
     tasks: Vec<Task<()>>,
     histories: Histories,
@@ -82,12 +82,12 @@ struct Clients {
 struct LastLook {
     counter: i64,
     swapped: i64,
-    queues: End,
-    crew: crew::End,
+    queues: FinalQueues,
+    crew: consumer_group::FinalStream,
 }
 
-impl Clients {
-    fn start(world: &World) -> Self {
+impl ClientMachine {
+    fn start(world: &SimWorld) -> Self {
         let machine = Machine::new("clients", CLIENTS);
         let histories = Histories::default();
         let mut tasks = Vec::new();
@@ -100,7 +100,7 @@ impl Clients {
     }
 
     /// Waits for all of them, then takes a last look, which also shows that the server serves again.
-    async fn finish(&mut self, world: &World) {
+    async fn finish(&mut self, world: &SimWorld) {
         for task in &mut self.tasks {
             task.output().await;
         }
@@ -108,7 +108,7 @@ impl Clients {
         self.end = last_look.output().await.flatten();
     }
 
-    fn judge(&self, world: &World) {
+    fn judge(&self, world: &SimWorld) {
         let history = self.histories.queues.history();
         let crashes_ns: Vec<u64> = world.crashes().iter().map(|crash| crash.ns).collect();
         let slack_ns = world.options.slack_ns();
@@ -117,7 +117,7 @@ impl Clients {
         for span in spans(world) {
             let (from_ns, to_ns) = (span.from_ns, span.to_ns);
             let (crashes_ns, troubles) = (&crashes_ns[..], &troubles[..]);
-            let part = Part { from_ns, to_ns, crashes_ns, slack_ns, travel_ns, grace_ns, troubles, late_ns };
+            let part = QueuePeriod { from_ns, to_ns, crashes_ns, slack_ns, travel_ns, grace_ns, troubles, late_ns };
             if let Some(what) = judge::queue::judge(&history, &part) {
                 world.find(Finding::Broken, format!("queues: {what}"));
             }
@@ -135,7 +135,7 @@ impl Clients {
         self.judge_origins(world);
     }
 
-    fn judge_span(&self, world: &World, span: &Span) {
+    fn judge_span(&self, world: &SimWorld, span: &LosslessPeriod) {
         let inside = |ns: u64| span.from_ns <= ns && ns < span.to_ns;
         for (what, history) in [("counter", &self.histories.increments), ("swapped counter", &self.histories.swaps)] {
             let increments: Vec<_> = history.increments().into_iter().filter(|one| inside(one.invoked_ns)).collect();
@@ -152,7 +152,7 @@ impl Clients {
     }
 
     /// What began in the part of the timeline; what others have appended may be there.
-    fn judge_appends(&self, world: &World, span: &Span) {
+    fn judge_appends(&self, world: &SimWorld, span: &LosslessPeriod) {
         let inside = |ns: u64| span.from_ns <= ns && ns < span.to_ns;
         let history = self.histories.appends.history();
         let (inside, others): (Vec<_>, Vec<_>) = history.into_iter().partition(|one| inside(one.invoked_ns));
@@ -161,14 +161,14 @@ impl Clients {
         }
     }
 
-    fn judge_end(&self, world: &World, end: &LastLook) {
+    fn judge_end(&self, world: &SimWorld, end: &LastLook) {
         let counters = [(&self.histories.increments, end.counter), (&self.histories.swaps, end.swapped)];
         for (history, end) in counters {
             if let Some(what) = counting::judge_end(&history.increments(), end) {
                 world.find(Finding::Broken, format!("a counter {what}"));
             }
         }
-        if let Some(what) = crew::judge(&self.histories.crew.history(), &end.crew) {
+        if let Some(what) = consumer_group::judge(&self.histories.crew.history(), &end.crew) {
             world.find(Finding::Broken, format!("the consumer group: {what}"));
         }
         let history = self.histories.queues.history();
@@ -178,7 +178,7 @@ impl Clients {
     }
 
     /// No register ever held what nobody wrote, whatever was lost.
-    fn judge_origins(&self, world: &World) {
+    fn judge_origins(&self, world: &SimWorld) {
         for (key, operations) in self.histories.registers.keys().into_iter().enumerate() {
             for read in operations.iter().filter(|operation| operation.completed_ns.is_some()) {
                 let Some(value) = read.kind.read() else { continue };
@@ -191,7 +191,7 @@ impl Clients {
 }
 
 /// Sees that the server serves a new client soon after everything has healed.
-async fn see_recovery(world: World) {
+async fn see_recovery(world: SimWorld) {
     while !world.is_healed() {
         time::sleep(Duration::from_millis(100)).await;
     }
@@ -205,30 +205,34 @@ async fn see_recovery(world: World) {
 }
 
 /// A part of the timeline in which nothing may be lost.
-struct Span {
+struct LosslessPeriod {
     from_ns: u64,
     to_ns: u64,
-    before: Content,
+    before: InitialValue,
 }
 
 /// The whole timeline when the mode covers every crash, otherwise each life for itself.
-fn spans(world: &World) -> Vec<Span> {
+fn spans(world: &SimWorld) -> Vec<LosslessPeriod> {
     if world.options.nothing_may_be_lost() {
-        return vec![Span { from_ns: 0, to_ns: u64::MAX, before: Content::Known(None) }];
+        return vec![LosslessPeriod { from_ns: 0, to_ns: u64::MAX, before: InitialValue::Known(None) }];
     }
     let mut starts = vec![0];
     starts.extend(world.crashes().iter().map(|crash| crash.ns));
     let ends = starts.iter().skip(1).copied().chain([u64::MAX]);
-    starts.iter().zip(ends).map(|(&from_ns, to_ns)| Span { from_ns, to_ns, before: Content::Unknown }).collect()
+    starts
+        .iter()
+        .zip(ends)
+        .map(|(&from_ns, to_ns)| LosslessPeriod { from_ns, to_ns, before: InitialValue::Unknown })
+        .collect()
 }
 
-fn judge_register(world: &World, key: usize, operations: &[Operation], before: Content) {
+fn judge_register(world: &SimWorld, key: usize, operations: &[RegisterOperation], before: InitialValue) {
     match linear::judge(operations, before) {
-        Verdict::Linearizable => {}
-        Verdict::Impossible => {
+        Linearizability::Linearizable => {}
+        Linearizability::Impossible => {
             world.find(Finding::Broken, format!("register {key} has no order: {operations:?}"));
         }
-        Verdict::Undecided => {
+        Linearizability::Undecided => {
             tally::undecided(operations.len());
             world.find(Finding::Broken, format!("register {key} could not be judged"));
         }
@@ -236,7 +240,7 @@ fn judge_register(world: &World, key: usize, operations: &[Operation], before: C
 }
 
 /// What must agree and what is there in the end, read from a server without faults.
-async fn last_look(world: World, appends: append::Book) -> Option<LastLook> {
+async fn last_look(world: SimWorld, appends: append::AppendRecorder) -> Option<LastLook> {
     let mut client = world.client();
     loop {
         let looked = async {
@@ -251,7 +255,7 @@ async fn last_look(world: World, appends: append::Book) -> Option<LastLook> {
             let counter = counter::read(&mut client).await?;
             let is_node = world.options.scenario.is_node();
             let swapped = if is_node { swap::read(&mut client).await? } else { 0 };
-            let crew = if is_node { groups::look(&mut client).await? } else { crew::End::default() };
+            let crew = if is_node { groups::look(&mut client).await? } else { consumer_group::FinalStream::default() };
             Ok(LastLook { counter, swapped, crew, queues: queue::read(&mut client).await? })
         };
         match looked.await {
@@ -265,7 +269,7 @@ async fn last_look(world: World, appends: append::Book) -> Option<LastLook> {
 }
 
 /// A server that forgets its keys and reads its log, or a snapshot that it has made, has the same keys as before.
-async fn replay(world: &World, client: &mut Client) -> std::io::Result<()> {
+async fn replay(world: &SimWorld, client: &mut SimClient) -> std::io::Result<()> {
     // Nothing that expires is left then, so that no moment between the two looks matters.
     time::sleep(Duration::from_millis(expiry::LIFE_MS_MAX.max(kinds::FIELD_LIFE_MS_MAX) + 1000)).await;
     let before = client.call(&[b"DEBUG", b"DIGEST"]).await?;

@@ -8,9 +8,9 @@ use std::time::Duration;
 #[cfg(madsim)]
 use simurgh_kernel::time;
 
-use crate::random::Random;
+use crate::random::SeededRandom;
 #[cfg(madsim)]
-use crate::{tally, world::World};
+use crate::{tally, world::SimWorld};
 
 /// The longest time between two of the first round: a timeline that is soon over meets each kind, too.
 #[cfg(madsim)]
@@ -25,7 +25,7 @@ const STEP_US_MAX: u64 = 3_600_000_000;
 
 /// What can happen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum TroubleKind {
     /// Nothing passes in either direction.
     Cut,
     /// Nothing reaches the server.
@@ -40,7 +40,7 @@ pub enum Kind {
     Step,
 }
 
-impl Kind {
+impl TroubleKind {
     const ALL: [Self; 6] = [Self::Cut, Self::CutIn, Self::CutOut, Self::Flap, Self::Pause, Self::Step];
 }
 
@@ -48,7 +48,7 @@ impl Kind {
 #[derive(Debug, Clone, Default)]
 pub struct Trouble {
     /// What happens.
-    pub kinds: Vec<Kind>,
+    pub kinds: Vec<TroubleKind>,
     /// The longest time between two.
     pub every_ms_max: u64,
     /// The longest that one lasts.
@@ -62,10 +62,10 @@ pub struct Trouble {
 impl Trouble {
     /// Draws the trouble of a timeline.
     pub fn draw(seed: u64) -> Self {
-        let mut random = Random::of(seed, "trouble");
+        let mut random = SeededRandom::of(seed, "trouble");
         let one_in = *random.pick(&[0, 2, 2]);
         let mut trouble = Self {
-            kinds: Kind::ALL.into_iter().filter(|_| random.chance(one_in)).collect(),
+            kinds: TroubleKind::ALL.into_iter().filter(|_| random.chance(one_in)).collect(),
             every_ms_max: *random.pick(&[300, 1500, 5000]),
             longest_ms: *random.pick(&[50, 500, 3000]),
             offset_us: 0,
@@ -80,29 +80,29 @@ impl Trouble {
     /// How long something may be held up.
     pub fn lasts_ms_max(&self) -> u64 {
         // A flap is several cuts, each followed by what was held up being sent again.
-        let lasts = self.kinds.iter().any(|kind| *kind != Kind::Step);
+        let lasts = self.kinds.iter().any(|kind| *kind != TroubleKind::Step);
         if lasts { 3 * self.longest_ms + 1000 } else { 0 }
     }
 
     /// Without what happens to the clock.
     pub fn calm_clock(&mut self) {
-        self.kinds.retain(|kind| *kind != Kind::Step);
+        self.kinds.retain(|kind| *kind != TroubleKind::Step);
         (self.offset_us, self.drift_ppm) = (0, 0);
     }
 
     /// Without what happens to the network.
     pub fn calm_network(&mut self) {
-        self.kinds.retain(|kind| matches!(kind, Kind::Step | Kind::Pause));
+        self.kinds.retain(|kind| matches!(kind, TroubleKind::Step | TroubleKind::Pause));
     }
 
     /// Without what happens to the process.
     pub fn calm_process(&mut self) {
-        self.kinds.retain(|kind| *kind != Kind::Pause);
+        self.kinds.retain(|kind| *kind != TroubleKind::Pause);
     }
 }
 
 /// A step of a clock, to either side.
-fn step(random: &mut Random) -> i64 {
+fn step(random: &mut SeededRandom) -> i64 {
     let longest = *random.pick(&[5_000_000, STEP_US_MAX]);
     let step = i64::try_from(random.below(longest)).unwrap_or(0);
     if random.chance(2) { step } else { -step }
@@ -110,9 +110,9 @@ fn step(random: &mut Random) -> i64 {
 
 /// Makes trouble until it is time to heal: each kind once, soon, and then whatever comes.
 #[cfg(madsim)]
-pub async fn make(world: World, server: IpAddr, clients: IpAddr) {
+pub async fn make(world: SimWorld, server: IpAddr, clients: IpAddr) {
     let trouble = world.options.trouble.clone();
-    let mut random = Random::of(world.options.seed, "making trouble");
+    let mut random = SeededRandom::of(world.options.seed, "making trouble");
     if trouble.offset_us != 0 || trouble.drift_ppm != 0 {
         world.step_clock(trouble.offset_us);
     }
@@ -137,37 +137,45 @@ pub async fn make(world: World, server: IpAddr, clients: IpAddr) {
 
 /// One of them happens.
 #[cfg(madsim)]
-async fn strike(world: &World, kind: Kind, lasts_ms: u64, (server, clients): (IpAddr, IpAddr), random: &mut Random) {
+async fn strike(
+    world: &SimWorld,
+    kind: TroubleKind,
+    lasts_ms: u64,
+    (server, clients): (IpAddr, IpAddr),
+    random: &mut SeededRandom,
+) {
     let until_ns = time::monotonic_ns() + lasts_ms * 1_000_000;
     match kind {
-        Kind::Cut | Kind::CutIn | Kind::CutOut | Kind::Pause => world.troubled(until_ns + SENT_AGAIN_NS),
-        Kind::Flap => world.troubled(until_ns + 2 * lasts_ms * 1_000_000 + SENT_AGAIN_NS),
-        Kind::Step => {}
+        TroubleKind::Cut | TroubleKind::CutIn | TroubleKind::CutOut | TroubleKind::Pause => {
+            world.troubled(until_ns + SENT_AGAIN_NS)
+        }
+        TroubleKind::Flap => world.troubled(until_ns + 2 * lasts_ms * 1_000_000 + SENT_AGAIN_NS),
+        TroubleKind::Step => {}
     }
     match kind {
-        Kind::Cut => {
+        TroubleKind::Cut => {
             tally::fired("N5");
             cut_both(server, clients, until_ns);
         }
-        Kind::CutIn | Kind::CutOut => {
+        TroubleKind::CutIn | TroubleKind::CutOut => {
             tally::fired("N6");
-            let (from, to) = if kind == Kind::CutIn { (clients, server) } else { (server, clients) };
+            let (from, to) = if kind == TroubleKind::CutIn { (clients, server) } else { (server, clients) };
             simurgh_kernel::net::wires::cut(from, to, until_ns);
         }
-        Kind::Flap => {
+        TroubleKind::Flap => {
             tally::fired("N8");
             for _ in 0..random.between(2, 6) {
                 cut_both(server, clients, time::monotonic_ns() + lasts_ms * 1_000_000 / 4);
                 time::sleep(Duration::from_millis(lasts_ms / 2)).await;
             }
         }
-        Kind::Pause => {
+        TroubleKind::Pause => {
             tally::fired("P3");
             world.server.pause();
             time::sleep(Duration::from_millis(lasts_ms)).await;
             world.server.resume();
         }
-        Kind::Step => {
+        TroubleKind::Step => {
             tally::fired("T3");
             world.step_clock(step(random));
         }

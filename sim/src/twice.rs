@@ -9,19 +9,19 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anyhow::Context;
 
-use crate::campaign::{Enough, Plan, note_in_ledger};
-use crate::runner::Ending;
+use crate::campaign::{CampaignPlan, Enough, note_in_ledger};
+use crate::runner::TimelineResult;
 use crate::scenario::Scenario;
 
 /// A planted leak must show within so many seeds.
 const LEAK_SEEDS: u64 = 10;
 
 /// Checks the seeds, and that a leak would be seen.
-pub fn check(seeds: &Range<u64>, plan: &Plan) -> anyhow::Result<Ending> {
-    let mut ending = Ending::Passed;
+pub fn check(seeds: &Range<u64>, plan: &CampaignPlan) -> anyhow::Result<TimelineResult> {
+    let mut ending = TimelineResult::Passed;
     if plan.scenario == Scenario::Node {
         for scenario in Scenario::leaking() {
-            let leaking = Plan { scenario, ..plan.clone() };
+            let leaking = CampaignPlan { scenario, ..plan.clone() };
             let seen = (0..LEAK_SEEDS).try_fold(None, |seen, seed| match seen {
                 Some(seed) => Ok(Some(seed)),
                 None => Ok::<_, anyhow::Error>(divergent(&(seed..seed + 1), &leaking, false)?.first().map(|_| seed)),
@@ -30,7 +30,7 @@ pub fn check(seeds: &Range<u64>, plan: &Plan) -> anyhow::Result<Ending> {
                 Some(seed) => println!("{scenario}: seen at seed {seed}"),
                 None => {
                     println!("{scenario}: not seen in {LEAK_SEEDS} seeds, so this check is worth nothing");
-                    ending = Ending::Broken;
+                    ending = TimelineResult::Broken;
                 }
             }
         }
@@ -40,19 +40,19 @@ pub fn check(seeds: &Range<u64>, plan: &Plan) -> anyhow::Result<Ending> {
     let summary = format!("{count} seeds of {} twice, {} diverged", plan.scenario, divergent.len());
     println!("{summary}");
     note_in_ledger(&format!("check-replay {}..{}: {summary}", seeds.start, seeds.end));
-    Ok(if divergent.is_empty() { ending } else { Ending::Divergent })
+    Ok(if divergent.is_empty() { ending } else { TimelineResult::Divergent })
 }
 
 /// The seeds whose two runs differ.
-fn divergent(seeds: &Range<u64>, plan: &Plan, tell: bool) -> anyhow::Result<Vec<u64>> {
+fn divergent(seeds: &Range<u64>, plan: &CampaignPlan, tell: bool) -> anyhow::Result<Vec<u64>> {
     let directories = Directories::create()?;
     let mut first = BTreeMap::new();
-    let quiet = Plan { directory: Some(directories.0[0].clone()), ..plan.clone() };
+    let quiet = CampaignPlan { directory: Some(directories.0[0].clone()), ..plan.clone() };
     quiet.each(seeds.clone(), |seed, output| {
         first.insert(seed, output.stdout.clone());
         Enough::No
     })?;
-    let busy = Plan { directory: Some(directories.0[1].clone()), ..plan.clone() };
+    let busy = CampaignPlan { directory: Some(directories.0[1].clone()), ..plan.clone() };
     let mut divergent = Vec::new();
     with_load(plan.jobs, || {
         busy.each(seeds.clone(), |seed, output| {
@@ -60,7 +60,7 @@ fn divergent(seeds: &Range<u64>, plan: &Plan, tell: bool) -> anyhow::Result<Vec<
             if before != output.stdout {
                 divergent.push(seed);
                 if tell {
-                    println!("{:?}: seed {seed} of {} gave two traces", Ending::Divergent, plan.scenario);
+                    println!("{:?}: seed {seed} of {} gave two traces", TimelineResult::Divergent, plan.scenario);
                     println!("    {}", String::from_utf8_lossy(&before));
                     println!("    {}", String::from_utf8_lossy(&output.stdout));
                 }

@@ -10,9 +10,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use simurgh_kernel::simulation::Machine;
 use simurgh_kernel::time;
 
-use crate::client::Client;
+use crate::client::SimClient;
 use crate::disk::Platter;
-use crate::options::{Crash, Mode, Options};
+use crate::options::{Crash, DurabilityMode, TimelineOptions};
 use crate::tally;
 use crate::trace::Trace;
 
@@ -35,19 +35,19 @@ pub struct CrashAt {
 }
 
 #[derive(Debug, Default)]
-struct Shared {
+struct WorldState {
     findings: Vec<(Finding, String)>,
     crashes: Vec<CrashAt>,
     troubles: Vec<(u64, u64)>,
     stop: bool,
     is_healed: bool,
     is_serving: bool,
-    clock: Clock,
+    clock: ClockHistory,
 }
 
 /// What is known of the server's wall clock.
 #[derive(Debug, Default, Clone, Copy)]
-struct Clock {
+struct ClockHistory {
     steps: u64,
     /// The latest that it showed before a step.
     latest_ms: i64,
@@ -66,9 +66,9 @@ pub struct Moment {
 
 /// The timeline's shared state; clones share it.
 #[derive(Debug, Clone)]
-pub struct World {
+pub struct SimWorld {
     /// What the seed decided.
-    pub options: Arc<Options>,
+    pub options: Arc<TimelineOptions>,
     /// What happened.
     pub trace: Trace,
     /// Where the server listens.
@@ -80,13 +80,13 @@ pub struct World {
     /// The machine that the server runs on.
     #[cfg(madsim)]
     pub server: Machine,
-    shared: Arc<Mutex<Shared>>,
+    shared: Arc<Mutex<WorldState>>,
 }
 
-impl World {
+impl SimWorld {
     /// A world in which nothing has happened.
     #[cfg(madsim)]
-    pub fn new(options: Options, trace: Trace, address: SocketAddr, server: Machine) -> Self {
+    pub fn new(options: TimelineOptions, trace: Trace, address: SocketAddr, server: Machine) -> Self {
         let platter = Platter::new(options.seed, options.faults.clone());
         platter.set_quick(options.is_disk_quick);
         Self {
@@ -101,13 +101,13 @@ impl World {
     }
 
     /// A client of the database that the workloads share.
-    pub fn client(&self) -> Client {
-        Client::in_database(self.address, self.options.database)
+    pub fn client(&self) -> SimClient {
+        SimClient::in_database(self.address, self.options.database)
     }
 
     /// Client number `index` of a workload with private keys: each has another database. The toy has only one.
-    pub fn private_client(&self, index: u64) -> Client {
-        Client::in_database(
+    pub fn private_client(&self, index: u64) -> SimClient {
+        SimClient::in_database(
             self.address,
             if self.options.scenario.is_node() { self.options.database + index } else { 0 },
         )
@@ -119,7 +119,7 @@ impl World {
         let ms = self.server.wall_ms();
         #[cfg(not(madsim))]
         let ms = time::wall_ms();
-        let Clock { steps, latest_ms } = self.shared().clock;
+        let ClockHistory { steps, latest_ms } = self.shared().clock;
         Moment { ms, latest_ms: latest_ms.max(ms), steps }
     }
 
@@ -129,7 +129,7 @@ impl World {
         let before = self.server_clock();
         self.server.step_clock(step_us, self.options.trouble.drift_ppm);
         self.trace.note("clock", format_args!("{before:?} stepped by {step_us} us"));
-        self.shared().clock = Clock { steps: before.steps + 1, latest_ms: before.latest_ms };
+        self.shared().clock = ClockHistory { steps: before.steps + 1, latest_ms: before.latest_ms };
     }
 
     /// Nothing goes wrong any more from here on.
@@ -232,16 +232,18 @@ impl World {
         // A node that ended in order has put everything on the disk, so what comes after is no danger.
         crashes.take_while(|crash| crash.crash != Crash::Shutdown).all(|crash| match (self.options.mode, crash.crash) {
             (_, Crash::Wipe) => false,
-            (Mode::Always, _) | (Mode::Write, Crash::Kill | Crash::Rot) => true,
+            (DurabilityMode::Always, _) | (DurabilityMode::Write, Crash::Kill | Crash::Rot) => true,
             (_, Crash::Kill | Crash::Rot) if is_written => true,
             // While the disk is full or fails nothing more gets there, and what is in memory stays at risk.
-            (Mode::Write | Mode::EverySecond, _) if self.options.faults.may_hold_up() => false,
-            (Mode::Write | Mode::EverySecond, _) => crash.ns.saturating_sub(acknowledged_ns) > at_risk_ns,
-            (Mode::No, _) => false,
+            (DurabilityMode::Write | DurabilityMode::EverySecond, _) if self.options.faults.may_hold_up() => false,
+            (DurabilityMode::Write | DurabilityMode::EverySecond, _) => {
+                crash.ns.saturating_sub(acknowledged_ns) > at_risk_ns
+            }
+            (DurabilityMode::No, _) => false,
         })
     }
 
-    fn shared(&self) -> MutexGuard<'_, Shared> {
+    fn shared(&self) -> MutexGuard<'_, WorldState> {
         self.shared.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -33,7 +33,7 @@
 //! server (connections, time, configuration), so that a level without sockets leaves it out.
 //! Patterns for replies that vary: [`crate::pattern`].
 
-use crate::pattern::Pattern;
+use crate::pattern::ReplyPattern;
 use crate::text::unquote;
 use anyhow::{Context, Result, bail};
 
@@ -45,29 +45,29 @@ pub struct CaseFile {
     /// Options it was started with.
     pub options: Vec<String>,
     /// The cases, in order.
-    pub cases: Vec<Case>,
+    pub cases: Vec<RecordedCase>,
 }
 
 /// One case: a story that begins with an empty server.
 #[derive(Debug)]
-pub struct Case {
+pub struct RecordedCase {
     /// What it shows.
     pub title: String,
     /// Where it begins.
     pub line: usize,
     /// What is sent and expected.
-    pub steps: Vec<Step>,
+    pub steps: Vec<CaseStep>,
 }
 
 /// One request and its reply.
 #[derive(Debug)]
-pub struct Step {
+pub struct CaseStep {
     /// Its line in the file.
     pub line: usize,
     /// Which client acts; the first one has the empty name.
     pub client: String,
     /// What is sent.
-    pub action: Action,
+    pub action: CaseAction,
     /// What comes back, by protocol; nothing when it has not been recorded yet.
     pub expected: Option<Expected>,
     /// The lines of the expectation, from and to (not included).
@@ -76,9 +76,9 @@ pub struct Step {
 
 /// What a step sends.
 #[derive(Debug, PartialEq)]
-pub enum Action {
+pub enum CaseAction {
     /// Arguments, written as an array of bulk strings.
-    Request(Vec<Argument>),
+    Request(Vec<CaseArgument>),
     /// Bytes as they are.
     Raw(Vec<u8>),
     /// Nothing: one more reply is read.
@@ -87,7 +87,7 @@ pub enum Action {
 
 /// One argument of a request.
 #[derive(Debug, PartialEq)]
-pub enum Argument {
+pub enum CaseArgument {
     /// Bytes.
     Bytes(Vec<u8>),
     /// The reply that was kept under this name.
@@ -100,16 +100,16 @@ pub struct Expected {
     /// As the file says it.
     pub text: String,
     /// In RESP2.
-    pub resp2: Outcome,
+    pub resp2: CaseOutcome,
     /// In RESP3.
-    pub resp3: Outcome,
+    pub resp3: CaseOutcome,
 }
 
 /// What is expected to happen.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Outcome {
+pub enum CaseOutcome {
     /// A reply, kept under a name or not.
-    Reply(Pattern, Option<String>),
+    Reply(ReplyPattern, Option<String>),
     /// Nothing is read.
     None,
     /// Nothing is read, but the server has begun to wait for a key.
@@ -142,7 +142,7 @@ impl CaseFile {
             return Ok(at + 1);
         }
         if let Some(title) = line.strip_prefix("== ") {
-            self.cases.push(Case { title: title.to_owned(), line: at + 1, steps: Vec::new() });
+            self.cases.push(RecordedCase { title: title.to_owned(), line: at + 1, steps: Vec::new() });
         } else if let Some(oracle) = line.strip_prefix("@oracle ") {
             self.oracle = oracle.to_owned();
         } else if let Some(options) = line.strip_prefix("@options ") {
@@ -150,7 +150,7 @@ impl CaseFile {
         } else {
             let (client, action) = parse_action(line)?;
             let end = at + 1 + lines[at + 1..].iter().take_while(|line| !begins_something(line)).count();
-            let step = Step {
+            let step = CaseStep {
                 line: at + 1,
                 client,
                 action,
@@ -164,7 +164,7 @@ impl CaseFile {
     }
 }
 
-impl Case {
+impl RecordedCase {
     /// Whether it is meant for this protocol.
     pub fn speaks(&self, resp: u8) -> bool {
         let other = if resp == 2 { "[resp3]" } else { "[resp2]" };
@@ -179,7 +179,7 @@ impl Case {
 
 impl Expected {
     /// What is expected in `resp`, 2 or 3.
-    pub fn outcome(&self, resp: u8) -> &Outcome {
+    pub fn outcome(&self, resp: u8) -> &CaseOutcome {
         if resp == 2 { &self.resp2 } else { &self.resp3 }
     }
 }
@@ -199,14 +199,14 @@ fn parse_client(line: &str) -> Option<(&str, char, &str)> {
     }
 }
 
-fn parse_action(line: &str) -> Result<(String, Action)> {
+fn parse_action(line: &str) -> Result<(String, CaseAction)> {
     let Some((name, sign, rest)) = parse_client(line) else {
         bail!("neither a request nor an expectation: {line:?}");
     };
     match (name, sign) {
-        (_, '<') => Ok((name.to_owned(), Action::Read)),
-        ("raw", _) => Ok((String::new(), Action::Raw(unquote_all(rest)?))),
-        _ => Ok((name.to_owned(), Action::Request(parse_words(rest)?))),
+        (_, '<') => Ok((name.to_owned(), CaseAction::Read)),
+        ("raw", _) => Ok((String::new(), CaseAction::Raw(unquote_all(rest)?))),
+        _ => Ok((name.to_owned(), CaseAction::Request(parse_words(rest)?))),
     }
 }
 
@@ -220,7 +220,7 @@ fn unquote_all(mut text: &str) -> Result<Vec<u8>> {
     Ok(bytes)
 }
 
-fn parse_words(mut text: &str) -> Result<Vec<Argument>> {
+fn parse_words(mut text: &str) -> Result<Vec<CaseArgument>> {
     let mut words = Vec::new();
     loop {
         text = text.trim_start();
@@ -229,14 +229,14 @@ fn parse_words(mut text: &str) -> Result<Vec<Argument>> {
         }
         if text.starts_with('"') {
             let (bytes, length) = unquote(text)?;
-            words.push(Argument::Bytes(bytes));
+            words.push(CaseArgument::Bytes(bytes));
             text = &text[length..];
             continue;
         }
         let (word, rest) = text.split_at(text.find(' ').unwrap_or(text.len()));
         words.push(match word.strip_prefix('$') {
-            Some(name) if !name.is_empty() => Argument::Kept(name.to_owned()),
-            _ => Argument::Bytes(word.as_bytes().to_vec()),
+            Some(name) if !name.is_empty() => CaseArgument::Kept(name.to_owned()),
+            _ => CaseArgument::Bytes(word.as_bytes().to_vec()),
         });
         text = rest;
     }
@@ -256,17 +256,17 @@ fn parse_expected(lines: &[&str]) -> Result<Option<Expected>> {
     Ok(Some(Expected { text, resp2, resp3 }))
 }
 
-fn parse_outcome(text: &str) -> Result<Outcome> {
+fn parse_outcome(text: &str) -> Result<CaseOutcome> {
     match text {
-        "none" => return Ok(Outcome::None),
-        "waits" => return Ok(Outcome::Waits),
-        "closed" => return Ok(Outcome::Closed),
+        "none" => return Ok(CaseOutcome::None),
+        "waits" => return Ok(CaseOutcome::Waits),
+        "closed" => return Ok(CaseOutcome::Closed),
         _ => {}
     }
     let kept = text.rsplit_once(" as ").filter(|(_, name)| name.bytes().all(|byte| byte.is_ascii_lowercase()));
     match kept.filter(|_| !text.starts_with('-')) {
-        Some((pattern, name)) => Ok(Outcome::Reply(Pattern::parse(pattern)?, Some(name.to_owned()))),
-        None => Ok(Outcome::Reply(Pattern::parse(text)?, None)),
+        Some((pattern, name)) => Ok(CaseOutcome::Reply(ReplyPattern::parse(pattern)?, Some(name.to_owned()))),
+        None => Ok(CaseOutcome::Reply(ReplyPattern::parse(text)?, None)),
     }
 }
 
@@ -286,13 +286,13 @@ mod tests {
         assert_eq!(steps[1].client, "b");
         assert_eq!(
             steps[1].action,
-            Action::Request(vec![Argument::Bytes(b"GET".to_vec()), Argument::Kept("id".into())])
+            CaseAction::Request(vec![CaseArgument::Bytes(b"GET".to_vec()), CaseArgument::Kept("id".into())])
         );
         assert!(steps[1].expected.is_none());
-        assert_eq!(steps[2].action, Action::Raw(b"PING\r\n".to_vec()));
-        assert_eq!(*steps[3].expected.as_ref().unwrap().outcome(2), Outcome::Closed);
+        assert_eq!(steps[2].action, CaseAction::Raw(b"PING\r\n".to_vec()));
+        assert_eq!(*steps[3].expected.as_ref().unwrap().outcome(2), CaseOutcome::Closed);
         let kept = steps[4].expected.as_ref().unwrap();
-        assert_eq!(*kept.outcome(3), Outcome::Reply(Pattern::Between(i64::MIN, i64::MAX), Some("id".into())));
+        assert_eq!(*kept.outcome(3), CaseOutcome::Reply(ReplyPattern::Between(i64::MIN, i64::MAX), Some("id".into())));
         assert_ne!(steps[5].expected.as_ref().unwrap().resp2, steps[5].expected.as_ref().unwrap().resp3);
     }
 

@@ -1,6 +1,6 @@
 //! Runs cases over sockets, in RESP2 and RESP3, and writes what a server answered into the file.
 
-use crate::case_file::{Action, Argument, Case, CaseFile, Outcome, Step};
+use crate::case_file::{CaseAction, CaseArgument, CaseFile, CaseOutcome, CaseStep, RecordedCase};
 use crate::client::Client;
 use crate::resp::{self, Value};
 use crate::text::show;
@@ -24,7 +24,7 @@ pub enum Observed {
 
 /// A step that did not go as expected.
 #[derive(Debug)]
-pub struct Difference {
+pub struct CaseDifference {
     /// Line of the request.
     pub line: usize,
     /// What the file says and what came, for a person.
@@ -42,27 +42,27 @@ impl Observed {
         }
     }
 
-    fn is(&self, outcome: &Outcome) -> bool {
+    fn is(&self, outcome: &CaseOutcome) -> bool {
         match outcome {
-            Outcome::Reply(pattern, _) => {
+            CaseOutcome::Reply(pattern, _) => {
                 matches!(self, Observed::Reply(value) if pattern.matches(value))
             }
-            Outcome::None => *self == Observed::Unread,
-            Outcome::Waits => *self == Observed::Waiting,
-            Outcome::Closed => *self == Observed::Closed,
+            CaseOutcome::None => *self == Observed::Unread,
+            CaseOutcome::Waits => *self == Observed::Waiting,
+            CaseOutcome::Closed => *self == Observed::Closed,
         }
     }
 }
 
 /// Runs one case against the server and gives the first step that differs.
-pub fn check(address: SocketAddr, file: &CaseFile, case: &Case, resp: u8) -> Result<Option<Difference>> {
-    let mut run = Run::begin(address, file, case, resp)?;
+pub fn check(address: SocketAddr, file: &CaseFile, case: &RecordedCase, resp: u8) -> Result<Option<CaseDifference>> {
+    let mut run = CaseRun::begin(address, file, case, resp)?;
     for step in &case.steps {
         let observed = run.step(step)?;
         let Some(expected) = &step.expected else { bail!("line {}: nothing is recorded", step.line) };
         if !observed.is(expected.outcome(resp)) {
             let text = format!("expected {}\ncame     {}", shorten(&expected.text), shorten(&observed.show()));
-            return Ok(Some(Difference { line: step.line, text }));
+            return Ok(Some(CaseDifference { line: step.line, text }));
         }
     }
     Ok(None)
@@ -118,11 +118,11 @@ fn recorded(second: Option<&Observed>, third: Option<&Observed>) -> Result<Strin
     Ok(if second == third { format!("{second}\n") } else { format!("resp2: {second}\nresp3: {third}\n") })
 }
 
-fn observe(address: SocketAddr, file: &CaseFile, case: &Case, resp: u8) -> Result<Option<Vec<Observed>>> {
+fn observe(address: SocketAddr, file: &CaseFile, case: &RecordedCase, resp: u8) -> Result<Option<Vec<Observed>>> {
     if !case.speaks(resp) {
         return Ok(None);
     }
-    let mut run = Run::begin(address, file, case, resp)?;
+    let mut run = CaseRun::begin(address, file, case, resp)?;
     let observed: Result<Vec<Observed>> = case.steps.iter().map(|step| run.step(step)).collect();
     Ok(Some(observed.with_context(|| format!("in the case {:?}", case.title))?))
 }
@@ -130,7 +130,7 @@ fn observe(address: SocketAddr, file: &CaseFile, case: &Case, resp: u8) -> Resul
 /// How long a client is given to be blocked.
 const BLOCKING_MAX: Duration = Duration::from_secs(10);
 
-struct Run {
+struct CaseRun {
     resp: u8,
     /// A connection of its own for looking at the server.
     observer: Client,
@@ -138,9 +138,9 @@ struct Run {
     kept: BTreeMap<String, Vec<u8>>,
 }
 
-impl Run {
+impl CaseRun {
     /// Empties the server and connects every client of the case, so that no step has a connection as a side effect.
-    fn begin(address: SocketAddr, file: &CaseFile, case: &Case, resp: u8) -> Result<Self> {
+    fn begin(address: SocketAddr, file: &CaseFile, case: &RecordedCase, resp: u8) -> Result<Self> {
         let mut first = Client::connect(address)?;
         if let Some(password) = file.password() {
             first.ask(&["AUTH", password])?;
@@ -152,7 +152,7 @@ impl Run {
                 clients.insert(step.client.clone(), Client::connect_as(address, resp)?);
             }
         }
-        Ok(Run { resp, observer: first, clients, kept: BTreeMap::new() })
+        Ok(CaseRun { resp, observer: first, clients, kept: BTreeMap::new() })
     }
 
     /// How many clients wait for a key.
@@ -174,10 +174,10 @@ impl Run {
         Ok(())
     }
 
-    fn step(&mut self, step: &Step) -> Result<Observed> {
+    fn step(&mut self, step: &CaseStep) -> Result<Observed> {
         let bytes = self.bytes_of(&step.action)?;
         let outcome = step.expected.as_ref().map(|expected| expected.outcome(self.resp).clone());
-        if outcome == Some(Outcome::Waits) {
+        if outcome == Some(CaseOutcome::Waits) {
             let blocked = self.blocked_clients()?;
             self.clients.get_mut(&step.client).expect("every client of the case is connected").send(&bytes)?;
             self.until_blocked(blocked + 1).with_context(|| format!("line {}", step.line))?;
@@ -186,30 +186,32 @@ impl Run {
         let client = self.clients.get_mut(&step.client).expect("every client of the case is connected");
         // A server that closed the connection may refuse the bytes; reading says so.
         let _ = client.send(&bytes);
-        if outcome == Some(Outcome::None) {
+        if outcome == Some(CaseOutcome::None) {
             return Ok(Observed::Unread);
         }
         let reply = client.read().with_context(|| format!("line {}", step.line))?;
         let Some(reply) = reply else {
             return Ok(Observed::Closed);
         };
-        if let Some(Outcome::Reply(_, Some(name))) = outcome {
+        if let Some(CaseOutcome::Reply(_, Some(name))) = outcome {
             self.kept.insert(name.clone(), text_of(&reply.value));
         }
         Ok(Observed::Reply(reply.value))
     }
 
-    fn bytes_of(&self, action: &Action) -> Result<Vec<u8>> {
+    fn bytes_of(&self, action: &CaseAction) -> Result<Vec<u8>> {
         let arguments = match action {
-            Action::Read => return Ok(Vec::new()),
-            Action::Raw(bytes) => return Ok(bytes.clone()),
-            Action::Request(arguments) => arguments,
+            CaseAction::Read => return Ok(Vec::new()),
+            CaseAction::Raw(bytes) => return Ok(bytes.clone()),
+            CaseAction::Request(arguments) => arguments,
         };
         let mut words = Vec::new();
         for argument in arguments {
             words.push(match argument {
-                Argument::Bytes(bytes) => bytes.clone(),
-                Argument::Kept(name) => self.kept.get(name).with_context(|| format!("${name} was not kept"))?.clone(),
+                CaseArgument::Bytes(bytes) => bytes.clone(),
+                CaseArgument::Kept(name) => {
+                    self.kept.get(name).with_context(|| format!("${name} was not kept"))?.clone()
+                }
             });
         }
         let mut bytes = Vec::new();

@@ -6,7 +6,7 @@
 //! lengths in memory.
 //!
 //! To add a group of commands: a file beside `commands.rs` with a function that makes one of them, and its line in
-//! [`GROUPS`]. [`Grammar::key_of`] gives keys that mostly hold the group's own type.
+//! [`GROUPS`]. [`CommandGenerator::key_of`] gives keys that mostly hold the group's own type.
 
 mod bitmap;
 mod blocking;
@@ -31,7 +31,7 @@ pub const CLIENTS: usize = 3;
 
 /// One thing to do on both servers.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Operation {
+pub enum GeneratedOperation {
     /// A command of one client.
     Command {
         /// Which client.
@@ -60,23 +60,23 @@ pub enum Operation {
         /// Which client would have acted.
         client: usize,
         /// What waits, each for a client of its own.
-        waiting: Vec<Words>,
+        waiting: Vec<RequestWords>,
         /// What one more client does.
-        actions: Vec<Words>,
+        actions: Vec<RequestWords>,
     },
     /// A client of its own asks to be told; another acts; all that the first is sent is compared.
     Listen {
         /// Which client would have acted.
         client: usize,
         /// What the first asks.
-        listener: Vec<Words>,
+        listener: Vec<RequestWords>,
         /// What another does.
-        actions: Vec<Words>,
+        actions: Vec<RequestWords>,
     },
 }
 
 /// A command and its arguments.
-pub type Words = Vec<Vec<u8>>;
+pub type RequestWords = Vec<Vec<u8>>;
 
 /// How two replies are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -106,61 +106,62 @@ pub enum Dialect {
     Valkey91,
 }
 
-impl Operation {
+impl GeneratedOperation {
     /// Which client acts.
     pub fn client(&self) -> usize {
         match self {
-            Operation::Command { client, .. }
-            | Operation::ScanAll { client, .. }
-            | Operation::Exchange { client, .. }
-            | Operation::Wake { client, .. }
-            | Operation::Listen { client, .. } => *client,
+            GeneratedOperation::Command { client, .. }
+            | GeneratedOperation::ScanAll { client, .. }
+            | GeneratedOperation::Exchange { client, .. }
+            | GeneratedOperation::Wake { client, .. }
+            | GeneratedOperation::Listen { client, .. } => *client,
         }
     }
 }
 
 /// A stream of about `length` operations that `seed` fixes.
-pub fn stream(seed: u64, length: usize, dialect: Dialect) -> Vec<Operation> {
-    let mut grammar = Grammar { random: Random::new(seed), dialect, client: 0, queueing: [false; CLIENTS], next: None };
+pub fn stream(seed: u64, length: usize, dialect: Dialect) -> Vec<GeneratedOperation> {
+    let mut grammar =
+        CommandGenerator { random: Random::new(seed), dialect, client: 0, queueing: [false; CLIENTS], next: None };
     (0..length).map(|_| grammar.operation()).collect()
 }
 
-struct Grammar {
+struct CommandGenerator {
     random: Random,
     dialect: Dialect,
     client: usize,
     /// Which clients are between MULTI and EXEC, where replies are not compared one by one.
     queueing: [bool; CLIENTS],
     /// What the same client does next.
-    next: Option<Words>,
+    next: Option<RequestWords>,
 }
 
 /// Makes a random command of a group, well formed or nearly so.
-type Make = fn(&mut Grammar) -> (Words, Compare);
+type Make = fn(&mut CommandGenerator) -> (RequestWords, Compare);
 
 /// The groups that both Redis 8.2 and Valkey 9.1 have: how often each is chosen beside the others, and what makes its commands.
 const GROUPS: &[(u64, Make)] = &[
-    (110, Grammar::string),
-    (34, Grammar::generic),
-    (26, Grammar::expiry),
-    (20, Grammar::transaction),
-    (10, Grammar::server),
-    (40, Grammar::bitmap),
-    (60, Grammar::hash),
-    (30, Grammar::hyperloglog),
-    (60, Grammar::set_group),
-    (80, Grammar::list),
-    (70, Grammar::stream),
-    (80, Grammar::sorted_set),
-    (40, Grammar::geo),
-    (50, Grammar::script),
-    (12, Grammar::published),
-    (16, Grammar::introspection),
-    (6, Grammar::waiting_briefly),
+    (110, CommandGenerator::string),
+    (34, CommandGenerator::generic),
+    (26, CommandGenerator::expiry),
+    (20, CommandGenerator::transaction),
+    (10, CommandGenerator::server),
+    (40, CommandGenerator::bitmap),
+    (60, CommandGenerator::hash),
+    (30, CommandGenerator::hyperloglog),
+    (60, CommandGenerator::set_group),
+    (80, CommandGenerator::list),
+    (70, CommandGenerator::stream),
+    (80, CommandGenerator::sorted_set),
+    (40, CommandGenerator::geo),
+    (50, CommandGenerator::script),
+    (12, CommandGenerator::published),
+    (16, CommandGenerator::introspection),
+    (6, CommandGenerator::waiting_briefly),
 ];
 
-impl Grammar {
-    fn operation(&mut self) -> Operation {
+impl CommandGenerator {
+    fn operation(&mut self) -> GeneratedOperation {
         if let Some(arguments) = self.next.take() {
             return self.finish(self.client, arguments, Compare::Bytes);
         }
@@ -170,8 +171,8 @@ impl Grammar {
         let client = self.client;
         if !self.queueing[client] && self.random.one_in(60) {
             return match self.dialect {
-                Dialect::Redis82 if self.random.one_in(2) => Operation::Exchange { client, key: self.key() },
-                _ => Operation::ScanAll { client, options: self.scan_options() },
+                Dialect::Redis82 if self.random.one_in(2) => GeneratedOperation::Exchange { client, key: self.key() },
+                _ => GeneratedOperation::ScanAll { client, options: self.scan_options() },
             };
         }
         if self.dialect != Dialect::Redis810 && self.random.one_in(80) {
@@ -196,7 +197,7 @@ impl Grammar {
         self.finish(client, arguments, compare)
     }
 
-    fn finish(&mut self, client: usize, mut arguments: Words, compare: Compare) -> Operation {
+    fn finish(&mut self, client: usize, mut arguments: RequestWords, compare: Compare) -> GeneratedOperation {
         match arguments[0].to_ascii_uppercase().as_slice() {
             b"MULTI" => self.queueing[client] = true,
             b"EXEC" | b"DISCARD" | b"RESET" => self.queueing[client] = false,
@@ -207,10 +208,10 @@ impl Grammar {
             self.next = Some(words(&[b"GET", &arguments[1]]));
         }
         self.mix_case(&mut arguments[0]);
-        Operation::Command { client, arguments, compare }
+        GeneratedOperation::Command { client, arguments, compare }
     }
 
-    fn command(&mut self) -> (Words, Compare) {
+    fn command(&mut self) -> (RequestWords, Compare) {
         match self.dialect {
             Dialect::Redis82 => {}
             Dialect::Redis810 if self.random.one_in(6) => return (self.set_810(), Compare::Bytes),
@@ -226,7 +227,7 @@ impl Grammar {
     }
 
     /// A command that the oracle knows as Redis 8.2 does.
-    fn shared(&mut self) -> (Words, Compare) {
+    fn shared(&mut self) -> (RequestWords, Compare) {
         loop {
             let (words, compare) = self.of_a_group();
             if self.dialect != Dialect::Valkey91 || valkey::agrees(&words, self.queueing[self.client]) {
@@ -235,7 +236,7 @@ impl Grammar {
         }
     }
 
-    fn of_a_group(&mut self) -> (Words, Compare) {
+    fn of_a_group(&mut self) -> (RequestWords, Compare) {
         let mut share = self.random.below(GROUPS.iter().map(|(share, _)| share).sum());
         for (width, make) in GROUPS {
             if share < *width {
@@ -246,7 +247,7 @@ impl Grammar {
         unreachable!("the share lies below the sum of all")
     }
 
-    fn scan_options(&mut self) -> Words {
+    fn scan_options(&mut self) -> RequestWords {
         let mut all = Vec::new();
         if self.random.one_in(2) {
             all.extend(words(&[b"COUNT", &self.from(&["1", "2", "10", "1000"])]));
@@ -260,7 +261,7 @@ impl Grammar {
         all
     }
 
-    fn keys_after(&mut self, name: &str) -> Words {
+    fn keys_after(&mut self, name: &str) -> RequestWords {
         let mut all = words(&[name.as_bytes()]);
         for _ in 0..=self.random.below(4) {
             all.push(self.key());
@@ -268,7 +269,7 @@ impl Grammar {
         all
     }
 
-    fn pairs_after(&mut self, name: &str) -> Words {
+    fn pairs_after(&mut self, name: &str) -> RequestWords {
         let mut all = words(&[name.as_bytes()]);
         for _ in 0..=self.random.below(4) {
             all.push(self.key());
@@ -366,7 +367,7 @@ impl Grammar {
     }
 
     /// Too few arguments, too many, or one that belongs elsewhere.
-    fn damage(&mut self, arguments: &mut Words) {
+    fn damage(&mut self, arguments: &mut RequestWords) {
         match self.random.below(3) {
             0 => {
                 arguments.pop();
@@ -384,7 +385,7 @@ impl Grammar {
         }
     }
 
-    fn mix_options(&mut self, all: &mut Words) {
+    fn mix_options(&mut self, all: &mut RequestWords) {
         for word in all.iter_mut().skip(3) {
             self.mix_case(word);
         }
@@ -407,7 +408,7 @@ fn is_transaction(name: &[u8]) -> bool {
 /// Whether a damaged argument may lead where the two differ on purpose: without its count a command picks, and even removes, what
 /// only chance knows; of a large index LSET in Redis takes the lowest 32 bits; in a script there may be one of those; who waits with
 /// another timeout waits for ever.
-fn is_delicate(arguments: &Words) -> bool {
+fn is_delicate(arguments: &RequestWords) -> bool {
     const NAMES: [&[u8]; 15] = [
         b"SPOP",
         b"SRANDMEMBER",
@@ -434,7 +435,7 @@ fn is_delicate(arguments: &Words) -> bool {
         || arguments.iter().any(|word| word == b"BLOCK")
 }
 
-fn is_set_at(arguments: &Words) -> bool {
+fn is_set_at(arguments: &RequestWords) -> bool {
     let is_at = |word: &Vec<u8>| word.eq_ignore_ascii_case(b"EXAT") || word.eq_ignore_ascii_case(b"PXAT");
     arguments[0] == b"SET" && arguments.len() > 2 && arguments.iter().any(is_at)
 }
@@ -455,7 +456,7 @@ fn value_of(text: &str) -> Vec<u8> {
     text.chars().map(|c| u8::try_from(u32::from(c)).unwrap_or(b'?')).collect()
 }
 
-fn words(all: &[&[u8]]) -> Words {
+fn words(all: &[&[u8]]) -> RequestWords {
     all.iter().map(|word| word.to_vec()).collect()
 }
 
@@ -472,7 +473,7 @@ mod tests {
     #[test]
     fn no_stream_makes_a_large_string() {
         for operation in stream(1, 20_000, Dialect::Redis82) {
-            let Operation::Command { arguments, .. } = operation else { continue };
+            let GeneratedOperation::Command { arguments, .. } = operation else { continue };
             let limits = match arguments[0].to_ascii_uppercase().as_slice() {
                 b"SETRANGE" if arguments.len() == 4 => (1000, 536_870_912),
                 b"SETBIT" if arguments.len() == 4 => (10_000, 4_294_967_296),

@@ -7,12 +7,14 @@
 //! deterministic do not hold here; seeds come from the command line instead.
 #![allow(clippy::disallowed_methods, reason = "test harnesses live in the real world")]
 
+mod binary;
 pub mod case_file;
 pub mod case_runner;
 pub mod client;
 pub mod everything;
 pub mod failing_disk;
 pub mod grammar;
+pub mod kit;
 pub mod minimise;
 pub mod outcome;
 pub mod pattern;

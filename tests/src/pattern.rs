@@ -12,7 +12,7 @@ use anyhow::{Context, Result, bail};
 
 /// An expected reply.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Pattern {
+pub enum ReplyPattern {
     /// Exactly this.
     Exactly(Value),
     /// Whatever it is.
@@ -22,16 +22,16 @@ pub enum Pattern {
     /// A text that the glob matches: `*` stands for any bytes.
     Glob(Vec<u8>),
     /// An aggregate of this kind with these members.
-    Members(Kind, Vec<Pattern>),
+    Members(AggregateKind, Vec<ReplyPattern>),
     /// Whatever is left of an aggregate; only at its end.
     Rest,
     /// The same, in any order.
-    AnyOrder(Kind, Vec<Pattern>),
+    AnyOrder(AggregateKind, Vec<ReplyPattern>),
 }
 
 /// Which aggregate. A map's members are its keys and values by turns.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Kind {
+pub enum AggregateKind {
     /// `[...]`
     Array,
     /// `~[...]`
@@ -42,14 +42,14 @@ pub enum Kind {
     Map,
 }
 
-impl Pattern {
+impl ReplyPattern {
     /// Reads a whole text.
     pub fn parse(text: &str) -> Result<Self> {
         let text = text.trim();
         if let Some(error) = text.strip_prefix('-').filter(|rest| !rest.starts_with('"')) {
-            return Ok(Pattern::Exactly(Value::Error(error.as_bytes().to_vec())));
+            return Ok(ReplyPattern::Exactly(Value::Error(error.as_bytes().to_vec())));
         }
-        let mut reader = Reader { text };
+        let mut reader = PatternParser { text };
         let pattern = reader.pattern().with_context(|| format!("in the expectation {text:?}"))?;
         match reader.text.trim() {
             "" => Ok(pattern),
@@ -60,17 +60,17 @@ impl Pattern {
     /// Whether `value` is what was expected.
     pub fn matches(&self, value: &Value) -> bool {
         match self {
-            Pattern::Exactly(expected) => expected == value,
-            Pattern::Anything => true,
-            Pattern::Between(low, high) => {
+            ReplyPattern::Exactly(expected) => expected == value,
+            ReplyPattern::Anything => true,
+            ReplyPattern::Between(low, high) => {
                 matches!(value, Value::Integer(n) if (low..=high).contains(&n))
             }
-            Pattern::Glob(glob) => text_of(value).is_some_and(|text| glob_matches(glob, text)),
-            Pattern::Rest => false,
-            Pattern::Members(kind, patterns) => {
+            ReplyPattern::Glob(glob) => text_of(value).is_some_and(|text| glob_matches(glob, text)),
+            ReplyPattern::Rest => false,
+            ReplyPattern::Members(kind, patterns) => {
                 members_of(*kind, value).is_some_and(|members| match_in_order(patterns, &members))
             }
-            Pattern::AnyOrder(kind, patterns) => {
+            ReplyPattern::AnyOrder(kind, patterns) => {
                 members_of(*kind, value).is_some_and(|members| match_in_any_order(*kind, patterns, &members))
             }
         }
@@ -88,26 +88,26 @@ fn text_of(value: &Value) -> Option<&[u8]> {
     }
 }
 
-fn members_of(kind: Kind, value: &Value) -> Option<Vec<&Value>> {
+fn members_of(kind: AggregateKind, value: &Value) -> Option<Vec<&Value>> {
     match (kind, value) {
-        (Kind::Array, Value::Array(items)) | (Kind::Set, Value::Set(items)) | (Kind::Push, Value::Push(items)) => {
-            Some(items.iter().collect())
-        }
-        (Kind::Map, Value::Map(pairs)) => Some(pairs.iter().flat_map(|(key, value)| [key, value]).collect()),
+        (AggregateKind::Array, Value::Array(items))
+        | (AggregateKind::Set, Value::Set(items))
+        | (AggregateKind::Push, Value::Push(items)) => Some(items.iter().collect()),
+        (AggregateKind::Map, Value::Map(pairs)) => Some(pairs.iter().flat_map(|(key, value)| [key, value]).collect()),
         _ => None,
     }
 }
 
-fn match_in_order(patterns: &[Pattern], members: &[&Value]) -> bool {
+fn match_in_order(patterns: &[ReplyPattern], members: &[&Value]) -> bool {
     let (patterns, members) = match patterns.split_last() {
-        Some((Pattern::Rest, begin)) if begin.len() <= members.len() => (begin, &members[..begin.len()]),
+        Some((ReplyPattern::Rest, begin)) if begin.len() <= members.len() => (begin, &members[..begin.len()]),
         _ => (patterns, members),
     };
     members.len() == patterns.len() && patterns.iter().zip(members).all(|(p, v)| p.matches(v))
 }
 
-fn match_in_any_order(kind: Kind, patterns: &[Pattern], members: &[&Value]) -> bool {
-    let width = if kind == Kind::Map { 2 } else { 1 };
+fn match_in_any_order(kind: AggregateKind, patterns: &[ReplyPattern], members: &[&Value]) -> bool {
+    let width = if kind == AggregateKind::Map { 2 } else { 1 };
     let mut left: Vec<&[&Value]> = members.chunks(width).collect();
     if patterns.len() != members.len() {
         return false;
@@ -137,27 +137,29 @@ fn glob_matches(glob: &[u8], text: &[u8]) -> bool {
     rest.ends_with(last)
 }
 
-struct Reader<'a> {
+struct PatternParser<'a> {
     text: &'a str,
 }
 
-impl<'a> Reader<'a> {
-    fn pattern(&mut self) -> Result<Pattern> {
+impl<'a> PatternParser<'a> {
+    fn pattern(&mut self) -> Result<ReplyPattern> {
         self.text = self.text.trim_start();
-        for (word, then) in [("glob", Reader::glob as fn(&mut Self) -> _), ("any-order", Reader::any_order)] {
+        for (word, then) in
+            [("glob", PatternParser::glob as fn(&mut Self) -> _), ("any-order", PatternParser::any_order)]
+        {
             if let Some(rest) = self.text.strip_prefix(word) {
                 self.text = rest.trim_start();
                 return then(self);
             }
         }
         for (word, pattern) in [
-            ("...", Pattern::Rest),
-            ("nil-array", Pattern::Exactly(Value::NilArray)),
-            ("nil", Pattern::Exactly(Value::Nil)),
-            ("#t", Pattern::Exactly(Value::Boolean(true))),
-            ("#f", Pattern::Exactly(Value::Boolean(false))),
-            ("*", Pattern::Anything),
-            (":*", Pattern::Between(i64::MIN, i64::MAX)),
+            ("...", ReplyPattern::Rest),
+            ("nil-array", ReplyPattern::Exactly(Value::NilArray)),
+            ("nil", ReplyPattern::Exactly(Value::Nil)),
+            ("#t", ReplyPattern::Exactly(Value::Boolean(true))),
+            ("#f", ReplyPattern::Exactly(Value::Boolean(false))),
+            ("*", ReplyPattern::Anything),
+            (":*", ReplyPattern::Between(i64::MIN, i64::MAX)),
         ] {
             if let Some(rest) = self.text.strip_prefix(word) {
                 self.text = rest;
@@ -167,17 +169,17 @@ impl<'a> Reader<'a> {
         self.by_first_byte()
     }
 
-    fn by_first_byte(&mut self) -> Result<Pattern> {
+    fn by_first_byte(&mut self) -> Result<ReplyPattern> {
         let first = self.text.chars().next().context("an expectation is missing")?;
         if first == '"' {
-            return Ok(Pattern::Exactly(Value::Bulk(self.quoted()?)));
+            return Ok(ReplyPattern::Exactly(Value::Bulk(self.quoted()?)));
         }
         if "[~>{".contains(first) {
             let (kind, members) = self.aggregate()?;
-            return Ok(Pattern::Members(kind, members));
+            return Ok(ReplyPattern::Members(kind, members));
         }
         self.text = self.text.get(1..).context("not ASCII")?;
-        Ok(Pattern::Exactly(match first {
+        Ok(ReplyPattern::Exactly(match first {
             '+' if self.text.starts_with('"') => Value::Simple(self.quoted()?),
             '+' => Value::Simple(self.word().as_bytes().to_vec()),
             '-' => Value::Error(self.quoted()?),
@@ -190,21 +192,21 @@ impl<'a> Reader<'a> {
         }))
     }
 
-    fn integer(&mut self) -> Result<Pattern> {
+    fn integer(&mut self) -> Result<ReplyPattern> {
         let word = self.word();
         match word.split_once("..") {
-            Some((low, high)) => Ok(Pattern::Between(low.parse()?, high.parse()?)),
-            None => Ok(Pattern::Exactly(Value::Integer(word.parse()?))),
+            Some((low, high)) => Ok(ReplyPattern::Between(low.parse()?, high.parse()?)),
+            None => Ok(ReplyPattern::Exactly(Value::Integer(word.parse()?))),
         }
     }
 
-    fn glob(&mut self) -> Result<Pattern> {
-        Ok(Pattern::Glob(self.quoted()?))
+    fn glob(&mut self) -> Result<ReplyPattern> {
+        Ok(ReplyPattern::Glob(self.quoted()?))
     }
 
-    fn any_order(&mut self) -> Result<Pattern> {
+    fn any_order(&mut self) -> Result<ReplyPattern> {
         let (kind, members) = self.aggregate()?;
-        Ok(Pattern::AnyOrder(kind, members))
+        Ok(ReplyPattern::AnyOrder(kind, members))
     }
 
     fn quoted(&mut self) -> Result<Vec<u8>> {
@@ -220,8 +222,13 @@ impl<'a> Reader<'a> {
         word
     }
 
-    fn aggregate(&mut self) -> Result<(Kind, Vec<Pattern>)> {
-        let opens = [("[", Kind::Array, ']'), ("~[", Kind::Set, ']'), (">[", Kind::Push, ']'), ("{", Kind::Map, '}')];
+    fn aggregate(&mut self) -> Result<(AggregateKind, Vec<ReplyPattern>)> {
+        let opens = [
+            ("[", AggregateKind::Array, ']'),
+            ("~[", AggregateKind::Set, ']'),
+            (">[", AggregateKind::Push, ']'),
+            ("{", AggregateKind::Map, '}'),
+        ];
         let (open, kind, close) =
             opens.into_iter().find(|(open, ..)| self.text.starts_with(open)).context("no aggregate begins here")?;
         self.text = &self.text[open.len()..];
@@ -237,9 +244,9 @@ impl<'a> Reader<'a> {
         }
     }
 
-    fn separator(&mut self, kind: Kind, members: usize, close: char) -> Result<()> {
+    fn separator(&mut self, kind: AggregateKind, members: usize, close: char) -> Result<()> {
         self.text = self.text.trim_start();
-        let separator = if kind == Kind::Map && members % 2 == 1 { "=>" } else { "," };
+        let separator = if kind == AggregateKind::Map && members % 2 == 1 { "=>" } else { "," };
         match self.text.strip_prefix(separator) {
             Some(rest) => self.text = rest,
             None if self.text.starts_with(close) => {}
@@ -274,7 +281,7 @@ mod tests {
         ];
         for value in values {
             let text = show(&value);
-            let pattern = Pattern::parse(&text).unwrap();
+            let pattern = ReplyPattern::parse(&text).unwrap();
             assert!(pattern.matches(&value), "{text}");
             assert!(!pattern.matches(&Value::Integer(7)), "{text}");
         }
@@ -295,12 +302,12 @@ mod tests {
                 Some(Value::Array(vec![])),
             ),
         ] {
-            let pattern = Pattern::parse(pattern).unwrap();
+            let pattern = ReplyPattern::parse(pattern).unwrap();
             assert!(pattern.matches(&yes), "{pattern:?}");
             assert!(no.is_none_or(|value| !pattern.matches(&value)), "{pattern:?}");
         }
         for wrong in ["", "[", "[:1", ":x", "word", "{:1 => :2", "[:1 :2]", ":1 :2"] {
-            assert!(Pattern::parse(wrong).is_err(), "{wrong:?}");
+            assert!(ReplyPattern::parse(wrong).is_err(), "{wrong:?}");
         }
     }
 }

@@ -53,47 +53,14 @@ impl Program {
     /// The program's file.
     pub fn path(&self) -> Result<PathBuf> {
         match self {
-            Program::Ours => match std::env::var_os("SIMURGH_BINARY") {
-                Some(path) => Ok(path.into()),
-                None => Ok(repository().join("target/release/simurgh")),
-            },
+            Program::Ours => crate::binary::path(),
             Program::Oracle(name) => oracle(name),
             Program::Running(address) => bail!("{address} is not ours to start"),
         }
     }
 }
 
-/// Whether there is a binary of ours to start: the one that `SIMURGH_BINARY` names, or the release build. A fresh checkout's
-/// unit tests run before there is one; on CI, where it is built first, its absence is a failure and not a skip.
-///
-/// # Panics
-/// On CI, without a binary.
-#[must_use]
-pub fn is_ours_built() -> bool {
-    let named = std::env::var_os("SIMURGH_BINARY").is_some();
-    let built = named || repository().join("target/release/simurgh").exists();
-    assert!(built || std::env::var_os("CI").is_none(), "no release build of the server on CI");
-    if !built {
-        eprintln!("skipped: no release build");
-    }
-    built
-}
-
-/// Whether an oracle is installed. On CI its absence is a failure and not a skip.
-///
-/// # Panics
-/// On CI, without it.
-#[must_use]
-pub fn is_oracle_installed(name: &str) -> bool {
-    let installed = oracle(name).is_ok();
-    assert!(installed || std::env::var_os("CI").is_none(), "{name} is not installed on CI");
-    if !installed {
-        eprintln!("skipped: no {name}");
-    }
-    installed
-}
-
-/// Whether an oracle is installed that no test insists on.
+/// Whether an oracle is installed. Only for extra comparisons with Redis 8.10, which campaigns compile.
 #[must_use]
 pub fn has_oracle(name: &str) -> bool {
     oracle(name).is_ok()
@@ -138,13 +105,6 @@ fn oracle(name: &str) -> Result<PathBuf> {
     bail!("{name} is not in {} (tests/oracles/install installs it)", oracles().display())
 }
 
-/// What a server has less of than others.
-#[derive(Clone, Copy, Debug)]
-enum Limit {
-    /// Bytes of each file.
-    FileBytes(u64),
-}
-
 /// A started server; dropping it kills it and removes its folder.
 #[derive(Debug)]
 pub struct Server {
@@ -153,7 +113,8 @@ pub struct Server {
     program: Program,
     folder: PathBuf,
     options: Vec<String>,
-    limit: Option<Limit>,
+    /// The command line in front of the program.
+    wrapper: Vec<String>,
     failing_disk: Option<PathBuf>,
     child: Option<Child>,
 }
@@ -161,12 +122,19 @@ pub struct Server {
 impl Server {
     /// Starts `program` in an empty folder and waits until it answers.
     pub fn start(program: &Program, options: &[&str]) -> Result<Self> {
-        Self::start_with(program, options, None, None)
+        Self::start_with(program, options, &[], None)
     }
 
     /// As [`Server::start`], with files that may not grow beyond `bytes`: a disk that is full, as far as one process can see.
     pub fn start_on_full_disk(program: &Program, options: &[&str], bytes: u64) -> Result<Self> {
-        Self::start_with(program, options, Some(Limit::FileBytes(bytes)), None)
+        // With SIGXFSZ ignored, the write fails and the process lives. The hard limit stays, for `make_room`.
+        let script = format!(r#"trap '' XFSZ; exec prlimit --fsize={bytes}: "$0" "$@""#);
+        Self::start_wrapped(program, options, &["sh", "-c", &script])
+    }
+
+    /// As [`Server::start`], through a command that `exec`s the server, such as `nsenter`.
+    pub fn start_wrapped(program: &Program, options: &[&str], wrapper: &[&str]) -> Result<Self> {
+        Self::start_with(program, options, wrapper, None)
     }
 
     /// Lowers the limit of open files under the running server, which has already fitted `maxclients` to the old one.
@@ -182,13 +150,13 @@ impl Server {
         let id = self.child.as_ref().context("it does not run")?.id();
         let done = Command::new("prlimit").args(["--pid", &id.to_string(), "--fsize=unlimited:"]).status()?;
         anyhow::ensure!(done.success(), "the limit could not be lifted");
-        self.limit = None;
+        self.wrapper.clear();
         Ok(())
     }
 
     /// As [`Server::start`], on a disk that fails when [`Server::fail`] says so; `shim` is what [`crate::failing_disk::shim`] made.
     pub fn start_on_failing_disk(program: &Program, options: &[&str], shim: &Path) -> Result<Self> {
-        Self::start_with(program, options, None, Some(shim))
+        Self::start_with(program, options, &[], Some(shim))
     }
 
     /// From now on the disk fails so (`write 5`: with errno 5), or no longer (an empty text).
@@ -199,12 +167,7 @@ impl Server {
         Ok(std::fs::rename(beside, self.folder.join("failing"))?)
     }
 
-    fn start_with(
-        program: &Program,
-        options: &[&str],
-        limit: Option<Limit>,
-        failing_disk: Option<&Path>,
-    ) -> Result<Self> {
+    fn start_with(program: &Program, options: &[&str], wrapper: &[&str], failing_disk: Option<&Path>) -> Result<Self> {
         if let Program::Running(address) = program {
             return Ok(Server::at(program, *address, PathBuf::new(), options));
         }
@@ -214,7 +177,7 @@ impl Server {
             let folder = std::env::temp_dir().join(format!("simurgh-tests-{}-{}", std::process::id(), address.port()));
             std::fs::create_dir_all(&folder)?;
             let mut server = Server::at(program, address, folder, options);
-            server.limit = limit;
+            server.wrapper = wrapper.iter().map(|&word| word.to_owned()).collect();
             server.failing_disk = failing_disk.map(Path::to_owned);
             tries -= 1;
             match server.launch() {
@@ -228,7 +191,15 @@ impl Server {
 
     fn at(program: &Program, address: SocketAddr, folder: PathBuf, options: &[&str]) -> Self {
         let options = options.iter().map(|option| (*option).to_owned()).collect();
-        Server { address, program: program.clone(), folder, options, limit: None, failing_disk: None, child: None }
+        Server {
+            address,
+            program: program.clone(),
+            folder,
+            options,
+            wrapper: Vec::new(),
+            failing_disk: None,
+            child: None,
+        }
     }
 
     /// Starts the process (again) on the folder it has, and waits until it answers.
@@ -264,15 +235,9 @@ impl Server {
     }
 
     fn command(&self, path: &Path) -> Command {
-        let script = match self.limit {
-            None => return Command::new(path),
-            // A write beyond it is to fail, not to end the process. The hard limit stays, so that there can be room again.
-            Some(Limit::FileBytes(bytes)) => {
-                format!("trap '' XFSZ; exec prlimit --fsize={bytes}: \"$0\" \"$@\"")
-            }
-        };
-        let mut command = Command::new("sh");
-        command.args(["-c", &script]).arg(path);
+        let Some((wrapper, arguments)) = self.wrapper.split_first() else { return Command::new(path) };
+        let mut command = Command::new(wrapper);
+        command.args(arguments).arg(path);
         command
     }
 
@@ -302,6 +267,11 @@ impl Server {
     /// The data folder.
     pub fn folder(&self) -> &Path {
         &self.folder
+    }
+
+    /// The folder of the append-only file.
+    pub fn aof_folder(&self) -> PathBuf {
+        self.folder.join("appendonlydir")
     }
 
     /// The end of what it logged.

@@ -18,7 +18,7 @@ pub type Contents = BTreeMap<String, (String, Option<u64>)>;
 
 /// One write, or several as one.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Write {
+pub enum GeneratedWrite {
     /// SET, with PXAT or without.
     Set(String, String, Option<u64>),
     /// APPEND.
@@ -32,16 +32,18 @@ pub enum Write {
     /// INCR of [`SHARED_COUNTER`].
     CountShared,
     /// MULTI ... EXEC.
-    Together(Vec<Write>),
+    Together(Vec<GeneratedWrite>),
 }
 
-impl Write {
+impl GeneratedWrite {
     /// A random write to the keys of `writer`.
     pub fn random(random: &mut Random, writer: usize) -> Self {
         if random.one_in(8) {
-            return Write::Together((0..=random.below(4)).map(|_| Write::single(random, writer)).collect());
+            return GeneratedWrite::Together(
+                (0..=random.below(4)).map(|_| GeneratedWrite::single(random, writer)).collect(),
+            );
         }
-        Write::single(random, writer)
+        GeneratedWrite::single(random, writer)
     }
 
     fn single(random: &mut Random, writer: usize) -> Self {
@@ -49,30 +51,34 @@ impl Write {
         let length = if random.one_in(20) { 5000 } else { random.below(60) };
         let value: String = format!("{:x}-", random.bits()) + &"v".repeat(length as usize);
         match random.below(9) {
-            0..3 => Write::Set(key, value, None),
-            3 => Write::Set(key, value, Some(99_999_999_999_000 + random.below(1000))),
-            4 => Write::Append(key, value[..4].to_owned()),
-            5 => Write::Count(format!("{writer}:n{}", random.below(3))),
-            6 => Write::Delete(key),
-            7 => Write::SetAll((0..=random.below(5)).map(|n| (format!("{writer}:{n}"), value.clone())).collect()),
-            _ => Write::CountShared,
+            0..3 => GeneratedWrite::Set(key, value, None),
+            3 => GeneratedWrite::Set(key, value, Some(99_999_999_999_000 + random.below(1000))),
+            4 => GeneratedWrite::Append(key, value[..4].to_owned()),
+            5 => GeneratedWrite::Count(format!("{writer}:n{}", random.below(3))),
+            6 => GeneratedWrite::Delete(key),
+            7 => GeneratedWrite::SetAll(
+                (0..=random.below(5)).map(|n| (format!("{writer}:{n}"), value.clone())).collect(),
+            ),
+            _ => GeneratedWrite::CountShared,
         }
     }
 
     /// Writes the request, or the requests, and gives how many replies come.
     pub fn request(&self, out: &mut Vec<u8>) -> usize {
         match self {
-            Write::Set(key, value, None) => write_request(out, &["SET", key, value]),
-            Write::Set(key, value, Some(at)) => write_request(out, &["SET", key, value, "PXAT", &at.to_string()]),
-            Write::Append(key, value) => write_request(out, &["APPEND", key, value]),
-            Write::Count(key) => write_request(out, &["INCR", key]),
-            Write::Delete(key) => write_request(out, &["DEL", key]),
-            Write::CountShared => write_request(out, &["INCR", SHARED_COUNTER]),
-            Write::SetAll(pairs) => {
+            GeneratedWrite::Set(key, value, None) => write_request(out, &["SET", key, value]),
+            GeneratedWrite::Set(key, value, Some(at)) => {
+                write_request(out, &["SET", key, value, "PXAT", &at.to_string()])
+            }
+            GeneratedWrite::Append(key, value) => write_request(out, &["APPEND", key, value]),
+            GeneratedWrite::Count(key) => write_request(out, &["INCR", key]),
+            GeneratedWrite::Delete(key) => write_request(out, &["DEL", key]),
+            GeneratedWrite::CountShared => write_request(out, &["INCR", SHARED_COUNTER]),
+            GeneratedWrite::SetAll(pairs) => {
                 let pairs = pairs.iter().flat_map(|(key, value)| [key.as_str(), value.as_str()]);
                 write_request(out, &["MSET"].into_iter().chain(pairs).collect::<Vec<_>>());
             }
-            Write::Together(writes) => {
+            GeneratedWrite::Together(writes) => {
                 write_request(out, &["MULTI"]);
                 let replies: usize = writes.iter().map(|write| write.request(out)).sum();
                 write_request(out, &["EXEC"]);
@@ -85,36 +91,45 @@ impl Write {
     /// Does to `contents` what the server does.
     pub fn apply(&self, contents: &mut Contents) {
         match self {
-            Write::Set(key, value, at) => drop(contents.insert(key.clone(), (value.clone(), *at))),
-            Write::Append(key, value) => contents.entry(key.clone()).or_default().0.push_str(value),
-            Write::Delete(key) => drop(contents.remove(key)),
-            Write::SetAll(pairs) => {
+            GeneratedWrite::Set(key, value, at) => drop(contents.insert(key.clone(), (value.clone(), *at))),
+            GeneratedWrite::Append(key, value) => contents.entry(key.clone()).or_default().0.push_str(value),
+            GeneratedWrite::Delete(key) => drop(contents.remove(key)),
+            GeneratedWrite::SetAll(pairs) => {
                 contents.extend(pairs.iter().map(|(key, value)| (key.clone(), (value.clone(), None))));
             }
-            Write::Count(key) => {
+            GeneratedWrite::Count(key) => {
                 let entry = contents.entry(key.clone()).or_insert_with(|| ("0".into(), None));
                 entry.0 = (entry.0.parse::<u64>().unwrap_or(0) + 1).to_string();
             }
-            Write::CountShared => {}
-            Write::Together(writes) => writes.iter().for_each(|write| write.apply(contents)),
+            GeneratedWrite::CountShared => {}
+            GeneratedWrite::Together(writes) => writes.iter().for_each(|write| write.apply(contents)),
         }
     }
 
     /// How often it counts the shared counter up.
     pub fn shared_counts(&self) -> u64 {
         match self {
-            Write::CountShared => 1,
-            Write::Together(writes) => writes.iter().map(Write::shared_counts).sum(),
-            Write::Set(..) | Write::Append(..) | Write::Count(_) | Write::Delete(_) | Write::SetAll(_) => 0,
+            GeneratedWrite::CountShared => 1,
+            GeneratedWrite::Together(writes) => writes.iter().map(GeneratedWrite::shared_counts).sum(),
+            GeneratedWrite::Set(..)
+            | GeneratedWrite::Append(..)
+            | GeneratedWrite::Count(_)
+            | GeneratedWrite::Delete(_)
+            | GeneratedWrite::SetAll(_) => 0,
         }
     }
 
     /// Whether `reply`, the last one of this write, says that it was done.
     pub fn is_done(&self, reply: &Value) -> bool {
         match self {
-            Write::Together(writes) => matches!(reply, Value::Array(replies) if replies.len() == writes.len()),
-            Write::Set(..) | Write::SetAll(_) => matches!(reply, Value::Simple(text) if text == b"OK"),
-            Write::Append(..) | Write::Count(_) | Write::Delete(_) | Write::CountShared => {
+            GeneratedWrite::Together(writes) => matches!(reply, Value::Array(replies) if replies.len() == writes.len()),
+            GeneratedWrite::Set(..) | GeneratedWrite::SetAll(_) => {
+                matches!(reply, Value::Simple(text) if text == b"OK")
+            }
+            GeneratedWrite::Append(..)
+            | GeneratedWrite::Count(_)
+            | GeneratedWrite::Delete(_)
+            | GeneratedWrite::CountShared => {
                 matches!(reply, Value::Integer(_))
             }
         }
@@ -122,7 +137,7 @@ impl Write {
 }
 
 /// Which number of unacknowledged writes explains `found`, if one does.
-pub fn explain(acknowledged: &Contents, unacknowledged: &[Write], found: &Contents) -> Option<usize> {
+pub fn explain(acknowledged: &Contents, unacknowledged: &[GeneratedWrite], found: &Contents) -> Option<usize> {
     let mut contents = acknowledged.clone();
     if contents == *found {
         return Some(0);
@@ -142,7 +157,7 @@ mod tests {
 
     #[test]
     fn only_a_beginning_of_what_was_not_acknowledged_explains() {
-        let set = |key: &str| Write::Set(key.into(), "v".into(), None);
+        let set = |key: &str| GeneratedWrite::Set(key.into(), "v".into(), None);
         let contents = |keys: &[&str]| keys.iter().map(|key| ((*key).to_owned(), ("v".to_owned(), None))).collect();
         let acknowledged: Contents = contents(&["a"]);
         let unacknowledged = [set("b"), set("c")];

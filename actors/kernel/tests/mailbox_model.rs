@@ -15,13 +15,13 @@ const ALL: Set = (1 << ACTORS) - 1;
 /// Jobs of each thread.
 const JOBS: usize = 3;
 
-type Boxes = Mailboxes<State, Work>;
-type Hold<'a> = Held<'a, State, Work>;
+type Boxes = Mailboxes<ModelShard, Work>;
+type ModelHold<'a> = Held<'a, ModelShard, Work>;
 /// A thread, and the number of one of its jobs.
 type JobId = (usize, usize);
 
 #[derive(Default)]
-struct State {
+struct ModelShard {
     /// The job that is in the middle of a change.
     inside: Option<JobId>,
     /// The jobs that have changed this actor, in order.
@@ -29,7 +29,7 @@ struct State {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Role {
+enum ThreadRole {
     /// Changes the actors that it has named.
     Command,
     /// Then takes more if they are idle, to serve a waiting command.
@@ -44,13 +44,13 @@ enum Role {
 
 struct Work {
     id: JobId,
-    role: Role,
+    role: ThreadRole,
     named: Set,
-    back: mpsc::Sender<Outcome>,
+    back: mpsc::Sender<HoldOutcome>,
 }
 
 /// How a queued job returns to its thread.
-enum Outcome {
+enum HoldOutcome {
     /// With the actors that it changed; none if it was turned away.
     Done(Set),
     /// With its hold, because it may have to wait and the releasing thread must not.
@@ -67,13 +67,13 @@ fn some_actors() -> Set {
 
 fn turn_away(boxes: &Boxes, set: Set) {
     for work in boxes.turn_away(set, |_| thread_rng().gen_bool(0.5)) {
-        work.back.send(Outcome::Done(0)).expect("its thread waits");
+        work.back.send(HoldOutcome::Done(0)).expect("its thread waits");
     }
 }
 
 impl Work {
     /// Begins to change these actors, and lets other threads run.
-    fn begin(&self, set: Set, held: &mut Hold<'_>) -> Set {
+    fn begin(&self, set: Set, held: &mut ModelHold<'_>) -> Set {
         for index in indices(set) {
             let before = held.get(index).inside.replace(self.id);
             assert!(before.is_none_or(|id| id == self.id), "two holders of one actor");
@@ -82,7 +82,7 @@ impl Work {
         set
     }
 
-    fn finish(&self, set: Set, held: &mut Hold<'_>) -> Set {
+    fn finish(&self, set: Set, held: &mut ModelHold<'_>) -> Set {
         for index in indices(set) {
             let state = held.get(index);
             assert_eq!(state.inside.take(), Some(self.id), "two holders of one actor");
@@ -91,17 +91,17 @@ impl Work {
         set
     }
 
-    fn command(&self, held: &mut Hold<'_>) -> Set {
+    fn command(&self, held: &mut ModelHold<'_>) -> Set {
         let mut changed = self.begin(self.named, held);
         let more = some_actors();
-        if self.role == Role::Waker && held.try_extend(more) {
+        if self.role == ThreadRole::Waker && held.try_extend(more) {
             changed |= self.begin(more, held);
         }
         self.finish(changed, held)
     }
 
-    fn scripts(&self, boxes: &Boxes, held: &mut Hold<'_>) -> Set {
-        let end_slice = |held: &mut Hold<'_>| {
+    fn scripts(&self, boxes: &Boxes, held: &mut ModelHold<'_>) -> Set {
+        let end_slice = |held: &mut ModelHold<'_>| {
             let (set, detached) = (held.set_with_gate(), held.detach());
             turn_away(boxes, set);
             thread::yield_now();
@@ -128,35 +128,35 @@ impl Work {
     }
 }
 
-impl Job<State> for Work {
-    fn run(self: Box<Self>, held: &mut Hold<'_>) {
+impl Job<ModelShard> for Work {
+    fn run(self: Box<Self>, held: &mut ModelHold<'_>) {
         let back = self.back.clone();
-        let outcome = if self.role == Role::Scripts {
-            Outcome::HandedOver(self, held.detach())
+        let outcome = if self.role == ThreadRole::Scripts {
+            HoldOutcome::HandedOver(self, held.detach())
         } else {
-            Outcome::Done(self.command(held))
+            HoldOutcome::Done(self.command(held))
         };
         back.send(outcome).expect("its thread waits");
     }
 }
 
 /// Runs one job to its end, as a connection does. Returns the actors that it changed.
-fn perform(boxes: &Boxes, id: JobId, role: Role) -> Set {
+fn perform(boxes: &Boxes, id: JobId, role: ThreadRole) -> Set {
     let (back, outcomes) = mpsc::channel();
-    let named = if role == Role::Scripts { 1 << thread_rng().gen_range(0..ACTORS) } else { some_actors() };
+    let named = if role == ThreadRole::Scripts { 1 << thread_rng().gen_range(0..ACTORS) } else { some_actors() };
     let mut work = Box::new(Work { id, role, named, back });
     let wanted = match role {
-        Role::Command | Role::Waker => named,
-        Role::Scripts => named | GATE,
-        Role::Snapshot => return work.snapshot(boxes),
-        Role::Outsider => {
+        ThreadRole::Command | ThreadRole::Waker => named,
+        ThreadRole::Scripts => named | GATE,
+        ThreadRole::Snapshot => return work.snapshot(boxes),
+        ThreadRole::Outsider => {
             turn_away(boxes, GATE | ALL);
             return 0;
         }
     };
     loop {
         match boxes.enter(wanted, work) {
-            Entered::Here(mut held, work) if role == Role::Scripts => return work.scripts(boxes, &mut held),
+            Entered::Here(mut held, work) if role == ThreadRole::Scripts => return work.scripts(boxes, &mut held),
             Entered::Here(mut held, work) => return work.command(&mut held),
             Entered::Queued => break,
             Entered::Full(refused) => work = refused,
@@ -164,15 +164,15 @@ fn perform(boxes: &Boxes, id: JobId, role: Role) -> Set {
         thread::yield_now();
     }
     match outcomes.recv().expect("a queued job is never dropped") {
-        Outcome::Done(changed) => changed,
-        Outcome::HandedOver(work, detached) => work.scripts(boxes, &mut boxes.attach(detached)),
+        HoldOutcome::Done(changed) => changed,
+        HoldOutcome::HandedOver(work, detached) => work.scripts(boxes, &mut boxes.attach(detached)),
     }
 }
 
 /// One thread for each role. In the end each actor has seen exactly the jobs that report a change, in their order.
-fn scenario(roles: &[Role], capacity: usize, spins: u32) {
-    let boxes = Arc::new(Boxes::new((0..ACTORS).map(|_| State::default()).collect(), capacity, spins));
-    let start = |(sender, &role): (usize, &Role)| {
+fn scenario(roles: &[ThreadRole], capacity: usize, spins: u32) {
+    let boxes = Arc::new(Boxes::new((0..ACTORS).map(|_| ModelShard::default()).collect(), capacity, spins));
+    let start = |(sender, &role): (usize, &ThreadRole)| {
         let boxes = boxes.clone();
         thread::spawn(move || std::array::from_fn(|number| perform(&boxes, (sender, number), role)))
     };
@@ -200,36 +200,36 @@ fn seed() -> u64 {
     number_from("SIMURGH_SEED", 2_000_000_000)
 }
 
-fn explore(roles: &'static [Role], capacity: usize, spins: u32) {
+fn explore(roles: &'static [ThreadRole], capacity: usize, spins: u32) {
     shuttle::check_random_with_seed(move || scenario(roles, capacity, spins), seed(), schedules());
 }
 
 #[test]
 fn every_job_runs_once_alone_and_in_order() {
-    explore(&[Role::Command; 3], 8, 1);
+    explore(&[ThreadRole::Command; 3], 8, 1);
     let by_priority = PctScheduler::new_from_seed(seed(), 3, schedules());
     shuttle::Runner::new(by_priority, shuttle::Config::default())
-        .run(|| scenario(&[Role::Command, Role::Command, Role::Waker], 8, 0));
+        .run(|| scenario(&[ThreadRole::Command, ThreadRole::Command, ThreadRole::Waker], 8, 0));
 }
 
 #[test]
 fn a_full_queue_loses_nothing() {
-    explore(&[Role::Command, Role::Command, Role::Command, Role::Scripts], 1, 0);
+    explore(&[ThreadRole::Command, ThreadRole::Command, ThreadRole::Command, ThreadRole::Scripts], 1, 0);
 }
 
 #[test]
 fn scripts_keep_what_they_borrow_while_others_are_turned_away() {
-    explore(&[Role::Scripts, Role::Command, Role::Command], 8, 0);
-    explore(&[Role::Scripts, Role::Scripts, Role::Command, Role::Waker], 8, 0);
+    explore(&[ThreadRole::Scripts, ThreadRole::Command, ThreadRole::Command], 8, 0);
+    explore(&[ThreadRole::Scripts, ThreadRole::Scripts, ThreadRole::Command, ThreadRole::Waker], 8, 0);
 }
 
 #[test]
 fn snapshots_and_scripts_never_wait_for_each_other() {
-    explore(&[Role::Snapshot, Role::Scripts, Role::Waker], 8, 0);
+    explore(&[ThreadRole::Snapshot, ThreadRole::Scripts, ThreadRole::Waker], 8, 0);
 }
 
 #[test]
 fn turning_away_is_safe_from_any_thread() {
-    explore(&[Role::Outsider, Role::Command, Role::Command], 8, 0);
-    explore(&[Role::Outsider, Role::Scripts, Role::Command, Role::Command], 8, 0);
+    explore(&[ThreadRole::Outsider, ThreadRole::Command, ThreadRole::Command], 8, 0);
+    explore(&[ThreadRole::Outsider, ThreadRole::Scripts, ThreadRole::Command, ThreadRole::Command], 8, 0);
 }

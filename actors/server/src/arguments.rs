@@ -84,11 +84,11 @@ pub fn parse(
         Some((first, rest)) if Tool::usage(first).is_some() => parse_tool(first, rest),
         Some((first, rest)) if first == b"check-config" => {
             let (start, sources) = parse_options(rest, ours(variables))?;
-            Ok(start.unwrap_or(Asked::CheckConfig).with(sources))
+            Ok(start.unwrap_or(RequestedTask::CheckConfig).with(sources))
         }
         Some(_) | None => {
             let (start, sources) = parse_options(&words, ours(variables))?;
-            Ok(start.unwrap_or(Asked::Serve).with(sources))
+            Ok(start.unwrap_or(RequestedTask::Serve).with(sources))
         }
     }
 }
@@ -99,7 +99,7 @@ fn parse_tool(name: &[u8], words: &[Vec<u8>]) -> Result<Start, ArgumentsError> {
 
 /// What a flag asks for instead of a running server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Asked {
+enum RequestedTask {
     Serve,
     PrintConfig,
     CheckConfig,
@@ -107,14 +107,14 @@ enum Asked {
     Version,
 }
 
-impl Asked {
+impl RequestedTask {
     fn with(self, sources: Sources) -> Start {
         match self {
-            Asked::Serve => Start::Serve(sources),
-            Asked::PrintConfig => Start::PrintConfig(sources),
-            Asked::CheckConfig => Start::CheckConfig(sources),
-            Asked::Help => Start::Help(help::general()),
-            Asked::Version => Start::Version,
+            RequestedTask::Serve => Start::Serve(sources),
+            RequestedTask::PrintConfig => Start::PrintConfig(sources),
+            RequestedTask::CheckConfig => Start::CheckConfig(sources),
+            RequestedTask::Help => Start::Help(help::general()),
+            RequestedTask::Version => Start::Version,
         }
     }
 }
@@ -123,12 +123,12 @@ fn is_help(word: &[u8]) -> bool {
     word == b"--help" || word == b"-h"
 }
 
-fn flag(word: &[u8]) -> Result<Option<Asked>, ArgumentsError> {
+fn flag(word: &[u8]) -> Result<Option<RequestedTask>, ArgumentsError> {
     match word {
-        b"--help" | b"-h" => Ok(Some(Asked::Help)),
-        b"--version" | b"-v" => Ok(Some(Asked::Version)),
-        b"--print-config" => Ok(Some(Asked::PrintConfig)),
-        b"--check-config" => Ok(Some(Asked::CheckConfig)),
+        b"--help" | b"-h" => Ok(Some(RequestedTask::Help)),
+        b"--version" | b"-v" => Ok(Some(RequestedTask::Version)),
+        b"--print-config" => Ok(Some(RequestedTask::PrintConfig)),
+        b"--check-config" => Ok(Some(RequestedTask::CheckConfig)),
         b"--sentinel" => Err(ArgumentsError::Unsupported("--sentinel")),
         b"--test-memory" => Err(ArgumentsError::Unsupported("--test-memory")),
         b"--check-system" => Err(ArgumentsError::Unsupported("--check-system")),
@@ -150,7 +150,7 @@ fn ours(variables: impl IntoIterator<Item = (OsString, OsString)>) -> Vec<(Strin
 fn parse_options(
     words: &[Vec<u8>],
     variables: Vec<(String, Vec<u8>)>,
-) -> Result<(Option<Asked>, Sources), ArgumentsError> {
+) -> Result<(Option<RequestedTask>, Sources), ArgumentsError> {
     let mut sources = Sources { variables, ..Sources::default() };
     let mut asked = None;
     let mut words = words;

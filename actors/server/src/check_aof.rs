@@ -4,7 +4,7 @@
 #![expect(clippy::disallowed_methods, reason = "a tool that reads files, not a part of the node")]
 
 use crate::check_rdb::tell_loaded;
-use crate::tool::folder::{Folder, cannot, free_path, name_of, parent_of};
+use crate::tool::folder::{AofFolder, cannot, free_path, name_of, parent_of};
 use anyhow::Context as _;
 use simurgh_kernel::core;
 use simurgh_kernel::disk::PlainDisk;
@@ -26,7 +26,7 @@ pub fn check_aof(path: &Path, fix: bool, out: &mut impl Write) -> anyhow::Result
     if !path.is_dir() && path.extension().is_none_or(|extension| extension != "manifest") {
         return check_one(path, fix, out);
     }
-    let folder = Folder::find(path)?;
+    let folder = AofFolder::find(path)?;
     let (mut manifest, shown) = (folder.manifest()?, folder.path.display().to_string());
     core::run(check_folder(&PlainDisk::new(&folder.path), &folder.prefix, &manifest, shown))??;
     let end = check_files(&folder, &manifest, fix, out)?;
@@ -41,7 +41,7 @@ pub fn check_aof(path: &Path, fix: bool, out: &mut impl Write) -> anyhow::Result
 fn check_one(path: &Path, fix: bool, out: &mut impl Write) -> anyhow::Result<bool> {
     let (report, name) = (read(path, Before::Unknown)?, name_of(path));
     writeln!(out, "{report}")?;
-    let folders = Folder::all_in(parent_of(path)).unwrap_or_default();
+    let folders = AofFolder::all_in(parent_of(path)).unwrap_or_default();
     let mut manifests = folders.iter().filter_map(|folder| Some((folder, folder.manifest().ok()?)));
     let Some((folder, mut manifest)) = manifests.find(|(_, manifest)| manifest.names(&name)) else {
         let mut alone = Manifest::default();
@@ -59,7 +59,7 @@ fn check_one(path: &Path, fix: bool, out: &mut impl Write) -> anyhow::Result<boo
 
 /// Checks the structure of every file that counts. Returns where they end, if all are good.
 pub fn check_files(
-    folder: &Folder,
+    folder: &AofFolder,
     manifest: &Manifest,
     fix: bool,
     out: &mut impl Write,
@@ -91,7 +91,7 @@ fn loads(folder: &Path, manifest: &Manifest, out: &mut impl Write) -> anyhow::Re
 }
 
 /// Lets a server start on files that end before the manifest's `endoffset`.
-fn accept_end(folder: &Folder, manifest: &mut Manifest, end: Before, out: &mut impl Write) -> anyhow::Result<()> {
+fn accept_end(folder: &AofFolder, manifest: &mut Manifest, end: Before, out: &mut impl Write) -> anyhow::Result<()> {
     if manifest.missing_bytes(end.sealer().map(|sealer| sealer.position())).is_some() {
         manifest.set_end(None);
         folder.install(manifest)?;

@@ -4,7 +4,7 @@
 //! The first way is a checked copy with a manifest. The others load the data as the server would and write it out.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
-use crate::tool::folder::{DEFAULT_PREFIX, Folder, cannot, name_of, parent_of, shell_word, write_durably};
+use crate::tool::folder::{AofFolder, DEFAULT_PREFIX, cannot, name_of, parent_of, shell_word, write_durably};
 use anyhow::{Context as _, anyhow, bail, ensure};
 use simurgh_kernel::disk::PlainDisk;
 use simurgh_kernel::{core, random, time};
@@ -33,7 +33,7 @@ pub fn convert(source: &Path, target: &Path, is_version_9: bool, out: &mut impl 
         return to_log(source, target, out);
     }
     let loaded = if is_log {
-        let folder = Folder::find(source)?;
+        let folder = AofFolder::find(source)?;
         core::run(load_log(Settings::default(), Arc::new(PlainDisk::new(&folder.path)), ".", &folder.manifest()?))?
     } else {
         core::run(load_snapshot(Settings::default(), Arc::new(PlainDisk::new(parent_of(source))), &name_of(source)))?
@@ -60,7 +60,7 @@ fn to_log(source: &Path, target: &Path, out: &mut impl Write) -> anyhow::Result<
             write_durably(&path, &start)?;
         }
     }
-    let folder = Folder { path: target.to_owned(), prefix: DEFAULT_PREFIX.to_owned() };
+    let folder = AofFolder { path: target.to_owned(), prefix: DEFAULT_PREFIX.to_owned() };
     // A snapshot loads whatever bytes follow it; in a base they must be records.
     if crate::check_aof::check_files(&folder, &manifest, false, &mut std::io::sink())?.is_none() {
         std::fs::remove_dir_all(target)?;

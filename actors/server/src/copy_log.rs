@@ -3,7 +3,7 @@
 //! The files only grow, so they may be copied while the server writes. If a rewrite replaces them meanwhile, the copy begins again.
 
 use crate::check_aof::check_files;
-use crate::tool::folder::{DEFAULT_FOLDER, Folder, cannot, inner};
+use crate::tool::folder::{AofFolder, DEFAULT_FOLDER, cannot, inner};
 use anyhow::{Context as _, ensure};
 use simurgh_kernel::core;
 use simurgh_kernel::disk::{Disk, PlainDisk};
@@ -18,9 +18,9 @@ const TRIES: usize = 10;
 /// Copies `source`, up to a moment if one is given. The copy of a data folder is a data folder.
 pub fn copy_log(source: &Path, target: &Path, until: Option<Until>, out: &mut impl Write) -> anyhow::Result<bool> {
     ensure!(!target.exists(), "{} is there already. Name a folder that does not exist yet", target.display());
-    let from = Folder::find(source)?;
+    let from = AofFolder::find(source)?;
     let path = if inner(source) == source { target.to_owned() } else { target.join(DEFAULT_FOLDER) };
-    let to = Folder { path, prefix: from.prefix.clone() };
+    let to = AofFolder { path, prefix: from.prefix.clone() };
     let copied = copy_steadily(&from, &to, until, out).inspect_err(|_| drop(std::fs::remove_dir_all(target)))?;
     to.install(&copied.manifest)?;
     let is_good = check_files(&to, &copied.manifest, false, out)?.is_some();
@@ -36,7 +36,12 @@ pub fn copy_log(source: &Path, target: &Path, until: Option<Until>, out: &mut im
 }
 
 /// Copies until a try succeeds, or fails for a reason other than a server that writes.
-fn copy_steadily(from: &Folder, to: &Folder, until: Option<Until>, out: &mut impl Write) -> anyhow::Result<Copied> {
+fn copy_steadily(
+    from: &AofFolder,
+    to: &AofFolder,
+    until: Option<Until>,
+    out: &mut impl Write,
+) -> anyhow::Result<Copied> {
     let (source, target) = (PlainDisk::new(&from.path), PlainDisk::new(&to.path));
     let (mut tries, mut last_damage) = (0, None);
     loop {

@@ -14,7 +14,7 @@ const FILE_BYTES_MAX: u64 = 64 << 20;
 
 /// The configuration, and what somebody should know about it.
 #[derive(Debug, Clone)]
-pub struct Loaded {
+pub struct LoadedConfig {
     /// The values of all keys.
     pub settings: Settings,
     /// The absolute path of the file, which `CONFIG REWRITE` writes.
@@ -41,14 +41,14 @@ impl std::fmt::Display for WithoutMeaning {
 }
 
 /// The configuration that `sources` make, or the first line that stops the start.
-pub fn load(sources: &Sources) -> Result<Loaded, LineError> {
+pub fn load(sources: &Sources) -> Result<LoadedConfig, LineError> {
     let (loaded, errors) = load_all(sources);
     errors.into_iter().next().map_or(Ok(loaded), Err)
 }
 
 /// The same with every error.
-pub fn load_all(sources: &Sources) -> (Loaded, Vec<LineError>) {
-    let mut loading = Loading::default();
+pub fn load_all(sources: &Sources) -> (LoadedConfig, Vec<LineError>) {
+    let mut loading = ConfigLoader::default();
     let mut read_files = read_included;
     let mut reader = Reader::new(&mut read_files);
     let file = sources.file.as_deref().map(|path| (shown(path), read_file(path)));
@@ -72,13 +72,13 @@ pub fn load_all(sources: &Sources) -> (Loaded, Vec<LineError>) {
 }
 
 #[derive(Default)]
-struct Loading {
+struct ConfigLoader {
     settings: Settings,
     errors: Vec<LineError>,
     without_meaning: Vec<WithoutMeaning>,
 }
 
-impl Loading {
+impl ConfigLoader {
     fn line(&mut self, line: Result<Line, LineError>) {
         let applied = line.and_then(|line| self.settings.apply(&line).map(|applied| (line, applied)));
         match applied {
@@ -113,8 +113,8 @@ impl Loading {
         }
     }
 
-    fn finish(self, file: Option<&Path>) -> (Loaded, Vec<LineError>) {
-        let Loading { settings, errors, mut without_meaning } = self;
+    fn finish(self, file: Option<&Path>) -> (LoadedConfig, Vec<LineError>) {
+        let ConfigLoader { settings, errors, mut without_meaning } = self;
         let of_key = |(key, reason): (Key, &'static str)| WithoutMeaning {
             origin: settings.origin(key).clone(),
             name: key.row().name.to_owned(),
@@ -122,7 +122,7 @@ impl Loading {
         };
         without_meaning.extend(settings.without_meaning().map(of_key));
         let file = file.map(|path| std::path::absolute(path).unwrap_or_else(|_| path.to_owned()));
-        (Loaded { settings, file, without_meaning }, errors)
+        (LoadedConfig { settings, file, without_meaning }, errors)
     }
 }
 

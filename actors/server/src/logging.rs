@@ -29,7 +29,7 @@ fn filter(level: LogLevel) -> LevelFilter {
 }
 
 /// The log file. It is opened for each line, so it comes back after `mv` without a signal.
-struct LogFile {
+struct TextLogFile {
     path: PathBuf,
     /// The file as last opened, which serves while the path cannot be opened.
     file: File,
@@ -40,7 +40,7 @@ fn open(path: &Path) -> io::Result<File> {
     OpenOptions::new().create(true).append(true).open(path)
 }
 
-impl LogFile {
+impl TextLogFile {
     fn open(path: &Path) -> anyhow::Result<Self> {
         let path = std::path::absolute(path)?;
         let advice = "Create its folder and let this user write there, or set logfile \"\" for standard output";
@@ -50,7 +50,7 @@ impl LogFile {
     }
 }
 
-impl Write for LogFile {
+impl Write for TextLogFile {
     fn write(&mut self, line: &[u8]) -> io::Result<usize> {
         if let Ok(file) = open(&self.path) {
             self.file = file;
@@ -106,7 +106,7 @@ fn log_panics() {
 /// Begins to log as the configuration says.
 pub fn start(config: &Config) -> anyhow::Result<()> {
     let writer = match &config.log_file {
-        Some(path) => BoxMakeWriter::new(Mutex::new(LogFile::open(path_of(path))?)),
+        Some(path) => BoxMakeWriter::new(Mutex::new(TextLogFile::open(path_of(path))?)),
         None => BoxMakeWriter::new(io::stdout),
     };
     let syslog = config.syslog_ident.as_ref().map(|ident| {

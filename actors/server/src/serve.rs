@@ -1,7 +1,7 @@
 //! Runs the server: data folder, log, node, signals, and the banner that says what it promises.
 
 use crate::arguments::{Sources, path_of};
-use crate::load::{Loaded, load};
+use crate::load::{LoadedConfig, load};
 use crate::supervision::{self, RuntimeFiles};
 use crate::{allocator, data_folder, logging, open_files, other_server};
 use anyhow::{Context as _, anyhow};
@@ -55,7 +55,7 @@ pub fn why_not(config: &Config) -> Option<&'static str> {
         .then_some("supervised upstart: that service manager is not supported; use systemd, auto or no")
 }
 
-async fn run(loaded: Loaded, config: &Config, folder: &Path) -> anyhow::Result<()> {
+async fn run(loaded: LoadedConfig, config: &Config, folder: &Path) -> anyhow::Result<()> {
     let mut signals = Signals::catch()?;
     let options = Options {
         settings: loaded.settings,

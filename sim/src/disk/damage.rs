@@ -8,8 +8,8 @@ use std::io;
 
 use super::file::SECTOR;
 use super::names::{Inode, parent};
-use super::{Platter, State};
-use crate::random::Random;
+use super::{DiskState, Platter};
+use crate::random::SeededRandom;
 use simurgh_storage::aof::room;
 
 /// The directory that is damaged.
@@ -20,7 +20,7 @@ const SPARED: usize = 128;
 
 /// A damage, and how to undo it.
 #[derive(Debug, PartialEq, Eq)]
-pub enum Damage {
+pub enum DiskDamage {
     /// Other bytes are there.
     Changed {
         /// Whose.
@@ -47,26 +47,26 @@ pub enum Damage {
 
 impl Platter {
     /// Damages a file of the log, if there is one.
-    pub fn damage(&self, random: &mut Random) -> Option<Damage> {
+    pub fn damage(&self, random: &mut SeededRandom) -> Option<DiskDamage> {
         self.state().damage(random)
     }
 
     /// Puts right what was damaged.
-    pub fn undo(&self, damage: Damage) {
+    pub fn undo(&self, damage: DiskDamage) {
         let mut state = self.state();
         match damage {
-            Damage::Changed { inode, offset, before, .. } => {
+            DiskDamage::Changed { inode, offset, before, .. } => {
                 if let Ok(file) = state.by_inode(inode) {
                     file.damage(offset, &before);
                 }
             }
-            Damage::Unreadable { inode, sector, .. } => _ = state.unreadable.remove(&(inode, sector)),
+            DiskDamage::Unreadable { inode, sector, .. } => _ = state.unreadable.remove(&(inode, sector)),
         }
     }
 }
 
-impl State {
-    fn damage(&mut self, random: &mut Random) -> Option<Damage> {
+impl DiskState {
+    fn damage(&mut self, random: &mut SeededRandom) -> Option<DiskDamage> {
         let names: Vec<(String, Inode)> = self.names.all().filter(|(path, _)| parent(path) == DIRECTORY).collect();
         let sizes = names.into_iter().filter_map(|(path, inode)| {
             let length = self.files.get(&inode).map_or(0, |file| room::begins(file.bytes()));
@@ -87,7 +87,7 @@ impl State {
         }
         if random.chance(3) {
             self.unreadable.insert((inode, sector));
-            return Some(Damage::Unreadable { inode, path, sector });
+            return Some(DiskDamage::Unreadable { inode, path, sector });
         }
         let (other, other_length) = {
             let (_, other, length) = random.pick(&files);
@@ -109,8 +109,15 @@ impl State {
         bytes.get(from..to.min(bytes.len())).unwrap_or_default().to_vec()
     }
 
-    fn change(&mut self, path: String, inode: Inode, how: &'static str, offset: usize, put: Vec<u8>) -> Option<Damage> {
+    fn change(
+        &mut self,
+        path: String,
+        inode: Inode,
+        how: &'static str,
+        offset: usize,
+        put: Vec<u8>,
+    ) -> Option<DiskDamage> {
         let changed: io::Result<Vec<u8>> = self.by_inode(inode).map(|file| file.damage(offset, &put));
-        changed.ok().map(|before| Damage::Changed { inode, path, how, offset, before })
+        changed.ok().map(|before| DiskDamage::Changed { inode, path, how, offset, before })
     }
 }

@@ -2,7 +2,7 @@
 
 /// What goes wrong besides power loss.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Faults {
+pub struct DiskFaults {
     /// A sync fails once in this many; 0 is never.
     pub sync_fails_one_in: u64,
     /// A sync says that it is done, and has done nothing.
@@ -21,7 +21,7 @@ pub struct Faults {
     pub capacity: usize,
 }
 
-impl Default for Faults {
+impl Default for DiskFaults {
     fn default() -> Self {
         Self {
             sync_fails_one_in: 0,
@@ -36,7 +36,7 @@ impl Default for Faults {
     }
 }
 
-impl Faults {
+impl DiskFaults {
     /// Whether the server may end, or have to be started again, because of them.
     pub fn may_end_the_server(&self) -> bool {
         self.sync_fails_one_in > 0 || self.read_fails_one_in > 0 || self.may_hold_up()

@@ -12,7 +12,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::random::Random;
+use crate::random::SeededRandom;
 
 /// What a disk writes whole or not at all.
 pub const SECTOR: usize = 512;
@@ -22,7 +22,7 @@ const GARBAGE_ONE_IN: u64 = 16;
 
 /// A file's bytes.
 #[derive(Debug, Default, Clone)]
-pub struct File {
+pub struct FileSectors {
     cache: Vec<u8>,
     platter: Vec<u8>,
     dirty: BTreeSet<usize>,
@@ -39,7 +39,7 @@ pub struct Loss {
     pub is_torn: bool,
 }
 
-impl File {
+impl FileSectors {
     /// What reading shows.
     pub fn bytes(&self) -> &[u8] {
         &self.cache
@@ -84,7 +84,7 @@ impl File {
     }
 
     /// A failed sync: some sectors reach the platter, and the others never will, because their pages are now marked clean.
-    pub fn fail_sync(&mut self, random: &mut Random) {
+    pub fn fail_sync(&mut self, random: &mut SeededRandom) {
         for sector in std::mem::take(&mut self.dirty) {
             if random.chance(2) {
                 copy_sector(&self.cache, &mut self.platter, sector);
@@ -94,7 +94,7 @@ impl File {
     }
 
     /// The power goes: what was lost of it.
-    pub fn lose_power(&mut self, random: &mut Random) -> Loss {
+    pub fn lose_power(&mut self, random: &mut SeededRandom) -> Loss {
         let before = self.platter.len();
         if self.length_dirty {
             self.platter.resize(surviving_length(before, self.cache.len(), random), 0);
@@ -131,7 +131,7 @@ impl File {
 }
 
 /// The old length, the new one, or (when it grew) somewhere between.
-fn surviving_length(old: usize, new: usize, random: &mut Random) -> usize {
+fn surviving_length(old: usize, new: usize, random: &mut SeededRandom) -> usize {
     match random.below(3) {
         0 => old,
         1 => new,
@@ -140,7 +140,7 @@ fn surviving_length(old: usize, new: usize, random: &mut Random) -> usize {
     }
 }
 
-fn fill_garbage(platter: &mut [u8], from: usize, dirty: &BTreeSet<usize>, random: &mut Random) {
+fn fill_garbage(platter: &mut [u8], from: usize, dirty: &BTreeSet<usize>, random: &mut SeededRandom) {
     for &sector in dirty.range(from.div_ceil(SECTOR)..) {
         if random.chance(GARBAGE_ONE_IN) {
             let range = sector_range(platter.len(), sector);
@@ -165,8 +165,8 @@ fn copy_sector(from: &[u8], to: &mut [u8], sector: usize) {
 mod tests {
     use super::*;
 
-    fn synced(bytes: &[u8]) -> File {
-        let mut file = File::default();
+    fn synced(bytes: &[u8]) -> FileSectors {
+        let mut file = FileSectors::default();
         file.write(0, bytes);
         file.sync();
         file
@@ -177,7 +177,7 @@ mod tests {
         for seed in 0..200 {
             let mut file = synced(&[7; 2000]);
             file.write(2000, &[9; 3000]);
-            file.lose_power(&mut Random::of(seed, ""));
+            file.lose_power(&mut SeededRandom::of(seed, ""));
             assert!(file.bytes().len() >= 2000);
             assert_eq!(file.bytes()[..2000], [7; 2000]);
         }
@@ -190,7 +190,7 @@ mod tests {
         for seed in 0..500 {
             let mut file = synced(&[]);
             file.write(0, &[9; 4 * SECTOR]);
-            file.lose_power(&mut Random::of(seed, ""));
+            file.lose_power(&mut SeededRandom::of(seed, ""));
             let bytes = file.bytes();
             let whole = |sector: usize| bytes.get(sector * SECTOR..(sector + 1) * SECTOR);
             lost += u32::from(bytes.is_empty());
@@ -219,10 +219,10 @@ mod tests {
         for seed in 0..50 {
             let mut file = synced(&[7; SECTOR]);
             file.write(SECTOR, &[9; SECTOR]);
-            file.fail_sync(&mut Random::of(seed, ""));
+            file.fail_sync(&mut SeededRandom::of(seed, ""));
             file.sync();
             assert_eq!(file.bytes()[SECTOR..], [9; SECTOR], "reading still shows them");
-            file.lose_power(&mut Random::of(seed, "power"));
+            file.lose_power(&mut SeededRandom::of(seed, "power"));
             missing += u32::from(file.bytes().get(SECTOR..) != Some(&[9; SECTOR][..]));
         }
         assert!(missing > 0);
@@ -236,11 +236,11 @@ mod tests {
             file.set_length(10);
             assert_eq!(file.bytes(), [7; 10]);
             let mut crashed = file.clone();
-            crashed.lose_power(&mut Random::of(seed, ""));
+            crashed.lose_power(&mut SeededRandom::of(seed, ""));
             undone += u32::from(crashed.bytes().len() == 1000);
             done += u32::from(crashed.bytes().len() == 10);
             file.sync();
-            file.lose_power(&mut Random::of(seed, ""));
+            file.lose_power(&mut SeededRandom::of(seed, ""));
             assert_eq!(file.bytes(), [7; 10]);
         }
         assert!(undone > 0 && done > 0);
@@ -251,7 +251,7 @@ mod tests {
         let mut file = synced(&[0; 4]);
         assert_eq!(file.damage(2, &[8]), [0]);
         assert_eq!(file.damage(100, &[1]), []);
-        file.lose_power(&mut Random::of(0, ""));
+        file.lose_power(&mut SeededRandom::of(0, ""));
         assert_eq!(file.platter(), [0, 0, 8, 0]);
     }
 }

@@ -10,7 +10,7 @@ use std::time::Duration;
 use simurgh_kernel::disk::{DirectoryLock, Disk, LogFile, Operation, transfer};
 use simurgh_kernel::{core, time};
 
-use crate::random::Random;
+use crate::random::SeededRandom;
 use crate::tally;
 
 mod damage;
@@ -19,10 +19,10 @@ mod file;
 mod log;
 mod names;
 
-pub use damage::Damage;
-pub use faults::Faults;
-use file::{File, SECTOR};
-use names::{Inode, Names, normal, parent};
+pub use damage::DiskDamage;
+pub use faults::DiskFaults;
+use file::{FileSectors, SECTOR};
+use names::{Inode, Namespace, normal, parent};
 
 /// Longer than any life.
 const HANG: Duration = Duration::from_secs(100_000);
@@ -32,15 +32,15 @@ pub const INJECTED: &str = "injected input/output error";
 
 /// What lies on the disk, and in the operating system's cache.
 #[derive(Debug)]
-struct State {
-    names: Names,
-    files: BTreeMap<Inode, File>,
+struct DiskState {
+    names: Namespace,
+    files: BTreeMap<Inode, FileSectors>,
     next_inode: Inode,
     /// Which life may act; all others are dead.
     life: u64,
     locks: BTreeSet<String>,
-    faults: Faults,
-    random: Random,
+    faults: DiskFaults,
+    random: SeededRandom,
     /// How many syncs were made to fail, and how many writes did not fit, so that a timeline can tell an injected fault
     /// from a real one.
     failed_syncs: u64,
@@ -60,7 +60,7 @@ struct State {
 
 /// A machine's disk.
 #[derive(Debug, Clone)]
-pub struct Platter(Arc<Mutex<State>>);
+pub struct Platter(Arc<Mutex<DiskState>>);
 
 /// The disk as one life of the process sees it.
 #[derive(Debug, Clone)]
@@ -71,15 +71,15 @@ pub struct SimDisk {
 
 impl Platter {
     /// An empty disk that behaves as `seed` says.
-    pub fn new(seed: u64, faults: Faults) -> Self {
-        Self(Arc::new(Mutex::new(State {
-            names: Names::default(),
+    pub fn new(seed: u64, faults: DiskFaults) -> Self {
+        Self(Arc::new(Mutex::new(DiskState {
+            names: Namespace::default(),
             files: BTreeMap::new(),
             next_inode: 1,
             life: 0,
             locks: BTreeSet::new(),
             faults,
-            random: Random::of(seed, "disk"),
+            random: SeededRandom::of(seed, "disk"),
             failed_syncs: 0,
             refused_writes: 0,
             failed_transfers: 0,
@@ -113,7 +113,7 @@ impl Platter {
         }
         self.kill();
         let mut state = self.state();
-        let State { names, files, random, .. } = &mut *state;
+        let DiskState { names, files, random, .. } = &mut *state;
         for file in files.values_mut() {
             let loss = file.lose_power(random);
             if loss.is_lost {
@@ -182,7 +182,7 @@ impl Platter {
     }
 
     /// Changes what goes wrong from here on.
-    pub fn set_faults(&self, faults: Faults) {
+    pub fn set_faults(&self, faults: DiskFaults) {
         self.state().faults = faults;
     }
 
@@ -197,22 +197,22 @@ impl Platter {
         state.failed_syncs + state.refused_writes + state.failed_transfers
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, DiskState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl State {
+impl DiskState {
     fn inode(&self, path: &str) -> io::Result<Inode> {
         self.names.find(&normal(path)).ok_or_else(|| ErrorKind::NotFound.into())
     }
 
-    fn file(&mut self, path: &str) -> io::Result<&mut File> {
+    fn file(&mut self, path: &str) -> io::Result<&mut FileSectors> {
         let inode = self.inode(path)?;
         self.by_inode(inode)
     }
 
-    fn by_inode(&mut self, inode: Inode) -> io::Result<&mut File> {
+    fn by_inode(&mut self, inode: Inode) -> io::Result<&mut FileSectors> {
         self.files.get_mut(&inode).ok_or_else(|| ErrorKind::NotFound.into())
     }
 
@@ -236,7 +236,7 @@ impl State {
         }
         let inode = self.next_inode;
         self.next_inode += 1;
-        self.files.insert(inode, File::default());
+        self.files.insert(inode, FileSectors::default());
         self.names.create(path, inode);
         Ok(inode)
     }
@@ -322,7 +322,7 @@ impl State {
 
 impl SimDisk {
     /// The state, if this life still lasts.
-    fn alive(&self) -> io::Result<MutexGuard<'_, State>> {
+    fn alive(&self) -> io::Result<MutexGuard<'_, DiskState>> {
         let state = self.platter.state();
         if state.life == self.life { Ok(state) } else { Err(dead()) }
     }
@@ -330,7 +330,7 @@ impl SimDisk {
     /// Takes the time a disk takes, then acts, if the process is still alive by then.
     fn after_delay<'a, T: Send + 'a>(
         &'a self,
-        act: impl FnOnce(&mut State) -> io::Result<T> + Send + 'a,
+        act: impl FnOnce(&mut DiskState) -> io::Result<T> + Send + 'a,
     ) -> Operation<'a, T> {
         Box::pin(async move {
             let delay = self.alive()?.delay();

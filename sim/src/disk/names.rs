@@ -4,14 +4,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::random::Random;
+use crate::random::SeededRandom;
 
 /// Which file a name points to.
 pub type Inode = u64;
 
 /// A change of names that the platter does not have yet.
 #[derive(Debug, Clone)]
-enum Change {
+enum NameChange {
     Create { path: String, inode: Inode },
     Rename { from: String, to: String, inode: Inode },
     Unlink { path: String },
@@ -19,10 +19,10 @@ enum Change {
 
 /// The names now and on the platter.
 #[derive(Debug, Default)]
-pub struct Names {
+pub struct Namespace {
     now: BTreeMap<String, Inode>,
     platter: BTreeMap<String, Inode>,
-    pending: Vec<Change>,
+    pending: Vec<NameChange>,
     /// Directories are created durably, as the seam promises.
     directories: BTreeSet<String>,
 }
@@ -38,7 +38,7 @@ pub fn normal(path: &str) -> String {
     parts.join("/")
 }
 
-impl Names {
+impl Namespace {
     /// The file at `path`.
     pub fn find(&self, path: &str) -> Option<Inode> {
         self.now.get(path).copied()
@@ -74,21 +74,21 @@ impl Names {
     /// Every file that is reachable now or would be after a power loss: its bytes must be kept.
     pub fn reachable(&self) -> BTreeSet<Inode> {
         let pending = self.pending.iter().filter_map(|change| match change {
-            Change::Create { inode, .. } | Change::Rename { inode, .. } => Some(*inode),
-            Change::Unlink { .. } => None,
+            NameChange::Create { inode, .. } | NameChange::Rename { inode, .. } => Some(*inode),
+            NameChange::Unlink { .. } => None,
         });
         self.now.values().chain(self.platter.values()).copied().chain(pending).collect()
     }
 
     /// Creates a name.
     pub fn create(&mut self, path: String, inode: Inode) {
-        self.change(Change::Create { path, inode });
+        self.change(NameChange::Create { path, inode });
     }
 
     /// Moves a name over another; false when there is nothing to move.
     pub fn rename(&mut self, from: String, to: String) -> bool {
         let Some(inode) = self.find(&from) else { return false };
-        self.change(Change::Rename { from, to, inode });
+        self.change(NameChange::Rename { from, to, inode });
         true
     }
 
@@ -96,24 +96,25 @@ impl Names {
     pub fn unlink(&mut self, path: String) -> bool {
         let found = self.find(&path).is_some();
         if found {
-            self.change(Change::Unlink { path });
+            self.change(NameChange::Unlink { path });
         }
         found
     }
 
-    fn change(&mut self, change: Change) {
+    fn change(&mut self, change: NameChange) {
         apply(&mut self.now, &change);
         self.pending.push(change);
     }
 
     /// The changes in `directory` reach the platter.
     pub fn sync(&mut self, directory: &str) {
-        let inside = |change: &Change| match change {
-            Change::Create { path, .. } | Change::Unlink { path } => parent(path) == directory,
-            Change::Rename { from, to, .. } => parent(from) == directory || parent(to) == directory,
+        let inside = |change: &NameChange| match change {
+            NameChange::Create { path, .. } | NameChange::Unlink { path } => parent(path) == directory,
+            NameChange::Rename { from, to, .. } => parent(from) == directory || parent(to) == directory,
         };
         // A move from another directory cannot reach the platter before the changes that made its source.
-        let is_move = |change: &Change| matches!(change, Change::Rename { from, to, .. } if parent(from) != parent(to));
+        let is_move =
+            |change: &NameChange| matches!(change, NameChange::Rename { from, to, .. } if parent(from) != parent(to));
         let earlier = self.pending.iter().rposition(|change| inside(change) && is_move(change)).unwrap_or(0);
         for change in self.pending.drain(..earlier) {
             apply(&mut self.platter, &change);
@@ -124,7 +125,7 @@ impl Names {
     }
 
     /// What is left when the power goes, and whether anything was lost.
-    pub fn lose_power(&mut self, random: &mut Random) -> bool {
+    pub fn lose_power(&mut self, random: &mut SeededRandom) -> bool {
         let pending = std::mem::take(&mut self.pending);
         if random.chance(2) {
             let kept = random.index(pending.len() + 1);
@@ -140,18 +141,18 @@ impl Names {
 
 /// Applies one change. A rename moves the file it moved, even if the change that gave it its first name was lost: both
 /// names being there, or only the new one, is what file systems leave.
-fn apply(names: &mut BTreeMap<String, Inode>, change: &Change) {
+fn apply(names: &mut BTreeMap<String, Inode>, change: &NameChange) {
     match change {
-        Change::Create { path, inode } => {
+        NameChange::Create { path, inode } => {
             names.insert(path.clone(), *inode);
         }
-        Change::Rename { from, to, inode } => {
+        NameChange::Rename { from, to, inode } => {
             if names.get(from) == Some(inode) {
                 names.remove(from);
             }
             names.insert(to.clone(), *inode);
         }
-        Change::Unlink { path } => {
+        NameChange::Unlink { path } => {
             names.remove(path);
         }
     }
@@ -161,8 +162,8 @@ fn apply(names: &mut BTreeMap<String, Inode>, change: &Change) {
 mod tests {
     use super::*;
 
-    fn synced(paths: &[&str]) -> Names {
-        let mut names = Names::default();
+    fn synced(paths: &[&str]) -> Namespace {
+        let mut names = Namespace::default();
         for (inode, path) in paths.iter().enumerate() {
             names.create((*path).to_owned(), inode as Inode);
         }
@@ -177,7 +178,7 @@ mod tests {
         for seed in 0..100 {
             let mut names = synced(&["manifest", "temp"]);
             assert!(names.rename("temp".into(), "manifest".into()));
-            names.lose_power(&mut Random::of(seed, ""));
+            names.lose_power(&mut SeededRandom::of(seed, ""));
             match (names.find("manifest"), names.find("temp")) {
                 (Some(0), Some(1)) => old += 1,
                 (Some(1), None) => new += 1,
@@ -194,7 +195,7 @@ mod tests {
             let mut names = synced(&["a", "b"]);
             names.create("c".into(), 7);
             assert!(names.unlink("b".into()) && !names.unlink("b".into()));
-            names.lose_power(&mut Random::of(seed, ""));
+            names.lose_power(&mut SeededRandom::of(seed, ""));
             assert_eq!(names.find("a"), Some(0));
             created += u32::from(names.find("c").is_some());
             back += u32::from(names.find("b").is_some());
@@ -204,15 +205,15 @@ mod tests {
 
     #[test]
     fn a_sync_is_of_its_directory_alone() {
-        let mut names = Names::default();
+        let mut names = Namespace::default();
         names.create_directory("x/y");
         names.create("x/y/file".into(), 1);
         names.create("x/other".into(), 2);
         names.sync("x/y");
         let lost = (0..50).any(|seed| {
             let mut names =
-                Names { pending: names.pending.clone(), platter: names.platter.clone(), ..Names::default() };
-            names.lose_power(&mut Random::of(seed, ""));
+                Namespace { pending: names.pending.clone(), platter: names.platter.clone(), ..Namespace::default() };
+            names.lose_power(&mut SeededRandom::of(seed, ""));
             assert_eq!(names.find("x/y/file"), Some(1));
             names.find("x/other").is_none()
         });

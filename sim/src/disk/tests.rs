@@ -6,10 +6,10 @@ use simurgh_kernel::disk::{Failure, Sync, conformance};
 use super::*;
 
 fn on_disk<F: Future>(body: impl FnOnce(Platter) -> F) -> F::Output {
-    on_faulty_disk(0, Faults::default(), body)
+    on_faulty_disk(0, DiskFaults::default(), body)
 }
 
-fn on_faulty_disk<F: Future>(seed: u64, faults: Faults, body: impl FnOnce(Platter) -> F) -> F::Output {
+fn on_faulty_disk<F: Future>(seed: u64, faults: DiskFaults, body: impl FnOnce(Platter) -> F) -> F::Output {
     core::run(body(Platter::new(seed, faults))).unwrap()
 }
 
@@ -21,7 +21,7 @@ fn the_simulated_disk_conforms() {
 #[test]
 fn synced_data_under_a_synced_name_survives_power_loss() {
     for seed in 0..30 {
-        on_faulty_disk(seed, Faults::default(), |platter| async move {
+        on_faulty_disk(seed, DiskFaults::default(), |platter| async move {
             let disk = platter.mount();
             let mut log = disk.create("log").await.unwrap();
             log.append(vec![1; 700], Sync::Data).await.result.unwrap();
@@ -37,7 +37,7 @@ fn synced_data_under_a_synced_name_survives_power_loss() {
 #[test]
 fn a_file_whose_directory_was_never_synced_may_vanish() {
     let vanished = (0..30).any(|seed| {
-        on_faulty_disk(seed, Faults::default(), |platter| async move {
+        on_faulty_disk(seed, DiskFaults::default(), |platter| async move {
             let mut log = platter.mount().create("log").await.unwrap();
             log.append(vec![1; 700], Sync::Data).await.result.unwrap();
             platter.lose_power();
@@ -67,7 +67,7 @@ fn a_killed_process_leaves_the_cache_and_writes_no_more() {
 
 #[test]
 fn a_full_disk_refuses_and_serves_again() {
-    let faults = Faults { capacity: 1000, ..Faults::default() };
+    let faults = DiskFaults { capacity: 1000, ..DiskFaults::default() };
     on_faulty_disk(0, faults, |platter| async move {
         let disk = platter.mount();
         let mut log = disk.create("log").await.unwrap();
@@ -77,7 +77,7 @@ fn a_full_disk_refuses_and_serves_again() {
         };
         assert_eq!(error.kind(), ErrorKind::StorageFull);
         assert_eq!(disk.read("log").await.unwrap(), vec![1; 900], "no half of it");
-        platter.set_faults(Faults::default());
+        platter.set_faults(DiskFaults::default());
         log.append(vec![3; 200], Sync::Data).await.result.unwrap();
         assert_eq!(disk.length("log").await.unwrap(), 1100);
     });
@@ -85,7 +85,7 @@ fn a_full_disk_refuses_and_serves_again() {
 
 #[test]
 fn d3_a_failed_sync_is_reported_once_and_counted() {
-    let faults = Faults { sync_fails_one_in: 1, ..Faults::default() };
+    let faults = DiskFaults { sync_fails_one_in: 1, ..DiskFaults::default() };
     on_faulty_disk(0, faults, |platter| async move {
         let mut log = platter.mount().create("log").await.unwrap();
         assert!(matches!(log.append(vec![1; 10], Sync::Data).await.result, Err(Failure::Sync(_))));
@@ -100,13 +100,13 @@ fn d3_a_failed_sync_is_reported_once_and_counted() {
 fn d14_damage_is_read_until_it_is_undone() {
     let mut kinds = std::collections::BTreeSet::new();
     for seed in 0..60 {
-        kinds.insert(on_faulty_disk(seed, Faults::default(), |platter| async move {
+        kinds.insert(on_faulty_disk(seed, DiskFaults::default(), |platter| async move {
             let disk = platter.mount();
             disk.create_directory("appendonlydir").await.unwrap();
             let content: Vec<u8> = (0..4000_u32).map(|number| (number % 251) as u8).collect();
             let mut log = disk.create("appendonlydir/a.incr.aof").await.unwrap();
             log.append(content.clone(), Sync::Data).await.result.unwrap();
-            let damage = platter.damage(&mut Random::of(seed, "damage")).unwrap();
+            let damage = platter.damage(&mut SeededRandom::of(seed, "damage")).unwrap();
             let kind = format!("{damage:?}").split(' ').next().unwrap().to_owned();
             assert_ne!(disk.read("appendonlydir/a.incr.aof").await.ok(), Some(content.clone()), "{damage:?}");
             platter.undo(damage);
@@ -119,7 +119,7 @@ fn d14_damage_is_read_until_it_is_undone() {
 
 #[test]
 fn a_lying_sync_saves_nothing_and_a_wiped_disk_is_empty() {
-    let faults = Faults { sync_lies_one_in: 1, ..Faults::default() };
+    let faults = DiskFaults { sync_lies_one_in: 1, ..DiskFaults::default() };
     on_faulty_disk(0, faults, |platter| async move {
         let disk = platter.mount();
         let mut log = disk.create("log").await.unwrap();
@@ -137,13 +137,13 @@ fn a_lying_sync_saves_nothing_and_a_wiped_disk_is_empty() {
 
 #[test]
 fn d4_failed_transfers_are_told_and_leave_nothing_of_an_append() {
-    let faults = Faults { write_fails_one_in: 1, ..Faults::default() };
+    let faults = DiskFaults { write_fails_one_in: 1, ..DiskFaults::default() };
     on_faulty_disk(0, faults, |platter| async move {
         let disk = platter.mount();
         let mut log = disk.create("log").await.unwrap();
         assert!(matches!(log.append(vec![1; 500], Sync::Data).await.result, Err(Failure::Write(_))));
         assert_eq!(disk.length("log").await.unwrap(), 0);
-        platter.set_faults(Faults { read_fails_one_in: 1, ..Faults::default() });
+        platter.set_faults(DiskFaults { read_fails_one_in: 1, ..DiskFaults::default() });
         assert!(disk.read("log").await.is_err() && disk.read_range("log", 0, 1).await.is_err());
         assert_eq!(platter.injected(), 3);
     });
@@ -154,13 +154,13 @@ fn d4_failed_transfers_are_told_and_leave_nothing_of_an_append() {
 fn d3_what_is_written_again_is_safe() {
     for (rewritten, seeds) in [(true, 0..40), (false, 0..40)] {
         let kept = seeds.clone().filter(|&seed| {
-            let faults = Faults { sync_fails_one_in: 1, ..Faults::default() };
+            let faults = DiskFaults { sync_fails_one_in: 1, ..DiskFaults::default() };
             on_faulty_disk(seed, faults, |platter| async move {
                 let disk = platter.mount();
                 let mut log = disk.create("log").await.unwrap();
                 disk.sync_directory("").await.unwrap();
                 log.append(vec![1; 2000], Sync::Data).await.result.unwrap_err();
-                platter.set_faults(Faults::default());
+                platter.set_faults(DiskFaults::default());
                 let disk = platter.mount();
                 let mut log = disk.append("log").await.unwrap();
                 if rewritten {

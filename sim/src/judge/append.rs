@@ -12,7 +12,7 @@ use super::cycle::{Edge, Graph};
 
 /// A step of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Step {
+pub enum ListStep {
     /// Appended an element; how long the list was then, if that was told.
     Append {
         /// To this list.
@@ -33,7 +33,7 @@ pub enum Step {
 
 /// How a transaction ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outcome {
+pub enum TransactionOutcome {
     /// All of it happened.
     Committed,
     /// Nothing of it happened.
@@ -44,11 +44,11 @@ pub enum Outcome {
 
 /// A transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Transaction {
+pub struct ListTransaction {
     /// What it does, in its order.
-    pub steps: Vec<Step>,
+    pub steps: Vec<ListStep>,
     /// How it ended.
-    pub outcome: Outcome,
+    pub outcome: TransactionOutcome,
     /// When it was sent.
     pub invoked_ns: u64,
     /// When it was answered, if it was.
@@ -57,14 +57,14 @@ pub struct Transaction {
 
 /// Judges transactions between which nothing may be lost. `others` are those of the timeline's other parts: their elements may be
 /// there from the beginning. What is wrong, if anything.
-pub fn judge(history: &[Transaction], others: &[Transaction]) -> Option<String> {
+pub fn judge(history: &[ListTransaction], others: &[ListTransaction]) -> Option<String> {
     let mut lists = Lists::of(history);
     direct(history, others, &lists).or_else(|| lists.orders(history)).or_else(|| lists.cycles(history))
 }
 
 /// Who has appended an element.
 #[derive(Debug, Clone, Copy)]
-struct Origin {
+struct AppendedBy {
     transaction: usize,
     /// No later step of the transaction appends to the same list.
     is_last: bool,
@@ -72,7 +72,7 @@ struct Origin {
 
 /// What is known of the lists.
 struct Lists {
-    origins: BTreeMap<u64, Origin>,
+    origins: BTreeMap<u64, AppendedBy>,
     /// The longest that anyone has read of each.
     longest: BTreeMap<u64, Vec<u64>>,
     /// Transactions that happened: they say so, or somebody has seen something of them.
@@ -80,27 +80,27 @@ struct Lists {
 }
 
 impl Lists {
-    fn of(history: &[Transaction]) -> Self {
-        let mut origins: BTreeMap<u64, Origin> = BTreeMap::new();
+    fn of(history: &[ListTransaction]) -> Self {
+        let mut origins: BTreeMap<u64, AppendedBy> = BTreeMap::new();
         let mut longest: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
-        let mut happened: Vec<bool> = history.iter().map(|one| one.outcome == Outcome::Committed).collect();
+        let mut happened: Vec<bool> = history.iter().map(|one| one.outcome == TransactionOutcome::Committed).collect();
         for (transaction, one) in history.iter().enumerate() {
             let mut last = BTreeMap::new();
             for step in &one.steps {
                 match step {
-                    Step::Append { key, element, .. } => {
+                    ListStep::Append { key, element, .. } => {
                         if let Some(origin) = last.insert(*key, *element).and_then(|before| origins.get_mut(&before)) {
                             origin.is_last = false;
                         }
-                        origins.insert(*element, Origin { transaction, is_last: true });
+                        origins.insert(*element, AppendedBy { transaction, is_last: true });
                     }
-                    Step::Read { key, list: Some(list) } => {
+                    ListStep::Read { key, list: Some(list) } => {
                         let longest = longest.entry(*key).or_default();
                         if list.len() > longest.len() {
                             longest.clone_from(list);
                         }
                     }
-                    Step::Read { list: None, .. } => {}
+                    ListStep::Read { list: None, .. } => {}
                 }
             }
         }
@@ -121,17 +121,17 @@ impl Lists {
     }
 
     /// Whether all lists that were read of a key are the beginning of one, and elements stand where their replies said.
-    fn orders(&mut self, history: &[Transaction]) -> Option<String> {
+    fn orders(&mut self, history: &[ListTransaction]) -> Option<String> {
         for one in history {
             for step in &one.steps {
                 match step {
-                    Step::Read { key, list: Some(list) } if !self.longest(*key).starts_with(list) => {
+                    ListStep::Read { key, list: Some(list) } if !self.longest(*key).starts_with(list) => {
                         return Some(format!(
                             "incompatible orders: list {key} was {list:?} and {:?}",
                             self.longest(*key)
                         ));
                     }
-                    Step::Append { key, element, length: Some(length) } => {
+                    ListStep::Append { key, element, length: Some(length) } => {
                         let place = usize::try_from(*length).ok().and_then(|length| length.checked_sub(1));
                         let there = place.and_then(|place| self.longest(*key).get(place));
                         if there.is_some_and(|there| there != element) {
@@ -141,14 +141,14 @@ impl Lists {
                             ));
                         }
                     }
-                    Step::Read { .. } | Step::Append { length: None, .. } => {}
+                    ListStep::Read { .. } | ListStep::Append { length: None, .. } => {}
                 }
             }
         }
         None
     }
 
-    fn cycles(&self, history: &[Transaction]) -> Option<String> {
+    fn cycles(&self, history: &[ListTransaction]) -> Option<String> {
         let mut graph = Graph::new(history.len());
         for list in self.longest.values() {
             let writers: Vec<usize> = list.iter().filter_map(|element| self.writer(*element)).collect();
@@ -164,11 +164,13 @@ impl Lists {
             let mut own = BTreeSet::new();
             for step in &one.steps {
                 match step {
-                    Step::Append { element, .. } => {
+                    ListStep::Append { element, .. } => {
                         own.insert(*element);
                     }
-                    Step::Read { key, list: Some(list) } => self.read(&mut graph, reader, (*key, list), &own, &unread),
-                    Step::Read { list: None, .. } => {}
+                    ListStep::Read { key, list: Some(list) } => {
+                        self.read(&mut graph, reader, (*key, list), &own, &unread)
+                    }
+                    ListStep::Read { list: None, .. } => {}
                 }
             }
         }
@@ -205,12 +207,12 @@ impl Lists {
     }
 
     /// By list, the transactions that happened and have appended something that nobody has read.
-    fn unread(&self, history: &[Transaction]) -> BTreeMap<u64, BTreeSet<usize>> {
+    fn unread(&self, history: &[ListTransaction]) -> BTreeMap<u64, BTreeSet<usize>> {
         let seen: BTreeSet<u64> = self.longest.values().flatten().copied().collect();
         let mut unread: BTreeMap<u64, BTreeSet<usize>> = BTreeMap::new();
         for (transaction, one) in history.iter().enumerate().filter(|(transaction, _)| self.happened[*transaction]) {
             for step in &one.steps {
-                if let Step::Append { key, element, .. } = step
+                if let ListStep::Append { key, element, .. } = step
                     && !seen.contains(element)
                 {
                     unread.entry(*key).or_default().insert(transaction);
@@ -221,7 +223,7 @@ impl Lists {
     }
 
     /// Who was answered before another was sent comes before it. Nodes that are no transactions stand for the moments.
-    fn add_time(&self, graph: &mut Graph, history: &[Transaction]) {
+    fn add_time(&self, graph: &mut Graph, history: &[ListTransaction]) {
         let mut events: Vec<(u64, bool, usize)> = Vec::new();
         for (transaction, one) in history.iter().enumerate().filter(|(transaction, _)| self.happened[*transaction]) {
             events.push((one.invoked_ns, false, transaction));
@@ -245,19 +247,19 @@ impl Lists {
 }
 
 /// What is wrong with a reply by itself, whatever came before.
-fn direct(history: &[Transaction], others: &[Transaction], lists: &Lists) -> Option<String> {
-    let elsewhere: BTreeMap<u64, Outcome> = others.iter().flat_map(appended).collect();
+fn direct(history: &[ListTransaction], others: &[ListTransaction], lists: &Lists) -> Option<String> {
+    let elsewhere: BTreeMap<u64, TransactionOutcome> = others.iter().flat_map(appended).collect();
     for (reader, one) in history.iter().enumerate() {
         // Of each list, what the transaction itself has made of it, and what it had read before.
         let mut own: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         let mut known: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for step in &one.steps {
             match step {
-                Step::Append { key, element, .. } => {
+                ListStep::Append { key, element, .. } => {
                     own.entry(*key).or_default().push(*element);
                     known.entry(*key).and_modify(|list| list.push(*element));
                 }
-                Step::Read { key, list: Some(list) } => {
+                ListStep::Read { key, list: Some(list) } => {
                     let own = own.get(key).map_or(&[] as &[u64], Vec::as_slice);
                     if known.get(key).is_some_and(|known| known != list) || !list.ends_with(own) {
                         return Some(format!("internal: {list:?} in list {key} is not what it must be: {one:?}"));
@@ -268,7 +270,7 @@ fn direct(history: &[Transaction], others: &[Transaction], lists: &Lists) -> Opt
                     }
                     known.insert(*key, list.clone());
                 }
-                Step::Read { list: None, .. } => {}
+                ListStep::Read { list: None, .. } => {}
             }
         }
     }
@@ -279,8 +281,8 @@ fn direct(history: &[Transaction], others: &[Transaction], lists: &Lists) -> Opt
 fn foreign_elements(
     elements: &[u64],
     reader: usize,
-    history: &[Transaction],
-    elsewhere: &BTreeMap<u64, Outcome>,
+    history: &[ListTransaction],
+    elsewhere: &BTreeMap<u64, TransactionOutcome>,
     lists: &Lists,
 ) -> Option<String> {
     let mut seen = BTreeSet::new();
@@ -292,8 +294,8 @@ fn foreign_elements(
         let outcome = origin.map(|origin| history[origin.transaction].outcome).or(elsewhere.get(element).copied());
         match outcome {
             None => return Some(format!("from nowhere: {element}")),
-            Some(Outcome::Aborted) => return Some(format!("G1a: {element} was aborted")),
-            Some(Outcome::Committed | Outcome::Unknown) => {}
+            Some(TransactionOutcome::Aborted) => return Some(format!("G1a: {element} was aborted")),
+            Some(TransactionOutcome::Committed | TransactionOutcome::Unknown) => {}
         }
         let Some(origin) = origin else { continue };
         if origin.transaction == reader {
@@ -306,10 +308,10 @@ fn foreign_elements(
     None
 }
 
-fn appended(one: &Transaction) -> impl Iterator<Item = (u64, Outcome)> {
+fn appended(one: &ListTransaction) -> impl Iterator<Item = (u64, TransactionOutcome)> {
     one.steps.iter().filter_map(|step| match step {
-        Step::Append { element, .. } => Some((*element, one.outcome)),
-        Step::Read { .. } => None,
+        ListStep::Append { element, .. } => Some((*element, one.outcome)),
+        ListStep::Read { .. } => None,
     })
 }
 

@@ -1,44 +1,44 @@
 //! Histories that must pass, and one for each anomaly that must not.
 
 use super::*;
-use crate::random::Random;
+use crate::random::SeededRandom;
 
 /// A transaction from words such as `a1=5` (append 5 to list 1) and `r1=5,6` (read that of list 1).
-fn transaction(steps: &str, invoked_ns: u64, completed_ns: u64) -> Transaction {
+fn transaction(steps: &str, invoked_ns: u64, completed_ns: u64) -> ListTransaction {
     let steps = steps.split_whitespace().map(|word| {
         let (step, what) = word.split_once('=').unwrap();
         let (kind, key) = step.split_at(1);
         let key = key.parse().unwrap();
         let mut numbers = what.split(',').filter(|text| !text.is_empty()).map(|text| text.parse().unwrap());
         match kind {
-            "a" => Step::Append { key, element: numbers.next().unwrap(), length: None },
-            _ => Step::Read { key, list: Some(numbers.collect()) },
+            "a" => ListStep::Append { key, element: numbers.next().unwrap(), length: None },
+            _ => ListStep::Read { key, list: Some(numbers.collect()) },
         }
     });
     let steps = steps.collect();
-    Transaction { steps, outcome: Outcome::Committed, invoked_ns, completed_ns: Some(completed_ns) }
+    ListTransaction { steps, outcome: TransactionOutcome::Committed, invoked_ns, completed_ns: Some(completed_ns) }
 }
 
-fn concurrent(all: &[&str]) -> Vec<Transaction> {
+fn concurrent(all: &[&str]) -> Vec<ListTransaction> {
     all.iter().map(|steps| transaction(steps, 0, 1000)).collect()
 }
 
-fn successive(all: &[&str]) -> Vec<Transaction> {
+fn successive(all: &[&str]) -> Vec<ListTransaction> {
     all.iter().zip(0..).map(|(steps, place)| transaction(steps, 10 * place, 10 * place + 5)).collect()
 }
 
-fn lost(steps: &str, outcome: Outcome) -> Transaction {
-    Transaction { outcome, completed_ns: None, ..transaction(steps, 0, 0) }
+fn lost(steps: &str, outcome: TransactionOutcome) -> ListTransaction {
+    ListTransaction { outcome, completed_ns: None, ..transaction(steps, 0, 0) }
 }
 
 #[track_caller]
-fn finds(history: &[Transaction], name: &str) {
+fn finds(history: &[ListTransaction], name: &str) {
     let found = judge(history, &[]).expect("an anomaly");
     assert_eq!(found.split(':').next(), Some(name), "{found}");
 }
 
 #[track_caller]
-fn passes(history: &[Transaction]) {
+fn passes(history: &[ListTransaction]) {
     assert_eq!(judge(history, &[]), None);
 }
 
@@ -64,9 +64,9 @@ fn replies_that_nothing_explains() {
 #[test]
 fn g1a_what_was_aborted_is_not_there() {
     let mut history = concurrent(&["r1=1"]);
-    history.push(lost("a1=1", Outcome::Aborted));
+    history.push(lost("a1=1", TransactionOutcome::Aborted));
     finds(&history, "G1a");
-    history[1].outcome = Outcome::Unknown;
+    history[1].outcome = TransactionOutcome::Unknown;
     passes(&history);
 }
 
@@ -110,7 +110,7 @@ fn who_was_answered_is_there_for_whoever_comes_later() {
     passes(&concurrent(&["a1=1", "r1="]));
     // Without a reply it may come late, or never.
     let mut history = successive(&["r1=", "r1="]);
-    history.push(lost("a1=1 a2=2", Outcome::Unknown));
+    history.push(lost("a1=1 a2=2", TransactionOutcome::Unknown));
     passes(&history);
     history.push(transaction("r1=1 r2=", 30, 40));
     finds(&history, "G-single");
@@ -119,10 +119,10 @@ fn who_was_answered_is_there_for_whoever_comes_later() {
 #[test]
 fn places_that_replies_tell() {
     let mut history = successive(&["a1=1", "a1=2", "r1=2"]);
-    let Step::Append { length, .. } = &mut history[1].steps[0] else { panic!() };
+    let ListStep::Append { length, .. } = &mut history[1].steps[0] else { panic!() };
     *length = Some(1);
     finds(&history, "G0-realtime");
-    let Step::Append { length, .. } = &mut history[0].steps[0] else { panic!() };
+    let ListStep::Append { length, .. } = &mut history[0].steps[0] else { panic!() };
     *length = Some(1);
     finds(&history, "lost");
 }
@@ -132,13 +132,13 @@ fn elements_of_other_parts_of_the_timeline_may_be_there() {
     let before = concurrent(&["a1=1 a1=2"]);
     let history = successive(&["r1=1", "a1=3", "r1=1,3"]);
     assert_eq!(judge(&history, &before), None, "a crash has cut what came before");
-    let aborted = [lost("a1=1", Outcome::Aborted)];
+    let aborted = [lost("a1=1", TransactionOutcome::Aborted)];
     assert!(judge(&history, &aborted).unwrap().starts_with("G1a"));
 }
 
 /// Transactions carried out one after another, at a moment between request and reply.
-fn serial(seed: u64) -> Vec<Transaction> {
-    let mut random = Random::of(seed, "serial");
+fn serial(seed: u64) -> Vec<ListTransaction> {
+    let mut random = SeededRandom::of(seed, "serial");
     let (mut lists, mut element) = (vec![Vec::new(); 3], 0);
     (0..60)
         .map(|moment| {
@@ -148,15 +148,15 @@ fn serial(seed: u64) -> Vec<Transaction> {
                 if random.chance(2) {
                     element += 1;
                     lists[list].push(element);
-                    Step::Append { key, element, length: Some(lists[list].len() as u64) }
+                    ListStep::Append { key, element, length: Some(lists[list].len() as u64) }
                 } else {
-                    Step::Read { key, list: Some(lists[list].clone()) }
+                    ListStep::Read { key, list: Some(lists[list].clone()) }
                 }
             });
             let steps = steps.collect();
             let at = 100 + 10 * moment;
             let (invoked_ns, completed_ns) = (at - random.below(50), Some(at + random.below(50)));
-            Transaction { steps, outcome: Outcome::Committed, invoked_ns, completed_ns }
+            ListTransaction { steps, outcome: TransactionOutcome::Committed, invoked_ns, completed_ns }
         })
         .collect()
 }
@@ -167,11 +167,11 @@ fn serial_histories_pass_and_stale_reads_in_them_are_found() {
     for seed in 0..200 {
         let mut history = serial(seed);
         passes(&history);
-        let mut random = Random::of(seed, "damage");
+        let mut random = SeededRandom::of(seed, "damage");
         // Who reads something reads a list that is an element too short.
         let reads = history.iter_mut().skip(30).flat_map(|one| &mut one.steps).filter_map(|step| match step {
-            Step::Read { list: Some(list), .. } if !list.is_empty() => Some(list),
-            Step::Read { .. } | Step::Append { .. } => None,
+            ListStep::Read { list: Some(list), .. } if !list.is_empty() => Some(list),
+            ListStep::Read { .. } | ListStep::Append { .. } => None,
         });
         let mut reads: Vec<_> = reads.collect();
         let place = random.index(reads.len());

@@ -67,34 +67,34 @@ impl Graph {
     /// Any cycle of such edges, by a search in depth.
     fn cycle(&self, follows: impl Fn(Edge) -> bool) -> Option<Vec<usize>> {
         #[derive(Clone, Copy, PartialEq)]
-        enum State {
+        enum VisitState {
             New,
             OnPath,
             Done,
         }
-        let mut states = vec![State::New; self.0.len()];
+        let mut states = vec![VisitState::New; self.0.len()];
         for start in 0..self.0.len() {
-            if states[start] != State::New {
+            if states[start] != VisitState::New {
                 continue;
             }
-            states[start] = State::OnPath;
+            states[start] = VisitState::OnPath;
             // Each node of the path with the place of its next edge.
             let mut path = vec![(start, 0)];
             while let Some((node, next)) = path.last_mut() {
                 let Some((to, edge)) = self.0[*node].get(*next).copied() else {
-                    states[*node] = State::Done;
+                    states[*node] = VisitState::Done;
                     path.pop();
                     continue;
                 };
                 *next += 1;
                 match states[to] {
                     _ if !follows(edge) => {}
-                    State::Done => {}
-                    State::New => {
-                        states[to] = State::OnPath;
+                    VisitState::Done => {}
+                    VisitState::New => {
+                        states[to] = VisitState::OnPath;
                         path.push((to, 0));
                     }
-                    State::OnPath => {
+                    VisitState::OnPath => {
                         return Some(path.into_iter().map(|(node, _)| node).skip_while(|node| *node != to).collect());
                     }
                 }

@@ -3,7 +3,7 @@
 
 /// What is known about a write.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum JournalFate {
     /// It was executed if any later write of its life was.
     InOrder,
     /// It has no reply, and the server may have refused it.
@@ -13,9 +13,9 @@ pub enum Fate {
 }
 
 #[derive(Debug)]
-struct Write {
+struct JournalWrite {
     life: usize,
-    fate: Fate,
+    fate: JournalFate,
 }
 
 /// Every write so far. A write's number is its index; a state is a sorted list of numbers.
@@ -23,7 +23,7 @@ struct Write {
 pub struct Journal {
     /// The state that each life began with.
     beginnings: Vec<Vec<usize>>,
-    writes: Vec<Write>,
+    writes: Vec<JournalWrite>,
 }
 
 impl Default for Journal {
@@ -39,27 +39,27 @@ impl Journal {
     }
 
     /// Adds a write and returns its number.
-    pub fn add(&mut self, fate: Fate) -> usize {
-        self.writes.push(Write { life: self.beginnings.len() - 1, fate });
+    pub fn add(&mut self, fate: JournalFate) -> usize {
+        self.writes.push(JournalWrite { life: self.beginnings.len() - 1, fate });
         self.writes.len() - 1
     }
 
     /// Notes a write's reply.
-    pub fn answer(&mut self, number: usize, fate: Fate) {
+    pub fn answer(&mut self, number: usize, fate: JournalFate) {
         self.writes[number].fate = fate;
     }
 
     /// Why the server was never in this state, if so.
     pub fn judge(&self, state: &[usize]) -> Option<String> {
         let &last = state.last()?;
-        let Some(&Write { life, .. }) = self.writes.get(last) else {
+        let Some(&JournalWrite { life, .. }) = self.writes.get(last) else {
             return Some(format!("write {last} was never sent"));
         };
         let executed = (0..=last).filter(|number| self.writes[*number].life == life).filter(|number| {
             match self.writes[*number].fate {
-                Fate::InOrder => true,
-                Fate::Doubtful => state.contains(number),
-                Fate::Refused => false,
+                JournalFate::InOrder => true,
+                JournalFate::Doubtful => state.contains(number),
+                JournalFate::Refused => false,
             }
         });
         let expected: Vec<usize> = self.beginnings[life].iter().copied().chain(executed).collect();
@@ -74,11 +74,17 @@ mod tests {
     #[test]
     fn prefixes_pass_and_gaps_mixtures_and_inventions_do_not() {
         let mut journal = Journal::default();
-        for fate in [Fate::InOrder, Fate::InOrder, Fate::Refused, Fate::Doubtful, Fate::InOrder] {
+        for fate in [
+            JournalFate::InOrder,
+            JournalFate::InOrder,
+            JournalFate::Refused,
+            JournalFate::Doubtful,
+            JournalFate::InOrder,
+        ] {
             journal.add(fate);
         }
         journal.begin_life(vec![0]);
-        journal.add(Fate::InOrder);
+        journal.add(JournalFate::InOrder);
         for state in [&[][..], &[0], &[0, 1, 3], &[0, 1, 4], &[0, 1, 3, 4], &[0, 5]] {
             assert_eq!(journal.judge(state), None);
         }

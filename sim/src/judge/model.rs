@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// A change.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Change {
+pub enum ModelChange {
     /// RPUSH.
     Append(i64),
     /// LPUSH.
@@ -53,7 +53,7 @@ pub const ALL: &str = "all";
 
 /// What the keys hold, at a moment that is past.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub struct State {
+pub struct ModelKeys {
     /// The list.
     pub list: Vec<i64>,
     /// The hash: values, and when fields expire.
@@ -68,33 +68,35 @@ pub struct State {
     pub stream: Vec<i64>,
 }
 
-impl State {
+impl ModelKeys {
     /// Makes a change.
-    pub fn apply(&mut self, change: &Change) {
+    pub fn apply(&mut self, change: &ModelChange) {
         match *change {
-            Change::Append(value) => self.list.push(value),
-            Change::Prepend(value) => self.list.insert(0, value),
-            Change::TakeFirst if self.list.is_empty() => {}
-            Change::TakeFirst => _ = self.list.remove(0),
-            Change::TakeLast => _ = self.list.pop(),
-            Change::SetField(field, value) => _ = self.hash.insert(field.into(), (value, None)),
-            Change::SetMortalField(field, value, at_ms) => _ = self.hash.insert(field.into(), (value, Some(at_ms))),
-            Change::RemoveField(field) => _ = self.hash.remove(field),
-            Change::Count(amount) => self.hash.entry(COUNT.into()).or_insert((0, None)).0 += amount,
-            Change::AddMember(member) => _ = self.set.insert(member.into()),
-            Change::RemoveMember(member) => _ = self.set.remove(member),
-            Change::Rank(member, score) => _ = self.ranked.insert(member.into(), score),
-            Change::AddToRank(member, amount) => *self.ranked.entry(member.into()).or_default() += amount,
-            Change::RemoveRanked(member) => _ = self.ranked.remove(member),
-            Change::TakeLowest => {
+            ModelChange::Append(value) => self.list.push(value),
+            ModelChange::Prepend(value) => self.list.insert(0, value),
+            ModelChange::TakeFirst if self.list.is_empty() => {}
+            ModelChange::TakeFirst => _ = self.list.remove(0),
+            ModelChange::TakeLast => _ = self.list.pop(),
+            ModelChange::SetField(field, value) => _ = self.hash.insert(field.into(), (value, None)),
+            ModelChange::SetMortalField(field, value, at_ms) => {
+                _ = self.hash.insert(field.into(), (value, Some(at_ms)))
+            }
+            ModelChange::RemoveField(field) => _ = self.hash.remove(field),
+            ModelChange::Count(amount) => self.hash.entry(COUNT.into()).or_insert((0, None)).0 += amount,
+            ModelChange::AddMember(member) => _ = self.set.insert(member.into()),
+            ModelChange::RemoveMember(member) => _ = self.set.remove(member),
+            ModelChange::Rank(member, score) => _ = self.ranked.insert(member.into(), score),
+            ModelChange::AddToRank(member, amount) => *self.ranked.entry(member.into()).or_default() += amount,
+            ModelChange::RemoveRanked(member) => _ = self.ranked.remove(member),
+            ModelChange::TakeLowest => {
                 let lowest = self.ranked.iter().map(|(member, score)| (*score, member.clone())).min();
                 lowest.and_then(|(_, member)| self.ranked.remove(&member));
             }
-            Change::AddEntry(id) => self.stream.push(id),
-            Change::RemoveEntry(id) => self.stream.retain(|other| *other != id),
-            Change::Trim(length) => _ = self.stream.drain(..self.stream.len().saturating_sub(length)),
-            Change::Clear => *self = Self::default(),
-            Change::All(value) => {
+            ModelChange::AddEntry(id) => self.stream.push(id),
+            ModelChange::RemoveEntry(id) => self.stream.retain(|other| *other != id),
+            ModelChange::Trim(length) => _ = self.stream.drain(..self.stream.len().saturating_sub(length)),
+            ModelChange::Clear => *self = Self::default(),
+            ModelChange::All(value) => {
                 self.list.push(value);
                 self.hash.insert(ALL.into(), (value, None));
                 self.set.insert(value.to_string());
@@ -106,8 +108,8 @@ impl State {
     }
 
     /// Whether this is what was found between two moments. A field that expired meanwhile may be there or not.
-    pub fn is(&self, found: &State, from_ms: i64, to_ms: i64) -> bool {
-        let lives = |state: &State| {
+    pub fn is(&self, found: &ModelKeys, from_ms: i64, to_ms: i64) -> bool {
+        let lives = |state: &ModelKeys| {
             let sure = |at: Option<i64>| at.is_none_or(|at| at > to_ms);
             let fields = state.hash.iter().filter(|(_, (_, at))| sure(*at));
             fields.map(|(field, held)| (field.clone(), *held)).collect::<BTreeMap<_, _>>()
@@ -134,7 +136,7 @@ impl State {
 
 /// What is known of a change that was sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Fate {
+pub enum WriteFate {
     /// No reply: done or not, but in order.
     Unknown,
     /// Answered, then.
@@ -145,56 +147,57 @@ pub enum Fate {
 
 /// A change that was sent.
 #[derive(Debug, Clone)]
-pub struct Step {
+pub struct SentChange {
     /// What.
-    pub change: Change,
+    pub change: ModelChange,
     /// When.
     pub sent_ns: u64,
     /// How it ended.
-    pub fate: Fate,
+    pub fate: WriteFate,
 }
 
 /// What the keys hold by their steps.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Held {
+pub struct ModelMatch {
     /// After how many steps: the latest moment that explains what was found.
     pub done: usize,
     /// The earliest such moment. The steps from here to `done` left no trace, so the server may not have run them yet.
     pub surely_done: usize,
     /// The state at that moment.
-    pub state: State,
+    pub state: ModelKeys,
     /// Whether other moments that explain it leave the same. They do not where a look cannot tell: two fields that are both past
     /// their time are not seen, whichever is there.
     pub is_certain: bool,
 }
 
-impl Held {
+impl ModelMatch {
     /// The unanswered steps that the read does not prove finished. A closed connection's requests can still run after the read.
-    pub fn pending<'a>(&self, steps: &'a [Step]) -> impl Iterator<Item = &'a Step> {
-        steps[self.surely_done..].iter().filter(|step| step.fate == Fate::Unknown)
+    pub fn pending<'a>(&self, steps: &'a [SentChange]) -> impl Iterator<Item = &'a SentChange> {
+        steps[self.surely_done..].iter().filter(|step| step.fate == WriteFate::Unknown)
     }
 }
 
 /// What explains what was found, with `least` steps done at least; nothing if nothing does. A field whose time had come by `gone_ms`
 /// never shows again.
 pub fn judge(
-    before: &State,
-    steps: &[Step],
+    before: &ModelKeys,
+    steps: &[SentChange],
     least: usize,
     gone_ms: i64,
-    is_found: impl Fn(&State) -> bool,
-) -> Option<Held> {
+    is_found: impl Fn(&ModelKeys) -> bool,
+) -> Option<ModelMatch> {
     let mut states = vec![before.clone()];
-    let mut held: Option<Held> = None;
+    let mut held: Option<ModelMatch> = None;
     for done in 0..=steps.len() {
         for state in states.iter().filter(|state| done >= least && is_found(state)) {
-            let agrees = |other: &Held| other.is_certain && other.state.without(gone_ms) == state.without(gone_ms);
+            let agrees =
+                |other: &ModelMatch| other.is_certain && other.state.without(gone_ms) == state.without(gone_ms);
             let is_certain = held.as_ref().is_none_or(agrees);
             let surely_done = held.as_ref().map_or(done, |earlier| earlier.surely_done);
-            held = Some(Held { done, surely_done, state: state.clone(), is_certain });
+            held = Some(ModelMatch { done, surely_done, state: state.clone(), is_certain });
         }
         let Some(step) = steps.get(done) else { break };
-        let without = if step.fate == Fate::Refused { states.clone() } else { Vec::new() };
+        let without = if step.fate == WriteFate::Refused { states.clone() } else { Vec::new() };
         states.iter_mut().for_each(|state| state.apply(&step.change));
         states.extend(without);
         states.sort_unstable();
@@ -207,24 +210,25 @@ pub fn judge(
 mod tests {
     use super::*;
 
-    fn step(change: Change, fate: Fate) -> Step {
-        Step { change, sent_ns: 0, fate }
+    fn step(change: ModelChange, fate: WriteFate) -> SentChange {
+        SentChange { change, sent_ns: 0, fate }
     }
 
-    fn after(changes: &[Change]) -> State {
-        let mut state = State::default();
+    fn after(changes: &[ModelChange]) -> ModelKeys {
+        let mut state = ModelKeys::default();
         changes.iter().for_each(|change| state.apply(change));
         state
     }
 
-    fn judged(steps: &[Step], least: usize, found: &State) -> Option<usize> {
-        judge(&State::default(), steps, least, 0, |state| state.is(found, 0, 0)).map(|held| held.done)
+    fn judged(steps: &[SentChange], least: usize, found: &ModelKeys) -> Option<usize> {
+        judge(&ModelKeys::default(), steps, least, 0, |state| state.is(found, 0, 0)).map(|held| held.done)
     }
 
     #[test]
     fn a_prefix_that_keeps_what_was_promised_is_right_and_nothing_else() {
-        let changes = [Change::Append(1), Change::AddMember("a"), Change::Rank("a", 3), Change::All(4)];
-        let steps: Vec<Step> = changes.iter().map(|change| step(change.clone(), Fate::Unknown)).collect();
+        let changes =
+            [ModelChange::Append(1), ModelChange::AddMember("a"), ModelChange::Rank("a", 3), ModelChange::All(4)];
+        let steps: Vec<SentChange> = changes.iter().map(|change| step(change.clone(), WriteFate::Unknown)).collect();
         for done in 0..=changes.len() {
             assert_eq!(judged(&steps, 0, &after(&changes[..done])), Some(done));
         }
@@ -237,20 +241,21 @@ mod tests {
 
     #[test]
     fn what_was_refused_may_be_there_or_not() {
-        let changes = [Change::Append(1), Change::Append(2), Change::Append(3)];
-        let mut steps: Vec<Step> = changes.iter().map(|change| step(change.clone(), Fate::Acknowledged(1))).collect();
-        assert_eq!(judged(&steps, 3, &after(&[Change::Append(1), Change::Append(3)])), None);
-        steps[1].fate = Fate::Refused;
-        assert_eq!(judged(&steps, 3, &after(&[Change::Append(1), Change::Append(3)])), Some(3));
+        let changes = [ModelChange::Append(1), ModelChange::Append(2), ModelChange::Append(3)];
+        let mut steps: Vec<SentChange> =
+            changes.iter().map(|change| step(change.clone(), WriteFate::Acknowledged(1))).collect();
+        assert_eq!(judged(&steps, 3, &after(&[ModelChange::Append(1), ModelChange::Append(3)])), None);
+        steps[1].fate = WriteFate::Refused;
+        assert_eq!(judged(&steps, 3, &after(&[ModelChange::Append(1), ModelChange::Append(3)])), Some(3));
         assert_eq!(judged(&steps, 3, &after(&changes)), Some(3));
     }
 
     #[test]
     fn fields_expire_at_their_moment() {
-        let model = after(&[Change::SetField("a", 1), Change::SetMortalField("b", 2, 100)]);
-        let gone = after(&[Change::SetField("a", 1)]);
-        let other = after(&[Change::SetField("a", 1), Change::SetMortalField("b", 2, 101)]);
-        let immortal = after(&[Change::SetField("a", 1), Change::SetField("b", 2)]);
+        let model = after(&[ModelChange::SetField("a", 1), ModelChange::SetMortalField("b", 2, 100)]);
+        let gone = after(&[ModelChange::SetField("a", 1)]);
+        let other = after(&[ModelChange::SetField("a", 1), ModelChange::SetMortalField("b", 2, 101)]);
+        let immortal = after(&[ModelChange::SetField("a", 1), ModelChange::SetField("b", 2)]);
         assert!(model.is(&model, 98, 99) && !model.is(&gone, 98, 99), "before");
         assert!(model.is(&model, 99, 100) && model.is(&gone, 99, 100), "meanwhile");
         assert!(!model.is(&model, 100, 101) && model.is(&gone, 100, 101), "after");
@@ -261,48 +266,60 @@ mod tests {
     /// A clock that has stepped back shows a field again that was past its time and that nobody had named.
     #[test]
     fn two_states_that_look_alike_are_not_certain_while_the_clock_may_step_back() {
-        let mortal = |value, at_ms| Change::SetMortalField("b", value, at_ms);
-        let steps = [step(mortal(1, 10), Fate::Acknowledged(1)), step(mortal(2, 20), Fate::Unknown)];
-        let is_certain = |gone_ms, found: &State, now_ms| {
-            let held = judge(&State::default(), &steps, 1, gone_ms, |state| state.is(found, now_ms, 100)).unwrap();
+        let mortal = |value, at_ms| ModelChange::SetMortalField("b", value, at_ms);
+        let steps = [step(mortal(1, 10), WriteFate::Acknowledged(1)), step(mortal(2, 20), WriteFate::Unknown)];
+        let is_certain = |gone_ms, found: &ModelKeys, now_ms| {
+            let held = judge(&ModelKeys::default(), &steps, 1, gone_ms, |state| state.is(found, now_ms, 100)).unwrap();
             held.is_certain
         };
-        assert!(!is_certain(i64::MIN, &State::default(), 50), "which of them is there cannot be seen");
-        assert!(is_certain(50, &State::default(), 50), "neither is seen again");
-        assert!(!is_certain(15, &State::default(), 15), "the other may still be seen");
+        assert!(!is_certain(i64::MIN, &ModelKeys::default(), 50), "which of them is there cannot be seen");
+        assert!(is_certain(50, &ModelKeys::default(), 50), "neither is seen again");
+        assert!(!is_certain(15, &ModelKeys::default(), 15), "the other may still be seen");
         assert!(is_certain(i64::MIN, &after(&[mortal(1, 10)]), 5), "what is seen is there");
-        let same = [step(Change::Append(1), Fate::Unknown), step(Change::RemoveMember("a"), Fate::Unknown)];
-        let found = after(&[Change::Append(1)]);
-        let held = judge(&State::default(), &same, 0, i64::MIN, |state| state.is(&found, 0, 0)).unwrap();
+        let same = [
+            step(ModelChange::Append(1), WriteFate::Unknown),
+            step(ModelChange::RemoveMember("a"), WriteFate::Unknown),
+        ];
+        let found = after(&[ModelChange::Append(1)]);
+        let held = judge(&ModelKeys::default(), &same, 0, i64::MIN, |state| state.is(&found, 0, 0)).unwrap();
         assert_eq!(
             held,
-            Held { done: 2, surely_done: 1, state: found.clone(), is_certain: true },
+            ModelMatch { done: 2, surely_done: 1, state: found.clone(), is_certain: true },
             "a change that changes nothing"
         );
     }
 
     #[test]
     fn unanswered_steps_stay_pending_until_a_read_proves_them_finished() {
-        let pending = |changes: &[Change], judged_as: Fate, visible: &[Change]| {
+        let pending = |changes: &[ModelChange], judged_as: WriteFate, visible: &[ModelChange]| {
             let steps = |fate| changes.iter().map(|change| step(change.clone(), fate)).collect::<Vec<_>>();
-            let held = judge(&State::default(), &steps(judged_as), 0, 0, |state| *state == after(visible)).unwrap();
-            held.pending(&steps(Fate::Unknown)).count()
+            let held = judge(&ModelKeys::default(), &steps(judged_as), 0, 0, |state| *state == after(visible)).unwrap();
+            held.pending(&steps(WriteFate::Unknown)).count()
         };
-        let two = [Change::Append(1), Change::AddEntry(2)];
-        assert_eq!(pending(&two, Fate::Refused, &two[..1]), 1, "the last step is refused or late");
-        assert_eq!(pending(&two, Fate::Refused, &two[1..]), 0, "a later step proves the refusal");
-        assert_eq!(pending(&two, Fate::Refused, &two), 0, "both are visible");
-        assert_eq!(pending(&[Change::RemoveMember("a")], Fate::Unknown, &[]), 1, "a step without effect");
-        assert_eq!(pending(&[Change::Append(1), Change::TakeLast], Fate::Unknown, &[]), 2, "steps that cancel out");
+        let two = [ModelChange::Append(1), ModelChange::AddEntry(2)];
+        assert_eq!(pending(&two, WriteFate::Refused, &two[..1]), 1, "the last step is refused or late");
+        assert_eq!(pending(&two, WriteFate::Refused, &two[1..]), 0, "a later step proves the refusal");
+        assert_eq!(pending(&two, WriteFate::Refused, &two), 0, "both are visible");
+        assert_eq!(pending(&[ModelChange::RemoveMember("a")], WriteFate::Unknown, &[]), 1, "a step without effect");
+        assert_eq!(
+            pending(&[ModelChange::Append(1), ModelChange::TakeLast], WriteFate::Unknown, &[]),
+            2,
+            "steps that cancel out"
+        );
     }
 
     #[test]
     fn the_lowest_is_taken_first() {
-        let state = after(&[Change::Rank("b", 1), Change::Rank("a", 1), Change::Rank("c", 0), Change::TakeLowest]);
-        assert_eq!(state, after(&[Change::Rank("b", 1), Change::Rank("a", 1)]));
+        let state = after(&[
+            ModelChange::Rank("b", 1),
+            ModelChange::Rank("a", 1),
+            ModelChange::Rank("c", 0),
+            ModelChange::TakeLowest,
+        ]);
+        assert_eq!(state, after(&[ModelChange::Rank("b", 1), ModelChange::Rank("a", 1)]));
         assert_eq!(
-            after(&[Change::Rank("b", 1), Change::Rank("a", 1), Change::TakeLowest]),
-            after(&[Change::Rank("b", 1)])
+            after(&[ModelChange::Rank("b", 1), ModelChange::Rank("a", 1), ModelChange::TakeLowest]),
+            after(&[ModelChange::Rank("b", 1)])
         );
     }
 }

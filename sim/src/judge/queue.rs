@@ -18,7 +18,7 @@ const ARRIVAL_NS: u64 = 30_000_000;
 
 /// Items that were pushed by one command.
 #[derive(Debug, Clone)]
-pub struct Push {
+pub struct QueuePush {
     /// Where to.
     pub queue: usize,
     /// In this order.
@@ -33,7 +33,7 @@ pub struct Push {
 
 /// How taking an item ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Outcome {
+pub enum PopOutcome {
     /// Not known: the reply was lost, or was an error.
     Unknown,
     /// Nothing came in time.
@@ -44,7 +44,7 @@ pub enum Outcome {
 
 /// An item that a client wanted.
 #[derive(Debug, Clone)]
-pub struct Pop {
+pub struct QueuePop {
     /// Where from: the first of them that has one.
     pub queues: Vec<usize>,
     /// The item goes to another list, where it is found even if the reply is lost.
@@ -58,30 +58,30 @@ pub struct Pop {
     /// When its end was seen: the reply, or that there will be none.
     pub ended_ns: u64,
     /// How it ended.
-    pub outcome: Outcome,
+    pub outcome: PopOutcome,
 }
 
-impl Pop {
+impl QueuePop {
     fn item(&self) -> Option<u64> {
         match self.outcome {
-            Outcome::Item(_, item) => Some(item),
-            Outcome::Unknown | Outcome::Nothing => None,
+            PopOutcome::Item(_, item) => Some(item),
+            PopOutcome::Unknown | PopOutcome::Nothing => None,
         }
     }
 }
 
 /// What all clients did.
 #[derive(Debug, Clone, Default)]
-pub struct History {
+pub struct QueueHistory {
     /// Every push.
-    pub pushes: Vec<Push>,
+    pub pushes: Vec<QueuePush>,
     /// Every attempt to take something.
-    pub pops: Vec<Pop>,
+    pub pops: Vec<QueuePop>,
 }
 
 /// What is there in the end.
 #[derive(Debug, Clone, Default)]
-pub struct End {
+pub struct FinalQueues {
     /// Items in each queue.
     pub queues: Vec<Vec<u64>>,
     /// Items that were moved from it.
@@ -92,7 +92,7 @@ pub struct End {
 
 /// Where an item comes from.
 #[derive(Debug, Clone, Copy)]
-struct Origin {
+struct PushedBy {
     push: usize,
     place: usize,
     queue: usize,
@@ -100,7 +100,7 @@ struct Origin {
     completed_ns: u64,
 }
 
-impl Origin {
+impl PushedBy {
     /// It was pushed before the other for certain.
     fn is_before(&self, other: &Self) -> bool {
         self.queue == other.queue
@@ -108,13 +108,13 @@ impl Origin {
     }
 }
 
-fn origins(history: &History) -> BTreeMap<u64, Origin> {
+fn origins(history: &QueueHistory) -> BTreeMap<u64, PushedBy> {
     let mut origins = BTreeMap::new();
     for (push, pushed) in history.pushes.iter().enumerate() {
         for (place, item) in pushed.items.iter().enumerate() {
             let completed_ns = pushed.completed_ns.unwrap_or(u64::MAX);
             let (queue, invoked_ns) = (pushed.queue, pushed.invoked_ns);
-            origins.insert(*item, Origin { push, place, queue, invoked_ns, completed_ns });
+            origins.insert(*item, PushedBy { push, place, queue, invoked_ns, completed_ns });
         }
     }
     origins
@@ -122,7 +122,7 @@ fn origins(history: &History) -> BTreeMap<u64, Origin> {
 
 /// A part of the timeline in which nothing may be lost, and what happened in all of it.
 #[derive(Debug, Clone, Copy)]
-pub struct Part<'a> {
+pub struct QueuePeriod<'a> {
     /// From when on.
     pub from_ns: u64,
     /// Until when.
@@ -141,7 +141,7 @@ pub struct Part<'a> {
     pub late_ns: Option<u64>,
 }
 
-impl Part<'_> {
+impl QueuePeriod<'_> {
     /// Whether the server went on all the time, and so did the network.
     fn is_calm(&self, from_ns: u64, to_ns: u64) -> bool {
         !self.crashes_ns.iter().any(|ns| (from_ns..=to_ns).contains(ns))
@@ -150,13 +150,13 @@ impl Part<'_> {
 }
 
 /// Judges what began in a part of the timeline.
-pub fn judge(history: &History, part: &Part<'_>) -> Option<String> {
+pub fn judge(history: &QueueHistory, part: &QueuePeriod<'_>) -> Option<String> {
     let origins = origins(history);
-    let pops: Vec<&Pop> =
+    let pops: Vec<&QueuePop> =
         history.pops.iter().filter(|pop| (part.from_ns..part.to_ns).contains(&pop.invoked_ns)).collect();
     let mut taken = Vec::new();
     for pop in &pops {
-        let Outcome::Item(queue, item) = pop.outcome else { continue };
+        let PopOutcome::Item(queue, item) = pop.outcome else { continue };
         match origins.get(&item) {
             Some(origin)
                 if origin.queue == queue && pop.queues.contains(&queue) && origin.invoked_ns < pop.ended_ns =>
@@ -176,10 +176,10 @@ pub fn judge(history: &History, part: &Part<'_>) -> Option<String> {
         .or_else(|| late(&taken, part))
 }
 
-type Taken<'a> = (&'a Pop, Origin, u64);
+type PoppedItem<'a> = (&'a QueuePop, PushedBy, u64);
 
 /// First in, first out.
-fn order(taken: &[Taken<'_>]) -> Option<String> {
+fn order(taken: &[PoppedItem<'_>]) -> Option<String> {
     for (early, after, item) in taken {
         for (late, before, passed) in taken {
             if early.ended_ns < late.invoked_ns && before.is_before(after) {
@@ -193,10 +193,10 @@ fn order(taken: &[Taken<'_>]) -> Option<String> {
 }
 
 /// First come, first served, among those who wait for one key.
-fn arrival(pops: &[&Pop], taken: &[Taken<'_>], slack_ns: u64) -> Option<String> {
+fn arrival(pops: &[&QueuePop], taken: &[PoppedItem<'_>], slack_ns: u64) -> Option<String> {
     let origin_of =
-        |pop: &Pop| taken.iter().find(|(_, _, item)| Some(*item) == pop.item()).map(|(_, origin, _)| origin);
-    let alone = |pop: &Pop| pop.queues == [0] && !pop.is_move;
+        |pop: &QueuePop| taken.iter().find(|(_, _, item)| Some(*item) == pop.item()).map(|(_, origin, _)| origin);
+    let alone = |pop: &QueuePop| pop.queues == [0] && !pop.is_move;
     for first in pops.iter().filter(|pop| alone(pop)) {
         let Some(arrived_ns) = first.arrived_ns.map(|ns| ns + ARRIVAL_NS + slack_ns) else { continue };
         let own = origin_of(first);
@@ -205,9 +205,9 @@ fn arrival(pops: &[&Pop], taken: &[Taken<'_>], slack_ns: u64) -> Option<String> 
                 continue;
             }
             let is_passed_over = match first.outcome {
-                Outcome::Item(..) => own.is_some_and(|own| origin.is_before(own)),
-                Outcome::Nothing => second.ended_ns < first.invoked_ns + first.timeout_ns,
-                Outcome::Unknown => false,
+                PopOutcome::Item(..) => own.is_some_and(|own| origin.is_before(own)),
+                PopOutcome::Nothing => second.ended_ns < first.invoked_ns + first.timeout_ns,
+                PopOutcome::Unknown => false,
             };
             if is_passed_over {
                 return Some(format!("{item} went to who came later: {second:?}, not to {first:?}"));
@@ -218,18 +218,18 @@ fn arrival(pops: &[&Pop], taken: &[Taken<'_>], slack_ns: u64) -> Option<String> 
 }
 
 /// Nobody waits where an item lies all the time. (That it lay there is certain if somebody took it who asked later.)
-fn starvation(pops: &[&Pop], taken: &[Taken<'_>], part: &Part<'_>) -> Option<String> {
+fn starvation(pops: &[&QueuePop], taken: &[PoppedItem<'_>], part: &QueuePeriod<'_>) -> Option<String> {
     let soon_ns = part.grace_ns + part.travel_ns;
     for pop in pops {
         // It has certainly waited until then.
         let until_ns = match pop.outcome {
             // The clock may have jumped over the end of its time.
-            Outcome::Nothing => pop.ended_ns.min(pop.invoked_ns + pop.timeout_ns),
-            Outcome::Item(_, item) => match taken.iter().find(|(_, _, other)| *other == item) {
+            PopOutcome::Nothing => pop.ended_ns.min(pop.invoked_ns + pop.timeout_ns),
+            PopOutcome::Item(_, item) => match taken.iter().find(|(_, _, other)| *other == item) {
                 Some((_, origin, _)) => origin.invoked_ns,
                 None => continue,
             },
-            Outcome::Unknown => continue,
+            PopOutcome::Unknown => continue,
         };
         for (later, origin, item) in taken {
             if !pop.queues.contains(&origin.queue)
@@ -237,7 +237,7 @@ fn starvation(pops: &[&Pop], taken: &[Taken<'_>], part: &Part<'_>) -> Option<Str
             {
                 continue;
             }
-            let had_ended = pop.outcome == Outcome::Nothing
+            let had_ended = pop.outcome == PopOutcome::Nothing
                 && origin.completed_ns < until_ns.saturating_sub(soon_ns)
                 && later.invoked_ns > pop.ended_ns;
             let both_ns = pop.arrived_ns.map_or(u64::MAX, |ns| ns.max(origin.completed_ns));
@@ -251,7 +251,7 @@ fn starvation(pops: &[&Pop], taken: &[Taken<'_>], part: &Part<'_>) -> Option<Str
 }
 
 /// Who waits has the item soon after it has come.
-fn late(taken: &[Taken<'_>], part: &Part<'_>) -> Option<String> {
+fn late(taken: &[PoppedItem<'_>], part: &QueuePeriod<'_>) -> Option<String> {
     let soon_ns = part.grace_ns + part.travel_ns + part.late_ns?;
     let (pop, origin, item) = taken.iter().find(|(pop, origin, _)| {
         let both_ns = pop.arrived_ns.map_or(u64::MAX, |ns| ns.max(origin.completed_ns));
@@ -262,7 +262,7 @@ fn late(taken: &[Taken<'_>], part: &Part<'_>) -> Option<String> {
 }
 
 /// Judges what is there in the end, in a timeline in which nothing may be lost.
-pub fn judge_end(history: &History, end: &End, slack_ns: u64) -> Option<String> {
+pub fn judge_end(history: &QueueHistory, end: &FinalQueues, slack_ns: u64) -> Option<String> {
     let origins = origins(history);
     let mut places: BTreeMap<u64, usize> = BTreeMap::new();
     let moved: BTreeSet<u64> = end.moved.iter().flatten().copied().collect();
@@ -276,7 +276,7 @@ pub fn judge_end(history: &History, end: &End, slack_ns: u64) -> Option<String> 
         let pushed = origins.get(item).and_then(|origin| history.pushes.get(origin.push));
         pushed.is_some_and(|push| push.is_booked) && !end.booked.contains(item)
     };
-    if let Some(item) = history.pops.iter().filter_map(Pop::item).find(unbooked) {
+    if let Some(item) = history.pops.iter().filter_map(QueuePop::item).find(unbooked) {
         return Some(format!("{item} was taken, and its push is lost"));
     }
     for pop in &history.pops {
@@ -292,7 +292,7 @@ pub fn judge_end(history: &History, end: &End, slack_ns: u64) -> Option<String> 
         return Some(format!("{item} was taken, and is there"));
     }
     for queue in &end.queues {
-        let origins: Vec<&Origin> = queue.iter().filter_map(|item| origins.get(item)).collect();
+        let origins: Vec<&PushedBy> = queue.iter().filter_map(|item| origins.get(item)).collect();
         if let Some(pair) = origins.windows(2).find(|pair| pair[1].is_before(pair[0])) {
             return Some(format!("items of a queue are out of order in the end: {pair:?}"));
         }
@@ -302,10 +302,11 @@ pub fn judge_end(history: &History, end: &End, slack_ns: u64) -> Option<String> 
 }
 
 /// An item that is nowhere went to a client that lost its reply. Each of those has taken one at most, so each needs an item's own.
-fn lost(history: &History, missing: Vec<(u64, Origin)>, slack_ns: u64) -> Option<String> {
-    let takers: Vec<&Pop> = history.pops.iter().filter(|pop| pop.outcome == Outcome::Unknown && !pop.is_move).collect();
+fn lost(history: &QueueHistory, missing: Vec<(u64, PushedBy)>, slack_ns: u64) -> Option<String> {
+    let takers: Vec<&QueuePop> =
+        history.pops.iter().filter(|pop| pop.outcome == PopOutcome::Unknown && !pop.is_move).collect();
     let may_take = |item: usize, taker: usize| {
-        let (origin, pop): (&Origin, &Pop) = (&missing[item].1, takers[taker]);
+        let (origin, pop): (&PushedBy, &QueuePop) = (&missing[item].1, takers[taker]);
         // A server that is still there may serve it for as long as it would have waited.
         pop.queues.contains(&origin.queue)
             && origin.invoked_ns <= pop.ended_ns.max(pop.invoked_ns + pop.timeout_ns) + GRACE_NS + slack_ns
@@ -347,8 +348,8 @@ mod tests {
 
     const MS: u64 = 1_000_000;
 
-    fn push(items: &[u64], invoked_ms: u64) -> Push {
-        Push {
+    fn push(items: &[u64], invoked_ms: u64) -> QueuePush {
+        QueuePush {
             queue: 0,
             items: items.to_vec(),
             invoked_ns: invoked_ms * MS,
@@ -357,8 +358,8 @@ mod tests {
         }
     }
 
-    fn pop(invoked_ms: u64, ended_ms: u64, outcome: Outcome) -> Pop {
-        Pop {
+    fn pop(invoked_ms: u64, ended_ms: u64, outcome: PopOutcome) -> QueuePop {
+        QueuePop {
             queues: vec![0],
             is_move: false,
             invoked_ns: invoked_ms * MS,
@@ -369,32 +370,41 @@ mod tests {
         }
     }
 
-    fn whole(crashes_ns: &[u64]) -> Part<'_> {
+    fn whole(crashes_ns: &[u64]) -> QueuePeriod<'_> {
         let (from_ns, to_ns) = (0, u64::MAX);
-        Part { from_ns, to_ns, crashes_ns, slack_ns: 0, travel_ns: 0, grace_ns: 300 * MS, troubles: &[], late_ns: None }
+        QueuePeriod {
+            from_ns,
+            to_ns,
+            crashes_ns,
+            slack_ns: 0,
+            travel_ns: 0,
+            grace_ns: 300 * MS,
+            troubles: &[],
+            late_ns: None,
+        }
     }
 
-    fn judged(pushes: &[Push], pops: &[Pop]) -> Option<String> {
-        let part = Part { late_ns: Some(0), ..whole(&[]) };
-        judge(&History { pushes: pushes.to_vec(), pops: pops.to_vec() }, &part)
+    fn judged(pushes: &[QueuePush], pops: &[QueuePop]) -> Option<String> {
+        let part = QueuePeriod { late_ns: Some(0), ..whole(&[]) };
+        judge(&QueueHistory { pushes: pushes.to_vec(), pops: pops.to_vec() }, &part)
     }
 
-    fn judged_end(pushes: &[Push], pops: &[Pop], queue: &[u64]) -> Option<String> {
-        let end = End { queues: vec![queue.to_vec()], moved: vec![vec![]], booked: BTreeSet::new() };
-        judge_end(&History { pushes: pushes.to_vec(), pops: pops.to_vec() }, &end, 0)
+    fn judged_end(pushes: &[QueuePush], pops: &[QueuePop], queue: &[u64]) -> Option<String> {
+        let end = FinalQueues { queues: vec![queue.to_vec()], moved: vec![vec![]], booked: BTreeSet::new() };
+        judge_end(&QueueHistory { pushes: pushes.to_vec(), pops: pops.to_vec() }, &end, 0)
     }
 
     #[test]
     fn items_are_taken_once_in_order_and_none_is_made_up() {
         let pushes = [push(&[1, 2], 10), push(&[3], 20)];
-        let took = |item, at| pop(at, at + 2, Outcome::Item(0, item));
+        let took = |item, at| pop(at, at + 2, PopOutcome::Item(0, item));
         assert_eq!(judged(&pushes, &[took(1, 30), took(2, 40), took(3, 50)]), None);
         assert!(judged(&pushes, &[took(1, 30), took(1, 40)]).is_some(), "twice");
         assert!(judged(&pushes, &[took(9, 30)]).is_some(), "made up");
         assert!(judged(&pushes, &[took(1, 5)]).is_some(), "before it was pushed");
         assert!(judged(&pushes, &[took(2, 30), took(1, 40)]).is_some(), "out of order in a push");
         assert!(judged(&pushes, &[took(3, 30), took(1, 40)]).is_some(), "out of order");
-        let overlapping = [pop(30, 45, Outcome::Item(0, 3)), took(1, 40)];
+        let overlapping = [pop(30, 45, PopOutcome::Item(0, 3)), took(1, 40)];
         assert_eq!(judged(&pushes, &overlapping), None, "either may have been first");
     }
 
@@ -402,15 +412,15 @@ mod tests {
     fn who_waits_first_is_served_first_and_nobody_waits_in_vain() {
         let pushes = [push(&[1], 500), push(&[2], 600)];
         let (first, second) =
-            (|item| pop(10, 700, Outcome::Item(0, item)), |item| pop(100, 700, Outcome::Item(0, item)));
+            (|item| pop(10, 700, PopOutcome::Item(0, item)), |item| pop(100, 700, PopOutcome::Item(0, item)));
         assert_eq!(judged(&pushes, &[first(1), second(2)]), None);
         assert!(judged(&pushes, &[first(2), second(1)]).is_some(), "the other way round");
-        assert!(judged(&pushes, &[pop(10, 1012, Outcome::Nothing), second(1)]).is_some(), "passed over");
-        let (waiter, later) = (pop(10, 1012, Outcome::Nothing), pop(1500, 1502, Outcome::Item(0, 1)));
+        assert!(judged(&pushes, &[pop(10, 1012, PopOutcome::Nothing), second(1)]).is_some(), "passed over");
+        let (waiter, later) = (pop(10, 1012, PopOutcome::Nothing), pop(1500, 1502, PopOutcome::Item(0, 1)));
         assert!(judged(&pushes, &[waiter.clone(), later.clone()]).is_some(), "in vain");
-        let history = History { pushes: pushes.to_vec(), pops: vec![waiter, later] };
+        let history = QueueHistory { pushes: pushes.to_vec(), pops: vec![waiter, later] };
         assert_eq!(judge(&history, &whole(&[1200 * MS])), None, "a crash may have brought it back");
-        let part = Part { troubles: &[(1100 * MS, 1200 * MS)], ..whole(&[]) };
+        let part = QueuePeriod { troubles: &[(1100 * MS, 1200 * MS)], ..whole(&[]) };
         assert_eq!(judge(&history, &part), None, "a cut may have held it up");
     }
 
@@ -418,30 +428,30 @@ mod tests {
     fn nobody_waits_where_an_item_lies_nor_gets_it_late() {
         let pushes = [push(&[1], 100), push(&[2], 600)];
         // One asks when the first has lain there for long, the other still waits, and gets what comes then.
-        let (waiter, quick) = (pop(10, 602, Outcome::Item(0, 2)), pop(450, 452, Outcome::Item(0, 1)));
-        let several = |pop: &Pop| Pop { queues: vec![0, 1], ..pop.clone() };
+        let (waiter, quick) = (pop(10, 602, PopOutcome::Item(0, 2)), pop(450, 452, PopOutcome::Item(0, 1)));
+        let several = |pop: &QueuePop| QueuePop { queues: vec![0, 1], ..pop.clone() };
         assert!(judged(&pushes, &[several(&waiter), several(&quick)]).is_some(), "forgotten");
-        let soon = pop(300, 302, Outcome::Item(0, 1));
+        let soon = pop(300, 302, PopOutcome::Item(0, 1));
         assert_eq!(judged(&pushes, &[several(&waiter), several(&soon)]), None, "it may have been on its way");
-        assert!(judged(&pushes[..1], &[pop(10, 405, Outcome::Item(0, 1))]).is_some(), "late");
-        let asked_late = pop(300, 405, Outcome::Item(0, 1));
+        assert!(judged(&pushes[..1], &[pop(10, 405, PopOutcome::Item(0, 1))]).is_some(), "late");
+        let asked_late = pop(300, 405, PopOutcome::Item(0, 1));
         assert_eq!(judged(&pushes[..1], &[asked_late]), None);
     }
 
     #[test]
     fn what_somebody_got_had_been_pushed() {
-        let pushes = [Push { is_booked: true, ..push(&[1], 10) }];
-        let history = History { pushes: pushes.to_vec(), pops: vec![pop(30, 40, Outcome::Item(0, 1))] };
-        let end = End { queues: vec![vec![]], moved: vec![vec![]], booked: BTreeSet::from([1]) };
+        let pushes = [QueuePush { is_booked: true, ..push(&[1], 10) }];
+        let history = QueueHistory { pushes: pushes.to_vec(), pops: vec![pop(30, 40, PopOutcome::Item(0, 1))] };
+        let end = FinalQueues { queues: vec![vec![]], moved: vec![vec![]], booked: BTreeSet::from([1]) };
         assert_eq!(judge_end(&history, &end, 0), None);
-        assert!(judge_end(&history, &End { booked: BTreeSet::new(), ..end }, 0).is_some());
+        assert!(judge_end(&history, &FinalQueues { booked: BTreeSet::new(), ..end }, 0).is_some());
     }
 
     #[test]
     fn what_was_promised_is_somewhere() {
         let pushes = [push(&[1, 2], 10)];
-        let took = pop(30, 40, Outcome::Item(0, 1));
-        let lost = pop(50, 60, Outcome::Unknown);
+        let took = pop(30, 40, PopOutcome::Item(0, 1));
+        let lost = pop(50, 60, PopOutcome::Unknown);
         assert_eq!(judged_end(&pushes, std::slice::from_ref(&took), &[2]), None);
         assert!(judged_end(&pushes, std::slice::from_ref(&took), &[]).is_some(), "lost");
         assert!(judged_end(&pushes, std::slice::from_ref(&took), &[1, 2]).is_some(), "taken and there");
@@ -449,7 +459,7 @@ mod tests {
         assert!(judged_end(&pushes, &[], &[1, 2, 3]).is_some(), "made up");
         assert_eq!(judged_end(&pushes, &[took, lost.clone()], &[]), None, "gone with a reply");
         assert!(judged_end(&pushes, std::slice::from_ref(&lost), &[]).is_some(), "one reply takes one item");
-        let moved = Pop { is_move: true, ..lost };
+        let moved = QueuePop { is_move: true, ..lost };
         assert!(judged_end(&pushes, &[moved], &[1]).is_some(), "a moved item is not lost with the reply");
     }
 }

@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 
 use simurgh_protocol::resp::decode::Value;
 
-use crate::client::Client;
+use crate::client::SimClient;
 
 /// The databases in use.
 pub const DATABASES: [u8; 3] = [3, 0, 15];
@@ -31,7 +31,7 @@ pub fn requests(number: usize) -> [String; 2] {
 }
 
 /// Reads the numbers that the server holds, sorted. A value out of place or order is `InvalidData`.
-pub async fn read(client: &mut Client) -> io::Result<Vec<usize>> {
+pub async fn read(client: &mut SimClient) -> io::Result<Vec<usize>> {
     let mut state = Vec::new();
     for database in DATABASES {
         client.call(&[b"SELECT", database.to_string().as_bytes()]).await?;

@@ -6,7 +6,7 @@ use std::ops::Range;
 use simurgh_protocol::resp::encode_command;
 
 use super::data::{self, DATABASES, KEYS};
-use crate::random::Random;
+use crate::random::SeededRandom;
 
 /// The most writes in one file: few enough for every length in a snapshot to fit one byte.
 const WRITES_MAX: usize = 20;
@@ -14,7 +14,7 @@ const PREFIX: &str = "appendonlydir/appendonly.aof";
 
 /// A data folder.
 #[derive(Debug, Default)]
-pub struct Folder {
+pub struct ForeignFolder {
     /// Paths and contents.
     pub files: Vec<(String, Vec<u8>)>,
     /// It holds the writes below this number.
@@ -23,9 +23,9 @@ pub struct Folder {
     pub is_snapshot: bool,
 }
 
-impl Folder {
+impl ForeignFolder {
     /// Draws a folder.
-    pub fn draw(random: &mut Random) -> Self {
+    pub fn draw(random: &mut SeededRandom) -> Self {
         let mut folder = Self::default();
         let magic = *random.pick(&["REDIS0010", "REDIS0012", "REDIS0012", "VALKEY080"]);
         let first = folder.more(random);
@@ -48,14 +48,14 @@ impl Folder {
     }
 
     /// The writes of the next file, which may be none.
-    fn more(&mut self, random: &mut Random) -> Range<usize> {
+    fn more(&mut self, random: &mut SeededRandom) -> Range<usize> {
         let first = self.writes;
         self.writes += if random.chance(4) { 0 } else { random.index(WRITES_MAX) };
         first..self.writes
     }
 
     /// Adds an increment, and one more for each rewrite that did not finish. Returns their lines of the manifest.
-    fn add_increments(&mut self, random: &mut Random, has_offsets: bool) -> String {
+    fn add_increments(&mut self, random: &mut SeededRandom, has_offsets: bool) -> String {
         let (count, was_killed) = (*random.pick(&[1, 2, 2, 3]), random.chance(3));
         let was_idle = random.chance(3);
         let mut lines = String::new();

@@ -5,37 +5,37 @@ use std::time::Duration;
 
 use simurgh_kernel::{core, time};
 
-use super::foreign::Folder;
+use super::foreign::ForeignFolder;
 use super::process::{PATIENCE, Process, serving, spawn};
 use super::promises::{Promises, Snapshot};
 use super::restore;
-use super::session::Session;
-use crate::disk::{Faults, Platter};
-use crate::judge::journal::Fate;
+use super::session::OperatorSession;
+use crate::disk::{DiskFaults, Platter};
+use crate::judge::journal::JournalFate;
 use crate::lives::is_excusable;
 use crate::options::Crash;
-use crate::random::Random;
-use crate::server::Persistence;
+use crate::random::SeededRandom;
+use crate::server::PersistenceSettings;
 use crate::tally;
-use crate::world::{Finding, World};
+use crate::world::{Finding, SimWorld};
 
 const SNAPSHOT: &str = "dump.rdb";
 /// How many folders of other servers are tried before the lives begin.
 const MIGRATIONS: u32 = 3;
 
 struct Operator {
-    world: World,
+    world: SimWorld,
     platter: Platter,
-    random: Random,
-    session: Session,
+    random: SeededRandom,
+    session: OperatorSession,
 }
 
 /// Runs all lives, then tells the other clients to end. The last life goes on serving them.
-pub async fn run(world: World) {
+pub async fn run(world: SimWorld) {
     let seed = world.options.seed;
-    let (platter, random) = (world.platter.clone(), Random::of(seed, "operator's lives"));
-    platter.set_faults(Faults::default());
-    let mut operator = Operator { session: Session::new(&world), world: world.clone(), platter, random };
+    let (platter, random) = (world.platter.clone(), SeededRandom::of(seed, "operator's lives"));
+    platter.set_faults(DiskFaults::default());
+    let mut operator = Operator { session: OperatorSession::new(&world), world: world.clone(), platter, random };
     core::spawn(repair_now_and_then(operator.platter.clone()));
     for _ in 0..MIGRATIONS {
         operator.migrate().await;
@@ -43,13 +43,13 @@ pub async fn run(world: World) {
     if operator.random.chance(2) {
         operator.inherit();
     }
-    operator.session.promises.settings = Persistence::draw(&mut operator.random);
+    operator.session.promises.settings = PersistenceSettings::draw(&mut operator.random);
     for &crash in &world.options.crashes {
         if !world.is_stopping() {
             operator.live(crash).await;
         }
     }
-    operator.platter.set_faults(Faults::default());
+    operator.platter.set_faults(DiskFaults::default());
     if !world.is_stopping() {
         operator.start().await;
     }
@@ -60,7 +60,7 @@ pub async fn run(world: World) {
 async fn repair_now_and_then(platter: Platter) {
     loop {
         time::sleep(PATIENCE).await;
-        platter.set_faults(Faults::default());
+        platter.set_faults(DiskFaults::default());
     }
 }
 
@@ -73,17 +73,17 @@ impl Operator {
             self.crash(crash);
         }
         self.platter.wipe();
-        self.session = Session::new(&self.world);
+        self.session = OperatorSession::new(&self.world);
     }
 
     /// Begins with the folder of another server.
     fn inherit(&mut self) {
-        let folder = Folder::draw(&mut self.random);
+        let folder = ForeignFolder::draw(&mut self.random);
         for (path, bytes) in &folder.files {
             self.world.trace.note("disk", format_args!("has {path}: {}", bytes.escape_ascii()));
             self.platter.put(path, bytes);
         }
-        let last = (0..folder.writes).fold(None, |_, _| Some(self.session.journal.add(Fate::InOrder)));
+        let last = (0..folder.writes).fold(None, |_, _| Some(self.session.journal.add(JournalFate::InOrder)));
         self.session.promises = Promises::inherited(last, folder.is_snapshot);
         tally::reach("the folder of another server was started from");
     }
@@ -110,7 +110,7 @@ impl Operator {
             self.world.find(Finding::Broken, format!("restore: {error}"));
         }
         if self.random.chance(3) {
-            self.session.promises.settings = Persistence::draw(&mut self.random);
+            self.session.promises.settings = PersistenceSettings::draw(&mut self.random);
         }
     }
 
@@ -140,7 +140,7 @@ impl Operator {
             }
             self.crash(Crash::Kill);
             if self.random.chance(3) {
-                self.platter.set_faults(Faults::default());
+                self.platter.set_faults(DiskFaults::default());
             }
         }
         None

@@ -3,9 +3,9 @@
 
 use simurgh_protocol::resp::decode::Value;
 
-use super::step::Step;
-use crate::options::Mode;
-use crate::server::Persistence;
+use super::step::OperatorStep;
+use crate::options::DurabilityMode;
+use crate::server::PersistenceSettings;
 
 /// The number of a write, or none.
 type Last = Option<usize>;
@@ -25,7 +25,7 @@ pub enum Snapshot {
 #[derive(Debug, Default)]
 pub struct Promises {
     /// The settings in force.
-    pub settings: Persistence,
+    pub settings: PersistenceSettings,
     /// A start with `appendonly yes` has this write, even after a power loss.
     synced: Last,
     /// The same, unless the power went.
@@ -75,37 +75,38 @@ impl Promises {
 
     /// Notes a reply. `later` is the rest of its pipeline, which may have run before the reply left; `may_refuse` says
     /// that the disk may refuse writes.
-    pub fn answered(&mut self, step: Step, reply: &Value, later: &[Step], may_refuse: bool) {
+    pub fn answered(&mut self, step: OperatorStep, reply: &Value, later: &[OperatorStep], may_refuse: bool) {
         match (step, reply) {
             (_, Value::Error(_)) => {}
-            (Step::Write(number), _) => self.acknowledged(number, later, may_refuse),
-            (Step::AppendOnly(is_on), _) if is_on != self.settings.append_only => {
+            (OperatorStep::Write(number), _) => self.acknowledged(number, later, may_refuse),
+            (OperatorStep::AppendOnly(is_on), _) if is_on != self.settings.append_only => {
                 (self.settings.append_only, self.starting) = (is_on, is_on.then_some(self.last));
             }
-            (Step::AppendFsync(mode), _) => self.settings.mode = mode,
-            (Step::SavePoints(is_on), _) => self.settings.saves = is_on,
-            (Step::Preamble(is_on), _) => self.settings.preamble = is_on,
-            (Step::Timestamps(is_on), _) => self.settings.timestamps = is_on,
-            (Step::Save, _) => self.saved = self.last,
-            (Step::BackgroundSave, _) => self.saving = self.last,
-            (Step::WaitAof(_), Value::Array(counts)) if counts.first() == Some(&Value::Integer(1)) => {
+            (OperatorStep::AppendFsync(mode), _) => self.settings.mode = mode,
+            (OperatorStep::SavePoints(is_on), _) => self.settings.saves = is_on,
+            (OperatorStep::Preamble(is_on), _) => self.settings.preamble = is_on,
+            (OperatorStep::Timestamps(is_on), _) => self.settings.timestamps = is_on,
+            (OperatorStep::Save, _) => self.saved = self.last,
+            (OperatorStep::BackgroundSave, _) => self.saving = self.last,
+            (OperatorStep::WaitAof(_), Value::Array(counts)) if counts.first() == Some(&Value::Integer(1)) => {
                 self.synced = self.synced.max(self.own);
             }
-            (Step::Info, Value::Bulk(text)) => self.informed(&String::from_utf8_lossy(text)),
+            (OperatorStep::Info, Value::Bulk(text)) => self.informed(&String::from_utf8_lossy(text)),
             _ => {}
         }
     }
 
-    fn acknowledged(&mut self, number: usize, later: &[Step], may_refuse: bool) {
+    fn acknowledged(&mut self, number: usize, later: &[OperatorStep], may_refuse: bool) {
         (self.last, self.own) = (Some(number), Some(number));
-        let is_changed = later.iter().any(|step| matches!(step, Step::AppendOnly(false) | Step::AppendFsync(_)));
+        let is_changed =
+            later.iter().any(|step| matches!(step, OperatorStep::AppendOnly(false) | OperatorStep::AppendFsync(_)));
         if !self.settings.append_only || self.is_starting() || is_changed {
             return;
         }
         match self.settings.mode {
-            Mode::Always => self.synced = self.last,
-            Mode::EverySecond | Mode::No if may_refuse => {}
-            Mode::Write | Mode::EverySecond | Mode::No => self.written = self.last,
+            DurabilityMode::Always => self.synced = self.last,
+            DurabilityMode::EverySecond | DurabilityMode::No if may_refuse => {}
+            DurabilityMode::Write | DurabilityMode::EverySecond | DurabilityMode::No => self.written = self.last,
         }
     }
 
@@ -122,11 +123,11 @@ impl Promises {
     }
 
     /// The server has exited with code 0. `saves` is SHUTDOWN's SAVE or NOSAVE; the `unanswered` steps may have run.
-    pub fn stopped(&mut self, saves: Option<bool>, unanswered: &[Step]) {
-        if self.settings.append_only && !unanswered.contains(&Step::AppendOnly(false)) {
+    pub fn stopped(&mut self, saves: Option<bool>, unanswered: &[OperatorStep]) {
+        if self.settings.append_only && !unanswered.contains(&OperatorStep::AppendOnly(false)) {
             self.synced = self.last;
         }
-        if saves.unwrap_or(self.settings.saves && !unanswered.contains(&Step::SavePoints(false))) {
+        if saves.unwrap_or(self.settings.saves && !unanswered.contains(&OperatorStep::SavePoints(false))) {
             self.saved = self.last;
         }
     }
@@ -141,12 +142,12 @@ impl Promises {
 mod tests {
     use super::*;
 
-    fn after(steps: &[Step]) -> Promises {
+    fn after(steps: &[OperatorStep]) -> Promises {
         let mut promises = Promises::default();
         for step in steps {
             let reply = match step {
-                Step::Info => Value::Bulk(b"aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0\r\n".to_vec()),
-                Step::WaitAof(_) => Value::Array(vec![Value::Integer(1), Value::Integer(0)]),
+                OperatorStep::Info => Value::Bulk(b"aof_rewrite_in_progress:0\r\naof_rewrite_scheduled:0\r\n".to_vec()),
+                OperatorStep::WaitAof(_) => Value::Array(vec![Value::Integer(1), Value::Integer(0)]),
                 _ => Value::Simple(b"OK".to_vec()),
             };
             promises.answered(*step, &reply, &[], false);
@@ -156,10 +157,18 @@ mod tests {
 
     #[test]
     fn a_new_append_only_file_promises_after_its_base_or_waitaof_or_an_orderly_stop() {
-        let begin = [Step::AppendOnly(false), Step::Write(0), Step::AppendOnly(true), Step::Write(1)];
+        let begin = [
+            OperatorStep::AppendOnly(false),
+            OperatorStep::Write(0),
+            OperatorStep::AppendOnly(true),
+            OperatorStep::Write(1),
+        ];
         assert_eq!(after(&begin).started(&[], Snapshot::Untouched), None);
-        assert_eq!(after(&[&begin[..], &[Step::Info]].concat()).started(&[], Snapshot::Untouched), Some(0));
-        assert_eq!(after(&[&begin[..], &[Step::WaitAof(2)]].concat()).started(&[0], Snapshot::Untouched), Some(1));
+        assert_eq!(after(&[&begin[..], &[OperatorStep::Info]].concat()).started(&[], Snapshot::Untouched), Some(0));
+        assert_eq!(
+            after(&[&begin[..], &[OperatorStep::WaitAof(2)]].concat()).started(&[0], Snapshot::Untouched),
+            Some(1)
+        );
         let mut promises = after(&begin);
         promises.stopped(None, &[]);
         assert_eq!(promises.started(&[0], Snapshot::Untouched), Some(1));
@@ -168,7 +177,12 @@ mod tests {
     #[test]
     fn a_snapshot_without_an_append_only_file_binds_either_kind_of_start() {
         for append_only in [false, true] {
-            let mut promises = after(&[Step::Write(0), Step::AppendOnly(false), Step::Write(1), Step::Save]);
+            let mut promises = after(&[
+                OperatorStep::Write(0),
+                OperatorStep::AppendOnly(false),
+                OperatorStep::Write(1),
+                OperatorStep::Save,
+            ]);
             promises.settings.append_only = append_only;
             assert_eq!(promises.started(&[0], Snapshot::Untouched), Some(1));
         }

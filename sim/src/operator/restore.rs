@@ -9,19 +9,24 @@ use simurgh_storage::aof::until::Until;
 use simurgh_system::offline::{CopyError, copy_log};
 
 use super::process;
-use super::session::Session;
-use crate::disk::{Faults, Platter};
-use crate::random::Random;
-use crate::server::Persistence;
+use super::session::OperatorSession;
+use crate::disk::{DiskFaults, Platter};
+use crate::random::SeededRandom;
+use crate::server::PersistenceSettings;
 use crate::tally;
-use crate::world::World;
+use crate::world::SimWorld;
 
 const FOLDER: &str = "appendonlydir";
 const MANIFEST: &str = "appendonlydir/appendonly.aof.manifest";
 
 /// Restores to a recent second and judges the copy. No server may be running.
-pub async fn check(world: &World, source: &Platter, session: &mut Session, random: &mut Random) -> io::Result<()> {
-    source.set_faults(Faults::default());
+pub async fn check(
+    world: &SimWorld,
+    source: &Platter,
+    session: &mut OperatorSession,
+    random: &mut SeededRandom,
+) -> io::Result<()> {
+    source.set_faults(DiskFaults::default());
     let second = world.server_clock().ms / 1000 - random.below(4).cast_signed();
     let Some(restored) = load_copy(world, source, session, Some(Until::Second(second.unsigned_abs()))).await? else {
         return Ok(());
@@ -46,14 +51,14 @@ pub async fn check(world: &World, source: &Platter, session: &mut Session, rando
 
 /// What a server loads from a copy on another disk. None if there is no manifest, or the moment is refused.
 async fn load_copy(
-    world: &World,
+    world: &SimWorld,
     source: &Platter,
-    session: &mut Session,
+    session: &mut OperatorSession,
     until: Option<Until>,
 ) -> io::Result<Option<Vec<usize>>> {
     let Some(text) = source.get(MANIFEST) else { return Ok(None) };
     let manifest = Manifest::parse(&text).map_err(io::Error::other)?;
-    let target = Platter::new(world.options.seed, Faults::default());
+    let target = Platter::new(world.options.seed, DiskFaults::default());
     let (from, to) = (source.mount(), target.mount());
     to.create_directory(FOLDER).await?;
     let copied = copy_log((&from, FOLDER), (&to, FOLDER), &manifest, until).await;
@@ -66,7 +71,7 @@ async fn load_copy(
         }
         Err(error) => return Err(io::Error::other(error)),
     }
-    let started = process::serving(world, &mut process::spawn(world, &target, Persistence::default())).await;
+    let started = process::serving(world, &mut process::spawn(world, &target, PersistenceSettings::default())).await;
     started.map_err(|outcome| io::Error::other(format!("the start on the copy ends with {outcome:?}")))?;
     let state = session.read().await?;
     world.server.kill();

@@ -9,11 +9,11 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::data;
 use super::promises::{Promises, Snapshot};
-use super::step::Step;
-use crate::client::Client;
-use crate::judge::journal::{Fate, Journal};
-use crate::random::Random;
-use crate::world::{Finding, World};
+use super::step::OperatorStep;
+use crate::client::SimClient;
+use crate::judge::journal::{Journal, JournalFate};
+use crate::random::SeededRandom;
+use crate::world::{Finding, SimWorld};
 
 /// How often INFO is asked whether the first base is finished, and the pause in between.
 const POLLS: u32 = 200;
@@ -33,11 +33,11 @@ pub struct Times {
 
 /// What the operator has done, in all lives of the server.
 #[derive(Debug)]
-pub struct Session {
-    world: World,
-    random: Random,
+pub struct OperatorSession {
+    world: SimWorld,
+    random: SeededRandom,
     /// The connection to the current life.
-    pub client: Client,
+    pub client: SimClient,
     /// Every write.
     pub journal: Journal,
     /// When each write ran, by its number.
@@ -45,16 +45,16 @@ pub struct Session {
     /// What must survive.
     pub promises: Promises,
     /// Steps that were sent and have no reply yet.
-    pub unanswered: Vec<Step>,
+    pub unanswered: Vec<OperatorStep>,
 }
 
-impl Session {
+impl OperatorSession {
     /// A session that has sent nothing.
-    pub fn new(world: &World) -> Self {
+    pub fn new(world: &SimWorld) -> Self {
         Self {
             world: world.clone(),
-            random: Random::of(world.options.seed, "operator's steps"),
-            client: Client::new(world.address),
+            random: SeededRandom::of(world.options.seed, "operator's steps"),
+            client: SimClient::new(world.address),
             journal: Journal::default(),
             times: BTreeMap::new(),
             promises: Promises::default(),
@@ -109,7 +109,7 @@ impl Session {
                 return Ok(());
             }
             time::sleep(POLL).await;
-            self.send(vec![Step::Info]).await?;
+            self.send(vec![OperatorStep::Info]).await?;
             self.receive().await?;
         }
         if !self.world.options.faults.may_end_the_server() {
@@ -120,20 +120,21 @@ impl Session {
 
     /// Sends a pipeline.
     pub async fn send_some(&mut self) -> io::Result<()> {
-        let fate = if self.world.options.faults.may_end_the_server() { Fate::Doubtful } else { Fate::InOrder };
+        let fate =
+            if self.world.options.faults.may_end_the_server() { JournalFate::Doubtful } else { JournalFate::InOrder };
         let times = Times { sent_ms: self.world.server_clock().ms, answered_ms: None };
         let mut steps = Vec::new();
         for _ in 0..self.random.between(1, 3) {
-            steps.extend(Step::draw(&mut self.random, self.promises.settings.append_only, || {
+            steps.extend(OperatorStep::draw(&mut self.random, self.promises.settings.append_only, || {
                 let number = self.journal.add(fate);
                 self.times.insert(number, times);
-                Step::Write(number)
+                OperatorStep::Write(number)
             }));
         }
         self.send(steps).await
     }
 
-    async fn send(&mut self, steps: Vec<Step>) -> io::Result<()> {
+    async fn send(&mut self, steps: Vec<OperatorStep>) -> io::Result<()> {
         self.world.trace.note("operator", format_args!("sends {steps:?}"));
         let requests: Vec<Vec<String>> = steps.iter().flat_map(|step| step.requests()).collect();
         self.unanswered.extend(steps);
@@ -153,8 +154,8 @@ impl Session {
             self.promises.answered(step, &reply, &self.unanswered, self.world.options.faults.may_hold_up());
             let error = if let Value::Error(text) = &reply { Some(String::from_utf8_lossy(text)) } else { None };
             self.world.trace.note("operator", format_args!("{step:?}: error {error:?}, {:?}", self.promises));
-            let Step::Write(number) = step else { continue };
-            self.journal.answer(number, if error.is_some() { Fate::Refused } else { Fate::InOrder });
+            let OperatorStep::Write(number) = step else { continue };
+            self.journal.answer(number, if error.is_some() { JournalFate::Refused } else { JournalFate::InOrder });
             self.times.entry(number).and_modify(|times| times.answered_ms = Some(self.world.server_clock().ms));
             if let Some(error) = error.filter(|_| !self.world.options.faults.may_end_the_server()) {
                 self.world.find(Finding::Broken, format!("write {number} is refused on a disk that works: {error}"));

@@ -1,19 +1,19 @@
 //! What the operator asks of the server.
 
 use super::data;
-use crate::options::Mode;
-use crate::random::Random;
+use crate::options::DurabilityMode;
+use crate::random::SeededRandom;
 use crate::server::{save_points, yes_or_no};
 
 /// One command.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Step {
+pub enum OperatorStep {
     /// The write with this number.
     Write(usize),
     /// `CONFIG SET appendonly`.
     AppendOnly(bool),
     /// `CONFIG SET appendfsync`.
-    AppendFsync(Mode),
+    AppendFsync(DurabilityMode),
     /// `CONFIG SET save`, with a save point or none.
     SavePoints(bool),
     /// `CONFIG SET aof-use-rdb-preamble`.
@@ -32,15 +32,15 @@ pub enum Step {
     Info,
 }
 
-impl Step {
+impl OperatorStep {
     /// Draws one step, or a few that are risky together. `write` numbers a new write.
-    pub fn draw(random: &mut Random, is_append_only: bool, mut write: impl FnMut() -> Self) -> Vec<Self> {
+    pub fn draw(random: &mut SeededRandom, is_append_only: bool, mut write: impl FnMut() -> Self) -> Vec<Self> {
         let wait = Self::WaitAof(*random.pick(&[2, 500]));
         match random.below(24) {
             0..2 => vec![Self::AppendOnly(!is_append_only), write()],
             2 => vec![Self::AppendOnly(false), write(), Self::AppendOnly(true)],
             3 => vec![Self::AppendOnly(true), write(), wait],
-            4 => vec![Self::AppendFsync(*random.pick(&Mode::DRAWN))],
+            4 => vec![Self::AppendFsync(*random.pick(&DurabilityMode::DRAWN))],
             5 => vec![Self::SavePoints(random.chance(2))],
             6 => vec![Self::Preamble(random.chance(2))],
             7 => vec![Self::Timestamps(!random.chance(3))],

@@ -2,20 +2,25 @@
 
 use simurgh_protocol::resp::{Protocol, Reply};
 
-use super::{State, hashes, lists};
-use crate::options::Mistake;
-
-type Changes = Vec<(Vec<u8>, Vec<u8>)>;
+use super::record::ToyChanges;
+use super::{ToyState, hashes, lists};
+use crate::options::ToyMistake;
 
 /// A connection's state: the transaction it has open.
 #[derive(Debug, Default)]
-pub struct Session {
+pub struct ToySession {
     queued: Option<Vec<Vec<Vec<u8>>>>,
 }
 
-impl Session {
+impl ToySession {
     /// Handles one request and appends its reply.
-    pub fn handle(&mut self, state: &mut State, words: Vec<Vec<u8>>, out: &mut Vec<u8>, mistake: Option<Mistake>) {
+    pub fn handle(
+        &mut self,
+        state: &mut ToyState,
+        words: Vec<Vec<u8>>,
+        out: &mut Vec<u8>,
+        mistake: Option<ToyMistake>,
+    ) {
         let mut reply = Reply::new(Protocol::Resp2);
         let name = words.first().cloned().unwrap_or_default();
         match (name.as_slice(), &mut self.queued) {
@@ -26,7 +31,7 @@ impl Session {
             (b"EXEC", queued) => {
                 let queued = queued.take().unwrap_or_default();
                 reply.array(queued.len());
-                transaction(state, &queued, &mut reply, mistake == Some(Mistake::SplitTransaction));
+                transaction(state, &queued, &mut reply, mistake == Some(ToyMistake::SplitTransaction));
             }
             (_, Some(queued)) => {
                 queued.push(words);
@@ -39,8 +44,8 @@ impl Session {
 }
 
 /// Runs commands as one record of the log, unless split.
-fn transaction(state: &mut State, commands: &[Vec<Vec<u8>>], reply: &mut Reply, split: bool) {
-    let mut changes = Changes::new();
+fn transaction(state: &mut ToyState, commands: &[Vec<Vec<u8>>], reply: &mut Reply, split: bool) {
+    let mut changes = ToyChanges::new();
     for words in commands {
         let before = changes.len();
         command(state, &mut changes, words, reply);
@@ -56,7 +61,7 @@ fn transaction(state: &mut State, commands: &[Vec<Vec<u8>>], reply: &mut Reply, 
     }
 }
 
-fn command(state: &State, changes: &mut Changes, words: &[Vec<u8>], reply: &mut Reply) {
+fn command(state: &ToyState, changes: &mut ToyChanges, words: &[Vec<u8>], reply: &mut Reply) {
     let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
     match words.as_slice() {
         [b"PING"] => reply.simple("PONG"),
@@ -164,14 +169,14 @@ fn of_types(name: &[u8], rest: &[&[u8]], value: &[u8], reply: &mut Reply) -> Opt
     Some(hashes::value(&fields))
 }
 
-fn add(state: &State, changes: &mut Changes, key: &[u8], amount: i64, reply: &mut Reply) {
+fn add(state: &ToyState, changes: &mut ToyChanges, key: &[u8], amount: i64, reply: &mut Reply) {
     let sum = lookup(state, changes, key).map_or(0, |value| integer(&value)) + amount;
     changes.push((key.to_vec(), sum.to_string().into_bytes()));
     reply.integer(sum);
 }
 
 /// A key's value as the transaction sees it.
-fn lookup(state: &State, changes: &Changes, key: &[u8]) -> Option<Vec<u8>> {
+fn lookup(state: &ToyState, changes: &ToyChanges, key: &[u8]) -> Option<Vec<u8>> {
     let changed = changes.iter().rev().find(|(changed, _)| changed == key);
     changed.map(|(_, value)| value.clone()).or_else(|| state.get(key).cloned())
 }

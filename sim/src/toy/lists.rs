@@ -7,8 +7,8 @@ use std::time::Duration;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::{Protocol, Reply};
 
-use super::{State, Toy};
-use crate::options::Mistake;
+use super::{Toy, ToyState};
+use crate::options::ToyMistake;
 
 /// Between two looks.
 const PAUSE: Duration = Duration::from_millis(2);
@@ -28,14 +28,14 @@ pub fn join(items: &[&[u8]]) -> Vec<u8> {
 
 /// Those who wait.
 #[derive(Debug, Default)]
-pub struct Waiting {
+pub struct ToyWaiters {
     tickets: VecDeque<(u64, Vec<Vec<u8>>)>,
     next: u64,
     /// How many may be served since the last push, for who serves too few.
     pub served_left: u32,
 }
 
-impl Waiting {
+impl ToyWaiters {
     fn enter(&mut self, keys: &[&[u8]]) -> u64 {
         self.next += 1;
         self.tickets.push_back((self.next, keys.iter().map(|key| key.to_vec()).collect()));
@@ -85,7 +85,7 @@ impl Toy {
                 let taken = self.try_take(&mut state, &wish, ticket, has_waited);
                 if taken.is_some() || time::monotonic_ns() >= deadline {
                     state.waiting.leave(ticket);
-                    let is_hasty = self.mistake == Some(Mistake::HastyServing);
+                    let is_hasty = self.mistake == Some(ToyMistake::HastyServing);
                     let position = if is_hasty { 0 } else { state.position };
                     return Some((taken.unwrap_or_else(|| b"*-1\r\n".to_vec()), position));
                 }
@@ -95,12 +95,12 @@ impl Toy {
         }
     }
 
-    fn try_take(&self, state: &mut State, wish: &Wish<'_>, ticket: u64, has_waited: bool) -> Option<Vec<u8>> {
-        let serves_few = has_waited && self.mistake == Some(Mistake::ForgottenWaiter);
+    fn try_take(&self, state: &mut ToyState, wish: &Wish<'_>, ticket: u64, has_waited: bool) -> Option<Vec<u8>> {
+        let serves_few = has_waited && self.mistake == Some(ToyMistake::ForgottenWaiter);
         if serves_few && state.waiting.served_left == 0 {
             return None;
         }
-        let last_first = self.mistake == Some(Mistake::Overtaking);
+        let last_first = self.mistake == Some(ToyMistake::Overtaking);
         for key in wish.from {
             let list = state.get(key).cloned().unwrap_or_default();
             let list = items(Some(&list));
@@ -121,7 +121,7 @@ impl Toy {
             }
             reply.bulk(first);
             state.waiting.served_left = state.waiting.served_left.saturating_sub(1);
-            if self.mistake == Some(Mistake::UnloggedServing) {
+            if self.mistake == Some(ToyMistake::UnloggedServing) {
                 state.set_without_log(changes);
             } else {
                 state.set(changes);

@@ -1,5 +1,5 @@
 //! A toy server: a map, a log and a few commands, in the simplest way that keeps the promises. It exists to test the
-//! simulator: without mistakes every timeline must pass, and each planted [`Mistake`] must be found.
+//! simulator: without mistakes every timeline must pass, and each planted [`ToyMistake`] must be found.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -15,15 +15,15 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::{Value, decode};
 
 use crate::disk::SimDisk;
-use crate::options::{Mistake, Mode};
+use crate::options::{DurabilityMode, ToyMistake};
 
 mod commands;
 mod hashes;
 mod lists;
 mod record;
 
-use commands::Session;
-use lists::Waiting;
+use commands::ToySession;
+use lists::ToyWaiters;
 
 /// The log's name.
 const LOG: &str = "log";
@@ -34,9 +34,9 @@ const WRITER_PAUSE: Duration = Duration::from_millis(5);
 /// One life of the toy.
 pub struct Toy {
     disk: SimDisk,
-    mode: Mode,
-    mistake: Option<Mistake>,
-    state: Mutex<State>,
+    mode: DurabilityMode,
+    mistake: Option<ToyMistake>,
+    state: Mutex<ToyState>,
     /// The log's positions, which replies wait for.
     positions: watch::Sender<Positions>,
 }
@@ -49,15 +49,15 @@ struct Positions {
 
 /// The data, and what the log writer has not taken yet.
 #[derive(Debug, Default)]
-pub struct State {
+pub struct ToyState {
     values: BTreeMap<Vec<u8>, Vec<u8>>,
     pending: Vec<u8>,
     /// How many bytes were ever handed to the log.
     position: u64,
-    waiting: Waiting,
+    waiting: ToyWaiters,
 }
 
-impl State {
+impl ToyState {
     /// Sets values and logs that as one record.
     pub fn set(&mut self, changes: Vec<(Vec<u8>, Vec<u8>)>) {
         let before = self.pending.len();
@@ -78,10 +78,15 @@ impl State {
 }
 
 /// Runs a life of the toy until the log fails.
-pub async fn run(disk: SimDisk, address: SocketAddr, mode: Mode, mistake: Option<Mistake>) -> io::Result<()> {
+pub async fn run(
+    disk: SimDisk,
+    address: SocketAddr,
+    mode: DurabilityMode,
+    mistake: Option<ToyMistake>,
+) -> io::Result<()> {
     let _lock = disk.lock_directory("").await?;
     let (values, log) = recover(&disk, mistake).await?;
-    let state = Mutex::new(State { values, ..State::default() });
+    let state = Mutex::new(ToyState { values, ..ToyState::default() });
     let toy = Arc::new(Toy { disk: disk.clone(), mode, mistake, state, positions: watch::Sender::default() });
     let listener = Listener::bind_tcp(address, 16)?;
     let serving = Arc::clone(&toy);
@@ -95,14 +100,14 @@ pub async fn run(disk: SimDisk, address: SocketAddr, mode: Mode, mistake: Option
 
 /// Loads the log and writes it anew: what the old one holds may have been written by a life whose sync failed, so it is
 /// not trusted to be on the disk only because it can be read.
-async fn recover(disk: &SimDisk, mistake: Option<Mistake>) -> io::Result<(BTreeMap<Vec<u8>, Vec<u8>>, LogFile)> {
+async fn recover(disk: &SimDisk, mistake: Option<ToyMistake>) -> io::Result<(BTreeMap<Vec<u8>, Vec<u8>>, LogFile)> {
     let old = match disk.read(LOG).await {
         Ok(bytes) => bytes,
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         Err(error) => return Err(error),
     };
-    let mut values = record::replay(&old, mistake == Some(Mistake::TrustingReplay));
-    if mistake == Some(Mistake::ImmortalFields) {
+    let mut values = record::replay(&old, mistake == Some(ToyMistake::TrustingReplay));
+    if mistake == Some(ToyMistake::ImmortalFields) {
         let hashes = values.iter_mut().filter(|(key, _)| key.ends_with(b":hash"));
         hashes.for_each(|(_, hash)| *hash = hashes::immortal(hash));
     }
@@ -113,14 +118,14 @@ async fn recover(disk: &SimDisk, mistake: Option<Mistake>) -> io::Result<(BTreeM
     let mut log = disk.create("log.new").await?;
     log.append(fresh, Sync::Data).await.result.map_err(io::Error::other)?;
     disk.rename("log.new", LOG).await?;
-    if mistake != Some(Mistake::ForgottenDirectory) {
+    if mistake != Some(ToyMistake::ForgottenDirectory) {
         disk.sync_directory("").await?;
     }
     Ok((values, log))
 }
 
 impl Toy {
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, ToyState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -132,8 +137,8 @@ impl Toy {
                 (std::mem::take(&mut state.pending), state.position)
             };
             let now = time::monotonic_ns();
-            let due = self.mode == Mode::Always || now - last_sync_ns > 1_000_000_000;
-            if bytes.is_empty() && (self.mode == Mode::Always || !due) {
+            let due = self.mode == DurabilityMode::Always || now - last_sync_ns > 1_000_000_000;
+            if bytes.is_empty() && (self.mode == DurabilityMode::Always || !due) {
                 time::sleep(WRITER_PAUSE).await;
                 continue;
             }
@@ -149,7 +154,7 @@ impl Toy {
 
     async fn append(&self, log: &mut LogFile, bytes: Vec<u8>, sync: Sync) -> io::Result<()> {
         match log.append(bytes, sync).await.result {
-            Err(Failure::Sync(_)) if self.mistake == Some(Mistake::RetriedSync) => {
+            Err(Failure::Sync(_)) if self.mistake == Some(ToyMistake::RetriedSync) => {
                 *log = self.disk.append(LOG).await?;
                 Ok(())
             }
@@ -159,14 +164,14 @@ impl Toy {
 
     /// Waits until what is logged up to `position` is as safe as the mode promises.
     async fn wait_until_safe(&self, position: u64) {
-        if self.mistake == Some(Mistake::EarlyReply) {
+        if self.mistake == Some(ToyMistake::EarlyReply) {
             return;
         }
         let mut positions = self.positions.subscribe();
         let safe = positions.wait_for(|positions| match self.mode {
-            Mode::Always => positions.synced >= position,
-            Mode::Write => positions.written >= position,
-            Mode::EverySecond | Mode::No => true,
+            DurabilityMode::Always => positions.synced >= position,
+            DurabilityMode::Write => positions.written >= position,
+            DurabilityMode::EverySecond | DurabilityMode::No => true,
         });
         let _ = safe.await;
     }
@@ -174,7 +179,7 @@ impl Toy {
 
 async fn serve(toy: Arc<Toy>, incoming: Incoming) {
     let Ok(mut stream) = incoming.open() else { return };
-    let (mut buffer, mut session) = (Vec::new(), Session::default());
+    let (mut buffer, mut session) = (Vec::new(), ToySession::default());
     while stream.read_into(&mut buffer).await.is_ok_and(|length| length > 0) {
         let (mut replies, mut position) = (Vec::new(), 0);
         while let Ok(Some((request, length))) = decode(&buffer) {
@@ -195,7 +200,7 @@ async fn serve(toy: Arc<Toy>, incoming: Incoming) {
             session.handle(&mut state, words, &mut replies, toy.mistake);
             // A read waits for the writes that it may have seen, as a write waits for itself.
             let is_read = state.position == before;
-            if !(is_read && toy.mistake == Some(Mistake::PhantomRead)) {
+            if !(is_read && toy.mistake == Some(ToyMistake::PhantomRead)) {
                 position = state.position;
             }
         }

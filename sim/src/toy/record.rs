@@ -37,9 +37,10 @@ pub fn replay(log: &[u8], trusting: bool) -> BTreeMap<Vec<u8>, Vec<u8>> {
     values
 }
 
-type Changes = Vec<(Vec<u8>, Vec<u8>)>;
+/// The keys and values of one record.
+pub type ToyChanges = Vec<(Vec<u8>, Vec<u8>)>;
 
-fn read(bytes: &[u8]) -> Option<(Changes, usize)> {
+fn read(bytes: &[u8]) -> Option<(ToyChanges, usize)> {
     let length = u32::from_le_bytes(bytes.get(..4)?.try_into().ok()?);
     let stored = u64::from_le_bytes(bytes.get(4..HEADER)?.try_into().ok()?);
     let end = HEADER + usize::try_from(length).ok()?;

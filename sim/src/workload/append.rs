@@ -9,11 +9,11 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::Client;
-use crate::judge::append::{Outcome, Step, Transaction};
-use crate::random::Random;
+use crate::client::SimClient;
+use crate::judge::append::{ListStep, ListTransaction, TransactionOutcome};
+use crate::random::SeededRandom;
 use crate::tally;
-use crate::world::{Finding, World};
+use crate::world::{Finding, SimWorld};
 
 /// So many lists are in use at a time,
 const LISTS: u64 = 3;
@@ -30,45 +30,45 @@ return replies";
 
 /// What all clients did.
 #[derive(Debug, Clone, Default)]
-pub struct Book(Arc<Mutex<Pages>>);
+pub struct AppendRecorder(Arc<Mutex<Pages>>);
 
 #[derive(Debug, Default)]
 struct Pages {
-    history: Vec<Transaction>,
+    history: Vec<ListTransaction>,
     elements: u64,
 }
 
-impl Book {
+impl AppendRecorder {
     /// Everything, in the order sent.
-    pub fn history(&self) -> Vec<Transaction> {
+    pub fn history(&self) -> Vec<ListTransaction> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner).history.clone()
     }
 
     /// Draws a transaction's steps and notes that it begins.
-    fn begin(&self, random: &mut Random, count: u64) -> (usize, Vec<Step>) {
+    fn begin(&self, random: &mut SeededRandom, count: u64) -> (usize, Vec<ListStep>) {
         let mut pages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let mut steps = Vec::new();
         for _ in 0..count {
             let key = pages.elements / ELEMENTS_MAX * LISTS + random.below(LISTS);
             steps.push(if random.chance(2) {
                 pages.elements += 1;
-                Step::Append { key, element: pages.elements, length: None }
+                ListStep::Append { key, element: pages.elements, length: None }
             } else {
-                Step::Read { key, list: None }
+                ListStep::Read { key, list: None }
             });
         }
         (pages.push(steps.clone()), steps)
     }
 
     /// Notes that all lists are about to be read.
-    fn begin_last(&self) -> (usize, Vec<Step>) {
+    fn begin_last(&self) -> (usize, Vec<ListStep>) {
         let mut pages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let keys = 0..(pages.elements / ELEMENTS_MAX + 1) * LISTS;
-        let steps: Vec<Step> = keys.map(|key| Step::Read { key, list: None }).collect();
+        let steps: Vec<ListStep> = keys.map(|key| ListStep::Read { key, list: None }).collect();
         (pages.push(steps.clone()), steps)
     }
 
-    fn end(&self, index: usize, outcome: Outcome, steps: Vec<Step>) {
+    fn end(&self, index: usize, outcome: TransactionOutcome, steps: Vec<ListStep>) {
         let mut pages = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let one = &mut pages.history[index];
         (one.outcome, one.steps) = (outcome, steps);
@@ -77,16 +77,21 @@ impl Book {
 }
 
 impl Pages {
-    fn push(&mut self, steps: Vec<Step>) -> usize {
+    fn push(&mut self, steps: Vec<ListStep>) -> usize {
         let invoked_ns = time::monotonic_ns();
-        self.history.push(Transaction { steps, outcome: Outcome::Unknown, invoked_ns, completed_ns: None });
+        self.history.push(ListTransaction {
+            steps,
+            outcome: TransactionOutcome::Unknown,
+            invoked_ns,
+            completed_ns: None,
+        });
         self.history.len() - 1
     }
 }
 
 /// How a transaction is sent.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Way {
+enum TransactionForm {
     /// MULTI and EXEC.
     Queued,
     /// The same, and then DISCARD.
@@ -100,22 +105,22 @@ enum Way {
 }
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, book: Book, index: u64) {
+pub async fn run(world: SimWorld, book: AppendRecorder, index: u64) {
     let name = format!("append-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     while !world.is_stopping() {
         let done = if client.is_connected() {
             let way = *random.pick(&[
-                Way::Queued,
-                Way::Queued,
-                Way::Script,
-                Way::Script,
-                Way::Plain,
-                Way::Discarded,
-                Way::Spoilt,
+                TransactionForm::Queued,
+                TransactionForm::Queued,
+                TransactionForm::Script,
+                TransactionForm::Script,
+                TransactionForm::Plain,
+                TransactionForm::Discarded,
+                TransactionForm::Spoilt,
             ]);
-            let count = if way == Way::Plain { 1 } else { random.between(1, 4) };
+            let count = if way == TransactionForm::Plain { 1 } else { random.between(1, 4) };
             let (place, steps) = book.begin(&mut random, count);
             transact(&world, &book, &name, &mut client, (place, way, steps)).await
         } else {
@@ -129,17 +134,17 @@ pub async fn run(world: World, book: Book, index: u64) {
 }
 
 /// Reads all lists, as the last transaction.
-pub async fn look(world: &World, book: &Book, client: &mut Client) -> io::Result<()> {
+pub async fn look(world: &SimWorld, book: &AppendRecorder, client: &mut SimClient) -> io::Result<()> {
     let (place, steps) = book.begin_last();
-    transact(world, book, "last look", client, (place, Way::Queued, steps)).await
+    transact(world, book, "last look", client, (place, TransactionForm::Queued, steps)).await
 }
 
 async fn transact(
-    world: &World,
-    book: &Book,
+    world: &SimWorld,
+    book: &AppendRecorder,
     name: &str,
-    client: &mut Client,
-    (place, way, steps): (usize, Way, Vec<Step>),
+    client: &mut SimClient,
+    (place, way, steps): (usize, TransactionForm, Vec<ListStep>),
 ) -> io::Result<()> {
     world.trace.note(name, format_args!("{way:?} {steps:?}"));
     let requests = requests(way, &steps);
@@ -151,16 +156,16 @@ async fn transact(
     }
     world.trace.note(name, format_args!("{reply:?}"));
     let replies = match (way, reply) {
-        (Way::Discarded, Value::Simple(_)) => {
-            book.end(place, Outcome::Aborted, steps);
+        (TransactionForm::Discarded, Value::Simple(_)) => {
+            book.end(place, TransactionOutcome::Aborted, steps);
             return Ok(());
         }
-        (Way::Spoilt, Value::Error(text)) if text.starts_with(b"EXECABORT") => {
-            book.end(place, Outcome::Aborted, steps);
+        (TransactionForm::Spoilt, Value::Error(text)) if text.starts_with(b"EXECABORT") => {
+            book.end(place, TransactionOutcome::Aborted, steps);
             return Ok(());
         }
-        (Way::Queued | Way::Script, Value::Array(replies)) => replies,
-        (Way::Plain, reply) => vec![reply],
+        (TransactionForm::Queued | TransactionForm::Script, Value::Array(replies)) => replies,
+        (TransactionForm::Plain, reply) => vec![reply],
         // It may have been refused, or have failed in the middle.
         (_, Value::Error(_)) => return Ok(()),
         (_, other) => {
@@ -174,36 +179,38 @@ async fn transact(
     match told(&steps, &replies) {
         Some(told) => {
             tally::serialized(told.len());
-            book.end(place, Outcome::Committed, told);
+            book.end(place, TransactionOutcome::Committed, told);
         }
         None => world.find(Finding::Broken, format!("{name} gets {replies:?} for {steps:?}")),
     }
     Ok(())
 }
 
-fn requests(way: Way, steps: &[Step]) -> Vec<Vec<Vec<u8>>> {
+fn requests(way: TransactionForm, steps: &[ListStep]) -> Vec<Vec<Vec<u8>>> {
     let words = |words: &[&str]| words.iter().map(|word| word.as_bytes().to_vec()).collect::<Vec<_>>();
     let commands = steps.iter().map(|step| match step {
-        Step::Append { key, element, .. } => words(&["RPUSH", &name_of(*key), &element.to_string()]),
-        Step::Read { key, .. } => words(&["LRANGE", &name_of(*key), "0", "-1"]),
+        ListStep::Append { key, element, .. } => words(&["RPUSH", &name_of(*key), &element.to_string()]),
+        ListStep::Read { key, .. } => words(&["LRANGE", &name_of(*key), "0", "-1"]),
     });
     match way {
-        Way::Plain => commands.collect(),
-        Way::Queued => [words(&["MULTI"])].into_iter().chain(commands).chain([words(&["EXEC"])]).collect(),
-        Way::Discarded => [words(&["MULTI"])].into_iter().chain(commands).chain([words(&["DISCARD"])]).collect(),
-        Way::Spoilt => {
+        TransactionForm::Plain => commands.collect(),
+        TransactionForm::Queued => [words(&["MULTI"])].into_iter().chain(commands).chain([words(&["EXEC"])]).collect(),
+        TransactionForm::Discarded => {
+            [words(&["MULTI"])].into_iter().chain(commands).chain([words(&["DISCARD"])]).collect()
+        }
+        TransactionForm::Spoilt => {
             let spoils = [words(&["SPOIL", "it"]), words(&["EXEC"])];
             [words(&["MULTI"])].into_iter().chain(commands).chain(spoils).collect()
         }
-        Way::Script => {
+        TransactionForm::Script => {
             let mut request = vec![b"EVAL".to_vec(), SCRIPT.to_vec(), steps.len().to_string().into_bytes()];
             request.extend(steps.iter().map(|step| match step {
-                Step::Append { key, .. } | Step::Read { key, .. } => name_of(*key).into_bytes(),
+                ListStep::Append { key, .. } | ListStep::Read { key, .. } => name_of(*key).into_bytes(),
             }));
             for step in steps {
                 request.extend(match step {
-                    Step::Append { element, .. } => words(&["a", &element.to_string()]),
-                    Step::Read { .. } => words(&["r", ""]),
+                    ListStep::Append { element, .. } => words(&["a", &element.to_string()]),
+                    ListStep::Read { .. } => words(&["r", ""]),
                 });
             }
             vec![request]
@@ -216,20 +223,20 @@ fn name_of(key: u64) -> String {
 }
 
 /// The steps with what the replies say, if they are of the right kind.
-fn told(steps: &[Step], replies: &[Value]) -> Option<Vec<Step>> {
+fn told(steps: &[ListStep], replies: &[Value]) -> Option<Vec<ListStep>> {
     if steps.len() != replies.len() {
         return None;
     }
     let told = steps.iter().zip(replies).map(|(step, reply)| match (step, reply) {
-        (Step::Append { key, element, .. }, Value::Integer(length)) => {
-            Some(Step::Append { key: *key, element: *element, length: Some(u64::try_from(*length).ok()?) })
+        (ListStep::Append { key, element, .. }, Value::Integer(length)) => {
+            Some(ListStep::Append { key: *key, element: *element, length: Some(u64::try_from(*length).ok()?) })
         }
-        (Step::Read { key, .. }, Value::Array(elements)) => {
+        (ListStep::Read { key, .. }, Value::Array(elements)) => {
             let list = elements.iter().map(|element| match element {
                 Value::Bulk(text) => std::str::from_utf8(text).ok()?.parse().ok(),
                 _ => None,
             });
-            Some(Step::Read { key: *key, list: Some(list.collect::<Option<_>>()?) })
+            Some(ListStep::Read { key: *key, list: Some(list.collect::<Option<_>>()?) })
         }
         _ => None,
     });
@@ -242,10 +249,12 @@ mod tests {
 
     #[test]
     fn replies_of_every_kind_are_understood_and_others_are_not() {
-        let steps = [Step::Append { key: 1, element: 5, length: None }, Step::Read { key: 1, list: None }];
+        let steps = [ListStep::Append { key: 1, element: 5, length: None }, ListStep::Read { key: 1, list: None }];
         let list = Value::Array(vec![Value::Bulk(b"5".to_vec())]);
-        let told_steps =
-            vec![Step::Append { key: 1, element: 5, length: Some(1) }, Step::Read { key: 1, list: Some(vec![5]) }];
+        let told_steps = vec![
+            ListStep::Append { key: 1, element: 5, length: Some(1) },
+            ListStep::Read { key: 1, list: Some(vec![5]) },
+        ];
         assert_eq!(told(&steps, &[Value::Integer(1), list.clone()]), Some(told_steps));
         assert_eq!(told(&steps, &[Value::Integer(1)]), None);
         assert_eq!(told(&steps, &[list, Value::Integer(1)]), None);
@@ -253,9 +262,14 @@ mod tests {
 
     #[test]
     fn every_way_names_every_step() {
-        let steps = [Step::Append { key: 1, element: 5, length: None }, Step::Read { key: 2, list: None }];
-        for (way, count) in [(Way::Queued, 4), (Way::Discarded, 4), (Way::Spoilt, 5), (Way::Script, 1), (Way::Plain, 2)]
-        {
+        let steps = [ListStep::Append { key: 1, element: 5, length: None }, ListStep::Read { key: 2, list: None }];
+        for (way, count) in [
+            (TransactionForm::Queued, 4),
+            (TransactionForm::Discarded, 4),
+            (TransactionForm::Spoilt, 5),
+            (TransactionForm::Script, 1),
+            (TransactionForm::Plain, 2),
+        ] {
             let requests = requests(way, &steps);
             assert_eq!(requests.len(), count);
             let words = requests.concat();

@@ -6,17 +6,17 @@ use std::io;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::{Client, number};
-use crate::random::Random;
-use crate::world::{Finding, World};
+use crate::client::{SimClient, number};
+use crate::random::SeededRandom;
+use crate::world::{Finding, SimWorld};
 
 /// Between them.
 pub const ACCOUNTS: [&str; 4] = ["account:a", "account:b", "account:c", "account:d"];
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, index: u64) {
+pub async fn run(world: SimWorld, index: u64) {
     let name = format!("bank-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     while !world.is_stopping() {
         let done = if !client.is_connected() {
@@ -33,7 +33,7 @@ pub async fn run(world: World, index: u64) {
     }
 }
 
-async fn transfer(world: &World, name: &str, client: &mut Client, random: &mut Random) -> io::Result<()> {
+async fn transfer(world: &SimWorld, name: &str, client: &mut SimClient, random: &mut SeededRandom) -> io::Result<()> {
     let from = random.index(ACCOUNTS.len());
     let to = (from + 1 + random.index(ACCOUNTS.len() - 1)) % ACCOUNTS.len();
     let amount = random.between(1, 100).to_string();
@@ -55,7 +55,7 @@ async fn transfer(world: &World, name: &str, client: &mut Client, random: &mut R
 }
 
 /// Reads all accounts and judges their sum.
-pub async fn audit(world: &World, name: &str, client: &mut Client) -> io::Result<()> {
+pub async fn audit(world: &SimWorld, name: &str, client: &mut SimClient) -> io::Result<()> {
     let mut words: Vec<&[u8]> = vec![b"MGET"];
     words.extend(ACCOUNTS.iter().map(|account| account.as_bytes()));
     let reply = client.call(&words).await?;

@@ -7,9 +7,9 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::{Client, number};
-use crate::random::Random;
-use crate::world::{Finding, World};
+use crate::client::{SimClient, number};
+use crate::random::SeededRandom;
+use crate::world::{Finding, SimWorld};
 
 const KEY: &[u8] = b"counter";
 
@@ -26,9 +26,9 @@ pub struct Increment {
 
 /// What all clients did.
 #[derive(Debug, Clone, Default)]
-pub struct History(Arc<Mutex<Vec<Increment>>>);
+pub struct CounterHistory(Arc<Mutex<Vec<Increment>>>);
 
-impl History {
+impl CounterHistory {
     /// Every increment that may have happened, in the order sent.
     pub fn increments(&self) -> Vec<Increment> {
         let increments = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -49,7 +49,7 @@ impl History {
     }
 }
 
-impl History {
+impl CounterHistory {
     /// It is certain that it did not happen.
     pub fn undo(&self, index: usize) {
         let mut increments = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -58,9 +58,9 @@ impl History {
 }
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, history: History, index: u64) {
+pub async fn run(world: SimWorld, history: CounterHistory, index: u64) {
     let name = format!("counter-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     while !world.is_stopping() {
         let done = if client.is_connected() {
@@ -75,7 +75,7 @@ pub async fn run(world: World, history: History, index: u64) {
     }
 }
 
-async fn increment(world: &World, history: &History, name: &str, client: &mut Client) -> io::Result<()> {
+async fn increment(world: &SimWorld, history: &CounterHistory, name: &str, client: &mut SimClient) -> io::Result<()> {
     let index = history.begin();
     let reply = client.call(&[b"INCR", KEY]).await?;
     world.trace.note(name, format_args!("{reply:?}"));
@@ -88,6 +88,6 @@ async fn increment(world: &World, history: &History, name: &str, client: &mut Cl
 }
 
 /// Reads the counter.
-pub async fn read(client: &mut Client) -> io::Result<i64> {
+pub async fn read(client: &mut SimClient) -> io::Result<i64> {
     Ok(number(&client.call(&[b"GET", KEY]).await?).unwrap_or(0))
 }

@@ -8,18 +8,18 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::Client;
-use crate::random::Random;
+use crate::client::SimClient;
+use crate::random::SeededRandom;
 use crate::tally;
-use crate::world::{Finding, World};
+use crate::world::{Finding, SimWorld};
 
 /// The longest time between two panics.
 const PAUSE_MS_MAX: u64 = 400;
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, index: u64) {
+pub async fn run(world: SimWorld, index: u64) {
     let name = format!("doomed-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     while !world.is_stopping() {
         if let Err(error) = live(&world, &name, &mut client).await {
@@ -31,7 +31,7 @@ pub async fn run(world: World, index: u64) {
     }
 }
 
-async fn live(world: &World, name: &str, client: &mut Client) -> io::Result<()> {
+async fn live(world: &SimWorld, name: &str, client: &mut SimClient) -> io::Result<()> {
     let (before, behind) = (format!("{name}:before"), format!("{name}:behind"));
     client.connect().await?;
     let found = client.call(&[b"GET", behind.as_bytes()]).await?;

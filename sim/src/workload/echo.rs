@@ -6,17 +6,17 @@ use std::io;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::Client;
-use crate::random::Random;
-use crate::world::{Finding, World};
+use crate::client::SimClient;
+use crate::random::SeededRandom;
+use crate::world::{Finding, SimWorld};
 
 /// The longest pipeline.
 const PIPELINE_MAX: u64 = 60;
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, index: u64) {
+pub async fn run(world: SimWorld, index: u64) {
     let name = format!("echo-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     let mut next_word = 0;
     while !world.is_stopping() {
@@ -30,10 +30,10 @@ pub async fn run(world: World, index: u64) {
 
 /// The life of a connection.
 async fn live(
-    world: &World,
+    world: &SimWorld,
     name: &str,
-    client: &mut Client,
-    random: &mut Random,
+    client: &mut SimClient,
+    random: &mut SeededRandom,
     next_word: &mut u64,
 ) -> io::Result<()> {
     client.connect().await?;

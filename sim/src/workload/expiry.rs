@@ -9,10 +9,10 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::{Client, number};
-use crate::random::Random;
+use crate::client::{SimClient, number};
+use crate::random::SeededRandom;
 use crate::tally;
-use crate::world::{Finding, World};
+use crate::world::{Finding, SimWorld};
 
 /// How many keys a client remembers. Most have been dead for long when they are forgotten.
 const KEYS_MAX: usize = 24;
@@ -34,20 +34,20 @@ struct Mortal {
 }
 
 struct Mortals {
-    world: World,
+    world: SimWorld,
     name: String,
-    client: Client,
-    random: Random,
+    client: SimClient,
+    random: SeededRandom,
     next_number: u64,
     keys: VecDeque<Mortal>,
 }
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, index: u64) {
+pub async fn run(world: SimWorld, index: u64) {
     let name = format!("expiry-{index}");
     let mut mortals = Mortals {
         client: world.client(),
-        random: Random::of(world.options.seed, &name),
+        random: SeededRandom::of(world.options.seed, &name),
         next_number: 0,
         keys: VecDeque::new(),
         world,

@@ -8,25 +8,25 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::{Client, number};
-use crate::judge::crew::{Delivery, End, History};
-use crate::random::Random;
-use crate::world::{Finding, World};
+use crate::client::{SimClient, number};
+use crate::judge::consumer_group::{FinalStream, GroupDelivery, GroupHistory};
+use crate::random::SeededRandom;
+use crate::world::{Finding, SimWorld};
 
 const STREAM: &[u8] = b"work";
 const GROUP: &[u8] = b"crew";
 
 /// What all clients did.
 #[derive(Debug, Clone, Default)]
-pub struct Book(Arc<Mutex<History>>);
+pub struct GroupRecorder(Arc<Mutex<GroupHistory>>);
 
-impl Book {
+impl GroupRecorder {
     /// Everything so far.
-    pub fn history(&self) -> History {
+    pub fn history(&self) -> GroupHistory {
         self.lock().clone()
     }
 
-    fn lock(&self) -> MutexGuard<'_, History> {
+    fn lock(&self) -> MutexGuard<'_, GroupHistory> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -36,9 +36,9 @@ fn text(value: &Value) -> Option<String> {
 }
 
 /// Adds until the world stops.
-pub async fn add(world: World, book: Book, index: u64) {
+pub async fn add(world: SimWorld, book: GroupRecorder, index: u64) {
     let name = format!("adder-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     while !world.is_stopping() {
         let done = if client.is_connected() {
@@ -61,9 +61,9 @@ pub async fn add(world: World, book: Book, index: u64) {
 }
 
 /// Reads and acknowledges until the world stops.
-pub async fn work(world: World, book: Book, index: u64) {
+pub async fn work(world: SimWorld, book: GroupRecorder, index: u64) {
     let name = format!("worker-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     while !world.is_stopping() {
         let done = if client.is_connected() {
@@ -78,14 +78,20 @@ pub async fn work(world: World, book: Book, index: u64) {
     }
 }
 
-async fn begin(client: &mut Client) -> io::Result<()> {
+async fn begin(client: &mut SimClient) -> io::Result<()> {
     client.connect().await?;
     // It is there already, but for the first.
     client.call(&[b"XGROUP", b"CREATE", STREAM, GROUP, b"0", b"MKSTREAM"]).await?;
     Ok(())
 }
 
-async fn read(world: &World, book: &Book, name: &str, client: &mut Client, random: &mut Random) -> io::Result<()> {
+async fn read(
+    world: &SimWorld,
+    book: &GroupRecorder,
+    name: &str,
+    client: &mut SimClient,
+    random: &mut SeededRandom,
+) -> io::Result<()> {
     let count = random.between(1, 4).to_string();
     let invoked_ns = time::monotonic_ns();
     let block_ms = *random.pick(&["0", "50", "500"]);
@@ -112,7 +118,7 @@ async fn read(world: &World, book: &Book, name: &str, client: &mut Client, rando
     let ended_ns = time::monotonic_ns();
     book.lock().read_ended(place);
     for id in &ids {
-        book.lock().delivered.push(Delivery { id: id.clone(), invoked_ns, ended_ns });
+        book.lock().delivered.push(GroupDelivery { id: id.clone(), invoked_ns, ended_ns });
     }
     for id in ids {
         if random.chance(4) {
@@ -140,7 +146,7 @@ fn delivered(reply: &Value) -> Option<Vec<String>> {
 }
 
 /// Reads what is there.
-pub async fn look(client: &mut Client) -> io::Result<End> {
+pub async fn look(client: &mut SimClient) -> io::Result<FinalStream> {
     let ids = |reply: Value| match reply {
         Value::Array(rows) => {
             rows.iter().filter_map(|row| if let Value::Array(row) = row { text(row.first()?) } else { None }).collect()
@@ -150,5 +156,5 @@ pub async fn look(client: &mut Client) -> io::Result<End> {
     let entries = ids(client.call(&[b"XRANGE", STREAM, b"-", b"+"]).await?);
     let pending = ids(client.call(&[b"XPENDING", STREAM, GROUP, b"-", b"+", b"1000000"]).await?);
     let length = number(&client.call(&[b"XLEN", STREAM]).await?).unwrap_or(0);
-    Ok(End { entries, pending, length })
+    Ok(FinalStream { entries, pending, length })
 }

@@ -9,11 +9,11 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::{Client, number};
-use crate::judge::model::{self, ALL, COUNT, Change, Fate, State, Step};
-use crate::random::Random;
-use crate::trouble::Kind;
-use crate::world::{Finding, World};
+use crate::client::{SimClient, number};
+use crate::judge::model::{self, ALL, COUNT, ModelChange, ModelKeys, SentChange, WriteFate};
+use crate::random::SeededRandom;
+use crate::trouble::TroubleKind;
+use crate::world::{Finding, SimWorld};
 
 /// The longest pipeline.
 const PIPELINE_MAX: u64 = 6;
@@ -25,28 +25,28 @@ const KEYS: [&str; 6] = ["list", "hash", "set", "zset", "string", "stream"];
 const NAMES: [&str; 4] = ["a", "b", "c", "d"];
 
 struct Kinds {
-    world: World,
+    world: SimWorld,
     name: String,
-    client: Client,
-    random: Random,
+    client: SimClient,
+    random: SeededRandom,
     next_number: i64,
     /// Where a refused change's fate may still be decided by a crash, a look could not tell what is there, or a connection that has gone
     /// may still be served, the keys are left alone and others taken.
     generation: u64,
     /// A state that is certain to have been there, and what was sent since.
-    before: State,
-    steps: Vec<Step>,
+    before: ModelKeys,
+    steps: Vec<SentChange>,
 }
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, index: u64) {
+pub async fn run(world: SimWorld, index: u64) {
     let name = format!("kinds-{index}");
     let mut kinds = Kinds {
         client: world.private_client(index),
-        random: Random::of(world.options.seed, &name),
+        random: SeededRandom::of(world.options.seed, &name),
         next_number: 1,
         generation: 0,
-        before: State::default(),
+        before: ModelKeys::default(),
         steps: Vec::new(),
         world,
         name,
@@ -76,36 +76,36 @@ impl Kinds {
         KEYS.map(|key| format!("{}:{}:{key}", self.name, self.generation))
     }
 
-    fn draw(&mut self) -> Change {
+    fn draw(&mut self) -> ModelChange {
         let number = self.next_number;
         self.next_number += 1;
         let name = *self.random.pick(&NAMES);
         // The toy has lists and hashes, and no more.
         let is_node = self.world.options.scenario.is_node();
         match self.random.below(if is_node { 21 } else { 8 }) {
-            0 => Change::Append(number),
-            1 => Change::Prepend(number),
-            2 => Change::TakeFirst,
-            3 => Change::TakeLast,
-            4 => Change::SetField(name, number),
+            0 => ModelChange::Append(number),
+            1 => ModelChange::Prepend(number),
+            2 => ModelChange::TakeFirst,
+            3 => ModelChange::TakeLast,
+            4 => ModelChange::SetField(name, number),
             5..7 => {
                 let life_ms = *self.random.pick(&[10, 300, FIELD_LIFE_MS_MAX]);
                 let life_ms = i64::try_from(self.random.below(life_ms)).unwrap_or(0);
-                Change::SetMortalField(name, number, self.world.server_clock().ms + life_ms)
+                ModelChange::SetMortalField(name, number, self.world.server_clock().ms + life_ms)
             }
-            7 => Change::RemoveField(name),
-            8 => Change::Count(number),
-            9 => Change::AddMember(name),
-            10 => Change::RemoveMember(name),
-            11 => Change::Rank(name, number % 7),
-            12 => Change::AddToRank(name, number % 3),
-            13 => Change::RemoveRanked(name),
-            14 => Change::TakeLowest,
-            15 if self.random.chance(4) => Change::Clear,
-            18 => Change::AddEntry(number),
-            19 => Change::RemoveEntry(number - i64::try_from(self.random.between(1, 20)).unwrap_or(1).min(number)),
-            20 => Change::Trim(self.random.index(6)),
-            _ => Change::All(number),
+            7 => ModelChange::RemoveField(name),
+            8 => ModelChange::Count(number),
+            9 => ModelChange::AddMember(name),
+            10 => ModelChange::RemoveMember(name),
+            11 => ModelChange::Rank(name, number % 7),
+            12 => ModelChange::AddToRank(name, number % 3),
+            13 => ModelChange::RemoveRanked(name),
+            14 => ModelChange::TakeLowest,
+            15 if self.random.chance(4) => ModelChange::Clear,
+            18 => ModelChange::AddEntry(number),
+            19 => ModelChange::RemoveEntry(number - i64::try_from(self.random.between(1, 20)).unwrap_or(1).min(number)),
+            20 => ModelChange::Trim(self.random.index(6)),
+            _ => ModelChange::All(number),
         }
     }
 
@@ -117,7 +117,7 @@ impl Kinds {
             let change = self.draw();
             requests.extend(requests_of(&change, &self.keys()));
             last_replies.push(requests.len());
-            self.steps.push(Step { change, sent_ns: time::monotonic_ns(), fate: Fate::Unknown });
+            self.steps.push(SentChange { change, sent_ns: time::monotonic_ns(), fate: WriteFate::Unknown });
         }
         self.world.trace.note(&self.name, format_args!("sends {:?}", &self.steps[first..]));
         let words: Vec<Vec<&[u8]>> =
@@ -139,7 +139,7 @@ impl Kinds {
             };
             is_refused |= has_error;
             self.steps[first + place].fate =
-                if has_error { Fate::Refused } else { Fate::Acknowledged(time::monotonic_ns()) };
+                if has_error { WriteFate::Refused } else { WriteFate::Acknowledged(time::monotonic_ns()) };
         }
         // Looks before it goes on: every refused change doubles what may be.
         if is_refused { self.look().await } else { Ok(()) }
@@ -185,26 +185,26 @@ impl Kinds {
 
     /// The steps as they may have ended: where the log may refuse writes, of those that nobody answered some may have been refused, and
     /// later ones not.
-    fn refusable(&self) -> Cow<'_, [Step]> {
+    fn refusable(&self) -> Cow<'_, [SentChange]> {
         if !self.world.options.faults.may_hold_up() {
             return Cow::Borrowed(&self.steps);
         }
-        let refuse = |step: &Step| Step {
-            fate: if step.fate == Fate::Unknown { Fate::Refused } else { step.fate },
+        let refuse = |step: &SentChange| SentChange {
+            fate: if step.fate == WriteFate::Unknown { WriteFate::Refused } else { step.fate },
             ..step.clone()
         };
         self.steps.iter().map(refuse).collect()
     }
 
-    fn judge(&mut self, found: &State, from_ms: i64, to_ms: i64) {
-        let is_promised = |step: &Step| match step.fate {
-            Fate::Acknowledged(ns) => self.world.must_survive(step.sent_ns, ns),
-            Fate::Unknown | Fate::Refused => false,
+    fn judge(&mut self, found: &ModelKeys, from_ms: i64, to_ms: i64) {
+        let is_promised = |step: &SentChange| match step.fate {
+            WriteFate::Acknowledged(ns) => self.world.must_survive(step.sent_ns, ns),
+            WriteFate::Unknown | WriteFate::Refused => false,
         };
         let least = self.steps.iter().rposition(is_promised).map_or(0, |last| last + 1);
         // A clock that steps back shows fields again that were past their time.
-        let gone_ms = if self.world.options.trouble.kinds.contains(&Kind::Step) { i64::MIN } else { from_ms };
-        let is_found = |state: &State| state.is(found, from_ms, to_ms);
+        let gone_ms = if self.world.options.trouble.kinds.contains(&TroubleKind::Step) { i64::MIN } else { from_ms };
+        let is_found = |state: &ModelKeys| state.is(found, from_ms, to_ms);
         let judged = model::judge(&self.before, &self.refusable(), least, gone_ms, is_found);
         let Some(held) = judged else {
             let what = format!(
@@ -217,46 +217,46 @@ impl Kinds {
         let may_change = held.pending(&self.steps).any(|step| self.world.may_still_come(step.sent_ns));
         let is_certain = held.is_certain && !may_change;
         self.steps.truncate(held.done);
-        let is_settled = is_certain && !self.refusable().iter().any(|step| step.fate == Fate::Refused);
+        let is_settled = is_certain && !self.refusable().iter().any(|step| step.fate == WriteFate::Refused);
         if is_certain && self.world.options.nothing_may_be_lost() {
             (self.before, self.steps) = (held.state, Vec::new());
         } else if !is_settled {
             self.generation += 1;
-            (self.before, self.steps) = (State::default(), Vec::new());
+            (self.before, self.steps) = (ModelKeys::default(), Vec::new());
         }
     }
 }
 
 /// The requests of a change, as words.
-fn requests_of(change: &Change, keys: &[String; 6]) -> Vec<Vec<String>> {
+fn requests_of(change: &ModelChange, keys: &[String; 6]) -> Vec<Vec<String>> {
     let [list, hash, set, ranked, string, stream] = keys.each_ref().map(String::as_str);
     let line = |words: &[&str]| words.iter().map(|word| (*word).to_owned()).collect::<Vec<_>>();
     let text = |number: i64| number.to_string();
     match *change {
-        Change::Append(value) => vec![line(&["RPUSH", list, &text(value)])],
-        Change::Prepend(value) => vec![line(&["LPUSH", list, &text(value)])],
-        Change::TakeFirst => vec![line(&["LPOP", list])],
-        Change::TakeLast => vec![line(&["RPOP", list])],
-        Change::SetField(field, value) => vec![line(&["HSET", hash, field, &text(value)])],
-        Change::SetMortalField(field, value, at_ms) => vec![
+        ModelChange::Append(value) => vec![line(&["RPUSH", list, &text(value)])],
+        ModelChange::Prepend(value) => vec![line(&["LPUSH", list, &text(value)])],
+        ModelChange::TakeFirst => vec![line(&["LPOP", list])],
+        ModelChange::TakeLast => vec![line(&["RPOP", list])],
+        ModelChange::SetField(field, value) => vec![line(&["HSET", hash, field, &text(value)])],
+        ModelChange::SetMortalField(field, value, at_ms) => vec![
             line(&["MULTI"]),
             line(&["HSET", hash, field, &text(value)]),
             line(&["HPEXPIREAT", hash, &text(at_ms), "FIELDS", "1", field]),
             line(&["EXEC"]),
         ],
-        Change::RemoveField(field) => vec![line(&["HDEL", hash, field])],
-        Change::Count(amount) => vec![line(&["HINCRBY", hash, COUNT, &text(amount)])],
-        Change::AddMember(member) => vec![line(&["SADD", set, member])],
-        Change::RemoveMember(member) => vec![line(&["SREM", set, member])],
-        Change::Rank(member, score) => vec![line(&["ZADD", ranked, &text(score), member])],
-        Change::AddToRank(member, amount) => vec![line(&["ZINCRBY", ranked, &text(amount), member])],
-        Change::RemoveRanked(member) => vec![line(&["ZREM", ranked, member])],
-        Change::TakeLowest => vec![line(&["ZPOPMIN", ranked])],
-        Change::AddEntry(id) => vec![line(&["XADD", stream, &format!("{id}-1"), "v", &text(id)])],
-        Change::RemoveEntry(id) => vec![line(&["XDEL", stream, &format!("{id}-1")])],
-        Change::Trim(length) => vec![line(&["XTRIM", stream, "MAXLEN", "=", &length.to_string()])],
-        Change::Clear => vec![line(&["DEL", list, hash, set, ranked, string, stream])],
-        Change::All(value) => vec![
+        ModelChange::RemoveField(field) => vec![line(&["HDEL", hash, field])],
+        ModelChange::Count(amount) => vec![line(&["HINCRBY", hash, COUNT, &text(amount)])],
+        ModelChange::AddMember(member) => vec![line(&["SADD", set, member])],
+        ModelChange::RemoveMember(member) => vec![line(&["SREM", set, member])],
+        ModelChange::Rank(member, score) => vec![line(&["ZADD", ranked, &text(score), member])],
+        ModelChange::AddToRank(member, amount) => vec![line(&["ZINCRBY", ranked, &text(amount), member])],
+        ModelChange::RemoveRanked(member) => vec![line(&["ZREM", ranked, member])],
+        ModelChange::TakeLowest => vec![line(&["ZPOPMIN", ranked])],
+        ModelChange::AddEntry(id) => vec![line(&["XADD", stream, &format!("{id}-1"), "v", &text(id)])],
+        ModelChange::RemoveEntry(id) => vec![line(&["XDEL", stream, &format!("{id}-1")])],
+        ModelChange::Trim(length) => vec![line(&["XTRIM", stream, "MAXLEN", "=", &length.to_string()])],
+        ModelChange::Clear => vec![line(&["DEL", list, hash, set, ranked, string, stream])],
+        ModelChange::All(value) => vec![
             line(&["MULTI"]),
             line(&["RPUSH", list, &text(value)]),
             line(&["HSET", hash, ALL, &text(value)]),
@@ -274,7 +274,7 @@ fn number_text(number: i64) -> Vec<u8> {
 }
 
 /// What the replies of a look say.
-fn found(reply: &Value) -> Option<State> {
+fn found(reply: &Value) -> Option<ModelKeys> {
     let Value::Array(replies) = reply else { return None };
     let [
         Value::Array(list),
@@ -291,7 +291,7 @@ fn found(reply: &Value) -> Option<State> {
     let text = |value: &Value| {
         if let Value::Bulk(text) = value { String::from_utf8(text.clone()).ok() } else { None }
     };
-    let mut state = State { string: number(string), ..State::default() };
+    let mut state = ModelKeys { string: number(string), ..ModelKeys::default() };
     for value in list {
         state.list.push(number(value)?);
     }

@@ -8,9 +8,10 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::{Client, number};
-use crate::random::Random;
-use crate::world::{Finding, World};
+use crate::client::{SimClient, number};
+use crate::judge::model::WriteFate;
+use crate::random::SeededRandom;
+use crate::world::{Finding, SimWorld};
 
 /// Few keys, so that most writes replace an earlier one.
 const KEYS: usize = 3;
@@ -22,24 +23,14 @@ struct Sent {
     number: i64,
     key: usize,
     sent_ns: u64,
-    fate: Fate,
+    fate: WriteFate,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Fate {
-    /// No reply: done or not, but in order.
-    Unknown,
-    /// Answered with OK, then.
-    Acknowledged(u64),
-    /// Answered with an error: may be there or not, whatever comes after it.
-    Refused,
-}
-
-struct Ledger {
-    world: World,
+struct LedgerClient {
+    world: SimWorld,
     name: String,
-    client: Client,
-    random: Random,
+    client: SimClient,
+    random: SeededRandom,
     next_number: i64,
     /// Where a connection that has gone may still be served, the keys are left alone and others taken.
     generation: u64,
@@ -50,11 +41,11 @@ struct Ledger {
 }
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, index: u64) {
+pub async fn run(world: SimWorld, index: u64) {
     let name = format!("ledger-{index}");
-    let mut ledger = Ledger {
+    let mut ledger = LedgerClient {
         client: world.private_client(index),
-        random: Random::of(world.options.seed, &name),
+        random: SeededRandom::of(world.options.seed, &name),
         next_number: 1,
         generation: 0,
         sent: Vec::new(),
@@ -69,7 +60,7 @@ pub async fn run(world: World, index: u64) {
     ledger.last_look().await;
 }
 
-impl Ledger {
+impl LedgerClient {
     async fn turn(&mut self) {
         let done = if self.client.is_connected() { self.write().await } else { self.look().await };
         if let Err(error) = done {
@@ -98,7 +89,12 @@ impl Ledger {
         for _ in 0..count {
             let key = self.random.index(KEYS);
             commands.push([b"SET".to_vec(), self.key(key).into_bytes(), self.next_number.to_string().into_bytes()]);
-            self.sent.push(Sent { number: self.next_number, key, sent_ns: time::monotonic_ns(), fate: Fate::Unknown });
+            self.sent.push(Sent {
+                number: self.next_number,
+                key,
+                sent_ns: time::monotonic_ns(),
+                fate: WriteFate::Unknown,
+            });
             self.next_number += 1;
         }
         self.world.trace.note(&self.name, format_args!("sends {count} up to {}", self.next_number - 1));
@@ -110,8 +106,8 @@ impl Ledger {
             let reply = self.client.receive().await?;
             self.world.trace.note(&self.name, format_args!("{} {reply:?}", self.sent[sent].number));
             self.sent[sent].fate = match reply {
-                Value::Simple(_) => Fate::Acknowledged(time::monotonic_ns()),
-                _ => Fate::Refused,
+                Value::Simple(_) => WriteFate::Acknowledged(time::monotonic_ns()),
+                _ => WriteFate::Refused,
             };
         }
         Ok(())
@@ -144,8 +140,8 @@ impl Ledger {
             }
         }
         let promised = self.sent.iter().filter(|sent| match sent.fate {
-            Fate::Acknowledged(ns) => self.world.must_survive(sent.sent_ns, ns),
-            Fate::Unknown | Fate::Refused => false,
+            WriteFate::Acknowledged(ns) => self.world.must_survive(sent.sent_ns, ns),
+            WriteFate::Unknown | WriteFate::Refused => false,
         });
         let floor = promised.map(|sent| sent.number).max().unwrap_or(0).max(self.seen);
         if last < floor {
@@ -154,8 +150,9 @@ impl Ledger {
         if self.world.options.nothing_may_be_lost() {
             self.seen = last;
         }
-        let may_come =
-            |sent: &Sent| sent.number > last && sent.fate == Fate::Unknown && self.world.may_still_come(sent.sent_ns);
+        let may_come = |sent: &Sent| {
+            sent.number > last && sent.fate == WriteFate::Unknown && self.world.may_still_come(sent.sent_ns)
+        };
         if self.sent.iter().any(may_come) {
             (self.generation, self.seen) = (self.generation + 1, 0);
             self.sent.clear();
@@ -170,8 +167,8 @@ impl Ledger {
                 return true;
             }
             // Of those that nobody answered some may have been refused, and later ones not: the log takes writes again when it can.
-            let may_be_refused = sent.fate == Fate::Unknown && self.world.options.faults.may_hold_up();
-            if sent.fate != Fate::Refused && !may_be_refused {
+            let may_be_refused = sent.fate == WriteFate::Unknown && self.world.options.faults.may_hold_up();
+            if sent.fate != WriteFate::Refused && !may_be_refused {
                 return false;
             }
         }

@@ -6,9 +6,9 @@ use std::io;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::Client;
-use crate::random::Random;
-use crate::world::{Finding, World};
+use crate::client::SimClient;
+use crate::random::SeededRandom;
+use crate::world::{Finding, SimWorld};
 
 const LIST: &[u8] = b"mirror:list";
 const HASH: &[u8] = b"mirror:hash";
@@ -19,9 +19,9 @@ const SORTED_SET: &[u8] = b"mirror:zset";
 const ELEMENTS: u64 = 6;
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, index: u64) {
+pub async fn run(world: SimWorld, index: u64) {
     let name = format!("mirror-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     while !world.is_stopping() {
         let done = if !client.is_connected() {
@@ -39,7 +39,7 @@ pub async fn run(world: World, index: u64) {
 }
 
 /// Adds an element to all, or removes it from all. It goes out first, so that the list has it once.
-async fn change(world: &World, name: &str, client: &mut Client, random: &mut Random) -> io::Result<()> {
+async fn change(world: &SimWorld, name: &str, client: &mut SimClient, random: &mut SeededRandom) -> io::Result<()> {
     let element = random.below(ELEMENTS).to_string();
     let element = element.as_bytes();
     let adds = random.chance(2);
@@ -72,7 +72,7 @@ async fn change(world: &World, name: &str, client: &mut Client, random: &mut Ran
 }
 
 /// Reads all four and judges that they are equal.
-pub async fn look(world: &World, name: &str, client: &mut Client) -> io::Result<()> {
+pub async fn look(world: &SimWorld, name: &str, client: &mut SimClient) -> io::Result<()> {
     client
         .send(&[
             &[b"MULTI"],

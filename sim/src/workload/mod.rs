@@ -50,37 +50,37 @@ use std::time::Duration;
 
 use simurgh_kernel::time;
 
-use crate::random::Random;
+use crate::random::SeededRandom;
 use crate::workload::pubsub::Topic;
-use crate::world::World;
+use crate::world::SimWorld;
 
 /// What the clients of a timeline did, where the judges need all of it together.
 #[derive(Debug, Default)]
 pub struct Histories {
     /// Of [`register`].
-    pub registers: register::History,
+    pub registers: register::RegisterHistory,
     /// Of [`counter`].
-    pub increments: counter::History,
+    pub increments: counter::CounterHistory,
     /// Of [`swap`].
-    pub swaps: counter::History,
+    pub swaps: counter::CounterHistory,
     /// Of [`queue`].
-    pub queues: queue::Book,
+    pub queues: queue::QueueRecorder,
     /// Of [`pubsub`].
     pub voices: pubsub::Voices,
     /// Of [`pubsub`] where keyspace events are the messages.
     pub events: pubsub::Voices,
     /// Of [`groups`].
-    pub crew: groups::Book,
+    pub crew: groups::GroupRecorder,
     /// Of [`append`].
-    pub appends: append::Book,
+    pub appends: append::AppendRecorder,
     /// Of [`tracking`].
-    pub written: tracking::Written,
+    pub written: tracking::LastWrites,
     /// Of [`witness`].
     pub latest: witness::Latest,
 }
 
 /// A client's whole life.
-pub type Run = Pin<Box<dyn Future<Output = ()> + Send>>;
+pub type ClientFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// A workload.
 pub struct Workload {
@@ -89,11 +89,11 @@ pub struct Workload {
     /// Workloads of one group are there together or not at all: they draw from the same generator.
     pub group: &'static str,
     /// How many clients it has in a timeline.
-    pub draw: fn(&mut Random) -> u64,
+    pub draw: fn(&mut SeededRandom) -> u64,
     /// The toy server can serve it.
     pub is_for_toy: bool,
     /// Runs client number so and so.
-    pub run: fn(World, &Histories, u64) -> Run,
+    pub run: fn(SimWorld, &Histories, u64) -> ClientFuture,
 }
 
 /// Every workload.
@@ -285,11 +285,11 @@ pub const ALL: &[Workload] = &[
 /// How many clients of each workload a timeline has.
 pub fn draw(seed: u64, is_node: bool) -> BTreeMap<&'static str, u64> {
     let fitting = ALL.iter().filter(|workload| is_node || workload.is_for_toy);
-    fitting.map(|workload| (workload.name, (workload.draw)(&mut Random::of(seed, workload.group)))).collect()
+    fitting.map(|workload| (workload.name, (workload.draw)(&mut SeededRandom::of(seed, workload.group)))).collect()
 }
 
 /// Lets some virtual time pass, so that clients meet in ever other ways.
-pub async fn think(random: &mut Random) {
+pub async fn think(random: &mut SeededRandom) {
     let us_max = *random.pick(&[0, 2000, 20_000]);
     if us_max > 0 {
         time::sleep(Duration::from_micros(random.below(us_max))).await;

@@ -10,9 +10,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::Client;
-use crate::random::Random;
-use crate::world::{Finding, World};
+use crate::client::SimClient;
+use crate::random::SeededRandom;
+use crate::world::{Finding, SimWorld};
 
 /// What is published.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,10 +91,10 @@ impl Voices {
 }
 
 /// Publishes until the world stops.
-pub async fn publish(world: World, voices: Voices, topic: Topic, index: u64) {
+pub async fn publish(world: SimWorld, voices: Voices, topic: Topic, index: u64) {
     let name = format!("publisher-{topic:?}-{index}");
-    let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut random = SeededRandom::of(world.options.seed, &name);
+    let mut client = SimClient::new(world.address);
     while !world.is_stopping() {
         let done = if client.is_connected() {
             say(&world, &voices, topic, index, &name, &mut client, &mut random).await
@@ -109,13 +109,13 @@ pub async fn publish(world: World, voices: Voices, topic: Topic, index: u64) {
 }
 
 async fn say(
-    world: &World,
+    world: &SimWorld,
     voices: &Voices,
     topic: Topic,
     index: u64,
     name: &str,
-    client: &mut Client,
-    random: &mut Random,
+    client: &mut SimClient,
+    random: &mut SeededRandom,
 ) -> io::Result<()> {
     let count = random.between(1, 5);
     let first = voices.lock().get(&index).map_or(0, |said| said.last) + 1;
@@ -146,10 +146,10 @@ async fn say(
 }
 
 /// Listens until the world stops.
-pub async fn listen(world: World, voices: Voices, topic: Topic, index: u64) {
+pub async fn listen(world: SimWorld, voices: Voices, topic: Topic, index: u64) {
     let name = format!("subscriber-{topic:?}-{index}");
-    let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::new(world.address);
+    let mut random = SeededRandom::of(world.options.seed, &name);
+    let mut client = SimClient::new(world.address);
     while !world.is_stopping() {
         if let Err(error) = hear(&world, &voices, topic, &name, &mut client, &mut random).await {
             world.connection_failed(&name, &error);
@@ -161,12 +161,12 @@ pub async fn listen(world: World, voices: Voices, topic: Topic, index: u64) {
 
 /// The life of a connection: it subscribes, hears for a while, and goes.
 async fn hear(
-    world: &World,
+    world: &SimWorld,
     voices: &Voices,
     topic: Topic,
     name: &str,
-    client: &mut Client,
-    random: &mut Random,
+    client: &mut SimClient,
+    random: &mut SeededRandom,
 ) -> io::Result<()> {
     client.connect().await?;
     if topic == Topic::Events {
@@ -188,9 +188,9 @@ async fn hear(
             let value = client.receive().await?;
             world.trace.note(name, format_args!("{value:?}"));
             match event(topic, &value) {
-                Some(Event::Pong) => break,
-                Some(Event::Confirmation | Event::OfOthers) => {}
-                Some(Event::Message(publisher, number)) => {
+                Some(SubscriberEvent::Pong) => break,
+                Some(SubscriberEvent::Confirmation | SubscriberEvent::OfOthers) => {}
+                Some(SubscriberEvent::Message(publisher, number)) => {
                     if let Some(wrong) = voices.hear(publisher, heard.insert(publisher, number), number) {
                         world.find(Finding::Broken, format!("{name} hears {publisher}:{number}, {wrong}"));
                     }
@@ -206,7 +206,7 @@ async fn hear(
 }
 
 /// What a subscriber gets.
-enum Event {
+enum SubscriberEvent {
     Pong,
     Confirmation,
     /// A key of another workload was set.
@@ -215,24 +215,24 @@ enum Event {
     Message(u64, u64),
 }
 
-fn event(topic: Topic, value: &Value) -> Option<Event> {
+fn event(topic: Topic, value: &Value) -> Option<SubscriberEvent> {
     let Value::Array(parts) = value else { return None };
     let texts: Vec<&[u8]> =
         parts.iter().map(|part| if let Value::Bulk(text) = part { text.as_slice() } else { b"" }).collect();
     let message = match texts.as_slice() {
-        [b"pong", b""] => return Some(Event::Pong),
+        [b"pong", b""] => return Some(SubscriberEvent::Pong),
         [b"subscribe" | b"psubscribe", name, _] if [topic.channel(), topic.pattern()].contains(name) => {
-            return Some(Event::Confirmation);
+            return Some(SubscriberEvent::Confirmation);
         }
         [b"message", channel, message] | [b"pmessage", _, channel, message] if *channel == topic.channel() => message,
         [b"pmessage", pattern, _, key] if *pattern == Topic::Events.pattern() && !key.starts_with(b"event:") => key,
         _ => return None,
     };
     let Some(message) = std::str::from_utf8(message).ok()?.strip_prefix(topic.prefix()) else {
-        return Some(Event::OfOthers);
+        return Some(SubscriberEvent::OfOthers);
     };
     let (publisher, number) = message.split_once(':')?;
-    Some(Event::Message(publisher.parse().ok()?, number.parse().ok()?))
+    Some(SubscriberEvent::Message(publisher.parse().ok()?, number.parse().ok()?))
 }
 
 #[cfg(test)]

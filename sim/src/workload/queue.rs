@@ -10,11 +10,11 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::{Client, number};
-use crate::judge::queue::{End, History, Outcome, Pop, Push};
-use crate::random::Random;
+use crate::client::{SimClient, number};
+use crate::judge::queue::{FinalQueues, PopOutcome, QueueHistory, QueuePop, QueuePush};
+use crate::random::SeededRandom;
 use crate::tally;
-use crate::world::{Finding, World};
+use crate::world::{Finding, SimWorld};
 
 /// The first is waited for by itself alone, so that who comes first is served first. Each lies in a shard of its own, if there are some.
 const QUEUES: [&str; 4] = ["queue:0", "queue:1", "queue:2", "queue:ranked"];
@@ -30,31 +30,31 @@ const BOOK: &str = "pushed";
 
 /// What all clients did.
 #[derive(Debug, Clone, Default)]
-pub struct Book {
-    history: Arc<Mutex<History>>,
+pub struct QueueRecorder {
+    history: Arc<Mutex<QueueHistory>>,
     /// The last item for the sorted set.
     last_ranked: Arc<AtomicU64>,
 }
 
-impl Book {
+impl QueueRecorder {
     /// Everything so far.
-    pub fn history(&self) -> History {
+    pub fn history(&self) -> QueueHistory {
         self.lock().clone()
     }
 
-    fn lock(&self) -> MutexGuard<'_, History> {
+    fn lock(&self) -> MutexGuard<'_, QueueHistory> {
         self.history.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Pushes until the world stops.
-pub async fn produce(world: World, book: Book, index: u64) {
+pub async fn produce(world: SimWorld, book: QueueRecorder, index: u64) {
     let name = format!("producer-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     let mut next_item = index * 1_000_000 + 1;
     // In some timelines nothing comes for so long that who was forgotten is not found again by what comes next.
-    let pause_ms_max = *Random::of(world.options.seed, "pace of producers").pick(&[0, 0, 500, 2500]);
+    let pause_ms_max = *SeededRandom::of(world.options.seed, "pace of producers").pick(&[0, 0, 500, 2500]);
     while !world.is_stopping() {
         let done = if client.is_connected() {
             push(&world, &book, &name, &mut client, &mut random, &mut next_item).await
@@ -75,11 +75,11 @@ pub async fn produce(world: World, book: Book, index: u64) {
 }
 
 async fn push(
-    world: &World,
-    book: &Book,
+    world: &SimWorld,
+    book: &QueueRecorder,
     name: &str,
-    client: &mut Client,
-    random: &mut Random,
+    client: &mut SimClient,
+    random: &mut SeededRandom,
     next_item: &mut u64,
 ) -> io::Result<()> {
     let queue = random.index(if world.options.scenario.is_node() { QUEUES.len() } else { RANKED });
@@ -99,7 +99,13 @@ async fn push(
     world.trace.note(name, format_args!("{} {items:?}", QUEUES[queue]));
     let index = {
         let mut history = book.lock();
-        history.pushes.push(Push { queue, items, invoked_ns: time::monotonic_ns(), completed_ns: None, is_booked });
+        history.pushes.push(QueuePush {
+            queue,
+            items,
+            invoked_ns: time::monotonic_ns(),
+            completed_ns: None,
+            is_booked,
+        });
         history.pushes.len() - 1
     };
     let reply = if is_booked { push_and_note(client, &words, &texts).await? } else { client.call(&words).await? };
@@ -118,7 +124,7 @@ async fn push(
 }
 
 /// Pushes in one change with a note of it: whoever has seen the one knows that the other must be there.
-async fn push_and_note(client: &mut Client, push: &[&[u8]], texts: &[String]) -> io::Result<Value> {
+async fn push_and_note(client: &mut SimClient, push: &[&[u8]], texts: &[String]) -> io::Result<Value> {
     let mut note: Vec<&[u8]> = vec![b"RPUSH", BOOK.as_bytes()];
     note.extend(texts.iter().map(String::as_bytes));
     client.send(&[&[b"MULTI"], push, &note, &[b"EXEC"]]).await?;
@@ -129,22 +135,22 @@ async fn push_and_note(client: &mut Client, push: &[&[u8]], texts: &[String]) ->
 }
 
 /// A client that takes items.
-struct Consumer {
-    world: World,
-    book: Book,
+struct QueueConsumer {
+    world: SimWorld,
+    book: QueueRecorder,
     name: String,
-    client: Client,
-    random: Random,
+    client: SimClient,
+    random: SeededRandom,
 }
 
 /// Takes items until the world stops.
-pub async fn consume(world: World, book: Book, index: u64) {
+pub async fn consume(world: SimWorld, book: QueueRecorder, index: u64) {
     let name = format!("consumer-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     // Some take from the first queue alone, some mostly from the others.
     let favours_first = random.chance(2);
     let client = world.client();
-    let mut consumer = Consumer { world, book, name, client, random };
+    let mut consumer = QueueConsumer { world, book, name, client, random };
     while !consumer.world.is_stopping() {
         let done = if consumer.client.is_connected() {
             consumer.take(favours_first).await
@@ -158,7 +164,7 @@ pub async fn consume(world: World, book: Book, index: u64) {
     }
 }
 
-impl Consumer {
+impl QueueConsumer {
     async fn take(&mut self, favours_first: bool) -> io::Result<()> {
         let only_first = if favours_first { !self.random.chance(4) } else { self.random.chance(4) };
         let timeout_ms = *self.random.pick(&[20, 1000, 2500]);
@@ -172,14 +178,14 @@ impl Consumer {
         };
         self.world.trace.note(&self.name, format_args!("wants {queues:?} in {timeout_ms} ms, moves {is_move}"));
         let invoked_ns = time::monotonic_ns();
-        let mut pop = Pop {
+        let mut pop = QueuePop {
             queues,
             is_move,
             invoked_ns,
             arrived_ns: None,
             timeout_ns: timeout_ms * 1_000_000,
             ended_ns: invoked_ns,
-            outcome: Outcome::Unknown,
+            outcome: PopOutcome::Unknown,
         };
         let done = self.wait(&mut pop, timeout_ms).await;
         pop.ended_ns = time::monotonic_ns();
@@ -189,7 +195,7 @@ impl Consumer {
     }
 
     /// Sends the command, and waits for its reply or leaves.
-    async fn wait(&mut self, pop: &mut Pop, timeout_ms: u64) -> io::Result<()> {
+    async fn wait(&mut self, pop: &mut QueuePop, timeout_ms: u64) -> io::Result<()> {
         let timeout = format!("{}.{:03}", timeout_ms / 1000, timeout_ms % 1000);
         let first = QUEUES[pop.queues[0]].as_bytes();
         let mut words: Vec<&[u8]> = Vec::new();
@@ -217,11 +223,11 @@ impl Consumer {
         pop.outcome = match &reply {
             Value::Null => {
                 tally::reach("a wait ended with nothing");
-                Outcome::Nothing
+                PopOutcome::Nothing
             }
-            Value::Error(_) => Outcome::Unknown,
+            Value::Error(_) => PopOutcome::Unknown,
             Value::Bulk(_) if pop.is_move => {
-                item_of(&reply).map_or(Outcome::Unknown, |item| Outcome::Item(pop.queues[0], item))
+                item_of(&reply).map_or(PopOutcome::Unknown, |item| PopOutcome::Item(pop.queues[0], item))
             }
             Value::Array(pair) => outcome_of(pair).unwrap_or_else(|| self.unexpected(&reply)),
             _ => self.unexpected(&reply),
@@ -229,9 +235,9 @@ impl Consumer {
         Ok(())
     }
 
-    fn unexpected(&self, reply: &Value) -> Outcome {
+    fn unexpected(&self, reply: &Value) -> PopOutcome {
         self.world.find(Finding::Broken, format!("{} gets {reply:?}", self.name));
-        Outcome::Unknown
+        PopOutcome::Unknown
     }
 }
 
@@ -239,7 +245,7 @@ fn item_of(value: &Value) -> Option<u64> {
     number(value).and_then(|number| u64::try_from(number).ok())
 }
 
-fn outcome_of(pair: &[Value]) -> Option<Outcome> {
+fn outcome_of(pair: &[Value]) -> Option<PopOutcome> {
     let (key, item) = match pair {
         [Value::Bulk(key), item] => (key, item),
         // Its score is the item once more.
@@ -247,12 +253,12 @@ fn outcome_of(pair: &[Value]) -> Option<Outcome> {
         _ => return None,
     };
     let queue = QUEUES.iter().position(|queue| queue.as_bytes() == key)?;
-    Some(Outcome::Item(queue, item_of(item)?))
+    Some(PopOutcome::Item(queue, item_of(item)?))
 }
 
 /// Reads what is there.
-pub async fn read(client: &mut Client) -> io::Result<End> {
-    let mut end = End::default();
+pub async fn read(client: &mut SimClient) -> io::Result<FinalQueues> {
+    let mut end = FinalQueues::default();
     for (keys, lists) in [(&QUEUES[..RANKED], &mut end.queues), (&MOVED[..], &mut end.moved)] {
         for key in keys {
             let reply = client.call(&[b"LRANGE", key.as_bytes(), b"0", b"-1"]).await?;

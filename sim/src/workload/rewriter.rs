@@ -6,9 +6,9 @@ use std::io;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::Client;
-use crate::random::Random;
-use crate::world::{Finding, World};
+use crate::client::SimClient;
+use crate::random::SeededRandom;
+use crate::world::{Finding, SimWorld};
 
 /// What is asked for; a rewrite most often, as only that touches the log.
 const REQUESTS: [&[&[u8]]; 10] = [
@@ -43,9 +43,9 @@ const UNPACK: &[&[u8]] = &[
 ];
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, index: u64) {
+pub async fn run(world: SimWorld, index: u64) {
     let name = format!("rewriter-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     while !world.is_stopping() {
         let done = if client.is_connected() {
@@ -62,12 +62,12 @@ pub async fn run(world: World, index: u64) {
     }
 }
 
-async fn unpack(client: &mut Client) -> io::Result<()> {
+async fn unpack(client: &mut SimClient) -> io::Result<()> {
     client.connect().await?;
     client.call(UNPACK).await.map(drop)
 }
 
-async fn ask(world: &World, name: &str, client: &mut Client, random: &mut Random) -> io::Result<()> {
+async fn ask(world: &SimWorld, name: &str, client: &mut SimClient, random: &mut SeededRandom) -> io::Result<()> {
     let request = *random.pick(&REQUESTS);
     let reply = client.call(request).await?;
     world.trace.note(name, format_args!("{} {reply:?}", request[0].escape_ascii()));

@@ -13,10 +13,10 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::bank::ACCOUNTS;
 use super::think;
-use crate::client::Client;
-use crate::random::Random;
+use crate::client::SimClient;
+use crate::random::SeededRandom;
 use crate::tally;
-use crate::world::{Finding, World};
+use crate::world::{Finding, SimWorld};
 
 /// Both a script and the body of a function, whose arguments are bound to the same names.
 const TRANSFER: &str = "for _ = 1, tonumber(ARGV[4]) do end \
@@ -34,31 +34,31 @@ const THOUGHTS: [u32; 3] = [SLICE * 3 / 5, SLICE * 5 / 2, SLICE * 6];
 
 /// A library that was sent.
 #[derive(Debug, Clone, Copy)]
-struct Load {
+struct LibraryLoad {
     number: i64,
     sent_ns: u64,
     acknowledged_ns: Option<u64>,
 }
 
 struct Teller {
-    world: World,
+    world: SimWorld,
     name: String,
-    client: Client,
-    random: Random,
+    client: SimClient,
+    random: SeededRandom,
     /// What EVALSHA calls, once the server has it.
     digest: Option<Vec<u8>>,
     /// A library whose fate is unknown may come late; then another is taken.
     generation: u64,
-    loads: Vec<Load>,
+    loads: Vec<LibraryLoad>,
     next_number: i64,
 }
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, index: u64) {
+pub async fn run(world: SimWorld, index: u64) {
     let name = format!("teller-{index}");
     let mut teller = Teller {
         client: world.client(),
-        random: Random::of(world.options.seed, &name),
+        random: SeededRandom::of(world.options.seed, &name),
         digest: None,
         generation: 0,
         loads: Vec::new(),
@@ -204,7 +204,7 @@ impl Teller {
         let text = format!(
             "#!lua name={function}\nredis.register_function('{function}', function(keys, ARGV) {TRANSFER} return {number} end)"
         );
-        self.loads.push(Load { number, sent_ns: time::monotonic_ns(), acknowledged_ns: None });
+        self.loads.push(LibraryLoad { number, sent_ns: time::monotonic_ns(), acknowledged_ns: None });
         let reply = self.client.call(&[b"FUNCTION", b"LOAD", b"REPLACE", text.as_bytes()]).await;
         self.world.trace.note(&self.name, format_args!("FUNCTION LOAD of number {number} {reply:?}"));
         match reply? {
@@ -228,7 +228,7 @@ impl Teller {
         let function = self.function();
         let words = self.transfer(&[b"FCALL", function.as_bytes()]);
         let reply = self.ask(&words).await?;
-        let survives = |load: &&Load| {
+        let survives = |load: &&LibraryLoad| {
             load.acknowledged_ns.is_some_and(|acknowledged_ns| self.world.must_survive(load.sent_ns, acknowledged_ns))
         };
         let least = self.loads.iter().rfind(survives).map_or(0, |load| load.number);

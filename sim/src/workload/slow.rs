@@ -8,10 +8,10 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::Client;
-use crate::random::Random;
+use crate::client::SimClient;
+use crate::random::SeededRandom;
 use crate::tally;
-use crate::world::{Finding, World};
+use crate::world::{Finding, SimWorld};
 
 /// The length of the value that is read.
 const VALUE: usize = 40_000;
@@ -23,9 +23,9 @@ const TIMES: usize = 80;
 const WAITING_MAX: i64 = (1 << 20) + (256 << 10) + VALUE as i64 + 10_000;
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, index: u64) {
+pub async fn run(world: SimWorld, index: u64) {
     let name = format!("slow-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     let mut observer = world.client();
     while !world.is_stopping() {
@@ -38,11 +38,11 @@ pub async fn run(world: World, index: u64) {
 }
 
 async fn read(
-    world: &World,
+    world: &SimWorld,
     name: &str,
-    client: &mut Client,
-    observer: &mut Client,
-    random: &mut Random,
+    client: &mut SimClient,
+    observer: &mut SimClient,
+    random: &mut SeededRandom,
 ) -> io::Result<()> {
     client.connect().await?;
     if !observer.is_connected() {
@@ -70,7 +70,7 @@ async fn read(
 }
 
 /// Looks how much output waits for each client.
-async fn observe(world: &World, name: &str, observer: &mut Client) -> io::Result<()> {
+async fn observe(world: &SimWorld, name: &str, observer: &mut SimClient) -> io::Result<()> {
     let Value::Bulk(list) = observer.call(&[b"CLIENT", b"LIST"]).await? else { return Ok(()) };
     let list = String::from_utf8_lossy(&list).into_owned();
     let waiting = list.split_whitespace().filter_map(|word| word.strip_prefix("omem=")?.parse::<i64>().ok()).max();

@@ -5,19 +5,19 @@ use std::io;
 
 use simurgh_protocol::resp::decode::Value;
 
-use super::counter::History;
+use super::counter::CounterHistory;
 use super::think;
-use crate::client::{Client, number};
-use crate::random::Random;
+use crate::client::{SimClient, number};
+use crate::random::SeededRandom;
 use crate::tally;
-use crate::world::{Finding, World};
+use crate::world::{Finding, SimWorld};
 
 const KEY: &[u8] = b"swapped";
 
 /// Runs one client until the world stops.
-pub async fn run(world: World, history: History, index: u64) {
+pub async fn run(world: SimWorld, history: CounterHistory, index: u64) {
     let name = format!("swap-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     while !world.is_stopping() {
         let done = if client.is_connected() {
@@ -33,11 +33,11 @@ pub async fn run(world: World, history: History, index: u64) {
 }
 
 async fn swap(
-    world: &World,
-    history: &History,
+    world: &SimWorld,
+    history: &CounterHistory,
     name: &str,
-    client: &mut Client,
-    random: &mut Random,
+    client: &mut SimClient,
+    random: &mut SeededRandom,
 ) -> io::Result<()> {
     client.send(&[&[b"WATCH", KEY], &[b"GET", KEY]]).await?;
     client.receive().await?;
@@ -72,6 +72,6 @@ async fn swap(
 }
 
 /// Reads the counter.
-pub async fn read(client: &mut Client) -> io::Result<i64> {
+pub async fn read(client: &mut SimClient) -> io::Result<i64> {
     Ok(number(&client.call(&[b"GET", KEY]).await?).unwrap_or(0))
 }

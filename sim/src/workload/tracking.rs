@@ -9,18 +9,18 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::{Client, number};
-use crate::random::Random;
-use crate::world::{Finding, World};
+use crate::client::{SimClient, number};
+use crate::random::SeededRandom;
+use crate::world::{Finding, SimWorld};
 
 /// How many keys each writer has.
 const KEYS: u64 = 3;
 
 /// What was written last to each key and answered, and when it was sent.
 #[derive(Debug, Clone, Default)]
-pub struct Written(Arc<Mutex<BTreeMap<String, (i64, u64)>>>);
+pub struct LastWrites(Arc<Mutex<BTreeMap<String, (i64, u64)>>>);
 
-impl Written {
+impl LastWrites {
     fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (i64, u64)>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -31,9 +31,9 @@ fn key(writer: u64, key: u64) -> String {
 }
 
 /// Writes rising numbers to keys of its own until the world stops.
-pub async fn write(world: World, written: Written, index: u64) {
+pub async fn write(world: SimWorld, written: LastWrites, index: u64) {
     let name = format!("written-{index}");
-    let mut random = Random::of(world.options.seed, &name);
+    let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     let mut next = 1;
     while !world.is_stopping() {
@@ -59,10 +59,10 @@ pub async fn write(world: World, written: Written, index: u64) {
 }
 
 /// Reads and keeps until the world stops.
-pub async fn read(world: World, written: Written, index: u64) {
+pub async fn read(world: SimWorld, written: LastWrites, index: u64) {
     let name = format!("tracking-{index}");
-    let mut reader = Reader {
-        random: Random::of(world.options.seed, &name),
+    let mut reader = CachingReader {
+        random: SeededRandom::of(world.options.seed, &name),
         client: world.client(),
         kept: BTreeMap::new(),
         world,
@@ -78,16 +78,16 @@ pub async fn read(world: World, written: Written, index: u64) {
     }
 }
 
-struct Reader {
-    world: World,
-    written: Written,
+struct CachingReader {
+    world: SimWorld,
+    written: LastWrites,
     name: String,
-    client: Client,
-    random: Random,
+    client: SimClient,
+    random: SeededRandom,
     kept: BTreeMap<String, i64>,
 }
 
-impl Reader {
+impl CachingReader {
     /// The life of a connection, with which everything kept ends.
     async fn live(&mut self) -> io::Result<()> {
         self.kept.clear();

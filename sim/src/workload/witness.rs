@@ -13,10 +13,10 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::Client;
-use crate::random::Random;
+use crate::client::SimClient;
+use crate::random::SeededRandom;
 use crate::tally;
-use crate::world::{Finding, World};
+use crate::world::{Finding, SimWorld};
 
 /// No other workload uses this database, so all of its events are the authors'.
 const DATABASE: u64 = 12;
@@ -35,10 +35,10 @@ fn key(number: u64) -> Vec<u8> {
 }
 
 /// Sets new keys, and reports those of other authors, until the world stops.
-pub async fn write(world: World, latest: Latest, index: u64) {
+pub async fn write(world: SimWorld, latest: Latest, index: u64) {
     let name = format!("author-{index}");
-    let mut random = Random::of(world.options.seed, &name);
-    let mut client = Client::in_database(world.address, DATABASE);
+    let mut random = SeededRandom::of(world.options.seed, &name);
+    let mut client = SimClient::in_database(world.address, DATABASE);
     while !world.is_stopping() {
         if let Err(error) = write_one(&mut client, &latest, &mut random).await {
             world.connection_failed(&name, &error);
@@ -47,7 +47,7 @@ pub async fn write(world: World, latest: Latest, index: u64) {
     }
 }
 
-async fn write_one(client: &mut Client, latest: &Latest, random: &mut Random) -> io::Result<()> {
+async fn write_one(client: &mut SimClient, latest: &Latest, random: &mut SeededRandom) -> io::Result<()> {
     if !client.is_connected() {
         return client.connect().await;
     }
@@ -74,17 +74,18 @@ struct Fact {
 }
 
 struct Witness {
-    world: World,
+    world: SimWorld,
     name: String,
-    client: Client,
-    random: Random,
+    client: SimClient,
+    random: SeededRandom,
     facts: VecDeque<Fact>,
 }
 
 /// Learns of keys until the world stops: by reading if `index` is even, else as a subscriber.
-pub async fn watch(world: World, latest: Latest, index: u64) {
+pub async fn watch(world: SimWorld, latest: Latest, index: u64) {
     let name = format!("witness-{index}");
-    let (client, random) = (Client::in_database(world.address, DATABASE), Random::of(world.options.seed, &name));
+    let (client, random) =
+        (SimClient::in_database(world.address, DATABASE), SeededRandom::of(world.options.seed, &name));
     let mut witness = Witness { world, name, client, random, facts: VecDeque::new() };
     while !witness.world.is_stopping() {
         let watched = match witness.look_again().await {

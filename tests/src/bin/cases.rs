@@ -2,7 +2,7 @@
 //! them against a server: `ours`, `oracle` (each file's own), or one by name.
 
 use anyhow::{Context, Result, bail};
-use simurgh_tests::case_file::{Case, CaseFile};
+use simurgh_tests::case_file::{CaseFile, RecordedCase};
 use simurgh_tests::case_runner::{check, record};
 use simurgh_tests::outcome::report;
 use simurgh_tests::server::{Program, Server};
@@ -60,7 +60,7 @@ fn check_files(server: &str, files: &[&str]) -> Result<(usize, usize)> {
     Ok((passed, failed))
 }
 
-fn check_case(path: &str, address: SocketAddr, file: &CaseFile, case: &Case, resp: u8) -> bool {
+fn check_case(path: &str, address: SocketAddr, file: &CaseFile, case: &RecordedCase, resp: u8) -> bool {
     let complaint = match check(address, file, case, resp) {
         Ok(None) => return true,
         Ok(Some(difference)) => format!("line {}\n{}", difference.line, difference.text),

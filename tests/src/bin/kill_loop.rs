@@ -19,7 +19,7 @@ use simurgh_tests::outcome::report;
 use simurgh_tests::random::{Random, SEED};
 use simurgh_tests::resp::{Value, write_request};
 use simurgh_tests::server::{Program, Server, our_tool};
-use simurgh_tests::writes::{Contents, SHARED_COUNTER, Write, explain};
+use simurgh_tests::writes::{Contents, GeneratedWrite, SHARED_COUNTER, explain};
 use std::net::SocketAddr;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -34,7 +34,7 @@ const FIRST_REPLY_MAX: Duration = Duration::from_secs(20);
 /// Writes that a writer sends in one go, at most.
 const BATCH_MAX: u64 = 24;
 
-struct Options {
+struct KillLoopOptions {
     server: Program,
     mode: String,
     asks_to_end: bool,
@@ -54,8 +54,8 @@ fn main() -> ExitCode {
     }))
 }
 
-fn options() -> Result<Options> {
-    let mut options = Options {
+fn options() -> Result<KillLoopOptions> {
+    let mut options = KillLoopOptions {
         server: Program::Ours,
         mode: "always".into(),
         asks_to_end: false,
@@ -86,7 +86,7 @@ fn fsync_of<'a>(server: &Program, mode: &'a str) -> &'a str {
     if mode == "write" && *server != Program::Ours { "everysec" } else { mode }
 }
 
-fn run(options: &Options) -> Result<(usize, usize)> {
+fn run(options: &KillLoopOptions) -> Result<(usize, usize)> {
     let end = if options.asks_to_end { "SHUTDOWN" } else { "kill -9" };
     println!("{end} of {} in mode {}, seed {}", options.server.name(), options.mode, options.seed);
     let mut words = match options.mode.as_str() {
@@ -100,7 +100,8 @@ fn run(options: &Options) -> Result<(usize, usize)> {
     let mut server = Server::start(&options.server, &words)?;
     let snapshots = Snapshots::default();
     let mut random = Random::new(options.seed);
-    let mut writers: Vec<Writer> = (0..options.writers).map(|number| Writer::new(number, random.bits())).collect();
+    let mut writers: Vec<KillLoopWriter> =
+        (0..options.writers).map(|number| KillLoopWriter::new(number, random.bits())).collect();
     let (mut counted, mut writes) = (0, 0);
     let acknowledged = AtomicUsize::new(0);
     for round in 0..options.rounds {
@@ -207,7 +208,7 @@ fn look_at_files(server: &Server) -> Result<()> {
 }
 
 /// Compares what is there with what each writer may expect; gives the value of the shared counter.
-fn verify(address: SocketAddr, writers: &mut [Writer], counted: u64) -> Result<u64> {
+fn verify(address: SocketAddr, writers: &mut [KillLoopWriter], counted: u64) -> Result<u64> {
     let mut client = Client::connect(address)?;
     let shared = match client.ask(&["GET", SHARED_COUNTER])? {
         Value::Bulk(text) => String::from_utf8(text)?.parse()?,
@@ -216,7 +217,8 @@ fn verify(address: SocketAddr, writers: &mut [Writer], counted: u64) -> Result<u
     };
     let sure: u64 = writers.iter().map(|writer| writer.shared_counts_now).sum();
     let seen = writers.iter().map(|writer| writer.counter_seen).max().unwrap_or(0);
-    let perhaps: u64 = writers.iter().flat_map(|writer| &writer.unacknowledged).map(Write::shared_counts).sum();
+    let perhaps: u64 =
+        writers.iter().flat_map(|writer| &writer.unacknowledged).map(GeneratedWrite::shared_counts).sum();
     if shared < counted + sure || shared < seen || shared > counted + sure + perhaps {
         bail!(
             "the counter was {counted}, {sure} more were acknowledged, {perhaps} perhaps done, {seen} was read; it is {shared}"
@@ -233,20 +235,20 @@ fn verify(address: SocketAddr, writers: &mut [Writer], counted: u64) -> Result<u
     }
 }
 
-struct Writer {
+struct KillLoopWriter {
     number: usize,
     random: Random,
     contents: Contents,
-    unacknowledged: Vec<Write>,
+    unacknowledged: Vec<GeneratedWrite>,
     acknowledged_now: usize,
     shared_counts_now: u64,
     /// The largest value of the shared counter that a reply has shown: it must not be less later.
     counter_seen: u64,
 }
 
-impl Writer {
+impl KillLoopWriter {
     fn new(number: usize, seed: u64) -> Self {
-        Writer {
+        KillLoopWriter {
             number,
             random: Random::new(seed),
             contents: Contents::new(),
@@ -270,8 +272,8 @@ impl Writer {
 
     /// Sends a batch and reads what comes; nothing when the connection has ended.
     fn write_batch(&mut self, client: &mut Client) -> Option<()> {
-        let batch: Vec<Write> =
-            (0..=self.random.below(BATCH_MAX)).map(|_| Write::random(&mut self.random, self.number)).collect();
+        let batch: Vec<GeneratedWrite> =
+            (0..=self.random.below(BATCH_MAX)).map(|_| GeneratedWrite::random(&mut self.random, self.number)).collect();
         let mut bytes = Vec::new();
         let replies: Vec<usize> = batch.iter().map(|write| write.request(&mut bytes)).collect();
         write_request(&mut bytes, &["GET", SHARED_COUNTER]);

@@ -23,7 +23,7 @@ const JOB_SECONDS_MAX: u64 = 300;
 const VALUE: [u8; 64] = [b'y'; 64];
 
 #[derive(Clone)]
-struct Load {
+struct SaveLoad {
     address: SocketAddr,
     keys: u64,
     connections: u64,
@@ -34,7 +34,7 @@ struct Load {
 }
 
 /// One answered request: when its reply came, and how long it was due.
-struct Sample {
+struct RequestTiming {
     at: Instant,
     waited: Duration,
 }
@@ -67,14 +67,14 @@ fn main() -> Result<()> {
     Ok(())
 }
 
-fn arguments() -> Result<Load> {
+fn arguments() -> Result<SaveLoad> {
     let words: Vec<String> = std::env::args().skip(1).collect();
     let word = |name: &str| {
         let at = words.iter().position(|word| word == name).with_context(|| format!("{name} is missing"))?;
         words.get(at + 1).with_context(|| format!("{name} wants a value"))
     };
     let number = |name: &str| -> Result<u64> { Ok(word(name)?.parse()?) };
-    Ok(Load {
+    Ok(SaveLoad {
         address: SocketAddr::from(([127, 0, 0, 1], word("--port")?.parse()?)),
         keys: number("--keys")?.max(1),
         connections: number("--connections")?.max(1),
@@ -86,7 +86,7 @@ fn arguments() -> Result<Load> {
 }
 
 /// One connection's requests until it is told to stop.
-fn send(load: &Load, number: u64, stop: &AtomicBool) -> Result<Vec<Sample>> {
+fn send(load: &SaveLoad, number: u64, stop: &AtomicBool) -> Result<Vec<RequestTiming>> {
     let mut client = Client::connect(load.address)?;
     let mut random = Random::new(number + 1);
     let gap = Duration::from_secs(1) * u32::try_from(load.connections)? / u32::try_from(load.rate)?;
@@ -111,14 +111,14 @@ fn send(load: &Load, number: u64, stop: &AtomicBool) -> Result<Vec<Sample>> {
             bail!("refused: {text:?}");
         }
         let at = Instant::now();
-        samples.push(Sample { at, waited: at - begin });
+        samples.push(RequestTiming { at, waited: at - begin });
         due += gap;
     }
     Ok(samples)
 }
 
 /// Lets the load run at rest, then begins the job as often as asked; when that was.
-fn watch(load: &Load) -> Result<(Window, Vec<Window>)> {
+fn watch(load: &SaveLoad) -> Result<(Window, Vec<Window>)> {
     let mut client = Client::connect(load.address)?;
     std::thread::sleep(Duration::from_millis(500));
     let begin = Instant::now();
@@ -150,12 +150,12 @@ fn is_under_way(client: &mut Client) -> Result<bool> {
         .any(|field| info.contains(field)))
 }
 
-fn print(name: &str, windows: &[Window], samples: &[Sample]) {
+fn print(name: &str, windows: &[Window], samples: &[RequestTiming]) {
     let mut waited: Vec<Duration> = Vec::new();
     for (from, to) in windows {
         let begin = samples.partition_point(|sample| sample.at < *from);
         // What was due within the window and came after it belongs to it.
-        let late = |sample: &&Sample| sample.at <= *to || sample.at - sample.waited < *to;
+        let late = |sample: &&RequestTiming| sample.at <= *to || sample.at - sample.waited < *to;
         waited.extend(samples[begin..].iter().take_while(late).map(|sample| sample.waited));
     }
     waited.sort();

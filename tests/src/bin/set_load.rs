@@ -17,20 +17,20 @@ const KEY_BYTES: usize = 16;
 const VALUE: &[u8] = b"\r\n$64\r\nyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyyy\r\n";
 const REPLY: &[u8] = b"+OK\r\n";
 
-struct Connection {
+struct LoadConnection {
     stream: TcpStream,
     asked: Instant,
 }
 
-struct Load {
+struct SetLoad {
     random: Random,
     keys: u64,
     request: Vec<u8>,
 }
 
-impl Load {
+impl SetLoad {
     /// Sends the next request. Its replies are awaited one by one, so there is always room for it.
-    fn ask(&mut self, connection: &mut Connection) -> Result<()> {
+    fn ask(&mut self, connection: &mut LoadConnection) -> Result<()> {
         let key = format!("key:{:012}", self.random.below(self.keys));
         self.request[BEFORE_KEY.len()..][..KEY_BYTES].copy_from_slice(key.as_bytes());
         connection.asked = Instant::now();
@@ -50,7 +50,7 @@ fn main() -> Result<()> {
     let address = SocketAddr::from(([127, 0, 0, 1], u16::try_from(argument("--port")?)?));
     let (count, requests) = (argument("--connections")?, argument("--requests")?);
     let request = [BEFORE_KEY, &[b'0'; KEY_BYTES], VALUE].concat();
-    let mut load = Load { random: Random::new(1), keys: argument("--keys")?, request };
+    let mut load = SetLoad { random: Random::new(1), keys: argument("--keys")?, request };
     let (mut poll, mut events) = (Poll::new()?, Events::with_capacity(1024));
     let mut connections = Vec::new();
     for number in 0..count {
@@ -59,7 +59,7 @@ fn main() -> Result<()> {
         stream.set_nonblocking(true)?;
         let mut stream = TcpStream::from_std(stream);
         poll.registry().register(&mut stream, Token(usize::try_from(number)?), Interest::READABLE)?;
-        connections.push(Connection { stream, asked: Instant::now() });
+        connections.push(LoadConnection { stream, asked: Instant::now() });
     }
     let begin = Instant::now();
     for connection in &mut connections {

@@ -11,7 +11,7 @@ use std::net::SocketAddr;
 const LISTENER: Token = Token(usize::MAX);
 const VALUE: &[u8] = b"$64\r\nxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx\r\n";
 
-struct Connection {
+struct SinkConnection {
     stream: TcpStream,
     input: Vec<u8>,
     output: Vec<u8>,
@@ -23,7 +23,7 @@ fn main() -> anyhow::Result<()> {
     let mut listener = TcpListener::bind(SocketAddr::from(([127, 0, 0, 1], port)))?;
     let (mut poll, mut events) = (Poll::new()?, Events::with_capacity(1024));
     poll.registry().register(&mut listener, LISTENER, Interest::READABLE)?;
-    let mut connections: Vec<Option<Connection>> = Vec::new();
+    let mut connections: Vec<Option<SinkConnection>> = Vec::new();
     loop {
         poll.poll(&mut events, None)?;
         for event in &events {
@@ -31,16 +31,16 @@ fn main() -> anyhow::Result<()> {
                 while let Ok((mut stream, _)) = listener.accept() {
                     stream.set_nodelay(true)?;
                     poll.registry().register(&mut stream, Token(connections.len()), Interest::READABLE)?;
-                    connections.push(Some(Connection { stream, input: Vec::new(), output: Vec::new() }));
+                    connections.push(Some(SinkConnection { stream, input: Vec::new(), output: Vec::new() }));
                 }
-            } else if !connections[event.token().0].as_mut().is_some_and(Connection::serve) {
+            } else if !connections[event.token().0].as_mut().is_some_and(SinkConnection::serve) {
                 connections[event.token().0] = None;
             }
         }
     }
 }
 
-impl Connection {
+impl SinkConnection {
     /// Answers what has come; false when the peer has gone.
     fn serve(&mut self) -> bool {
         let mut chunk = [0; 65536];

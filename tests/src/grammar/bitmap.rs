@@ -1,10 +1,10 @@
 //! Bitmaps. Offsets stay small, or so large that they are refused, so that no stream makes a large string.
 
-use super::{Compare, Grammar, Words, words};
+use super::{CommandGenerator, Compare, RequestWords, words};
 use crate::vocabulary::{INTEGERS, NOT_INTEGERS};
 
-impl Grammar {
-    pub(super) fn bitmap(&mut self) -> (Words, Compare) {
+impl CommandGenerator {
+    pub(super) fn bitmap(&mut self) -> (RequestWords, Compare) {
         let key = self.key_of("bits");
         let all = match self.random.below(16) {
             0..4 => words(&[b"SETBIT", &key, &self.bit_offset(), &self.bit()]),
@@ -35,7 +35,7 @@ impl Grammar {
     }
 
     /// Nothing, a start, or start and end with or without a unit.
-    fn bit_range(&mut self, mut all: Words) -> Words {
+    fn bit_range(&mut self, mut all: RequestWords) -> RequestWords {
         for _ in 0..[0, 1, 2, 2, 2, 2][self.random.below(6) as usize] {
             all.push(match self.random.below(8) {
                 0 => self.integer(),
@@ -49,7 +49,7 @@ impl Grammar {
         all
     }
 
-    fn bitop(&mut self) -> Words {
+    fn bitop(&mut self) -> RequestWords {
         let operation = self.from(&["AND", "OR", "XOR", "NOT", "DIFF", "DIFF1", "ANDOR", "ONE", "NAND"]);
         let mut all = words(&[b"BITOP", &operation, &self.key_of("bits")]);
         let keys = if operation == b"NOT" && !self.random.one_in(8) { 1 } else { 1 + self.random.below(5) };
@@ -59,7 +59,7 @@ impl Grammar {
         all
     }
 
-    fn bitfield(&mut self, key: Vec<u8>) -> Words {
+    fn bitfield(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"BITFIELD", &key]);
         for _ in 0..self.random.below(5) {
             match self.random.below(5) {
@@ -79,7 +79,7 @@ impl Grammar {
         all
     }
 
-    fn bitfield_ro(&mut self, key: Vec<u8>) -> Words {
+    fn bitfield_ro(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"BITFIELD_RO", &key]);
         for _ in 0..self.random.below(4) {
             let name = if self.random.one_in(12) { "SET" } else { "GET" };

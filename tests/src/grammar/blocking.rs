@@ -1,17 +1,17 @@
 //! Commands that wait: by themselves for a hundredth of a second, and several at once while another client brings what they wait for.
 
-use super::{Compare, Grammar, Operation, Words, words};
+use super::{CommandGenerator, Compare, GeneratedOperation, RequestWords, words};
 
-impl Grammar {
+impl CommandGenerator {
     /// A command that finds something, or waits for a moment and gives up.
-    pub(super) fn waiting_briefly(&mut self) -> (Words, Compare) {
+    pub(super) fn waiting_briefly(&mut self) -> (RequestWords, Compare) {
         let timeout = self.from(&["0.01", "0.01", "0.01", "0.001", "0.001", "-1", "x", "1e400", "-0.5", ""]);
         let milliseconds = self.from(&["1", "1", "1", "-1", "x"]);
         (self.waiting(&timeout, &milliseconds), Compare::Bytes)
     }
 
     /// One to three that wait without end, and what another client does then. What waits at last is unblocked.
-    pub(super) fn woken(&mut self) -> Operation {
+    pub(super) fn woken(&mut self) -> GeneratedOperation {
         let waiting = (0..=self.random.below(3)).map(|_| self.waiting(b"0", b"0")).collect();
         let mut actions = Vec::new();
         for _ in 0..=self.random.below(4) {
@@ -35,7 +35,7 @@ impl Grammar {
             actions.insert(0, words(&[b"MULTI"]));
             actions.push(words(&[b"EXEC"]));
         }
-        Operation::Wake { client: self.client, waiting, actions }
+        GeneratedOperation::Wake { client: self.client, waiting, actions }
     }
 
     /// Few, so that waiters meet; one of each type's own.
@@ -43,19 +43,19 @@ impl Grammar {
         self.from(&["w1", "w1", "w2", "w3", "w4", "zset1", "x1"])
     }
 
-    fn wakeables_after(&mut self, mut all: Words) -> Words {
+    fn wakeables_after(&mut self, mut all: RequestWords) -> RequestWords {
         (0..=self.random.below(3)).for_each(|_| all.push(self.wakeable()));
         all
     }
 
-    fn counted_wakeables_after(&mut self, mut all: Words) -> Words {
+    fn counted_wakeables_after(&mut self, mut all: RequestWords) -> RequestWords {
         let keys = 1 + self.random.below(2);
         all.push(keys.to_string().into_bytes());
         (0..keys).for_each(|_| all.push(self.wakeable()));
         all
     }
 
-    fn waiting(&mut self, timeout: &[u8], milliseconds: &[u8]) -> Words {
+    fn waiting(&mut self, timeout: &[u8], milliseconds: &[u8]) -> RequestWords {
         let mut all = match self.random.below(14) {
             0..4 => self.wakeables_after(words(&[self.random.clone().pick(&["BLPOP", "BRPOP"]).as_bytes()])),
             4 | 5 => {
@@ -103,7 +103,7 @@ impl Grammar {
         all
     }
 
-    fn with_count(&mut self, mut all: Words) -> Words {
+    fn with_count(&mut self, mut all: RequestWords) -> RequestWords {
         if self.random.one_in(2) {
             all.extend(words(&[b"COUNT", &self.from(&["1", "2", "10", "0"])]));
         }

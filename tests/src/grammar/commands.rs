@@ -1,11 +1,11 @@
 //! One function for each group of commands: a random one of them, well formed or nearly so.
 
-use super::{Compare, Grammar, Words, value_of, words};
+use super::{CommandGenerator, Compare, RequestWords, value_of, words};
 use crate::vocabulary::{MILLISECONDS_AT, NOT_INTEGERS, PATTERNS, SECONDS_AT};
 
-impl Grammar {
+impl CommandGenerator {
     /// Enough of the old commands to give the new ones something to meet.
-    pub(super) fn basic(&mut self) -> Words {
+    pub(super) fn basic(&mut self) -> RequestWords {
         let (key, value) = (self.key(), self.value());
         match self.random.below(7) {
             0..3 => words(&[b"SET", &key, &value]),
@@ -16,11 +16,11 @@ impl Grammar {
         }
     }
 
-    pub(super) fn string(&mut self) -> (Words, Compare) {
+    pub(super) fn string(&mut self) -> (RequestWords, Compare) {
         (self.string_words(), Compare::Bytes)
     }
 
-    fn string_words(&mut self) -> Words {
+    fn string_words(&mut self) -> RequestWords {
         let (key, other, value) = (self.key_of("s"), self.key_of("s"), self.value());
         match self.random.below(26) {
             0..5 => self.set(),
@@ -45,7 +45,7 @@ impl Grammar {
         }
     }
 
-    fn set(&mut self) -> Words {
+    fn set(&mut self) -> RequestWords {
         let mut all = words(&[b"SET", &self.key_of("s"), &self.value()]);
         for _ in 0..self.random.below(3) {
             match self.random.below(7) {
@@ -60,7 +60,7 @@ impl Grammar {
         all
     }
 
-    fn getex(&mut self) -> Words {
+    fn getex(&mut self) -> RequestWords {
         let mut all = words(&[b"GETEX", &self.key_of("s")]);
         match self.random.below(4) {
             0 => {}
@@ -71,7 +71,7 @@ impl Grammar {
         all
     }
 
-    fn expiry_option(&mut self, all: &mut Words) {
+    fn expiry_option(&mut self, all: &mut RequestWords) {
         let (word, at) = match self.random.below(4) {
             0 => ("EX", self.span()),
             1 => ("PX", self.milliseconds_span()),
@@ -82,7 +82,7 @@ impl Grammar {
         all.push(at);
     }
 
-    fn lcs(&mut self, key: Vec<u8>, other: Vec<u8>) -> Words {
+    fn lcs(&mut self, key: Vec<u8>, other: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"LCS", &key, &other]);
         for word in ["LEN", "IDX", "WITHMATCHLEN"] {
             if self.random.one_in(3) {
@@ -96,7 +96,7 @@ impl Grammar {
         all
     }
 
-    pub(super) fn generic(&mut self) -> (Words, Compare) {
+    pub(super) fn generic(&mut self) -> (RequestWords, Compare) {
         let (key, other, db) = (self.key(), self.key(), self.database());
         let all = match self.random.below(20) {
             0..3 => self.keys_after(self.random.clone().pick(&["DEL", "UNLINK", "EXISTS", "TOUCH"])),
@@ -123,7 +123,7 @@ impl Grammar {
         (all, Compare::Bytes)
     }
 
-    fn copy(&mut self, key: Vec<u8>, other: Vec<u8>, db: Vec<u8>) -> Words {
+    fn copy(&mut self, key: Vec<u8>, other: Vec<u8>, db: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"COPY", &key, &other]);
         if self.random.one_in(2) {
             all.extend(words(&[b"DB", &db]));
@@ -135,7 +135,7 @@ impl Grammar {
         all
     }
 
-    pub(super) fn expiry(&mut self) -> (Words, Compare) {
+    pub(super) fn expiry(&mut self) -> (RequestWords, Compare) {
         let key = self.key();
         let mut all = match self.random.below(9) {
             0 => words(&[b"EXPIRE", &key, &self.span()]),
@@ -154,7 +154,7 @@ impl Grammar {
         (all, Compare::Bytes)
     }
 
-    pub(super) fn transaction(&mut self) -> (Words, Compare) {
+    pub(super) fn transaction(&mut self) -> (RequestWords, Compare) {
         let queueing = self.queueing[self.client];
         let all = match self.random.below(10) {
             0..4 if queueing => words(&[b"EXEC"]),
@@ -169,7 +169,7 @@ impl Grammar {
         (all, Compare::Bytes)
     }
 
-    pub(super) fn server(&mut self) -> (Words, Compare) {
+    pub(super) fn server(&mut self) -> (RequestWords, Compare) {
         let all = match self.random.below(8) {
             0 => words(&[b"PING"]),
             1 => words(&[b"PING", &self.value()]),
@@ -188,7 +188,7 @@ impl Grammar {
         (all, Compare::Bytes)
     }
 
-    pub(super) fn redis_810(&mut self) -> Words {
+    pub(super) fn redis_810(&mut self) -> RequestWords {
         let (key, value) = (self.key(), self.value());
         let mut all = match self.random.below(7) {
             5 | 6 => return self.lmovem(),
@@ -205,7 +205,7 @@ impl Grammar {
         all
     }
 
-    fn compared(&mut self, mut all: Words) -> Words {
+    fn compared(&mut self, mut all: RequestWords) -> RequestWords {
         match self.random.below(6) {
             0..4 => {
                 all.push(self.from(&["IFEQ", "IFNE"]));
@@ -220,7 +220,7 @@ impl Grammar {
         all
     }
 
-    fn msetex(&mut self) -> Words {
+    fn msetex(&mut self) -> RequestWords {
         let pairs = self.pairs_after("");
         let count = ((pairs.len() - 1) / 2).to_string().into_bytes();
         let count = if self.random.one_in(12) { self.integer_or_not() } else { count };
@@ -235,7 +235,7 @@ impl Grammar {
         all
     }
 
-    fn increx(&mut self, key: Vec<u8>) -> Words {
+    fn increx(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"INCREX", &key]);
         let float = self.random.one_in(3);
         match self.random.below(4) {

@@ -1,9 +1,9 @@
 //! Places. Many lie near each other, some at the edges of the world, so that searches meet both.
 
-use super::{Compare, Grammar, Words, words};
+use super::{CommandGenerator, Compare, RequestWords, words};
 
-impl Grammar {
-    pub(super) fn geo(&mut self) -> (Words, Compare) {
+impl CommandGenerator {
+    pub(super) fn geo(&mut self) -> (RequestWords, Compare) {
         let key = self.key_of("geo");
         let all = match self.random.below(20) {
             0..6 => self.geoadd(key),
@@ -32,7 +32,7 @@ impl Grammar {
         format!("p{}", self.random.below(40)).into_bytes()
     }
 
-    fn places_named(&mut self, mut all: Words) -> Words {
+    fn places_named(&mut self, mut all: RequestWords) -> RequestWords {
         for _ in 0..self.random.below(5) {
             all.push(self.place_name());
         }
@@ -62,7 +62,7 @@ impl Grammar {
         }
     }
 
-    fn geoadd(&mut self, key: Vec<u8>) -> Words {
+    fn geoadd(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"GEOADD", &key]);
         while self.random.one_in(4) {
             all.push(self.from(&["NX", "XX", "CH", "CH"]));
@@ -85,7 +85,7 @@ impl Grammar {
         }
     }
 
-    fn search_options(&mut self, all: &mut Words) {
+    fn search_options(&mut self, all: &mut RequestWords) {
         for option in ["ASC", "DESC", "WITHDIST", "WITHHASH", "WITHCOORD"] {
             if self.random.one_in(4) {
                 all.push(option.into());
@@ -99,7 +99,7 @@ impl Grammar {
         }
     }
 
-    fn geosearch(&mut self, mut all: Words, stores: bool) -> Words {
+    fn geosearch(&mut self, mut all: RequestWords, stores: bool) -> RequestWords {
         if self.random.one_in(3) {
             all.extend(words(&[b"FROMLONLAT", &self.longitude(), &self.latitude()]));
         } else if !self.random.one_in(20) {
@@ -118,7 +118,7 @@ impl Grammar {
         all
     }
 
-    fn georadius(&mut self, key: Vec<u8>) -> Words {
+    fn georadius(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = if self.random.one_in(2) {
             let name = self.from(&["GEORADIUS", "GEORADIUS", "GEORADIUS_RO"]);
             words(&[&name, &key, &self.longitude(), &self.latitude()])

@@ -1,13 +1,13 @@
 //! Hashes and the expiry of their fields. Long values and many fields at once make tables; times are over or far away.
 
-use super::{Compare, Grammar, Words, words};
+use super::{CommandGenerator, Compare, RequestWords, words};
 use crate::vocabulary::{MILLISECONDS_AT, NOT_INTEGERS, PATTERNS, SECONDS_AT};
 
 /// Few fields, so that commands meet.
 const FIELDS: &[&str] = &["f", "f", "g", "g", "h", "i", "j", "1", "2", "-1", "01", "", "\0\u{ff}", "field:with:a:name"];
 
-impl Grammar {
-    pub(super) fn hash(&mut self) -> (Words, Compare) {
+impl CommandGenerator {
+    pub(super) fn hash(&mut self) -> (RequestWords, Compare) {
         let key = self.key_of("h");
         let field = self.field();
         let all = match self.random.below(32) {
@@ -50,7 +50,7 @@ impl Grammar {
         }
     }
 
-    fn hash_pairs(&mut self, key: Vec<u8>) -> Words {
+    fn hash_pairs(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[self.from(&["HSET", "HSET", "HSET", "HMSET"]).as_slice(), &key]);
         for _ in 0..=self.random.below(5) {
             all.push(self.field());
@@ -68,7 +68,7 @@ impl Grammar {
         all
     }
 
-    fn hash_fields(&mut self, mut all: Words) -> Words {
+    fn hash_fields(&mut self, mut all: RequestWords) -> RequestWords {
         for _ in 0..=self.random.below(4) {
             all.push(self.field());
         }
@@ -76,7 +76,7 @@ impl Grammar {
     }
 
     /// `FIELDS numfields field ...`, now and then with another count.
-    fn field_list(&mut self, mut all: Words) -> Words {
+    fn field_list(&mut self, mut all: RequestWords) -> RequestWords {
         let count = 1 + self.random.below(3);
         all.push(self.from(&["FIELDS", "FIELDS", "FIELDS", "FIELDS", "fields", "Fields", "FIELD"]));
         all.push(match self.random.below(15) {
@@ -90,7 +90,7 @@ impl Grammar {
         all
     }
 
-    fn hash_expire(&mut self, key: Vec<u8>) -> Words {
+    fn hash_expire(&mut self, key: Vec<u8>) -> RequestWords {
         let (name, at) = match self.random.below(4) {
             0 => ("HEXPIRE", self.span()),
             1 => ("HPEXPIRE", self.milliseconds_span()),
@@ -112,7 +112,7 @@ impl Grammar {
         }
     }
 
-    fn field_expiry(&mut self, all: &mut Words) {
+    fn field_expiry(&mut self, all: &mut RequestWords) {
         let (word, at) = match self.random.below(4) {
             0 => ("EX", self.span()),
             1 => ("PX", self.milliseconds_span()),
@@ -122,7 +122,7 @@ impl Grammar {
         all.extend(words(&[word.as_bytes(), &at]));
     }
 
-    fn hash_getex(&mut self, key: Vec<u8>) -> Words {
+    fn hash_getex(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"HGETEX", &key]);
         match self.random.below(8) {
             0 => {}
@@ -132,7 +132,7 @@ impl Grammar {
         self.field_list(all)
     }
 
-    fn hash_setex(&mut self, key: Vec<u8>) -> Words {
+    fn hash_setex(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"HSETEX", &key]);
         for _ in 0..self.random.below(3) {
             match self.random.below(4) {
@@ -151,7 +151,7 @@ impl Grammar {
         all
     }
 
-    fn hash_ttl(&mut self, key: Vec<u8>, which: u64) -> (Words, Compare) {
+    fn hash_ttl(&mut self, key: Vec<u8>, which: u64) -> (RequestWords, Compare) {
         let (name, compare) = match which {
             29 => ("HTTL", Compare::Seconds),
             30 => ("HPTTL", Compare::Milliseconds),
@@ -162,7 +162,7 @@ impl Grammar {
     }
 
     /// Never many with repetition: the oracle would send them all.
-    fn hash_random(&mut self, key: Vec<u8>) -> (Words, Compare) {
+    fn hash_random(&mut self, key: Vec<u8>) -> (RequestWords, Compare) {
         let mut all = words(&[b"HRANDFIELD", &key]);
         let which = self.random.below(8);
         match which {
@@ -177,7 +177,7 @@ impl Grammar {
         (all, if which == 2 { Compare::Presence } else { Compare::AnyOrder })
     }
 
-    fn hash_scan(&mut self, key: Vec<u8>) -> (Words, Compare) {
+    fn hash_scan(&mut self, key: Vec<u8>) -> (RequestWords, Compare) {
         let mut all = words(&[b"HSCAN", &key, &self.from(&["0", "0", "0", "5", "x", "-1", ""])]);
         for _ in 0..self.random.below(3) {
             match self.random.below(4) {

@@ -1,6 +1,6 @@
 //! HyperLogLog: sketches grow from empty to dense, are merged, read and written as the strings they are, and damaged.
 
-use super::{Compare, Grammar, Words, value_of, words};
+use super::{CommandGenerator, Compare, RequestWords, value_of, words};
 
 /// What begins like a sketch. Redis reads a byte behind the string when the last run is cut off; such a one is not here.
 const STRANGE: &[&str] = &[
@@ -17,8 +17,8 @@ const STRANGE: &[&str] = &[
     "hyll\u{1}\0\0\0\0\0\0\0\0\0\0\u{80}\u{7f}\u{ff}",
 ];
 
-impl Grammar {
-    pub(super) fn hyperloglog(&mut self) -> (Words, Compare) {
+impl CommandGenerator {
+    pub(super) fn hyperloglog(&mut self) -> (RequestWords, Compare) {
         let key = self.key_of("hll");
         let all = match self.random.below(16) {
             0..6 => self.pfadd(key),
@@ -34,7 +34,7 @@ impl Grammar {
     }
 
     /// Few elements or many, of few different ones or ever new ones.
-    fn pfadd(&mut self, key: Vec<u8>) -> Words {
+    fn pfadd(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"PFADD", &key]);
         let count = if self.random.one_in(8) { self.random.below(600) } else { self.random.below(5) };
         let most = if self.random.one_in(2) { 30 } else { 1_000_000 };
@@ -47,7 +47,7 @@ impl Grammar {
         all
     }
 
-    fn sketches_after(&mut self, name: &str) -> Words {
+    fn sketches_after(&mut self, name: &str) -> RequestWords {
         let mut all = words(&[name.as_bytes()]);
         for _ in 0..=[0, 0, 1, 2][self.random.below(4) as usize] {
             all.push(self.key_of("hll"));

@@ -1,6 +1,6 @@
 //! What a server tells of itself and of a client, as far as two servers can tell the same.
 
-use super::{Compare, Dialect, Grammar, Words, words};
+use super::{CommandGenerator, Compare, Dialect, RequestWords, words};
 
 /// Settings that both servers begin with alike, and globs that find some.
 const SETTINGS: &[&str] = &[
@@ -21,8 +21,8 @@ const SETTINGS: &[&str] = &[
     "proto-max-bulk-len",
 ];
 
-impl Grammar {
-    pub(super) fn introspection(&mut self) -> (Words, Compare) {
+impl CommandGenerator {
+    pub(super) fn introspection(&mut self) -> (RequestWords, Compare) {
         let all = match self.random.below(20) {
             0..5 => {
                 let mut all = words(&[b"COMMAND", &self.from(&["GETKEYS", "GETKEYS", "GETKEYSANDFLAGS"])]);
@@ -65,7 +65,7 @@ impl Grammar {
     }
 
     /// Of the kind that has no entries: who is slow is chance, and a large reply within EXEC is measured otherwise.
-    fn command_log(&mut self) -> Words {
+    fn command_log(&mut self) -> RequestWords {
         let kind = self.from(&["large-request", "large-request", "LARGE-REQUEST", "x"]);
         match self.random.below(3) {
             0 => words(&[b"COMMANDLOG", b"GET", &self.from(&["-1", "3", "x"]), &kind]),
@@ -74,7 +74,7 @@ impl Grammar {
         }
     }
 
-    fn acl(&mut self) -> (Words, Compare) {
+    fn acl(&mut self) -> (RequestWords, Compare) {
         if self.random.one_in(3) {
             let category = self.from(&["read", "write", "geo", "dangerous", "nosuch", "STRING"]);
             // Commands of one server alone are in some.
@@ -95,7 +95,7 @@ impl Grammar {
         (all, Compare::Bytes)
     }
 
-    fn about_the_client(&mut self) -> Words {
+    fn about_the_client(&mut self) -> RequestWords {
         match self.random.below(10) {
             0 => words(&[b"CLIENT", b"GETREDIR"]),
             1 => words(&[b"CLIENT", b"TRACKINGINFO"]),

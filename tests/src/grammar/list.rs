@@ -1,15 +1,15 @@
 //! Lists and SORT. Some elements are so long that a few of them fill a node, some are longer than one, and `OBJECT ENCODING` asks
 //! often, so that nodes have to come and go as they do in Redis.
 
-use super::{Compare, Grammar, Words, words};
+use super::{CommandGenerator, Compare, RequestWords, words};
 use crate::vocabulary::NOT_INTEGERS;
 
-impl Grammar {
-    pub(super) fn list(&mut self) -> (Words, Compare) {
+impl CommandGenerator {
+    pub(super) fn list(&mut self) -> (RequestWords, Compare) {
         (self.list_words(), Compare::Bytes)
     }
 
-    fn list_words(&mut self) -> Words {
+    fn list_words(&mut self) -> RequestWords {
         let (key, other) = (self.key_of("lst"), self.key_of("lst"));
         let (from, to) = (self.end(), self.end());
         match self.random.below(32) {
@@ -76,7 +76,7 @@ impl Grammar {
         vec![if self.random.one_in(2) { b'x' } else { b'y' }; length]
     }
 
-    fn list_push(&mut self, key: Vec<u8>) -> Words {
+    fn list_push(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[&self.from(&["LPUSH", "RPUSH", "LPUSH", "RPUSH", "LPUSHX", "RPUSHX"]), &key]);
         for _ in 0..=self.random.below(8) {
             all.push(self.element());
@@ -84,7 +84,7 @@ impl Grammar {
         all
     }
 
-    fn list_pop(&mut self, key: Vec<u8>) -> Words {
+    fn list_pop(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[&self.from(&["LPOP", "RPOP"]), &key]);
         if self.random.one_in(2) {
             all.push(if self.random.one_in(8) { self.integer() } else { self.from(&["0", "1", "2", "5", "20"]) });
@@ -93,14 +93,14 @@ impl Grammar {
     }
 
     /// Mostly a few elements off an end: lists should live for a while.
-    fn list_trim(&mut self, key: Vec<u8>) -> Words {
+    fn list_trim(&mut self, key: Vec<u8>) -> RequestWords {
         match self.random.below(4) {
             0 => words(&[b"LTRIM", &key, &self.index(), &self.index()]),
             _ => words(&[b"LTRIM", &key, &self.from(&["0", "1", "2"]), &self.from(&["-1", "-2", "-3", "30"])]),
         }
     }
 
-    fn lpos(&mut self, key: Vec<u8>) -> Words {
+    fn lpos(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"LPOS", &key, &self.element()]);
         for _ in 0..self.random.below(3) {
             all.push(self.from(&["RANK", "COUNT", "MAXLEN", "COUNT", "LEN"]));
@@ -110,7 +110,7 @@ impl Grammar {
         all
     }
 
-    fn lmpop(&mut self) -> Words {
+    fn lmpop(&mut self) -> RequestWords {
         let keys = 1 + self.random.below(3);
         let count = if self.random.one_in(12) { self.integer() } else { keys.to_string().into_bytes() };
         let mut all = words(&[b"LMPOP", &count]);
@@ -129,7 +129,7 @@ impl Grammar {
     }
 
     /// Texts by BY are left out: what compares equal there stands in no order in Redis.
-    fn sort(&mut self) -> Words {
+    fn sort(&mut self) -> RequestWords {
         // Not any key: SORT unpacks a sorted set in Redis, and here it does not.
         let prefix = if self.random.one_in(4) { "lst" } else { "num" };
         let key = format!("{prefix}{}", 1 + self.random.below(3)).into_bytes();
@@ -153,7 +153,7 @@ impl Grammar {
     }
 
     /// What Redis 8.10 adds.
-    pub(super) fn lmovem(&mut self) -> Words {
+    pub(super) fn lmovem(&mut self) -> RequestWords {
         if self.random.one_in(3) {
             let key = self.key_of("lst");
             return if self.random.one_in(4) { words(&[b"LRANGE", &key, b"0", b"-1"]) } else { self.list_push(key) };

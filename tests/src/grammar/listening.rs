@@ -1,6 +1,6 @@
 //! Clients that are told of things: subscribers of channels, of what happens to keys, and caches that are to forget.
 
-use super::{Compare, Dialect, Grammar, Operation, Words, is_set_at, valkey, words};
+use super::{CommandGenerator, Compare, Dialect, GeneratedOperation, RequestWords, is_set_at, valkey, words};
 
 /// Names of channels, and patterns among them that match some.
 const CHANNELS: &[&str] = &["news", "news", "weather", "n?ws", "n*", "[nw]e*", "", "a\u{ff}"];
@@ -9,9 +9,9 @@ const CHANNELS: &[&str] = &["news", "news", "weather", "n?ws", "n*", "[nw]e*", "
 const EVENTS: &[&str] =
     &["__key*__:*", "__keyspace@0__:*", "__keyevent@0__:*", "__keyevent@0__:del", "__keyspace@0__:s1"];
 
-impl Grammar {
+impl CommandGenerator {
     /// Publishing to nobody, and asking who listens.
-    pub(super) fn published(&mut self) -> (Words, Compare) {
+    pub(super) fn published(&mut self) -> (RequestWords, Compare) {
         let all = match self.random.below(8) {
             0 | 1 => words(&[b"PUBLISH", &self.from(CHANNELS), &self.value()]),
             2 => words(&[b"SPUBLISH", &self.from(CHANNELS), &self.value()]),
@@ -28,7 +28,7 @@ impl Grammar {
     }
 
     /// Somebody listens while others act.
-    pub(super) fn listened_to(&mut self) -> Operation {
+    pub(super) fn listened_to(&mut self) -> GeneratedOperation {
         match self.random.below(5) {
             0 => self.subscribed(),
             1 | 2 => self.cached(),
@@ -36,7 +36,7 @@ impl Grammar {
         }
     }
 
-    fn subscribed(&mut self) -> Operation {
+    fn subscribed(&mut self) -> GeneratedOperation {
         // One pattern: of several that match, the order is no order.
         let mut listener = vec![words(&[b"PSUBSCRIBE", &self.from(CHANNELS)])];
         for _ in 0..=self.random.below(4) {
@@ -55,11 +55,11 @@ impl Grammar {
                 _ => words(&[b"PUBLISH", &self.from(CHANNELS), &self.value()]),
             })
             .collect();
-        Operation::Listen { client: self.client, listener, actions }
+        GeneratedOperation::Listen { client: self.client, listener, actions }
     }
 
-    fn actions(&mut self) -> Vec<Words> {
-        let mut actions: Vec<Words> = (0..=self.random.below(6)).map(|_| self.shared_as_told()).collect();
+    fn actions(&mut self) -> Vec<RequestWords> {
+        let mut actions: Vec<RequestWords> = (0..=self.random.below(6)).map(|_| self.shared_as_told()).collect();
         if self.random.one_in(4) {
             actions.insert(0, words(&[b"MULTI"]));
             actions.push(words(&[b"EXEC"]));
@@ -67,14 +67,14 @@ impl Grammar {
         actions
     }
 
-    fn notified(&mut self) -> Operation {
+    fn notified(&mut self) -> GeneratedOperation {
         let pattern = self.from(EVENTS);
         let listener = vec![words(&[b"PSUBSCRIBE", &pattern])];
-        Operation::Listen { client: self.client, listener, actions: self.actions() }
+        GeneratedOperation::Listen { client: self.client, listener, actions: self.actions() }
     }
 
     /// Tracks what it reads, or prefixes. In RESP2 nobody is told without a redirection; the refusal is compared.
-    fn cached(&mut self) -> Operation {
+    fn cached(&mut self) -> GeneratedOperation {
         let mut tracking = words(&[b"CLIENT", b"TRACKING", b"ON"]);
         for _ in 0..self.random.below(3) {
             match self.random.below(6) {
@@ -94,11 +94,11 @@ impl Grammar {
             listener.push(self.shared_as_told());
         }
         listener.push(words(&[b"CLIENT", b"TRACKINGINFO"]));
-        Operation::Listen { client: self.client, listener, actions: self.actions() }
+        GeneratedOperation::Listen { client: self.client, listener, actions: self.actions() }
     }
 
     /// A command of any group whose whole reply and effect both servers have.
-    pub(super) fn shared_as_told(&mut self) -> Words {
+    pub(super) fn shared_as_told(&mut self) -> RequestWords {
         loop {
             let (words, compare) = self.shared();
             if compare == Compare::Bytes && !self.is_private(&words) && !is_set_at(&words) {
@@ -108,7 +108,7 @@ impl Grammar {
     }
 
     /// Whether a command belongs to the connection, changes how others are compared, or tells more than the keys.
-    fn is_private(&self, words: &Words) -> bool {
+    fn is_private(&self, words: &RequestWords) -> bool {
         const PRIVATE: [&[u8]; 15] = [
             b"SELECT",
             b"CONFIG",

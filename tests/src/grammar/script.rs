@@ -1,6 +1,6 @@
 //! Scripts and functions: commands of all groups from inside one, what values become on the way out, errors, and what cannot run there.
 
-use super::{Compare, Dialect, Grammar, Words, is_set_at, words};
+use super::{CommandGenerator, Compare, Dialect, RequestWords, is_set_at, words};
 
 /// Runs a command that comes as arguments.
 const CALL: &str = "return redis.call(unpack(ARGV))";
@@ -20,7 +20,7 @@ const WHOLE_RESP3: &str = "redis.setresp(3) return redis.call(unpack(ARGV))";
 
 /// Whether a reply has sets of statuses. In Lua a status is a table, and a set's members are the keys of one: where a table lies in
 /// memory decides its place among them, in Redis too.
-fn has_set_of_statuses(words: &Words) -> bool {
+fn has_set_of_statuses(words: &RequestWords) -> bool {
     let is = |word: &[u8], name: &str| word.eq_ignore_ascii_case(name.as_bytes());
     is(&words[0], "COMMAND")
         && (words.len() < 2 || ["INFO", "GETKEYSANDFLAGS", "DOCS"].iter().any(|name| is(&words[1], name)))
@@ -108,8 +108,8 @@ const LIBRARIES: &[&str] = &[
     "#!lua name=other\nredis.call('PING')",
 ];
 
-impl Grammar {
-    pub(super) fn script(&mut self) -> (Words, Compare) {
+impl CommandGenerator {
+    pub(super) fn script(&mut self) -> (RequestWords, Compare) {
         match self.random.below(24) {
             0..5 => self.evaluated(CALL, false),
             5..8 => self.evaluated(PCALL, false),
@@ -128,7 +128,7 @@ impl Grammar {
     }
 
     /// A command that may run inside of a script; of those whose replies differ in more than order and clock, none if `nested`.
-    fn inner(&mut self, nested: bool) -> (Words, Compare) {
+    fn inner(&mut self, nested: bool) -> (RequestWords, Compare) {
         loop {
             let (words, compare) = self.shared();
             let is_script = words[0].starts_with(b"EVAL") || words[0].starts_with(b"FCALL");
@@ -142,7 +142,7 @@ impl Grammar {
         self.from(&["EVAL", "EVAL", "EVAL", "EVAL_RO"])
     }
 
-    fn evaluated(&mut self, script: &str, nested: bool) -> (Words, Compare) {
+    fn evaluated(&mut self, script: &str, nested: bool) -> (RequestWords, Compare) {
         let (inner, compare) = loop {
             let (inner, compare) = self.inner(nested);
             if !(script == WHOLE_RESP3 && has_set_of_statuses(&inner)) {
@@ -154,7 +154,7 @@ impl Grammar {
         (all, compare)
     }
 
-    fn values(&mut self) -> Words {
+    fn values(&mut self) -> RequestWords {
         let script = self.from(VALUES);
         let mut all = words(&[&self.evaluator(), &script, b"1", &self.key_of("s"), &self.value()]);
         if all[4].iter().any(|byte| b"\r\n\0".contains(byte)) && String::from_utf8_lossy(&all[1]).contains("err") {
@@ -167,7 +167,7 @@ impl Grammar {
         all
     }
 
-    fn by_sum(&mut self) -> (Words, Compare) {
+    fn by_sum(&mut self) -> (RequestWords, Compare) {
         let (inner, compare) = self.inner(false);
         let sum = self.from(SUMS);
         let mut all = words(&[&self.from(&["EVALSHA", "EVALSHA_RO"]), &sum, b"0"]);
@@ -175,7 +175,7 @@ impl Grammar {
         (all, compare)
     }
 
-    fn script_kept(&mut self) -> Words {
+    fn script_kept(&mut self) -> RequestWords {
         match self.random.below(8) {
             0..3 => words(&[b"SCRIPT", b"LOAD", &self.from(&[CALL, PCALL, "return 1", "return ("])]),
             3..6 => words(&[b"SCRIPT", b"EXISTS", &self.from(SUMS), &self.from(SUMS)]),
@@ -184,7 +184,7 @@ impl Grammar {
         }
     }
 
-    fn function_kept(&mut self) -> Words {
+    fn function_kept(&mut self) -> RequestWords {
         match self.random.below(12) {
             0..4 => words(&[b"FUNCTION", b"LOAD", b"REPLACE", LIBRARY.as_bytes()]),
             4 => words(&[b"FUNCTION", b"LOAD", LIBRARY.as_bytes()]),
@@ -198,7 +198,7 @@ impl Grammar {
         }
     }
 
-    fn told_by_function(&mut self) -> Words {
+    fn told_by_function(&mut self) -> RequestWords {
         words(&[
             &self.from(&["FCALL", "FCALL_RO"]),
             b"tell",
@@ -208,7 +208,7 @@ impl Grammar {
         ])
     }
 
-    fn called(&mut self) -> (Words, Compare) {
+    fn called(&mut self) -> (RequestWords, Compare) {
         let (inner, compare) = self.inner(false);
         let name = self.from(&["call", "call", "read", "read", "CALL", "missing"]);
         let mut all = words(&[&self.from(&["FCALL", "FCALL", "FCALL_RO"]), &name, b"1", &self.key_of("s")]);

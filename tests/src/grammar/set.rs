@@ -1,9 +1,9 @@
 //! Sets. What is picked at random must not change anything, or the two servers would go apart: SPOP takes nothing or all.
 
-use super::{Compare, Grammar, Words, words};
+use super::{CommandGenerator, Compare, RequestWords, words};
 
-impl Grammar {
-    pub(super) fn set_group(&mut self) -> (Words, Compare) {
+impl CommandGenerator {
+    pub(super) fn set_group(&mut self) -> (RequestWords, Compare) {
         let key = self.key_of("set");
         let all = match self.random.below(32) {
             0..6 => self.members_after(words(&[b"SADD", &key])),
@@ -32,7 +32,7 @@ impl Grammar {
         (all, Compare::Bytes)
     }
 
-    pub(super) fn set_810(&mut self) -> Words {
+    pub(super) fn set_810(&mut self) -> RequestWords {
         match self.random.below(4) {
             0 => {
                 let key = self.key_of("set");
@@ -52,7 +52,7 @@ impl Grammar {
         }
     }
 
-    fn members_after(&mut self, mut all: Words) -> Words {
+    fn members_after(&mut self, mut all: RequestWords) -> RequestWords {
         for _ in 0..=self.random.below(5) {
             all.push(self.member());
         }
@@ -60,7 +60,7 @@ impl Grammar {
     }
 
     /// Around the sizes at which a set changes its representation.
-    fn many_members(&mut self, key: Vec<u8>) -> Words {
+    fn many_members(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"SADD", &key]);
         let prefix = self.from(&["", "", "m"]);
         let count = [127, 128, 129, 511, 512, 513][self.random.below(if prefix.is_empty() { 6 } else { 3 }) as usize];
@@ -68,14 +68,14 @@ impl Grammar {
         all
     }
 
-    fn sets_after(&mut self, mut all: Words) -> Words {
+    fn sets_after(&mut self, mut all: RequestWords) -> RequestWords {
         for _ in 0..=self.random.below(5) {
             all.push(self.key_of("set"));
         }
         all
     }
 
-    fn counting(&mut self, name: &str) -> Words {
+    fn counting(&mut self, name: &str) -> RequestWords {
         let mut all = self.sets_after(words(&[name.as_bytes(), b""]));
         all[1] = (all.len() - 2).to_string().into_bytes();
         if self.random.one_in(10) {
@@ -91,14 +91,14 @@ impl Grammar {
         all
     }
 
-    fn all_at_random(&mut self, key: Vec<u8>) -> (Words, Compare) {
+    fn all_at_random(&mut self, key: Vec<u8>) -> (RequestWords, Compare) {
         let name = self.from(&["SPOP", "SRANDMEMBER", "SRANDMEMBER"]);
         let count =
             self.from(&["0", "1000", "9223372036854775807", "9223372036854775808", "x", "-9223372036854775808"]);
         (words(&[&name, &key, &count]), Compare::AnyOrder)
     }
 
-    fn some_at_random(&mut self, key: Vec<u8>) -> (Words, Compare) {
+    fn some_at_random(&mut self, key: Vec<u8>) -> (RequestWords, Compare) {
         let mut all = words(&[b"SRANDMEMBER", &key]);
         if self.random.one_in(2) {
             all.push(self.from(&["1", "-3", "-20", "2"]));
@@ -106,7 +106,7 @@ impl Grammar {
         (all, Compare::Presence)
     }
 
-    fn sscan(&mut self, key: Vec<u8>) -> (Words, Compare) {
+    fn sscan(&mut self, key: Vec<u8>) -> (RequestWords, Compare) {
         let mut all = words(&[b"SSCAN", &key, &self.from(&["0", "0", "0", "x", "-1"])]);
         all.extend(self.scan_options());
         self.mix_options(&mut all);

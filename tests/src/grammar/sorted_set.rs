@@ -1,11 +1,11 @@
 //! Sorted sets. What is picked at random must not change anything, or the two servers would go apart. Scores are few, so that they
 //! meet; a comparison by members is asked of sets whose scores mostly differ too, but only small ones have an answer then.
 
-use super::{Compare, Dialect, Grammar, Words, words};
+use super::{CommandGenerator, Compare, Dialect, RequestWords, words};
 use crate::vocabulary::{FLOATS, NOT_FLOATS};
 
-impl Grammar {
-    pub(super) fn sorted_set(&mut self) -> (Words, Compare) {
+impl CommandGenerator {
+    pub(super) fn sorted_set(&mut self) -> (RequestWords, Compare) {
         let key = self.key_of("zset");
         let all = match self.random.below(40) {
             0..7 => self.zadd(key),
@@ -55,14 +55,14 @@ impl Grammar {
         }
     }
 
-    fn scored_members_after(&mut self, mut all: Words) -> Words {
+    fn scored_members_after(&mut self, mut all: RequestWords) -> RequestWords {
         for _ in 0..=self.random.below(4) {
             all.push(self.scored_member());
         }
         all
     }
 
-    fn zadd(&mut self, key: Vec<u8>) -> Words {
+    fn zadd(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"ZADD", &key]);
         while self.random.one_in(3) {
             all.push(self.from(&["NX", "XX", "GT", "LT", "CH", "CH", "INCR"]));
@@ -76,7 +76,7 @@ impl Grammar {
     }
 
     /// Members of one score, which may be compared by their bytes however many there are.
-    fn zadd_same(&mut self) -> Words {
+    fn zadd_same(&mut self) -> RequestWords {
         let mut all = words(&[b"ZADD", b"zsame"]);
         for _ in 0..=self.random.below(8) {
             all.push(b"0".to_vec());
@@ -86,7 +86,7 @@ impl Grammar {
     }
 
     /// Around the size at which a sorted set changes its representation.
-    fn many_scored(&mut self, key: Vec<u8>) -> Words {
+    fn many_scored(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[b"ZADD", &key]);
         let count = [127, 128, 129, 300][self.random.below(4) as usize];
         for number in 0..count {
@@ -96,7 +96,7 @@ impl Grammar {
         all
     }
 
-    fn zrank(&mut self, key: Vec<u8>) -> Words {
+    fn zrank(&mut self, key: Vec<u8>) -> RequestWords {
         let mut all = words(&[&self.from(&["ZRANK", "ZREVRANK"]), &key, &self.scored_member()]);
         if self.random.one_in(2) {
             all.push(self.from(&["WITHSCORE", "WITHSCORE", "WITHSCORES"]));
@@ -138,14 +138,14 @@ impl Grammar {
         }
     }
 
-    fn limit(&mut self, all: &mut Words) {
+    fn limit(&mut self, all: &mut RequestWords) {
         if self.random.one_in(3) {
             let number = ["0", "1", "2", "5", "-1", "-2", "x"];
             all.extend(words(&[b"LIMIT", &self.from(&number), &self.from(&number)]));
         }
     }
 
-    fn zrange(&mut self, key: Vec<u8>) -> Words {
+    fn zrange(&mut self, key: Vec<u8>) -> RequestWords {
         let (name, by) = [
             ("ZRANGE", ""),
             ("ZRANGE", "BYSCORE"),
@@ -173,7 +173,7 @@ impl Grammar {
         all
     }
 
-    fn zrangestore(&mut self, key: Vec<u8>) -> Words {
+    fn zrangestore(&mut self, key: Vec<u8>) -> RequestWords {
         let by = ["", "BYSCORE"][self.random.below(2) as usize];
         let (first, second) = self.ends(by);
         let mut all = words(&[b"ZRANGESTORE", &key, &self.key_of("zset"), &first, &second]);
@@ -187,7 +187,7 @@ impl Grammar {
         all
     }
 
-    fn zpop(&mut self, key: Vec<u8>) -> Words {
+    fn zpop(&mut self, key: Vec<u8>) -> RequestWords {
         let name = self.from(&["ZPOPMIN", "ZPOPMAX"]);
         let mut all = words(&[&name, &key]);
         if self.random.one_in(2) {
@@ -196,7 +196,7 @@ impl Grammar {
         all
     }
 
-    fn zmpop(&mut self) -> Words {
+    fn zmpop(&mut self) -> RequestWords {
         let mut all = self.numbered(words(&[b"ZMPOP"]));
         all.push(self.from(&["MIN", "MAX", "MIN", "MAX", "x"]));
         if self.random.one_in(2) {
@@ -206,7 +206,7 @@ impl Grammar {
     }
 
     /// A number and so many keys, of sorted sets and sometimes of a set.
-    fn numbered(&mut self, mut all: Words) -> Words {
+    fn numbered(&mut self, mut all: RequestWords) -> RequestWords {
         let count = 1 + self.random.below(3);
         all.push(count.to_string().into_bytes());
         if self.random.one_in(15) {
@@ -220,7 +220,7 @@ impl Grammar {
         all
     }
 
-    fn combined(&mut self) -> Words {
+    fn combined(&mut self) -> RequestWords {
         let name = self.from(&["ZUNION", "ZINTER", "ZDIFF", "ZUNIONSTORE", "ZINTERSTORE", "ZDIFFSTORE", "ZINTERCARD"]);
         let mut all = words(&[&name]);
         if name.ends_with(b"STORE") {
@@ -248,7 +248,7 @@ impl Grammar {
         all
     }
 
-    fn random_members(&mut self, key: Vec<u8>) -> (Words, Compare) {
+    fn random_members(&mut self, key: Vec<u8>) -> (RequestWords, Compare) {
         let mut all = words(&[b"ZRANDMEMBER", &key]);
         if self.random.one_in(3) {
             all.push(self.from(&["0", "1000", "9223372036854775807", "x", "-9223372036854775808"]));
@@ -259,14 +259,14 @@ impl Grammar {
         (all, Compare::Presence)
     }
 
-    fn zscan(&mut self, key: Vec<u8>) -> (Words, Compare) {
+    fn zscan(&mut self, key: Vec<u8>) -> (RequestWords, Compare) {
         let mut all = words(&[b"ZSCAN", &key, &self.from(&["0", "0", "0", "x", "-1"])]);
         all.extend(self.scan_options());
         self.mix_options(&mut all);
         (all, Compare::Presence)
     }
 
-    pub(super) fn sorted_set_810(&mut self) -> Words {
+    pub(super) fn sorted_set_810(&mut self) -> RequestWords {
         debug_assert!(self.dialect == Dialect::Redis810);
         if self.random.one_in(2) {
             let key = self.key_of("zset");

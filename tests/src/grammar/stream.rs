@@ -1,6 +1,6 @@
 //! Streams and consumer groups. Ids are given, so that both servers have the same; idle times are none or longer than any run.
 
-use super::{Compare, Grammar, Words, words};
+use super::{CommandGenerator, Compare, RequestWords, words};
 use crate::vocabulary::NOT_INTEGERS;
 
 /// What is almost an id, or one of the ends.
@@ -32,8 +32,8 @@ const ODD_IDS: &[&str] = &[
     "abc",
 ];
 
-impl Grammar {
-    pub(super) fn stream(&mut self) -> (Words, Compare) {
+impl CommandGenerator {
+    pub(super) fn stream(&mut self) -> (RequestWords, Compare) {
         let all = match self.random.below(40) {
             0..10 => self.xadd(),
             10 => self.xtrim(),
@@ -103,7 +103,7 @@ impl Grammar {
         }
     }
 
-    fn count_option(&mut self, all: &mut Words) {
+    fn count_option(&mut self, all: &mut RequestWords) {
         if self.random.one_in(2) {
             let count = match self.random.below(10) {
                 0 => self.integer_or_not(),
@@ -116,14 +116,14 @@ impl Grammar {
 
     /// What becomes of references. Redis 8.2.3 does not notice at once that a group which still had to be given entries is gone, and
     /// ACKED spares them: so no group goes but those of `x3`, whose entries nobody spares.
-    fn references(&mut self, all: &mut Words) {
+    fn references(&mut self, all: &mut RequestWords) {
         if self.random.one_in(3) {
             let is_spared = all[1] != b"x3";
             all.push(self.from(if is_spared { &["KEEPREF", "DELREF", "ACKED"] } else { &["KEEPREF", "DELREF"] }));
         }
     }
 
-    fn trim_options(&mut self, all: &mut Words) {
+    fn trim_options(&mut self, all: &mut RequestWords) {
         let by_length = self.random.one_in(2);
         all.push(if by_length { b"MAXLEN".to_vec() } else { b"MINID".to_vec() });
         if self.random.one_in(2) {
@@ -139,7 +139,7 @@ impl Grammar {
         }
     }
 
-    fn xadd(&mut self) -> Words {
+    fn xadd(&mut self) -> RequestWords {
         let mut all = words(&[b"XADD", &self.own_stream_key()]);
         if self.random.one_in(12) {
             all.push(b"NOMKSTREAM".to_vec());
@@ -155,7 +155,7 @@ impl Grammar {
         all
     }
 
-    fn xtrim(&mut self) -> Words {
+    fn xtrim(&mut self) -> RequestWords {
         let mut all = words(&[b"XTRIM", &self.stream_key()]);
         self.trim_options(&mut all);
         self.references(&mut all);
@@ -163,7 +163,7 @@ impl Grammar {
         all
     }
 
-    fn xrange(&mut self) -> Words {
+    fn xrange(&mut self) -> RequestWords {
         let mut all = words(&[self.from(&["XRANGE", "XREVRANGE"]).as_slice(), &self.stream_key()]);
         all.extend([self.id(), self.id()]);
         self.count_option(&mut all);
@@ -171,7 +171,7 @@ impl Grammar {
         all
     }
 
-    fn xread(&mut self) -> Words {
+    fn xread(&mut self) -> RequestWords {
         let mut all = words(&[b"XREAD"]);
         self.count_option(&mut all);
         self.streams(&mut all);
@@ -179,7 +179,7 @@ impl Grammar {
     }
 
     /// `STREAMS`, some keys, as many ids.
-    fn streams(&mut self, all: &mut Words) {
+    fn streams(&mut self, all: &mut RequestWords) {
         all.push(b"STREAMS".to_vec());
         let count = 1 + self.random.below(2);
         (0..count).for_each(|_| all.push(self.stream_key()));
@@ -192,7 +192,7 @@ impl Grammar {
         }
     }
 
-    fn xreadgroup(&mut self) -> Words {
+    fn xreadgroup(&mut self) -> RequestWords {
         let mut all = words(&[b"XREADGROUP", b"GROUP", &self.group(), &self.consumer()]);
         self.count_option(&mut all);
         if self.random.one_in(6) {
@@ -206,12 +206,12 @@ impl Grammar {
         all
     }
 
-    fn ids_after(&mut self, mut all: Words) -> Words {
+    fn ids_after(&mut self, mut all: RequestWords) -> RequestWords {
         (0..=self.random.below(3)).for_each(|_| all.push(self.id()));
         all
     }
 
-    fn counted_ids_after(&mut self, mut all: Words) -> Words {
+    fn counted_ids_after(&mut self, mut all: RequestWords) -> RequestWords {
         self.references(&mut all);
         let count = 1 + self.random.below(3);
         let told = if self.random.one_in(12) { self.integer() } else { count.to_string().into_bytes() };
@@ -221,7 +221,7 @@ impl Grammar {
         all
     }
 
-    fn xsetid(&mut self) -> Words {
+    fn xsetid(&mut self) -> RequestWords {
         let mut all = words(&[b"XSETID", &self.stream_key(), &self.id()]);
         if self.random.one_in(2) {
             all.extend([b"ENTRIESADDED".to_vec(), self.from(&["0", "5", "30", "100", "-1", "x"])]);
@@ -233,7 +233,7 @@ impl Grammar {
         all
     }
 
-    fn xgroup(&mut self) -> Words {
+    fn xgroup(&mut self) -> RequestWords {
         let (key, group, consumer) = (self.stream_key(), self.group(), self.consumer());
         let mut all = match self.random.below(16) {
             0..8 => words(&[b"XGROUP", b"CREATE", &self.own_stream_key(), &group, &self.group_start()]),
@@ -265,7 +265,7 @@ impl Grammar {
         }
     }
 
-    fn xclaim(&mut self) -> Words {
+    fn xclaim(&mut self) -> RequestWords {
         let mut all = words(&[b"XCLAIM", &self.stream_key(), &self.group(), &self.consumer(), &self.min_idle()]);
         all = self.ids_after(all);
         for _ in 0..self.random.below(3) {
@@ -281,7 +281,7 @@ impl Grammar {
         all
     }
 
-    fn xautoclaim(&mut self) -> Words {
+    fn xautoclaim(&mut self) -> RequestWords {
         let (key, group, consumer) = (self.stream_key(), self.group(), self.consumer());
         let mut all = words(&[b"XAUTOCLAIM", &key, &group, &consumer, &self.min_idle(), &self.id()]);
         if self.random.one_in(2) {
@@ -293,7 +293,7 @@ impl Grammar {
         all
     }
 
-    fn xpending(&mut self) -> Words {
+    fn xpending(&mut self) -> RequestWords {
         let mut all = words(&[b"XPENDING", &self.stream_key(), &self.group()]);
         if self.random.one_in(4) {
             return all;
@@ -310,7 +310,7 @@ impl Grammar {
         all
     }
 
-    fn xinfo(&mut self) -> Words {
+    fn xinfo(&mut self) -> RequestWords {
         let key = self.stream_key();
         match self.random.below(6) {
             0 => words(&[b"XINFO", b"CONSUMERS", &key, &self.group()]),
@@ -324,7 +324,7 @@ impl Grammar {
     }
 
     /// What every type knows.
-    fn stream_as_a_value(&mut self) -> Words {
+    fn stream_as_a_value(&mut self) -> RequestWords {
         let key = self.own_stream_key();
         match self.random.below(8) {
             0 | 1 => words(&[b"DEL", &key]),

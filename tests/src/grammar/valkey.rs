@@ -3,7 +3,7 @@
 //! Beside these, errors are worded otherwise and found in another order, and doubles are written with more digits; the comparison
 //! looks away there. `docs/compatibility.md` has what a user would notice.
 
-use super::Words;
+use super::RequestWords;
 
 /// Names and words that Valkey does not know, or takes otherwise.
 const UNKNOWN: &[&str] = &[
@@ -41,7 +41,7 @@ const FIELD_EXPIRY_MAX: i64 = 1 << 46;
 const SET_PAST_MAX: i64 = 1_000_000_000;
 
 /// Whether the two do the same with a request, in a transaction or not.
-pub(super) fn agrees(words: &Words, queueing: bool) -> bool {
+pub(super) fn agrees(words: &RequestWords, queueing: bool) -> bool {
     let is = |word: &[u8], name: &str| word.eq_ignore_ascii_case(name.as_bytes());
     if words.iter().any(|word| UNKNOWN.iter().any(|name| is(word, name))) {
         return false;
@@ -111,7 +111,7 @@ pub(super) fn agrees(words: &Words, queueing: bool) -> bool {
 }
 
 /// Whether the two tell of the same events when this runs. LTRIM that takes nothing off is no change to Valkey.
-pub(super) fn notifies_alike(words: &Words) -> bool {
+pub(super) fn notifies_alike(words: &RequestWords) -> bool {
     let is_expiry = |word: &Vec<u8>| EXPIRIES.iter().any(|name| word.eq_ignore_ascii_case(name.as_bytes()));
     let names_expiry = |word: &Vec<u8>| word.to_ascii_uppercase().windows(6).any(|six| six == b"EXPIRE");
     !words.iter().any(|word| is_expiry(word) || names_expiry(word) || word.eq_ignore_ascii_case(b"LTRIM"))

@@ -1,6 +1,6 @@
 //! Transactions and scripts meet the same checks as single commands.
 
-use crate::kit::{ask, connect, info, wait_until};
+use simurgh_tests::kit::{ask, connect, connect_resp3, info, wait_until};
 use simurgh_tests::server::{Program, Server};
 
 const LIBRARY: &str =
@@ -8,7 +8,7 @@ const LIBRARY: &str =
 
 fn replies_while_snapshots_fail(program: &str) -> Vec<String> {
     let server = Server::start(&Program::parse(program).unwrap(), &["--appendonly", "no"]).unwrap();
-    let mut client = connect(&server);
+    let mut client = connect_resp3(&server);
     ask(&mut client, &["CONFIG", "SET", "save", "1000 1"]);
     ask(&mut client, &["FUNCTION", "LOAD", LIBRARY]);
     let requests: [&[&str]; 7] = [
@@ -21,7 +21,7 @@ fn replies_while_snapshots_fail(program: &str) -> Vec<String> {
         &["EXISTS", "key"],
     ];
     let mut queued = requests.map(|request| {
-        let mut client = connect(&server);
+        let mut client = connect_resp3(&server);
         ask(&mut client, &["WATCH", "watched"]);
         ask(&mut client, &["MULTI"]);
         assert_eq!(ask(&mut client, request), "QUEUED");
@@ -29,10 +29,10 @@ fn replies_while_snapshots_fail(program: &str) -> Vec<String> {
     });
     std::fs::create_dir_all(server.folder().join("dump.rdb/in-the-way")).unwrap();
     ask(&mut client, &["BGSAVE"]);
-    wait_until("the snapshot fails", || info(&server, "rdb_last_bgsave_status") == "err");
+    wait_until("the snapshot fails", || info(&mut connect(&server), "rdb_last_bgsave_status") == "err");
     let mut replies: Vec<String> = queued.iter_mut().map(|client| ask(client, &["EXEC"])).collect();
     replies.extend(requests.map(|request| ask(&mut client, request)));
-    replies.push(info(&server, "total_watched_keys"));
+    replies.push(info(&mut connect(&server), "total_watched_keys"));
     replies
 }
 

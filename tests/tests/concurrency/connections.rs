@@ -1,14 +1,14 @@
 //! Connections that end early, read slowly, or send much before they read.
 
-use crate::kit::{ask, connect, info, read, send, start, wait_until};
+use crate::fixture::start_threaded;
+use simurgh_tests::kit::{ask, connect, connect_raw, connect_resp3, info, read, send_pipeline, wait_until};
 use simurgh_tests::server::Server;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::time::Duration;
 
 fn raw_connection(server: &Server, requests: &str) -> TcpStream {
-    let mut stream = TcpStream::connect(server.address).unwrap();
-    stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+    let mut stream = connect_raw(server.address);
     stream.write_all(requests.as_bytes()).unwrap();
     stream
 }
@@ -23,49 +23,49 @@ fn exchange(server: &Server, requests: &str) -> String {
 
 #[test]
 fn a_client_that_closes_its_sending_side_gets_its_replies() {
-    let server = start(&["--appendonly", "yes", "--appendfsync", "always"]);
+    let server = start_threaded(&["--appendonly", "yes", "--appendfsync", "always"]);
     for count in 1..=20 {
         assert_eq!(exchange(&server, "INCR count\r\nPING\r\n"), format!(":{count}\r\n+PONG\r\n"));
     }
     let value = "v".repeat(1_000_000);
-    ask(&mut connect(&server), &["SET", "large", &value]);
+    ask(&mut connect_resp3(&server), &["SET", "large", &value]);
     assert!(exchange(&server, &"GET large\r\n".repeat(20)) == format!("$1000000\r\n{value}\r\n").repeat(20));
 }
 
 #[test]
 fn no_item_is_popped_for_a_client_that_has_closed_its_sending_side() {
-    let server = start(&["--appendonly", "yes", "--appendfsync", "always"]);
+    let server = start_threaded(&["--appendonly", "yes", "--appendfsync", "always"]);
     assert_eq!(exchange(&server, "SET key 1\r\nBLPOP list 0\r\nPING\r\n"), "+OK\r\n");
     assert_eq!(exchange(&server, "RPUSH list item\r\nLLEN list\r\n"), ":1\r\n:1\r\n");
 }
 
 #[test]
 fn a_client_in_wait_gets_its_earlier_replies_and_is_gone_when_it_disconnects() {
-    let server = start(&[]);
-    let mut client = connect(&server);
-    send(&mut client, &[&["SET", "key", "1"], &["WAIT", "1", "0"]]);
+    let server = start_threaded(&[]);
+    let mut client = connect_resp3(&server);
+    send_pipeline(&mut client, &[&["SET", "key", "1"], &["WAIT", "1", "0"]]);
     assert!(client.has_reply(Duration::from_secs(20)).unwrap());
     assert_eq!(read(&mut client), "OK");
     drop(client);
-    wait_until("the client is gone", || info(&server, "connected_clients") == "1");
+    wait_until("the client is gone", || info(&mut connect(&server), "connected_clients") == "1");
 }
 
 #[test]
 fn requests_that_arrive_during_wait_run_after_it() {
-    let server = start(&[]);
-    let mut client = connect(&server);
-    send(&mut client, &[&["PING"], &["WAIT", "1", "200"], &["ECHO", "one"]]);
+    let server = start_threaded(&[]);
+    let mut client = connect_resp3(&server);
+    send_pipeline(&mut client, &[&["PING"], &["WAIT", "1", "200"], &["ECHO", "one"]]);
     assert_eq!(read(&mut client), "PONG");
-    send(&mut client, &[&["ECHO", "two"]]);
+    send_pipeline(&mut client, &[&["ECHO", "two"]]);
     assert_eq!([(); 3].map(|()| read(&mut client)), ["0", "one", "two"]);
 }
 
 #[test]
 fn the_memory_of_a_large_reply_is_given_back_as_it_is_sent() {
     const LENGTH: usize = 120 << 20;
-    let server = start(&["--appendonly", "no"]);
-    let used = || info(&server, "used_memory").parse::<usize>().unwrap();
-    ask(&mut connect(&server), &["SETRANGE", "large", &LENGTH.to_string(), "v"]);
+    let server = start_threaded(&["--appendonly", "no"]);
+    let used = || info(&mut connect(&server), "used_memory").parse::<usize>().unwrap();
+    ask(&mut connect_resp3(&server), &["SETRANGE", "large", &LENGTH.to_string(), "v"]);
     let before = used();
     let mut reader = raw_connection(&server, "GET large\r\n");
     reader.read_exact(&mut vec![0; LENGTH * 6 / 10]).unwrap();
@@ -74,7 +74,7 @@ fn the_memory_of_a_large_reply_is_given_back_as_it_is_sent() {
 
 #[test]
 fn a_long_pipeline_that_is_sent_before_any_reply_is_read_is_answered_in_order() {
-    let server = start(&["--appendonly", "no"]);
+    let server = start_threaded(&["--appendonly", "no"]);
     let words = || (0..100_000).map(|number| format!("{number:0100}"));
     let requests: String = words().map(|word| format!("*2\r\n$4\r\nECHO\r\n$100\r\n{word}\r\n")).collect();
     assert!(exchange(&server, &requests) == words().map(|word| format!("$100\r\n{word}\r\n")).collect::<String>());

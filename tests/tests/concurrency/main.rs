@@ -3,7 +3,9 @@
 
 mod admission;
 mod connections;
-mod kit;
+mod failures;
+mod fixture;
+mod long_scripts;
 mod messages;
 mod scripts;
 mod tracking;

@@ -1,7 +1,7 @@
 //! With `appendfsync always`, subscribers hear of a change only when a crash can no longer undo it.
 
-use crate::kit::{ask, connect, info, is_silent, read, send, wait_until};
 use simurgh_tests::failing_disk::shim;
+use simurgh_tests::kit::{ask, connect, connect_resp3, info, is_silent, read, send_pipeline, wait_until};
 use simurgh_tests::server::{Program, Server};
 
 /// Runs `before` on a good disk, then each pipeline on a connection of its own while the disk takes no writes.
@@ -13,16 +13,16 @@ fn heard_only_after_the_sync(channel: &str, before: &[&[&str]], pipelines: &[&[&
         ["--enable-debug-command", "yes"],
     ];
     let server = Server::start_on_failing_disk(&Program::Ours, options.as_flattened(), &shim().unwrap()).unwrap();
-    let mut subscriber = connect(&server);
+    let mut subscriber = connect_resp3(&server);
     for request in before {
         assert_eq!(ask(&mut subscriber, request), "OK");
     }
     ask(&mut subscriber, &["SUBSCRIBE", channel]);
-    let mut publishers: Vec<_> = pipelines.iter().map(|_| connect(&server)).collect();
+    let mut publishers: Vec<_> = pipelines.iter().map(|_| connect_resp3(&server)).collect();
     server.fail("write 5").unwrap();
     for (publisher, pipeline) in publishers.iter_mut().zip(pipelines) {
-        send(publisher, pipeline);
-        wait_until("the write fails", || info(&server, "aof_last_write_status") == "err");
+        send_pipeline(publisher, pipeline);
+        wait_until("the write fails", || info(&mut connect(&server), "aof_last_write_status") == "err");
     }
     assert!(is_silent(&mut subscriber), "heard too early: {}", read(&mut subscriber));
     server.fail("").unwrap();

@@ -1,7 +1,8 @@
 //! A client-side cache hears of every change of a key that it has read.
 
-use crate::kit::{PAUSE, ask, connect, key_apart_from, read, resume, send, start, wait_for_pause};
+use crate::fixture::{PAUSE, key_apart_from, resume, start_threaded, wait_for_pause};
 use simurgh_tests::client::Client;
+use simurgh_tests::kit::{ask, connect_resp3, read, send_pipeline};
 use std::time::Duration;
 
 fn assert_invalidated(cache: &mut Client, key: &str) {
@@ -11,17 +12,17 @@ fn assert_invalidated(cache: &mut Client, key: &str) {
 
 #[test]
 fn a_client_that_begins_to_track_while_the_last_one_leaves_hears_of_changes() {
-    let server = start(&[]);
+    let server = start_threaded(&[]);
     let keys: Vec<String> = (0..30_000).map(|number| number.to_string()).collect();
     let read_all: Vec<&str> = ["EXISTS"].into_iter().chain(keys.iter().map(String::as_str)).collect();
     for turn in 0..12 {
-        let [mut old, mut new, mut writer] = [(); 3].map(|()| connect(&server));
+        let [mut old, mut new, mut writer] = [(); 3].map(|()| connect_resp3(&server));
         let key = format!("key{turn}");
         ask(&mut old, &["CLIENT", "TRACKING", "ON"]);
         ask(&mut old, &read_all);
-        send(&mut old, &[&["CLIENT", "TRACKING", "OFF"]]);
+        send_pipeline(&mut old, &[&["CLIENT", "TRACKING", "OFF"]]);
         std::thread::sleep(Duration::from_micros(200 * turn));
-        send(&mut new, &[&["CLIENT", "TRACKING", "ON"], &["EXISTS", &key]]);
+        send_pipeline(&mut new, &[&["CLIENT", "TRACKING", "ON"], &["EXISTS", &key]]);
         assert_eq!([read(&mut old), read(&mut new), read(&mut new)], ["OK", "OK", "0"]);
         ask(&mut writer, &["SET", &key, "new"]);
         assert_invalidated(&mut new, &key);
@@ -30,11 +31,11 @@ fn a_client_that_begins_to_track_while_the_last_one_leaves_hears_of_changes() {
 
 #[test]
 fn a_client_that_begins_to_track_during_a_script_hears_of_its_changes() {
-    let server = start(&[]);
+    let server = start_threaded(&[]);
     let other = key_apart_from(&server, "key");
-    let [mut script, mut cache] = [(); 2].map(|()| connect(&server));
+    let [mut script, mut cache] = [(); 2].map(|()| connect_resp3(&server));
     let text = format!("{PAUSE} pause('middle') redis.call('SET', ARGV[1], 1)");
-    send(&mut script, &[&["EVAL", &text, "1", "key", &other]]);
+    send_pipeline(&mut script, &[&["EVAL", &text, "1", "key", &other]]);
     wait_for_pause(&server, "middle");
     ask(&mut cache, &["CLIENT", "TRACKING", "ON"]);
     ask(&mut cache, &["GET", &other]);
@@ -44,11 +45,11 @@ fn a_client_that_begins_to_track_during_a_script_hears_of_its_changes() {
 
 #[test]
 fn a_change_is_broadcast_although_its_pipeline_blocks() {
-    let server = start(&[]);
+    let server = start_threaded(&[]);
     let other = key_apart_from(&server, "key");
-    let [mut writer, mut cache] = [(); 2].map(|()| connect(&server));
+    let [mut writer, mut cache] = [(); 2].map(|()| connect_resp3(&server));
     ask(&mut writer, &["SET", "key", "1"]);
     ask(&mut cache, &["CLIENT", "TRACKING", "ON", "BCAST"]);
-    send(&mut writer, &[&["DEL", "key"], &["BLPOP", "key", "0"], &["GET", &other]]);
+    send_pipeline(&mut writer, &[&["DEL", "key"], &["BLPOP", "key", "0"], &["GET", &other]]);
     assert_invalidated(&mut cache, "key");
 }

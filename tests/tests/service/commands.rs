@@ -1,6 +1,7 @@
 //! Renamed commands, and the commands of features that are switched off.
 
-use crate::site::{Site, ask, assert_has, both, program, reply};
+use crate::site::{Site, both, program};
+use simurgh_tests::kit::{ask, assert_has, read};
 
 const RENAMES: &str = "appendonly yes\nappendfsync always\nrename-command SET put\nrename-command CONFIG c0\n\
                        rename-command DEL \"\"\nrename-command SYNC \"\"\nrename-command BLPOP take\n";
@@ -11,7 +12,7 @@ fn assert_same_replies(config: &str, requests: &str) {
         site.write("a.conf", config);
         let mut client = site.start("a.conf");
         client.send(format!("{}\r\n", requests.replace(';', "\r\n")).as_bytes()).unwrap();
-        requests.split(';').map(|request| (request, reply(&mut client))).collect::<Vec<_>>()
+        requests.split(';').map(|request| (request, read(&mut client))).collect::<Vec<_>>()
     };
     for (ours, theirs) in replies(Site::new("ours")).into_iter().zip(replies(Site::new("redis-8.2"))) {
         assert_eq!(ours, theirs);

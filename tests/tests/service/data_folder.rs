@@ -1,6 +1,7 @@
 //! Which folder holds the data, and what an orderly stop leaves in it.
 
-use crate::site::{Site, ask, assert_has, both, program, wait_for};
+use crate::site::{Site, both, program};
+use simurgh_tests::kit::{ask, assert_has, wait_until};
 
 #[test]
 fn a_mistyped_dir_is_refused_and_not_created() {
@@ -46,7 +47,7 @@ fn after_an_orderly_stop_redis_finds_the_data_in_either_file() {
         site.stop();
         site.program = program("redis-8.2");
         let mut client = site.start(&format!("--appendonly {append_only}"));
-        wait_for("the data", || ask(&mut client, "PING") == "PONG");
+        wait_until("the data", || ask(&mut client, "PING") == "PONG");
         assert_eq!(ask(&mut client, "GET key"), "value");
     }
 }

@@ -1,6 +1,7 @@
 //! How configuration files are read, and where the files that they name lie.
 
-use crate::site::{Site, ask, assert_has, both};
+use crate::site::{Site, both};
+use simurgh_tests::kit::{ask, assert_has};
 
 #[test]
 fn only_the_value_in_force_is_judged() {

@@ -1,13 +1,14 @@
 //! Open files, `hz`, and memory that goes back to the system.
 
-use crate::site::{Site, ask, assert_has, both, info, reply, wait_for};
+use crate::site::{Site, both};
 use simurgh_tests::client::Client;
+use simurgh_tests::kit::{ask, assert_has, info_number, read, wait_until};
 
 #[test]
 fn the_limit_of_open_files_is_raised() {
     for mut site in both() {
         site.wrap(&["prlimit", "--nofile=100:"]);
-        assert_eq!(info(&mut site.start("--maxclients 150"), "maxclients"), 150);
+        assert_eq!(info_number(&mut site.start("--maxclients 150"), "maxclients"), 150);
         let mut clients: Vec<Client> = (0..140).map(|_| Client::connect(site.address).unwrap()).collect();
         assert!(clients.iter_mut().all(|client| ask(client, "PING") == "PONG"));
     }
@@ -20,16 +21,16 @@ fn maxclients_is_lowered_and_a_full_server_still_saves() {
         // In a user namespace not even root may raise the hard limit.
         site.wrap(&["unshare", "--map-root-user", "prlimit", "--nofile=160"]);
         let mut client = site.start(options);
-        let most = info(&mut client, "maxclients");
+        let most = info_number(&mut client, "maxclients");
         assert!((20..=128).contains(&most), "{most}");
         assert_has(&ask(&mut client, "CONFIG SET maxclients 10000"), &format!("clients, try with {most}"));
         let mut others: Vec<Client> = (1..most + 50).map(|_| Client::connect(site.address).unwrap()).collect();
         let (admitted, refused) = others.split_at_mut(most as usize - 1);
         assert!(admitted.iter_mut().all(|client| ask(client, "PING") == "PONG"));
-        assert!(refused.iter_mut().all(|client| reply(client) == "ERR max number of clients reached"));
+        assert!(refused.iter_mut().all(|client| read(client) == "ERR max number of clients reached"));
         assert_eq!(ask(&mut client, "SAVE"), "OK");
         assert_has(&ask(&mut client, "BGREWRITEAOF"), "Background append only file rewriting");
-        wait_for("the rewrite", || site.has("appendonlydir/appendonly.aof.2.base.rdb"));
+        wait_until("the rewrite", || site.has("appendonlydir/appendonly.aof.2.base.rdb"));
     }
 }
 
@@ -37,10 +38,10 @@ fn maxclients_is_lowered_and_a_full_server_still_saves() {
 fn hz_is_capped_at_500() {
     for mut site in both() {
         let mut client = site.start("--hz 2000000000");
-        assert_eq!(info(&mut client, "hz"), 500);
+        assert_eq!(info_number(&mut client, "hz"), 500);
         for (given, in_force) in [(0, 1), (1_000_000, 500)] {
             assert_eq!(ask(&mut client, &format!("CONFIG SET hz {given}")), "OK");
-            assert_eq!(info(&mut client, "hz"), in_force);
+            assert_eq!(info_number(&mut client, "hz"), in_force);
         }
     }
 }
@@ -61,5 +62,5 @@ fn flushall_gives_memory_back_without_a_purge() {
     assert_eq!(ask(&mut client, "DEBUG POPULATE 100000 key 2000"), "OK");
     assert!(resident_megabytes(&site) > empty + 150);
     assert_eq!(ask(&mut client, "FLUSHALL"), "OK");
-    wait_for("the memory to go back", || resident_megabytes(&site) < empty + 50);
+    wait_until("the memory to go back", || resident_megabytes(&site) < empty + 50);
 }

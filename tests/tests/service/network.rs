@@ -1,6 +1,7 @@
 //! `bind`, and the first moment of a listening server.
 
-use crate::site::{Site, ask, assert_has, both, wait_for};
+use crate::site::{Site, both};
+use simurgh_tests::kit::{ask, assert_has, wait_until};
 use std::net::TcpListener;
 
 #[test]
@@ -32,6 +33,6 @@ fn a_missing_address_is_skipped_only_if_it_is_optional() {
         }
         assert_has(&site.refusal("--bind -::1"), "not listen anywhere");
         site.spawn("--bind * -::1");
-        wait_for("the start", || site.read("output").contains("Ready to accept connections"));
+        wait_until("the start", || site.read("output").contains("Ready to accept connections"));
     }
 }

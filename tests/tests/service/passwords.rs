@@ -1,6 +1,7 @@
 //! The `user default` line.
 
-use crate::site::{Site, ask, assert_has, both, program};
+use crate::site::{Site, both, program};
+use simurgh_tests::kit::{ask, assert_has};
 
 #[test]
 fn a_file_rewritten_by_any_redis_starts_and_keeps_a_changed_password() {

@@ -1,7 +1,8 @@
 //! Signals, the background, the log, and what scripts read from the binary.
 
-use crate::site::{Site, ask, assert_has, both, info, wait_for};
+use crate::site::{Site, both};
 use simurgh_tests::client::Client;
+use simurgh_tests::kit::{ask, assert_has, info_number, wait_until};
 use simurgh_tests::server::our_tool;
 use std::os::unix::net::UnixDatagram;
 use std::os::unix::process::ExitStatusExt;
@@ -43,7 +44,7 @@ fn a_second_sigint_ends_a_slow_stop() {
         let mut client = site.start("--appendonly no --rdb-key-save-delay 100000 --enable-debug-command yes");
         assert_eq!(ask(&mut client, "DEBUG POPULATE 10000"), "OK");
         site.signal("INT");
-        wait_for("the stop", || site.read("output").contains("Saving the final"));
+        wait_until("the stop", || site.read("output").contains("Saving the final"));
         site.signal("INT");
         assert_eq!(site.end().code(), Some(1));
         assert_has(&site.read("output"), "You insist");
@@ -95,11 +96,11 @@ fn daemonize_returns_and_leaves_a_server_with_a_pid_file() {
         let arguments = "--daemonize yes --pidfile pid --logfile log";
         let mut daemon = Daemon(site.start(arguments));
         assert!(site.end().success());
-        let pid = info(&mut daemon.0, "process_id");
+        let pid = info_number(&mut daemon.0, "process_id");
         assert_ne!(pid, u64::from(site.pid()));
         assert_eq!(site.read("pid"), format!("{pid}\n"));
         drop(daemon);
-        wait_for("the end", || !site.has("pid"));
+        wait_until("the end", || !site.has("pid"));
         assert!(site.has("dump.rdb"));
     }
 }
@@ -109,9 +110,9 @@ fn a_second_daemon_logs_its_refusal_and_leaves_the_pid_file() {
     let mut site = Site::new("ours");
     let arguments = "--daemonize yes --pidfile pid --logfile log";
     let mut daemon = Daemon(site.start(arguments));
-    let pid = info(&mut daemon.0, "process_id");
+    let pid = info_number(&mut daemon.0, "process_id");
     site.spawn(arguments);
-    wait_for("the refusal", || site.read("log").contains("in use by another server"));
+    wait_until("the refusal", || site.read("log").contains("in use by another server"));
     assert_eq!(site.read("pid"), format!("{pid}\n"));
 }
 

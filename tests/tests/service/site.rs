@@ -1,13 +1,12 @@
 //! A working folder and a server started in it. Only the address is preset, so that defaults can be tested.
 
 use simurgh_tests::client::Client;
-use simurgh_tests::resp::Value;
+use simurgh_tests::kit::{assert_has, wait_until};
 use simurgh_tests::server::{HARNESS_VARIABLES, Program, free_address};
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::process::{Child, Command, ExitStatus, Stdio};
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::time::{Duration, Instant};
 
 pub struct Site {
     pub program: PathBuf,
@@ -24,44 +23,6 @@ pub fn program(name: &str) -> PathBuf {
 
 pub fn both() -> impl Iterator<Item = Site> {
     ["redis-8.2", "ours"].into_iter().map(Site::new)
-}
-
-#[track_caller]
-pub fn wait_for(what: &str, mut is_there: impl FnMut() -> bool) {
-    let begin = Instant::now();
-    while !is_there() {
-        assert!(begin.elapsed() < Duration::from_secs(60), "waited in vain for {what}");
-        std::thread::sleep(Duration::from_millis(2));
-    }
-}
-
-#[track_caller]
-pub fn assert_has(text: &str, part: &str) {
-    assert!(text.contains(part), "{part:?} is not in:\n{text}");
-}
-
-/// Sends an inline request. The reply is returned as text, with blanks between the items of an array.
-pub fn ask(client: &mut Client, request: &str) -> String {
-    client.send(format!("{request}\r\n").as_bytes()).unwrap();
-    reply(client)
-}
-
-pub fn reply(client: &mut Client) -> String {
-    client.read().unwrap().map_or_else(|| "closed".to_owned(), |reply| text(&reply.value))
-}
-
-fn text(value: &Value) -> String {
-    match value {
-        Value::Simple(bytes) | Value::Error(bytes) | Value::Bulk(bytes) => String::from_utf8_lossy(bytes).into(),
-        Value::Integer(number) => number.to_string(),
-        Value::Array(items) => items.iter().map(text).collect::<Vec<_>>().join(" "),
-        other => format!("{other:?}"),
-    }
-}
-
-/// A number in INFO.
-pub fn info(client: &mut Client, name: &str) -> u64 {
-    ask(client, "INFO").lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')?.parse().ok()).unwrap()
 }
 
 impl Site {
@@ -113,7 +74,7 @@ impl Site {
             self.address = free_address().unwrap();
             self.spawn(arguments);
             let mut client = None;
-            wait_for("the port", || {
+            wait_until("the port", || {
                 client = Client::connect(self.address).ok();
                 client.is_some() || self.status().is_some_and(|status| !status.success())
             });
@@ -129,7 +90,7 @@ impl Site {
     #[track_caller]
     pub fn refusal(&mut self, arguments: &str) -> String {
         self.spawn(arguments);
-        wait_for("a refusal", || self.status().is_some() || self.read("output").contains("Ready to accept"));
+        wait_until("a refusal", || self.status().is_some() || self.read("output").contains("Ready to accept"));
         assert_eq!(self.status().and_then(|status| status.code()), Some(1));
         self.read("output")
     }
@@ -148,7 +109,7 @@ impl Site {
 
     #[track_caller]
     pub fn end(&mut self) -> ExitStatus {
-        wait_for("the end", || self.status().is_some());
+        wait_until("the end", || self.status().is_some());
         self.status().unwrap()
     }
 

@@ -1,6 +1,7 @@
 //! Configurations as packages and charts ship them. Options move only the address and the absolute paths into the test's folder.
 
-use crate::site::{Site, ask, assert_has, both};
+use crate::site::{Site, both};
+use simurgh_tests::kit::{ask, assert_has};
 use simurgh_tests::server::oracles;
 use std::os::unix::fs::{MetadataExt, chown, symlink};
 use std::os::unix::net::UnixDatagram;

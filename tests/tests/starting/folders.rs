@@ -1,16 +1,17 @@
 //! A start never destroys or silently ignores data.
 
 use crate::operator::*;
+use simurgh_tests::kit::{failing_tool, start_program, tool};
 use simurgh_tests::server::{Program, Server};
 use std::path::Path;
 
 #[test]
 fn a_missing_manifest_is_refused_and_can_be_rebuilt() {
     for (program, rewrites) in [("ours", 0), ("ours", 2), ("redis-8.2", 1)] {
-        let mut first = start(program, &LOG_ON);
-        send(&first, "INCR n");
+        let mut first = start_program(program, &LOG_ON);
+        run(&first, "INCR n");
         (0..rewrites).for_each(|_| rewrite(&first));
-        send(&first, "INCR n");
+        run(&first, "INCR n");
         first.terminate().unwrap();
         std::fs::remove_file(at(&first, MANIFEST)).unwrap();
         let mut server = prepared("ours", &[], &files_in(first.folder()));
@@ -18,7 +19,7 @@ fn a_missing_manifest_is_refused_and_can_be_rebuilt() {
         assert_says(&refusal(&mut server), &["no manifest", ".base.rdb", ".incr.aof", &command]);
         tool(&["rebuild-manifest", &at(&server, "appendonlydir")]);
         server.launch().unwrap();
-        assert_eq!(send(&server, "GET n"), "2");
+        assert_eq!(run(&server, "GET n"), "2");
         assert_says(&failing_tool(&["rebuild-manifest", &at(&server, "")]), &["a server is running"]);
     }
 }
@@ -26,19 +27,19 @@ fn a_missing_manifest_is_refused_and_can_be_rebuilt() {
 #[test]
 fn an_older_backup_copied_over_the_folder_is_refused() {
     for preamble in ["yes", "no"] {
-        let mut server = start("ours", &["--aof-use-rdb-preamble", preamble]);
-        send(&server, "INCR n");
+        let mut server = start_program("ours", &["--aof-use-rdb-preamble", preamble]);
+        run(&server, "INCR n");
         restart(&mut server);
         let backup = files_in(server.folder());
         rewrite(&server);
-        send(&server, "INCR n");
+        run(&server, "INCR n");
         server.terminate().unwrap();
         put(&server, &backup);
         assert_says(&refusal(&mut server), &["older backup", "appendonly.aof.2.incr.aof", "rebuild-manifest"]);
         assert_says(&failing_tool(&["check-aof", &at(&server, "")]), &["older backup"]);
         tool(&["rebuild-manifest", &at(&server, "")]);
         server.launch().unwrap();
-        assert_eq!(send(&server, "GET n"), "2");
+        assert_eq!(run(&server, "GET n"), "2");
     }
 }
 
@@ -59,8 +60,8 @@ fn files_of_an_unfinished_first_base_are_set_aside() {
 #[test]
 fn a_file_shorter_than_at_the_orderly_stop_is_refused_until_the_loss_is_accepted() {
     for (cut_before, named) in [("*3\r\n", ""), ("second", INCREMENT), ("#SIMURGH", MANIFEST)] {
-        let mut server = start("ours", &[]);
-        send(&server, "SET a first\nSET b second");
+        let mut server = start_program("ours", &[]);
+        run(&server, "SET a first\nSET b second");
         server.terminate().unwrap();
         let whole = std::fs::read_to_string(at(&server, INCREMENT)).unwrap();
         std::fs::write(at(&server, INCREMENT), &whole[..whole.rfind(cut_before).unwrap()]).unwrap();
@@ -69,43 +70,43 @@ fn a_file_shorter_than_at_the_orderly_stop_is_refused_until_the_loss_is_accepted
         failing_tool(&["backup", &at(&server, ""), &at(&server, "copy")]);
         tool(&["check-aof", "--fix", &at(&server, named)]);
         server.launch().unwrap();
-        assert_eq!(send(&server, "KEYS *"), if named == MANIFEST { "" } else { "a" });
+        assert_eq!(run(&server, "KEYS *"), if named == MANIFEST { "" } else { "a" });
     }
 }
 
 #[test]
 fn an_increment_replaced_by_plain_records_loads_with_a_warning() {
-    let mut server = start("ours", &[]);
-    send(&server, "SET a first");
+    let mut server = start_program("ours", &[]);
+    run(&server, "SET a first");
     server.terminate().unwrap();
     put(&server, &one_file(INCREMENT, &records("SET b 1")));
     server.launch().unwrap();
-    assert_eq!(send(&server, "KEYS *"), "b");
+    assert_eq!(run(&server, "KEYS *"), "b");
     assert_says(&server.log(), &["was replaced or cut"]);
 }
 
 #[test]
 fn a_snapshot_newer_than_the_append_only_file_is_named_and_kept() {
-    let mut server = start("ours", &["--save", "3600 1"]);
-    send(&server, "SET key old");
+    let mut server = start_program("ours", &["--save", "3600 1"]);
+    run(&server, "SET key old");
     restart(&mut server);
     assert!(!server.has_logged("was not loaded"), "its own snapshot needs no warning");
-    send(&server, "CONFIG SET appendonly no\nSET key new");
+    run(&server, "CONFIG SET appendonly no\nSET key new");
     restart(&mut server);
     assert_says(&server.log(), &["dump.rdb was not loaded", "To load it instead"]);
-    assert_eq!(send(&server, "GET key"), "old");
+    assert_eq!(run(&server, "GET key"), "old");
     restart(&mut server);
     let mut kept = files_in(server.folder());
     kept.retain(|path, _| path.to_string_lossy().starts_with("dump.rdb.kept-"));
     assert_eq!(kept.len(), 1);
     let other = started_on("ours", &[], &one_file("dump.rdb", kept.values().next().unwrap()));
-    assert_eq!(send(&other, "GET key"), "new");
+    assert_eq!(run(&other, "GET key"), "new");
     assert!(!other.has_logged("was not loaded"));
 }
 
 #[test]
 fn append_only_files_that_are_not_loaded_are_named() {
-    let mut server = start("ours", &[]);
+    let mut server = start_program("ours", &[]);
     put(&server, &one_file("appendonly.aof", &records("SET key value")));
     restart(&mut server);
     assert_says(&server.log(), &["appendonly.aof was not loaded"]);
@@ -127,23 +128,23 @@ fn a_refused_single_file_stays_where_the_old_server_finds_it() {
 fn a_long_file_name_beyond_ascii_opens_again_here_and_in_redis() {
     let name = "ж".repeat(118);
     let options = ["--appendonly", "yes", "--appendfilename", &name];
-    let mut server = start("ours", &options);
-    send(&server, "SET key value");
+    let mut server = start_program("ours", &options);
+    run(&server, "SET key value");
     server.terminate().unwrap();
     for program in ["ours", "redis-7.0", "redis-8.2", "valkey-9.1"] {
-        assert_eq!(send(&started_on(program, &options, &files_in(server.folder())), "GET key"), "value");
+        assert_eq!(run(&started_on(program, &options, &files_in(server.folder())), "GET key"), "value");
     }
 }
 
 #[test]
 fn a_redis_that_still_runs_on_the_folder_is_noticed() {
     for program in ["redis-6.2", "redis-8.2", "valkey-9.1"] {
-        let redis = start(program, &LOG_ON);
+        let redis = start_program(program, &LOG_ON);
         let before = files_in(redis.folder());
         let refused = Server::start(&Program::Ours, &["--dir", &at(&redis, "")]).expect_err("it is refused");
         assert_says(&refused.to_string(), &["-server (process ", "is still running", "appendonly.aof"]);
         assert_eq!(files_in(redis.folder()), before);
     }
-    let redis = start("redis-8.2", &LOG_OFF);
-    assert_says(&start("ours", &["--dir", &at(&redis, "")]).log(), &["redis-server (process ", "dump.rdb"]);
+    let redis = start_program("redis-8.2", &LOG_OFF);
+    assert_says(&start_program("ours", &["--dir", &at(&redis, "")]).log(), &["redis-server (process ", "dump.rdb"]);
 }

@@ -1,6 +1,7 @@
 //! Files of old and other servers load as they do in Redis, and the tools judge them as the server does.
 
 use crate::operator::*;
+use simurgh_tests::kit::{failing_tool, start_program, tool};
 
 /// A snapshot of version 12 without a checksum.
 fn snapshot(entries: &[&[u8]]) -> Files {
@@ -10,36 +11,36 @@ fn snapshot(entries: &[&[u8]]) -> Files {
 #[test]
 fn a_redis_stopped_during_a_rewrite_leaves_a_folder_that_restarts() {
     for is_first_increment_empty in [false, true] {
-        let mut redis = start("redis-8.2", &LOG_ON);
-        send(&redis, "SET a 1\nSET b 2");
+        let mut redis = start_program("redis-8.2", &LOG_ON);
+        run(&redis, "SET a 1\nSET b 2");
         if is_first_increment_empty {
             rewrite(&redis);
         }
-        send(&redis, "CONFIG SET rdb-key-save-delay 10000000\nBGREWRITEAOF");
+        run(&redis, "CONFIG SET rdb-key-save-delay 10000000\nBGREWRITEAOF");
         redis.terminate().unwrap();
         let mut server = started_on("ours", &[], &files_in(redis.folder()));
-        send(&server, "SET c 3");
+        run(&server, "SET c 3");
         restart(&mut server);
-        assert_eq!(send(&server, "MGET a b c"), "1 2 3");
+        assert_eq!(run(&server, "MGET a b c"), "1 2 3");
         tool(&["check-aof", &at(&server, MANIFEST)]);
     }
 }
 
 #[test]
 fn scripts_that_redis_6_wrote_verbatim_give_the_same_data() {
-    let mut redis = start("redis-6.2", &["--appendonly", "yes", "--lua-replicate-commands", "no"]);
-    let digest = send(&redis, r#"SCRIPT LOAD "return redis.call('incrby', KEYS[1], ARGV[1])""#);
-    send(&redis, &format!("EVALSHA {digest} 1 n 5\nMULTI\nEVALSHA {digest} 1 n 2\nSADD s c a b\nEXEC\nSCRIPT FLUSH"));
-    send(&redis, r#"EVAL "redis.call('publish', 'c', 'm') redis.call('set', 'r', math.random(1000000))" 0"#);
-    send(&redis, r#"EVAL "redis.call('set', 'first', redis.call('smembers', 's')[1])" 0"#);
-    send(&redis, "EVAL \"redis.call('select', 2) redis.call('set', 'n', 'two')\" 0\nINCR n");
-    let expected = send(&redis, "MGET n r first");
+    let mut redis = start_program("redis-6.2", &["--appendonly", "yes", "--lua-replicate-commands", "no"]);
+    let digest = run(&redis, r#"SCRIPT LOAD "return redis.call('incrby', KEYS[1], ARGV[1])""#);
+    run(&redis, &format!("EVALSHA {digest} 1 n 5\nMULTI\nEVALSHA {digest} 1 n 2\nSADD s c a b\nEXEC\nSCRIPT FLUSH"));
+    run(&redis, r#"EVAL "redis.call('publish', 'c', 'm') redis.call('set', 'r', math.random(1000000))" 0"#);
+    run(&redis, r#"EVAL "redis.call('set', 'first', redis.call('smembers', 's')[1])" 0"#);
+    run(&redis, "EVAL \"redis.call('select', 2) redis.call('set', 'n', 'two')\" 0\nINCR n");
+    let expected = run(&redis, "MGET n r first");
     redis.terminate().unwrap();
     assert_says(&std::fs::read_to_string(at(&redis, "appendonly.aof")).unwrap(), &["math.random"]);
     let mut server = started_on("ours", &[], &files_in(redis.folder()));
     for _ in 0..2 {
-        assert_eq!(send(&server, "MGET n r first"), expected);
-        assert_eq!(send(&server, "SELECT 2\nGET n"), "two");
+        assert_eq!(run(&server, "MGET n r first"), expected);
+        assert_eq!(run(&server, "SELECT 2\nGET n"), "two");
         restart(&mut server);
     }
     assert!(!server.has_logged("skipped"));
@@ -52,7 +53,7 @@ fn commands_that_fail_on_replay_are_skipped_with_one_warning() {
                  EVAL \"redis.call('incr', 'b') error('late')\" 0";
     let files = one_file("appendonly.aof", &records(lines));
     let server = started_on("ours", &[], &files);
-    assert_eq!(send(&server, "MGET a b"), send(&started_on("redis-6.2", &LOG_ON, &files), "MGET a b"));
+    assert_eq!(run(&server, "MGET a b"), run(&started_on("redis-6.2", &LOG_ON, &files), "MGET a b"));
     assert_eq!(server.log().matches("failed on replay").count(), 3);
     for text in [server.log(), tool(&["check-aof", &at(&server, "")])] {
         assert_says(&text, &["'incr' failed on replay and was skipped 2 time", "NOSCRIPT"]);
@@ -61,11 +62,11 @@ fn commands_that_fail_on_replay_are_skipped_with_one_warning() {
 
 #[test]
 fn a_lowered_limit_on_clients_does_not_apply_to_replay() {
-    let mut server = start("ours", &["--proto-max-bulk-len", "1mb"]);
-    send(&server, "CONFIG SET proto-max-bulk-len 8mb\nSETRANGE a 2000000 x\nAPPEND a y\nSETBIT a 24000000 1");
+    let mut server = start_program("ours", &["--proto-max-bulk-len", "1mb"]);
+    run(&server, "CONFIG SET proto-max-bulk-len 8mb\nSETRANGE a 2000000 x\nAPPEND a y\nSETBIT a 24000000 1");
     restart(&mut server);
-    assert_eq!(send(&server, "GETRANGE a 2000000 2000001"), "xy");
-    assert_eq!(send(&server, "STRLEN a"), "3000001");
+    assert_eq!(run(&server, "GETRANGE a 2000000 2000001"), "xy");
+    assert_eq!(run(&server, "STRLEN a"), "3000001");
 }
 
 #[test]
@@ -77,7 +78,7 @@ fn an_argument_over_512_mib_is_replayed() {
     let sparse = std::fs::File::options().write(true).open(at(&server, "appendonly.aof")).unwrap();
     sparse.write_all_at(b"\r\n", front.len() as u64 + length).unwrap();
     server.launch().unwrap();
-    assert_eq!(send(&server, "STRLEN a"), length.to_string());
+    assert_eq!(run(&server, "STRLEN a"), length.to_string());
 }
 
 #[test]
@@ -90,10 +91,10 @@ fn empty_collections_and_hashes_of_release_candidates_load_as_in_redis() {
     let files = snapshot(&[empty, &table, &packed]);
     for program in ["redis-8.2", "ours"] {
         let server = started_on(program, &LOG_OFF, &files);
-        assert_eq!(send(&server, "DBSIZE"), "2");
-        assert_eq!(send(&server, "HMGET a f g"), "v w");
-        assert_eq!(send(&server, "HPEXPIRETIME a FIELDS 2 f g"), format!("{far} -1"));
-        assert_eq!(send(&server, "HPEXPIRETIME b FIELDS 1 f"), far.to_string());
+        assert_eq!(run(&server, "DBSIZE"), "2");
+        assert_eq!(run(&server, "HMGET a f g"), "v w");
+        assert_eq!(run(&server, "HPEXPIRETIME a FIELDS 2 f g"), format!("{far} -1"));
+        assert_eq!(run(&server, "HPEXPIRETIME b FIELDS 1 f"), far.to_string());
         assert_says(&server.log(), &["empty keys skipped: 6"]);
         tool(&["check-rdb", &at(&server, "dump.rdb")]);
         tool(&["check-aof", &at(&server, "dump.rdb")]);
@@ -134,7 +135,7 @@ fn long_annotations_and_an_unended_last_comment_load_as_in_redis() {
     let mut files = one_file(INCREMENT, &[annotation.as_bytes(), &records("SET a 1")].concat());
     files.extend(one_file(MANIFEST, b"file appendonly.aof.1.incr.aof seq 1 type i\n# checked"));
     for program in ["redis-7.0", "redis-8.2", "valkey-9.1", "ours"] {
-        assert_eq!(send(&started_on(program, &LOG_ON, &files), "GET a"), "1");
+        assert_eq!(run(&started_on(program, &LOG_ON, &files), "GET a"), "1");
     }
 }
 
@@ -142,7 +143,7 @@ fn long_annotations_and_an_unended_last_comment_load_as_in_redis() {
 fn records_behind_a_damaged_length_are_kept_when_the_start_cuts_them() {
     let rest = [&b"*2\r\n$3\r\nDEL\r\n$900\r\nx\r\n"[..], &records("SET b 2")].concat();
     let server = started_on("ours", &[], &one_file("appendonly.aof", &[&records("SET a 1")[..], &rest].concat()));
-    assert_eq!(send(&server, "KEYS *"), "a");
+    assert_eq!(run(&server, "KEYS *"), "a");
     let (kept, _) = files_in(server.folder()).into_iter().find(|(_, bytes)| *bytes == rest).expect("they are kept");
     assert_says(&server.log(), &[kept.to_str().unwrap()]);
 }

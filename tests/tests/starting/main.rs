@@ -1,7 +1,10 @@
 //! Starting on data that is already there: folders of other servers, of earlier versions, and those that an operator has changed.
 
+mod copies;
 mod folders;
 mod foreign;
+mod loading;
 mod moves;
 mod operator;
+mod rdb_files;
 mod restore;

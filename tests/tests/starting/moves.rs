@@ -1,6 +1,7 @@
 //! Moving in from Redis or Valkey and back again, and from the first released version.
 
 use crate::operator::*;
+use simurgh_tests::kit::{failing_tool, start_program, tool};
 use simurgh_tests::server::{Server, repository};
 
 const BEFORE: &str = include_str!("../../format-1/before.txt");
@@ -26,8 +27,8 @@ fn contents(server: &Server) -> Vec<String> {
         "PFCOUNT sketch absent",
         "SELECT 5\nGET elsewhere",
     ];
-    let expires = ["TTL expiring", "TTL hash"].map(|line| (send(server, line) != "-1").to_string());
-    reads.into_iter().map(|lines| send(server, lines)).chain(expires).collect()
+    let expires = ["TTL expiring", "TTL hash"].map(|line| (run(server, line) != "-1").to_string());
+    reads.into_iter().map(|lines| run(server, lines)).chain(expires).collect()
 }
 
 fn stop(server: &mut Server, has_log: bool, is_killed: bool) {
@@ -35,7 +36,7 @@ fn stop(server: &mut Server, has_log: bool, is_killed: bool) {
         return assert!(server.terminate().unwrap().success());
     }
     if !has_log {
-        send(server, "SAVE");
+        run(server, "SAVE");
     }
     server.kill();
 }
@@ -48,27 +49,27 @@ fn move_there_and_back(oracle: &str, has_log: bool, is_killed: bool) {
             .concat();
     let is_old = oracle == "redis-6.2";
     let theirs = if is_old { &ours[..ours.len() - DEBUG.len()] } else { &ours };
-    let (mut first, unmoved) = (start(oracle, theirs), start(oracle, theirs));
-    send(&first, BEFORE);
+    let (mut first, unmoved) = (start_program(oracle, theirs), start_program(oracle, theirs));
+    run(&first, BEFORE);
     if has_log {
         rewrite(&first);
     }
-    send(&first, AFTER);
+    run(&first, AFTER);
     let expected = contents(&first);
     stop(&mut first, has_log, is_killed);
 
     let mut server = started_on("ours", &ours, &files_in(first.folder()));
     assert_eq!(contents(&server), expected, "there: {case}");
-    send(&server, AFTER);
+    run(&server, AFTER);
     stop(&mut server, has_log, is_killed);
 
     let files = if is_old { for_redis_6(&server, has_log) } else { files_in(server.folder()) };
     for lines in [BEFORE, AFTER, AFTER] {
-        send(&unmoved, lines);
+        run(&unmoved, lines);
     }
     let back = started_on(oracle, theirs, &files);
     assert_eq!(contents(&back), contents(&unmoved), "back: {case}");
-    assert_eq!(send(&back, "DEBUG DIGEST"), send(&unmoved, "DEBUG DIGEST"), "back: {case}");
+    assert_eq!(run(&back, "DEBUG DIGEST"), run(&unmoved, "DEBUG DIGEST"), "back: {case}");
 }
 
 fn for_redis_6(server: &Server, has_log: bool) -> Files {
@@ -88,10 +89,10 @@ fn twenty_moves_there_and_back_end_with_equal_digests() {
 
 #[test]
 fn what_redis_6_cannot_hold_is_refused() {
-    let server = start("ours", &LOG_OFF);
+    let server = start_program("ours", &LOG_OFF);
     for (lines, advice) in [(NEWER, "FUNCTION FLUSH"), ("FUNCTION FLUSH", "HPERSIST")] {
-        send(&server, lines);
-        send(&server, "SAVE");
+        run(&server, lines);
+        run(&server, "SAVE");
         assert_says(
             &failing_tool(&["convert", "--rdb-version", "9", &at(&server, "dump.rdb"), &at(&server, "old")]),
             &[advice],
@@ -103,15 +104,15 @@ fn what_redis_6_cannot_hold_is_refused() {
 #[test]
 fn data_of_format_1_opens_whole() {
     for name in ["stopped", "killed", "commands", "snapshot"] {
-        let redis = start("redis-8.2", &[]);
+        let redis = start_program("redis-8.2", &[]);
         for lines in [BEFORE, NEWER, AFTER] {
-            send(&redis, lines);
+            run(&redis, lines);
         }
         let mut server = started_on("ours", &[], &files_in(&repository().join("tests/format-1").join(name)));
         for _ in 0..2 {
             assert_eq!(contents(&server), contents(&redis), "{name}");
             for lines in ["FCALL one 0", "HPEXPIRETIME fields FIELDS 2 a b", "PEXPIRETIME expiring", AFTER] {
-                assert_eq!(send(&server, lines), send(&redis, lines), "{name}");
+                assert_eq!(run(&server, lines), run(&redis, lines), "{name}");
             }
             restart(&mut server);
         }

@@ -1,13 +1,10 @@
 //! What an operator does in these tests: sends commands, moves files, runs tools.
 
 use simurgh_storage::aof::record::encode;
-use simurgh_tests::client::Client;
-use simurgh_tests::everything::ask;
-use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, our_tool};
+use simurgh_tests::kit::{ask_ok, assert_has, connect, run_background_job, start_program, wait_for_info};
+use simurgh_tests::server::Server;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
 
 pub const MANIFEST: &str = "appendonlydir/appendonly.aof.manifest";
 pub const INCREMENT: &str = "appendonlydir/appendonly.aof.1.incr.aof";
@@ -17,13 +14,9 @@ pub const LOG_OFF: [&str; 2] = ["--appendonly", "no"];
 /// The contents of files, by relative path.
 pub type Files = BTreeMap<PathBuf, Vec<u8>>;
 
-pub fn start(program: &str, options: &[&str]) -> Server {
-    Server::start(&Program::parse(program).unwrap(), options).unwrap()
-}
-
 /// A stopped server with exactly these files.
 pub fn prepared(program: &str, options: &[&str], files: &Files) -> Server {
-    let mut server = start(program, options);
+    let mut server = start_program(program, options);
     server.kill();
     std::fs::remove_dir_all(server.folder()).unwrap();
     std::fs::create_dir(server.folder()).unwrap();
@@ -35,7 +28,7 @@ pub fn started_on(program: &str, options: &[&str], files: &Files) -> Server {
     let mut server = prepared(program, options, files);
     server.launch().unwrap();
     // Redis 6.2 answers PING while it loads.
-    wait_for(&server, "\nloading:0");
+    wait_for_info(&mut connect(&server), "loading", "0");
     server
 }
 
@@ -94,52 +87,18 @@ pub fn records(lines: &str) -> Vec<u8> {
 }
 
 /// Sends commands, one a line; the last reply as words.
-pub fn send(server: &Server, lines: &str) -> String {
-    let mut client = Client::connect(server.address).unwrap();
-    lines.lines().fold(String::new(), |_, line| text(&ask(&mut client, &words(line)).unwrap()))
-}
-
-fn text(value: &Value) -> String {
-    match value {
-        Value::Bulk(bytes) | Value::Simple(bytes) => String::from_utf8_lossy(bytes).into_owned(),
-        Value::Integer(number) => number.to_string(),
-        Value::Array(items) => items.iter().map(text).collect::<Vec<_>>().join(" "),
-        other => format!("{other:?}"),
-    }
-}
-
-fn wait_for(server: &Server, field: &str) {
-    let begin = Instant::now();
-    while !send(server, "INFO persistence").contains(field) {
-        assert!(begin.elapsed() < Duration::from_secs(60), "no {field}");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+pub fn run(server: &Server, lines: &str) -> String {
+    let mut client = connect(server);
+    lines.lines().fold(String::new(), |_, line| ask_ok(&mut client, &words(line)))
 }
 
 pub fn rewrite(server: &Server) {
-    send(server, "BGREWRITEAOF");
-    wait_for(server, "aof_rewrite_in_progress:0");
-}
-
-/// What a tool prints that must succeed.
-#[track_caller]
-pub fn tool(words: &[&str]) -> String {
-    let (is_good, text) = our_tool(words);
-    assert!(is_good, "{words:?}: {text}");
-    text
-}
-
-/// What a tool prints that must fail.
-#[track_caller]
-pub fn failing_tool(words: &[&str]) -> String {
-    let (is_good, text) = our_tool(words);
-    assert!(!is_good, "{words:?}: {text}");
-    text
+    run_background_job(&mut connect(server), "BGREWRITEAOF");
 }
 
 #[track_caller]
 pub fn assert_says(text: &str, parts: &[&str]) {
     for part in parts {
-        assert!(text.contains(part), "no '{part}' in: {text}");
+        assert_has(text, part);
     }
 }

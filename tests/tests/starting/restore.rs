@@ -1,6 +1,7 @@
 //! `backup`, `restore` and `convert` give the data that was asked for, or refuse.
 
 use crate::operator::*;
+use simurgh_tests::kit::{failing_tool, start_program, tool};
 use simurgh_tests::server::Server;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
@@ -28,27 +29,27 @@ fn assert_refused(server: &mut Server, moment: &str, reason: &str) {
 #[test]
 fn a_moment_before_the_base_is_refused() {
     for (preamble, reason) in [("no", "no timestamps"), ("yes", "the base was written at")] {
-        let mut server = start("ours", &[TIMES_ON, ["--aof-use-rdb-preamble", preamble]].concat());
-        send(&server, "SET key early");
+        let mut server = start_program("ours", &[TIMES_ON, ["--aof-use-rdb-preamble", preamble]].concat());
+        run(&server, "SET key early");
         let moment = finish_second();
-        send(&server, "SET key late");
+        run(&server, "SET key late");
         rewrite(&server);
         assert_refused(&mut server, "@10", "lies before");
-        send(&server, "SET other later");
+        run(&server, "SET other later");
         assert_refused(&mut server, &moment, reason);
     }
 }
 
 #[test]
 fn a_moment_without_timestamps_is_refused() {
-    let mut servers: [Server; 3] = std::array::from_fn(|_| start("ours", &["--aof-timestamp-enabled", "no"]));
+    let mut servers: [Server; 3] = std::array::from_fn(|_| start_program("ours", &["--aof-timestamp-enabled", "no"]));
     // Never on before, switched off, and off after a restart.
-    send(&servers[1], "CONFIG SET aof-timestamp-enabled yes\nSET key early\nCONFIG SET aof-timestamp-enabled no");
-    send(&servers[2], "CONFIG SET aof-timestamp-enabled yes\nSELECT 1\nSET key early");
+    run(&servers[1], "CONFIG SET aof-timestamp-enabled yes\nSET key early\nCONFIG SET aof-timestamp-enabled no");
+    run(&servers[2], "CONFIG SET aof-timestamp-enabled yes\nSELECT 1\nSET key early");
     restart(&mut servers[2]);
     let moment = finish_second();
     for server in &mut servers {
-        send(server, "SET key late\nCONFIG SET aof-timestamp-enabled yes\nSET other later");
+        run(server, "SET key late\nCONFIG SET aof-timestamp-enabled yes\nSET other later");
         assert_refused(server, &moment, "no timestamps");
     }
     tool(&["restore", "--to", "now", &at(&servers[1], ""), &at(&servers[1], "copy")]);
@@ -56,27 +57,27 @@ fn a_moment_without_timestamps_is_refused() {
 
 #[test]
 fn what_redis_appended_is_in_a_backup_and_in_no_earlier_moment() {
-    let mut server = start("ours", &TIMES_ON);
-    send(&server, "SET key early");
+    let mut server = start_program("ours", &TIMES_ON);
+    run(&server, "SET key early");
     server.terminate().unwrap();
     let moment = finish_second();
     let mut redis = started_on("redis-8.2", &LOG_ON, &files_in(server.folder()));
-    send(&redis, "SET key late");
+    run(&redis, "SET key late");
     assert_refused(&mut redis, &moment, "no timestamps");
     tool(&["backup", &at(&redis, ""), &at(&redis, "copy")]);
-    assert_eq!(send(&started_on("ours", &[], &files_in(&redis.folder().join("copy"))), "GET key"), "late");
+    assert_eq!(run(&started_on("ours", &[], &files_in(&redis.folder().join("copy"))), "GET key"), "late");
 }
 
 #[test]
 fn a_server_with_default_settings_is_restored_to_a_date() {
-    let server = start("ours", &[]);
-    send(&server, "SET key early");
+    let server = start_program("ours", &[]);
+    run(&server, "SET key early");
     let date = std::process::Command::new("date").args(["-d", &format!("@{}", finish_second()), "+%F %T"]).output();
     let date = String::from_utf8(date.unwrap().stdout).unwrap();
-    send(&server, "FLUSHALL\nWAITAOF 1 0 0");
+    run(&server, "FLUSHALL\nWAITAOF 1 0 0");
     let text = tool(&["restore", "--to", &date, &at(&server, ""), &at(&server, "copy")]);
     assert!(text.ends_with(&format!("simurgh --dir {} --appendonly yes\n", at(&server, "copy"))), "{text}");
-    assert_eq!(send(&started_on("ours", &[], &files_in(&server.folder().join("copy"))), "GET key"), "early");
+    assert_eq!(run(&started_on("ours", &[], &files_in(&server.folder().join("copy"))), "GET key"), "early");
 }
 
 #[test]
@@ -86,13 +87,13 @@ fn convert_takes_functions_that_were_loaded_since_the_base() {
             r##"FUNCTION LOAD REPLACE "#!lua name={name}\nredis.register_function('{name}', function() return {result} end)""##
         )
     };
-    let mut server = start("ours", &[]);
-    send(&server, &[load("gone", 1), load("kept", 1)].join("\n"));
+    let mut server = start_program("ours", &[]);
+    run(&server, &[load("gone", 1), load("kept", 1)].join("\n"));
     rewrite(&server);
-    send(&server, &format!("{}\nFUNCTION DELETE gone", load("kept", 2)));
+    run(&server, &format!("{}\nFUNCTION DELETE gone", load("kept", 2)));
     server.terminate().unwrap();
     tool(&["convert", &at(&server, "appendonlydir"), &at(&server, "dump.rdb")]);
     let redis = started_on("redis-8.2", &LOG_OFF, &files_in(server.folder()));
-    assert_eq!(send(&redis, "FCALL kept 0"), "2");
-    assert!(!send(&redis, "FUNCTION LIST").contains("gone"));
+    assert_eq!(run(&redis, "FCALL kept 0"), "2");
+    assert!(!run(&redis, "FUNCTION LIST").contains("gone"));
 }

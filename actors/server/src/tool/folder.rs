@@ -14,13 +14,13 @@ pub const DEFAULT_FOLDER: &str = "appendonlydir";
 pub const DEFAULT_PREFIX: &str = "appendonly.aof";
 
 /// Where a manifest and its files lie.
-pub struct Folder {
+pub struct AofFolder {
     pub path: PathBuf,
     /// `appendfilename`.
     pub prefix: String,
 }
 
-impl Folder {
+impl AofFolder {
     /// Finds the one manifest that `named` means.
     pub fn find(named: &Path) -> anyhow::Result<Self> {
         if named.is_file()

@@ -1,7 +1,7 @@
 //! `simurgh rebuild-manifest FOLDER`: a manifest for the newest base in a folder and the increments that follow it.
 #![expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
 
-use super::folder::{Folder, cannot, free_path, inner, names_in};
+use super::folder::{AofFolder, cannot, free_path, inner, names_in};
 use crate::check_aof::check_files;
 use anyhow::{Context as _, bail, ensure};
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
@@ -35,7 +35,7 @@ pub fn rebuild_manifest(named: &Path, out: &mut impl Write) -> anyhow::Result<bo
 }
 
 /// The bases and increments in a folder, by number.
-fn files_in(path: &Path) -> anyhow::Result<(Folder, Vec<ManifestFile>)> {
+fn files_in(path: &Path) -> anyhow::Result<(AofFolder, Vec<ManifestFile>)> {
     let names = names_in(path)?;
     let (prefixes, mut files): (BTreeSet<&str>, Vec<_>) =
         names.iter().filter_map(|name| ManifestFile::from_name(name)).unzip();
@@ -45,11 +45,11 @@ fn files_in(path: &Path) -> anyhow::Result<(Folder, Vec<ManifestFile>)> {
     ensure!(prefixes.len() == 1, "{} holds files of {prefixes:?}. Move all but one set away", path.display());
     files.extend(names.iter().find(|name| *name == prefix).map(|name| ManifestFile::first_base(name)));
     files.sort_by_key(|file| file.sequence);
-    Ok((Folder { path: path.to_owned(), prefix: prefix.to_owned() }, files))
+    Ok((AofFolder { path: path.to_owned(), prefix: prefix.to_owned() }, files))
 }
 
 /// The newest base with its increments. An increment that the base contains must stay out: its writes would count twice.
-fn choose(folder: &Folder, files: Vec<ManifestFile>) -> anyhow::Result<Manifest> {
+fn choose(folder: &AofFolder, files: Vec<ManifestFile>) -> anyhow::Result<Manifest> {
     let (mut bases, mut increments): (Vec<_>, Vec<_>) = files.into_iter().partition(|file| file.kind == FileKind::Base);
     let shown = folder.path.display();
     let base = bases.pop().with_context(|| format!("{shown} holds no base. Restore it from a backup"))?;
@@ -75,7 +75,7 @@ fn choose(folder: &Folder, files: Vec<ManifestFile>) -> anyhow::Result<Manifest>
 }
 
 /// The increment that begins where the base was taken, if the files have positions.
-fn first_after(folder: &Folder, base: &ManifestFile, increments: &[ManifestFile]) -> anyhow::Result<Option<usize>> {
+fn first_after(folder: &AofFolder, base: &ManifestFile, increments: &[ManifestFile]) -> anyhow::Result<Option<usize>> {
     let Some(position) = Front::read(&front_of(folder, base)?).position else { return Ok(None) };
     for (index, file) in increments.iter().enumerate().rev() {
         let front = front_of(folder, file)?;
@@ -87,7 +87,7 @@ fn first_after(folder: &Folder, base: &ManifestFile, increments: &[ManifestFile]
     Ok(None)
 }
 
-fn front_of(folder: &Folder, file: &ManifestFile) -> anyhow::Result<Vec<u8>> {
+fn front_of(folder: &AofFolder, file: &ManifestFile) -> anyhow::Result<Vec<u8>> {
     let (path, mut front) = (folder.path.join(&file.name), Vec::new());
     let read = File::open(&path).and_then(|file| file.take(FRONT_BYTES as u64).read_to_end(&mut front));
     read.map(|_| front).with_context(|| cannot("read", &path))

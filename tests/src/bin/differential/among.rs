@@ -2,7 +2,7 @@
 //!
 //! Each is played on connections of its own and written down as a transcript; the two servers' transcripts are compared.
 
-use super::{Words, in_common, show_words, without_moments};
+use super::{RequestWords, in_common, show_words, without_moments};
 use anyhow::{Context, Result, bail};
 use simurgh_tests::client::Client;
 use simurgh_tests::resp::{Value, write_request};
@@ -38,7 +38,7 @@ pub fn first_difference(ours: &Transcript, oracle: &Transcript, common_only: boo
 }
 
 /// Clients wait, in turn; another acts; those that wait still are unblocked.
-pub fn wake(address: SocketAddr, resp: u8, waiting: &[Words], actions: &[Words]) -> Result<Transcript> {
+pub fn wake(address: SocketAddr, resp: u8, waiting: &[RequestWords], actions: &[RequestWords]) -> Result<Transcript> {
     let mut actor = Client::connect_as(address, resp)?;
     let mut waiters = Vec::new();
     for words in waiting {
@@ -77,7 +77,12 @@ fn until_it_waits(actor: &mut Client, waiter: &mut Client, id: i64) -> Result<()
 }
 
 /// A client asks to be told, another acts, and all that the first is sent is written down.
-pub fn listen(address: SocketAddr, resp: u8, listener: &[Words], actions: &[Words]) -> Result<Transcript> {
+pub fn listen(
+    address: SocketAddr,
+    resp: u8,
+    listener: &[RequestWords],
+    actions: &[RequestWords],
+) -> Result<Transcript> {
     let (mut ear, mut actor) = (Client::connect_as(address, resp)?, Client::connect_as(address, resp)?);
     let mut transcript = Transcript::new();
     let mut request = Vec::new();

@@ -12,7 +12,7 @@ mod among;
 
 use anyhow::{Context, Result, bail};
 use simurgh_tests::client::{Client, Reply};
-use simurgh_tests::grammar::{CLIENTS, Compare, Dialect, Operation, Words, stream};
+use simurgh_tests::grammar::{CLIENTS, Compare, Dialect, GeneratedOperation, RequestWords, stream};
 use simurgh_tests::minimise::minimise;
 use simurgh_tests::outcome::report;
 use simurgh_tests::random::SEED;
@@ -38,7 +38,7 @@ const CLOCK_SECONDS_MAX: i64 = 5_000_000_000;
 /// Differences after which a run ends.
 const DIFFERENCES_MAX: usize = 10;
 
-struct Options {
+struct DifferentialOptions {
     ours: Program,
     oracle: Program,
     dialect: Dialect,
@@ -50,7 +50,7 @@ fn main() -> ExitCode {
     report(options().and_then(|options| run(&options)))
 }
 
-fn options() -> Result<Options> {
+fn options() -> Result<DifferentialOptions> {
     let mut arguments = std::env::args().skip(1);
     let (mut ours, mut oracle, mut dialect) = ("ours".to_owned(), None, "redis-8.2".to_owned());
     let (mut commands, mut seed): (_, Option<u64>) = (20_000, None);
@@ -72,10 +72,10 @@ fn options() -> Result<Options> {
         "valkey-9.1" => Dialect::Valkey91,
         _ => bail!("no such dialect: {dialect}"),
     };
-    Ok(Options { ours: Program::parse(&ours)?, oracle, dialect, commands, seed: seed.unwrap_or(SEED) })
+    Ok(DifferentialOptions { ours: Program::parse(&ours)?, oracle, dialect, commands, seed: seed.unwrap_or(SEED) })
 }
 
-fn run(options: &Options) -> Result<(usize, usize)> {
+fn run(options: &DifferentialOptions) -> Result<(usize, usize)> {
     let settings = [
         ["--enable-debug-command", "yes"],
         ["--appendonly", "no"],
@@ -116,7 +116,7 @@ fn run(options: &Options) -> Result<(usize, usize)> {
     Ok((streams - differences, differences))
 }
 
-fn explain(pair: &Addresses, seed: u64, operations: &[Operation], difference: &Difference) {
+fn explain(pair: &Addresses, seed: u64, operations: &[GeneratedOperation], difference: &ReplyDifference) {
     println!("seed {seed} (RESP{}): {}", pair.resp, difference.text);
     let until = &operations[..=difference.at];
     let short = minimise(until, TRIES, |shorter| matches!(pair.compare(shorter), Ok(Some(_))));
@@ -129,24 +129,24 @@ fn explain(pair: &Addresses, seed: u64, operations: &[Operation], difference: &D
     }
 }
 
-fn show_operation(operation: &Operation) -> String {
+fn show_operation(operation: &GeneratedOperation) -> String {
     let (what, words) = match operation {
-        Operation::Command { arguments, .. } => ("", arguments.clone()),
-        Operation::ScanAll { options, .. } => ("SCAN all ", options.clone()),
-        Operation::Exchange { key, .. } => ("DUMP and RESTORE ", vec![key.clone()]),
-        Operation::Wake { waiting, actions, .. } => return show_episode("waiting", waiting, actions),
-        Operation::Listen { listener, actions, .. } => return show_episode("listening", listener, actions),
+        GeneratedOperation::Command { arguments, .. } => ("", arguments.clone()),
+        GeneratedOperation::ScanAll { options, .. } => ("SCAN all ", options.clone()),
+        GeneratedOperation::Exchange { key, .. } => ("DUMP and RESTORE ", vec![key.clone()]),
+        GeneratedOperation::Wake { waiting, actions, .. } => return show_episode("waiting", waiting, actions),
+        GeneratedOperation::Listen { listener, actions, .. } => return show_episode("listening", listener, actions),
     };
     format!("client {}: {what}{}", operation.client(), show_words(&words))
 }
 
-fn show_words(words: &Words) -> String {
+fn show_words(words: &RequestWords) -> String {
     let words: Vec<String> = words.iter().map(|word| quote(word)).collect();
     words.join(" ")
 }
 
-fn show_episode(what: &str, first: &[Words], actions: &[Words]) -> String {
-    let lines = |all: &[Words]| all.iter().map(show_words).collect::<Vec<_>>().join("; ");
+fn show_episode(what: &str, first: &[RequestWords], actions: &[RequestWords]) -> String {
+    let lines = |all: &[RequestWords]| all.iter().map(show_words).collect::<Vec<_>>().join("; ");
     format!("{what}: {}\n    meanwhile: {}", lines(first), lines(actions))
 }
 
@@ -158,28 +158,31 @@ struct Addresses {
     common_only: bool,
 }
 
-struct Difference {
+struct ReplyDifference {
     at: usize,
     text: String,
 }
 
 impl Addresses {
     /// Runs the stream on both and gives the first difference.
-    fn compare(&self, operations: &[Operation]) -> Result<Option<Difference>> {
-        let (mut ours, mut oracle) = (Side::begin(self.ours, self.resp)?, Side::begin(self.oracle, self.resp)?);
+    fn compare(&self, operations: &[GeneratedOperation]) -> Result<Option<ReplyDifference>> {
+        let (mut ours, mut oracle) =
+            (ComparedServer::begin(self.ours, self.resp)?, ComparedServer::begin(self.oracle, self.resp)?);
         let mut at = 0;
         while at < operations.len() {
             let end = at + batch_length(&operations[at..]);
             let found = match &operations[at] {
-                Operation::Command { .. } => {
+                GeneratedOperation::Command { .. } => {
                     compare_batch(&mut ours, &mut oracle, &operations[at..end], self.common_only)?
                 }
-                Operation::ScanAll { client, options } => compare_scan(&mut ours, &mut oracle, *client, options)?,
-                Operation::Exchange { client, key } => exchange(&mut ours, &mut oracle, *client, key)?,
-                Operation::Wake { waiting, actions, .. } => {
+                GeneratedOperation::ScanAll { client, options } => {
+                    compare_scan(&mut ours, &mut oracle, *client, options)?
+                }
+                GeneratedOperation::Exchange { client, key } => exchange(&mut ours, &mut oracle, *client, key)?,
+                GeneratedOperation::Wake { waiting, actions, .. } => {
                     self.among(|address| among::wake(address, self.resp, waiting, actions))?
                 }
-                Operation::Listen { listener, actions, .. } => {
+                GeneratedOperation::Listen { listener, actions, .. } => {
                     self.among(|address| among::listen(address, self.resp, listener, actions))?
                 }
             };
@@ -187,14 +190,14 @@ impl Addresses {
                 if is_old_error_number(&text) {
                     return Ok(None);
                 }
-                return Ok(Some(Difference { at: at + offset, text }));
+                return Ok(Some(ReplyDifference { at: at + offset, text }));
             }
             at = end;
         }
         Ok(None)
     }
 
-    fn among(&self, play: impl Fn(SocketAddr) -> Result<among::Transcript>) -> Result<Found> {
+    fn among(&self, play: impl Fn(SocketAddr) -> Result<among::Transcript>) -> Result<Divergence> {
         let (ours, oracle) = (play(self.ours).context("ours")?, play(self.oracle).context("the oracle")?);
         Ok(among::first_difference(&ours, &oracle, self.common_only).map(|text| (0, text)))
     }
@@ -211,24 +214,26 @@ fn is_old_error_number(difference: &str) -> bool {
 }
 
 /// How many operations from here one client can send in one go.
-fn batch_length(operations: &[Operation]) -> usize {
+fn batch_length(operations: &[GeneratedOperation]) -> usize {
     let client = operations[0].client();
-    let same = |operation: &&Operation| matches!(operation, Operation::Command { .. }) && operation.client() == client;
+    let same = |operation: &&GeneratedOperation| {
+        matches!(operation, GeneratedOperation::Command { .. }) && operation.client() == client
+    };
     operations.iter().take_while(same).count().max(1)
 }
 
-struct Side {
+struct ComparedServer {
     clients: Vec<Client>,
 }
 
-impl Side {
+impl ComparedServer {
     fn begin(address: SocketAddr, resp: u8) -> Result<Self> {
         let mut cleaner = Client::connect(address)?;
         for words in [&["FLUSHALL"][..], &["SCRIPT", "FLUSH"], &["FUNCTION", "FLUSH"]] {
             cleaner.ask(words)?;
         }
         let clients = (0..CLIENTS).map(|_| Client::connect_as(address, resp)).collect::<Result<_>>()?;
-        Ok(Side { clients })
+        Ok(ComparedServer { clients })
     }
 
     fn ask(&mut self, client: usize, arguments: &[Vec<u8>]) -> Result<Value> {
@@ -236,13 +241,18 @@ impl Side {
     }
 }
 
-type Found = Option<(usize, String)>;
+type Divergence = Option<(usize, String)>;
 
-fn compare_batch(ours: &mut Side, oracle: &mut Side, batch: &[Operation], common_only: bool) -> Result<Found> {
+fn compare_batch(
+    ours: &mut ComparedServer,
+    oracle: &mut ComparedServer,
+    batch: &[GeneratedOperation],
+    common_only: bool,
+) -> Result<Divergence> {
     let client = batch[0].client();
     let mut bytes = Vec::new();
     for operation in batch {
-        if let Operation::Command { arguments, .. } = operation {
+        if let GeneratedOperation::Command { arguments, .. } = operation {
             write_request(&mut bytes, arguments);
         }
     }
@@ -250,7 +260,7 @@ fn compare_batch(ours: &mut Side, oracle: &mut Side, batch: &[Operation], common
     oracle.clients[client].send(&bytes).context("the oracle")?;
     let mut found = None;
     for (at, operation) in batch.iter().enumerate() {
-        let Operation::Command { arguments, compare, .. } = operation else { continue };
+        let GeneratedOperation::Command { arguments, compare, .. } = operation else { continue };
         let theirs = oracle.clients[client].read().context("the oracle")?;
         let our = match ours.clients[client].read() {
             Ok(reply) => reply,
@@ -386,12 +396,17 @@ fn close(ours: &Value, oracle: &Value, per_second: i64) -> bool {
 }
 
 /// Both servers' keys by a whole iteration. In a transaction SCAN is only queued, the same on both.
-fn compare_scan(ours: &mut Side, oracle: &mut Side, client: usize, options: &[Vec<u8>]) -> Result<Found> {
+fn compare_scan(
+    ours: &mut ComparedServer,
+    oracle: &mut ComparedServer,
+    client: usize,
+    options: &[Vec<u8>],
+) -> Result<Divergence> {
     let (ours, oracle) = (scan(ours, client, options)?, scan(oracle, client, options)?);
     Ok((ours != oracle).then(|| (0, format!("SCAN\n  oracle {oracle:?}\n  ours   {ours:?}"))))
 }
 
-fn scan(side: &mut Side, client: usize, options: &[Vec<u8>]) -> Result<BTreeSet<String>> {
+fn scan(side: &mut ComparedServer, client: usize, options: &[Vec<u8>]) -> Result<BTreeSet<String>> {
     let mut cursor = b"0".to_vec();
     let mut keys = BTreeSet::new();
     for _ in 0..100_000 {
@@ -426,7 +441,7 @@ const STRING: u8 = 0;
 /// The longest payload of a string that has to be equal: beyond, strings are compressed, and each does that its own way.
 const EQUAL_PAYLOAD_MAX: usize = 30;
 
-fn exchange(ours: &mut Side, oracle: &mut Side, client: usize, key: &[u8]) -> Result<Found> {
+fn exchange(ours: &mut ComparedServer, oracle: &mut ComparedServer, client: usize, key: &[u8]) -> Result<Divergence> {
     let dump = vec![b"DUMP".to_vec(), key.to_vec()];
     let (from_ours, from_oracle) = (ours.ask(client, &dump)?, oracle.ask(client, &dump)?);
     let (Value::Bulk(our), Value::Bulk(their)) = (&from_ours, &from_oracle) else {

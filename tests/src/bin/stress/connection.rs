@@ -1,23 +1,23 @@
 //! A client that expects BUSY and CLIENT KILL. A connection that closes without having been killed is a finding.
 
-use crate::random::Random;
-use crate::world::{World, lock};
+use crate::random::SeededRandom;
+use crate::world::{StressWorld, lock};
 use anyhow::{Context, Result, bail, ensure};
 use simurgh_tests::client::Client;
 use simurgh_tests::resp::{Value, write_request};
 use simurgh_tests::text::show;
 use std::time::Duration;
 
-pub type Request = Vec<String>;
+pub type StressRequest = Vec<String>;
 
 /// How long a read blocks before it looks whether the round has ended.
 pub const POLL: Duration = Duration::from_millis(100);
 
-pub fn words(text: &str) -> Request {
+pub fn words(text: &str) -> StressRequest {
     text.split_whitespace().map(str::to_owned).collect()
 }
 
-pub fn transaction(requests: impl IntoIterator<Item = Request>) -> Vec<Request> {
+pub fn transaction(requests: impl IntoIterator<Item = StressRequest>) -> Vec<StressRequest> {
     [words("MULTI")].into_iter().chain(requests).chain([words("EXEC")]).collect()
 }
 
@@ -50,10 +50,10 @@ pub fn numbers(reply: &Value) -> Result<Vec<u64>> {
     array(reply)?.iter().map(number).collect()
 }
 
-pub struct Connection<'a> {
-    pub world: &'a World<'a>,
+pub struct StressConnection<'a> {
+    pub world: &'a StressWorld<'a>,
     pub name: String,
-    pub random: Random,
+    pub random: SeededRandom,
     /// Pushes that came between replies.
     pub pushes: Vec<Vec<Value>>,
     /// Whether CLIENT KILL may pick it. Takes effect when it connects.
@@ -62,10 +62,10 @@ pub struct Connection<'a> {
     client: Option<Client>,
 }
 
-impl<'a> Connection<'a> {
+impl<'a> StressConnection<'a> {
     /// Connects at the first request, and again after each close.
-    pub fn new(world: &'a World<'a>, name: &str) -> Self {
-        let random = Random::of(world.seed, name);
+    pub fn new(world: &'a StressWorld<'a>, name: &str) -> Self {
+        let random = SeededRandom::of(world.seed, name);
         Self { world, name: name.into(), random, pushes: Vec::new(), is_killable: false, id: None, client: None }
     }
 
@@ -97,7 +97,7 @@ impl<'a> Connection<'a> {
         }
     }
 
-    pub fn send(&mut self, requests: &[Request]) -> Result<()> {
+    pub fn send(&mut self, requests: &[StressRequest]) -> Result<()> {
         if self.client.is_none() {
             self.connect()?;
         }
@@ -134,7 +134,7 @@ impl<'a> Connection<'a> {
     }
 
     /// The replies to a pipeline. `None` if the connection was killed, so that any part of it may run, even later.
-    pub fn pipeline(&mut self, requests: &[Request]) -> Result<Option<Vec<Value>>> {
+    pub fn pipeline(&mut self, requests: &[StressRequest]) -> Result<Option<Vec<Value>>> {
         self.send(requests)?;
         let replies: Option<Vec<Value>> = requests.iter().map(|_| self.receive()).collect::<Result<_>>()?;
         if replies.iter().flatten().any(is_refusal) {
@@ -146,12 +146,12 @@ impl<'a> Connection<'a> {
     }
 
     /// The last reply to a pipeline.
-    pub fn ask(&mut self, requests: &[Request]) -> Result<Option<Value>> {
+    pub fn ask(&mut self, requests: &[StressRequest]) -> Result<Option<Value>> {
         Ok(self.pipeline(requests)?.and_then(|mut replies| replies.pop()))
     }
 
     /// Repeats a pipeline until its last request is not refused, and returns that reply.
-    pub fn insist_on(&mut self, requests: &[Request]) -> Result<Value> {
+    pub fn insist_on(&mut self, requests: &[StressRequest]) -> Result<Value> {
         self.world.wait_for("the end of BUSY", || Ok(self.ask(requests)?.filter(|reply| !is_refusal(reply))))
     }
 
@@ -173,7 +173,7 @@ impl<'a> Connection<'a> {
 
     /// An EVAL whose script may call `spin(ms)`. The text varies, because the server gives all shards to a script that it
     /// once had to restart.
-    pub fn eval(&mut self, body: &str, arguments: &str) -> Request {
+    pub fn eval(&mut self, body: &str, arguments: &str) -> StressRequest {
         let spin = "local function spin(ms) local t = os.clock() + ms / 1000 while os.clock() < t do end end";
         let script = format!("{spin} {body} --{}", self.random.below(16));
         [vec!["EVAL".to_owned(), script], words(arguments)].concat()

@@ -1,8 +1,8 @@
 //! The `kill -9` that ends each round. After the restart the data must be a state that once existed, and the latest
 //! acknowledged one if the append-only file promised that.
 
-use crate::connection::{Connection, numbers, transaction, words};
-use crate::world::{World, lock};
+use crate::connection::{StressConnection, numbers, transaction, words};
+use crate::world::{StressWorld, lock};
 use anyhow::{Result, ensure};
 use simurgh_tests::server::Server;
 use std::path::PathBuf;
@@ -10,14 +10,14 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
 /// A client that appends 1, 2, 3, ... to two lists, each number in one transaction.
-pub struct Ledger {
+pub struct CrashLedger {
     name: &'static str,
     /// The length of the lists after each acknowledged number. FLUSHALL makes it begin again at 1.
     lengths: Mutex<Vec<u64>>,
     expects_crash: AtomicBool,
 }
 
-impl Ledger {
+impl CrashLedger {
     pub fn new(name: &'static str) -> Self {
         Self { name, lengths: Mutex::default(), expects_crash: AtomicBool::new(false) }
     }
@@ -31,15 +31,15 @@ impl Ledger {
     }
 
     /// Writes until the server is gone.
-    pub fn write(&self, world: &World<'_>) {
-        let mut client = Connection::new(world, self.name);
+    pub fn write(&self, world: &StressWorld<'_>) {
+        let mut client = StressConnection::new(world, self.name);
         let result = (1..u64::MAX).try_for_each(|number| self.append(&mut client, number));
         if !self.expects_crash.load(SeqCst) {
             world.note(self.name, result);
         }
     }
 
-    fn append(&self, client: &mut Connection<'_>, number: u64) -> Result<()> {
+    fn append(&self, client: &mut StressConnection<'_>, number: u64) -> Result<()> {
         client.pause(20_000);
         let requests = transaction(["a", "b"].map(|list| words(&format!("RPUSH {}:{list} {number}", self.name))));
         let lengths = numbers(&client.insist_on(&requests)?)?;
@@ -48,7 +48,7 @@ impl Ledger {
         Ok(())
     }
 
-    fn check(&self, client: &mut Connection<'_>, is_durable: bool) -> Result<()> {
+    fn check(&self, client: &mut StressConnection<'_>, is_durable: bool) -> Result<()> {
         let name = self.name;
         let mut read = |list| numbers(&client.insist(&format!("LRANGE {name}:{list} 0 -1"))?);
         let (list, twin) = (read("a")?, read("b")?);
@@ -65,8 +65,8 @@ impl Ledger {
 }
 
 /// Chooses the state in which the server is killed. Returns whether all acknowledged writes must survive.
-pub fn prepare(world: &World<'_>, ledgers: &[Ledger]) -> Result<bool> {
-    let mut client = Connection::new(world, "crash");
+pub fn prepare(world: &StressWorld<'_>, ledgers: &[CrashLedger]) -> Result<bool> {
+    let mut client = StressConnection::new(world, "crash");
     let ending = client.random.below(4);
     match ending {
         0 => drop(client.insist_on(&[words("BGREWRITEAOF")])?),
@@ -80,14 +80,14 @@ pub fn prepare(world: &World<'_>, ledgers: &[Ledger]) -> Result<bool> {
     Ok(ending > 1)
 }
 
-fn enable_log(client: &mut Connection<'_>) -> Result<()> {
+fn enable_log(client: &mut StressConnection<'_>) -> Result<()> {
     let mode = client.random.pick(&["always", "write"]);
     client.insist(&format!("CONFIG SET appendfsync {mode} appendonly yes"))?;
     client.wait_for_info(&["aof_enabled:1", "aof_rewrite_in_progress:0", "aof_rewrite_scheduled:0"])
 }
 
 /// Makes `appendonly yes` fail after writes that were not logged: folders take the names of the next files.
-fn fail_to_enable_log(client: &mut Connection<'_>, ledgers: &[Ledger]) -> Result<()> {
+fn fail_to_enable_log(client: &mut StressConnection<'_>, ledgers: &[CrashLedger]) -> Result<()> {
     enable_log(client)?;
     client.insist("CONFIG SET appendonly no")?;
     wait_for_writes(client.world, ledgers)?;
@@ -99,13 +99,13 @@ fn fail_to_enable_log(client: &mut Connection<'_>, ledgers: &[Ledger]) -> Result
     Ok(())
 }
 
-fn obstacles(world: &World<'_>) -> impl Iterator<Item = PathBuf> {
+fn obstacles(world: &StressWorld<'_>) -> impl Iterator<Item = PathBuf> {
     let names = |number| ["", "temp-"].map(|start| format!("appendonlydir/{start}appendonly.aof.{number}.incr.aof"));
     (1..64).flat_map(names).map(|name| world.folder.join(name))
 }
 
 /// Waits until each ledger has sent a write after this call and got its reply.
-fn wait_for_writes(world: &World<'_>, ledgers: &[Ledger]) -> Result<()> {
+fn wait_for_writes(world: &StressWorld<'_>, ledgers: &[CrashLedger]) -> Result<()> {
     ledgers.iter().try_for_each(|ledger| {
         let wanted = ledger.acknowledged() + 2;
         world.wait_for("a write", || Ok((ledger.acknowledged() >= wanted).then_some(())))
@@ -113,7 +113,7 @@ fn wait_for_writes(world: &World<'_>, ledgers: &[Ledger]) -> Result<()> {
 }
 
 /// Restarts the killed server and reads the ledgers.
-pub fn check(world: &World<'_>, server: &mut Server, ledgers: &[Ledger], is_durable: bool) -> Result<()> {
+pub fn check(world: &StressWorld<'_>, server: &mut Server, ledgers: &[CrashLedger], is_durable: bool) -> Result<()> {
     obstacles(world).for_each(|path| drop(std::fs::remove_dir(path)));
     let snapshot = world.folder.join("dump.rdb");
     if !is_durable && snapshot.exists() {
@@ -126,6 +126,6 @@ pub fn check(world: &World<'_>, server: &mut Server, ledgers: &[Ledger], is_dura
         launched => launched?,
     }
     world.tally.add("crashes checked", 1);
-    let mut client = Connection::new(world, "restart");
+    let mut client = StressConnection::new(world, "restart");
     ledgers.iter().try_for_each(|ledger| ledger.check(&mut client, is_durable))
 }

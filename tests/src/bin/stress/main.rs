@@ -22,15 +22,15 @@ use simurgh_tests::outcome::report;
 use simurgh_tests::random::SEED;
 use std::process::ExitCode;
 use std::time::{Duration, Instant};
-use world::{Options, Tally};
+use world::{StressOptions, StressTally};
 
 fn main() -> ExitCode {
     report(options().and_then(|options| run(&options)))
 }
 
-fn options() -> Result<Options> {
+fn options() -> Result<StressOptions> {
     let patience = Duration::from_secs(60);
-    let mut options = Options { seconds: 60, seed: SEED, findings_max: 1, only: None, patience, think_us: 1000 };
+    let mut options = StressOptions { seconds: 60, seed: SEED, findings_max: 1, only: None, patience, think_us: 1000 };
     let mut arguments = std::env::args().skip(1);
     while let Some(name) = arguments.next() {
         let value = arguments.next().with_context(|| format!("{name} needs a value"))?;
@@ -50,8 +50,8 @@ fn options() -> Result<Options> {
 }
 
 /// Returns how many rounds passed and failed.
-fn run(options: &Options) -> Result<(usize, usize)> {
-    let (began, tally) = (Instant::now(), Tally::default());
+fn run(options: &StressOptions) -> Result<(usize, usize)> {
+    let (began, tally) = (Instant::now(), StressTally::default());
     let (mut passed, mut failed, mut minutes, mut seed) = (0, 0, 0, options.seed);
     loop {
         let finding = round::run(options, seed, &tally)?;

@@ -1,9 +1,9 @@
 //! One round: a fresh server, a random choice of workloads under trouble, then `kill -9` and a check of what survived.
 
-use crate::connection::Connection;
-use crate::crash::{self, Ledger};
-use crate::random::Random;
-use crate::world::{Options, Tally, World};
+use crate::connection::StressConnection;
+use crate::crash::{self, CrashLedger};
+use crate::random::SeededRandom;
+use crate::world::{StressOptions, StressTally, StressWorld};
 use crate::{trouble, workload};
 use anyhow::{Result, anyhow};
 use simurgh_tests::server::{Program, Server};
@@ -13,8 +13,8 @@ use std::thread;
 const LOAD_NS: u64 = 3_000_000_000;
 
 /// Returns the finding, if there is one.
-pub fn run(options: &Options, seed: u64, tally: &Tally) -> Result<Option<String>> {
-    let mut random = Random::of(seed, "round");
+pub fn run(options: &StressOptions, seed: u64, tally: &StressTally) -> Result<Option<String>> {
+    let mut random = SeededRandom::of(seed, "round");
     let arguments = format!(
         "--threads {} --shards {} --busy-reply-threshold {} --appendonly yes --appendfsync {} --enable-debug-command yes",
         random.between(4, 16),
@@ -23,7 +23,7 @@ pub fn run(options: &Options, seed: u64, tally: &Tally) -> Result<Option<String>
         random.pick(&["always", "write", "everysec", "no"]),
     );
     let mut server = Server::start(&Program::Ours, &arguments.split(' ').collect::<Vec<_>>())?;
-    let world = World::new(options, tally, seed, server.address, server.folder().to_owned());
+    let world = StressWorld::new(options, tally, seed, server.address, server.folder().to_owned());
     live_and_crash(&world, &mut server, &mut random);
     if let Some(text) = ["panicked", "failed on replay"].iter().find(|text| server.has_logged(text)) {
         world.note::<()>("server", Err(anyhow!("its log says: {text}")));
@@ -36,15 +36,15 @@ pub fn run(options: &Options, seed: u64, tally: &Tally) -> Result<Option<String>
     Ok(Some(format!("{finding:.600}\n  server: {arguments}\n  its log ends: {last}\n  evidence: {}", folder.display())))
 }
 
-fn live_and_crash(world: &World<'_>, server: &mut Server, random: &mut Random) {
-    let ledgers = [Ledger::new("ledger-0"), Ledger::new("ledger-1")];
+fn live_and_crash(world: &StressWorld<'_>, server: &mut Server, random: &mut SeededRandom) {
+    let ledgers = [CrashLedger::new("ledger-0"), CrashLedger::new("ledger-1")];
     let is_durable = thread::scope(|scope| {
         for ledger in &ledgers {
             scope.spawn(|| ledger.write(world));
         }
         load(world, random);
         let is_durable = world.note("crash", crash::prepare(world, &ledgers));
-        ledgers.iter().for_each(Ledger::expect_crash);
+        ledgers.iter().for_each(CrashLedger::expect_crash);
         server.kill();
         is_durable
     });
@@ -54,7 +54,7 @@ fn live_and_crash(world: &World<'_>, server: &mut Server, random: &mut Random) {
 }
 
 /// Leaves some workloads out, because one can hide a fault that another would show.
-fn load(world: &World<'_>, random: &mut Random) {
+fn load(world: &StressWorld<'_>, random: &mut SeededRandom) {
     // FLUSHALL and CLIENT KILL end a wait that would hang, so some rounds go without trouble.
     let troubles = if random.chance(4) { &[] } else { &trouble::ALL[..] };
     let certain = world.options.only.as_deref().unwrap_or(random.pick(&workload::ALL).0);
@@ -63,19 +63,19 @@ fn load(world: &World<'_>, random: &mut Random) {
     thread::scope(|scope| {
         for (name, step) in chosen {
             scope.spawn(move || {
-                let mut clients = std::array::from_fn(|index| Connection::new(world, &format!("{name}-{index}")));
+                let mut clients = std::array::from_fn(|index| StressConnection::new(world, &format!("{name}-{index}")));
                 repeat(world, name, || step(world, &mut clients));
             });
         }
         for (name, step) in troubles {
             scope.spawn(move || {
-                let mut client = Connection::new(world, name);
+                let mut client = StressConnection::new(world, name);
                 repeat(world, name, || step(&mut client));
             });
         }
     });
 }
 
-fn repeat(world: &World<'_>, name: &str, mut step: impl FnMut() -> Result<()>) {
+fn repeat(world: &StressWorld<'_>, name: &str, mut step: impl FnMut() -> Result<()>) {
     while world.note(name, step()).is_some() && world.now_ns() < LOAD_NS {}
 }

@@ -1,13 +1,13 @@
 //! Administrative commands that arrive at random moments while the workloads run.
 
-use crate::connection::{Connection, is_error, is_refusal, unexpected, words};
+use crate::connection::{StressConnection, is_error, is_refusal, unexpected, words};
 use crate::world::lock;
 use anyhow::{Result, ensure};
 use simurgh_tests::resp::Value;
 
-type Step = fn(&mut Connection<'_>) -> Result<()>;
+type TroubleStep = fn(&mut StressConnection<'_>) -> Result<()>;
 
-pub const ALL: [(&str, Step); 2] = [("persistence", persistence), ("operator", operator)];
+pub const ALL: [(&str, TroubleStep); 2] = [("persistence", persistence), ("operator", operator)];
 
 const SETTINGS: [(&str, &[&str]); 6] = [
     ("busy-reply-threshold", &["1", "5", "10", "20", "5000"]),
@@ -19,7 +19,7 @@ const SETTINGS: [(&str, &[&str]); 6] = [
 ];
 
 /// Every command that can cancel a snapshot comes from this one client, so a snapshot that it waits for must be written.
-fn persistence(client: &mut Connection<'_>) -> Result<()> {
+fn persistence(client: &mut StressConnection<'_>) -> Result<()> {
     client.pause(400_000);
     let (name, result) = match client.random.below(9) {
         0 => return snapshot(client, true),
@@ -39,7 +39,7 @@ fn persistence(client: &mut Connection<'_>) -> Result<()> {
 }
 
 /// A snapshot that was started must be written, with the key that was set just before it.
-fn snapshot(client: &mut Connection<'_>, flushes: bool) -> Result<()> {
+fn snapshot(client: &mut StressConnection<'_>, flushes: bool) -> Result<()> {
     let world = client.world;
     // Too short to be compressed in the file.
     let key = format!("saved:{}:", world.unique());
@@ -53,7 +53,7 @@ fn snapshot(client: &mut Connection<'_>, flushes: bool) -> Result<()> {
     Ok(())
 }
 
-fn operator(client: &mut Connection<'_>) -> Result<()> {
+fn operator(client: &mut StressConnection<'_>) -> Result<()> {
     client.pause(60_000);
     match client.random.below(5) {
         0 => kill_client(client),
@@ -71,7 +71,7 @@ fn operator(client: &mut Connection<'_>) -> Result<()> {
     }
 }
 
-fn kill_client(client: &mut Connection<'_>) -> Result<()> {
+fn kill_client(client: &mut StressConnection<'_>) -> Result<()> {
     let mut killable = lock(&client.world.killable);
     let Some(id) = killable.iter().nth(client.random.index(killable.len())).copied() else { return Ok(()) };
     killable.remove(&id);
@@ -80,7 +80,7 @@ fn kill_client(client: &mut Connection<'_>) -> Result<()> {
     client.insist(&format!("CLIENT KILL ID {id}")).map(drop)
 }
 
-fn kill_script(client: &mut Connection<'_>) -> Result<()> {
+fn kill_script(client: &mut StressConnection<'_>) -> Result<()> {
     match client.ask(&[words("SCRIPT KILL")])? {
         Some(Value::Simple(_)) => client.world.tally.add("SCRIPT KILL", 1),
         Some(reply) if !(is_refusal(&reply) || is_error(&reply, "NOTBUSY") || is_error(&reply, "UNKILLABLE")) => {

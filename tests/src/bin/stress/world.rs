@@ -14,7 +14,7 @@ const TRACE_LINES_MAX: usize = 100_000;
 const TRACE_BYTES_MAX: usize = 1200;
 
 /// The command line.
-pub struct Options {
+pub struct StressOptions {
     pub seconds: u64,
     pub seed: u64,
     pub findings_max: usize,
@@ -31,24 +31,24 @@ pub fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 
 /// How often each check ran, so that a run that checked little is visible.
 #[derive(Default)]
-pub struct Tally(Mutex<BTreeMap<&'static str, usize>>);
+pub struct StressTally(Mutex<BTreeMap<&'static str, usize>>);
 
-impl Tally {
+impl StressTally {
     pub fn add(&self, name: &'static str, count: usize) {
         *lock(&self.0).entry(name).or_default() += count;
     }
 }
 
-impl fmt::Display for Tally {
+impl fmt::Display for StressTally {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let counts: Vec<String> = lock(&self.0).iter().map(|(name, count)| format!("{name} {count}")).collect();
         out.write_str(&counts.join(", "))
     }
 }
 
-pub struct World<'a> {
-    pub options: &'a Options,
-    pub tally: &'a Tally,
+pub struct StressWorld<'a> {
+    pub options: &'a StressOptions,
+    pub tally: &'a StressTally,
     pub seed: u64,
     pub address: SocketAddr,
     pub folder: PathBuf,
@@ -62,8 +62,14 @@ pub struct World<'a> {
     trace: Mutex<VecDeque<(String, Vec<u8>)>>,
 }
 
-impl<'a> World<'a> {
-    pub fn new(options: &'a Options, tally: &'a Tally, seed: u64, address: SocketAddr, folder: PathBuf) -> Self {
+impl<'a> StressWorld<'a> {
+    pub fn new(
+        options: &'a StressOptions,
+        tally: &'a StressTally,
+        seed: u64,
+        address: SocketAddr,
+        folder: PathBuf,
+    ) -> Self {
         let (killable, finding, flushes, numbers, trace) = Default::default();
         Self {
             options,

@@ -1,16 +1,16 @@
 //! A tracking client must get an invalidation for each key that changes after it was read. The client begins to track just as
 //! the only other tracking client leaves, or while the write is already running.
 
-use super::{Clients, fresh_keys, set_all};
-use crate::connection::{Connection, Request, is_refusal, unexpected, words};
-use crate::world::World;
+use super::{WorkloadClients, fresh_keys, set_all};
+use crate::connection::{StressConnection, StressRequest, is_refusal, unexpected, words};
+use crate::world::StressWorld;
 use anyhow::{Context, Result, ensure};
 use simurgh_tests::resp::Value;
 
 /// Holds the shard of its declared key for a while, and only then reaches the cached keys.
 const SCRIPT: &str = "redis.call('SET', KEYS[1], 1) spin(10) return redis.call(unpack(ARGV))";
 
-pub fn step(world: &World<'_>, [reader, writer, previous, ..]: &mut Clients<'_>) -> Result<()> {
+pub fn step(world: &StressWorld<'_>, [reader, writer, previous, ..]: &mut WorkloadClients<'_>) -> Result<()> {
     reader.pause(30_000);
     let (was_flushed, keys) = (world.watch_flushes(), fresh_keys(world, "cached", 8));
     let mut write = [set_all(&keys, "new")];
@@ -36,7 +36,7 @@ pub fn step(world: &World<'_>, [reader, writer, previous, ..]: &mut Clients<'_>)
 }
 
 /// Leaves a tracking table that takes the server a while to clear.
-fn track_and_leave(client: &mut Connection<'_>) -> Result<()> {
+fn track_and_leave(client: &mut StressConnection<'_>) -> Result<()> {
     client.insist("HELLO 3")?;
     client.insist("CLIENT TRACKING ON")?;
     let keys = fresh_keys(client.world, "other", *client.random.pick(&[10, 500, 3000]));
@@ -46,7 +46,7 @@ fn track_and_leave(client: &mut Connection<'_>) -> Result<()> {
     Ok(())
 }
 
-fn stop_tracking(client: &mut Connection<'_>) -> Result<()> {
+fn stop_tracking(client: &mut StressConnection<'_>) -> Result<()> {
     if client.random.chance(4) {
         client.leave();
         return Ok(());
@@ -57,17 +57,18 @@ fn stop_tracking(client: &mut Connection<'_>) -> Result<()> {
 }
 
 /// Returns the keys that were read before they were written.
-fn begin_to_cache<'k>(reader: &mut Connection<'_>, keys: &'k [String]) -> Result<Vec<&'k String>> {
+fn begin_to_cache<'k>(reader: &mut StressConnection<'_>, keys: &'k [String]) -> Result<Vec<&'k String>> {
     let mode = reader.random.pick(&["", "", "NOLOOP", "BCAST PREFIX cached"]);
     let reads = keys.iter().map(|key| words(&format!("GET {key}")));
-    let requests: Vec<Request> = [words(&format!("CLIENT TRACKING ON {mode}"))].into_iter().chain(reads).collect();
+    let requests: Vec<StressRequest> =
+        [words(&format!("CLIENT TRACKING ON {mode}"))].into_iter().chain(reads).collect();
     let replies = reader.pipeline(&requests)?.context("the reader was killed")?;
     let is_cached = |reply: &Value| *reply == Value::Nil && !is_refusal(&replies[0]);
     Ok(keys.iter().zip(&replies[1..]).filter(|(_, reply)| is_cached(reply)).map(|(key, _)| key).collect())
 }
 
 /// Invalidations arrive in order. Once that of a later write is here, a missing one is lost, however slow the machine is.
-fn check(reader: &mut Connection<'_>, writer: &mut Connection<'_>, cached: &[&String]) -> Result<()> {
+fn check(reader: &mut StressConnection<'_>, writer: &mut StressConnection<'_>, cached: &[&String]) -> Result<()> {
     let world = reader.world;
     let fence = format!("cached:{}:fence", world.unique());
     world.wait_for("an invalidation", || {
@@ -83,7 +84,7 @@ fn check(reader: &mut Connection<'_>, writer: &mut Connection<'_>, cached: &[&St
     Ok(())
 }
 
-fn is_invalidated(reader: &Connection<'_>, key: &str) -> bool {
+fn is_invalidated(reader: &StressConnection<'_>, key: &str) -> bool {
     let key = Value::Bulk(key.into());
     reader.pushes.iter().any(|push| matches!(&push[..], [_, Value::Array(keys)] if keys.contains(&key)))
 }

@@ -6,16 +6,16 @@ mod registers;
 mod transactions;
 mod values;
 
-use crate::connection::Connection;
-use crate::world::World;
+use crate::connection::StressConnection;
+use crate::world::StressWorld;
 use anyhow::{Context, Result};
 
 /// The connections of one workload.
-pub type Clients<'a> = [Connection<'a>; 5];
+pub type WorkloadClients<'a> = [StressConnection<'a>; 5];
 
-type Step = fn(&World<'_>, &mut Clients<'_>) -> Result<()>;
+type WorkloadStep = fn(&StressWorld<'_>, &mut WorkloadClients<'_>) -> Result<()>;
 
-pub const ALL: [(&str, Step); 5] = [
+pub const ALL: [(&str, WorkloadStep); 5] = [
     ("registers", registers::step),
     ("transactions", transactions::step),
     ("values", values::step),
@@ -25,10 +25,10 @@ pub const ALL: [(&str, Step); 5] = [
 
 /// Runs `work` for each client on a thread of its own. These clients may be killed.
 fn together<T: Send>(
-    clients: &mut Clients<'_>,
-    work: impl Fn(usize, &mut Connection<'_>) -> Result<T> + Sync,
+    clients: &mut WorkloadClients<'_>,
+    work: impl Fn(usize, &mut StressConnection<'_>) -> Result<T> + Sync,
 ) -> Result<Vec<T>> {
-    let run = &|index, client: &mut Connection<'_>| {
+    let run = &|index, client: &mut StressConnection<'_>| {
         client.is_killable = true;
         let result = work(index, client);
         client.world.note(&client.name, result)
@@ -40,7 +40,7 @@ fn together<T: Send>(
     })
 }
 
-fn fresh_keys(world: &World<'_>, prefix: &str, count: usize) -> Vec<String> {
+fn fresh_keys(world: &StressWorld<'_>, prefix: &str, count: usize) -> Vec<String> {
     let number = world.unique();
     (0..count).map(|index| format!("{prefix}:{number}:{index}")).collect()
 }

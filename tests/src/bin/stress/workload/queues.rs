@@ -1,10 +1,10 @@
 //! Producers push to two lists, and consumers wait for items. No item may be lost, doubled or out of order. The first list gets
 //! an item for every wait, so a wait that never ends is a lost wake-up.
 
-use super::{Clients, fresh_keys, together};
-use crate::connection::{Connection, POLL, array, is_refusal, number, numbers, transaction, unexpected, words};
-use crate::judge::queue::{End, History, Outcome, Part, Pop, Push, judge, judge_end};
-use crate::world::{World, lock};
+use super::{WorkloadClients, fresh_keys, together};
+use crate::connection::{POLL, StressConnection, array, is_refusal, number, numbers, transaction, unexpected, words};
+use crate::judge::queue::{FinalQueues, PopOutcome, QueueHistory, QueuePeriod, QueuePop, QueuePush, judge, judge_end};
+use crate::world::{StressWorld, lock};
 use anyhow::{Result, bail, ensure};
 use simurgh_tests::resp::Value;
 use std::sync::Mutex;
@@ -13,7 +13,7 @@ const CONSUMERS: usize = 3;
 
 /// Turns off the judge's rules about how soon something happens, which a loaded machine cannot keep.
 const SLACK_NS: u64 = 3_600_000_000_000;
-const WHOLE_HISTORY: Part<'static> = Part {
+const WHOLE_HISTORY: QueuePeriod<'static> = QueuePeriod {
     from_ns: 0,
     to_ns: u64::MAX,
     crashes_ns: &[],
@@ -24,11 +24,11 @@ const WHOLE_HISTORY: Part<'static> = Part {
     late_ns: None,
 };
 
-pub fn step(world: &World<'_>, clients: &mut Clients<'_>) -> Result<()> {
+pub fn step(world: &StressWorld<'_>, clients: &mut WorkloadClients<'_>) -> Result<()> {
     let was_flushed = world.watch_flushes();
     // Two queues, and the list that BLMOVE fills.
     let keys = fresh_keys(world, "queue", 3);
-    let history = Mutex::new(History::default());
+    let history = Mutex::new(QueueHistory::default());
     // Most histories are short and have no item to spare, because a later push makes up for a lost wake-up.
     let pops = *clients[0].random.pick(&[1, 1, 1, 2, 6]);
     together(clients, |index, client| match index {
@@ -47,14 +47,23 @@ pub fn step(world: &World<'_>, clients: &mut Clients<'_>) -> Result<()> {
     Ok(())
 }
 
-fn read_end(client: &mut Connection<'_>, keys: &[String]) -> Result<End> {
+fn read_end(client: &mut StressConnection<'_>, keys: &[String]) -> Result<FinalQueues> {
     let reply = client.insist_on(&transaction(keys.iter().map(|key| words(&format!("LRANGE {key} 0 -1")))))?;
     let [first, second, moved] = array(&reply)? else { return unexpected(&reply) };
-    Ok(End { queues: vec![numbers(first)?, numbers(second)?], moved: vec![numbers(moved)?], ..End::default() })
+    Ok(FinalQueues {
+        queues: vec![numbers(first)?, numbers(second)?],
+        moved: vec![numbers(moved)?],
+        ..FinalQueues::default()
+    })
 }
 
 /// Pushes until `owed` items in the first queue are acknowledged.
-fn produce(client: &mut Connection<'_>, keys: &[String], history: &Mutex<History>, mut owed: usize) -> Result<()> {
+fn produce(
+    client: &mut StressConnection<'_>,
+    keys: &[String],
+    history: &Mutex<QueueHistory>,
+    mut owed: usize,
+) -> Result<()> {
     let world = client.world;
     while owed > 0 {
         client.pause(2 * world.options.think_us);
@@ -71,15 +80,15 @@ fn produce(client: &mut Connection<'_>, keys: &[String], history: &Mutex<History
         })?;
         let completed_ns = reply.as_ref().map(number).transpose()?.map(|_| world.now_ns());
         owed -= usize::from(queue == 0 && completed_ns.is_some());
-        lock(history).pushes.push(Push { queue, items: vec![item], invoked_ns, completed_ns, is_booked: false });
+        lock(history).pushes.push(QueuePush { queue, items: vec![item], invoked_ns, completed_ns, is_booked: false });
     }
     Ok(())
 }
 
 fn consume(
-    client: &mut Connection<'_>,
+    client: &mut StressConnection<'_>,
     keys: &[String],
-    history: &Mutex<History>,
+    history: &Mutex<QueueHistory>,
     was_flushed: &impl Fn() -> bool,
 ) -> Result<()> {
     client.think();
@@ -91,17 +100,17 @@ fn consume(
     let (timeout_ms, invoked_ns) = (*client.random.pick(&[0, 0, 2]), client.world.now_ns());
     client.send(&[words(&format!("{command} 0.00{timeout_ms}"))])?;
     let outcome = match wait_or_leave(client, was_flushed)? {
-        None => Outcome::Unknown,
+        None => PopOutcome::Unknown,
         Some(reply) if is_refusal(&reply) => return Ok(()),
         Some(reply) => outcome(&reply, keys)?,
     };
-    ensure!(timeout_ms > 0 || outcome != Outcome::Nothing, "{command} ended without an item or a timeout");
+    ensure!(timeout_ms > 0 || outcome != PopOutcome::Nothing, "{command} ended without an item or a timeout");
     let (timeout_ns, ended_ns) = (timeout_ms * 1_000_000, client.world.now_ns());
-    lock(history).pops.push(Pop { queues, is_move, invoked_ns, arrived_ns: None, timeout_ns, ended_ns, outcome });
+    lock(history).pops.push(QueuePop { queues, is_move, invoked_ns, arrived_ns: None, timeout_ns, ended_ns, outcome });
     Ok(())
 }
 
-fn wait_or_leave(client: &mut Connection<'_>, was_flushed: &impl Fn() -> bool) -> Result<Option<Value>> {
+fn wait_or_leave(client: &mut StressConnection<'_>, was_flushed: &impl Fn() -> bool) -> Result<Option<Value>> {
     let world = client.world;
     let stays = !client.random.chance(30)
         && world
@@ -114,12 +123,12 @@ fn wait_or_leave(client: &mut Connection<'_>, was_flushed: &impl Fn() -> bool) -
     Ok(None)
 }
 
-fn outcome(reply: &Value, keys: &[String]) -> Result<Outcome> {
+fn outcome(reply: &Value, keys: &[String]) -> Result<PopOutcome> {
     match reply {
-        Value::Nil | Value::NilArray => Ok(Outcome::Nothing),
-        Value::Bulk(_) => Ok(Outcome::Item(0, number(reply)?)),
+        Value::Nil | Value::NilArray => Ok(PopOutcome::Nothing),
+        Value::Bulk(_) => Ok(PopOutcome::Item(0, number(reply)?)),
         _ => match array(reply)? {
-            [Value::Bulk(key), item] => Ok(Outcome::Item(usize::from(key == keys[1].as_bytes()), number(item)?)),
+            [Value::Bulk(key), item] => Ok(PopOutcome::Item(usize::from(key == keys[1].as_bytes()), number(item)?)),
             _ => unexpected(reply),
         },
     }

@@ -1,62 +1,69 @@
 //! Several keys that are always written together must be linearizable as one register, whichever of them is read.
 
-use super::{Clients, fresh_keys, set_all, together};
-use crate::connection::{Connection, Request, is_refusal, number, transaction, unexpected, words};
-use crate::judge::linear::{Content, Kind, Operation, Verdict, judge};
-use crate::world::World;
+use super::{WorkloadClients, fresh_keys, set_all, together};
+use crate::connection::{StressConnection, StressRequest, is_refusal, number, transaction, unexpected, words};
+use crate::judge::linear::{InitialValue, Linearizability, RegisterAccess, RegisterOperation, judge};
+use crate::world::StressWorld;
 use anyhow::{Result, bail};
 use simurgh_tests::resp::Value;
 
 const OPERATIONS_PER_CLIENT: usize = 16;
 
-pub fn step(world: &World<'_>, clients: &mut Clients<'_>) -> Result<()> {
+pub fn step(world: &StressWorld<'_>, clients: &mut WorkloadClients<'_>) -> Result<()> {
     let was_flushed = world.watch_flushes();
     let keys = fresh_keys(world, "register", 1 + clients[0].random.index(4));
-    let histories: Vec<Vec<Operation>> = together(clients, |_, client| {
+    let histories: Vec<Vec<RegisterOperation>> = together(clients, |_, client| {
         (0..OPERATIONS_PER_CLIENT).filter_map(|_| operate(client, &keys).transpose()).collect()
     })?;
     if was_flushed() {
         return Ok(());
     }
     let history = histories.concat();
-    match judge(&history, Content::Known(None)) {
-        Verdict::Linearizable => world.tally.add("register operations", history.len()),
-        Verdict::Undecided => world.tally.add("undecided histories", 1),
-        Verdict::Impossible => bail!("not linearizable: {keys:?}: {history:?}"),
+    match judge(&history, InitialValue::Known(None)) {
+        Linearizability::Linearizable => world.tally.add("register operations", history.len()),
+        Linearizability::Undecided => world.tally.add("undecided histories", 1),
+        Linearizability::Impossible => bail!("not linearizable: {keys:?}: {history:?}"),
     }
     Ok(())
 }
 
 /// Returns `None` for an operation that was refused.
-fn operate(client: &mut Connection<'_>, keys: &[String]) -> Result<Option<Operation>> {
+fn operate(client: &mut StressConnection<'_>, keys: &[String]) -> Result<Option<RegisterOperation>> {
     client.think();
     let (kind, requests) = draw(client, keys);
     let invoked_ns = client.world.now_ns();
     let Some(reply) = client.ask(&requests)? else {
-        return Ok(Some(Operation { kind, invoked_ns, completed_ns: None }));
+        return Ok(Some(RegisterOperation { kind, invoked_ns, completed_ns: None }));
     };
     let kind = match (kind, &reply) {
         _ if is_refusal(&reply) => return Ok(None),
-        (Kind::Write(_), Value::Simple(_)) => kind,
-        (Kind::Read(_), _) => Kind::Read(content(&reply)?),
-        (Kind::Swap(value, _), _) => Kind::Swap(value, content(&reply)?),
-        (Kind::WriteIfAbsent(value, _), Value::Integer(wrote)) => Kind::WriteIfAbsent(value, *wrote == 1),
-        (Kind::Delete(_), Value::Integer(count)) if [0, keys.len() as i64].contains(count) => Kind::Delete(*count > 0),
+        (RegisterAccess::Write(_), Value::Simple(_)) => kind,
+        (RegisterAccess::Read(_), _) => RegisterAccess::Read(content(&reply)?),
+        (RegisterAccess::Swap(value, _), _) => RegisterAccess::Swap(value, content(&reply)?),
+        (RegisterAccess::WriteIfAbsent(value, _), Value::Integer(wrote)) => {
+            RegisterAccess::WriteIfAbsent(value, *wrote == 1)
+        }
+        (RegisterAccess::Delete(_), Value::Integer(count)) if [0, keys.len() as i64].contains(count) => {
+            RegisterAccess::Delete(*count > 0)
+        }
         _ => return unexpected(&reply),
     };
-    Ok(Some(Operation { kind, invoked_ns, completed_ns: Some(client.world.now_ns()) }))
+    Ok(Some(RegisterOperation { kind, invoked_ns, completed_ns: Some(client.world.now_ns()) }))
 }
 
-fn draw(client: &mut Connection<'_>, keys: &[String]) -> (Kind, Vec<Request>) {
+fn draw(client: &mut StressConnection<'_>, keys: &[String]) -> (RegisterAccess, Vec<StressRequest>) {
     let value = client.world.unique() as i64;
     let write = set_all(keys, &value.to_string());
     match client.random.below(10) {
-        0..3 => (Kind::Write(value), vec![write]),
-        3..6 => (Kind::Read(None), vec![words(&format!("GET {}", client.random.pick(keys)))]),
-        6 => (Kind::Read(None), vec![[&words("MGET"), keys].concat()]),
-        7 => (Kind::Swap(value, None), transaction(keys.iter().map(|key| words(&format!("GETSET {key} {value}"))))),
-        8 => (Kind::WriteIfAbsent(value, false), vec![[&words("MSETNX"), &write[1..]].concat()]),
-        _ => (Kind::Delete(false), vec![[&words("DEL"), keys].concat()]),
+        0..3 => (RegisterAccess::Write(value), vec![write]),
+        3..6 => (RegisterAccess::Read(None), vec![words(&format!("GET {}", client.random.pick(keys)))]),
+        6 => (RegisterAccess::Read(None), vec![[&words("MGET"), keys].concat()]),
+        7 => (
+            RegisterAccess::Swap(value, None),
+            transaction(keys.iter().map(|key| words(&format!("GETSET {key} {value}")))),
+        ),
+        8 => (RegisterAccess::WriteIfAbsent(value, false), vec![[&words("MSETNX"), &write[1..]].concat()]),
+        _ => (RegisterAccess::Delete(false), vec![[&words("DEL"), keys].concat()]),
     }
 }
 

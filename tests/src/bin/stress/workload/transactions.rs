@@ -1,9 +1,9 @@
 //! Appends to and reads of several lists, by MULTI, WATCH, scripts and single commands, must be strictly serializable.
 
-use super::{Clients, fresh_keys, together};
-use crate::connection::{Connection, Request, array, is_refusal, number, numbers, transaction, words};
-use crate::judge::append::{Outcome, Step, Transaction, judge};
-use crate::world::World;
+use super::{WorkloadClients, fresh_keys, together};
+use crate::connection::{StressConnection, StressRequest, array, is_refusal, number, numbers, transaction, words};
+use crate::judge::append::{ListStep, ListTransaction, TransactionOutcome, judge};
+use crate::world::StressWorld;
 use anyhow::{Result, bail, ensure};
 use simurgh_tests::resp::Value;
 
@@ -11,12 +11,12 @@ const LISTS: u64 = 4;
 const TRANSACTIONS_PER_CLIENT: usize = 12;
 
 /// Sends commands as one transaction. The reply has the form of EXEC's, and is `None` if it never came.
-type Way = fn(&mut Connection<'_>, Vec<Request>) -> Result<Option<Value>>;
+type AtomicForm = fn(&mut StressConnection<'_>, Vec<StressRequest>) -> Result<Option<Value>>;
 
-pub fn step(world: &World<'_>, clients: &mut Clients<'_>) -> Result<()> {
+pub fn step(world: &StressWorld<'_>, clients: &mut WorkloadClients<'_>) -> Result<()> {
     let was_flushed = world.watch_flushes();
     let keys = fresh_keys(world, "list", LISTS as usize);
-    let histories: Vec<Vec<Transaction>> = together(clients, |_, client| {
+    let histories: Vec<Vec<ListTransaction>> = together(clients, |_, client| {
         let one = |_| {
             let (way, steps) = draw(client);
             run(client, &keys, way, steps)
@@ -24,7 +24,7 @@ pub fn step(world: &World<'_>, clients: &mut Clients<'_>) -> Result<()> {
         (0..TRANSACTIONS_PER_CLIENT).map(one).collect()
     })?;
     let mut history = histories.concat();
-    let read_all = (0..LISTS).map(|key| Step::Read { key, list: None }).collect();
+    let read_all = (0..LISTS).map(|key| ListStep::Read { key, list: None }).collect();
     history.push(run(
         &mut clients[0],
         &keys,
@@ -37,12 +37,12 @@ pub fn step(world: &World<'_>, clients: &mut Clients<'_>) -> Result<()> {
     if let Some(anomaly) = judge(&history, &[]) {
         bail!("not serializable: {keys:?}: {anomaly}");
     }
-    world.tally.add("transactions", history.iter().filter(|one| one.outcome == Outcome::Committed).count());
+    world.tally.add("transactions", history.iter().filter(|one| one.outcome == TransactionOutcome::Committed).count());
     Ok(())
 }
 
-fn draw(client: &mut Connection<'_>) -> (Way, Vec<Step>) {
-    let (way, count): (Way, u64) = match client.random.below(40) {
+fn draw(client: &mut StressConnection<'_>) -> (AtomicForm, Vec<ListStep>) {
+    let (way, count): (AtomicForm, u64) = match client.random.below(40) {
         0 => (abandoned, 3),
         1..8 => (single, 1),
         8..18 => (watched, 3),
@@ -52,58 +52,63 @@ fn draw(client: &mut Connection<'_>) -> (Way, Vec<Step>) {
     let step = |_| {
         let key = client.random.below(LISTS);
         if client.random.chance(2) {
-            Step::Append { key, element: client.world.unique(), length: None }
+            ListStep::Append { key, element: client.world.unique(), length: None }
         } else {
-            Step::Read { key, list: None }
+            ListStep::Read { key, list: None }
         }
     };
     (way, (0..count).map(step).collect())
 }
 
-fn run(client: &mut Connection<'_>, keys: &[String], way: Way, mut steps: Vec<Step>) -> Result<Transaction> {
+fn run(
+    client: &mut StressConnection<'_>,
+    keys: &[String],
+    way: AtomicForm,
+    mut steps: Vec<ListStep>,
+) -> Result<ListTransaction> {
     client.think();
     let commands = steps.iter().map(|step| match step {
-        Step::Append { key, element, .. } => words(&format!("RPUSH {} {element}", keys[*key as usize])),
-        Step::Read { key, .. } => words(&format!("LRANGE {} 0 -1", keys[*key as usize])),
+        ListStep::Append { key, element, .. } => words(&format!("RPUSH {} {element}", keys[*key as usize])),
+        ListStep::Read { key, .. } => words(&format!("LRANGE {} 0 -1", keys[*key as usize])),
     });
     let invoked_ns = client.world.now_ns();
     let reply = way(client, commands.collect())?;
     let completed_ns = reply.is_some().then(|| client.world.now_ns());
     let outcome = match reply {
-        None => Outcome::Unknown,
-        Some(reply) if reply == Value::NilArray || is_refusal(&reply) => Outcome::Aborted,
-        Some(reply) => fill_in(&mut steps, array(&reply)?).map(|()| Outcome::Committed)?,
+        None => TransactionOutcome::Unknown,
+        Some(reply) if reply == Value::NilArray || is_refusal(&reply) => TransactionOutcome::Aborted,
+        Some(reply) => fill_in(&mut steps, array(&reply)?).map(|()| TransactionOutcome::Committed)?,
     };
-    Ok(Transaction { steps, outcome, invoked_ns, completed_ns })
+    Ok(ListTransaction { steps, outcome, invoked_ns, completed_ns })
 }
 
-fn fill_in(steps: &mut [Step], replies: &[Value]) -> Result<()> {
+fn fill_in(steps: &mut [ListStep], replies: &[Value]) -> Result<()> {
     ensure!(steps.len() == replies.len(), "{steps:?} were answered with {replies:?}");
     for (step, reply) in steps.iter_mut().zip(replies) {
         match step {
-            Step::Append { length, .. } => *length = Some(number(reply)?),
-            Step::Read { list, .. } => *list = Some(numbers(reply)?),
+            ListStep::Append { length, .. } => *length = Some(number(reply)?),
+            ListStep::Read { list, .. } => *list = Some(numbers(reply)?),
         }
     }
     Ok(())
 }
 
-fn single(client: &mut Connection<'_>, commands: Vec<Request>) -> Result<Option<Value>> {
+fn single(client: &mut StressConnection<'_>, commands: Vec<StressRequest>) -> Result<Option<Value>> {
     Ok(client.ask(&commands)?.map(|reply| if is_refusal(&reply) { reply } else { Value::Array(vec![reply]) }))
 }
 
-fn queued(client: &mut Connection<'_>, commands: Vec<Request>) -> Result<Option<Value>> {
+fn queued(client: &mut StressConnection<'_>, commands: Vec<StressRequest>) -> Result<Option<Value>> {
     client.ask(&transaction(commands))
 }
 
-fn abandoned(client: &mut Connection<'_>, commands: Vec<Request>) -> Result<Option<Value>> {
+fn abandoned(client: &mut StressConnection<'_>, commands: Vec<StressRequest>) -> Result<Option<Value>> {
     client.send(&transaction(commands))?;
     client.leave();
     Ok(None)
 }
 
 /// A leading read runs before MULTI, and only WATCH makes it part of the transaction.
-fn watched(client: &mut Connection<'_>, mut commands: Vec<Request>) -> Result<Option<Value>> {
+fn watched(client: &mut StressConnection<'_>, mut commands: Vec<StressRequest>) -> Result<Option<Value>> {
     if commands[0][0] != "LRANGE" {
         return queued(client, commands);
     }
@@ -120,9 +125,9 @@ fn watched(client: &mut Connection<'_>, mut commands: Vec<Request>) -> Result<Op
 }
 
 /// The script declares some of its keys, and is sometimes slow between its commands.
-fn scripted(client: &mut Connection<'_>, commands: Vec<Request>) -> Result<Option<Value>> {
+fn scripted(client: &mut StressConnection<'_>, commands: Vec<StressRequest>) -> Result<Option<Value>> {
     let spin_ms = if client.random.chance(10) { client.random.below(6) } else { 0 };
-    let call = |command: &Request| format!("spin({spin_ms}) r[#r + 1] = redis.call('{}') ", command.join("', '"));
+    let call = |command: &StressRequest| format!("spin({spin_ms}) r[#r + 1] = redis.call('{}') ", command.join("', '"));
     let body = format!("local r = {{}} {} return r", commands.iter().map(call).collect::<String>());
     let declared: Vec<&str> = commands.iter().filter(|_| client.random.chance(2)).map(|command| &*command[1]).collect();
     let request = client.eval(&body, &format!("{} {}", declared.len(), declared.join(" ")));

@@ -1,9 +1,9 @@
 //! Values that repeat one letter are written to several keys at once, also by pipelines of slow scripts that declare only one
 //! of the keys. A reader must never see two letters, or what a script wrote before its end. This holds across FLUSHALL too.
 
-use super::{Clients, fresh_keys, set_all, together};
-use crate::connection::{Connection, Request, is_refusal, unexpected, words};
-use crate::world::World;
+use super::{WorkloadClients, fresh_keys, set_all, together};
+use crate::connection::{StressConnection, StressRequest, is_refusal, unexpected, words};
+use crate::world::StressWorld;
 use anyhow::{Result, ensure};
 use simurgh_tests::resp::Value;
 use simurgh_tests::text::show;
@@ -16,7 +16,7 @@ const SCRIPT: &str = "spin(ARGV[1]) redis.call('SET', KEYS[1], 'unfinished') spi
       if redis.call('GETSET', ARGV[i], ARGV[4]) ~= 'unfinished' then return {err = 'ERR key changed under a script'} end \
     end return {ok = 'OK'}";
 
-pub fn step(world: &World<'_>, clients: &mut Clients<'_>) -> Result<()> {
+pub fn step(world: &StressWorld<'_>, clients: &mut WorkloadClients<'_>) -> Result<()> {
     let keys = fresh_keys(world, "value", 2 + clients[0].random.index(4));
     let length = *clients[0].random.pick(&[8, 300, 5000]);
     let is_done = AtomicBool::new(false);
@@ -27,7 +27,7 @@ pub fn step(world: &World<'_>, clients: &mut Clients<'_>) -> Result<()> {
         }
         while !is_done.load(SeqCst) {
             client.think();
-            let requests: Vec<Request> =
+            let requests: Vec<StressRequest> =
                 (0..client.random.between(1, 3)).map(|_| draw(client, &keys, length, index <= 2)).collect();
             exchange(client, &requests)?;
         }
@@ -36,9 +36,9 @@ pub fn step(world: &World<'_>, clients: &mut Clients<'_>) -> Result<()> {
     clients[0].insist(&format!("UNLINK {}", keys.join(" "))).map(drop)
 }
 
-fn run_scripts(client: &mut Connection<'_>, keys: &[String], length: usize) -> Result<()> {
+fn run_scripts(client: &mut StressConnection<'_>, keys: &[String], length: usize) -> Result<()> {
     let declared = client.random.pick(keys);
-    let scripts: Vec<Request> = (0..client.random.between(1, 3))
+    let scripts: Vec<StressRequest> = (0..client.random.between(1, 3))
         .map(|_| {
             let [before, between, after] =
                 [[0, 0, 0, 4], [0, 2, 4, 8], [0, 0, 12, 40]].map(|ms| *client.random.pick(&ms));
@@ -52,11 +52,11 @@ fn run_scripts(client: &mut Connection<'_>, keys: &[String], length: usize) -> R
     exchange(client, &[[&words("MGET"), keys].concat()])
 }
 
-fn value(client: &mut Connection<'_>, length: usize) -> String {
+fn value(client: &mut StressConnection<'_>, length: usize) -> String {
     char::from(b'A' + client.random.below(26) as u8).to_string().repeat(length)
 }
 
-fn draw(client: &mut Connection<'_>, keys: &[String], length: usize, uses_all: bool) -> Request {
+fn draw(client: &mut StressConnection<'_>, keys: &[String], length: usize, uses_all: bool) -> StressRequest {
     match (uses_all, client.random.chance(2)) {
         (true, true) => set_all(keys, &value(client, length)),
         (true, false) => [&words("MGET"), keys].concat(),
@@ -64,7 +64,7 @@ fn draw(client: &mut Connection<'_>, keys: &[String], length: usize, uses_all: b
     }
 }
 
-fn exchange(client: &mut Connection<'_>, requests: &[Request]) -> Result<()> {
+fn exchange(client: &mut StressConnection<'_>, requests: &[StressRequest]) -> Result<()> {
     for reply in client.pipeline(requests)?.iter().flatten().filter(|reply| !is_refusal(reply)) {
         check(reply)?;
         client.world.tally.add("value operations", 1);

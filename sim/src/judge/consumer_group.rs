@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 /// An entry that was delivered as new.
 #[derive(Debug, Clone)]
-pub struct Delivery {
+pub struct GroupDelivery {
     /// Which.
     pub id: String,
     /// When it was asked for.
@@ -20,13 +20,13 @@ pub struct Delivery {
 
 /// What all clients did.
 #[derive(Debug, Clone, Default)]
-pub struct History {
+pub struct GroupHistory {
     /// How often an entry was sent.
     pub sent: usize,
     /// What was added, in the order of the answers, and when those came.
     pub added: Vec<(String, u64)>,
     /// What was delivered as new.
-    pub delivered: Vec<Delivery>,
+    pub delivered: Vec<GroupDelivery>,
     /// What somebody wanted to acknowledge.
     pub acknowledging: BTreeSet<String>,
     /// What the answers said: how many were acknowledged.
@@ -36,7 +36,7 @@ pub struct History {
     reads: usize,
 }
 
-impl History {
+impl GroupHistory {
     /// A read begins.
     pub fn reads_under_way(&mut self, invoked_ns: u64) -> (u64, usize) {
         self.reads += 1;
@@ -52,7 +52,7 @@ impl History {
 
 /// What is there in the end.
 #[derive(Debug, Clone, Default)]
-pub struct End {
+pub struct FinalStream {
     /// The ids in the stream.
     pub entries: Vec<String>,
     /// The ids that are pending.
@@ -68,7 +68,7 @@ fn place(id: &str) -> Option<(u64, u64)> {
 }
 
 /// Judges a timeline in which nothing may be lost.
-pub fn judge(history: &History, end: &End) -> Option<String> {
+pub fn judge(history: &GroupHistory, end: &FinalStream) -> Option<String> {
     let mut seen = BTreeSet::new();
     if let Some(twice) = history.delivered.iter().find(|delivery| !seen.insert(&delivery.id)) {
         return Some(format!("{} was delivered as new twice: {twice:?}", twice.id));
@@ -100,7 +100,7 @@ pub fn judge(history: &History, end: &End) -> Option<String> {
     pending(history, end, &done)
 }
 
-fn pending(history: &History, end: &End, done: &BTreeSet<&String>) -> Option<String> {
+fn pending(history: &GroupHistory, end: &FinalStream, done: &BTreeSet<&String>) -> Option<String> {
     let pending: BTreeSet<&String> = end.pending.iter().collect();
     if let Some(id) = pending.iter().find(|id| done.contains(*id)) {
         return Some(format!("{id} was acknowledged and is pending"));
@@ -121,19 +121,19 @@ fn pending(history: &History, end: &End, done: &BTreeSet<&String>) -> Option<Str
 mod tests {
     use super::*;
 
-    fn history(delivered: &[&str], acknowledged: &[&str]) -> History {
-        let mut history = History { sent: 3, ..History::default() };
+    fn history(delivered: &[&str], acknowledged: &[&str]) -> GroupHistory {
+        let mut history = GroupHistory { sent: 3, ..GroupHistory::default() };
         history.added = ["1-0", "2-0", "10-0"].map(|id| (id.to_owned(), 0)).to_vec();
-        let delivery = |id: &&str| Delivery { id: (*id).into(), invoked_ns: 0, ended_ns: 1 };
+        let delivery = |id: &&str| GroupDelivery { id: (*id).into(), invoked_ns: 0, ended_ns: 1 };
         history.delivered = delivered.iter().map(delivery).collect();
         history.acknowledged = acknowledged.iter().map(|id| ((*id).to_owned(), 1)).collect();
         history.acknowledging = acknowledged.iter().map(|id| (*id).to_owned()).collect();
         history
     }
 
-    fn end(entries: &[&str], pending: &[&str]) -> End {
+    fn end(entries: &[&str], pending: &[&str]) -> FinalStream {
         let own = |ids: &[&str]| ids.iter().map(|id| (*id).to_owned()).collect();
-        End { entries: own(entries), pending: own(pending), length: entries.len() as i64 }
+        FinalStream { entries: own(entries), pending: own(pending), length: entries.len() as i64 }
     }
 
     #[test]

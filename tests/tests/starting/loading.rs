@@ -2,8 +2,9 @@
 
 use simurgh_tests::client::Client;
 use simurgh_tests::everything::ask;
+use simurgh_tests::kit::{connect, info_field, start};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_ours_built};
+use simurgh_tests::server::Server;
 use std::io::Write;
 use std::time::{Duration, Instant};
 
@@ -13,7 +14,7 @@ const MANIFEST: &str = "file appendonly.aof.1.base.rdb seq 1 type b\n";
 
 /// A server that has begun to load many keys.
 fn loading() -> (Server, Client) {
-    let mut server = Server::start(&Program::Ours, &["--appendonly", "yes"]).expect("it starts");
+    let mut server = start(&["--appendonly", "yes"]);
     server.terminate().expect("it ends");
     let log = server.folder().join("appendonlydir");
     std::fs::remove_dir_all(&log).expect("it was there");
@@ -41,16 +42,12 @@ fn loading() -> (Server, Client) {
 }
 
 fn field(info: &str, name: &str) -> u64 {
-    let line = info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
-    let line = line.unwrap_or_else(|| panic!("{name} in {info}"));
+    let line = info_field(info, name);
     line.trim_end_matches('%').parse::<f64>().unwrap_or_else(|_| panic!("{name}: {line}")) as u64
 }
 
 #[test]
 fn clients_are_told_of_loading_and_a_signal_ends_it_at_once() {
-    if !is_ours_built() {
-        return;
-    }
     let (mut server, mut client) = loading();
     for request in [&["PING"][..], &["GET", "a"], &["SET", "a", "b"], &["DBSIZE"]] {
         let expected = Value::Error(b"LOADING Redis is loading the dataset in memory".to_vec());
@@ -75,9 +72,6 @@ fn clients_are_told_of_loading_and_a_signal_ends_it_at_once() {
 
 #[test]
 fn shutdown_ends_loading_too_and_the_next_start_has_everything() {
-    if !is_ours_built() {
-        return;
-    }
     let (mut server, mut client) = loading();
     client.send(b"SHUTDOWN NOSAVE\r\n").expect("sent");
     let begin = Instant::now();
@@ -86,6 +80,6 @@ fn shutdown_ends_loading_too_and_the_next_start_has_everything() {
         std::thread::sleep(Duration::from_millis(5));
     }
     server.launch().expect("it loads");
-    let keys = ask(&mut Client::connect(server.address).expect("it listens"), &["DBSIZE"]).expect("a number");
+    let keys = ask(&mut connect(&server), &["DBSIZE"]).expect("a number");
     assert_eq!(keys, Value::Integer(i64::from(KEYS)));
 }

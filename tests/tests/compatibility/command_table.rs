@@ -5,8 +5,9 @@
 //! What differs on purpose is named here with its reason, and a reason that is no longer true fails as well.
 
 use simurgh_tests::client::Client;
+use simurgh_tests::kit::{start, start_program, text};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, has_oracle, is_oracle_installed, is_ours_built};
+use simurgh_tests::server::{Server, has_oracle};
 use std::collections::{BTreeMap, BTreeSet};
 
 const REDIS: &str = "redis-8.2";
@@ -61,12 +62,12 @@ const PROSE: &[&str] = &["summary", "complexity", "notes"];
 /// What COMMAND says of one command: a text for each field.
 type Facts = BTreeMap<String, String>;
 
-struct Table {
+struct CommandCatalog {
     client: Client,
     names: BTreeSet<String>,
 }
 
-impl Table {
+impl CommandCatalog {
     fn of(server: &Server) -> Self {
         let mut client = Client::connect_as(server.address, 3).expect("it speaks RESP3");
         let list = client.ask(&["COMMAND", "LIST"]).expect("a reply");
@@ -92,13 +93,6 @@ fn items(value: &Value) -> &[Value] {
     match value {
         Value::Array(items) | Value::Set(items) => items,
         other => panic!("neither array nor set: {other:?}"),
-    }
-}
-
-fn text(value: &Value) -> String {
-    match value {
-        Value::Bulk(bytes) | Value::Simple(bytes) => String::from_utf8_lossy(bytes).into_owned(),
-        other => panic!("not a text: {other:?}"),
     }
 }
 
@@ -185,17 +179,13 @@ fn is_missing(name: &str) -> bool {
 }
 
 #[test]
-fn every_command_is_described_as_its_contract_does() {
-    if !(is_ours_built() && is_oracle_installed(REDIS) && is_oracle_installed(VALKEY)) {
-        return;
-    }
-    let start = |program: Program| Server::start(&program, &[]).expect("the server starts");
+fn command_info_and_docs_match_redis_and_valkey() {
     let mut contracts = vec![REDIS, VALKEY];
     contracts.extend(has_oracle(NEWER).then_some(NEWER));
-    let servers: Vec<Server> = contracts.iter().map(|name| start(Program::Oracle((*name).into()))).collect();
-    let mut theirs: Vec<Table> = servers.iter().map(Table::of).collect();
-    let server = start(Program::Ours);
-    let mut ours = Table::of(&server);
+    let servers: Vec<Server> = contracts.iter().map(|name| start_program(name, &[])).collect();
+    let mut theirs: Vec<CommandCatalog> = servers.iter().map(CommandCatalog::of).collect();
+    let server = start(&[]);
+    let mut ours = CommandCatalog::of(&server);
 
     let (mut wrong, mut met, mut compared) = (Vec::new(), BTreeSet::new(), 0);
     for name in ours.names.clone() {
@@ -222,12 +212,9 @@ fn every_command_is_described_as_its_contract_does() {
 
 /// COMMAND, COMMAND COUNT and COMMAND LIST speak of the same commands.
 #[test]
-fn the_whole_table_is_told_at_once_too() {
-    if !is_ours_built() {
-        return;
-    }
-    let server = Server::start(&Program::Ours, &[]).expect("the server starts");
-    let mut table = Table::of(&server);
+fn command_replies_without_names_cover_the_whole_table() {
+    let server = start(&[]);
+    let mut table = CommandCatalog::of(&server);
     let tops: BTreeSet<String> = table.names.iter().map(|name| top(name).to_owned()).collect();
     let count = table.client.ask(&["COMMAND", "COUNT"]).expect("a reply");
     assert_eq!(count, Value::Integer(i64::try_from(tops.len()).expect("few")));

@@ -1,8 +1,8 @@
 //! The addresses that a server listens on change while it runs.
 
 use simurgh_tests::client::Client;
+use simurgh_tests::kit::{connect, start};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_ours_built};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
 const OK: fn() -> Value = || Value::Simple(b"OK".to_vec());
@@ -29,11 +29,8 @@ fn refused(key: &str, why: &str) -> Value {
 
 #[test]
 fn port_and_bind_change_while_clients_stay() {
-    if !is_ours_built() {
-        return;
-    }
-    let server = Server::start(&Program::Ours, &[]).expect("the server starts");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let server = start(&[]);
+    let mut client = connect(&server);
     let (listener, taken) = free_port();
     assert_eq!(
         config(&mut client, &["port", &taken]),

@@ -2,7 +2,7 @@
 //! with why.
 
 use simurgh_protocol::command::top_level;
-use simurgh_tests::grammar::{Dialect, Operation, Words, stream};
+use simurgh_tests::grammar::{Dialect, GeneratedOperation, RequestWords, stream};
 use std::collections::BTreeSet;
 
 const OWN_PROCESS: &str =
@@ -57,7 +57,7 @@ const LEFT_OUT: &[(&str, &str)] = &[
 /// Streams of each dialect that are looked at: what comes rarely has to come in these.
 const STREAMS: u64 = 300;
 
-fn note(names: &mut BTreeSet<String>, words: &Words) {
+fn note(names: &mut BTreeSet<String>, words: &RequestWords) {
     let lower = |word: &Vec<u8>| String::from_utf8_lossy(word).to_ascii_lowercase();
     names.insert(lower(&words[0]));
     if let Some(second) = words.get(1) {
@@ -70,12 +70,12 @@ fn made() -> BTreeSet<String> {
     for dialect in [Dialect::Redis82, Dialect::Redis810, Dialect::Valkey91] {
         for operation in (0..STREAMS).flat_map(|seed| stream(seed, 500, dialect)) {
             match operation {
-                Operation::Command { arguments, .. } => note(&mut names, &arguments),
-                Operation::Wake { waiting: first, actions, .. }
-                | Operation::Listen { listener: first, actions, .. } => {
+                GeneratedOperation::Command { arguments, .. } => note(&mut names, &arguments),
+                GeneratedOperation::Wake { waiting: first, actions, .. }
+                | GeneratedOperation::Listen { listener: first, actions, .. } => {
                     first.iter().chain(&actions).for_each(|words| note(&mut names, words));
                 }
-                Operation::ScanAll { .. } | Operation::Exchange { .. } => {}
+                GeneratedOperation::ScanAll { .. } | GeneratedOperation::Exchange { .. } => {}
             }
         }
     }
@@ -83,7 +83,7 @@ fn made() -> BTreeSet<String> {
 }
 
 #[test]
-fn every_command_is_made_or_left_out_with_a_reason() {
+fn the_differential_run_generates_every_command_that_is_not_excluded() {
     let made = made();
     let left_out: BTreeSet<&str> = LEFT_OUT.iter().map(|(name, _)| *name).collect();
     let all = top_level()

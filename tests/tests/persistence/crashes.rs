@@ -1,16 +1,16 @@
-//! Crashes of real processes, one for each class that is otherwise the simulator's (RELIABILITY D9, D11, D12, D13, D16; `kill_loop` goes
-//! on with them for hundreds of rounds): what was acknowledged, or seen by somebody, is there again, and what is there is a prefix.
+//! Crashes of real processes, one for each class that is otherwise the simulator's: what was acknowledged, or seen by somebody, is there again, and what is there is a prefix.
 
 use simurgh_tests::client::Client;
+use simurgh_tests::kit::{connect, start};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_ours_built};
+use simurgh_tests::server::Server;
 use std::net::SocketAddr;
 use std::thread::{JoinHandle, sleep};
 use std::time::{Duration, Instant};
 
-fn start(mode: &str, further: &[&str]) -> Server {
+fn start_in_mode(mode: &str, further: &[&str]) -> Server {
     let options = [&["--appendonly", "yes", "--appendfsync", mode], further].concat();
-    Server::start(&Program::Ours, &options).expect("it starts")
+    start(&options)
 }
 
 fn number(client: &mut Client, words: &[&str]) -> Option<u64> {
@@ -35,7 +35,7 @@ fn last(answers: JoinHandle<Vec<(Instant, u64)>>) -> u64 {
 }
 
 fn value(server: &Server, key: &str) -> u64 {
-    number(&mut Client::connect(server.address).expect("it listens"), &["GET", key]).expect("a number")
+    number(&mut connect(server), &["GET", key]).expect("a number")
 }
 
 fn assert_that_named_files_are_there(server: &Server) {
@@ -49,12 +49,9 @@ fn assert_that_named_files_are_there(server: &Server) {
 
 /// Starts that are killed on their way, in the midst of rewrites that were killed, too.
 #[test]
-fn d9_d11_starts_that_are_killed_lose_nothing_and_no_file_that_is_named() {
-    if !is_ours_built() {
-        return;
-    }
+fn kills_during_recovery_lose_no_write_and_no_file() {
     let growth = ["--auto-aof-rewrite-min-size", "4kb", "--auto-aof-rewrite-percentage", "20"];
-    let mut server = start("write", &growth);
+    let mut server = start_in_mode("write", &growth);
     let mut expected = 0;
     for round in 0..6u64 {
         let answers = keep_asking(server.address, ["INCR", "n"]);
@@ -78,11 +75,8 @@ fn d9_d11_starts_that_are_killed_lose_nothing_and_no_file_that_is_named() {
 
 /// Two keys that one client changes in turn: what is left is a prefix, and at most two seconds of it are gone.
 #[test]
-fn d12_what_everysec_leaves_is_a_prefix_and_little_is_gone() {
-    if !is_ours_built() {
-        return;
-    }
-    let mut server = start("everysec", &[]);
+fn everysec_recovers_a_recent_prefix_of_the_writes() {
+    let mut server = start_in_mode("everysec", &[]);
     let address = server.address;
     let writer = std::thread::spawn(move || {
         let mut client = Client::connect(address).expect("it listens");
@@ -105,12 +99,9 @@ fn d12_what_everysec_leaves_is_a_prefix_and_little_is_gone() {
 
 /// What somebody has read is there after a crash, though the one who wrote it may not have been told.
 #[test]
-fn d13_what_was_read_is_not_undone() {
-    if !is_ours_built() {
-        return;
-    }
+fn a_value_that_was_read_survives_a_kill() {
     for mode in ["always", "write"] {
-        let mut server = start(mode, &[]);
+        let mut server = start_in_mode(mode, &[]);
         for _ in 0..3 {
             let writers = [keep_asking(server.address, ["INCR", "n"]), keep_asking(server.address, ["INCR", "n"])];
             let reader = keep_asking(server.address, ["GET", "n"]);
@@ -129,11 +120,8 @@ fn d13_what_was_read_is_not_undone() {
 
 /// SIGTERM while clients write, in the mode that promises least: what was acknowledged is there.
 #[test]
-fn d16_an_end_under_load_loses_nothing() {
-    if !is_ours_built() {
-        return;
-    }
-    let mut server = start("no", &[]);
+fn a_shutdown_under_load_loses_nothing() {
+    let mut server = start_in_mode("no", &[]);
     for _ in 0..3 {
         let clients: Vec<_> = (0..4).map(|_| keep_asking(server.address, ["INCR", "n"])).collect();
         sleep(Duration::from_millis(200));

@@ -1,17 +1,13 @@
-//! RDB files of other servers, with every type in every encoding, load here, and ours load there (RELIABILITY D10): Redis 7.0, 8.2, 8.8
+//! RDB files of other servers, with every type in every encoding, load here, and ours load there: Redis 7.0, 8.2, 8.8
 //! and Valkey 9.1, as far as they are installed.
 
-use simurgh_tests::client::Client;
 use simurgh_tests::everything::{Abilities, VARIANTS, ask, fill, same};
-use simurgh_tests::server::{Program, Server, has_oracle, is_oracle_installed, is_ours_built, our_tool};
+use simurgh_tests::kit::{connect, start};
+use simurgh_tests::server::{Program, Server, has_oracle, our_tool};
 use std::path::Path;
 
 const ORACLES: [&str; 4] = ["redis-7.0", "redis-8.2", "redis-8.8", "valkey-9.1"];
 const MANIFEST: &str = "file appendonly.aof.1.base.rdb seq 1 type b\nfile appendonly.aof.1.incr.aof seq 1 type i\n";
-
-fn connect(server: &Server) -> Client {
-    Client::connect(server.address).expect("it listens")
-}
 
 /// A folder that holds `rdb` as the base of a log.
 fn make_base_of(rdb: &Path, folder: &Path) {
@@ -34,7 +30,7 @@ fn filled(oracle: &str, variant: &[&str]) -> Server {
 
 fn ours_with(rdb: &Path) -> Server {
     let options = ["--appendonly", "yes", "--enable-debug-command", "yes"];
-    let mut server = Server::start(&Program::Ours, &options).expect("it starts");
+    let mut server = start(&options);
     server.kill();
     make_base_of(rdb, server.folder());
     server.launch().expect("it loads the file");
@@ -42,9 +38,6 @@ fn ours_with(rdb: &Path) -> Server {
 }
 
 fn from(oracle: &str) {
-    if !is_ours_built() || !is_oracle_installed(oracle) {
-        return;
-    }
     for variant in VARIANTS {
         let theirs = filled(oracle, variant);
         let file = theirs.folder().join("dump.rdb");
@@ -57,17 +50,17 @@ fn from(oracle: &str) {
 }
 
 #[test]
-fn d10_files_of_redis_7_0_load_here() {
+fn files_of_redis_7_0_load_here() {
     from(ORACLES[0]);
 }
 
 #[test]
-fn d10_files_of_redis_8_2_load_here() {
+fn files_of_redis_8_2_load_here() {
     from(ORACLES[1]);
 }
 
 #[test]
-fn d10_files_of_the_newest_redis_load_here() {
+fn files_of_the_newest_redis_load_here() {
     from(ORACLES[2]);
     // Only campaigns compile Redis 8.10.
     if has_oracle("redis-8.10") {
@@ -76,16 +69,13 @@ fn d10_files_of_the_newest_redis_load_here() {
 }
 
 #[test]
-fn d10_files_of_valkey_9_1_load_here() {
+fn files_of_valkey_9_1_load_here() {
     from(ORACLES[3]);
 }
 
 #[test]
-fn what_is_not_built_is_refused_with_its_name_and_place() {
+fn unsupported_data_is_refused_with_its_name_and_offset() {
     let oracle = ORACLES[2];
-    if !is_ours_built() || !is_oracle_installed(oracle) {
-        return;
-    }
     for (request, what) in [
         (&["VADD", "v", "VALUES", "2", "1", "2", "x"][..], "a value of module vectorset at byte"),
         (&["ARSET", "a", "0", "x"][..], ": array"),

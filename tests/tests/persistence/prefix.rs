@@ -1,53 +1,23 @@
-//! A snapshot is the log up to its position, and the log's manifest knows its files (RELIABILITY D18): another base in the place of the
+//! A snapshot is the log up to its position, and the log's manifest knows its files: another base in the place of the
 //! right one is refused, however good it is, and so is a manifest that is no longer what was written.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::everything::ask;
+use simurgh_tests::kit::{connect, run_background_job, start};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_ours_built, our_tool};
+use simurgh_tests::server::{Server, our_tool};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const LOG: [&str; 4] = ["--appendonly", "yes", "--appendfsync", "write"];
 const MANIFEST: &str = "appendonly.aof.manifest";
 
-fn log_of(server: &Server) -> PathBuf {
-    server.folder().join("appendonlydir")
-}
-
-fn connect(server: &Server) -> Client {
-    Client::connect(server.address).expect("it listens")
-}
-
-fn info(client: &mut Client) -> String {
-    match ask(client, &["INFO", "persistence"]) {
-        Ok(Value::Bulk(text)) => String::from_utf8(text).expect("text"),
-        other => panic!("{other:?}"),
-    }
-}
-
-fn run_to_its_end(client: &mut Client, command: &str) {
-    let begin = Instant::now();
-    ask(client, &[command]).expect("it begins");
-    loop {
-        let now = info(client);
-        if !["rdb_bgsave_in_progress:1", "aof_rewrite_in_progress:1", "aof_rewrite_scheduled:1"]
-            .iter()
-            .any(|field| now.contains(field))
-        {
-            return;
-        }
-        assert!(begin.elapsed() < Duration::from_secs(60), "{command} does not end");
-        std::thread::sleep(Duration::from_millis(10));
-    }
-}
-
 fn base_of(server: &Server) -> PathBuf {
-    let manifest = std::fs::read_to_string(log_of(server).join(MANIFEST)).expect("it is there");
+    let manifest = std::fs::read_to_string(server.aof_folder().join(MANIFEST)).expect("it is there");
     let name = manifest.split(' ').nth(1).expect("a base comes first");
     assert!(name.ends_with(".base.rdb"), "{manifest}");
-    log_of(server).join(name)
+    server.aof_folder().join(name)
 }
 
 fn refusal(server: &mut Server) -> String {
@@ -55,17 +25,14 @@ fn refusal(server: &mut Server) -> String {
 }
 
 #[test]
-fn d18_a_good_base_in_the_place_of_another_is_refused() {
-    if !is_ours_built() {
-        return;
-    }
-    let mut server = Server::start(&Program::Ours, &LOG).expect("it starts");
+fn a_good_base_in_the_place_of_another_is_refused() {
+    let mut server = start(&LOG);
     let mut client = connect(&server);
     ask(&mut client, &["SET", "balance", "100"]).expect("it is taken");
-    run_to_its_end(&mut client, "BGREWRITEAOF");
+    run_background_job(&mut client, "BGREWRITEAOF");
     let earlier = std::fs::read(base_of(&server)).expect("it is there");
     ask(&mut client, &["SET", "balance", "50"]).expect("it is taken");
-    run_to_its_end(&mut client, "BGREWRITEAOF");
+    run_background_job(&mut client, "BGREWRITEAOF");
     server.terminate().expect("it ends");
     let base = base_of(&server);
     let right = std::fs::read(&base).expect("it is there");
@@ -74,7 +41,7 @@ fn d18_a_good_base_in_the_place_of_another_is_refused() {
     assert!(our_tool(&["check-rdb", &path]).0, "by itself it is a good file");
     let text = refusal(&mut server);
     assert!(text.contains("simurgh-whole"), "{text}");
-    let manifest = log_of(&server).join(MANIFEST).to_string_lossy().into_owned();
+    let manifest = server.aof_folder().join(MANIFEST).to_string_lossy().into_owned();
     let (good, text) = our_tool(&["check-aof", &manifest]);
     assert!(!good && text.contains("simurgh-whole"), "{text}");
     std::fs::write(&base, right).expect("it can be written");
@@ -85,19 +52,16 @@ fn d18_a_good_base_in_the_place_of_another_is_refused() {
 
 /// One bit makes the increment history, which is deleted at the start.
 #[test]
-fn d18_a_manifest_that_is_not_what_was_written_is_refused_and_nothing_deleted() {
-    if !is_ours_built() {
-        return;
-    }
-    let mut server = Server::start(&Program::Ours, &LOG).expect("it starts");
+fn a_changed_manifest_is_refused_and_no_file_is_deleted() {
+    let mut server = start(&LOG);
     ask(&mut connect(&server), &["SET", "key", "value"]).expect("it is taken");
     server.terminate().expect("it ends");
-    let path = log_of(&server).join(MANIFEST);
+    let path = server.aof_folder().join(MANIFEST);
     let text = std::fs::read_to_string(&path).expect("it is there");
     std::fs::write(&path, text.replace("seq 1 type i", "seq 1 type h")).expect("it can be written");
     let said = refusal(&mut server);
     assert!(said.contains("The AOF manifest file is damaged or was edited"), "{said}");
-    assert!(log_of(&server).join("appendonly.aof.1.incr.aof").exists());
+    assert!(server.aof_folder().join("appendonly.aof.1.incr.aof").exists());
     std::fs::write(&path, text).expect("it can be written");
     server.launch().expect("with the right one it starts");
     assert_eq!(ask(&mut connect(&server), &["GET", "key"]).expect("a reply"), Value::Bulk(b"value".to_vec()));
@@ -137,21 +101,18 @@ fn position_of(dump: &Path) -> String {
 }
 
 fn digest(options: &[&str], place: impl FnOnce(&Path)) -> Value {
-    let mut server = Server::start(&Program::Ours, options).expect("it starts");
+    let mut server = start(options);
     server.terminate().expect("it ends");
-    let _ = std::fs::remove_dir_all(log_of(&server));
+    let _ = std::fs::remove_dir_all(server.aof_folder());
     place(server.folder());
     server.launch().expect("it loads what it finds");
     ask(&mut connect(&server), &["DEBUG", "DIGEST"]).expect("a reply")
 }
 
 #[test]
-fn d18_a_snapshot_is_the_log_up_to_its_position() {
-    if !is_ours_built() {
-        return;
-    }
+fn a_snapshot_is_the_log_up_to_its_position() {
     let options = [&LOG[..], &["--enable-debug-command", "yes"]].concat();
-    let server = Server::start(&Program::Ours, &options).expect("it starts");
+    let server = start(&options);
     let (address, stop) = (server.address, AtomicBool::new(false));
     let mut snapshots = Vec::new();
     std::thread::scope(|scope| {
@@ -167,14 +128,14 @@ fn d18_a_snapshot_is_the_log_up_to_its_position() {
         let mut client = connect(&server);
         for round in 0..4 {
             std::thread::sleep(Duration::from_millis(100));
-            run_to_its_end(&mut client, "BGSAVE");
+            run_background_job(&mut client, "BGSAVE");
             let copy = server.folder().join(format!("{round}.rdb"));
             std::fs::copy(server.folder().join("dump.rdb"), &copy).expect("it is there");
             snapshots.push(copy);
         }
         stop.store(true, Ordering::Relaxed);
     });
-    let source = log_of(&server).to_string_lossy().into_owned();
+    let source = server.aof_folder().to_string_lossy().into_owned();
     let debug = ["--enable-debug-command", "yes"];
     let mut digests = Vec::new();
     for snapshot in &snapshots {

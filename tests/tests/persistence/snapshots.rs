@@ -1,54 +1,33 @@
 //! Snapshots and rewrites of the log in real processes: where exactly the cut is, what stops a server, and what is left behind.
 
 use simurgh_tests::client::Client;
-use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_ours_built};
+use simurgh_tests::kit::{ask, connect, start, wait_for_info};
+use simurgh_tests::server::{Program, Server};
 use std::time::{Duration, Instant};
 
-fn start(options: &[&str]) -> (Server, Client) {
-    let server = Server::start(&Program::Ours, options).expect("it starts");
-    let client = Client::connect(server.address).expect("it listens");
+fn start_connected(options: &[&str]) -> (Server, Client) {
+    let server = start(options);
+    let client = connect(&server);
     (server, client)
-}
-
-fn ask(client: &mut Client, line: &str) -> String {
-    let words: Vec<&str> = line.split(' ').collect();
-    match client.ask(&words).expect("a reply") {
-        Value::Simple(text) | Value::Bulk(text) | Value::Error(text) => String::from_utf8_lossy(&text).into_owned(),
-        Value::Integer(number) => number.to_string(),
-        other => format!("{other:?}"),
-    }
-}
-
-/// Waits until INFO persistence says so.
-fn wait_for(client: &mut Client, field: &str) {
-    let begin = Instant::now();
-    while !ask(client, "INFO persistence").lines().any(|line| line == field) {
-        assert!(begin.elapsed() < Duration::from_secs(60), "{field} does not come");
-        std::thread::sleep(Duration::from_millis(5));
-    }
 }
 
 /// One shard, so that all of a pipeline runs in one hold: what comes before the cut is in the base and not in the new increment, what
 /// comes behind it the other way round.
 #[test]
 fn a_cut_lies_between_two_commands_of_a_pipeline() {
-    if !is_ours_built() {
-        return;
-    }
     for (options, request) in
         [(&["--appendonly", "yes"], "BGREWRITEAOF"), (&["--appendonly", "no"], "CONFIG SET appendonly yes")]
     {
         let mut all = vec!["--threads", "1", "--shards", "1", "--enable-debug-command", "yes"];
         all.extend(options.iter());
-        let (_server, mut client) = start(&all);
+        let (_server, mut client) = start_connected(&all);
         client
             .send(format!("RPUSH l a\r\nINCR n\r\n{request}\r\nRPUSH l b\r\nINCR n\r\n").as_bytes())
             .expect("it is sent");
         for _ in 0..5 {
             client.read().expect("a reply").expect("the connection stays");
         }
-        wait_for(&mut client, "aof_rewrite_in_progress:0");
+        wait_for_info(&mut client, "aof_rewrite_in_progress", "0");
         assert_eq!(ask(&mut client, "DEBUG LOADAOF"), "OK", "{request}");
         assert_eq!(ask(&mut client, "LLEN l"), "2", "{request}");
         assert_eq!(ask(&mut client, "GET n"), "2", "{request}");
@@ -56,37 +35,31 @@ fn a_cut_lies_between_two_commands_of_a_pipeline() {
 }
 
 #[test]
-fn who_counts_on_snapshots_gets_the_last_one_when_the_server_is_asked_to_end() {
-    if !is_ours_built() {
-        return;
-    }
-    let (mut server, mut client) = start(&["--appendonly", "no", "--save", "3600 1"]);
+fn a_server_with_save_points_saves_when_it_stops() {
+    let (mut server, mut client) = start_connected(&["--appendonly", "no", "--save", "3600 1"]);
     assert_eq!(ask(&mut client, "SET a 1"), "OK");
     server.terminate().expect("it ends");
     server.launch().expect("it starts again");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let mut client = connect(&server);
     assert_eq!(ask(&mut client, "GET a"), "1");
     assert_eq!(ask(&mut client, "SET a 2"), "OK");
     server.shut_down().expect("it ends");
     server.launch().expect("it starts again");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let mut client = connect(&server);
     assert_eq!(ask(&mut client, "GET a"), "1", "NOSAVE saves nothing");
 }
 
 #[test]
-fn d6_a_snapshot_that_does_not_fit_stops_writes_and_leaves_nothing() {
-    if !is_ours_built() {
-        return;
-    }
+fn a_snapshot_that_does_not_fit_stops_writes_and_leaves_nothing() {
     let mut options = vec!["--appendonly", "no", "--save", "3600 1000000", "--enable-debug-command", "yes"];
     options.extend(["--rdbcompression", "no"]);
     let mut server = Server::start_on_full_disk(&Program::Ours, &options, 300_000).expect("it starts");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let mut client = connect(&server);
     assert_eq!(ask(&mut client, "SET small 1"), "OK");
     assert_eq!(ask(&mut client, "SAVE"), "OK");
     assert_eq!(ask(&mut client, "DEBUG POPULATE 10000 k 100"), "OK");
     assert_eq!(ask(&mut client, "BGSAVE"), "Background saving started");
-    wait_for(&mut client, "rdb_last_bgsave_status:err");
+    wait_for_info(&mut client, "rdb_last_bgsave_status", "err");
     assert!(ask(&mut client, "SET b 1").starts_with("MISCONF Redis is configured to save RDB snapshots"));
     assert_eq!(ask(&mut client, "GET small"), "1");
     let temporary = server.folder().join("temp-dump.rdb");
@@ -99,16 +72,13 @@ fn d6_a_snapshot_that_does_not_fit_stops_writes_and_leaves_nothing() {
     assert_eq!(ask(&mut client, "SET b 2"), "OK");
     server.terminate().expect("it ends");
     server.launch().expect("it starts again");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let mut client = connect(&server);
     assert_eq!(ask(&mut client, "DBSIZE"), "10002");
 }
 
 #[test]
-fn what_a_killed_rewrite_leaves_is_removed_at_the_next_start() {
-    if !is_ours_built() {
-        return;
-    }
-    let (mut server, mut client) = start(&["--appendonly", "yes", "--appendfsync", "always"]);
+fn leftovers_of_a_killed_rewrite_are_removed_at_the_next_start() {
+    let (mut server, mut client) = start_connected(&["--appendonly", "yes", "--appendfsync", "always"]);
     assert_eq!(ask(&mut client, "SET a 1"), "OK");
     server.kill();
     let folder = server.folder().join("appendonlydir");
@@ -122,7 +92,7 @@ fn what_a_killed_rewrite_leaves_is_removed_at_the_next_start() {
         std::fs::write(folder.join(name), "left behind").expect("it can be written");
     }
     server.launch().expect("it starts again");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let mut client = connect(&server);
     assert_eq!(ask(&mut client, "GET a"), "1");
     for name in leftovers {
         assert!(!folder.join(name).exists(), "{name} is still there");
@@ -132,13 +102,10 @@ fn what_a_killed_rewrite_leaves_is_removed_at_the_next_start() {
 
 /// D7: rewrites by growth alone, killed at any moment; everything acknowledged is there.
 #[test]
-fn d7_rewrites_by_growth_lose_nothing_to_kills() {
-    if !is_ours_built() {
-        return;
-    }
+fn rewrites_by_growth_lose_nothing_to_kills() {
     let mut options = vec!["--appendonly", "yes", "--appendfsync", "write", "--auto-aof-rewrite-min-size", "4kb"];
     options.extend(["--auto-aof-rewrite-percentage", "20"]);
-    let (mut server, mut client) = start(&options);
+    let (mut server, mut client) = start_connected(&options);
     let mut expected = 0u64;
     for round in 0..8 {
         let end = Instant::now() + Duration::from_millis(250 + round * 37);
@@ -151,7 +118,7 @@ fn d7_rewrites_by_growth_lose_nothing_to_kills() {
         }
         server.kill();
         server.launch().expect("it starts again");
-        client = Client::connect(server.address).expect("it listens");
+        client = connect(&server);
         assert_eq!(ask(&mut client, "GET n"), expected.to_string());
     }
     let path = server.folder().join("appendonlydir/appendonly.aof.manifest");
@@ -164,34 +131,28 @@ fn d7_rewrites_by_growth_lose_nothing_to_kills() {
 
 /// A snapshot under way would bring back what FLUSHALL took away; who counts on snapshots gets one of nothing.
 #[test]
-fn flushall_gives_up_the_snapshot_under_way_and_saves_that_there_is_nothing() {
-    if !is_ours_built() {
-        return;
-    }
-    let (mut server, mut client) = start(&["--appendonly", "no", "--save", "3600 1000000"]);
+fn flushall_cancels_a_running_snapshot_and_saves_an_empty_one() {
+    let (mut server, mut client) = start_connected(&["--appendonly", "no", "--save", "3600 1000000"]);
     ask(&mut client, "SET key value");
     ask(&mut client, "BGSAVE");
-    wait_for(&mut client, "rdb_bgsave_in_progress:0");
+    wait_for_info(&mut client, "rdb_bgsave_in_progress", "0");
     ask(&mut client, "CONFIG SET rdb-key-save-delay 10000000");
     ask(&mut client, "BGSAVE");
-    wait_for(&mut client, "rdb_bgsave_in_progress:1");
+    wait_for_info(&mut client, "rdb_bgsave_in_progress", "1");
     ask(&mut client, "FLUSHALL");
     ask(&mut client, "CONFIG SET rdb-key-save-delay 0");
-    wait_for(&mut client, "rdb_saves:2");
-    wait_for(&mut client, "rdb_last_bgsave_status:ok");
+    wait_for_info(&mut client, "rdb_saves", "2");
+    wait_for_info(&mut client, "rdb_last_bgsave_status", "ok");
     server.kill();
     server.launch().expect("it comes back");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let mut client = connect(&server);
     assert_eq!(ask(&mut client, "DBSIZE"), "0");
 }
 
 /// Redis ends where a key of the file is there already; here the file is refused, and nothing of it is taken.
 #[test]
-fn a_reload_that_must_not_replace_what_is_there_changes_nothing() {
-    if !is_ours_built() {
-        return;
-    }
-    let (server, mut client) = start(&["--appendonly", "no", "--enable-debug-command", "yes"]);
+fn a_reload_that_meets_duplicate_keys_changes_nothing() {
+    let (server, mut client) = start_connected(&["--appendonly", "no", "--enable-debug-command", "yes"]);
     for line in
         ["SET first 1", "SET second 1", "SELECT 3", "SET third 1", "SAVE", "DEL third", "SET other 1", "SELECT 0"]
     {
@@ -204,13 +165,13 @@ fn a_reload_that_must_not_replace_what_is_there_changes_nothing() {
     assert!(refusal.starts_with("ERR Error trying to load the RDB dump"), "{refusal}");
     assert_eq!(ask(&mut client, "DEBUG DIGEST"), digest);
     // Who watches a key that comes back is told.
-    let mut watcher = Client::connect(server.address).expect("it listens");
+    let mut watcher = connect(&server);
     for line in ["WATCH first", "MULTI", "GET first"] {
         ask(&mut watcher, line);
     }
     assert_eq!(ask(&mut client, "DEBUG RELOAD NOSAVE NOFLUSH MERGE"), "OK");
     assert_eq!(ask(&mut watcher, "EXEC"), "NilArray");
-    assert_eq!(ask(&mut client, "MGET first second"), r#"Array([Bulk([49]), Bulk([49])])"#);
+    assert_eq!(ask(&mut client, "MGET first second"), "1 1");
     ask(&mut client, "SELECT 3");
     assert_eq!(ask(&mut client, "EXISTS third other"), "2");
 }

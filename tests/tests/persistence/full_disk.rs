@@ -1,9 +1,10 @@
-//! A real file that cannot grow (RELIABILITY D4, D6): writes are refused and nothing half written is left, reads go on, writes
+//! A real file that cannot grow: writes are refused and nothing half written is left, reads go on, writes
 //! are taken again once there is room, and whatever was acknowledged is there after a crash.
 
 use simurgh_tests::client::Client;
+use simurgh_tests::kit::{connect, wait_until};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_ours_built};
+use simurgh_tests::server::{Program, Server};
 use std::time::{Duration, Instant};
 
 /// More than the server's own log takes, less than the writes.
@@ -32,35 +33,25 @@ fn fill(client: &mut Client) -> usize {
 }
 
 #[test]
-fn d6_a_full_disk_refuses_writes_and_loses_nothing() {
-    if !is_ours_built() {
-        return;
-    }
+fn a_full_disk_refuses_writes_and_loses_nothing() {
     let options = ["--appendonly", "yes", "--appendfsync", "everysec"];
     let mut server = Server::start_on_full_disk(&Program::Ours, &options, ROOM).expect("it starts");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let mut client = connect(&server);
     let taken = fill(&mut client);
     assert!(taken > 100, "{taken} writes were taken");
     assert!(matches!(client.ask(&["GET", "key:0"]).expect("reads go on"), Value::Bulk(_)));
     assert!(is_refused(&set(&mut client, taken)));
     server.make_room().expect("there is room");
-    let begin = Instant::now();
-    while is_refused(&set(&mut client, taken)) {
-        assert!(begin.elapsed() < Duration::from_secs(60), "writes stay refused although there is room");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    wait_until("writes are accepted again", || !is_refused(&set(&mut client, taken)));
     server.terminate().expect("it ends");
     server.launch().expect("it comes back");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let mut client = connect(&server);
     assert_eq!(client.ask(&["DBSIZE"]).expect("a reply"), Value::Integer(taken as i64 + 1));
 }
 
 /// In `always` mode a reply waits until its write fits: it is not answered, and so not lost, when the server is killed meanwhile.
 #[test]
-fn d6_on_a_full_disk_always_acknowledges_only_what_is_on_it() {
-    if !is_ours_built() {
-        return;
-    }
+fn on_a_full_disk_always_acknowledges_only_what_is_on_it() {
     let options = ["--appendonly", "yes", "--appendfsync", "always"];
     let mut server = Server::start_on_full_disk(&Program::Ours, &options, ROOM).expect("it starts");
     let address = server.address;
@@ -76,11 +67,7 @@ fn d6_on_a_full_disk_always_acknowledges_only_what_is_on_it() {
                 acknowledged.fetch_add(1, std::sync::atomic::Ordering::SeqCst);
             }
         });
-        let begin = Instant::now();
-        while !server.has_logged("cannot be written") {
-            assert!(begin.elapsed() < Duration::from_secs(60), "nothing is refused");
-            std::thread::sleep(Duration::from_millis(10));
-        }
+        wait_until("a write fails", || server.has_logged("cannot be written"));
         server.kill();
     });
     server.launch().expect("it comes back");

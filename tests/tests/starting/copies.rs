@@ -2,35 +2,26 @@
 
 use simurgh_tests::client::Client;
 use simurgh_tests::everything::{Abilities, ask, contents, fill, same};
+use simurgh_tests::kit::{connect, start, tool};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_oracle_installed, is_ours_built, our_tool};
-use std::path::{Path, PathBuf};
+use simurgh_tests::server::{Program, Server, our_tool};
+use std::path::Path;
 use std::time::Duration;
 
 const OPTIONS: [&str; 4] = ["--appendonly", "yes", "--aof-timestamp-enabled", "yes"];
 
-fn connect(server: &Server) -> Client {
-    Client::connect(server.address).expect("it listens")
-}
-
-fn log_of(server: &Server) -> PathBuf {
-    server.folder().join("appendonlydir")
-}
-
-fn tool(words: &[&str], paths: &[&Path]) -> String {
+fn tool_on(words: &[&str], paths: &[&Path]) -> String {
     let paths: Vec<String> = paths.iter().map(|path| path.to_string_lossy().into_owned()).collect();
     let words: Vec<&str> = words.iter().copied().chain(paths.iter().map(String::as_str)).collect();
-    let (good, text) = our_tool(&words);
-    assert!(good, "{words:?}: {text}");
-    text
+    tool(&words)
 }
 
 /// Ours with a copy of a log.
 fn started_with(log: &Path) -> Server {
-    let mut server = Server::start(&Program::Ours, &OPTIONS).expect("it starts");
+    let mut server = start(&OPTIONS);
     server.terminate().expect("it ends");
-    std::fs::remove_dir_all(log_of(&server)).expect("it was there");
-    std::fs::rename(log, log_of(&server)).expect("it can be moved");
+    std::fs::remove_dir_all(server.aof_folder()).expect("it was there");
+    std::fs::rename(log, server.aof_folder()).expect("it can be moved");
     server.launch().expect("it loads the copy");
     server
 }
@@ -45,11 +36,8 @@ fn seconds() -> u64 {
 
 #[test]
 fn a_backup_of_a_running_server_is_sound_and_holds_what_was_acknowledged() {
-    if !is_ours_built() {
-        return;
-    }
     let options = [&OPTIONS[..], &["--appendfsync", "write"]].concat();
-    let server = Server::start(&Program::Ours, &options).expect("it starts");
+    let server = start(&options);
     let mut client = connect(&server);
     ask(&mut client, &["SET", "before", "1"]).expect("it is taken");
     let address = server.address;
@@ -62,7 +50,7 @@ fn a_backup_of_a_running_server_is_sound_and_holds_what_was_acknowledged() {
     for round in 0..5 {
         ask(&mut client, &["SET", "round", &round.to_string()]).expect("it is taken");
         let copy = server.folder().join(format!("copy-{round}"));
-        tool(&["backup"], &[&log_of(&server), &copy]);
+        tool_on(&["backup"], &[&server.aof_folder(), &copy]);
         let restored = started_with(&copy);
         assert_eq!(get(&restored, "before"), Value::Bulk(b"1".to_vec()));
         assert_eq!(get(&restored, "round"), Value::Bulk(round.to_string().into_bytes()));
@@ -72,10 +60,7 @@ fn a_backup_of_a_running_server_is_sound_and_holds_what_was_acknowledged() {
 
 #[test]
 fn a_log_is_restored_as_it_was_at_a_second_and_at_a_position() {
-    if !is_ours_built() {
-        return;
-    }
-    let server = Server::start(&Program::Ours, &OPTIONS).expect("it starts");
+    let server = start(&OPTIONS);
     let mut client = connect(&server);
     ask(&mut client, &["SET", "key", "early"]).expect("it is taken");
     let early = seconds();
@@ -95,13 +80,13 @@ fn a_log_is_restored_as_it_was_at_a_second_and_at_a_position() {
     ];
     for (name, moment, expected) in copies {
         let copy = server.folder().join(name);
-        tool(&["restore", "--to", &moment], &[&log_of(&server), &copy]);
+        tool_on(&["restore", "--to", &moment], &[&server.aof_folder(), &copy]);
         let restored = started_with(&copy);
         assert_eq!(get(&restored, "key"), Value::Bulk(expected.into()), "{name}");
         assert_eq!(get(&restored, "other") == Value::Nil, expected == "early", "{name}: a transaction was cut");
     }
     let target = server.folder().join("too-early").to_string_lossy().into_owned();
-    let source = log_of(&server).to_string_lossy().into_owned();
+    let source = server.aof_folder().to_string_lossy().into_owned();
     let (good, text) = our_tool(&["restore", "--to", "1000", &source, &target]);
     assert!(!good && text.contains("the base was written at"), "{text}");
     assert!(!Path::new(&target).exists(), "what failed leaves nothing");
@@ -109,14 +94,8 @@ fn a_log_is_restored_as_it_was_at_a_second_and_at_a_position() {
 
 /// From a server's file to a log of ours, on to a file of ours, and back to that server: all of it is there.
 #[test]
-fn d10_files_go_both_ways() {
-    if !is_ours_built() {
-        return;
-    }
+fn converted_files_load_here_and_in_other_servers() {
     for oracle in ["redis-8.2", "valkey-9.1", "redis-7.0"] {
-        if !is_oracle_installed(oracle) {
-            continue;
-        }
         let program = Program::parse(oracle).expect("a name");
         let mut abilities = Abilities::of(oracle);
         // The expiry of fields is written in Redis's form, which Valkey does not read.
@@ -126,8 +105,8 @@ fn d10_files_go_both_ways() {
         ask(&mut connect(&theirs), &["SAVE"]).expect("it saves");
         let before = contents(&mut connect(&theirs), abilities).expect("it tells");
         let folder = theirs.folder().to_owned();
-        tool(&["convert"], &[&folder.join("dump.rdb"), &folder.join("log")]);
-        tool(&["convert"], &[&folder.join("log"), &folder.join("ours.rdb")]);
+        tool_on(&["convert"], &[&folder.join("dump.rdb"), &folder.join("log")]);
+        tool_on(&["convert"], &[&folder.join("log"), &folder.join("ours.rdb")]);
         let ours = started_with(&folder.join("log"));
         same(&mut connect(&ours), &mut connect(&theirs), abilities).unwrap_or_else(|error| panic!("{oracle}: {error}"));
         theirs.kill();

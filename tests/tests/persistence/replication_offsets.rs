@@ -2,32 +2,28 @@
 //! those who followed it: the same after an end in order, another one that names the first after a crash, and never an offset below
 //! what was acknowledged. Other servers read the offsets from our files, and ours from theirs.
 
-use simurgh_tests::client::Client;
 use simurgh_tests::everything::ask;
 use simurgh_tests::failing_disk::shim;
+use simurgh_tests::kit::{ask_ok, connect, info_field, start};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_oracle_installed, is_ours_built, our_tool};
-use std::path::{Path, PathBuf};
+use simurgh_tests::server::{Program, Server, our_tool};
+use std::path::Path;
 
 const LOG: [&str; 2] = ["--appendonly", "yes"];
 
 /// What INFO replication tells of the stream.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Stream {
+struct StreamPosition {
     id: String,
     before: String,
     offset: i64,
     before_offset: i64,
 }
 
-impl Stream {
+impl StreamPosition {
     fn of(server: &Server) -> Self {
-        let Ok(Value::Bulk(text)) = ask(&mut connect(server), &["INFO", "replication"]) else { panic!("no INFO") };
-        let text = String::from_utf8(text).expect("text");
-        let field = |name: &str| {
-            let line = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':'));
-            line.unwrap_or_else(|| panic!("{name} is missing: {text}")).to_owned()
-        };
+        let info = ask_ok(&mut connect(server), "INFO replication");
+        let field = |name: &str| info_field(&info, name).to_owned();
         let number = |name| field(name).parse().expect("a number");
         Self {
             id: field("master_replid"),
@@ -42,16 +38,8 @@ impl Stream {
     }
 }
 
-fn connect(server: &Server) -> Client {
-    Client::connect(server.address).expect("it listens")
-}
-
 fn set(server: &Server, key: &str) {
     assert_eq!(ask(&mut connect(server), &["SET", key, "value"]).expect("a reply"), Value::Simple(b"OK".to_vec()));
-}
-
-fn log_of(server: &Server) -> PathBuf {
-    server.folder().join("appendonlydir")
 }
 
 fn copy_folder(from: &Path, to: &Path) {
@@ -67,158 +55,134 @@ fn copy_folder(from: &Path, to: &Path) {
 fn started_with(program: &Program, log: &Path) -> Server {
     let mut server = Server::start(program, &LOG).expect("it starts");
     server.terminate().expect("it ends");
-    copy_folder(log, &log_of(&server));
+    copy_folder(log, &server.aof_folder());
     server.launch().expect("it loads the log");
     server
 }
 
 #[test]
-fn id_and_offset_go_on_after_an_end_in_order() {
-    if !is_ours_built() {
-        return;
-    }
+fn id_and_offset_survive_an_orderly_restart() {
     for mode in ["always", "write", "everysec", "no"] {
         let options = [&LOG[..], &["--appendfsync", mode]].concat();
-        let mut server = Server::start(&Program::Ours, &options).expect("it starts");
+        let mut server = start(&options);
         for round in 0..3 {
             set(&server, &round.to_string());
-            let before = Stream::of(&server);
+            let before = StreamPosition::of(&server);
             assert!(before.offset > round * 20, "{before:?}");
             server.terminate().expect("it ends");
             server.launch().expect("it starts again");
-            assert_eq!(Stream::of(&server), before, "{mode}");
+            assert_eq!(StreamPosition::of(&server), before, "{mode}");
         }
         // A rewrite changes the files, not the stream, and one that is under way does not change what it is called.
-        let before = Stream::of(&server);
+        let before = StreamPosition::of(&server);
         ask(&mut connect(&server), &["BGREWRITEAOF"]).expect("it begins");
         server.shut_down().expect("it ends");
         server.launch().expect("it starts again");
-        assert_eq!(Stream::of(&server), before, "{mode}");
+        assert_eq!(StreamPosition::of(&server), before, "{mode}");
     }
 }
 
 #[test]
 fn a_crash_gives_another_id_and_no_offset_below_what_was_acknowledged() {
-    if !is_ours_built() {
-        return;
-    }
     for mode in ["always", "write"] {
         let options = [&LOG[..], &["--appendfsync", mode]].concat();
-        let mut server = Server::start(&Program::Ours, &options).expect("it starts");
+        let mut server = start(&options);
         let mut offset = 0;
         for round in 0..3 {
             for key in 0..50 {
                 set(&server, &format!("{round}:{key}"));
             }
-            let before = Stream::of(&server);
+            let before = StreamPosition::of(&server);
             server.kill();
             server.launch().expect("it starts again");
-            let after = Stream::of(&server);
+            let after = StreamPosition::of(&server);
             assert!(after.offset >= before.offset && after.offset > offset, "{mode}: {before:?}, {after:?}");
             assert!(after.goes_on_from(&before), "{mode}: {before:?}, {after:?}");
             offset = after.offset;
         }
         // What it is called now is kept, and what came before it.
-        let before = Stream::of(&server);
+        let before = StreamPosition::of(&server);
         server.terminate().expect("it ends");
         server.launch().expect("it starts again");
-        assert_eq!(Stream::of(&server), before);
+        assert_eq!(StreamPosition::of(&server), before);
     }
 }
 
 #[test]
 fn a_copy_is_a_stream_of_its_own() {
-    if !is_ours_built() {
-        return;
-    }
-    let mut server = Server::start(&Program::Ours, &LOG).expect("it starts");
+    let mut server = start(&LOG);
     set(&server, "key");
-    let stream = Stream::of(&server);
+    let stream = StreamPosition::of(&server);
     server.terminate().expect("it ends");
     let target = server.folder().join("copy");
-    let (good, text) = our_tool(&["backup", &log_of(&server).to_string_lossy(), &target.to_string_lossy()]);
+    let (good, text) = our_tool(&["backup", &server.aof_folder().to_string_lossy(), &target.to_string_lossy()]);
     assert!(good, "{text}");
     let copy = started_with(&Program::Ours, &target);
-    assert!(Stream::of(&copy).goes_on_from(&stream), "{stream:?}, {:?}", Stream::of(&copy));
+    assert!(StreamPosition::of(&copy).goes_on_from(&stream), "{stream:?}, {:?}", StreamPosition::of(&copy));
 }
 
 /// Where nobody counts changes, an offset says nothing.
 #[test]
 fn changes_without_a_log_end_the_stream() {
-    if !is_ours_built() {
-        return;
-    }
-    let server = Server::start(&Program::Ours, &LOG).expect("it starts");
+    let server = start(&LOG);
     set(&server, "one");
-    let before = Stream::of(&server);
+    let before = StreamPosition::of(&server);
     ask(&mut connect(&server), &["CONFIG", "SET", "appendonly", "no"]).expect("it is taken");
     set(&server, "two");
     ask(&mut connect(&server), &["SAVE"]).expect("it saves");
     let dump = std::fs::read(server.folder().join("dump.rdb")).expect("it is there");
     assert!(!dump.windows(7).any(|window| window == b"repl-id"));
     ask(&mut connect(&server), &["CONFIG", "SET", "appendonly", "yes"]).expect("it is taken");
-    let after = Stream::of(&server);
+    let after = StreamPosition::of(&server);
     assert!(after.id != before.id && after.before != before.id, "{before:?}, {after:?}");
 }
 
 #[test]
 fn a_snapshot_says_where_in_the_stream_it_stands() {
-    if !is_ours_built() {
-        return;
-    }
-    let mut server = Server::start(&Program::Ours, &LOG).expect("it starts");
+    let mut server = start(&LOG);
     set(&server, "key");
     ask(&mut connect(&server), &["SAVE"]).expect("it saves");
-    let stream = Stream::of(&server);
+    let stream = StreamPosition::of(&server);
     server.terminate().expect("it ends");
     let dump = server.folder().join("dump.rdb");
     for name in ["ours", "redis-8.2", "redis-7.0", "valkey-9.1"] {
-        if name != "ours" && !is_oracle_installed(name) {
-            continue;
-        }
         let program = Program::parse(name).expect("a name");
         let mut other = Server::start(&program, &["--appendonly", "no"]).expect("it starts");
         other.terminate().expect("it ends");
         std::fs::copy(&dump, other.folder().join("dump.rdb")).expect("it can be copied");
         other.launch().expect("it loads the snapshot");
-        let found = Stream::of(&other);
+        let found = StreamPosition::of(&other);
         assert!(found.goes_on_from(&stream) && found.offset == stream.offset, "{name}: {stream:?}, {found:?}");
     }
     // A log that begins with it goes on from there, too.
-    let mut other = Server::start(&Program::Ours, &LOG).expect("it starts");
+    let mut other = start(&LOG);
     other.terminate().expect("it ends");
-    std::fs::remove_dir_all(log_of(&other)).expect("it was there");
+    std::fs::remove_dir_all(other.aof_folder()).expect("it was there");
     std::fs::copy(&dump, other.folder().join("dump.rdb")).expect("it can be copied");
     other.launch().expect("it loads the snapshot");
-    assert!(Stream::of(&other).goes_on_from(&stream));
+    assert!(StreamPosition::of(&other).goes_on_from(&stream));
 }
 
 /// Redis from 8.0 on counts in its manifest; other servers load ours all the same.
 #[test]
-fn offsets_go_both_ways() {
-    if !is_ours_built() {
-        return;
-    }
-    let mut server = Server::start(&Program::Ours, &LOG).expect("it starts");
+fn offsets_in_files_are_exchanged_with_other_servers() {
+    let mut server = start(&LOG);
     set(&server, "key");
-    let stream = Stream::of(&server);
+    let stream = StreamPosition::of(&server);
     server.terminate().expect("it ends");
     for name in ["redis-8.2", "redis-7.0", "valkey-9.1"] {
-        if !is_oracle_installed(name) {
-            continue;
-        }
         let program = Program::parse(name).expect("a name");
-        let mut theirs = started_with(&program, &log_of(&server));
+        let mut theirs = started_with(&program, &server.aof_folder());
         assert_eq!(ask(&mut connect(&theirs), &["GET", "key"]).expect("a reply"), Value::Bulk(b"value".to_vec()));
         if name == "redis-8.2" {
-            assert_eq!(Stream::of(&theirs).offset, stream.offset);
+            assert_eq!(StreamPosition::of(&theirs).offset, stream.offset);
         }
         // What they add is no part of our stream.
         set(&theirs, "other");
-        let there = Stream::of(&theirs);
+        let there = StreamPosition::of(&theirs);
         theirs.terminate().expect("it ends");
-        let back = started_with(&Program::Ours, &log_of(&theirs));
-        let found = Stream::of(&back);
+        let back = started_with(&Program::Ours, &theirs.aof_folder());
+        let found = StreamPosition::of(&back);
         assert!(found.offset > stream.offset && found.offset >= there.offset, "{name}: {found:?}, {there:?}");
         // Redis 8 has written the manifest anew, without our id.
         assert!(found.id != stream.id, "{name}: {found:?}");
@@ -229,23 +193,20 @@ fn offsets_go_both_ways() {
 
 /// Where the manifest cannot be written, what follows must not pass for what was there before.
 #[test]
-fn a_disk_that_refuses_the_name_gives_one_for_this_life() {
-    if !is_ours_built() {
-        return;
-    }
+fn an_id_that_cannot_be_stored_lasts_until_the_next_start() {
     let shim = shim().expect("a library");
     let mut server = Server::start_on_failing_disk(&Program::Ours, &LOG, &shim).expect("it starts");
     set(&server, "key");
-    let first = Stream::of(&server);
+    let first = StreamPosition::of(&server);
     server.terminate().expect("it ends");
     server.fail("rename 5").expect("it can be told");
     server.launch().expect("it starts all the same");
-    let second = Stream::of(&server);
+    let second = StreamPosition::of(&server);
     assert!(second.id != first.id && second.offset == first.offset, "{first:?}, {second:?}");
     set(&server, "other");
     server.terminate().expect("it ends");
     server.fail("").expect("it can be told");
     server.launch().expect("it starts");
-    let third = Stream::of(&server);
+    let third = StreamPosition::of(&server);
     assert!(third.id != first.id && third.id != second.id && third.offset > first.offset, "{third:?}");
 }

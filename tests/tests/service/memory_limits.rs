@@ -1,19 +1,15 @@
 //! Limits of memory, seen from outside: a server is started, and clients misbehave.
 
 use simurgh_tests::client::Client;
+use simurgh_tests::kit::{connect, connect_raw, start, wait_until};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_ours_built};
+use simurgh_tests::server::Server;
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::{Duration, Instant};
 
-fn server(options: &[&str]) -> Option<Server> {
-    is_ours_built().then(|| Server::start(&Program::Ours, options).expect("the server starts"))
-}
-
 fn stream(server: &Server) -> TcpStream {
-    let stream = TcpStream::connect(server.address).expect("it listens");
-    stream.set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout can be set");
+    let stream = connect_raw(server.address);
     stream.set_write_timeout(Some(Duration::from_secs(2))).expect("a timeout can be set");
     stream
 }
@@ -42,8 +38,8 @@ fn is_oom(value: &Value) -> bool {
 }
 
 #[test]
-fn c2_who_never_reads_and_has_no_password_is_cut() {
-    let Some(server) = server(&["--requirepass", "secret"]) else { return };
+fn an_unauthenticated_client_that_never_reads_is_disconnected() {
+    let server = start(&["--requirepass", "secret"]);
     let mut stream = stream(&server);
     let request = b"GET a\r\n".repeat(10_000);
     // About thirty megabytes of replies: more than the kernel's buffers take.
@@ -52,10 +48,10 @@ fn c2_who_never_reads_and_has_no_password_is_cut() {
 }
 
 #[test]
-fn output_limits_cut_whether_they_lie_below_or_above_the_pause() {
+fn output_limits_apply_below_and_above_the_backpressure_threshold() {
     for limit in ["normal 100000 0 0", "normal 20000000 0 0"] {
-        let Some(server) = server(&["--client-output-buffer-limit", limit]) else { return };
-        let mut client = Client::connect(server.address).expect("it listens");
+        let server = start(&["--client-output-buffer-limit", limit]);
+        let mut client = connect(&server);
         client.ask(&["SET", "big", &"x".repeat(100_000)]).expect("a reply");
         let mut stream = stream(&server);
         let cut = stream.write_all(&b"*2\r\n$3\r\nGET\r\n$3\r\nbig\r\n".repeat(1000)).is_err();
@@ -69,13 +65,13 @@ fn output_limits_cut_whether_they_lie_below_or_above_the_pause() {
 }
 
 #[test]
-fn a_subscriber_that_does_not_read_is_cut_and_nobody_waits_for_it() {
-    let Some(server) = server(&["--client-output-buffer-limit", "pubsub 1mb 0 0"]) else { return };
+fn a_stalled_subscriber_is_disconnected_and_blocks_no_publisher() {
+    let server = start(&["--client-output-buffer-limit", "pubsub 1mb 0 0"]);
     let mut slow = stream(&server);
     slow.write_all(b"SUBSCRIBE news\r\n").expect("a request fits into the socket");
-    let mut reader = Client::connect(server.address).expect("it listens");
+    let mut reader = connect(&server);
     reader.ask(&["SUBSCRIBE", "news"]).expect("a reply");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let mut client = connect(&server);
     let message = "x".repeat(100_000);
     let mut receivers = Vec::new();
     for _ in 0..300 {
@@ -91,8 +87,8 @@ fn a_subscriber_that_does_not_read_is_cut_and_nobody_waits_for_it() {
 
 #[test]
 fn a_long_pipeline_of_large_replies_is_answered_to_its_end() {
-    let Some(server) = server(&[]) else { return };
-    let mut client = Client::connect(server.address).expect("it listens");
+    let server = start(&[]);
+    let mut client = connect(&server);
     client.ask(&["SET", "big", &"x".repeat(100_000)]).expect("a reply");
     let mut stream = stream(&server);
     stream.write_all(&b"*2\r\n$3\r\nGET\r\n$3\r\nbig\r\n".repeat(500)).expect("requests fit into the socket");
@@ -106,7 +102,7 @@ fn a_long_pipeline_of_large_replies_is_answered_to_its_end() {
 
 #[test]
 fn an_unfinished_request_has_a_limit() {
-    let Some(server) = server(&["--client-query-buffer-limit", "1mb"]) else { return };
+    let server = start(&["--client-query-buffer-limit", "1mb"]);
     let mut stream = stream(&server);
     let _ = stream.write_all(b"*2\r\n$3\r\nGET\r\n$10000000\r\n");
     let _ = stream.write_all(&[b'x'; 3_000_000]);
@@ -116,8 +112,8 @@ fn an_unfinished_request_has_a_limit() {
 #[test]
 fn a_value_of_2_gib_is_refused_and_the_server_goes_on() {
     let options = ["--proto-max-bulk-len", "8gb", "--client-query-buffer-limit", "8gb"];
-    let server = Server::start(&Program::Ours, &options).expect("the server starts");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let server = start(&options);
+    let mut client = connect(&server);
     for line in ["SETBIT k 17179869176 1", "SETRANGE k 2147483647 x", "BITFIELD k SET u8 17179869176 1"] {
         let reply = client.ask(&line.split(' ').collect::<Vec<_>>()).expect("a reply");
         assert!(matches!(&reply, Value::Error(text) if text.starts_with(b"ERR string exceeds")), "{line}: {reply:?}");
@@ -131,8 +127,8 @@ fn a_value_of_2_gib_is_refused_and_the_server_goes_on() {
 
 #[test]
 fn without_eviction_commands_that_need_memory_are_refused() {
-    let Some(server) = server(&["--maxmemory", "6mb", "--appendonly", "no"]) else { return };
-    let mut client = Client::connect(server.address).expect("it listens");
+    let server = start(&["--maxmemory", "6mb", "--appendonly", "no"]);
+    let mut client = connect(&server);
     let value = "x".repeat(10_000);
     let mut set = |key: usize| client.ask(&["SET", &key.to_string(), &value]).expect("a reply");
     let refused = (0..1000).find(|key| is_oom(&set(*key))).expect("ten megabytes do not fit into six");
@@ -147,8 +143,8 @@ fn without_eviction_commands_that_need_memory_are_refused() {
 #[test]
 fn with_eviction_nothing_is_refused() {
     let options = ["--maxmemory", "6mb", "--maxmemory-policy", "allkeys-lru", "--appendonly", "no"];
-    let Some(server) = server(&options) else { return };
-    let mut client = Client::connect(server.address).expect("it listens");
+    let server = start(&options);
+    let mut client = connect(&server);
     let value = "x".repeat(10_000);
     for key in 0..2000 {
         let reply = client.ask(&["SET", &key.to_string(), &value]).expect("a reply");
@@ -162,8 +158,8 @@ fn with_eviction_nothing_is_refused() {
 #[test]
 fn a_pause_of_writes_holds_eviction_back_too() {
     let options = ["--maxmemory-policy", "allkeys-lru", "--appendonly", "no"];
-    let Some(server) = server(&options) else { return };
-    let mut client = Client::connect(server.address).expect("it listens");
+    let server = start(&options);
+    let mut client = connect(&server);
     for key in 0..1000 {
         client.ask(&["SET", &key.to_string(), &"x".repeat(10_000)]).expect("a reply");
     }
@@ -176,9 +172,5 @@ fn a_pause_of_writes_holds_eviction_back_too() {
     assert_eq!(client.ask(&["DBSIZE"]).expect("a reply"), Value::Integer(1000));
     client.ask(&["CLIENT", "UNPAUSE"]).expect("a reply");
     client.ask(&["GET", "1"]).expect("a reply");
-    let begin = Instant::now();
-    while client.ask(&["DBSIZE"]).expect("a reply") == Value::Integer(1000) {
-        assert!(begin.elapsed() < Duration::from_secs(30), "nothing is evicted after the pause");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    wait_until("a key is evicted", || client.ask(&["DBSIZE"]).expect("a reply") != Value::Integer(1000));
 }

@@ -53,17 +53,17 @@ impl Known {
 
 /// A group of commands, and the subcommands of those that have some.
 #[derive(Debug, Default)]
-struct Group {
+struct DocumentedGroup {
     name: String,
     commands: Vec<Known>,
     subcommands: BTreeMap<String, Vec<Known>>,
 }
 
-fn groups(text: &str) -> Vec<Group> {
-    let mut groups: Vec<Group> = Vec::new();
+fn groups(text: &str) -> Vec<DocumentedGroup> {
+    let mut groups: Vec<DocumentedGroup> = Vec::new();
     for line in text.lines().filter(|line| !line.is_empty() && !line.starts_with('#')) {
         if let Some(name) = line.strip_prefix("== ") {
-            groups.push(Group { name: name.to_owned(), ..Group::default() });
+            groups.push(DocumentedGroup { name: name.to_owned(), ..DocumentedGroup::default() });
             continue;
         }
         let group = groups.last_mut().expect("a command stands in a group");
@@ -84,7 +84,7 @@ fn built<'a>(specs: &[&'a CommandSpec], name: &str) -> Option<&'a CommandSpec> {
 }
 
 /// `built`, `built but for X Y`, or `not built`.
-fn state(known: &Known, group: &Group) -> String {
+fn state(known: &Known, group: &DocumentedGroup) -> String {
     if SWITCHED_OFF.contains(&&*known.name) {
         return "answers as a server without replicas".into();
     }
@@ -99,7 +99,7 @@ fn state(known: &Known, group: &Group) -> String {
     if missing.is_empty() { "**built**".into() } else { format!("**built**, without {}", missing.join(", ")) }
 }
 
-fn command_tables(out: &mut String, groups: &[Group]) {
+fn command_tables(out: &mut String, groups: &[DocumentedGroup]) {
     let count = |known: &&Known| built(top_level(), &known.name).is_some() && !SWITCHED_OFF.contains(&&*known.name);
     let total: usize = groups.iter().map(|group| group.commands.len()).sum();
     let have: usize = groups.iter().map(|group| group.commands.iter().filter(count).count()).sum();
@@ -231,7 +231,7 @@ fn document() -> String {
 }
 
 #[test]
-fn the_document_says_what_the_table_and_the_lists_say() {
+fn the_compatibility_page_is_up_to_date() {
     let path = tests_folder().join("../docs/compatibility.md");
     let document = document();
     if std::env::var_os("UPDATE_DOCS").is_some() {

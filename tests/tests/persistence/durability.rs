@@ -2,13 +2,14 @@
 
 use simurgh_tests::client::Client;
 use simurgh_tests::everything::ask;
+use simurgh_tests::kit::{connect, info_number, start};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_ours_built};
+use simurgh_tests::server::Server;
 use std::time::{Duration, Instant};
 
-fn start(mode: &str) -> (Server, Client) {
-    let server = Server::start(&Program::Ours, &["--appendonly", "yes", "--appendfsync", mode]).expect("it starts");
-    let client = Client::connect(server.address).expect("it listens");
+fn start_in_mode(mode: &str) -> (Server, Client) {
+    let server = start(&["--appendonly", "yes", "--appendfsync", mode]);
+    let client = connect(&server);
     (server, client)
 }
 
@@ -21,24 +22,14 @@ fn last_seal(server: &Server) -> (u64, u64) {
     (fields.next().unwrap_or(0), fields.next().unwrap_or(0))
 }
 
-fn position(client: &mut Client, name: &str) -> u64 {
-    let Value::Bulk(info) = ask(client, &["INFO", "persistence"]).expect("a reply") else { panic!("a text") };
-    let info = String::from_utf8(info).expect("text");
-    let line = info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).expect("the field is there");
-    line.parse().expect("a number")
-}
-
 fn pair(local: i64, replicas: i64) -> Value {
     Value::Array(vec![Value::Integer(local), Value::Integer(replicas)])
 }
 
 #[test]
 fn waitaof_waits_for_the_disk_whatever_the_mode() {
-    if !is_ours_built() {
-        return;
-    }
     for mode in ["always", "write", "everysec", "no"] {
-        let (_server, mut client) = start(mode);
+        let (_server, mut client) = start_in_mode(mode);
         let begin = Instant::now();
         for round in 0..20 {
             ask(&mut client, &["SET", "key", &round.to_string()]).expect("it is taken");
@@ -53,35 +44,29 @@ fn waitaof_waits_for_the_disk_whatever_the_mode() {
 /// A snapshot's cut in the middle of a hold: what came before it in the pipeline has joined the log by itself.
 #[test]
 fn waitaof_waits_for_what_a_cut_has_logged() {
-    if !is_ours_built() {
-        return;
-    }
     let options = ["--appendonly", "yes", "--appendfsync", "no", "--shards", "1"];
-    let server = Server::start(&Program::Ours, &options).expect("it starts");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let server = start(&options);
+    let mut client = connect(&server);
     client.send(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\n*1\r\n$6\r\nBGSAVE\r\n").expect("it is sent");
     for _ in 0..2 {
         client.read().expect("a reply");
     }
-    let written = position(&mut client, "aof_position");
+    let written = info_number(&mut client, "aof_position");
     assert_eq!(ask(&mut client, &["WAITAOF", "1", "0", "5000"]).expect("a reply"), pair(1, 0));
-    assert!(position(&mut client, "aof_synced_position") >= written, "the change is not on the disk");
+    assert!(info_number(&mut client, "aof_synced_position") >= written, "the change is not on the disk");
 }
 
 #[test]
-fn a_stronger_choice_holds_replies_until_the_disk_has_them() {
-    if !is_ours_built() {
-        return;
-    }
+fn client_durability_holds_replies_until_their_writes_are_on_disk() {
     for mode in ["no", "everysec", "write"] {
-        let (server, mut client) = start(mode);
+        let (server, mut client) = start_in_mode(mode);
         ask(&mut client, &["CLIENT", "DURABILITY", "always"]).expect("it is known");
         assert_eq!(ask(&mut client, &["CLIENT", "DURABILITY"]).expect("a reply"), Value::Bulk(b"always".to_vec()));
         for round in 0..10 {
             ask(&mut client, &["SET", "key", &round.to_string()]).expect("it is taken");
             // What the reply told of was on the disk when it came.
-            let end = position(&mut client, "aof_position");
-            let synced = position(&mut client, "aof_synced_position");
+            let end = info_number(&mut client, "aof_position");
+            let synced = info_number(&mut client, "aof_synced_position");
             assert!(synced >= end, "{mode}: {synced} of {end}");
         }
         let (end, _) = last_seal(&server);
@@ -90,18 +75,15 @@ fn a_stronger_choice_holds_replies_until_the_disk_has_them() {
 }
 
 #[test]
-fn a_choice_for_one_transaction_ends_with_it() {
-    if !is_ours_built() {
-        return;
-    }
-    let (_server, mut client) = start("no");
+fn client_durability_inside_multi_ends_with_the_transaction() {
+    let (_server, mut client) = start_in_mode("no");
     ask(&mut client, &["CLIENT", "DURABILITY", "NEXT", "always"]).expect("it is known");
     ask(&mut client, &["GET", "a"]).expect("a read changes nothing");
     for request in [&["MULTI"][..], &["SET", "a", "1"], &["SET", "b", "1"], &["EXEC"]] {
         ask(&mut client, request).expect("it is taken");
     }
-    let synced = position(&mut client, "aof_synced_position");
-    assert_eq!(synced, position(&mut client, "aof_position"), "the transaction is on the disk");
+    let synced = info_number(&mut client, "aof_synced_position");
+    assert_eq!(synced, info_number(&mut client, "aof_position"), "the transaction is on the disk");
     assert_eq!(ask(&mut client, &["CLIENT", "DURABILITY"]).expect("a reply"), Value::Bulk(b"default".to_vec()));
     for (request, text) in [
         (&["CLIENT", "DURABILITY", "sometimes"][..], "ERR durability must be always, write, everysec, no or default"),
@@ -115,12 +97,9 @@ fn a_choice_for_one_transaction_ends_with_it() {
 }
 
 #[test]
-fn without_a_log_nothing_stronger_can_be_chosen() {
-    if !is_ours_built() {
-        return;
-    }
-    let server = Server::start(&Program::Ours, &["--appendonly", "no"]).expect("it starts");
-    let mut client = Client::connect(server.address).expect("it listens");
+fn client_durability_needs_the_append_only_file() {
+    let server = start(&["--appendonly", "no"]);
+    let mut client = connect(&server);
     let refusal = Value::Error(b"ERR there is no log: appendonly is off".to_vec());
     assert_eq!(client.ask(&["CLIENT", "DURABILITY", "always"]).expect("a reply"), refusal);
     ask(&mut client, &["CLIENT", "DURABILITY", "no"]).expect("that promises nothing");

@@ -1,47 +1,9 @@
 //! Scripts that run long or go too far, seen from outside: a server is started, and others want to be served meanwhile.
 
 use simurgh_tests::client::Client;
+use simurgh_tests::kit::{ToRequest, ask, connect, read, send, start, text, wait_for_reply, wait_until};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_ours_built};
-use std::time::{Duration, Instant};
-
-fn server(options: &[&str]) -> Option<Server> {
-    is_ours_built().then(|| Server::start(&Program::Ours, options).expect("the server starts"))
-}
-
-fn connect(server: &Server) -> Client {
-    Client::connect(server.address).expect("it listens")
-}
-
-/// A request's bytes, to be sent without waiting for the reply.
-fn request(words: &[&str]) -> Vec<u8> {
-    let words = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len())).collect::<Vec<_>>();
-    format!("*{}\r\n{}", words.len(), words.concat()).into_bytes()
-}
-
-fn text(value: &Value) -> String {
-    match value {
-        Value::Error(text) | Value::Bulk(text) | Value::Simple(text) => String::from_utf8_lossy(text).into_owned(),
-        other => format!("{other:?}"),
-    }
-}
-
-fn ask(client: &mut Client, words: &[&str]) -> String {
-    text(&client.ask(words).expect("a reply"))
-}
-
-fn read(client: &mut Client) -> String {
-    text(&client.read().expect("a reply").expect("no end").value)
-}
-
-/// Asks until the answer begins so.
-fn wait_for(client: &mut Client, words: &[&str], begin: &str) {
-    let started = Instant::now();
-    while !ask(client, words).starts_with(begin) {
-        assert!(started.elapsed() < Duration::from_secs(30), "{words:?} never answered {begin}");
-        std::thread::sleep(Duration::from_millis(5));
-    }
-}
+use std::time::Duration;
 
 /// The scripts whose replies are compared with Redis 8.2's, each in both protocols (`tests/cases`).
 #[test]
@@ -61,14 +23,14 @@ const FOR_EVER: &str = "while true do end";
 
 /// With one processor, so that everybody is on the script's core.
 #[test]
-fn a_script_for_ever_leaves_its_core_to_others_and_is_killed_from_there() {
-    let Some(server) = server(&["--busy-reply-threshold", "200", "--threads", "1"]) else { return };
+fn an_endless_script_can_be_killed_on_a_single_thread() {
+    let server = start(&["--busy-reply-threshold", "200", "--threads", "1"]);
     let (mut script, mut waiting, mut client) = (connect(&server), connect(&server), connect(&server));
-    script.send(&request(&["EVAL", FOR_EVER, "0"])).expect("it is sent");
+    send(&mut script, ["EVAL", FOR_EVER, "0"]);
     std::thread::sleep(Duration::from_millis(50));
     // Before the threshold what needs its shards waits; then it is refused like what comes now.
-    waiting.send(&request(&["GET", "x"])).expect("it is sent");
-    wait_for(&mut client, &["PING"], "BUSY");
+    send(&mut waiting, ["GET", "x"]);
+    wait_for_reply(&mut client, &["PING"], "BUSY");
     assert_eq!(read(&mut waiting), BUSY);
     assert_eq!(ask(&mut client, &["SET", "x", "1"]), BUSY);
     assert_eq!(ask(&mut client, &["EVAL", "return 1", "0"]), BUSY);
@@ -81,63 +43,54 @@ fn a_script_for_ever_leaves_its_core_to_others_and_is_killed_from_there() {
     assert_eq!(ask(&mut client, &["SCRIPT", "KILL"]), "OK");
     assert!(read(&mut script).starts_with(KILLED));
     assert!(ask(&mut client, &["SCRIPT", "KILL"]).starts_with("NOTBUSY"));
-    assert_eq!(ask(&mut client, &["INCR", "x"]), "Integer(1)");
+    assert_eq!(ask(&mut client, &["INCR", "x"]), "1");
 }
 
 #[test]
 fn pcall_does_not_save_a_script_from_being_killed() {
-    let Some(server) = server(&[]) else { return };
+    let server = start(&[]);
     let (mut script, mut client) = (connect(&server), connect(&server));
     let stubborn = "local f = function() while true do redis.pcall('get', 'x') end end while true do pcall(f) end";
-    script.send(&request(&["EVAL", stubborn, "0"])).expect("it is sent");
-    wait_for(&mut client, &["SCRIPT", "KILL"], "OK");
+    send(&mut script, ["EVAL", stubborn, "0"]);
+    wait_for_reply(&mut client, &["SCRIPT", "KILL"], "OK");
     assert!(read(&mut script).starts_with(KILLED));
 }
 
 #[test]
 fn a_script_that_has_written_ends_only_with_the_node_and_leaves_nothing() {
-    let Some(mut server) = server(&["--busy-reply-threshold", "50", "--appendonly", "yes"]) else { return };
+    let mut server = start(&["--busy-reply-threshold", "50", "--appendonly", "yes"]);
     let (mut script, mut client) = (connect(&server), connect(&server));
     assert_eq!(ask(&mut client, &["SET", "kept", "1"]), "OK");
-    script
-        .send(&request(&["EVAL", "redis.call('set', KEYS[1], 1) while true do end", "1", "half"]))
-        .expect("it is sent");
-    wait_for(&mut client, &["GET", "half"], "BUSY");
+    send(&mut script, ["EVAL", "redis.call('set', KEYS[1], 1) while true do end", "1", "half"]);
+    wait_for_reply(&mut client, &["GET", "half"], "BUSY");
     assert!(ask(&mut client, &["SCRIPT", "KILL"]).starts_with("UNKILLABLE"));
-    let begun = Instant::now();
-    client.send(&request(&["SHUTDOWN", "NOSAVE"])).expect("it is sent");
-    while server.is_alive() {
-        assert!(begun.elapsed() < Duration::from_secs(20), "it does not end");
-        std::thread::sleep(Duration::from_millis(10));
-    }
+    send(&mut client, ["SHUTDOWN", "NOSAVE"]);
+    wait_until("the server exits", || !server.is_alive());
     server.launch().expect("it starts again");
     let mut client = connect(&server);
-    assert_eq!(
-        (ask(&mut client, &["GET", "kept"]), ask(&mut client, &["EXISTS", "half"])),
-        ("1".into(), "Integer(0)".into())
-    );
+    assert_eq!((ask(&mut client, &["GET", "kept"]), ask(&mut client, &["EXISTS", "half"])), ("1".into(), "0".into()));
 }
 
 #[test]
 fn a_transaction_with_scripts_takes_turns_too() {
-    let Some(server) = server(&["--busy-reply-threshold", "50"]) else { return };
+    let server = start(&["--busy-reply-threshold", "50"]);
     let (mut script, mut client) = (connect(&server), connect(&server));
     for words in [&["MULTI"][..], &["SET", "a", "1"], &["EVAL", FOR_EVER, "0"], &["INCR", "a"], &["EXEC"]] {
-        script.send(&request(words)).expect("it is sent");
+        send(&mut script, words);
     }
-    wait_for(&mut client, &["GET", "a"], "BUSY");
-    wait_for(&mut client, &["SCRIPT", "KILL"], "OK");
+    wait_for_reply(&mut client, &["GET", "a"], "BUSY");
+    wait_for_reply(&mut client, &["SCRIPT", "KILL"], "OK");
     (0..4).for_each(|_| assert!(["OK", "QUEUED"].contains(&read(&mut script).as_str())));
     let reply = script.read().expect("a reply").expect("no end").value;
     let Value::Array(parts) = reply else { panic!("{reply:?}") };
     let parts: Vec<String> = parts.iter().map(text).collect();
-    assert!(parts[0] == "OK" && parts[1].starts_with(KILLED) && parts[2] == "Integer(2)", "{parts:?}");
+    assert!(parts[0] == "OK" && parts[1].starts_with(KILLED) && parts[2] == "2", "{parts:?}");
 }
 
 /// C6, C26: what a script may build, and how deep it may go, has an end; and then the node serves on.
 #[test]
-fn c6_c26_a_script_that_goes_too_far_ends_alone() {
-    let Some(mut server) = server(&[]) else { return };
+fn a_script_that_exceeds_a_limit_fails_without_harming_the_server() {
+    let mut server = start(&[]);
     let mut client = connect(&server);
     let nested = format!("return {}1{}", "(".repeat(5000), ")".repeat(5000));
     for source in [
@@ -195,8 +148,8 @@ const C5_SOURCES: [&str; 10] = [
 
 /// C5: one reply for one request, whatever an error or a status holds.
 #[test]
-fn c5_line_ends_in_errors_and_statuses_are_no_line_ends() {
-    let Some(server) = server(&[]) else { return };
+fn line_ends_in_script_errors_and_statuses_cannot_split_a_reply() {
+    let server = start(&[]);
     for (resp, source) in [2, 3].into_iter().flat_map(|resp| C5_SOURCES.map(|source| (resp, source))) {
         let mut client = Client::connect_as(server.address, resp).expect("it listens");
         let reply = client.ask(&["EVAL", source, "1", "k"]).expect("a reply");
@@ -209,8 +162,8 @@ fn c5_line_ends_in_errors_and_statuses_are_no_line_ends() {
 
 /// C7: what one script does to its surroundings no other one sees.
 #[test]
-fn c7_a_script_changes_nothing_for_others() {
-    let Some(server) = server(&[]) else { return };
+fn a_script_changes_nothing_for_others() {
+    let server = start(&[]);
     let mut client = connect(&server);
     for source in [
         "string.rep = function() return 'evil' end",
@@ -231,22 +184,22 @@ fn c7_a_script_changes_nothing_for_others() {
         let reply = client.ask(&["EVAL", probe, "1", "k", "v"]).expect("a reply");
         let Value::Array(parts) = reply else { panic!("{source}: {reply:?}") };
         let parts: Vec<String> = parts.iter().map(text).collect();
-        assert_eq!(parts, ["abab", "Integer(0)", "table", "v", "1"], "{source}");
+        assert_eq!(parts, ["abab", "0", "table", "v", "1"], "{source}");
     }
 }
 
 /// A script holds the shards of its keys, however long it runs, and no other.
 #[test]
-fn a_long_script_on_its_own_keys_stops_nobody_elsewhere() {
+fn a_long_script_does_not_block_other_shards() {
     ["1", "2"].into_iter().for_each(stop_nobody_elsewhere);
 }
 
 fn stop_nobody_elsewhere(threads: &str) {
-    let Some(server) = server(&["--busy-reply-threshold", "50", "--shards", "8", "--threads", threads]) else { return };
+    let server = start(&["--busy-reply-threshold", "50", "--shards", "8", "--threads", threads]);
     let (mut script, mut other, mut client) = (connect(&server), connect(&server), connect(&server));
     let source = "redis.call('set', KEYS[1], 1) while redis.call('get', KEYS[1]) do end";
-    script.send(&request(&["EVAL", source, "1", "own"])).expect("it is sent");
-    wait_for(&mut client, &["GET", "own"], "BUSY");
+    send(&mut script, ["EVAL", source, "1", "own"]);
+    wait_for_reply(&mut client, &["GET", "own"], "BUSY");
     assert_eq!(ask(&mut client, &["PING"]), "PONG");
     let (mut served, mut refused) = (Vec::new(), 0);
     for number in 0..200 {
@@ -276,7 +229,7 @@ fn stop_nobody_elsewhere(threads: &str) {
 #[test]
 fn undeclared_keys_are_reached_without_a_deadlock_and_without_being_seen_half_done() {
     const ACCOUNTS: usize = 24;
-    let Some(server) = server(&["--shards", "8", "--threads", "3"]) else { return };
+    let server = start(&["--shards", "8", "--threads", "3"]);
     let name = |number: usize| format!("account{}", number % ACCOUNTS);
     let names: Vec<String> = (0..ACCOUNTS).map(name).collect();
     let mut client = connect(&server);
@@ -293,7 +246,8 @@ fn undeclared_keys_are_reached_without_a_deadlock_and_without_being_seen_half_do
                         "redis.call('decrby', KEYS[1], 1) redis.call('incrby', ARGV[1], 1) return {}",
                         mover * 1000 + step
                     );
-                    let pipelined = [request(&["EVAL", &source, "1", &from, &to]), request(&["GET", &from])].concat();
+                    let pipelined =
+                        [["EVAL", &source, "1", &from, &to].to_request(), ["GET", &from].to_request()].concat();
                     client.send(&pipelined).expect("it is sent");
                     let reply = client.read().expect("a reply").expect("no end").value;
                     assert_eq!(reply, Value::Integer((mover * 1000 + step) as i64));
@@ -316,13 +270,13 @@ fn undeclared_keys_are_reached_without_a_deadlock_and_without_being_seen_half_do
 
 /// Whoever waits for a key is served when the script ends, first come first, and sees all of it.
 #[test]
-fn who_waits_is_served_when_the_script_ends() {
-    let Some(server) = server(&["--shards", "8"]) else { return };
+fn blocked_clients_are_served_when_the_script_ends() {
+    let server = start(&["--shards", "8"]);
     let mut client = connect(&server);
     let mut waiting: Vec<Client> = (0..3).map(|_| connect(&server)).collect();
     for (at, other) in waiting.iter_mut().enumerate() {
-        other.send(&request(&["BLPOP", "list", "elsewhere", "30"])).expect("it is sent");
-        wait_for(&mut client, &["INFO", "clients"], "");
+        send(other, ["BLPOP", "list", "elsewhere", "30"]);
+        wait_for_reply(&mut client, &["INFO", "clients"], "");
         let blocked = format!("blocked_clients:{}", at + 1);
         while !ask(&mut client, &["INFO", "clients"]).contains(&blocked) {
             std::thread::sleep(Duration::from_millis(2));
@@ -330,7 +284,7 @@ fn who_waits_is_served_when_the_script_ends() {
     }
     let source = "redis.call('rpush', KEYS[1], 'a', 'b') redis.call('rpush', 'elsewhere', 'c') \
                   redis.call('lset', KEYS[1], 0, 'A') return redis.call('llen', KEYS[1])";
-    assert_eq!(ask(&mut client, &["EVAL", source, "1", "list"]), "Integer(2)");
+    assert_eq!(ask(&mut client, &["EVAL", source, "1", "list"]), "2");
     let first = |client: &mut Client| match client.read().expect("a reply").expect("no end").value {
         Value::Array(parts) => text(&parts[1]),
         other => panic!("{other:?}"),
@@ -342,7 +296,7 @@ fn who_waits_is_served_when_the_script_ends() {
 /// A script says whether it writes; one that says nothing may.
 #[test]
 fn a_pause_of_writes_holds_scripts_back_unless_they_say_that_they_do_not_write() {
-    let Some(server) = server(&[]) else { return };
+    let server = start(&[]);
     let mut client = connect(&server);
     let library = "#!lua name=l\nredis.register_function('writes', function() return 1 end)\n\
                    redis.register_function{function_name='reads', callback=function() return 1 end, flags={'no-writes'}}";
@@ -367,20 +321,16 @@ fn a_pause_of_writes_holds_scripts_back_unless_they_say_that_they_do_not_write()
         &["FCALL", "reads", "0"],
     ];
     for words in runs {
-        assert_eq!(ask(&mut client, words), "Integer(1)", "{words:?}");
+        assert_eq!(ask(&mut client, words), "1", "{words:?}");
     }
     let mut others: Vec<Client> = held.iter().map(|_| connect(&server)).collect();
     for (other, words) in others.iter_mut().zip(held) {
-        other.send(&request(words)).expect("it is sent");
+        send(other, words);
     }
-    let begun = Instant::now();
-    while !ask(&mut client, &["INFO", "clients"]).contains("\nblocked_clients:8\r") {
-        assert!(begun.elapsed() < Duration::from_secs(30), "not all of them are held back");
-        std::thread::sleep(Duration::from_millis(5));
-    }
+    wait_until("all scripts are paused", || ask(&mut client, &["INFO", "clients"]).contains("\nblocked_clients:8\r"));
     assert_eq!(ask(&mut client, &["CLIENT", "UNPAUSE"]), "OK");
     let replies: Vec<String> = others.iter_mut().map(read).collect();
-    assert_eq!(replies[..2], ["Integer(1)", "Integer(1)"]);
+    assert_eq!(replies[..2], ["1", "1"]);
     assert!(
         replies[2].starts_with("ERR Can not execute a script with write flag") && replies[4].starts_with("NOSCRIPT")
     );
@@ -389,9 +339,9 @@ fn a_pause_of_writes_holds_scripts_back_unless_they_say_that_they_do_not_write()
 
 /// C6, C26: whatever scripts do to the node, it stays up, and what was acknowledged meanwhile is there after a crash.
 #[test]
-fn c6_c26_what_was_acknowledged_outlives_scripts_that_go_too_far() {
+fn acknowledged_writes_survive_scripts_that_exceed_limits() {
     let options = ["--appendonly", "yes", "--appendfsync", "always", "--busy-reply-threshold", "50"];
-    let Some(mut server) = server(&options) else { return };
+    let mut server = start(&options);
     let (mut script, mut client) = (connect(&server), connect(&server));
     let mut acknowledged = Vec::new();
     for (name, source) in [
@@ -401,7 +351,7 @@ fn c6_c26_what_was_acknowledged_outlives_scripts_that_go_too_far() {
         ("builds", "return #string.rep('x', 512 * 1024 * 1024)"),
         ("sets", "return redis.call('set', KEYS[1], string.rep('x', 512 * 1024 * 1024))"),
     ] {
-        script.send(&request(&["EVAL", source, "1", name])).expect("it is sent");
+        send(&mut script, ["EVAL", source, "1", name]);
         // Keys of other shards can be written all the while; those of its own once it has ended.
         for number in 0..20 {
             let key = format!("{name}:{number}");
@@ -433,8 +383,8 @@ fn c6_c26_what_was_acknowledged_outlives_scripts_that_go_too_far() {
 /// freed the script's own state when a full copy from its primary arrived in the middle; here keys are loaded anew by
 /// DEBUG RELOAD, and nothing takes an engine from the script that runs on it.)
 #[test]
-fn c8_keys_and_libraries_do_not_go_from_under_a_script_that_runs() {
-    let Some(mut server) = server(&["--busy-reply-threshold", "50", "--enable-debug-command", "yes"]) else { return };
+fn keys_and_libraries_are_not_removed_under_a_running_script() {
+    let mut server = start(&["--busy-reply-threshold", "50", "--enable-debug-command", "yes"]);
     let (mut script, mut client) = (connect(&server), connect(&server));
     let library =
         "#!lua name=l\nredis.register_function('f', function(keys) while true do redis.call('get', keys[1]) end end)";
@@ -455,13 +405,13 @@ fn c8_keys_and_libraries_do_not_go_from_under_a_script_that_runs() {
         for taker in takers {
             assert_eq!(ask(&mut client, &["FUNCTION", "LOAD", "REPLACE", library]), "l");
             assert_eq!(ask(&mut client, &["SET", "x", "1"]), "OK");
-            script.send(&request(call)).expect("it is sent");
+            send(&mut script, call);
             // At once, before the script counts as slow, and again when it does.
             let mut others: Vec<Client> = (0..2).map(|_| connect(&server)).collect();
-            others[0].send(&request(taker)).expect("it is sent");
-            wait_for(&mut client, &["GET", "x"], "BUSY");
-            others[1].send(&request(taker)).expect("it is sent");
-            wait_for(&mut client, &[kill, "KILL"], "OK");
+            send(&mut others[0], taker);
+            wait_for_reply(&mut client, &["GET", "x"], "BUSY");
+            send(&mut others[1], taker);
+            wait_for_reply(&mut client, &[kill, "KILL"], "OK");
             assert!(read(&mut script).contains("killed by user"), "{taker:?}");
             for other in &mut others {
                 let reply = read(other);

@@ -1,35 +1,21 @@
 //! Classes of failure that only a whole process shows: no descriptors left, requests in pieces, clients that vanish while they
-//! wait, panics (RELIABILITY C3, C4, C16, C27). Runs on the binary that `SIMURGH_BINARY` names, else on the release build.
+//! wait, panics. Runs on the binary that `SIMURGH_BINARY` names, else on the release build.
 
 use simurgh_tests::client::Client;
+use simurgh_tests::kit::{ask_ok, connect, connect_raw, start, wait_until};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_ours_built};
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-fn server(options: &[&str]) -> Server {
-    Server::start(&Program::Ours, options).expect("the server starts")
-}
-
-fn stream(address: SocketAddr) -> TcpStream {
-    let stream = TcpStream::connect(address).expect("it listens");
-    stream.set_read_timeout(Some(Duration::from_secs(60))).expect("a timeout can be set");
-    stream.set_nodelay(true).expect("an option can be set");
-    stream
-}
-
 /// CVE-2025-48367: while nobody can be accepted, those who are connected are served; afterwards everybody is.
 #[test]
-fn c3_without_descriptors_other_clients_go_on() {
-    if !is_ours_built() {
-        return;
-    }
-    let server = server(&["--appendonly", "no", "--threads", "1"]);
+fn without_descriptors_other_clients_go_on() {
+    let server = start(&["--appendonly", "no", "--threads", "1"]);
     server.limit_descriptors(48).expect("prlimit runs");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let mut client = connect(&server);
     client.ask(&["PING"]).expect("a reply");
-    let storm: Vec<TcpStream> = (0..200).map(|_| stream(server.address)).collect();
+    let storm: Vec<TcpStream> = (0..200).map(|_| connect_raw(server.address)).collect();
     let mut slowest = Duration::ZERO;
     for _ in 0..200 {
         let begin = Instant::now();
@@ -43,7 +29,7 @@ fn c3_without_descriptors_other_clients_go_on() {
     for _ in 0..500 {
         drop(TcpStream::connect(server.address).expect("it listens"));
     }
-    let mut late = Client::connect(server.address).expect("it listens");
+    let mut late = connect(&server);
     assert_eq!(late.ask(&["PING"]).expect("a reply after the storm"), Value::Simple(b"PONG".to_vec()));
 }
 
@@ -75,7 +61,7 @@ const PIPELINE: &[&[u8]] = &[
 
 /// Everything that is answered to pieces sent one after the other.
 fn answers(address: SocketAddr, pieces: &[&[u8]]) -> Vec<u8> {
-    let mut stream = stream(address);
+    let mut stream = connect_raw(address);
     for (number, piece) in pieces.iter().enumerate() {
         if number > 0 {
             std::thread::sleep(Duration::from_micros(300));
@@ -89,11 +75,8 @@ fn answers(address: SocketAddr, pieces: &[&[u8]]) -> Vec<u8> {
 
 /// CVE-2026-27623: what a request leaves behind in the parser must not change the next.
 #[test]
-fn c4_a_pipeline_split_at_any_byte_is_answered_as_if_it_were_whole() {
-    if !is_ours_built() {
-        return;
-    }
-    let server = server(&["--appendonly", "no"]);
+fn a_pipeline_split_at_any_byte_is_answered_as_if_it_were_whole() {
+    let server = start(&["--appendonly", "no"]);
     let pipeline = PIPELINE.concat();
     let whole = answers(server.address, &[&pipeline]);
     let text = String::from_utf8_lossy(&whole);
@@ -113,11 +96,8 @@ fn c4_a_pipeline_split_at_any_byte_is_answered_as_if_it_were_whole() {
 
 /// CVE-2026-23479: a client that goes, or is killed, while it waits for a busy shard.
 #[test]
-fn c16_clients_that_vanish_while_they_wait_for_a_shard() {
-    if !is_ours_built() {
-        return;
-    }
-    let server = server(&["--appendonly", "no", "--threads", "2", "--shards", "2"]);
+fn clients_that_disconnect_while_queued_at_a_shard_are_removed() {
+    let server = start(&["--appendonly", "no", "--threads", "2", "--shards", "2"]);
     let address = server.address;
     let mut client = Client::connect(address).expect("it listens");
     for key in 0..100 {
@@ -147,39 +127,25 @@ fn c16_clients_that_vanish_while_they_wait_for_a_shard() {
         });
         let mut vanished = 0;
         while Instant::now() < end {
-            let mut doomed = stream(address);
+            let mut doomed = connect_raw(address);
             let _ = doomed.write_all(&b"INCR counter\r\nMGET key:1:1 key:2:2 key:3:3\r\n".repeat(20));
             vanished += 1;
         }
         vanished
     });
     assert!(vanished > 20, "{vanished} clients");
-    let begin = Instant::now();
-    while clients(&mut client) > 1 {
-        assert!(begin.elapsed() < Duration::from_secs(60), "clients stay although they are gone");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    wait_until("the closed connections are gone", || clients(&mut client) == 1);
     assert_eq!(client.ask(&["DBSIZE"]).expect("a reply"), Value::Integer(100_001));
 }
 
-fn list(client: &mut Client) -> String {
-    match client.ask(&["CLIENT", "LIST"]).expect("a reply") {
-        Value::Bulk(list) => String::from_utf8(list).expect("CLIENT LIST is text"),
-        other => panic!("CLIENT LIST is {other:?}"),
-    }
-}
-
 fn clients(client: &mut Client) -> usize {
-    list(client).lines().count()
+    ask_ok(client, "CLIENT LIST").lines().count()
 }
 
 /// Where one thread serves all, nobody can ask between a client's last reply and its end; here another core could.
 #[test]
-fn who_has_the_reply_to_quit_finds_no_trace_of_its_client() {
-    if !is_ours_built() {
-        return;
-    }
-    let server = server(&["--appendonly", "no", "--threads", "2"]);
+fn a_client_is_unlisted_before_its_quit_is_answered() {
+    let server = start(&["--appendonly", "no", "--threads", "2"]);
     let address = server.address;
     // As many at a time that threads wait for their turn, so that some lie between a reply and what follows it.
     std::thread::scope(|scope| {
@@ -202,7 +168,7 @@ fn who_has_the_reply_to_quit_finds_no_trace_of_its_client() {
 
 /// The ids of clients that were about to do what those do that vanish.
 fn doomed_ids(client: &mut Client) -> Vec<String> {
-    let list = list(client);
+    let list = ask_ok(client, "CLIENT LIST");
     let doomed =
         list.lines().filter(|line| ["incr", "mget", "NULL"].iter().any(|name| line.contains(&format!(" cmd={name} "))));
     doomed.filter_map(|line| Some(line.strip_prefix("id=")?.split(' ').next()?.to_owned())).collect()
@@ -211,17 +177,14 @@ fn doomed_ids(client: &mut Client) -> Vec<String> {
 /// A panic in a connection costs nobody else anything: not the other clients, not what was acknowledged, and the process still
 /// ends when it is asked to.
 #[test]
-fn c27_after_a_panic_in_a_connection_sigterm_ends_the_process() {
-    if !is_ours_built() {
-        return;
-    }
+fn after_a_panic_in_a_connection_sigterm_ends_the_process() {
     for threads in ["1", "2"] {
         let options = ["--appendonly", "yes", "--enable-debug-command", "yes", "--threads", threads];
-        let mut server = server(&options);
-        let mut other = Client::connect(server.address).expect("it listens");
+        let mut server = start(&options);
+        let mut other = connect(&server);
         assert_eq!(other.ask(&["SET", "before", "1"]).expect("a reply"), Value::Simple(b"OK".to_vec()));
         for _ in 0..4 {
-            let mut doomed = Client::connect(server.address).expect("it listens");
+            let mut doomed = connect(&server);
             doomed.ask(&["WATCH", "before"]).expect("a reply");
             doomed.send(b"SET during 1\r\nDEBUG PANIC-CONNECTION\r\nSET after 1\r\n").expect("it reads");
             while let Ok(Some(_)) = doomed.read() {}
@@ -231,7 +194,7 @@ fn c27_after_a_panic_in_a_connection_sigterm_ends_the_process() {
         let status = server.terminate().expect("it ends");
         assert!(status.success(), "{status}: {}", server.log());
         server.launch().expect("it comes back");
-        let mut client = Client::connect(server.address).expect("it listens");
+        let mut client = connect(&server);
         assert_eq!(client.ask(&["GET", "before"]).expect("a reply"), Value::Bulk(b"2".to_vec()));
         assert_eq!(client.ask(&["EXISTS", "during", "after"]).expect("a reply"), Value::Integer(1));
     }
@@ -267,13 +230,10 @@ fn counted_during_keys(address: SocketAddr, behind: usize) -> i64 {
 
 /// A walk through the whole keyspace leaves others their turns, on the one core that there is.
 #[test]
-fn c24_others_are_served_while_keys_walks() {
-    if !is_ours_built() {
-        return;
-    }
+fn others_are_served_while_keys_walks() {
     let options = ["--appendonly", "no", "--threads", "1", "--enable-debug-command", "yes"];
-    let server = server(&options);
-    let mut client = Client::connect(server.address).expect("it listens");
+    let server = start(&options);
+    let mut client = connect(&server);
     client.ask(&["DEBUG", "POPULATE", "400000"]).expect("a reply");
     // A busy machine may give the other client no processor during one walk, but hardly during all of them.
     // With more behind it, the batch takes all its shards at once.

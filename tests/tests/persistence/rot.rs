@@ -1,12 +1,12 @@
-//! Rot in the last group of a log, the one behind which no later group tells that it was synced (RELIABILITY D2, D14): once the
+//! Rot in the last group of a log, the one behind which no later group tells that it was synced: once the
 //! server had nothing to do, or was asked to end, it must be refused like rot anywhere else, not cut like a torn write.
 
 use simurgh_storage::aof::room;
-use simurgh_tests::client::Client;
+use simurgh_tests::kit::{connect, start, wait_until};
 use simurgh_tests::resp::Value;
-use simurgh_tests::server::{Program, Server, is_ours_built};
+use simurgh_tests::server::Server;
 use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const VALUE: &[u8] = b"what-the-last-group-holds";
 
@@ -23,11 +23,9 @@ fn ends_vouched_for(log: &[u8]) -> bool {
 }
 
 fn wait_for_the_idle_seal(server: &Server) {
-    let begin = Instant::now();
-    while !ends_vouched_for(&std::fs::read(log_of(server)).expect("the log is there")) {
-        assert!(begin.elapsed() < Duration::from_secs(30), "nothing says that the last group was synced");
-        std::thread::sleep(Duration::from_millis(20));
-    }
+    wait_until("the idle seal is written", || {
+        ends_vouched_for(&std::fs::read(log_of(server)).expect("the log is there"))
+    });
 }
 
 /// Flips a bit in the last group's value, and gives what the server says at its start.
@@ -41,8 +39,8 @@ fn start_with_rot(server: &mut Server) -> Result<(), String> {
 }
 
 fn server_with_a_burst(mode: &str) -> Server {
-    let server = Server::start(&Program::Ours, &["--appendonly", "yes", "--appendfsync", mode]).expect("it starts");
-    let mut client = Client::connect(server.address).expect("it listens");
+    let server = start(&["--appendonly", "yes", "--appendfsync", mode]);
+    let mut client = connect(&server);
     for key in ["a", "b", "c"] {
         let reply = client.ask(&[b"SET".as_slice(), key.as_bytes(), VALUE]).expect("a reply");
         assert_eq!(reply, Value::Simple(b"OK".to_vec()));
@@ -51,10 +49,7 @@ fn server_with_a_burst(mode: &str) -> Server {
 }
 
 #[test]
-fn d14_rot_in_the_last_group_is_refused_after_a_moment_of_rest() {
-    if !is_ours_built() {
-        return;
-    }
+fn rot_in_the_last_group_is_refused_after_a_moment_of_rest() {
     for mode in ["always", "write", "everysec"] {
         let mut server = server_with_a_burst(mode);
         wait_for_the_idle_seal(&server);
@@ -68,10 +63,7 @@ fn d14_rot_in_the_last_group_is_refused_after_a_moment_of_rest() {
 }
 
 #[test]
-fn d14_rot_in_the_last_group_is_refused_after_a_shutdown() {
-    if !is_ours_built() {
-        return;
-    }
+fn rot_in_the_last_group_is_refused_after_a_shutdown() {
     for mode in ["always", "write", "everysec", "no"] {
         let mut server = server_with_a_burst(mode);
         server.terminate().expect("it ends");
@@ -83,10 +75,7 @@ fn d14_rot_in_the_last_group_is_refused_after_a_shutdown() {
 
 /// What a killed server left behind is made safe by the next start, and is vouched for from then on.
 #[test]
-fn d14_rot_in_the_last_group_is_refused_after_a_restart() {
-    if !is_ours_built() {
-        return;
-    }
+fn rot_in_the_last_group_is_refused_after_a_restart() {
     let mut server = server_with_a_burst("no");
     // Written within 50 ms, never synced.
     std::thread::sleep(Duration::from_millis(500));
@@ -101,15 +90,12 @@ fn d14_rot_in_the_last_group_is_refused_after_a_restart() {
 
 /// A base that is empty, cut between two commands, or has a wrong byte in a value reads well as commands, and an empty one as nothing at all.
 #[test]
-fn a_base_that_is_not_what_was_written_is_refused() {
-    if !is_ours_built() {
-        return;
-    }
+fn a_changed_base_is_refused() {
     for preamble in ["yes", "no"] {
         for damage in ["empty", "cut", "flipped"] {
             let arguments = ["--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", preamble];
-            let mut server = Server::start(&Program::Ours, &arguments).expect("it starts");
-            let mut client = Client::connect(server.address).expect("it listens");
+            let mut server = start(&arguments);
+            let mut client = connect(&server);
             for key in ["a", "b"] {
                 client.ask(&[b"SET".as_slice(), key.as_bytes(), VALUE]).expect("a reply");
             }
@@ -117,13 +103,10 @@ fn a_base_that_is_not_what_was_written_is_refused() {
             let kind = if preamble == "yes" { "rdb" } else { "aof" };
             let path = server.folder().join(format!("appendonlydir/appendonly.aof.2.base.{kind}"));
             let manifest = server.folder().join("appendonlydir/appendonly.aof.manifest");
-            let begin = Instant::now();
-            while !std::fs::read_to_string(&manifest)
-                .is_ok_and(|text| text.contains(".2.base.") && !text.contains("type h"))
-            {
-                assert!(begin.elapsed() < Duration::from_secs(30), "the log was not rewritten");
-                std::thread::sleep(Duration::from_millis(20));
-            }
+            wait_until("the rewrite ends", || {
+                std::fs::read_to_string(&manifest)
+                    .is_ok_and(|text| text.contains(".2.base.") && !text.contains("type h"))
+            });
             server.kill();
             let mut base = std::fs::read(&path).expect("the base is there");
             let value = base.windows(VALUE.len()).rposition(|window| window == VALUE).expect("the value is in it");

@@ -1,0 +1,5 @@
+//! The command table, compared with real servers, the differential grammar and `docs/compatibility.md`.
+
+mod command_table;
+mod document;
+mod grammar;

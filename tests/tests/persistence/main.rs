@@ -1,0 +1,15 @@
+//! The append-only file and snapshots on the real binary: durability modes, crashes, stops and failing disks.
+
+mod crashes;
+mod disk_trouble;
+mod durability;
+mod fixture;
+mod full_disk;
+mod import;
+mod prefix;
+mod promises;
+mod replication_offsets;
+mod rot;
+mod snapshots;
+mod stopping;
+mod switching;

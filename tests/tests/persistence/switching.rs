@@ -1,0 +1,109 @@
+//! `CONFIG SET appendonly`, and rewrites that replace a lost file.
+
+use crate::fixture::DiskFixture;
+use simurgh_tests::kit::{is_silent, read};
+
+#[test]
+fn a_file_that_cannot_be_created_is_an_error_and_the_old_one_gets_no_gap() {
+    let mut fixture = DiskFixture::switched_off();
+    fixture.disk("open 13");
+    let answer = fixture.ask("CONFIG SET appendonly yes");
+    assert!(answer.ends_with("'appendonly') - Unable to turn on AOF. Check server logs."), "{answer}");
+    assert_eq!(fixture.ask("CONFIG GET appendonly"), "appendonly no");
+    fixture.run(&["APPEND key er"]);
+    fixture.restart();
+    assert_eq!(fixture.ask("GET key"), "old");
+}
+
+#[test]
+fn a_failed_start_holds_no_reply_and_is_tried_again() {
+    let mut fixture = DiskFixture::switched_off();
+    fixture.disk("open 13");
+    fixture.run(&["CONFIG SET appendonly yes appendfsync write"]);
+    fixture.await_info("aof_last_bgrewrite_status:err");
+    fixture.run(&["CONFIG SET appendfsync always", "APPEND key er"]);
+    let mut waiter = fixture.send(&["WAITAOF 1 0 0"]);
+    assert!(is_silent(&mut waiter));
+    fixture.disk("");
+    assert_eq!(read(&mut waiter), "1 0");
+    fixture.restart();
+    assert_eq!(fixture.ask("GET key"), "newer");
+}
+
+#[test]
+fn replies_do_not_hang_when_the_very_first_file_cannot_be_created() {
+    let mut fixture = DiskFixture::with(&["--appendonly", "no"]);
+    fixture.disk("open 13");
+    let mut client =
+        fixture.send(&["CONFIG SET appendonly yes appendfsync no", "CLIENT DURABILITY always", "SET key value"]);
+    assert_eq!(read(&mut client), "OK");
+    assert!(read(&mut client).starts_with("ERR the append-only file has no base yet"));
+    assert_eq!(read(&mut client), "OK");
+    assert_eq!(fixture.ask("GET key"), "value");
+}
+
+#[test]
+fn off_and_on_while_a_rewrite_ends_starts_the_file_again() {
+    let mut fixture = DiskFixture::start("always");
+    fixture.disk("rename -1 base");
+    fixture.run(&["BGREWRITEAOF"]);
+    fixture.await_log("the disk hangs");
+    fixture.run(&["CONFIG SET appendonly no", "SET key new", "CONFIG SET appendonly yes"]);
+    fixture.disk("");
+    fixture.await_info("aof_rewrite_in_progress:0");
+    fixture.run(&["APPEND key er"]);
+    fixture.restart();
+    assert_eq!(fixture.ask("GET key"), "newer");
+}
+
+#[test]
+fn switching_off_on_a_full_disk_allows_writes_again() {
+    let mut fixture = DiskFixture::start("everysec");
+    fixture.disk("write 28");
+    fixture.run(&["SET key old"]);
+    fixture.await_info("aof_last_write_status:err");
+    fixture.run(&["CONFIG SET appendonly no"]);
+    fixture.await_info("aof_last_write_status:ok");
+    fixture.run(&["SET key new"]);
+}
+
+#[test]
+fn a_rewrite_makes_a_deleted_folder_anew() {
+    let mut fixture = DiskFixture::start("always");
+    fixture.run(&["SET key new"]);
+    std::fs::remove_dir_all(fixture.server.folder().join("appendonlydir")).expect("it is there");
+    fixture.run(&["BGREWRITEAOF"]);
+    fixture.await_info("aof_rewrite_in_progress:0");
+    fixture.run(&["APPEND key er"]);
+    fixture.restart();
+    assert_eq!(fixture.ask("GET key"), "newer");
+}
+
+#[test]
+fn a_sync_without_space_or_quota_refuses_writes_until_the_file_is_rewritten() {
+    for (mode, failure) in [("always", "sync 28"), ("everysec", "sync 122")] {
+        let mut fixture = DiskFixture::start(mode);
+        fixture.disk(failure);
+        let mut writer = fixture.send(&["CLIENT DURABILITY always"]);
+        assert_eq!(read(&mut writer), "OK");
+        writer.send(b"APPEND key new\r\n").expect("it is sent");
+        fixture.await_info("aof_last_write_status:err");
+        assert!(fixture.ask("SET other 1").starts_with("MISCONF"), "{mode}");
+        assert!(is_silent(&mut writer), "{mode}");
+        fixture.disk("");
+        assert_eq!(read(&mut writer), "3", "{mode}");
+        fixture.run(&["APPEND key er"]);
+        fixture.restart();
+        assert_eq!(fixture.ask("GET key"), "newer", "{mode}");
+    }
+}
+
+#[test]
+fn a_file_system_that_cannot_sync_folders_is_usable() {
+    for failure in ["folder 22", "folder 9"] {
+        let mut fixture = DiskFixture::start("always");
+        fixture.disk(failure);
+        fixture.run(&["BGREWRITEAOF"]);
+        fixture.await_info("aof_rewrites:1");
+    }
+}
