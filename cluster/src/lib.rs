@@ -1,1 +1,7 @@
-//! Placeholder opened by the first commit.
+//! Pure state machines for servers that work together.
+
+mod ownership;
+mod slot;
+
+pub use ownership::{ClusterHealth, MemberAddress, Ownership, RoutedRequest, RoutingError, SlotAccess, SlotMoveError};
+pub use slot::HashSlot;

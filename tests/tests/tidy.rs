@@ -48,7 +48,7 @@ const FLOORS: &[(&str, &str, &[&str])] = &[
         ],
     ),
     // The product from outside; cases run against the keyspace itself too.
-    ("simurgh-tests", "tests", &["simurgh-protocol", "simurgh-storage"]),
+    ("simurgh-tests", "tests", &["simurgh-protocol", "simurgh-storage", "simurgh-cluster"]),
 ];
 
 /// Floors that are pure: time, random numbers and bytes come in as arguments.

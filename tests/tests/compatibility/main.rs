@@ -3,3 +3,4 @@
 mod command_table;
 mod document;
 mod grammar;
+mod ownership;

@@ -1,0 +1,71 @@
+//! Hash slots: the CRC16 of a key or of its hash tag, as every cluster client computes it.
+
+use std::fmt;
+
+use crc_fast::{CrcAlgorithm, checksum};
+
+/// One of the 16,384 parts of a cluster's keyspace.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct HashSlot(u16);
+
+impl HashSlot {
+    /// The number of slots.
+    pub const COUNT: u16 = 16384;
+
+    /// The slot with this number, if the number is below [`Self::COUNT`].
+    #[must_use]
+    pub fn new(number: u16) -> Option<Self> {
+        (number < Self::COUNT).then_some(Self(number))
+    }
+
+    /// The slot of a key. Keys with the same hash tag share a slot: `{user:1}:name` and `{user:1}:mail`.
+    #[must_use]
+    pub fn of_key(key: &[u8]) -> Self {
+        let crc = checksum(CrcAlgorithm::Crc16Xmodem, hash_tag(key).unwrap_or(key));
+        Self(crc as u16 % Self::COUNT)
+    }
+
+    /// All slots, in order.
+    pub fn all() -> impl Iterator<Item = Self> {
+        (0..Self::COUNT).map(Self)
+    }
+
+    /// The slot's number, as an index into a table.
+    #[must_use]
+    pub fn index(self) -> usize {
+        self.0.into()
+    }
+}
+
+impl fmt::Display for HashSlot {
+    fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(out)
+    }
+}
+
+/// The bytes between the first `{` and the next `}`, unless there are none.
+fn hash_tag(key: &[u8]) -> Option<&[u8]> {
+    let rest = &key[key.iter().position(|&byte| byte == b'{')? + 1..];
+    let tag = &rest[..rest.iter().position(|&byte| byte == b'}')?];
+    (!tag.is_empty()).then_some(tag)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_slot_is_the_crc16_of_the_key_or_its_first_tag() {
+        for (key, slot) in [("", 0), ("123456789", 0x31c3), ("foo", 12182), ("}a{foo}{bar}", 12182)] {
+            assert_eq!(HashSlot::of_key(key.as_bytes()).index(), slot, "{key}");
+        }
+        assert_eq!(hash_tag(b"{{a}}"), Some(&b"{a"[..]));
+        assert_eq!([hash_tag(b"{}{a}"), hash_tag(b"a{")], [None, None]);
+    }
+
+    #[test]
+    fn numbers_end_at_16383() {
+        assert_eq!(HashSlot::new(16383), HashSlot::all().last());
+        assert_eq!(HashSlot::new(16384), None);
+    }
+}
