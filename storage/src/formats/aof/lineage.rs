@@ -1,14 +1,23 @@
-//! What a log's stream of changes is called by those who follow it: an id of forty hexadecimal digits, as replication has them, and
-//! the stream that this one goes on from. An offset in the stream is a position of the log.
+//! The id of a change stream, and the id of the stream that it continues.
 //!
-//! A stream keeps its id over a restart only if nothing of it can have been lost, which is known after an end in order: then the
-//! manifest says where it ended (`endoffset`), and it is there that it goes on. Otherwise what comes next may differ from what
-//! somebody was sent before, under the same offsets. So it gets a new id, and the one before is named with the first offset that it
-//! has no part in: who has followed that one no further may go on with this one.
+//! After a crash, new bytes may get offsets that replicas have already seen with other contents. So the stream takes a new id,
+//! and remembers the old one with the first offset that the two do not share. A replica that is not beyond it can continue.
 
-/// The name of a stream of changes.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReplicationId(String);
+/// The id of a change stream: 40 hexadecimal digits.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub struct ReplicationId([u8; DIGITS]);
+
+impl std::fmt::Display for ReplicationId {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(self.as_str())
+    }
+}
+
+impl std::fmt::Debug for ReplicationId {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(self.as_str())
+    }
+}
 
 /// Digits of an id.
 const DIGITS: usize = 40;
@@ -17,26 +26,26 @@ impl ReplicationId {
     /// One that is made of random numbers.
     #[must_use]
     pub fn of(random: [u64; 3]) -> Self {
-        Self(format!("{:016x}{:016x}{:08x}", random[0], random[1], random[2] as u32))
+        let digits = format!("{:016x}{:016x}{:08x}", random[0], random[1], random[2] as u32);
+        Self::parse(digits.as_bytes()).expect("16, 16 and 8 hexadecimal digits")
     }
 
     /// Forty hexadecimal digits.
     #[must_use]
     pub fn parse(text: &[u8]) -> Option<Self> {
         let is_hex = |byte: &u8| matches!(byte, b'0'..=b'9' | b'a'..=b'f');
-        let text = std::str::from_utf8(text).ok()?;
-        (text.len() == DIGITS && text.as_bytes().iter().all(is_hex)).then(|| Self(text.to_owned()))
+        text.try_into().ok().filter(|_| text.iter().all(is_hex)).map(Self)
     }
 
     /// Its digits.
     #[must_use]
     pub fn as_str(&self) -> &str {
-        &self.0
+        std::str::from_utf8(&self.0).expect("digits are ASCII")
     }
 }
 
 /// A stream, and where it comes from.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Lineage {
     /// Its name.
     pub id: ReplicationId,
@@ -62,7 +71,7 @@ impl Lineage {
     pub fn resumed(self, ended: Option<u64>, position: u64, fresh: ReplicationId) -> Self {
         match ended {
             Some(ended) if ended == position => self,
-            // Whatever stands behind that end is somebody else's.
+            // Records after that end come from another server.
             Some(ended) => Self::after(fresh, self.id, position.min(ended)),
             None => Self::after(fresh, self.id, position),
         }
@@ -114,10 +123,10 @@ mod tests {
     #[test]
     fn a_stream_keeps_its_name_only_where_it_ended_in_order() {
         let found = Lineage::after(id(1), id(0), 5);
-        assert_eq!(found.clone().resumed(Some(90), 90, id(2)), found);
+        assert_eq!(found.resumed(Some(90), 90, id(2)), found);
         // Cut short, gone on by somebody else, or never ended.
-        assert_eq!(found.clone().resumed(Some(90), 80, id(2)).before, Some((id(1), 81)));
-        assert_eq!(found.clone().resumed(Some(90), 99, id(2)).before, Some((id(1), 91)));
+        assert_eq!(found.resumed(Some(90), 80, id(2)).before, Some((id(1), 81)));
+        assert_eq!(found.resumed(Some(90), 99, id(2)).before, Some((id(1), 91)));
         assert_eq!(found.resumed(None, 90, id(2)), Lineage { id: id(2), before: Some((id(1), 91)) });
     }
 }

@@ -12,6 +12,7 @@ mod before;
 pub mod check;
 pub mod lineage;
 pub mod manifest;
+pub mod mark;
 pub mod record;
 pub mod replay;
 mod role;

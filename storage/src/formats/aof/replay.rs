@@ -31,6 +31,7 @@
 //! than any group of ours it is handed out as it is read.
 
 pub use super::before::Before;
+use super::mark::{MarkTracker, SealedMark};
 use super::record::{self, Limits, Parsed};
 use super::role::RecordRole;
 use super::room::RoomLine;
@@ -58,6 +59,8 @@ pub struct Options {
     pub before: Before,
     /// Largest group that is held back until its seal is there.
     pub group_bytes_max: usize,
+    /// How many of the change stream's last bytes to recover.
+    pub backlog_bytes: usize,
 }
 
 impl Default for Options {
@@ -68,6 +71,7 @@ impl Default for Options {
             offset: 0,
             before: Before::Unknown,
             group_bytes_max: GROUP_BYTES_MAX,
+            backlog_bytes: 0,
         }
     }
 }
@@ -113,6 +117,7 @@ pub struct Replay {
     /// The last seal says that everything before it was synced.
     is_vouched: bool,
     has_timestamps: bool,
+    stream: MarkTracker,
     damage: Option<AofDamage>,
     misplaced: Option<ReplayError>,
     finished: bool,
@@ -181,6 +186,7 @@ impl Replay {
     pub fn new(options: Options) -> Self {
         let offset = options.offset;
         Self {
+            stream: MarkTracker::new(options.backlog_bytes),
             options,
             buffer: Vec::new(),
             buffer_offset: offset,
@@ -241,6 +247,11 @@ impl Replay {
         (end, self.seal_count)
     }
 
+    /// Where the change stream stood at the last seal that says so.
+    pub fn into_mark(self) -> Option<SealedMark> {
+        self.stream.finish()
+    }
+
     /// Parses one record or annotation.
     fn step(&mut self) -> ReplayProgress {
         if self.damage.is_some() || self.misplaced.is_some() || self.finished {
@@ -292,6 +303,7 @@ impl Replay {
         if let Some(reason) = wrong {
             return self.damage_at(self.scan, reason);
         }
+        self.stream.record(&self.buffer[self.scan..self.scan + length]);
         self.scan += length;
         match role {
             RecordRole::Multi => self.transaction = self.transaction.or(Some(offset)),
@@ -349,6 +361,11 @@ impl Replay {
             Annotation::Start(start) => self.take_start(start, end),
             Annotation::Seal(seal) => self.take_seal(seal, end),
             Annotation::Damaged => self.damage_at(self.scan, Reason::DamagedLine),
+            Annotation::Mark(mark, is_same) => {
+                self.stream.mark(mark, is_same, self.offset_of(end));
+                self.scan = end;
+                self.close_unit();
+            }
             Annotation::Timestamp | Annotation::Unknown | Annotation::Room(_) => {
                 let offset = self.offset_of(self.scan);
                 if let (Some(sealed), Annotation::Unknown) = (&mut self.seals, annotation) {
@@ -397,6 +414,7 @@ impl Replay {
         }
         self.scan = end;
         self.seal_count += 1;
+        self.stream.seal(seal.position, self.offset_of(line));
         // A seal does not vouch for itself, nor for one that only announced: of those at a position, the first counts.
         let covered = self.marks.partition_point(|(position, _)| *position <= seal.synced);
         if let Some(last) = covered.checked_sub(1) {

@@ -5,6 +5,7 @@
 //! ```text
 //! #SIMURGH:1:<position>:<chain>:<check>\r\n                 the start: a file, or our part of one, continues from here
 //! *3\r\n$3\r\nSET\r\n...                                    a group of records
+//! #OFFSET:<offset>\r\n                                      the change stream's offset (`mark.rs`)
 //! #SUM:<position>:<synced>:<chain>:<check>\r\n              its seal
 //! ```
 //!
@@ -18,6 +19,7 @@
 //!
 //! Neither line stands inside MULTI ... EXEC. The `1` in the start line is the version of this format.
 
+use super::mark::StreamMark;
 use super::room::{self, RoomLine};
 use crate::codec::crc64::crc64;
 
@@ -139,6 +141,8 @@ pub enum Annotation {
     Seal(Seal),
     /// `#TS:`, the time of what follows (`aof-timestamp-enabled`).
     Timestamp,
+    /// The change stream's offset, and whether the records since the previous one are the stream's bytes.
+    Mark(StreamMark, bool),
     /// Room for what the log will hold next.
     Room(RoomLine),
     /// Begins like a line of ours, but its check does not fit.
@@ -176,6 +180,8 @@ pub fn parse(line: &[u8]) -> Annotation {
         parse_start(line).map_or(Annotation::Damaged, Annotation::Start)
     } else if line.starts_with(TIMESTAMP_PREFIX) {
         Annotation::Timestamp
+    } else if let Some((mark, is_same)) = StreamMark::parse(line) {
+        Annotation::Mark(mark, is_same)
     } else {
         room::parse(line).map_or(Annotation::Unknown, Annotation::Room)
     }

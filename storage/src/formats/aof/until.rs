@@ -183,7 +183,9 @@ impl Finder {
                     }
                 }
             }
-            Annotation::Damaged | Annotation::Unknown | Annotation::Room(_) => self.advance(length),
+            Annotation::Damaged | Annotation::Mark(..) | Annotation::Unknown | Annotation::Room(_) => {
+                self.advance(length)
+            }
         }
     }
 

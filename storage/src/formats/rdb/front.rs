@@ -13,6 +13,8 @@ pub struct Front {
     pub created_s: Option<u64>,
     /// The stream of changes that it was taken from.
     pub stream: Option<ReplicationId>,
+    /// The offset of that stream.
+    pub offset: Option<u64>,
     /// The position of our append-only file at which it was taken.
     pub position: Option<u64>,
     /// Whether the file ends without a key or a library.
@@ -29,6 +31,7 @@ impl Front {
             match &*name {
                 b"ctime" => front.created_s = number,
                 b"repl-id" => front.stream = ReplicationId::parse(&value),
+                b"repl-offset" => front.offset = number,
                 b"simurgh-log-position" => front.position = number,
                 _ => {}
             }

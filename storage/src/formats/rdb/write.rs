@@ -1,12 +1,13 @@
 //! Writes an RDB file, piece by piece into the caller's buffer, in the version that Redis 7.0 and later and
 //! Valkey read.
 
-use super::VERSION_WRITTEN;
 use super::value::{self, LoadedValue, kind_of, write_value_to};
+use super::{VALKEY_VERSIONS, VERSION_WRITTEN};
 use crate::codec::crc64::crc64;
 use crate::codec::length::write_length;
 use crate::codec::opcode::{self};
 use crate::codec::string::{Sink, write_string};
+use crate::values::collection::Collection;
 use crate::values::entry::EntryRef;
 
 /// How a key is to be evicted, if that is kept (`maxmemory-policy`).
@@ -62,7 +63,12 @@ impl Writer {
     /// Begins a file of another version.
     pub fn begin_as(out: &mut Vec<u8>, origin: &Origin<'_>, version: u16) -> Self {
         let mut writer = Self { sum: 0 };
-        writer.append(out, |out| out.extend_from_slice(format!("REDIS{version:04}").as_bytes()));
+        let magic = if VALKEY_VERSIONS.contains(&version) {
+            format!("VALKEY{version:03}")
+        } else {
+            format!("REDIS{version:04}")
+        };
+        writer.append(out, |out| out.extend_from_slice(magic.as_bytes()));
         writer.aux(out, b"redis-ver", origin.version.as_bytes());
         writer.aux(out, b"redis-bits", b"64");
         writer.aux(out, b"ctime", origin.created_s.to_string().as_bytes());
@@ -165,6 +171,18 @@ pub(crate) fn write_front(out: &mut Vec<u8>, entry: EntryRef<'_>, access: Access
     if let Some(collection) = entry.collection() {
         value::write_front(&mut out, &collection);
     }
+}
+
+/// Appends a hash with expiring fields as Valkey 9 reads it, with or without its rows. Returns false for any other value.
+pub(crate) fn write_valkey_hash(out: &mut Vec<u8>, entry: EntryRef<'_>, access: Access, with_rows: bool) -> bool {
+    let collection = entry.collection().filter(|collection| collection.next_field_expiry().is_some());
+    let Some(Collection::Hash(hash)) = collection.as_deref() else { return false };
+    let mut out = write_head(out, entry, value::kind::HASH_2, access, false);
+    write_length(&mut out, hash.len() as u64);
+    if with_rows {
+        hash.each_row(|row| value::hash::write_valkey_row(&mut out, row));
+    }
+    true
 }
 
 fn write_head<'a>(out: &'a mut Vec<u8>, entry: EntryRef<'_>, kind: u8, access: Access, compresses: bool) -> Sink<'a> {

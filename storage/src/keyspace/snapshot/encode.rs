@@ -1,7 +1,7 @@
 //! How a snapshot writes a key: as in an RDB file, or as the command that makes it (`aof-use-rdb-preamble no`).
 
 use crate::formats::rdb::dump::dump;
-use crate::formats::rdb::write::{Access, write_front, write_key};
+use crate::formats::rdb::write::{Access, write_front, write_key, write_valkey_hash};
 use crate::values::access::{AccessPolicy, idle_seconds};
 use crate::values::entry::EntryRef;
 use crate::values::handover::{Format, Plan};
@@ -10,6 +10,7 @@ use simurgh_protocol::resp::encode_command;
 /// Appends a key with its value.
 pub(super) fn entry(out: &mut Vec<u8>, plan: &Plan, entry: EntryRef<'_>) {
     match plan.format {
+        Format::Rdb if plan.is_for_valkey && write_valkey_hash(out, entry, access_of(plan, entry), true) => {}
         Format::Rdb => write_key(out, entry, access_of(plan, entry), plan.compresses),
         Format::Commands => command(out, entry),
     }
@@ -19,6 +20,8 @@ pub(super) fn entry(out: &mut Vec<u8>, plan: &Plan, entry: EntryRef<'_>) {
 pub(super) fn around(plan: &Plan, entry: EntryRef<'_>) -> (Vec<u8>, Vec<u8>) {
     let (mut front, mut tail) = (Vec::new(), Vec::new());
     match (plan.format, entry.expires_at()) {
+        (Format::Rdb, _)
+            if plan.is_for_valkey && write_valkey_hash(&mut front, entry, access_of(plan, entry), false) => {}
         (Format::Rdb, _) => write_front(&mut front, entry, access_of(plan, entry)),
         (Format::Commands, None) => {}
         (Format::Commands, Some(at)) => {

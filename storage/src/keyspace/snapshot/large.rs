@@ -28,6 +28,7 @@ pub(super) fn begin(entry: &mut crate::values::entry::Entry, plan: &Arc<Plan>, d
     let Some(mut collection) = entry.take_collection() else { return };
     let mut record = Handover::new(plan, database, front, collection.len());
     record.form.key = key;
+    record.form.is_for_valkey = plan.is_for_valkey;
     record.end_with(|out| out.extend_from_slice(&tail));
     collection.begin_handover(record);
     entry.put_collection(collection);

@@ -19,6 +19,8 @@ pub struct Plan {
     pub access: Option<(AccessPolicy, i64)>,
     /// Strings are compressed.
     pub compresses: bool,
+    /// Hashes with expiring fields are written as Valkey reads them.
+    pub is_for_valkey: bool,
     /// How keys are hashed.
     pub(crate) hasher: KeyHasher,
     /// A collection of at least so many bytes is seen in steps.
@@ -55,6 +57,7 @@ impl Plan {
             format,
             access,
             compresses,
+            is_for_valkey: false,
             hasher: hasher.clone(),
             large_bytes: LARGE_BYTES,
             is_cancelled: AtomicBool::new(false),

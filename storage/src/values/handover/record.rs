@@ -113,6 +113,8 @@ pub struct ElementFormat {
     pub key: Option<Box<[u8]>>,
     /// When the first field of a hash expired at the cut, if any did.
     pub soonest: Option<i64>,
+    /// Expiring fields are written as Valkey reads them.
+    pub is_for_valkey: bool,
     /// The score and member that a visit to a sorted set, from the greatest on, has come to.
     pub passed: Option<(f64, Box<[u8]>)>,
 }

@@ -4,7 +4,7 @@
 use super::{AofDamage, Replay, ReplayProgress, Sealed};
 use crate::formats::aof::tail::{SealSearch, missing_sector};
 use crate::formats::aof::verdict::{End, Reason, ReplayError, TruncatedTail};
-use crate::formats::aof::{room, seal};
+use crate::formats::aof::{mark, room, seal};
 
 /// Whether the tail of a file is what another server appended to ours, and no group that lost sectors: it begins with SELECT, as Redis does
 /// after each start, and its last record is whole, where a group of ours would have its seal. What it holds counts, zeros or not.
@@ -91,7 +91,11 @@ impl Replay {
         let line = &self.buffer[self.scan..];
         // Zeros at the end of the file are bytes that never arrived.
         let line = &line[..line.iter().rposition(|&byte| byte != 0).map_or(0, |last| last + 1)];
-        if !line.starts_with(b"#") || seal::is_cut_timestamp(line) || self.room.is_some() && room::is_cut_line(line) {
+        if !line.starts_with(b"#")
+            || seal::is_cut_timestamp(line)
+            || mark::is_cut_mark(line)
+            || self.room.is_some() && room::is_cut_line(line)
+        {
             return true;
         }
         let summed = (sealed.summed - self.buffer_offset) as usize;

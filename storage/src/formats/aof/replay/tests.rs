@@ -4,6 +4,7 @@ use super::*;
 use crate::formats::aof::record::encode;
 use proptest::prelude::*;
 
+mod marks;
 mod room;
 
 /// Records as they are compared: database, in a transaction, words.

@@ -141,6 +141,9 @@ impl SnapshotElement for Field {
     const COMMAND: &'static [u8] = b"HSET";
 
     fn save(field: FieldRef<'_>, form: &ElementFormat, out: &mut Sink<'_>) {
+        if form.is_for_valkey && form.soonest.is_some() {
+            return write_valkey_row(out, HashRow::from(field));
+        }
         write_row(out, HashRow::from(field), form.soonest);
     }
 
@@ -162,4 +165,11 @@ fn write_row(out: &mut Sink<'_>, row: HashRow<'_>, soonest: Option<i64>) {
     }
     row.field.with_text(|field| out.string(field));
     row.value.with_text(|value| out.string(value));
+}
+
+/// A row of a hash with expiring fields, as Valkey 9 reads it.
+pub(crate) fn write_valkey_row(out: &mut Sink<'_>, row: HashRow<'_>) {
+    let expires_at = row.expires_at.unwrap_or(NEVER);
+    write_row(out, row, None);
+    out.extend_from_slice(&expires_at.to_le_bytes());
 }

@@ -4,7 +4,7 @@
 //! expiring fields needs a newer one. What is read is checked to the last byte, as it may come from a client (C9, C10): packed blocks
 //! entry by entry, elements for repetition, and nothing is allocated for a count before its bytes are there.
 
-mod hash;
+pub(super) mod hash;
 pub(crate) mod list;
 mod set;
 mod sorted_set;

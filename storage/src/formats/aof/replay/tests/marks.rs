@@ -1,0 +1,46 @@
+//! Tests of the change stream's offset in a file.
+
+use crate::formats::aof::lineage::ReplicationId;
+use crate::formats::aof::mark::{SealedMark, StreamMark};
+use crate::formats::aof::replay::{Options, Replay};
+use crate::formats::aof::seal::Sealer;
+
+const RECORD: &[u8] = b"*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n";
+
+/// A file with one record in each group, and the file's length and the mark after each seal.
+fn file(groups: &[bool]) -> (Vec<u8>, Vec<(usize, StreamMark)>) {
+    let (mut bytes, mut ends, mut sealer) = (Vec::new(), Vec::new(), Sealer::new(0, 7));
+    let mut mark = StreamMark { offset: 500, replicated: Some((ReplicationId::of([1, 2, 3]), 9)) };
+    sealer.write_start(&mut bytes);
+    for &is_same in groups {
+        let mut group = [b"#TS:5\r\n", RECORD].concat();
+        mark.offset += RECORD.len() as u64;
+        mark.write(&mut group, is_same);
+        sealer.seal(&mut group, 0);
+        bytes.extend(group);
+        ends.push((bytes.len(), mark));
+    }
+    (bytes, ends)
+}
+
+fn read(bytes: &[u8]) -> (u64, Option<SealedMark>) {
+    let mut replay = Replay::new(Options { backlog_bytes: 1000, ..Options::default() });
+    replay.feed(bytes);
+    (replay.finish().unwrap().records, replay.into_mark())
+}
+
+#[test]
+fn a_cut_file_keeps_its_whole_records_and_its_last_sealed_mark() {
+    let (bytes, ends) = file(&[true; 3]);
+    for length in ends[0].0..=bytes.len() {
+        let (records, sealed) = read(&bytes[..length]);
+        assert_eq!(records, memchr::memmem::find_iter(&bytes[..length], RECORD).count() as u64, "{length}");
+        assert_eq!(sealed.unwrap().mark, ends.iter().rfind(|(end, _)| *end <= length).unwrap().1, "{length}");
+    }
+}
+
+#[test]
+fn the_backlog_reaches_back_to_the_last_group_that_differs_from_the_stream() {
+    let (bytes, _) = file(&[true, true, false, true, true]);
+    assert_eq!(read(&bytes).1.unwrap().backlog, RECORD.repeat(2));
+}
