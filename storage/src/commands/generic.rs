@@ -160,7 +160,7 @@ mod tests {
     use super::*;
     use crate::commands::{expire, object, string};
     use crate::fixture::Fixture;
-    use crate::keyspace::shard::WatchFlag;
+    use crate::keyspace::watch::WatchFlag;
     use crate::values::access::lru_of_idle;
 
     /// A fixture with `k` = `v`.

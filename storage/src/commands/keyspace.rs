@@ -173,7 +173,7 @@ mod tests {
     use super::*;
     use crate::commands::{expire, generic, string};
     use crate::fixture::Fixture;
-    use crate::keyspace::shard::WatchFlag;
+    use crate::keyspace::watch::WatchFlag;
 
     /// A fixture with keys `a0` to `a9` in database 0, `b0` to `b4` in database 1.
     fn filled() -> Fixture {

@@ -8,19 +8,15 @@
 //!
 //! <https://redis.io/docs/latest/commands/blpop/>
 
-use crate::keyspace::shard::Shard;
-use crate::primitives::key_hash::Key;
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::long_double::LongDouble;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::{Protocol, Range};
 use simurgh_protocol::{Args, CommandError};
-use std::collections::VecDeque;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
 /// What a command waits for at its keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Awaits {
     /// A list that is there.
     List,
@@ -224,58 +220,6 @@ pub struct ReadyKey {
     pub database: usize,
     /// Its name.
     pub key: Box<[u8]>,
-}
-
-impl Shard {
-    /// A waiter waits for one of its keys, which is in this shard.
-    pub fn wait(&mut self, key: &Key<'_>, waiter: &Arc<Waiter>) {
-        let queue = self.waiting.entry((waiter.terms.database, key.bytes.to_vec())).or_default();
-        // A key that is named twice is waited for once.
-        if !queue.iter().any(|other| Arc::ptr_eq(other, waiter)) {
-            queue.push_back(waiter.clone());
-        }
-    }
-
-    /// A waiter waits for a key no longer.
-    pub fn stop_waiting(&mut self, key: &[u8], waiter: &Waiter) {
-        let place = (waiter.terms.database, key.to_vec());
-        if let Some(queue) = self.waiting.get_mut(&place) {
-            queue.retain(|other| !std::ptr::eq(&**other, waiter));
-            if queue.is_empty() {
-                self.waiting.remove(&place);
-            }
-        }
-    }
-
-    /// Whether anybody waits for a key.
-    #[inline]
-    pub(crate) fn is_awaited(&self, database: usize, key: &[u8]) -> bool {
-        !self.waiting.is_empty() && self.waiting.contains_key(&(database, key.to_vec()))
-    }
-
-    /// Those who wait for a key, first come first.
-    #[must_use]
-    pub fn waiters(&self, database: usize, key: &[u8]) -> VecDeque<Arc<Waiter>> {
-        self.waiting.get(&(database, key.to_vec())).cloned().unwrap_or_default()
-    }
-
-    fn awaited_in(&self, database: usize) -> Vec<Vec<u8>> {
-        let from = (database, Vec::new());
-        self.waiting.range(from..).take_while(|((at, _), _)| *at == database).map(|((_, key), _)| key.clone()).collect()
-    }
-
-    /// The keys of a database that somebody waits for, to be looked at since all of it has changed.
-    pub(crate) fn awaited_now(&self, database: usize) -> impl Iterator<Item = ReadyKey> {
-        let key = move |key: Vec<u8>| ReadyKey { database, key: key.into() };
-        self.awaited_in(database).into_iter().map(key)
-    }
-
-    /// Number of keys that somebody waits for, and of those for which a vanished key counts too.
-    #[must_use]
-    pub fn awaited_keys(&self) -> (usize, usize) {
-        let groups = self.waiting.values().filter(|queue| queue.iter().any(|waiter| waiter.awaits == Awaits::Group));
-        (self.waiting.len(), groups.count())
-    }
 }
 
 #[cfg(test)]

@@ -40,7 +40,7 @@ mod tests {
     use super::*;
     use crate::commands::{expire, generic, keyspace, string};
     use crate::fixture::Fixture;
-    use crate::keyspace::shard::WatchFlag;
+    use crate::keyspace::watch::WatchFlag;
 
     fn cycle(fixture: &mut Fixture, limit: usize) -> (bool, Vec<String>) {
         let (mut more, mut effects) = (false, Effects::default());

@@ -3,16 +3,15 @@
 //! A shard owns a contiguous range of slots. Whoever holds some shards lends them to a command as [`Shards`]; a command that
 //! names keys of several shards finds them all held, so it is atomic without a coordinator.
 
-use crate::keyspace::blocking::Waiter;
 use crate::keyspace::database::Database;
 use crate::keyspace::databases::Databases;
 use crate::keyspace::effects::Effects;
 use crate::keyspace::eviction::Pool;
+use crate::keyspace::key_map::KeyMap;
+use crate::keyspace::wait_queues::WaitQueues;
+use crate::keyspace::watch::WatchedKey;
 use crate::primitives::key_hash::{Key, KeyHasher, SLOTS, slot_of};
-use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
-use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
 
 /// How slots are dealt out to shards.
 #[derive(Clone, Debug)]
@@ -54,26 +53,6 @@ impl Layout {
     }
 }
 
-/// Set when a key that a client watches has changed.
-#[derive(Clone, Debug, Default)]
-pub struct WatchFlag(Arc<AtomicBool>);
-
-impl WatchFlag {
-    /// Whether a watched key has changed.
-    #[must_use]
-    pub fn is_set(&self) -> bool {
-        self.0.load(Ordering::Acquire)
-    }
-
-    fn set(&self) {
-        self.0.store(true, Ordering::Release);
-    }
-
-    fn is_same(&self, other: &Self) -> bool {
-        Arc::ptr_eq(&self.0, &other.0)
-    }
-}
-
 /// Counters that `INFO` adds up over the shards.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ShardStats {
@@ -89,19 +68,6 @@ pub struct ShardStats {
     pub evicted: u64,
 }
 
-/// A watched key: its hash, and those who watch it.
-#[derive(Debug)]
-struct WatchedKey {
-    hash: u64,
-    flags: Vec<WatchFlag>,
-}
-
-impl WatchedKey {
-    fn tell(&self) {
-        self.flags.iter().for_each(WatchFlag::set);
-    }
-}
-
 /// One shard.
 #[derive(Debug)]
 pub struct Shard {
@@ -109,9 +75,9 @@ pub struct Shard {
     pub(crate) databases: Databases,
     /// What was flushed before a snapshot had seen it.
     pub(crate) detached: Vec<Database>,
-    watched: BTreeMap<(usize, Vec<u8>), WatchedKey>,
+    pub(super) watched: KeyMap<WatchedKey>,
     /// Commands that wait for a key, in the order in which they came.
-    pub(crate) waiting: BTreeMap<(usize, Vec<u8>), VecDeque<Arc<Waiter>>>,
+    pub(super) waiting: WaitQueues,
     /// The keys that are the first to go when memory is short.
     pub(crate) eviction_pool: Pool,
     /// What `INFO` reads.
@@ -129,8 +95,8 @@ impl Shard {
             index,
             databases,
             detached: Vec::new(),
-            watched: BTreeMap::new(),
-            waiting: BTreeMap::new(),
+            watched: KeyMap::default(),
+            waiting: WaitQueues::default(),
             eviction_pool: Pool::default(),
             stats: ShardStats::default(),
             log_position: 0,
@@ -239,56 +205,10 @@ impl Shard {
         self.databases.take(database)
     }
 
-    /// A database's content is about to be replaced: whoever watches a key that is there before or afterwards sees a change.
-    fn invalidate_watches_of(&self, database: usize, replacement: Option<usize>) {
-        let from = (database, Vec::new());
-        for ((_, bytes), watched) in self.watched.range(from..).take_while(|((at, _), _)| *at == database) {
-            let key = Key { bytes, hash: watched.hash };
-            let is_in = |database: usize| self.database(database).get(&key).is_some();
-            if is_in(database) || replacement.is_some_and(is_in) {
-                watched.tell();
-            }
-        }
-    }
-
-    /// The keys watched in a database.
-    #[must_use]
-    pub fn watched_in(&self, database: usize) -> Vec<Vec<u8>> {
-        let from = (database, Vec::new());
-        self.watched.range(from..).take_while(|((at, _), _)| *at == database).map(|((_, key), _)| key.clone()).collect()
-    }
-
-    /// Watches a key for a client.
-    pub fn watch(&mut self, database: usize, key: &Key<'_>, flag: &WatchFlag) {
-        let place = (database, key.bytes.to_vec());
-        let watched = self.watched.entry(place).or_insert(WatchedKey { hash: key.hash, flags: Vec::new() });
-        watched.flags.push(flag.clone());
-    }
-
-    /// Ends a client's watch of a key.
-    pub fn unwatch(&mut self, database: usize, key: &[u8], flag: &WatchFlag) {
-        let place = (database, key.to_vec());
-        if let Some(watched) = self.watched.get_mut(&place) {
-            watched.flags.retain(|other| !other.is_same(flag));
-            if watched.flags.is_empty() {
-                self.watched.remove(&place);
-            }
-        }
-    }
-
     /// Whether anybody watches a key or waits for one.
     #[inline]
     pub(crate) fn is_observed(&self) -> bool {
         !self.watched.is_empty() || !self.waiting.is_empty()
-    }
-
-    /// Tells those who watch a key that it has changed.
-    pub fn key_changed(&mut self, database: usize, key: &[u8]) {
-        if !self.watched.is_empty()
-            && let Some(watched) = self.watched.get(&(database, key.to_vec()))
-        {
-            watched.tell();
-        }
     }
 
     /// Expiry or eviction has removed a key: records that, and tells watchers, caches and waiting commands.
@@ -299,12 +219,6 @@ impl Shard {
         if self.is_awaited(database, key) {
             effects.wake(database, key);
         }
-    }
-
-    /// Number of watched keys.
-    #[must_use]
-    pub fn watched_keys(&self) -> usize {
-        self.watched.len()
     }
 }
 

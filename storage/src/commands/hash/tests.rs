@@ -215,7 +215,7 @@ fn a_watched_hash_whose_field_expires_has_changed() {
     let mut fixture = with_hash("HSET h a 1 b 2");
     fixture.reply(hpexpire, &["HPEXPIRE", "h", "10", "FIELDS", "1", "a"]);
     let key = fixture.layout.hasher.key(b"h");
-    let (shard, flag) = (fixture.layout.shard_of(&key), crate::keyspace::shard::WatchFlag::default());
+    let (shard, flag) = (fixture.layout.shard_of(&key), crate::keyspace::watch::WatchFlag::default());
     fixture.shards[shard].watch(0, &key, &flag);
     fixture.now_ms += 10;
     assert!(!flag.is_set());

@@ -1,7 +1,8 @@
 //! Eviction: which keys go under each policy, and who is told.
 
 use super::*;
-use crate::keyspace::shard::{Layout, WatchFlag};
+use crate::keyspace::shard::Layout;
+use crate::keyspace::watch::WatchFlag;
 use crate::values::entry::Encoding;
 use crate::values::string::StringValue;
 

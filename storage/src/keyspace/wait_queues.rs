@@ -1,0 +1,160 @@
+//! The queues of blocked commands, one for each awaited key of a shard.
+//!
+//! Thousands of workers may block on one list. Joining a queue, leaving it and finding the next waiter to serve take
+//! logarithmic time.
+
+use super::blocking::{Awaits, ReadyKey, Waiter};
+use super::key_map::KeyMap;
+use super::shard::Shard;
+use crate::primitives::key_hash::Key;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+
+/// The queues of a shard.
+#[derive(Debug, Default)]
+pub(super) struct WaitQueues {
+    queues: KeyMap<WaitQueue>,
+    /// Queues that hold an XREADGROUP.
+    with_group_reader: usize,
+    /// Tickets number the waiters in order of arrival.
+    next_ticket: u64,
+}
+
+impl WaitQueues {
+    #[inline]
+    pub fn is_empty(&self) -> bool {
+        self.queues.is_empty()
+    }
+}
+
+#[derive(Debug, Default)]
+struct WaitQueue {
+    /// The key's hash.
+    hash: u64,
+    /// Ordered by type before ticket, so that a search skips the waiters for other types.
+    waiters: BTreeMap<(Awaits, u64), Arc<Waiter>>,
+    /// Each waiter's ticket, by the waiter's address.
+    tickets: BTreeMap<usize, u64>,
+}
+
+impl WaitQueue {
+    fn first(&self, awaits: Awaits, from: u64) -> Option<(u64, &Arc<Waiter>)> {
+        self.waiters.range((awaits, from)..=(awaits, u64::MAX)).next().map(|((_, ticket), waiter)| (*ticket, waiter))
+    }
+
+    fn has_group_reader(&self) -> bool {
+        self.first(Awaits::Group, 0).is_some()
+    }
+}
+
+/// A position in a key's queue, which stays valid while waiters leave. The default is the front.
+#[derive(Debug, Default)]
+pub struct WaitCursor(u64);
+
+impl Shard {
+    /// Adds a waiter to the queue of one of its keys. A key that is named twice is awaited once.
+    pub fn wait(&mut self, key: &Key<'_>, waiter: &Arc<Waiter>) {
+        let WaitQueues { queues, with_group_reader, next_ticket } = &mut self.waiting;
+        let new = || WaitQueue { hash: key.hash, ..WaitQueue::default() };
+        let queue = queues.get_or_insert_with(waiter.terms.database, key.bytes, new);
+        *with_group_reader += usize::from(waiter.awaits == Awaits::Group && !queue.has_group_reader());
+        let ticket = *queue.tickets.entry(Arc::as_ptr(waiter).addr()).or_insert(*next_ticket);
+        queue.waiters.insert((waiter.awaits, ticket), waiter.clone());
+        *next_ticket += 1;
+    }
+
+    /// Removes a waiter from a key's queue, if it is there.
+    pub fn stop_waiting(&mut self, key: &[u8], waiter: &Waiter) {
+        let WaitQueues { queues, with_group_reader, .. } = &mut self.waiting;
+        let Some(queue) = queues.get_mut(waiter.terms.database, key) else { return };
+        let Some(ticket) = queue.tickets.remove(&std::ptr::from_ref(waiter).addr()) else { return };
+        queue.waiters.remove(&(waiter.awaits, ticket));
+        *with_group_reader -= usize::from(waiter.awaits == Awaits::Group && !queue.has_group_reader());
+        if queue.waiters.is_empty() {
+            queues.remove(waiter.terms.database, key);
+        }
+    }
+
+    /// Whether a command waits for the key.
+    #[inline]
+    pub(crate) fn is_awaited(&self, database: usize, key: &[u8]) -> bool {
+        !self.waiting.is_empty() && self.waiting.queues.get(database, key).is_some()
+    }
+
+    /// The first waiter from `cursor` on that the key's present value could serve. Moves the cursor past it.
+    pub fn next_waiter(&self, database: usize, key: &[u8], cursor: &mut WaitCursor) -> Option<Arc<Waiter>> {
+        let queue = self.waiting.queues.get(database, key)?;
+        let type_name =
+            self.database(database).get(&Key { bytes: key, hash: queue.hash }).map(|entry| entry.type_name());
+        let (ticket, waiter) = [Awaits::List, Awaits::SortedSet, Awaits::Stream, Awaits::Group]
+            .into_iter()
+            .filter(|awaits| awaits.may_be_served_by(type_name))
+            .filter_map(|awaits| queue.first(awaits, cursor.0))
+            .min_by_key(|(ticket, _)| *ticket)?;
+        cursor.0 = ticket + 1;
+        Some(waiter.clone())
+    }
+
+    /// All waiters that the key's present value could serve, in order of arrival.
+    #[must_use]
+    pub fn waiters(&self, database: usize, key: &[u8]) -> VecDeque<Arc<Waiter>> {
+        let mut cursor = WaitCursor::default();
+        std::iter::from_fn(|| self.next_waiter(database, key, &mut cursor)).collect()
+    }
+
+    /// The awaited keys to look at when a whole database is replaced. A missing key matters only to XREADGROUP.
+    pub(crate) fn awaited_now(&self, database: usize) -> impl Iterator<Item = ReadyKey> {
+        let (content, has_group_readers) = (self.database(database), self.waiting.with_group_reader > 0);
+        let is_ready = move |(bytes, queue): &(&[u8], &WaitQueue)| {
+            (has_group_readers && queue.has_group_reader()) || content.get(&Key { bytes, hash: queue.hash }).is_some()
+        };
+        self.waiting
+            .queues
+            .in_database(database)
+            .filter(is_ready)
+            .map(move |(key, _)| ReadyKey { database, key: key.into() })
+    }
+
+    /// The number of awaited keys, and of those whose removal ends a wait.
+    #[must_use]
+    pub fn awaited_keys(&self) -> (usize, usize) {
+        (self.waiting.queues.len(), self.waiting.with_group_reader)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::commands::stream::xadd;
+    use crate::fixture::Fixture;
+    use crate::keyspace::blocking::{Block, Terms};
+    use simurgh_protocol::Args;
+    use simurgh_protocol::command::DataCommand;
+    use simurgh_protocol::resp::Protocol;
+
+    fn waiter(client: u64, awaits: Awaits) -> Arc<Waiter> {
+        let terms =
+            Terms { client, database: 0, protocol: Protocol::Resp2, no_touch: false, shards: Default::default() };
+        let block = Block { keys: Vec::new(), awaits, deadline_ms: None, words: None };
+        Arc::new(Waiter::new(terms, DataCommand::Blpop, &Args::new(b"", &[]), block))
+    }
+
+    #[test]
+    fn waiters_that_fit_the_type_come_once_each_in_order_of_arrival() {
+        let mut fixture = Fixture::with_shards(1);
+        let key = fixture.layout.hasher.key(b"k");
+        let waiters =
+            [waiter(4, Awaits::Group), waiter(3, Awaits::List), waiter(2, Awaits::Stream), waiter(1, Awaits::Group)];
+        waiters.iter().chain(waiters.iter().rev()).for_each(|waiter| fixture.shards[0].wait(&key, waiter));
+        let clients = |shard: &Shard| Vec::from_iter(shard.waiters(0, b"k").iter().map(|waiter| waiter.terms.client));
+        assert_eq!(clients(&fixture.shards[0]), [4, 1]);
+        assert_eq!(fixture.shards[0].awaited_now(0).count(), 1);
+        fixture.reply(xadd, &["XADD", "k", "*", "f", "v"]);
+        let shard = &mut fixture.shards[0];
+        assert_eq!(clients(shard), [4, 2, 1]);
+        for (index, counts) in [(0, (1, 1)), (0, (1, 1)), (3, (1, 0)), (1, (1, 0)), (2, (0, 0))] {
+            shard.stop_waiting(b"k", &waiters[index]);
+            assert_eq!(shard.awaited_keys(), counts);
+        }
+    }
+}
