@@ -106,6 +106,9 @@ fn command(row: &Row) -> Option<String> {
 fn spec(table: &Table<'_>, row: &Row) -> String {
     let subcommands = table.subcommands.get(row.name.as_str()).map_or(&[][..], |rows| rows);
     let subcommands: Vec<String> = subcommands.iter().map(|row| format!("&{}", reference(table, &row.name))).collect();
+    let is_replicated = row.flags.iter().any(|flag| flag == "write" || flag == "may_replicate");
+    let traits =
+        bits("CommandTraits", row.traits.iter().map(String::as_str).chain(is_replicated.then_some("replicated")));
     let shards = match (row.place, row.shards) {
         (_, Some(Shards::Keys)) | (Some(Place::Data), None) => "Keys",
         (_, Some(Shards::All)) => "All",
@@ -114,6 +117,7 @@ fn spec(table: &Table<'_>, row: &Row) -> String {
     let (first, last, step) = row.key_range();
     format!(
         "CommandSpec {{ command: {}, name: {:?}, arity: {}, flags: {}, categories: {}, shards: Shards::{shards}, \
+         traits: {traits}, \
          key_range: KeyRange {{ first: {first}, last: {last}, step: {step} }}, keys: &[{}], tips: &{:?}, \
          subcommands: &[{}], docs: {} }}",
         command(row).map_or("None".to_string(), |command| format!("Some({command})")),

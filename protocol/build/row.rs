@@ -82,6 +82,9 @@ pub struct Row {
     /// As `COMMAND INFO` names them; `movablekeys` follows from `keys`.
     #[serde(default)]
     pub flags: Vec<String>,
+    /// The names of `CommandTraits` in lower case, for example `runs_script`.
+    #[serde(default)]
+    pub traits: Vec<String>,
     /// ACL categories beyond those the flags imply.
     #[serde(default)]
     pub acl: Vec<String>,

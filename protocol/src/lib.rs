@@ -11,6 +11,8 @@ pub mod long_double;
 pub mod number;
 pub mod quoted;
 pub mod resp;
+mod shard_set;
 
 pub use errors::CommandError;
 pub use resp::{Args, Reply};
+pub use shard_set::{SHARDS_MAX, ShardSet};

@@ -7,7 +7,8 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use simurgh_kernel::{core, time};
-use simurgh_system::node::Node;
+use simurgh_protocol::ShardSet;
+use simurgh_system::Node;
 
 use crate::options::Busy;
 use crate::random::SeededRandom;
@@ -16,11 +17,11 @@ use crate::random::SeededRandom;
 pub async fn hold_now_and_then(node: Arc<Node>, busy: Busy, seed: u64, queued: Arc<AtomicU64>) {
     let mut random = SeededRandom::of(seed, &format!("busy shards from {} on", time::monotonic_ns()));
     let mut counted = node.stats.queued_at_shard.get();
-    while busy.hold_us_max > 0 && !node.shutdown.is_asked() {
+    while busy.hold_us_max > 0 && !node.store.shutdown.is_asked() {
         time::sleep(Duration::from_micros(random.below(busy.pause_us_max))).await;
-        let some = random.bits() & random.bits() & node.shards.all();
-        let all = random.chance(8).then(|| node.shards.all());
-        let Some(held) = node.shards.try_hold(all.unwrap_or(some)) else { continue };
+        let some = ShardSet::of_bits(random.bits() & random.bits()) & node.store.shards.all();
+        let all = random.chance(8).then(|| node.store.shards.all());
+        let Some(held) = node.store.shards.try_hold(all.unwrap_or(some)) else { continue };
         if random.chance(2) {
             for _ in 0..random.below(20) {
                 core::yield_now().await;

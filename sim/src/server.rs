@@ -7,7 +7,7 @@ use simurgh_kernel::core;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::signal::Signals;
 use simurgh_protocol::config::{Given, Key, Origin, Settings};
-use simurgh_system::node::{Node, Options as NodeOptions};
+use simurgh_system::{Node, NodeOptions};
 
 use crate::busy;
 use crate::options::{DurabilityMode, TimelineOptions};
@@ -73,7 +73,7 @@ pub async fn run(disk: Arc<dyn Disk>, world: SimWorld, persistence: PersistenceS
     world.set_serving(true);
     let node = running.node.clone();
     core::spawn(busy::hold_now_and_then(node.clone(), options.busy, options.seed, world.queued.clone()));
-    core::spawn(async move { while !node.stop_on_signal(signals.next().await).await {} });
+    core::spawn(async move { while !node.store.stop_on_signal(signals.next().await).await {} });
     if running.until_shutdown().await {
         Ok(())
     } else {

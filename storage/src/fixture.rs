@@ -10,6 +10,7 @@ use crate::keyspace::shard::{Layout, Shard};
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
 use crate::values::access::AccessPolicy;
+use simurgh_protocol::command::Origin;
 use simurgh_protocol::resp::{Protocol, Range};
 use simurgh_protocol::{Args, CommandError, Reply};
 
@@ -112,9 +113,11 @@ impl Fixture {
             random: &mut self.random,
             first_hash: None,
             no_touch: false,
-            may_block: self.may_block,
-            in_script: false,
-            replaying: self.replaying,
+            origin: match (self.replaying, self.may_block) {
+                (true, _) => Origin::Replay,
+                (false, true) => Origin::Client,
+                (false, false) => Origin::Transaction,
+            },
             discarded: &mut self.discarded,
             shards: &mut self.shards,
         };
@@ -144,9 +147,11 @@ impl Fixture {
             random: &mut self.random,
             first_hash: None,
             no_touch: false,
-            may_block: true,
-            in_script: false,
-            replaying: self.replaying,
+            origin: match (self.replaying, self.may_block) {
+                (true, _) => Origin::Replay,
+                (false, true) => Origin::Client,
+                (false, false) => Origin::Transaction,
+            },
             discarded: &mut self.discarded,
             shards: &mut self.shards,
         })

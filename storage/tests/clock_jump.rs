@@ -2,6 +2,7 @@
 //! nothing but the clock's own present tells whether a key is there.
 
 use simurgh_protocol::Reply;
+use simurgh_protocol::command::Origin;
 use simurgh_protocol::command::{Command, Lookup, lookup};
 use simurgh_protocol::config::Settings as Configured;
 use simurgh_protocol::resp::{Args, Range};
@@ -51,9 +52,7 @@ impl ClockedKeyspace {
             random: &mut random,
             first_hash: None,
             no_touch: false,
-            may_block: false,
-            in_script: false,
-            replaying,
+            origin: if replaying { Origin::Replay } else { Origin::Transaction },
             discarded: &mut discarded,
             shards: &mut self.shards,
         };

@@ -5,7 +5,7 @@
 
 use proc_macro2::{TokenStream, TokenTree};
 use quote::ToTokens;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use syn::spanned::Spanned;
 use syn::visit::{self, Visit};
@@ -143,6 +143,42 @@ fn dependencies(table: &toml::Table) -> Vec<String> {
         }
     }
     found
+}
+
+#[test]
+fn no_import_circle_crosses_two_folders() {
+    for root in ["actors/system/src/", "storage/src/", "cluster/src/"] {
+        let mut uses = module_graph(root);
+        // Modules that use none of the rest, or that none of the rest uses, are in no circle.
+        while let Some(free) = uses.keys().find(|module| {
+            !uses[*module].iter().any(|used| uses.contains_key(used))
+                || !uses.values().any(|used| used.contains(*module))
+        }) {
+            uses.remove(&free.clone());
+        }
+        assert!(uses.is_empty(), "these modules of {root} import each other in a circle: {uses:?}");
+    }
+}
+
+/// For each top-level module below `root`, the others that its code names. Test code is left out.
+fn module_graph(root: &str) -> BTreeMap<String, BTreeSet<String>> {
+    let mut uses = BTreeMap::<String, BTreeSet<String>>::new();
+    for (name, text) in sources() {
+        let Some(path) = name.strip_prefix(root) else { continue };
+        if path == "lib.rs" || path.contains("tests") || path.contains("fixture") {
+            continue;
+        }
+        let module = path.split(['/', '.']).next().unwrap();
+        let depth = path.trim_end_matches("/mod.rs").split('/').count();
+        let code = words(product_tokens(&name, &text)).join(" ").replace(&"super : : ".repeat(depth), "crate : : ");
+        let named = code.split("crate : : ").skip(1).map(|rest| rest.split(' ').next().unwrap().to_owned());
+        uses.entry(module.to_owned()).or_default().extend(named.filter(|used| used != module));
+    }
+    for (module, used) in &uses {
+        let hidden = used.iter().find(|used| !uses.contains_key(*used));
+        assert_eq!(hidden, None, "{root}{module} imports through the crate's root; name the module instead");
+    }
+    uses
 }
 
 #[test]

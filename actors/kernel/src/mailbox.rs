@@ -29,31 +29,25 @@ mod occupancy;
 use crate::rehearsal::{Point, reached};
 use lane::{Acquired, Lane, Parked};
 use occupancy::{Occupancy, Visits};
+use simurgh_protocol::{SHARDS_MAX, ShardSet};
 use std::cell::UnsafeCell;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// A set of mailboxes, one bit each.
-pub type Set = u64;
-/// The most mailboxes that one [`Mailboxes`] can have: the bits of a [`Set`], but for the gate's.
-pub const MAILBOXES_MAX: usize = Set::BITS as usize - 1;
-/// The gate, as part of a [`Set`].
-pub const GATE: Set = 1 << MAILBOXES_MAX;
-
 /// What is sent to one or several actors with state `S`.
-pub trait Job<S: Send>: Send + Sized {
+pub trait Job<S: Send>: Send {
     /// Handles the job; every actor it wants is held. It hands itself back to its sender by a way of its own.
     fn run(self: Box<Self>, held: &mut Held<'_, S, Self>);
 }
 
 /// One actor's lane and state, on cache lines of its own.
 #[repr(align(128))]
-struct Mailbox<S, J> {
+struct Mailbox<S, J: ?Sized> {
     lane: Lane<J>,
     content: UnsafeCell<S>,
 }
 
 /// The mailboxes of a group of actors.
-pub struct Mailboxes<S, J> {
+pub struct Mailboxes<S, J: ?Sized> {
     /// Unique in the process. An address would not do: later mailboxes may get the same one.
     id: u64,
     occupancy: Occupancy,
@@ -67,10 +61,10 @@ pub struct Mailboxes<S, J> {
 
 // SAFETY: `content` is reached only through `Held`, which exists once for each mailbox at a time (see `hold` and `release`);
 // jobs move between threads, hence `J: Send`.
-unsafe impl<S: Send, J: Send> Sync for Mailboxes<S, J> {}
+unsafe impl<S: Send, J: Send + ?Sized> Sync for Mailboxes<S, J> {}
 
 /// What came of [`Mailboxes::enter`].
-pub enum Entered<'a, S: Send, J: Job<S>> {
+pub enum Entered<'a, S: Send, J: Job<S> + ?Sized> {
     /// The actors are held: run the job here.
     Here(Held<'a, S, J>, Box<J>),
     /// An actor was busy: the job will be run by whoever holds it.
@@ -79,14 +73,14 @@ pub enum Entered<'a, S: Send, J: Job<S>> {
     Full(Box<J>),
 }
 
-impl<S: Send, J: Job<S>> Mailboxes<S, J> {
+impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
     /// One mailbox for each state. At most `capacity` jobs wait in one; a busy actor is tried `spins` times before a job queues.
     ///
     /// # Panics
-    /// With more than [`MAILBOXES_MAX`] states.
+    /// With more than [`SHARDS_MAX`] states.
     #[must_use]
     pub fn new(states: Vec<S>, capacity: usize, spins: u32) -> Self {
-        assert!(states.len() <= MAILBOXES_MAX, "a set has one bit for each mailbox");
+        assert!(states.len() <= SHARDS_MAX, "a set has one bit for each mailbox");
         let boxes = states.into_iter().map(|state| Mailbox { lane: Lane::new(), content: UnsafeCell::new(state) });
         static NEXT_ID: AtomicU64 = AtomicU64::new(0);
         let id = NEXT_ID.fetch_add(1, Ordering::Relaxed);
@@ -116,19 +110,19 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
 
     /// The set of all, without the gate.
     #[must_use]
-    pub fn all(&self) -> Set {
-        Set::MAX.checked_shr(Set::BITS - self.boxes.len() as u32).unwrap_or(0)
+    pub fn all(&self) -> ShardSet {
+        ShardSet::below(self.boxes.len())
     }
 
     #[inline]
     fn lane(&self, index: usize) -> &Lane<J> {
-        if index == MAILBOXES_MAX { &self.gate } else { &self.boxes[index].lane }
+        if index == ShardSet::GATE_INDEX { &self.gate } else { &self.boxes[index].lane }
     }
 
     /// Takes `wanted` for `job`, or leaves the job with the first actor that is busy.
     #[inline]
-    pub fn enter(&self, wanted: Set, job: Box<J>) -> Entered<'_, S, J> {
-        match self.acquire(Parked { job, wanted, held: 0, has_lent: false }, self.capacity) {
+    pub fn enter(&self, wanted: ShardSet, job: Box<J>) -> Entered<'_, S, J> {
+        match self.acquire(Parked { job, wanted, held: ShardSet::EMPTY, has_lent: false }, self.capacity) {
             Acquired::All(parked) => Entered::Here(Held::new(self, wanted), parked.job),
             Acquired::Waiting => Entered::Queued,
             Acquired::Full(parked) => {
@@ -141,8 +135,8 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
     /// Takes `wanted` if all of it is idle.
     #[must_use]
     #[inline]
-    pub fn try_hold(&self, wanted: Set) -> Option<Held<'_, S, J>> {
-        let mut held = Held::new(self, 0);
+    pub fn try_hold(&self, wanted: ShardSet) -> Option<Held<'_, S, J>> {
+        let mut held = Held::new(self, ShardSet::EMPTY);
         held.try_extend(wanted).then_some(held)
     }
 
@@ -158,7 +152,7 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
 
     /// Takes the jobs that `pick` picks out of the queues of `set`, and releases what they held. The caller answers them
     /// instead of running them. A job that has lent its actors stays.
-    pub fn turn_away(&self, set: Set, mut pick: impl FnMut(&J) -> bool) -> Vec<Box<J>> {
+    pub fn turn_away(&self, set: ShardSet, mut pick: impl FnMut(&J) -> bool) -> Vec<Box<J>> {
         let mut jobs = Vec::new();
         for index in members(set) {
             for parked in self.lane(index).pick(|parked| !parked.has_lent && pick(&parked.job)) {
@@ -172,14 +166,12 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
     /// Marks as lenders the jobs that wait for `set`, directly or behind another such job. Returns `set` and what those
     /// jobs hold. The caller holds `set`. A job is marked before the queues of its actors are read, so the whole chain
     /// stays in place.
-    fn mark_lenders(&self, set: Set) -> Set {
+    fn mark_lenders(&self, set: ShardSet) -> ShardSet {
         let (mut seen, mut to_see) = (set, set);
-        while to_see != 0 {
-            let index = to_see.trailing_zeros() as usize;
-            to_see &= to_see - 1;
-            for parked in self.lane(index).queue().iter_mut().filter(|parked| parked.held != 0) {
+        while let Some(index) = to_see.pop_first() {
+            for parked in self.lane(index).queue().iter_mut().filter(|parked| !parked.held.is_empty()) {
                 parked.has_lent = true;
-                to_see |= parked.held & !seen;
+                to_see |= parked.held - seen;
                 seen |= parked.held;
             }
         }
@@ -189,7 +181,7 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
     /// Ends the loans of the jobs that wait for `set`, which the caller holds or has borrowed. Ascending order unmarks a
     /// job only after the jobs behind it, so each queue still belongs to the caller when it is changed.
     #[cold]
-    fn unmark_lenders(&self, set: Set) {
+    fn unmark_lenders(&self, set: ShardSet) {
         for index in members(set) {
             self.lane(index).queue().iter_mut().for_each(|parked| parked.has_lent = false);
         }
@@ -198,10 +190,11 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
     /// Takes what `parked` still lacks, the gate first and then in ascending order.
     #[inline]
     fn acquire(&self, mut parked: Parked<J>, capacity: usize) -> Acquired<J> {
-        for index in members(parked.wanted & !parked.held) {
+        for index in members(parked.wanted - parked.held) {
             let lane = self.lane(index);
             if !lane.hold() && !self.hold_busy(lane) {
-                let is_holding = parked.held != 0;
+                assert!(precedes(parked.held, index), "a job waits for actor {index} while it holds {:?}", parked.held);
+                let is_holding = !parked.held.is_empty();
                 match lane.park(parked, capacity) {
                     Acquired::All(back) => parked = back,
                     other @ (Acquired::Waiting | Acquired::Full(_)) => {
@@ -217,7 +210,7 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
                     }
                 }
             }
-            parked.held |= 1 << index;
+            parked.held.insert(index);
         }
         Acquired::All(parked)
     }
@@ -233,13 +226,12 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
     }
 
     /// Lets go of `set`, running what waits.
-    fn release(&self, set: Set) {
+    fn release(&self, set: ShardSet) {
         let mut to_release = set;
-        while to_release != 0 {
-            let index = to_release.trailing_zeros() as usize;
-            to_release &= to_release - 1;
+        while let Some(index) = to_release.pop_first() {
             let Some(mut parked) = self.lane(index).release() else { continue };
-            parked.held |= 1 << index;
+            assert_eq!(members(parked.wanted - parked.held).next(), Some(index), "a job gets its actors in order");
+            parked.held.insert(index);
             // It was accepted once: no capacity stops it now.
             match self.acquire(parked, usize::MAX) {
                 Acquired::All(parked) => {
@@ -257,18 +249,17 @@ impl<S: Send, J: Job<S>> Mailboxes<S, J> {
     }
 }
 
-/// The indices in a set: the gate's, then ascending.
+/// The members of a set in the order in which they are taken: the gate, then ascending.
 #[inline]
-pub fn members(mut set: Set) -> impl Iterator<Item = usize> {
-    std::iter::from_fn(move || {
-        if set & GATE != 0 {
-            set &= !GATE;
-            return Some(MAILBOXES_MAX);
-        }
-        let index = (set != 0).then(|| set.trailing_zeros() as usize)?;
-        set &= set - 1;
-        Some(index)
-    })
+fn members(set: ShardSet) -> impl Iterator<Item = usize> {
+    let (mut gate, mut rest) = (set.has(ShardSet::GATE_INDEX).then_some(ShardSet::GATE_INDEX), set - ShardSet::GATE);
+    std::iter::from_fn(move || gate.take().or_else(|| rest.pop_first()))
+}
+
+/// Whether all of `held` is taken before actor `index`. Waiting in any other order could deadlock.
+#[cold]
+fn precedes(held: ShardSet, index: usize) -> bool {
+    members(held | ShardSet::one(index)).last() == Some(index)
 }
 
 /// A hold without the borrow of its mailboxes: it may travel with its job. Dropped, its actors stay held for ever.
@@ -277,51 +268,52 @@ pub fn members(mut set: Set) -> impl Iterator<Item = usize> {
 pub struct Detached {
     /// The id of its mailboxes.
     owner: u64,
-    set: Set,
-    borrowed: Set,
+    set: ShardSet,
+    borrowed: ShardSet,
     visits: Visits,
 }
 
 impl Detached {
     /// The actors that it holds.
     #[must_use]
-    pub fn set(&self) -> Set {
-        self.set
+    pub fn set(&self) -> ShardSet {
+        self.set - self.borrowed
     }
 }
 
 /// Exclusive access to a set of actors. Dropping it runs the jobs that came meanwhile.
-pub struct Held<'a, S: Send, J: Job<S>> {
+pub struct Held<'a, S: Send, J: Job<S> + ?Sized> {
     owner: &'a Mailboxes<S, J>,
-    set: Set,
-    /// Held by jobs that wait for what is held here, and used meanwhile.
-    borrowed: Set,
+    /// Held or borrowed.
+    set: ShardSet,
+    /// The part of `set` that belongs to jobs which wait for the rest of it.
+    borrowed: ShardSet,
     visits: Visits,
 }
 
-impl<'a, S: Send, J: Job<S>> Held<'a, S, J> {
+impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
     #[inline]
-    fn new(owner: &'a Mailboxes<S, J>, set: Set) -> Self {
-        Self { owner, set, borrowed: 0, visits: Visits::default() }
+    fn new(owner: &'a Mailboxes<S, J>, set: ShardSet) -> Self {
+        Self { owner, set, borrowed: ShardSet::EMPTY, visits: Visits::default() }
     }
 
     /// The actors that may be used: those held, and those borrowed.
     #[must_use]
     #[inline]
-    pub fn set(&self) -> Set {
-        (self.set | self.borrowed) & !GATE
+    pub fn set(&self) -> ShardSet {
+        self.set - ShardSet::GATE
     }
 
     /// The same with the gate, if that is held.
     #[must_use]
     #[inline]
-    pub fn set_with_gate(&self) -> Set {
-        self.set | self.borrowed
+    pub fn set_with_gate(&self) -> ShardSet {
+        self.set
     }
 
     /// The actors that are borrowed.
     #[must_use]
-    pub fn borrowed(&self) -> Set {
+    pub fn borrowed(&self) -> ShardSet {
         self.borrowed
     }
 
@@ -329,24 +321,25 @@ impl<'a, S: Send, J: Job<S>> Held<'a, S, J> {
     /// so the order does not matter. What was taken is kept after a failure too: releasing it would run other jobs in the
     /// middle of this one.
     #[inline]
-    pub fn try_extend(&mut self, wanted: Set) -> bool {
-        for index in members(wanted & !self.set_with_gate()) {
+    pub fn try_extend(&mut self, wanted: ShardSet) -> bool {
+        for index in members(wanted - self.set) {
             if !self.owner.lane(index).hold() {
                 return false;
             }
-            self.set |= 1 << index;
+            self.set.insert(index);
         }
         true
     }
 
     /// Borrows what is held by jobs that cannot move before this hold ends, and takes of the rest what is idle. Whether all that
     /// is wanted may be used now.
-    pub fn try_borrow(&mut self, wanted: Set) -> bool {
-        for index in members(wanted & !self.set_with_gate()) {
-            self.try_extend(1 << index);
+    pub fn try_borrow(&mut self, wanted: ShardSet) -> bool {
+        for index in members(wanted - self.set) {
+            self.try_extend(ShardSet::one(index));
         }
-        self.borrowed |= self.owner.mark_lenders(self.set_with_gate()) & !self.set;
-        wanted & !self.set_with_gate() == 0
+        self.borrowed |= self.owner.mark_lenders(self.set) - self.set;
+        self.set |= self.borrowed;
+        self.set.covers(wanted)
     }
 
     /// The same hold without its borrow; this value holds nothing any more.
@@ -375,10 +368,11 @@ impl<'a, S: Send, J: Job<S>> Held<'a, S, J> {
 
     /// Gives back what was borrowed, and returns the actors that are left to release.
     #[inline]
-    fn end(&mut self) -> Set {
+    fn end(&mut self) -> ShardSet {
         self.owner.occupancy.leave(&mut self.visits);
-        if self.borrowed != 0 {
-            self.owner.unmark_lenders(self.set | std::mem::take(&mut self.borrowed));
+        if !self.borrowed.is_empty() {
+            self.owner.unmark_lenders(self.set);
+            self.set = self.set - std::mem::take(&mut self.borrowed);
         }
         std::mem::take(&mut self.set)
     }
@@ -389,18 +383,16 @@ impl<'a, S: Send, J: Job<S>> Held<'a, S, J> {
     /// When that actor is not held.
     #[inline]
     pub fn get(&mut self, index: usize) -> &mut S {
-        // What is beyond the boxes is refused below.
-        let bit = 1u64.wrapping_shl(index as u32);
-        assert!((self.set | self.borrowed) & !GATE & bit != 0, "actor {index} is not held");
+        assert!(self.set.has(index), "an actor is used that is not held");
         self.owner.occupancy.enter(index, &mut self.visits);
-        // SAFETY: one hold at a time may use an actor, and `&mut self` keeps that hold to one reference. A bit enters `set`
+        // SAFETY: one hold at a time may use an actor, and `&mut self` keeps that hold to one reference. An own bit enters `set`
         // by winning IDLE -> HELD or by the hand-over in `release`. A bit in `borrowed` belongs to a queued job that
         // `mark_lenders` has marked: `turn_away` skips that job, and `release` reaches it only after this hold has ended.
         unsafe { &mut *self.owner.boxes[index].content.get() }
     }
 }
 
-impl<S: Send, J: Job<S>> Drop for Held<'_, S, J> {
+impl<S: Send, J: Job<S> + ?Sized> Drop for Held<'_, S, J> {
     #[inline]
     fn drop(&mut self) {
         self.let_go();

@@ -8,10 +8,11 @@ use shuttle::rand::{Rng, thread_rng};
 use shuttle::scheduler::PctScheduler;
 use shuttle::sync::{Arc, mpsc};
 use shuttle::thread;
-use simurgh_kernel::mailbox::{Detached, Entered, GATE, Held, Job, Mailboxes, Set};
+use simurgh_kernel::mailbox::{Detached, Entered, Held, Job, Mailboxes};
+use simurgh_protocol::ShardSet;
 
 const ACTORS: usize = 4;
-const ALL: Set = (1 << ACTORS) - 1;
+const ALL: ShardSet = ShardSet::of_bits((1 << ACTORS) - 1);
 /// Jobs of each thread.
 const JOBS: usize = 3;
 
@@ -45,35 +46,35 @@ enum ThreadRole {
 struct Work {
     id: JobId,
     role: ThreadRole,
-    named: Set,
+    named: ShardSet,
     back: mpsc::Sender<HoldOutcome>,
 }
 
 /// How a queued job returns to its thread.
 enum HoldOutcome {
     /// With the actors that it changed; none if it was turned away.
-    Done(Set),
+    Done(ShardSet),
     /// With its hold, because it may have to wait and the releasing thread must not.
     HandedOver(Box<Work>, Detached),
 }
 
-fn indices(set: Set) -> impl Iterator<Item = usize> {
-    (0..ACTORS).filter(move |index| set & (1 << index) != 0)
+fn indices(set: ShardSet) -> impl Iterator<Item = usize> {
+    (0..ACTORS).filter(move |index| set.has(*index))
 }
 
-fn some_actors() -> Set {
-    thread_rng().gen_range(1..=ALL)
+fn some_actors() -> ShardSet {
+    ShardSet::of_bits(thread_rng().gen_range(1..1 << ACTORS))
 }
 
-fn turn_away(boxes: &Boxes, set: Set) {
+fn turn_away(boxes: &Boxes, set: ShardSet) {
     for work in boxes.turn_away(set, |_| thread_rng().gen_bool(0.5)) {
-        work.back.send(HoldOutcome::Done(0)).expect("its thread waits");
+        work.back.send(HoldOutcome::Done(ShardSet::EMPTY)).expect("its thread waits");
     }
 }
 
 impl Work {
     /// Begins to change these actors, and lets other threads run.
-    fn begin(&self, set: Set, held: &mut ModelHold<'_>) -> Set {
+    fn begin(&self, set: ShardSet, held: &mut ModelHold<'_>) -> ShardSet {
         for index in indices(set) {
             let before = held.get(index).inside.replace(self.id);
             assert!(before.is_none_or(|id| id == self.id), "two holders of one actor");
@@ -82,7 +83,7 @@ impl Work {
         set
     }
 
-    fn finish(&self, set: Set, held: &mut ModelHold<'_>) -> Set {
+    fn finish(&self, set: ShardSet, held: &mut ModelHold<'_>) -> ShardSet {
         for index in indices(set) {
             let state = held.get(index);
             assert_eq!(state.inside.take(), Some(self.id), "two holders of one actor");
@@ -91,7 +92,7 @@ impl Work {
         set
     }
 
-    fn command(&self, held: &mut ModelHold<'_>) -> Set {
+    fn command(&self, held: &mut ModelHold<'_>) -> ShardSet {
         let mut changed = self.begin(self.named, held);
         let more = some_actors();
         if self.role == ThreadRole::Waker && held.try_extend(more) {
@@ -100,7 +101,7 @@ impl Work {
         self.finish(changed, held)
     }
 
-    fn scripts(&self, boxes: &Boxes, held: &mut ModelHold<'_>) -> Set {
+    fn scripts(&self, boxes: &Boxes, held: &mut ModelHold<'_>) -> ShardSet {
         let end_slice = |held: &mut ModelHold<'_>| {
             let (set, detached) = (held.set_with_gate(), held.detach());
             turn_away(boxes, set);
@@ -118,9 +119,9 @@ impl Work {
         self.finish(changed, held)
     }
 
-    fn snapshot(&self, boxes: &Boxes) -> Set {
-        let mut held = boxes.try_hold(0).expect("nothing is wanted");
-        while !held.try_extend(GATE | ALL) {
+    fn snapshot(&self, boxes: &Boxes) -> ShardSet {
+        let mut held = boxes.try_hold(ShardSet::EMPTY).expect("nothing is wanted");
+        while !held.try_extend(ShardSet::GATE | ALL) {
             thread::yield_now();
         }
         self.begin(ALL, &mut held);
@@ -141,16 +142,17 @@ impl Job<ModelShard> for Work {
 }
 
 /// Runs one job to its end, as a connection does. Returns the actors that it changed.
-fn perform(boxes: &Boxes, id: JobId, role: ThreadRole) -> Set {
+fn perform(boxes: &Boxes, id: JobId, role: ThreadRole) -> ShardSet {
     let (back, outcomes) = mpsc::channel();
-    let named = if role == ThreadRole::Scripts { 1 << thread_rng().gen_range(0..ACTORS) } else { some_actors() };
+    let named =
+        if role == ThreadRole::Scripts { ShardSet::one(thread_rng().gen_range(0..ACTORS)) } else { some_actors() };
     let mut work = Box::new(Work { id, role, named, back });
     let wanted = match role {
         ThreadRole::Command | ThreadRole::Waker => named,
-        ThreadRole::Scripts => named | GATE,
+        ThreadRole::Scripts => named | ShardSet::GATE,
         ThreadRole::Snapshot => return work.snapshot(boxes),
         ThreadRole::Outsider => {
-            turn_away(boxes, GATE | ALL);
+            turn_away(boxes, ShardSet::GATE | ALL);
             return 0;
         }
     };
@@ -177,12 +179,13 @@ fn scenario(roles: &[ThreadRole], capacity: usize, spins: u32) {
         thread::spawn(move || std::array::from_fn(|number| perform(&boxes, (sender, number), role)))
     };
     let threads: Vec<_> = roles.iter().enumerate().map(start).collect();
-    let changed: Vec<[Set; JOBS]> = threads.into_iter().map(|thread| thread.join().expect("a thread ends")).collect();
-    let mut held = boxes.try_hold(GATE | ALL).expect("all actors are idle");
+    let changed: Vec<[ShardSet; JOBS]> =
+        threads.into_iter().map(|thread| thread.join().expect("a thread ends")).collect();
+    let mut held = boxes.try_hold(ShardSet::GATE | ALL).expect("all actors are idle");
     for index in 0..ACTORS {
         for (sender, changed) in changed.iter().enumerate() {
             let seen = held.get(index).seen.iter().filter(|id| id.0 == sender).map(|id| id.1);
-            assert!(seen.eq((0..JOBS).filter(|number| changed[*number] & (1 << index) != 0)));
+            assert!(seen.eq((0..JOBS).filter(|number| changed[*number].has(index))));
         }
     }
 }

@@ -3,7 +3,7 @@
 //! however many threads there are; most allocations come from a thread's own cache.
 #![allow(unsafe_code)]
 
-use simurgh_system::memory::{Allocator, AllocatorFigures};
+use simurgh_system::{Allocator, AllocatorFigures};
 use tikv_jemalloc_ctl::{background_thread, epoch, stats};
 
 #[global_allocator]

@@ -9,7 +9,8 @@ use simurgh_kernel::disk::PlainDisk;
 use simurgh_kernel::signal::{Signal, Signals};
 use simurgh_kernel::{core, service};
 use simurgh_protocol::config::{AppendFsync, Config, Supervised};
-use simurgh_system::node::{Node, Options, RecoveryError, StartError};
+use simurgh_system::offline::RecoveryError;
+use simurgh_system::{Node, NodeOptions, StartError};
 use std::future::poll_fn;
 use std::path::Path;
 use std::pin::pin;
@@ -57,7 +58,7 @@ pub fn why_not(config: &Config) -> Option<&'static str> {
 
 async fn run(loaded: LoadedConfig, config: &Config, folder: &Path) -> anyhow::Result<()> {
     let mut signals = Signals::catch()?;
-    let options = Options {
+    let options = NodeOptions {
         settings: loaded.settings,
         config_file: loaded.file.map(|file| file.to_string_lossy().into_owned()),
         disk: Arc::new(if config.log_io_uring { PlainDisk::with_ring(folder) } else { PlainDisk::new(folder) }),
@@ -88,13 +89,16 @@ async fn run(loaded: LoadedConfig, config: &Config, folder: &Path) -> anyhow::Re
 async fn stop_on_signals(node: Arc<Node>, mut signals: Signals) {
     loop {
         let signal = signals.next().await;
-        if signal == Signal::Interrupt && node.shutdown.is_asked() {
+        if signal == Signal::Interrupt && node.store.shutdown.is_asked() {
             return;
         }
         let name = if signal == Signal::Interrupt { "SIGINT" } else { "SIGTERM" };
         tracing::warn!("Received {name} scheduling shutdown...");
         let mut interrupt = pin!(async { while signals.next().await != Signal::Interrupt {} });
-        match unless(interrupt.as_mut(), async { node.shutdown.is_asked() || node.stop_on_signal(signal).await }).await
+        match unless(interrupt.as_mut(), async {
+            node.store.shutdown.is_asked() || node.store.stop_on_signal(signal).await
+        })
+        .await
         {
             None => return,
             Some(true) => return interrupt.await,

@@ -3,6 +3,7 @@
 //! Readers keep an `Arc` of it and look at one atomic counter to learn that there is a newer one, so the data path takes no
 //! lock for it.
 
+use simurgh_protocol::command::Renames;
 use simurgh_protocol::config::{Config, MaxMemoryPolicy, Settings};
 use simurgh_storage::Class;
 use simurgh_storage::access::AccessPolicy;
@@ -58,6 +59,10 @@ fn access_policy(config: &Config) -> AccessPolicy {
 /// The configuration of a node.
 #[derive(Debug)]
 pub struct Configuration {
+    /// `rename-command`, which is fixed at the start.
+    pub renames: Renames,
+    /// Held while the configuration or its file changes.
+    pub changing: Mutex<()>,
     generation: AtomicU64,
     current: Mutex<Arc<Live>>,
     debugged: Mutex<Debugged>,
@@ -67,8 +72,9 @@ impl Configuration {
     /// As it is at the start.
     #[must_use]
     pub fn new(settings: Settings) -> Self {
+        let renames = settings.renames().clone();
         let current = Mutex::new(Arc::new(Live::new(settings, Debugged::default())));
-        Self { generation: AtomicU64::new(0), current, debugged: Mutex::default() }
+        Self { renames, changing: Mutex::default(), generation: AtomicU64::new(0), current, debugged: Mutex::default() }
     }
 
     /// Grows whenever the configuration is replaced.

@@ -1,55 +1,44 @@
-//! One short file per actor, and [`node`], which wires a whole node.
+//! A node: its shared state, its actors, and the commands about clients and the server.
 //!
-//! ```text
-//! listener ──> connection ──> shard ──> log queue ──> log writer ──> disk
-//!                  ^                                       │
-//!                  └───────── position that is safe ───────┘
-//! ```
+//! A module may use only the modules below it in this table. `tests/tests/tidy.rs` refuses import circles.
 //!
-//! Messages flow one way; replies come back on credit (a connection has one job under way). `connection` and `shard` are the
-//! data path and use the kernel's run-where-you-stand mailboxes; the long-lived actors are supervised by ractor.
+//! | module | holds |
+//! | --- | --- |
+//! | `lifecycle` | start, stop, supervision, the timer |
+//! | `session` | the listener and connection actors, their buffers and limits |
+//! | `commands` | commands about clients and the server |
+//! | `execution` | `admit`, `execute`, `commit`; batches, waiting commands, running scripts, eviction |
+//! | `client` | the state of one connection: requests, replies, transaction |
+//! | `node` | the state that all connections share |
+//! | `persistence` | the `Store`: shards with their append-only file, snapshots and recovery |
+//! | `observers` | Pub/Sub, keyspace events, client-side caching, monitors |
+//! | `access`, `listening` | access control; the bound sockets |
+//! | `registry` | connected clients as other threads see and reach them |
+//! | `scripting` | script cache, function libraries, engines |
+//! | `shards`, `stream` | placing keys and holding shards; the stream of changes |
+//! | `stats`, `control`, `configuration` | counters; pause and shutdown switches; the settings in force |
 
-mod admission;
-mod ahead;
-mod background;
-mod backoff;
-mod batch;
-mod bind;
-mod blocking;
-mod buffers;
-pub mod client;
-pub mod clients;
-pub mod command_stats;
-pub mod commands;
-pub mod configuration;
-mod connection;
-mod counted;
-mod cron;
-mod embargo;
+mod access;
+mod client;
+mod commands;
+mod configuration;
+mod control;
+mod execution;
 #[cfg(test)]
 mod fixture;
-mod gathering;
-mod listener;
-mod loading;
-pub mod log;
-mod log_writer;
-pub mod memory;
-pub mod node;
-pub mod offline;
-mod output;
-pub mod persistence;
-pub mod pubsub;
-pub mod push;
-mod recovery;
-pub mod replication;
-pub mod reply_mode;
-mod request;
-mod running;
-pub mod samples;
-pub mod scripting;
-mod shard;
-pub mod stats;
-mod supervisor;
-pub mod tracking;
-mod wait;
-mod walk;
+mod lifecycle;
+mod listening;
+mod node;
+mod observers;
+mod persistence;
+mod registry;
+mod scripting;
+mod session;
+mod shards;
+mod stats;
+mod stream;
+
+pub use lifecycle::{NodeOptions, StartError};
+pub use node::Node;
+pub use persistence::offline;
+pub use stats::allocator::{Allocator, AllocatorFigures};

@@ -50,6 +50,25 @@ bitflags! {
 }
 
 bitflags! {
+    /// How this server runs a command. `COMMAND INFO` does not show these.
+    #[derive(Clone, Copy, PartialEq, Eq, Debug)]
+    pub struct CommandTraits: u8 {
+        /// Runs at once between MULTI and EXEC, instead of being queued.
+        const RUNS_IN_MULTI = 1;
+        /// Starts a script or a function.
+        const RUNS_SCRIPT = 1 << 1;
+        /// Ends the client's watches, and so needs the shards of the watched keys.
+        const ENDS_WATCH = 1 << 2;
+        /// Visits the keyspace in steps, one shard at a time.
+        const WALKS_KEYSPACE = 1 << 3;
+        /// May add to the change stream, so a pause of writes holds it back. `write` and `may_replicate` imply this.
+        const REPLICATED = 1 << 4;
+        /// Allowed for a subscriber that speaks RESP2.
+        const RUNS_SUBSCRIBED = 1 << 5;
+    }
+}
+
+bitflags! {
     /// ACL categories.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     pub struct Categories: u32 {

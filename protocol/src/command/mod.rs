@@ -13,13 +13,15 @@ mod help;
 mod info;
 mod keys;
 mod list;
+mod origin;
 mod renames;
 mod spec;
 mod table;
 
 pub use error::{TableError, check_arity};
-pub use flags::{Categories, CommandFlags, KeyFlags};
+pub use flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
 pub use keys::{InvalidKeys, KeyPosition, each_key, keys};
+pub use origin::Origin;
 pub use renames::{Naming, Renames, with_name};
 pub use spec::{Argument, BeginSearch, CommandDocs, CommandSpec, FindKeys, KeyRange, KeySpec, Shards};
 pub use table::{

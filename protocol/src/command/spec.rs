@@ -1,7 +1,7 @@
 //! What the table says of a command: plain data, written out by the build script from the rows in `commands/`.
 
 use super::Command;
-use super::flags::{Categories, CommandFlags, KeyFlags};
+use super::flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
 
 /// One command, subcommand or container.
 #[derive(Debug)]
@@ -14,6 +14,8 @@ pub struct CommandSpec {
     pub arity: i16,
     /// What it does and where it is allowed.
     pub flags: CommandFlags,
+    /// How this server runs it.
+    pub traits: CommandTraits,
     /// The ACL categories it belongs to.
     pub categories: Categories,
     /// Which shards it holds while it runs.

@@ -1,7 +1,7 @@
 //! The table itself, as the build script wrote it, and how a request's words become a [`Command`].
 
 use super::error::{TableError, check_arity};
-use super::flags::{Categories, CommandFlags, KeyFlags};
+use super::flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
 use super::fold::{Folded, WHOLE, fold, place};
 use super::spec::{Argument, BeginSearch, CommandDocs, CommandSpec, FindKeys, KeyRange, KeySpec, Shards};
 use crate::resp::Args;
@@ -20,6 +20,9 @@ pub enum Command {
 }
 
 impl Command {
+    /// EXEC, which is admitted and placed by the commands that it will run.
+    pub const EXEC: Self = Self::Connection(ConnectionCommand::Exec);
+
     /// How many there are: the length of an array with one item for each, see [`Command::index`].
     pub const COUNT: usize = SPECS.len();
 
@@ -43,6 +46,12 @@ impl Command {
     #[inline]
     pub fn spec(self) -> &'static CommandSpec {
         &SPECS[self.index()]
+    }
+
+    /// Whether its row has all of `traits`.
+    #[inline]
+    pub fn has(self, traits: CommandTraits) -> bool {
+        self.spec().traits.contains(traits)
     }
 }
 

@@ -35,7 +35,7 @@ pub use redis_conf::{
     Applied, INCLUDE_DEPTH_MAX, LINES_MAX, Line, LineError, ReadFiles, Reader, VARIABLE_PREFIX, read_lines,
 };
 pub use rewrite::rewrite;
-pub use row::{Bounds, Kind, Mutability, Row, State, TextRule};
+pub use row::{Bounds, ConfigEffect, Kind, Mutability, Row, State, TextRule};
 pub use settings::{Change, Given, Origin, SetError, Settings};
 pub use table::{DIRECTIVES, Directive, Key, TABLE};
 pub use typed::{AppendFsync, Config, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};

@@ -27,6 +27,27 @@ pub struct Row {
     pub hidden: bool,
     /// Of those that may be set only before the start: `CONFIG SET` to the value it has is accepted.
     pub may_repeat: bool,
+    /// What `CONFIG SET` has to do for a new value. Most keys need nothing: their readers find the value by themselves.
+    pub effect: Option<ConfigEffect>,
+}
+
+/// The work that a changed key causes. Several effects of one `CONFIG SET` happen in this order.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ConfigEffect {
+    /// The data files would have to move, so the change is refused.
+    MoveData,
+    /// Sockets are bound anew. That cannot be undone, so this is the last effect that may fail.
+    Listen,
+    /// The append-only file begins or ends.
+    SwitchAof,
+    /// Replies wait for another promise.
+    SetFsync,
+    /// Timestamps in the append-only file begin or end.
+    SetTimestamps,
+    /// Clients beyond the new limit are closed.
+    LimitClients,
+    /// The log shows more or fewer lines.
+    SetLogLevel,
 }
 
 /// When a key may be set.
@@ -164,6 +185,7 @@ const fn row(name: &'static str, kind: Kind, default: &'static str) -> Row {
         secret: false,
         hidden: false,
         may_repeat: false,
+        effect: None,
     }
 }
 
@@ -227,6 +249,11 @@ impl Row {
 
     pub(super) const fn secret(mut self) -> Row {
         self.secret = true;
+        self
+    }
+
+    pub(super) const fn effect(mut self, effect: ConfigEffect) -> Row {
+        self.effect = Some(effect);
         self
     }
 

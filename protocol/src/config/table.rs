@@ -4,7 +4,7 @@
 //! `UPDATE_DOCS=1 cargo test -p simurgh-protocol config` to bring `docs/configuration.md` up to date. The text above a row
 //! is its documentation. What a row does not say: `yes`/`no` defaults and bounds are those of Redis 8.2.3, asked of it.
 
-use super::row::{Bounds, Kind, Row, State, TextRule, choice, integer, memory, special, switch, text};
+use super::row::{Bounds, ConfigEffect, Kind, Row, State, TextRule, choice, integer, memory, special, switch, text};
 
 const INT_MAX: i64 = i32::MAX as i64;
 
@@ -93,9 +93,9 @@ rows! {
     // Network.
 
     /// The TCP port; 0 listens on none.
-    Port => integer("port", "6379", PORT);
+    Port => integer("port", "6379", PORT).effect(ConfigEffect::Listen);
     /// The addresses to listen on: `*` and `::*` mean all, and one after `-` may be missing on this machine.
-    Bind => special("bind", "* -::*", Kind::Words(16));
+    Bind => special("bind", "* -::*", Kind::Words(16)).effect(ConfigEffect::Listen);
     /// Refuse connections from other machines while there is no password.
     ProtectedMode => switch("protected-mode", "yes");
     /// The path of a Unix socket to listen on, relative to `dir`.
@@ -121,7 +121,7 @@ rows! {
     /// How much of an unfinished request a client may have outstanding.
     ClientQueryBufferLimit => memory("client-query-buffer-limit", "1gb", Bounds::unsigned(1 << 20, i64::MAX));
     /// How much output may wait for a client before it is cut: class (normal, replica, pubsub), hard limit, soft limit, seconds.
-    ClientOutputBufferLimit => special("client-output-buffer-limit", "normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60", Kind::OutputLimits);
+    ClientOutputBufferLimit => special("client-output-buffer-limit", "normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60", Kind::OutputLimits).effect(ConfigEffect::LimitClients);
     /// The mark of sockets, for packet filters.
     SocketMarkId => integer("socket-mark-id", "0", Bounds::unsigned(0, u32::MAX as i64)).start_only().refused("sockets are not marked; set it to 0 and filter packets by port, user or cgroup");
     /// The address that outgoing connections start from.
@@ -144,7 +144,7 @@ rows! {
     /// How many threads serve clients; 0 means one for each core.
     Threads => integer("threads", "0", Bounds::new(0, 1024)).own_start_only();
     /// Into how many shards the keys are divided; 0 means the default for the number of threads.
-    Shards => integer("shards", "0", Bounds::new(0, 63)).own_start_only();
+    Shards => integer("shards", "0", Bounds::new(0, crate::SHARDS_MAX as i64)).own_start_only();
     /// Write the append-only file through io_uring where the kernel allows it. Plain system calls were faster on every disk
     /// measured so far: the kernel hands a ring's sync to a worker thread.
     LogIoUring => switch("log-io-uring", "no").own_start_only();
@@ -161,7 +161,7 @@ rows! {
     /// How many databases there are in cluster mode.
     ClusterDatabases => integer("cluster-databases", "1", POSITIVE).own_start_only().no_meaning(NO_CLUSTER);
     /// The folder of the data files; it must exist.
-    Dir => text("dir", "./").protected();
+    Dir => text("dir", "./").protected().effect(ConfigEffect::MoveData);
     /// Go to the background, unless systemd supervises the server. The pid file then defaults to `/var/run/redis.pid`.
     Daemonize => switch("daemonize", "no").start_only();
     /// The service manager that is told when the server is ready; `upstart` is refused.
@@ -169,7 +169,7 @@ rows! {
     /// A file that holds the number of the process while it runs, relative to `dir`.
     PidFile => text("pidfile", "").start_only();
     /// How much is logged: `debug`, `verbose`, `notice`, `warning` or `nothing`.
-    LogLevel => choice("loglevel", "notice", LOG_LEVELS);
+    LogLevel => choice("loglevel", "notice", LOG_LEVELS).effect(ConfigEffect::SetLogLevel);
     /// The file that the log is written to, relative to `dir`; empty means standard output. It is created again after `mv`.
     LogFile => text("logfile", "").start_only();
     /// How a line of the log looks: `text` for people or `json` for machines.
@@ -255,7 +255,7 @@ rows! {
     // Memory.
 
     /// How much memory the data may use; 0 means no limit.
-    MaxMemory => memory("maxmemory", "0", SIZE);
+    MaxMemory => memory("maxmemory", "0", SIZE).effect(ConfigEffect::LimitClients);
     /// What goes when the memory is used up.
     MaxMemoryPolicy => choice("maxmemory-policy", "noeviction", POLICIES);
     /// How many keys are compared to find one to evict.
@@ -263,7 +263,7 @@ rows! {
     /// How long a command may wait for eviction: 0 is least, 100 is without limit.
     MaxMemoryEvictionTenacity => integer("maxmemory-eviction-tenacity", "10", Bounds::new(0, 100));
     /// How much memory all clients together may use, in bytes or percent of maxmemory; 0 means no limit.
-    MaxMemoryClients => special("maxmemory-clients", "0", Kind::Share);
+    MaxMemoryClients => special("maxmemory-clients", "0", Kind::Share).effect(ConfigEffect::LimitClients);
     /// How fast access counters grow: larger is slower.
     LfuLogFactor => integer("lfu-log-factor", "10", COUNT);
     /// After how many minutes an access counter loses one.
@@ -304,9 +304,9 @@ rows! {
     // The append-only file and snapshots.
 
     /// Keep an append-only file of all writes, from which a restart recovers.
-    AppendOnly => switch("appendonly", "yes");
+    AppendOnly => switch("appendonly", "yes").effect(ConfigEffect::SwitchAof);
     /// When a reply may promise that a write is safe: `always` (on the disk), `write` (handed to the kernel: survives `kill -9`), `everysec` or `no`.
-    AppendFsync => choice("appendfsync", "everysec", FSYNC_MODES);
+    AppendFsync => choice("appendfsync", "everysec", FSYNC_MODES).effect(ConfigEffect::SetFsync);
     /// The base of the names of the append-only files.
     AppendFileName => special("appendfilename", "appendonly.aof", Kind::Text(TextRule::FileName)).start_only();
     /// The folder of the append-only files, below dir.
@@ -316,7 +316,7 @@ rows! {
     /// Begin a rewritten append-only file with a snapshot.
     AofUseRdbPreamble => switch("aof-use-rdb-preamble", "yes");
     /// Write times into the append-only file, which `simurgh restore --to` needs.
-    AofTimestampEnabled => switch("aof-timestamp-enabled", "yes");
+    AofTimestampEnabled => switch("aof-timestamp-enabled", "yes").effect(ConfigEffect::SetTimestamps);
     /// Sync a rewritten append-only file in steps.
     AofRewriteIncrementalFsync => switch("aof-rewrite-incremental-fsync", "yes");
     /// By how many percent the append-only file grows before it is rewritten.

@@ -2,11 +2,12 @@
 
 use super::Context;
 use crate::keyspace::blocking::{Block, Null};
+use simurgh_protocol::command::Origin;
 
 impl Context<'_> {
     /// The command waits for its keys; where it may not, it answers `null` at once, as after its time.
     pub fn block(&mut self, block: Block, null: Null) {
-        if self.may_block {
+        if self.origin == Origin::Client {
             self.effects.block = Some(block);
             return;
         }

@@ -8,6 +8,7 @@ use crate::keyspace::occupied::Occupied;
 use crate::keyspace::shard::Shard;
 use crate::primitives::key_hash::Key;
 use simurgh_protocol::Reply;
+use simurgh_protocol::command::Origin;
 
 /// What a lookup leaves behind.
 #[derive(Clone, Copy)]
@@ -31,10 +32,10 @@ impl Context<'_> {
     #[inline(always)]
     pub(super) fn find(&mut self, key: &Key<'_>, traces: Traces) -> (Option<Occupied<'_>>, &mut Reply) {
         let shard = self.shards.shard(self.layout.shard_of(key));
-        let events = || if self.replaying { Class::NONE } else { self.settings.events };
+        let events = || if self.origin == Origin::Replay { Class::NONE } else { self.settings.events };
         if let Some(mut entry) = shard.database_mut(self.database).occupied(key) {
             let is_due = entry.view().expires_at().is_some_and(|at| at <= self.now_ms);
-            if !is_due || self.replaying || self.effects.shows_expired {
+            if !is_due || self.origin == Origin::Replay || self.effects.shows_expired {
                 if traces.access && !self.no_touch {
                     let before = entry.view().access();
                     let access = self.settings.access.used(before, self.now_ms, || self.random.unit());

@@ -34,6 +34,7 @@ use crate::values::string::StringValue;
 use changes::invalidate_watches_in;
 use find::{Traces, remove_expired};
 use simurgh_protocol::CommandError;
+use simurgh_protocol::command::Origin;
 use simurgh_protocol::config::Packing;
 use simurgh_protocol::resp::{Args, Reply};
 
@@ -77,12 +78,8 @@ pub struct Context<'a> {
     pub first_hash: Option<u64>,
     /// The client asked that its reads leave the access field alone (`CLIENT NO-TOUCH`).
     pub no_touch: bool,
-    /// The command may wait for its keys: not in a transaction, nor where it is replayed.
-    pub may_block: bool,
-    /// A script calls it: where the reply has no order of its own, it gets one.
-    pub in_script: bool,
-    /// The command is replayed from the log: nothing expires by itself, and nothing is recorded.
-    pub replaying: bool,
+    /// Where the command comes from.
+    pub origin: Origin,
     /// What is to be freed off the path.
     pub discarded: &'a mut Vec<Discarded>,
     /// The shards that are held.
@@ -90,6 +87,12 @@ pub struct Context<'a> {
 }
 
 impl<'a> Context<'a> {
+    /// Whether a record is replayed: no key expires, and no event is sent.
+    #[inline]
+    pub(crate) fn is_replaying(&self) -> bool {
+        self.origin == Origin::Replay
+    }
+
     /// Argument 1 as a key, hashed at most once.
     #[must_use]
     #[inline]
@@ -252,7 +255,7 @@ impl<'a> Context<'a> {
     /// Whether what has expired is there for the command as if it had not.
     #[inline]
     pub(crate) fn shows_expired(&self) -> bool {
-        self.replaying || self.effects.shows_expired
+        self.is_replaying() || self.effects.shows_expired
     }
 
     /// The time by which keys and fields are live: where what has expired is shown, before all of them.
@@ -302,7 +305,7 @@ impl<'a> Context<'a> {
             return None;
         };
         let (old_access, old_expiry) = (entry.view().access(), entry.view().expires_at());
-        if old_expiry.is_some_and(|at| at <= now_ms) && !(self.replaying || self.effects.shows_expired) {
+        if old_expiry.is_some_and(|at| at <= now_ms) && !(self.origin == Origin::Replay || self.effects.shows_expired) {
             remove_expired(shard, self.effects, self.settings.events, database, key);
             return self.store_update(key, value, encoding, expiry);
         }

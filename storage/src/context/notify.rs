@@ -8,7 +8,7 @@ impl Context<'_> {
     /// Tells of an event, if anybody may want to hear of it.
     #[inline]
     pub fn notify(&mut self, class: Class, name: &'static str, key: &Key<'_>) {
-        if self.settings.events.meets(class) && !self.replaying {
+        if self.settings.events.meets(class) && !self.is_replaying() {
             let event = KeyspaceEvent { class, name, database: self.database, key: key.bytes.into() };
             self.effects.events.push(event);
         }

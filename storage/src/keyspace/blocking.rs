@@ -8,6 +8,7 @@
 //!
 //! <https://redis.io/docs/latest/commands/blpop/>
 
+use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::long_double::LongDouble;
 use simurgh_protocol::number::parse_i64;
@@ -117,7 +118,7 @@ pub struct Terms {
     /// CLIENT NO-TOUCH.
     pub no_touch: bool,
     /// The shards that its command needs.
-    pub shards: u64,
+    pub shards: ShardSet,
 }
 
 /// A command that waits, on behalf of a client.
@@ -227,7 +228,8 @@ mod tests {
     use super::*;
 
     fn waiter() -> Waiter {
-        let terms = Terms { client: 1, database: 0, protocol: Protocol::Resp2, no_touch: false, shards: 1 };
+        let terms =
+            Terms { client: 1, database: 0, protocol: Protocol::Resp2, no_touch: false, shards: ShardSet::one(0) };
         let block = Block { keys: Vec::new(), awaits: Awaits::List, deadline_ms: None, words: None };
         Waiter::new(terms, DataCommand::Blpop, &Args::new(b"", &[]), block)
     }

@@ -11,6 +11,7 @@ use crate::keyspace::key_map::KeyMap;
 use crate::keyspace::wait_queues::WaitQueues;
 use crate::keyspace::watch::WatchedKey;
 use crate::primitives::key_hash::{Key, KeyHasher, SLOTS, slot_of};
+use simurgh_protocol::{SHARDS_MAX, ShardSet};
 use std::ops::Range;
 
 /// How slots are dealt out to shards.
@@ -228,18 +229,18 @@ pub trait Shards {
     fn shard(&mut self, index: usize) -> &mut Shard;
 
     /// Those that are held, one bit each.
-    fn held(&self) -> u64 {
-        u64::MAX
+    fn held(&self) -> ShardSet {
+        ShardSet::below(SHARDS_MAX)
     }
 
     /// Those of them that belong to jobs which wait.
-    fn borrowed(&self) -> u64 {
-        0
+    fn borrowed(&self) -> ShardSet {
+        ShardSet::EMPTY
     }
 
     /// Takes further ones, if nobody who could move holds them; whether they are held now. `may_borrow`: also those of jobs that wait
     /// for what is held already.
-    fn try_take(&mut self, _wanted: u64, _may_borrow: bool) -> bool {
+    fn try_take(&mut self, _wanted: ShardSet, _may_borrow: bool) -> bool {
         false
     }
 }

@@ -5,7 +5,7 @@ use shuttle::sync::{Mutex, MutexGuard, atomic::AtomicU8};
 #[cfg(not(feature = "model-check"))]
 use std::sync::{Mutex, MutexGuard, atomic::AtomicU8};
 
-use super::Set;
+use simurgh_protocol::ShardSet;
 use std::collections::VecDeque;
 use std::sync::atomic::Ordering;
 
@@ -14,28 +14,28 @@ const HELD: u8 = 1;
 const QUEUED: u8 = 2;
 
 /// A job in a queue: what it wants, and what it holds already.
-pub(super) struct Parked<J> {
+pub(super) struct Parked<J: ?Sized> {
     pub job: Box<J>,
-    pub wanted: Set,
-    pub held: Set,
+    pub wanted: ShardSet,
+    pub held: ShardSet,
     /// Another hold may be using `held`, so the job must stay in its queue.
     pub has_lent: bool,
 }
 
 /// What came of taking the rest of what a job wants.
-pub(super) enum Acquired<J> {
+pub(super) enum Acquired<J: ?Sized> {
     All(Parked<J>),
     Waiting,
     Full(Parked<J>),
 }
 
 /// Whether an actor is held, and the jobs that wait for it.
-pub(super) struct Lane<J> {
+pub(super) struct Lane<J: ?Sized> {
     state: AtomicU8,
     queue: Mutex<VecDeque<Parked<J>>>,
 }
 
-impl<J> Lane<J> {
+impl<J: ?Sized> Lane<J> {
     pub fn new() -> Self {
         Self { state: AtomicU8::new(IDLE), queue: Mutex::new(VecDeque::new()) }
     }

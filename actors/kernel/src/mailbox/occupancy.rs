@@ -8,17 +8,17 @@ pub(super) use mode::{Occupancy, Visits};
 #[cfg(debug_assertions)]
 mod mode {
     use crate::core::AbortOnUnwind;
-    use crate::mailbox::{MAILBOXES_MAX, Set, members};
+    use simurgh_protocol::{SHARDS_MAX, ShardSet};
     use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
     const VACANT: usize = 0;
 
     /// The thread that is using each actor. Relaxed, so that the check adds no ordering that could hide a fault.
-    pub struct Occupancy([AtomicUsize; MAILBOXES_MAX]);
+    pub struct Occupancy([AtomicUsize; SHARDS_MAX]);
 
     /// The actors that one hold has touched.
     #[derive(Debug, Default)]
-    pub struct Visits(Set);
+    pub struct Visits(ShardSet);
 
     /// A number that no other running thread has.
     fn this_thread() -> usize {
@@ -28,7 +28,7 @@ mod mode {
 
     impl Occupancy {
         pub fn new() -> Self {
-            Self([const { AtomicUsize::new(VACANT) }; MAILBOXES_MAX])
+            Self([const { AtomicUsize::new(VACANT) }; SHARDS_MAX])
         }
 
         pub fn enter(&self, index: usize, visits: &mut Visits) {
@@ -39,15 +39,15 @@ mod mode {
         }
 
         fn try_enter(&self, index: usize, visits: &mut Visits) -> Result<(), usize> {
-            if visits.0 & (1 << index) == 0 {
+            if !visits.0.has(index) {
                 self.0[index].compare_exchange(VACANT, this_thread(), Relaxed, Relaxed)?;
-                visits.0 |= 1 << index;
+                visits.0.insert(index);
             }
             Ok(())
         }
 
         pub fn leave(&self, visits: &mut Visits) {
-            members(std::mem::take(&mut visits.0)).for_each(|index| self.0[index].store(VACANT, Relaxed));
+            std::mem::take(&mut visits.0).iter().for_each(|index| self.0[index].store(VACANT, Relaxed));
         }
     }
 

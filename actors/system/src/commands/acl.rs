@@ -3,10 +3,11 @@
 //! What describes users and commands answers as Redis does of such a user. What would make another says that there is none.
 //! Nothing is ever refused for want of a right, so the log of refusals has passwords only.
 
-use super::acl_log;
+use crate::access::log::Attempt;
 use crate::client::Client;
+use crate::registry::line::line;
 use sha2::{Digest, Sha256};
-use simurgh_kernel::random;
+use simurgh_kernel::{random, time};
 use simurgh_protocol::command::{Categories, CommandSpec, Lookup, check_arity, top_level};
 use simurgh_protocol::config::{Key, Password};
 use simurgh_protocol::number::parse_i64;
@@ -132,7 +133,7 @@ pub fn dryrun(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
         return Err(CommandError::repeats("ERR User '", args.at(2), "' not found"));
     }
     let request = args.skip(3);
-    match client.node.renames.lookup(request.at(0), request.get(1)) {
+    match client.node.configuration.renames.lookup(request.at(0), request.get(1)) {
         Lookup::Found(command) => {
             let spec = command.spec();
             check_arity(spec, request.len()).map_err(|_| CommandError::WrongArity(spec.name))?;
@@ -152,7 +153,7 @@ pub fn log(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Re
         return Err(super::wrong_subcommand(args, "ACL"));
     }
     if args.is(2, "RESET") {
-        acl_log::lock(&client.node).clear();
+        client.node.acl_log().clear();
         client.reply.ok();
         return Ok(());
     }
@@ -161,7 +162,7 @@ pub fn log(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Re
         Some(count) => usize::try_from(parse_i64(count).ok_or(CommandError::NotAnInteger)?).unwrap_or(0),
         None => LOG_ANSWERED,
     };
-    acl_log::lock(&client.node).write(wanted, client.now_ms, &mut client.reply);
+    client.node.acl_log().write(wanted, client.batch.now_ms, &mut client.reply);
     Ok(())
 }
 
@@ -227,4 +228,16 @@ const HELP: &[&str] = &[
 pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     simurgh_protocol::command::replies::help("ACL", HELP, &mut client.reply);
     Ok(())
+}
+
+/// A client has named a user that there is not, or a wrong password, with `object`.
+#[cold]
+pub(super) fn refused(client: &mut Client, object: &[u8], username: &[u8]) {
+    client.node.stats.acl_access_denied_auth.add(1);
+    client.publish();
+    let context = if client.batch.executing.is_some() { "multi" } else { "toplevel" };
+    let attempt = Attempt { context, object: object.to_vec(), username: username.to_vec() };
+    let line = line(&client.shared);
+    let len_max = client.live().config.acl_log_len_max;
+    client.node.acl_log().add(attempt, line, time::wall_ms(), len_max);
 }

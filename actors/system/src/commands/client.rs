@@ -1,9 +1,9 @@
 //! CLIENT: what a connection is called, how it is answered, and its switches
 //! (<https://redis.io/docs/latest/commands/?group=connection>). LIST and KILL have files of their own.
 
-use crate::blocking::Ending;
 use crate::client::Client;
-use crate::commands::pause::Paused;
+use crate::control::pause::Paused;
+use crate::registry::inbox::WaitEnd;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -36,9 +36,9 @@ pub fn id(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Re
 /// CLIENT UNBLOCK client-id [TIMEOUT | ERROR]: 1 if the client waited in a command.
 pub fn unblock(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let ending = match args.len() {
-        3 => Ending::Timeout,
-        4 if args.is(3, "TIMEOUT") => Ending::Timeout,
-        4 if args.is(3, "ERROR") => Ending::Error,
+        3 => WaitEnd::Timeout,
+        4 if args.is(3, "TIMEOUT") => WaitEnd::Timeout,
+        4 if args.is(3, "ERROR") => WaitEnd::Error,
         4 => return Err(CommandError::Text("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")),
         _ => return Err(super::wrong_subcommand(args, "CLIENT")),
     };
@@ -87,12 +87,12 @@ pub fn setinfo(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
 /// CLIENT REPLY (ON | OFF | SKIP). OFF and SKIP are not answered themselves.
 pub fn reply(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     if args.is(2, "ON") {
-        client.reply_mode.on(&mut client.reply);
+        client.output.mode.on(&mut client.reply);
         client.reply.ok();
     } else if args.is(2, "OFF") {
-        client.reply_mode.off(&client.reply);
+        client.output.mode.off(&client.reply);
     } else if args.is(2, "SKIP") {
-        client.reply_mode.skip();
+        client.output.mode.skip();
     } else {
         return Err(CommandError::Syntax);
     }
@@ -116,8 +116,8 @@ pub fn no_evict(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
 
 /// CLIENT NO-TOUCH (ON | OFF).
 pub fn no_touch(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.no_touch = switch(args)?;
-    client.shared.no_touch.store(client.no_touch, Relaxed);
+    client.session.no_touch = switch(args)?;
+    client.shared.no_touch.store(client.session.no_touch, Relaxed);
     client.reply.ok();
     Ok(())
 }
@@ -146,16 +146,16 @@ pub fn pause(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
     if timeout_ms < 0 {
         return Err(CommandError::Text("ERR timeout is negative"));
     }
-    let ends_ms = timeout_ms.checked_add(client.now_ms);
+    let ends_ms = timeout_ms.checked_add(client.batch.now_ms);
     let ends_ms = ends_ms.ok_or(CommandError::Text("ERR timeout is out of range"))?;
-    client.node.pause.begin(wanted, ends_ms, client.now_ms);
+    client.node.store.pause.begin(wanted, ends_ms, client.batch.now_ms);
     client.reply.ok();
     Ok(())
 }
 
 /// CLIENT UNPAUSE.
 pub fn unpause(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.node.pause.end();
+    client.node.store.pause.end();
     client.reply.ok();
     Ok(())
 }

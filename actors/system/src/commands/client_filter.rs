@@ -2,8 +2,10 @@
 //!
 //! A client must meet every filter. Of the same filter given twice the last counts, but for ID.
 
-use crate::clients::{ClientShared, Clients};
-use crate::commands::client_list::{ClientType, flags, unknown_type};
+use crate::commands::client_list::{ClientType, unknown_type};
+use crate::registry::Clients;
+use crate::registry::line::flags;
+use crate::registry::shared::ClientShared;
 use simurgh_kernel::net::Address;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};

@@ -3,10 +3,11 @@
 //! Others are told through their inbox; what they were about to be sent is dropped, and for everybody else they have gone at once.
 //! A client that names itself is answered first.
 
-use crate::client::{Client, Close};
-use crate::clients::ClientShared;
+use crate::client::Client;
+use crate::client::wait::Close;
 use crate::commands::client_filter::Filter;
 use crate::node::Node;
+use crate::registry::shared::ClientShared;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use std::sync::Arc;
@@ -16,11 +17,11 @@ pub fn kill(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     let filter = if args.len() == 3 {
         Filter::at_address(args.at(2))
     } else {
-        Filter::of_kill(args, client.node.layout.databases)?
+        Filter::of_kill(args, client.node.store.layout.databases)?
     };
     client.publish();
     let (mut killed, mut kills_itself) = (0, false);
-    for other in filter.select(&client.node.clients, client.shared.id, client.now_ms) {
+    for other in filter.select(&client.node.clients, client.shared.id, client.batch.now_ms) {
         killed += 1;
         if other.id == client.shared.id {
             kills_itself = true;
@@ -36,9 +37,9 @@ pub fn kill(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
         client.reply.ok();
     }
     if kills_itself {
-        client.close = Some(Close::AfterReply);
+        client.pending.close = Some(Close::AfterReply);
         // Within EXEC, what follows is not answered any more.
-        client.reply_mode.off(&client.reply);
+        client.output.mode.off(&client.reply);
     }
     Ok(())
 }
@@ -48,6 +49,6 @@ impl Node {
     pub(crate) fn kill_client(&self, shared: &Arc<ClientShared>) {
         shared.kill();
         self.clients.remove(shared.id);
-        self.pubsub.unsubscribe_all(&self.layout.hasher, shared);
+        self.observers.pubsub.unsubscribe_all(&self.store.layout.hasher, shared);
     }
 }

@@ -1,7 +1,7 @@
 //! CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO: what a client asks of client-side caching.
 
 use crate::client::Client;
-use crate::tracking::Mode;
+use crate::registry::tracking_mode::TrackingFlags;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -9,16 +9,20 @@ use simurgh_storage::Shards;
 /// The options of CLIENT TRACKING.
 struct Options<'a> {
     is_on: bool,
-    mode: Mode,
+    mode: TrackingFlags,
     redirect: u64,
     prefixes: Vec<&'a [u8]>,
 }
 
 impl<'a> Options<'a> {
     fn read(client: &Client, args: &Args<'a>) -> Result<Self, CommandError> {
-        let (mut mode, mut redirect, mut prefixes, mut index) = (Mode::ON, 0, Vec::new(), 3);
-        let switches =
-            [("BCAST", Mode::BCAST), ("OPTIN", Mode::OPTIN), ("OPTOUT", Mode::OPTOUT), ("NOLOOP", Mode::NOLOOP)];
+        let (mut mode, mut redirect, mut prefixes, mut index) = (TrackingFlags::ON, 0, Vec::new(), 3);
+        let switches = [
+            ("BCAST", TrackingFlags::BCAST),
+            ("OPTIN", TrackingFlags::OPTIN),
+            ("OPTOUT", TrackingFlags::OPTOUT),
+            ("NOLOOP", TrackingFlags::NOLOOP),
+        ];
         while index < args.len() {
             if args.is(index, "REDIRECT") && index + 1 < args.len() {
                 if redirect != 0 {
@@ -47,19 +51,19 @@ impl<'a> Options<'a> {
     }
 
     /// Whether these options go together, and with how the client tracks now.
-    fn check(&self, before: Mode) -> Result<(), CommandError> {
-        let (is_broadcast, is_tracking) = (self.mode.has(Mode::BCAST), before.has(Mode::ON));
-        let (opts_in, opts_out) = (self.mode.has(Mode::OPTIN), self.mode.has(Mode::OPTOUT));
+    fn check(&self, before: TrackingFlags) -> Result<(), CommandError> {
+        let (is_broadcast, is_tracking) = (self.mode.has(TrackingFlags::BCAST), before.has(TrackingFlags::ON));
+        let (opts_in, opts_out) = (self.mode.has(TrackingFlags::OPTIN), self.mode.has(TrackingFlags::OPTOUT));
         let text = if !is_broadcast && !self.prefixes.is_empty() {
             "ERR PREFIX option requires BCAST mode to be enabled"
-        } else if is_tracking && before.has(Mode::BCAST) != is_broadcast {
+        } else if is_tracking && before.has(TrackingFlags::BCAST) != is_broadcast {
             "ERR You can't switch BCAST mode on/off before disabling tracking for this client, and then re-enabling it with a \
              different mode."
         } else if is_broadcast && (opts_in || opts_out) {
             "ERR OPTIN and OPTOUT are not compatible with BCAST"
         } else if opts_in && opts_out {
             "ERR You can't specify both OPTIN mode and OPTOUT mode"
-        } else if (opts_in && before.has(Mode::OPTOUT)) || (opts_out && before.has(Mode::OPTIN)) {
+        } else if (opts_in && before.has(TrackingFlags::OPTOUT)) || (opts_out && before.has(TrackingFlags::OPTIN)) {
             "ERR You can't switch OPTIN/OPTOUT mode before disabling tracking for this client, and then re-enabling it with a \
              different mode."
         } else {
@@ -75,12 +79,12 @@ pub fn tracking(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     if options.is_on {
         options.check(client.shared.tracking.get())?;
         let node = client.node.clone();
-        if options.mode.has(Mode::BCAST) {
-            node.tracking.check_prefixes(&client.shared, &options.prefixes)?;
+        if options.mode.has(TrackingFlags::BCAST) {
+            node.observers.tracking.check_prefixes(&client.shared, &options.prefixes)?;
         }
-        node.tracking.begin(&client.shared, options.mode, options.redirect, &options.prefixes);
-        client.tracks_reads = !options.mode.has(Mode::BCAST);
-        client.effects().watching = true;
+        node.observers.tracking.begin(&client.shared, options.mode, options.redirect, &options.prefixes);
+        client.session.caching.tracks_reads = !options.mode.has(TrackingFlags::BCAST);
+        client.effects.watching = true;
     } else {
         end(client);
     }
@@ -90,28 +94,28 @@ pub fn tracking(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
 
 /// The client tracks no longer.
 pub(crate) fn end(client: &mut Client) {
-    client.node.tracking.end(&client.shared);
-    (client.tracks_reads, client.caching) = (false, false);
+    client.node.observers.tracking.end(&client.shared);
+    (client.session.caching.tracks_reads, client.session.caching.is_opted) = (false, false);
 }
 
 /// CLIENT CACHING (YES | NO): whether the next command's keys are tracked.
 pub fn caching(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let mode = client.shared.tracking.get();
-    if !mode.has(Mode::ON) {
+    if !mode.has(TrackingFlags::ON) {
         return Err(CommandError::Text(
             "ERR CLIENT CACHING can be called only when the client is in tracking mode with OPTIN or OPTOUT mode enabled",
         ));
     }
     match (args.is(2, "YES"), args.is(2, "NO")) {
-        (true, _) if !mode.has(Mode::OPTIN) => {
+        (true, _) if !mode.has(TrackingFlags::OPTIN) => {
             Err(CommandError::Text("ERR CLIENT CACHING YES is only valid when tracking is enabled in OPTIN mode."))
         }
-        (_, true) if !mode.has(Mode::OPTOUT) => {
+        (_, true) if !mode.has(TrackingFlags::OPTOUT) => {
             Err(CommandError::Text("ERR CLIENT CACHING NO is only valid when tracking is enabled in OPTOUT mode."))
         }
         (false, false) => Err(CommandError::Syntax),
         (true, _) | (_, true) => {
-            client.caching = true;
+            client.session.caching.is_opted = true;
             client.reply.ok();
             Ok(())
         }
@@ -128,16 +132,16 @@ pub fn getredir(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards)
 pub fn trackinginfo(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let mode = client.shared.tracking.get();
     let flags = [
-        (if mode.has(Mode::ON) { "on" } else { "off" }, true),
-        ("bcast", mode.has(Mode::BCAST)),
-        ("optin", mode.has(Mode::OPTIN)),
-        ("caching-yes", mode.has(Mode::OPTIN) && client.caching),
-        ("optout", mode.has(Mode::OPTOUT)),
-        ("caching-no", mode.has(Mode::OPTOUT) && client.caching),
-        ("noloop", mode.has(Mode::NOLOOP)),
-        ("broken_redirect", mode.has(Mode::BROKEN)),
+        (if mode.has(TrackingFlags::ON) { "on" } else { "off" }, true),
+        ("bcast", mode.has(TrackingFlags::BCAST)),
+        ("optin", mode.has(TrackingFlags::OPTIN)),
+        ("caching-yes", mode.has(TrackingFlags::OPTIN) && client.session.caching.is_opted),
+        ("optout", mode.has(TrackingFlags::OPTOUT)),
+        ("caching-no", mode.has(TrackingFlags::OPTOUT) && client.session.caching.is_opted),
+        ("noloop", mode.has(TrackingFlags::NOLOOP)),
+        ("broken_redirect", mode.has(TrackingFlags::BROKEN)),
     ];
-    let prefixes = client.node.tracking.prefixes_of(&client.shared);
+    let prefixes = client.node.observers.tracking.prefixes_of(&client.shared);
     let redirect = client.shared.tracking.redirect_told();
     let reply = &mut client.reply;
     reply.map(3);

@@ -7,41 +7,41 @@ use simurgh_storage::Shards;
 
 /// COMMAND.
 pub fn all(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    replies::all(&client.node.renames, &mut client.reply);
+    replies::all(&client.node.configuration.renames, &mut client.reply);
     Ok(())
 }
 
 /// COMMAND COUNT.
 pub fn count(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    replies::count(&client.node.renames, &mut client.reply);
+    replies::count(&client.node.configuration.renames, &mut client.reply);
     Ok(())
 }
 
 /// COMMAND INFO \[name ...\].
 pub fn info(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    replies::info(&client.node.renames, args, &mut client.reply);
+    replies::info(&client.node.configuration.renames, args, &mut client.reply);
     Ok(())
 }
 
 /// COMMAND DOCS \[name ...\].
 pub fn docs(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    replies::docs(&client.node.renames, args, &mut client.reply);
+    replies::docs(&client.node.configuration.renames, args, &mut client.reply);
     Ok(())
 }
 
 /// COMMAND LIST \[FILTERBY ...\].
 pub fn list(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    replies::list(&client.node.renames, args, &mut client.reply)
+    replies::list(&client.node.configuration.renames, args, &mut client.reply)
 }
 
 /// COMMAND GETKEYS.
 pub fn getkeys(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    replies::getkeys(&client.node.renames, args, &mut client.reply)
+    replies::getkeys(&client.node.configuration.renames, args, &mut client.reply)
 }
 
 /// COMMAND GETKEYSANDFLAGS.
 pub fn getkeysandflags(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    replies::getkeysandflags(&client.node.renames, args, &mut client.reply)
+    replies::getkeysandflags(&client.node.configuration.renames, args, &mut client.reply)
 }
 
 /// COMMAND HELP.

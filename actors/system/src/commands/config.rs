@@ -3,16 +3,18 @@
 //! CONFIG SET is all or nothing: what would change is computed first, what cannot change while the server runs is refused, and
 //! only then do the effects happen and the new configuration replace the old one.
 
-use super::durability::{AofWait, may_wait};
+use super::durability::may_wait;
 use super::persistence::begin;
-use crate::client::{Client, Wait};
-use crate::log::{Life, Mode};
-use crate::node::{Node, mode_of};
+use crate::client::Client;
+use crate::client::durability::AofWait;
+use crate::client::wait::Wait;
+use crate::node::Node;
 use crate::persistence::Job;
-use crate::shard::hold_all;
+use crate::shards::hold_all;
+use crate::stream::log::{Life, Mode, mode_of};
 use simurgh_kernel::process;
 use simurgh_protocol::command::replies::help as write_help;
-use simurgh_protocol::config::{Config, Key, SetError, rewrite as rewritten};
+use simurgh_protocol::config::{Config, ConfigEffect, Key, SetError, rewrite as rewritten};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use std::path::Path;
@@ -34,7 +36,7 @@ pub fn get(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Re
 pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let words: Vec<&[u8]> = args.from(2).collect();
     let node = client.node.clone();
-    let _alone = node.setting.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = node.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
     let is_local = client.shared.address.remote.is_local();
     let owned = |error: SetError| match &error {
         SetError::Unknown { name } => {
@@ -43,67 +45,64 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
         SetError::Syntax | SetError::Failed { .. } => CommandError::Owned(error.to_string()),
     };
     let change = node.configuration.current().settings.change(&words, is_local).map_err(owned)?;
-    for key in &change.changed {
-        if let Some(reason) = why_not(*key) {
-            return Err(owned(SetError::failed(*key, reason)));
-        }
+    let (changed, config) = (change.changed, change.settings.config());
+    let mut effects: Vec<_> = changed.iter().filter_map(|key| Some((key.row().effect?, *key))).collect();
+    effects.sort_by_key(|(effect, _)| *effect);
+    effects.dedup_by_key(|(effect, _)| *effect);
+    for (effect, key) in &effects {
+        prepare(&node, *effect, *key, &config).map_err(|reason| owned(SetError::failed(*key, reason)))?;
     }
-    if let Some(key) = change.changed.iter().find(|key| matches!(key, Key::Port | Key::Bind)) {
-        let reason = if *key == Key::Port {
-            "Unable to listen on this port. Check server logs."
-        } else {
-            "Failed to bind to specified addresses."
-        };
-        node.listen_at(&change.settings.config()).map_err(|error| {
-            tracing::warn!("{error}");
-            owned(SetError::failed(*key, reason))
-        })?;
-    }
-    let (changed, config) = (change.changed.clone(), change.settings.config());
     node.configuration.replace(change.settings);
-    perform(client, &changed, &config, shards);
+    for (effect, _) in effects {
+        perform(client, effect, &config, shards);
+    }
     client.refresh();
     // Other changes could not be taken back with it; with those, a failed start is retried in the background.
     if changed == [Key::AppendOnly] && config.append_only && may_wait(client) {
-        client.wait = Some(Wait::Aof(AofWait::Opened));
+        client.pending.wait = Some(Wait::Aof(AofWait::Opened));
     } else {
         client.reply.ok();
     }
     Ok(())
 }
 
-/// Why this change cannot be made while the server runs.
-fn why_not(key: Key) -> Option<&'static str> {
-    if key == Key::Dir { Some("the data folder cannot change while the server runs; restart it") } else { None }
+/// The part of an effect that may refuse the change. It runs before the new configuration is in force.
+fn prepare(node: &Node, effect: ConfigEffect, key: Key, config: &Config) -> Result<(), &'static str> {
+    if effect == ConfigEffect::MoveData {
+        return Err("the data folder cannot change while the server runs; restart it");
+    }
+    if effect == ConfigEffect::Listen
+        && let Err(error) = node.listening.listen_at(config)
+    {
+        tracing::warn!("{error}");
+        return Err(if key == Key::Bind {
+            "Failed to bind to specified addresses."
+        } else {
+            "Unable to listen on this port. Check server logs."
+        });
+    }
+    Ok(())
 }
 
-/// What a change does besides being read by those who look.
-fn perform(client: &mut Client, changed: &[Key], config: &Config, shards: &mut dyn Shards) {
-    let node = client.node.clone();
-    if changed.contains(&Key::AppendOnly) {
-        if config.append_only { start_aof(client, shards) } else { stop_aof(client, shards) }
-    }
-    if changed.contains(&Key::AppendFsync) && node.log.mode() != Mode::Off {
-        node.log.set_mode(mode_of(config));
-    }
-    node.log.set_tells_time(config.aof_tells_time);
-    let bounds_clients =
-        |key: &Key| matches!(key, Key::MaxMemoryClients | Key::MaxMemory | Key::ClientOutputBufferLimit);
-    if changed.iter().any(bounds_clients) {
-        crate::memory::check_all(&node);
-    }
-    if changed.contains(&Key::LogLevel)
-        && let Some(set_log_level) = node.set_log_level
-    {
-        set_log_level(config.log_level);
+/// The part of an effect that follows once the new configuration is in force.
+fn perform(client: &mut Client, effect: ConfigEffect, config: &Config, shards: &mut dyn Shards) {
+    let (node, log) = (&client.node, &client.node.store.log);
+    match effect {
+        ConfigEffect::SwitchAof if config.append_only => start_aof(client, shards),
+        ConfigEffect::SwitchAof => stop_aof(client, shards),
+        ConfigEffect::SetFsync if log.mode() != Mode::Off => log.set_mode(mode_of(config)),
+        ConfigEffect::SetTimestamps => log.set_tells_time(config.aof_tells_time),
+        ConfigEffect::LimitClients => node.clients.enforce_limits(&node.configuration.current()),
+        ConfigEffect::SetLogLevel => node.process.set_log_level.into_iter().for_each(|set| set(config.log_level)),
+        ConfigEffect::MoveData | ConfigEffect::Listen | ConfigEffect::SetFsync => {}
     }
 }
 
 /// The append-only file begins with a base of the current data, and records every change from then on.
 fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
-    client.node.enable_aof();
+    client.node.store.enable_aof();
     // Half of a transaction must not be part of the base.
-    let may_begin = client.executing.is_none() && client.node.log.life() == Life::Scheduled;
+    let may_begin = client.batch.executing.is_none() && client.node.store.log.life() == Life::Scheduled;
     if !may_begin || begin(client, shards, Job::Rewrite).is_none() {
         tracing::info!("The append-only file starts when the running snapshot, transaction or load has ended");
     }
@@ -111,35 +110,35 @@ fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
 
 /// The append-only file ends behind the commands that preceded this one.
 fn stop_aof(client: &mut Client, shards: &mut dyn Shards) {
-    if client.executing.is_none() {
-        client.log_so_far(shards);
+    if client.batch.executing.is_none() {
+        client.commit_so_far(shards);
     }
-    client.node.disable_aof();
+    client.node.store.disable_aof();
 }
 
 /// Takes `CONFIG SET appendonly yes` back if the file could not be created.
 pub(super) async fn confirm_aof(node: &Node) -> Result<(), SetError> {
-    let has_failed = || node.log.life() == Life::Failed && !node.log.is_stalled();
+    let has_failed = || node.store.log.life() == Life::Failed && !node.store.log.is_stalled();
     if !has_failed() {
         return Ok(());
     }
-    let _held = hold_all(node).await;
-    let _alone = node.setting.lock().unwrap_or_else(PoisonError::into_inner);
+    let _held = hold_all(&node.store.shards).await;
+    let _alone = node.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
     if !has_failed() {
         return Ok(());
     }
     let words: [&[u8]; 2] = [b"appendonly", b"no"];
     node.configuration.replace(node.configuration.current().settings.change(&words, true)?.settings);
-    node.disable_aof();
+    node.store.disable_aof();
     Err(SetError::failed(Key::AppendOnly, "Unable to turn on AOF. Check server logs."))
 }
 
 /// CONFIG REWRITE: the file brought up to date, in one step.
 pub fn rewrite(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let Some(path) = client.node.config_file.as_deref().map(Path::new) else {
+    let Some(path) = client.node.process.config_file.as_deref().map(Path::new) else {
         return Err(CommandError::Text("ERR The server is running without a config file"));
     };
-    let _alone = client.node.setting.lock().unwrap_or_else(PoisonError::into_inner);
+    let _alone = client.node.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
     let old = match process::read_file(path) {
         Ok(old) => old,
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
@@ -159,9 +158,9 @@ pub fn rewrite(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) 
 pub fn resetstat(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = &client.node;
     node.stats.reset();
-    node.command_stats.reset();
-    node.samples.reset();
-    for index in 0..node.layout.shards {
+    node.stats.commands.reset();
+    node.stats.samples.reset();
+    for index in 0..node.store.layout.shards {
         shards.shard(index).stats = simurgh_storage::ShardStats::default();
     }
     client.reply.ok();

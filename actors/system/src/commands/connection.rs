@@ -1,7 +1,8 @@
 //! What a connection says about itself: PING, ECHO, HELLO, AUTH, SELECT, RESET, QUIT.
 
-use crate::client::{Client, Close};
-use crate::commands::transaction::end_watch;
+use crate::client::Client;
+use crate::client::transaction::end_watch;
+use crate::client::wait::Close;
 use simurgh_protocol::config::Password;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::Protocol;
@@ -17,7 +18,7 @@ pub fn ping(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     if args.len() > 2 {
         return Err(CommandError::WrongArity("ping"));
     }
-    if client.is_subscriber && client.reply.protocol() == Protocol::Resp2 {
+    if client.session.is_subscriber && client.reply.protocol() == Protocol::Resp2 {
         client.reply.array(2);
         client.reply.bulk(b"pong");
         client.reply.bulk(args.get(1).unwrap_or_default());
@@ -39,7 +40,7 @@ pub fn echo(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
 /// QUIT: closes once the replies so far have been sent.
 pub fn quit(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     client.reply.ok();
-    client.close = Some(Close::AfterReply);
+    client.pending.close = Some(Close::AfterReply);
     Ok(())
 }
 
@@ -50,7 +51,7 @@ pub fn select(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
         return Err(CommandError::Text("ERR value is out of range, value must between -2147483648 and 2147483647"));
     }
     match usize::try_from(index) {
-        Ok(index) if index < client.node.layout.databases => client.database = index,
+        Ok(index) if index < client.node.store.layout.databases => client.session.database = index,
         _ => return Err(CommandError::DatabaseOutOfRange),
     }
     client.reply.ok();
@@ -59,19 +60,19 @@ pub fn select(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
 
 /// RESET: as a connection that has just been made.
 pub fn reset(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.transaction = None;
+    client.session.transaction = None;
     end_watch(client, shards);
     super::pubsub::reset(client);
     super::client_tracking::end(client);
-    if client.is_monitor {
+    if client.session.is_monitor {
         let shared = client.shared.clone();
-        crate::commands::monitor::forget(&client.node, &shared);
-        client.is_monitor = false;
+        client.node.observers.monitors.remove(&shared);
+        client.session.is_monitor = false;
     }
-    client.database = 0;
-    client.reply_mode.reset(&mut client.reply);
-    client.no_touch = false;
-    client.durability.reset();
+    client.session.database = 0;
+    client.output.mode.reset(&mut client.reply);
+    client.session.no_touch = false;
+    client.session.durability.reset();
     client.shared.no_touch.store(false, Relaxed);
     client.shared.is_import_source.store(false, Relaxed);
     client.choose_expiry();
@@ -79,7 +80,7 @@ pub fn reset(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
     client.shared.texts().name = Vec::new();
     client.reply.set_protocol(Protocol::Resp2);
     client.shared.resp.store(2, Relaxed);
-    client.authenticated = client.live().config.require_pass.is_none();
+    client.session.authenticated = client.live().config.require_pass.is_none();
     client.reply.simple("RESET");
     Ok(())
 }
@@ -107,7 +108,7 @@ fn is_known(client: &mut Client, command: &[u8], user: &[u8], password: &[u8]) -
         None => true,
     };
     if !(is_right && user == b"default") {
-        super::acl_log::refused(client, command, user);
+        super::acl::refused(client, command, user);
     }
     is_right && user == b"default"
 }
@@ -128,7 +129,7 @@ pub fn auth(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     if !is_known(client, args.at(0), user, password) {
         return Err(WRONG_PASSWORD);
     }
-    client.authenticated = true;
+    client.session.authenticated = true;
     client.reply.ok();
     Ok(())
 }
@@ -158,9 +159,9 @@ pub fn hello(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
         if !is_known(client, args.at(0), user, password) {
             return Err(WRONG_PASSWORD);
         }
-        client.authenticated = true;
+        client.session.authenticated = true;
     }
-    if !client.authenticated {
+    if !client.session.authenticated {
         return Err(CommandError::Text(
             "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO <proto> AUTH <user> \
              <pass> option can be used to authenticate the client and select the RESP protocol version at the same time",

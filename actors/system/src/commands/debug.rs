@@ -3,7 +3,8 @@
 mod digest;
 mod inspect;
 
-use crate::client::{Client, Wait};
+use crate::client::Client;
+use crate::client::wait::Wait;
 use crate::persistence::Reload;
 use simurgh_kernel::time;
 use simurgh_protocol::command::replies::help as write_help;
@@ -57,7 +58,7 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
             Ok(())
         }
         (b"PANIC-CONNECTION", 2) => {
-            client.wait = Some(Wait::Panic);
+            client.pending.wait = Some(Wait::Panic);
             Ok(())
         }
         (b"QUICKLIST-PACKED-THRESHOLD", 3) => {
@@ -70,7 +71,7 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         }
         (b"DICT-RESIZING", 3) => Err(CommandError::Text("ERR tables are always resized")),
         (b"REPLYBUFFER", 4) if args.is(2, "RESIZING") => {
-            client.node.gives_replies_back.store(flag(args.at(3)), Relaxed);
+            client.node.debug.keeps_reply_buffers.store(!flag(args.at(3)), Relaxed);
             client.reply.ok();
             Ok(())
         }
@@ -86,8 +87,8 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
 /// What a subcommand that takes 0 or 1 sets, if it is one.
 fn switch(name: &[u8]) -> Option<fn(&mut Client, bool)> {
     match name {
-        b"SET-ACTIVE-EXPIRE" => Some(|client, is_on| client.node.expires_actively.store(is_on, Relaxed)),
-        b"PAUSE-CRON" => Some(|client, is_paused| client.node.cron_paused.store(is_paused, Relaxed)),
+        b"SET-ACTIVE-EXPIRE" => Some(|client, is_on| client.node.debug.expiry_paused.store(!is_on, Relaxed)),
+        b"PAUSE-CRON" => Some(|client, is_paused| client.node.debug.cron_paused.store(is_paused, Relaxed)),
         b"SET-DISABLE-DENY-SCRIPTS" => {
             Some(|client, looks| client.node.scripting.looks_at_server.store(looks, Relaxed))
         }
@@ -162,9 +163,9 @@ fn sleep(client: &mut Client, seconds: &[u8]) -> Result<(), CommandError> {
     let seconds = parse_f64(seconds).unwrap_or(0.0).max(0.0);
     let duration = Duration::try_from_secs_f64(seconds).map_err(|_| CommandError::NotAFloat)?;
     let until_ns = time::monotonic_ns().saturating_add(u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX));
-    client.node.stands_still_until_ns.fetch_max(until_ns, Relaxed);
+    client.node.debug.sleeps_until_ns.fetch_max(until_ns, Relaxed);
     if !time::stand_still(duration) {
-        client.wait = Some(Wait::Sleep(duration));
+        client.pending.wait = Some(Wait::Sleep(duration));
     }
     client.reply.ok();
     Ok(())
@@ -190,10 +191,10 @@ fn reload(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
 /// The keys are forgotten and loaded from the disk, by the connection: it takes reading files. Without a log, a rewrite may have left
 /// one that holds what there was then.
 fn load_anew(client: &mut Client, source: Reload) -> Result<(), CommandError> {
-    if client.transaction.is_some() || client.executing.is_some() {
+    if client.session.transaction.is_some() || client.batch.executing.is_some() {
         return Err(CommandError::Text("ERR DEBUG RELOAD is not allowed between MULTI and EXEC"));
     }
-    client.wait = Some(Wait::Reload(source));
+    client.pending.wait = Some(Wait::Reload(source));
     Ok(())
 }
 

@@ -3,13 +3,14 @@
 //!
 //! What changes libraries holds every shard and is logged as it was sent.
 
-use super::scripting::rules;
 use crate::client::Client;
-use crate::node::Node;
-use crate::scripting::{Collision, Kind, Libraries, LibraryError, NotKilled, Patience, Policy, execute, register};
+use crate::execution::script::run_script;
+use crate::scripting::functions::{Patience, register};
+use crate::scripting::replay::{collision, policy};
+use crate::scripting::running::{NotKilled, ScriptKind};
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_protocol::command::replies::help as write_help;
-use simurgh_protocol::command::{Command, ConnectionCommand, check_arity};
+use simurgh_protocol::command::{Command, ConnectionCommand};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_scripting::{Callable, Function, Library};
@@ -82,18 +83,18 @@ fn key_count(args: &Args<'_>) -> Result<usize, CommandError> {
 
 fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bool) -> Result<(), CommandError> {
     // Monitors are shown the call before the commands that it causes.
-    if client.node.monitor_count.load(Relaxed) > 0 {
+    if client.node.observers.monitors.has_any() {
         let command = if is_ro { ConnectionCommand::FcallRo } else { ConnectionCommand::Fcall };
-        super::monitor::show(client, Command::Connection(command), args);
+        client.show_to_monitors(Command::Connection(command), args);
     }
     let found = client.node.scripting.libraries().function(args.at(1));
     let (library, index) = found.ok_or(CommandError::Text("ERR Function not found"))?;
     let function = library.functions.get(index).ok_or(CommandError::Text("ERR Function not found"))?;
     let keys = key_count(args)?;
-    let rules = rules(client, function.flags, is_ro)?;
+    let rules = client.admit_script(function.flags, is_ro)?;
     let request: Vec<&[u8]> = args.from(0).collect();
     let callable = Callable::Function { library: &library, name: &function.name, request: &request };
-    execute(client, shards, callable, request[3..].split_at(keys), rules)
+    run_script(client, shards, callable, request[3..].split_at(keys), rules)
 }
 
 /// Notes a change of the libraries, which is logged as it was sent.
@@ -101,8 +102,8 @@ fn changed(client: &mut Client, args: &Args<'_>) {
     if has(Mistake::UnloggedLibrary) {
         return;
     }
-    let database = client.database;
-    let effects = client.effects();
+    let database = client.session.database;
+    let effects = &mut client.effects;
     effects.begin();
     effects.change();
     effects.finish(database, None, args.from(0));
@@ -112,25 +113,14 @@ fn changed(client: &mut Client, args: &Args<'_>) {
 pub fn load(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let collision = collision(args)?;
     let node = client.node.clone();
-    let library = node.scripting.libraries().read(&node, args.at(args.len() - 1), collision);
+    let library = node.scripting.libraries().read(&node.scripting, args.at(args.len() - 1), collision);
     let mut library = library.map_err(|error| error.reply())?;
-    library.functions = register(&node, &library, Patience::Usual).map_err(|error| error.reply())?;
+    library.functions = register(&node.scripting, &library, Patience::Usual).map_err(|error| error.reply())?;
     let name = library.name.clone();
     node.scripting.libraries().add(library, collision).map_err(|error| error.reply())?;
     changed(client, args);
     client.reply.bulk(name.as_bytes());
     Ok(())
-}
-
-fn collision(args: &Args<'_>) -> Result<Collision, CommandError> {
-    let mut collision = Collision::Refuse;
-    for index in 2..args.len() - 1 {
-        if !args.is(index, "REPLACE") {
-            return Err(CommandError::repeats("ERR Unknown option given: ", args.at(index), ""));
-        }
-        collision = Collision::Replace;
-    }
-    Ok(collision)
 }
 
 /// FUNCTION DELETE library.
@@ -172,22 +162,11 @@ pub fn restore(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     let policy = policy(args)?;
     let node = client.node.clone();
     let libraries = node.scripting.libraries().clone();
-    let restored = libraries.restored(&node, args.at(2), policy, Patience::Usual);
+    let restored = libraries.restored(&node.scripting, args.at(2), policy, Patience::Usual);
     *node.scripting.libraries() = restored.map_err(|error| error.reply())?;
     changed(client, args);
     client.reply.ok();
     Ok(())
-}
-
-fn policy(args: &Args<'_>) -> Result<Policy, CommandError> {
-    let policies = [("FLUSH", Policy::Flush), ("APPEND", Policy::Append), ("REPLACE", Policy::Replace)];
-    if args.len() < 4 {
-        return Ok(Policy::Append);
-    }
-    let found = policies.into_iter().find(|(name, _)| args.is(3, name));
-    found
-        .map(|(_, policy)| policy)
-        .ok_or(CommandError::Text("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE."))
 }
 
 /// FUNCTION LIST \[LIBRARYNAME pattern\] \[WITHCODE\].
@@ -278,41 +257,7 @@ pub fn stats(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) ->
 
 /// FUNCTION KILL.
 pub fn kill(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.node.scripting.running.kill(Kind::Function).map_err(NotKilled::error)?;
+    client.node.scripting.running.kill(ScriptKind::Function).map_err(NotKilled::error)?;
     client.reply.ok();
     Ok(())
-}
-
-/// Does again what the log says was done to the libraries; nothing if the command is not about them.
-pub(crate) fn replay(
-    node: &Node,
-    command: Command,
-    args: &Args<'_>,
-    libraries: &mut Libraries,
-) -> Option<Result<(), CommandError>> {
-    use ConnectionCommand::{FunctionDelete, FunctionFlush, FunctionLoad, FunctionRestore};
-    let is = |other: ConnectionCommand| command == Command::Connection(other);
-    if ![FunctionDelete, FunctionFlush, FunctionLoad, FunctionRestore].into_iter().any(is) {
-        return None;
-    }
-    if check_arity(command.spec(), args.len()).is_err() {
-        return Some(Err(CommandError::Syntax));
-    }
-    let done: Result<(), LibraryError> = if is(FunctionFlush) {
-        libraries.flush();
-        Ok(())
-    } else if is(FunctionDelete) {
-        libraries.delete(args.at(2))
-    } else if is(FunctionLoad) {
-        match collision(args) {
-            Ok(collision) => libraries.load(node, args.at(args.len() - 1), collision, Patience::Endless),
-            Err(error) => return Some(Err(error)),
-        }
-    } else {
-        match policy(args) {
-            Ok(policy) => libraries.restored(node, args.at(2), policy, Patience::Endless).map(|all| *libraries = all),
-            Err(error) => return Some(Err(error)),
-        }
-    };
-    Some(done.map_err(|error| error.reply()))
 }

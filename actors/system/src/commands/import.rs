@@ -9,19 +9,6 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use std::sync::atomic::Ordering::Relaxed;
 
-impl Client {
-    /// How commands that run now treat what has expired.
-    #[inline]
-    pub(crate) fn choose_expiry(&mut self) {
-        let is_importing = self.live().config.import_mode;
-        let keeps_expired = is_importing || self.node.pause.is_active();
-        let shows_expired = is_importing && self.shared.is_import_source.load(Relaxed);
-        let effects = self.effects();
-        (effects.keeps_expired, effects.is_importing, effects.shows_expired) =
-            (keeps_expired, is_importing, shows_expired);
-    }
-}
-
 /// CLIENT IMPORT-SOURCE (ON | OFF).
 pub fn import_source(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let is_off = args.is(2, "OFF");

@@ -23,12 +23,12 @@ pub(super) struct Source<'a> {
 impl Source<'_> {
     /// A sum over all shards.
     fn sum(&mut self, mut of: impl FnMut(&Shard) -> u64) -> u64 {
-        (0..self.node.layout.shards).map(|index| of(self.shards.shard(index))).sum()
+        (0..self.node.store.layout.shards).map(|index| of(self.shards.shard(index))).sum()
     }
 
     /// Bytes that are in use.
     fn used_memory(&mut self) -> u64 {
-        match self.node.allocated_bytes() {
+        match self.node.store.memory.allocated_bytes() {
             Some(bytes) => bytes as u64,
             None => self.sum(|shard| shard.bytes() as u64),
         }
@@ -113,7 +113,7 @@ fn is_wanted(section: &Section, args: &Args<'_>) -> bool {
 /// INFO \[section ...\].
 pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, begin) = (client.node.clone(), client.reply.len());
-    let mut source = Source { node: &node, shards, now_ms: client.now_ms };
+    let mut source = Source { node: &node, shards, now_ms: client.batch.now_ms };
     let mut lines = Lines::default();
     for section in SECTIONS.iter().filter(|section| is_wanted(section, args)) {
         if !lines.0.is_empty() {

@@ -1,103 +1,19 @@
 //! LATENCY: when the server was slow, by kind of event, and how the times of each command are distributed.
 
 use crate::client::Client;
-use crate::command_stats::write_histogram;
-use crate::node::Node;
+use crate::stats::commands::{spec_of, write_histogram};
+use crate::stats::latency::{LatencyEvent, LatencyMonitor, LatencySample};
 use simurgh_kernel::time;
 use simurgh_protocol::command::replies::help as write_help;
-use simurgh_protocol::command::{Command, CommandFlags, CommandSpec, lookup_full_name};
+use simurgh_protocol::command::{Command, CommandSpec, lookup_full_name};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use std::collections::{BTreeMap, VecDeque};
 use std::fmt::Write as _;
-use std::sync::{MutexGuard, PoisonError};
 
-/// How many samples of an event are kept.
-const SAMPLES_MAX: usize = 160;
 /// How many columns LATENCY GRAPH has.
 const COLUMNS: usize = 80;
 /// How many rows a graph has; each tells three heights apart.
 const ROWS: usize = 4;
-
-/// The slowest of one second.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Sample {
-    time_s: i64,
-    millis: u64,
-}
-
-/// The samples of one kind of event, oldest first.
-#[derive(Debug, Default)]
-struct Event {
-    samples: VecDeque<Sample>,
-    /// The slowest ever.
-    millis_max: u64,
-}
-
-impl Event {
-    fn add(&mut self, time_s: i64, millis: u64) {
-        self.millis_max = self.millis_max.max(millis);
-        match self.samples.back_mut().filter(|last| last.time_s == time_s) {
-            Some(last) => last.millis = last.millis.max(millis),
-            None => self.samples.push_back(Sample { time_s, millis }),
-        }
-        if self.samples.len() > SAMPLES_MAX {
-            self.samples.pop_front();
-        }
-    }
-
-    fn average(&self) -> u64 {
-        let sum: u64 = self.samples.iter().map(|sample| sample.millis).sum();
-        sum / self.samples.len().max(1) as u64
-    }
-
-    /// How far samples are from the average, on average.
-    fn deviation(&self) -> u64 {
-        let average = self.average();
-        let sum: u64 = self.samples.iter().map(|sample| sample.millis.abs_diff(average)).sum();
-        sum / self.samples.len().max(1) as u64
-    }
-
-    /// Seconds between two samples, on average.
-    fn period(&self, now_s: i64) -> f64 {
-        let since = self.samples.front().map_or(0, |first| now_s.saturating_sub(first.time_s));
-        since as f64 / self.samples.len().max(1) as f64
-    }
-}
-
-/// What LATENCY knows: its events by name.
-#[derive(Debug, Default)]
-pub struct LatencyMonitor {
-    events: BTreeMap<&'static str, Event>,
-}
-
-fn lock(node: &Node) -> MutexGuard<'_, LatencyMonitor> {
-    node.latency.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
-/// A command took so long that it is an event.
-#[cold]
-pub(crate) fn record(node: &Node, _client: &Client, command: Command, millis: u64) {
-    let is_fast = command.spec().flags.contains(CommandFlags::FAST);
-    record_event(node, if is_fast { "fast-command" } else { "command" }, millis);
-}
-
-/// Notes an event that took long.
-pub(crate) fn record_event(node: &Node, name: &'static str, millis: u64) {
-    lock(node).events.entry(name).or_default().add(time::wall_ms() / 1000, millis);
-}
-
-/// Notes an event if it took as long as `latency-monitor-threshold` says.
-pub(crate) fn measured(node: &Node, name: &'static str, nanos: u64) {
-    let millis = nanos / 1_000_000;
-    if millis == 0 {
-        return;
-    }
-    let least = node.configuration.current().config.latency_monitor_milliseconds_least;
-    if least.is_some_and(|least| millis >= least.max(1)) {
-        record_event(node, name, millis);
-    }
-}
 
 fn integer(value: u64) -> i64 {
     i64::try_from(value).unwrap_or(i64::MAX)
@@ -106,10 +22,10 @@ fn integer(value: u64) -> i64 {
 /// LATENCY LATEST.
 pub fn latest(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
-    let monitor = lock(&node);
+    let monitor = node.stats.latency();
     client.reply.array(monitor.events.len());
     for (name, event) in &monitor.events {
-        let last = event.samples.back().copied().unwrap_or(Sample { time_s: 0, millis: 0 });
+        let last = event.samples.back().copied().unwrap_or(LatencySample { time_s: 0, millis: 0 });
         client.reply.array(4);
         client.reply.bulk(name.as_bytes());
         client.reply.integer(last.time_s);
@@ -120,7 +36,7 @@ pub fn latest(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -
 }
 
 /// The event that an argument names.
-fn named<'a>(monitor: &'a LatencyMonitor, name: &[u8]) -> Option<(&'static str, &'a Event)> {
+fn named<'a>(monitor: &'a LatencyMonitor, name: &[u8]) -> Option<(&'static str, &'a LatencyEvent)> {
     let found = monitor.events.iter().find(|(known, _)| known.as_bytes() == name);
     found.map(|(name, event)| (*name, event))
 }
@@ -128,7 +44,7 @@ fn named<'a>(monitor: &'a LatencyMonitor, name: &[u8]) -> Option<(&'static str, 
 /// LATENCY HISTORY event.
 pub fn history(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
-    let monitor = lock(&node);
+    let monitor = node.stats.latency();
     let Some((_, event)) = named(&monitor, args.at(2)) else {
         client.reply.array(0);
         return Ok(());
@@ -145,7 +61,7 @@ pub fn history(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
 /// LATENCY RESET \[event ...\].
 pub fn reset(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
-    let mut monitor = lock(&node);
+    let mut monitor = node.stats.latency();
     let before = monitor.events.len();
     if args.len() == 2 {
         monitor.events.clear();
@@ -159,7 +75,7 @@ pub fn reset(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
 /// LATENCY GRAPH event.
 pub fn graph(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
-    let monitor = lock(&node);
+    let monitor = node.stats.latency();
     let Some((name, event)) = named(&monitor, args.at(2)) else {
         return Err(CommandError::repeats("ERR No samples available for event '", args.at(2), "'"));
     };
@@ -178,16 +94,17 @@ fn age(seconds: i64) -> String {
 }
 
 /// The samples as columns of characters, with the age of each below it.
-fn draw(name: &str, event: &Event, now_s: i64) -> String {
+fn draw(name: &str, event: &LatencyEvent, now_s: i64) -> String {
     let from = event.samples.len().saturating_sub(COLUMNS);
-    let samples: Vec<Sample> = event.samples.iter().skip(from).copied().collect();
+    let samples: Vec<LatencySample> = event.samples.iter().skip(from).copied().collect();
     let low = samples.iter().map(|sample| sample.millis).min().unwrap_or(0);
     let high = samples.iter().map(|sample| sample.millis).max().unwrap_or(0);
     let mut out = format!("{name} - high {high} ms, low {low} ms (all time high {} ms)\n", event.millis_max);
     out.push_str(&"-".repeat(COLUMNS));
     out.push('\n');
     let top = ROWS as u64 * 3 - 1;
-    let height = |sample: &Sample| (sample.millis - low).saturating_mul(top).checked_div(high - low).unwrap_or(0);
+    let height =
+        |sample: &LatencySample| (sample.millis - low).saturating_mul(top).checked_div(high - low).unwrap_or(0);
     for row in (0..ROWS as u64).rev() {
         for sample in &samples {
             let height = height(sample);
@@ -213,7 +130,7 @@ fn draw(name: &str, event: &Event, now_s: i64) -> String {
 /// LATENCY DOCTOR.
 pub fn doctor(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let is_on = client.live().config.latency_monitor_milliseconds_least.is_some();
-    let text = explain(&lock(&client.node), is_on, time::wall_ms() / 1000);
+    let text = explain(&client.node.stats.latency(), is_on, time::wall_ms() / 1000);
     client.reply.verbatim("txt", text.as_bytes());
     Ok(())
 }
@@ -255,7 +172,7 @@ fn explain(monitor: &LatencyMonitor, is_on: bool, now_s: i64) -> String {
 pub fn histogram(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let mut wanted: Vec<&'static CommandSpec> = Vec::new();
     if args.len() == 2 {
-        wanted.extend((0..Command::COUNT).map(crate::command_stats::spec_of));
+        wanted.extend((0..Command::COUNT).map(spec_of));
     }
     for name in args.from(2) {
         let Some(spec) = lookup_full_name(name) else { continue };
@@ -266,7 +183,7 @@ pub fn histogram(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards)
     let mut found = Vec::new();
     for spec in wanted {
         let Some(command) = spec.command else { continue };
-        let (calls, histogram) = node.command_stats.histogram(command);
+        let (calls, histogram) = node.stats.commands.histogram(command);
         if calls > 0 {
             found.push((spec.name, calls, histogram));
         }
@@ -308,20 +225,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_second_has_one_sample_and_old_ones_go() {
-        let mut event = Event::default();
-        event.add(10, 5);
-        event.add(10, 9);
-        event.add(10, 7);
-        assert_eq!(event.samples, [Sample { time_s: 10, millis: 9 }]);
-        (11..400).for_each(|second| event.add(second, 1));
-        assert_eq!(event.samples.len(), SAMPLES_MAX);
-        assert_eq!(event.millis_max, 9);
-    }
-
-    #[test]
     fn a_graph_has_rows_and_ages() {
-        let mut event = Event::default();
+        let mut event = LatencyEvent::default();
         event.add(100, 10);
         event.add(160, 40);
         let drawn = draw("command", &event, 170);

@@ -1,7 +1,7 @@
 //! MEMORY: what keys and the server take (<https://redis.io/docs/latest/commands/memory-usage/>).
 
 use crate::client::Client;
-use crate::memory::AllocatorFigures;
+use crate::stats::allocator::AllocatorFigures;
 use simurgh_kernel::process;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -63,7 +63,7 @@ pub fn usage(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
 
 /// MEMORY MALLOC-STATS.
 pub fn malloc_stats(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    match client.node.allocator {
+    match client.node.store.memory.allocator {
         Some(allocator) => client.reply.verbatim("txt", (allocator.report)().as_bytes()),
         None => client.reply.bulk(NO_ALLOCATOR.as_bytes()),
     }
@@ -72,7 +72,7 @@ pub fn malloc_stats(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Sha
 
 /// MEMORY PURGE.
 pub fn purge(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if let Some(allocator) = client.node.allocator {
+    if let Some(allocator) = client.node.store.memory.allocator {
         (allocator.purge)();
     }
     client.reply.ok();
@@ -105,9 +105,9 @@ impl Picture {
 
 fn look(client: &Client, shards: &mut dyn Shards) -> Picture {
     let node = &client.node;
-    let mut databases = vec![0usize; node.layout.databases];
+    let mut databases = vec![0usize; node.store.layout.databases];
     let mut entries = 0;
-    for index in 0..node.layout.shards {
+    for index in 0..node.store.layout.shards {
         let shard = shards.shard(index);
         entries += shard.bytes();
         for (number, keys) in databases.iter_mut().enumerate() {
@@ -115,15 +115,15 @@ fn look(client: &Client, shards: &mut dyn Shards) -> Picture {
         }
     }
     let keys: usize = databases.iter().sum();
-    let used = node.allocated_bytes().unwrap_or(entries);
-    let figures = node.allocator.map_or(AllocatorFigures::default(), |allocator| (allocator.figures)());
+    let used = node.store.memory.allocated_bytes().unwrap_or(entries);
+    let figures = node.store.memory.allocator.map_or(AllocatorFigures::default(), |allocator| (allocator.figures)());
     Picture {
         used,
-        peak: node.memory.peak(used),
-        startup: node.memory.startup.load(Relaxed),
-        clients: usize::try_from(node.memory.clients.load(Relaxed)).unwrap_or(0),
+        peak: node.store.memory.peak(used),
+        startup: node.store.memory.startup.load(Relaxed),
+        clients: usize::try_from(node.clients.memory.load(Relaxed)).unwrap_or(0),
         client_count: node.clients.len(),
-        log: node.log.memory(),
+        log: node.store.log.memory(),
         tables: keys * TABLE_BYTES_PER_KEY,
         keys,
         databases: databases.into_iter().enumerate().filter(|(_, keys)| *keys > 0).collect(),

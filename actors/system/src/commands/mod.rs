@@ -3,7 +3,6 @@
 //! A handler is `fn(client, args, shards) -> Result<(), CommandError>`; `shards` are those that the command's row asks for.
 
 pub mod acl;
-pub mod acl_log;
 pub mod client;
 mod client_filter;
 mod client_kill;
@@ -24,10 +23,8 @@ pub mod lolwut;
 pub mod memory;
 pub mod module;
 pub mod monitor;
-pub mod pause;
 pub mod persistence;
 pub mod pubsub;
-pub(crate) mod redaction;
 pub mod role;
 pub mod script;
 pub mod scripting;
@@ -36,22 +33,10 @@ pub mod slowlog;
 pub mod time;
 pub mod transaction;
 
-use simurgh_protocol::command::{Command, ConnectionCommand, Lookup, TableError, check_arity};
+use crate::client::Client;
+use simurgh_protocol::command::Command;
 use simurgh_protocol::{Args, CommandError};
-
-/// EXEC, which the execution loop treats apart.
-pub(crate) const EXEC: Command = Command::Connection(ConnectionCommand::Exec);
-
-/// The command that a request names, if there is one that takes so many arguments.
-#[inline(always)]
-pub(crate) fn resolve(found: Lookup, args: &Args<'_>) -> Result<Command, TableError> {
-    match found {
-        Lookup::Found(command) => check_arity(command.spec(), args.len()).map(|()| command),
-        // Not looked up again: the table still has the commands that `rename-command` has removed.
-        Lookup::UnknownCommand => Err(TableError::unknown_command(args)),
-        Lookup::UnknownSubcommand(_) | Lookup::MissingSubcommand(_) => simurgh_protocol::command::resolve(args),
-    }
-}
+use simurgh_storage::Shards;
 
 /// A subcommand that there is not, or not with so many arguments.
 pub(crate) fn wrong_subcommand(args: &Args<'_>, container: &str) -> CommandError {
@@ -59,20 +44,20 @@ pub(crate) fn wrong_subcommand(args: &Args<'_>, container: &str) -> CommandError
     CommandError::repeats(before, args.at(1), &format!("'. Try {container} HELP."))
 }
 
-/// Whether a command runs at once between MULTI and EXEC.
-pub(crate) fn runs_inside_multi(command: Command) -> bool {
-    use ConnectionCommand::{Discard, Exec, Multi, Quit, Reset, Watch};
-    [Discard, Exec, Multi, Quit, Reset, Watch].iter().any(|other| command == Command::Connection(*other))
-}
-
-/// Whether a command runs a script.
-pub(crate) fn runs_script(command: Command) -> bool {
-    use ConnectionCommand::{Eval, EvalRo, Evalsha, EvalshaRo, Fcall, FcallRo};
-    [Eval, EvalRo, Evalsha, EvalshaRo, Fcall, FcallRo].iter().any(|other| command == Command::Connection(*other))
-}
-
-/// Whether a command ends the client's watches, and so needs the shards of what it watches.
-pub(crate) fn ends_watch(command: Command) -> bool {
-    use ConnectionCommand::{Discard, Exec, Reset, Unwatch};
-    [Discard, Exec, Reset, Unwatch].iter().any(|other| command == Command::Connection(*other))
+/// Calls the handler that the command's row names.
+pub(crate) fn dispatch(
+    client: &mut Client,
+    command: Command,
+    args: &Args<'_>,
+    shards: &mut dyn Shards,
+) -> Result<(), CommandError> {
+    match command {
+        Command::Connection(command) => {
+            simurgh_protocol::dispatch_connection!(command, crate::commands, (client, args, shards))
+        }
+        Command::Server(command) => {
+            simurgh_protocol::dispatch_server!(command, crate::commands, (client, args, shards))
+        }
+        Command::Data(_) => unreachable!("storage runs data commands"),
+    }
 }

@@ -1,9 +1,10 @@
 //! BGSAVE, SAVE, LASTSAVE, BGREWRITEAOF: snapshots on request. The cut is made here, with all shards held, so what the client has
 //! written before is part of it; the rest is the snapshotter's.
 
-use crate::client::{Client, Wait};
-use crate::log::Mode;
+use crate::client::Client;
+use crate::client::wait::Wait;
 use crate::persistence::{Job, Outcome};
+use crate::stream::log::Mode;
 use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -19,13 +20,10 @@ const NOTHING_TO_CANCEL: CommandError =
 /// Cuts where the client stands: what it has changed while it held these shards joins the log before the cut, as it is part of the
 /// snapshot.
 pub(super) fn begin(client: &mut Client, shards: &mut dyn Shards, job: Job) -> Option<oneshot::Receiver<Outcome>> {
-    client.settle_flush();
-    client.log_so_far(shards);
-    // Counted before the cut, or they would pass for changes since the snapshot.
-    client.node.stats.changes.add(client.effects.take_changes());
-    let ended = client.node.clone().begin_snapshot(shards, job);
+    client.commit_so_far(shards);
+    let ended = client.node.store.begin_snapshot(shards, job);
     // If this cut starts the append-only file, the rest of the hold belongs in it.
-    client.effects.recording |= client.node.log.mode() != Mode::Off;
+    client.effects.recording |= client.node.store.log.mode() != Mode::Off;
     ended
 }
 
@@ -36,8 +34,8 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
         1 => {}
         2 if args.is(1, "SCHEDULE") => schedules = true,
         2 if args.is(1, "CANCEL") => {
-            let was_active = node.persistence.state().is_active(Job::Save);
-            if !node.cancel_snapshot(Job::Save) {
+            let was_active = node.store.persistence.state().is_active(Job::Save);
+            if !node.store.cancel_snapshot(Job::Save) {
                 return Err(NOTHING_TO_CANCEL);
             }
             client.reply.simple(if was_active {
@@ -49,14 +47,14 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
         }
         _ => return Err(CommandError::Syntax),
     }
-    if node.persistence.state().is_active(Job::Save) {
+    if node.store.persistence.state().is_active(Job::Save) {
         return Err(SAVING);
     }
     // Half of a transaction must not be part of a snapshot.
-    if client.executing.is_none() && begin(client, shards, Job::Save).is_some() {
+    if client.batch.executing.is_none() && begin(client, shards, Job::Save).is_some() {
         client.reply.simple("Background saving started");
-    } else if schedules || client.executing.is_some() {
-        node.persistence.state().save_scheduled = true;
+    } else if schedules || client.batch.executing.is_some() {
+        node.store.persistence.state().save_scheduled = true;
         client.reply.simple("Background saving scheduled");
     } else {
         return Err(REWRITING);
@@ -67,17 +65,17 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
 /// SAVE: the same as BGSAVE, but for the reply, which comes when the file is on the disk. Others go on meanwhile.
 pub fn save(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
-    if node.persistence.state().is_active(Job::Save) {
+    if node.store.persistence.state().is_active(Job::Save) {
         return Err(SAVING);
     }
-    client.snapshot = Some(begin(client, shards, Job::Save).ok_or(REWRITING)?);
-    client.wait = Some(Wait::Snapshot);
+    client.pending.snapshot = Some(begin(client, shards, Job::Save).ok_or(REWRITING)?);
+    client.pending.wait = Some(Wait::Snapshot);
     Ok(())
 }
 
 /// LASTSAVE: when the last snapshot was finished.
 pub fn lastsave(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let last_save_s = client.node.persistence.state().last_save_s;
+    let last_save_s = client.node.store.persistence.state().last_save_s;
     client.reply.integer(last_save_s);
     Ok(())
 }
@@ -85,13 +83,13 @@ pub fn lastsave(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards)
 /// BGREWRITEAOF.
 pub fn bgrewriteaof(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
-    if node.persistence.state().is_active(Job::Rewrite) {
+    if node.store.persistence.state().is_active(Job::Rewrite) {
         return Err(CommandError::Text("ERR Background append only file rewriting already in progress"));
     }
-    if client.executing.is_none() && begin(client, shards, Job::Rewrite).is_some() {
+    if client.batch.executing.is_none() && begin(client, shards, Job::Rewrite).is_some() {
         client.reply.simple("Background append only file rewriting started");
     } else {
-        node.persistence.state().rewrite_scheduled = true;
+        node.store.persistence.state().rewrite_scheduled = true;
         client.reply.simple("Background append only file rewriting scheduled");
     }
     Ok(())

@@ -1,8 +1,9 @@
 //! SCRIPT: the scripts that the node keeps, and the one that runs (<https://redis.io/docs/latest/commands/script-load/>).
 
-use super::scripting::{digest_of, read};
+use super::scripting::read;
 use crate::client::Client;
-use crate::scripting::{Kind, NotKilled};
+use crate::scripting::cache::digest_of;
+use crate::scripting::running::{NotKilled, ScriptKind};
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_scripting::sha1_hex;
@@ -76,7 +77,7 @@ pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
 
 /// SCRIPT KILL.
 pub fn kill(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.node.scripting.running.kill(Kind::Eval).map_err(NotKilled::error)?;
+    client.node.scripting.running.kill(ScriptKind::Eval).map_err(NotKilled::error)?;
     client.reply.ok();
     Ok(())
 }

@@ -2,14 +2,14 @@
 //! held, and what its commands changed stands between MULTI and EXEC in the log.
 
 use crate::client::Client;
-use crate::scripting::{Engines, Rules, execute, with_engine};
+use crate::execution::script::run_script;
+use crate::scripting::cache::digest_of;
+use crate::scripting::{Engines, with_engine};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_scripting::{Callable, DIGEST_LENGTH, Script, ScriptEngine, ScriptFlags, sha1_hex};
+use simurgh_scripting::{Callable, Script, ScriptEngine, sha1_hex};
 use simurgh_storage::Shards;
-use std::borrow::Cow;
 use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// So many keys and arguments together need no memory.
 const FEW_WORDS: usize = 8;
@@ -77,52 +77,27 @@ fn evaluate_kept(
 /// Monitors are shown the script before its commands.
 fn show_monitors(client: &mut Client, args: &Args<'_>, is_ro: bool, is_kept: bool) {
     use simurgh_protocol::command::{Command, ConnectionCommand};
-    if client.node.monitor_count.load(Relaxed) > 0 && !client.wants_all {
+    if client.node.observers.monitors.has_any() && !client.script.wants_all {
         let command = match (is_kept, is_ro) {
             (false, false) => ConnectionCommand::Eval,
             (false, true) => ConnectionCommand::EvalRo,
             (true, false) => ConnectionCommand::Evalsha,
             (true, true) => ConnectionCommand::EvalshaRo,
         };
-        super::monitor::show(client, Command::Connection(command), args);
+        client.show_to_monitors(Command::Connection(command), args);
     }
-}
-
-/// A digest as it is kept: in small letters.
-pub(crate) fn digest_of(word: &[u8]) -> Option<Cow<'_, str>> {
-    let text = std::str::from_utf8(word).ok().filter(|text| text.len() == DIGEST_LENGTH)?;
-    let is_small = !text.bytes().any(|byte| byte.is_ascii_uppercase());
-    Some(if is_small { Cow::Borrowed(text) } else { Cow::Owned(text.to_ascii_lowercase()) })
 }
 
 /// Reads a script that is not kept yet.
 pub(crate) fn read(client: &Client, digest: &str, source: &[u8]) -> Result<Arc<Script>, CommandError> {
     let script = Script::new(source).map_err(|error| CommandError::Owned(error.to_string()))?;
-    with_engine(&client.node, Engines::Scripts, |engine| {
+    with_engine(&client.node.scripting, Engines::Scripts, |engine| {
         engine.compile(digest, &script).map_err(|fault| {
             let text = [b"ERR Error compiling script (new function): ".as_slice(), &fault].concat();
             CommandError::Repeats(text.into())
         })
     })?;
     Ok(Arc::new(script))
-}
-
-/// What a script with these flags may do now.
-pub(crate) fn rules(client: &Client, flags: ScriptFlags, is_ro: bool) -> Result<Rules, CommandError> {
-    let has_no_room = client.is_without_room();
-    if !flags.are_given {
-        return Ok(Rules { reads_only: is_ro, has_no_room });
-    }
-    if is_ro && !flags.no_writes {
-        return Err(CommandError::Text("ERR Can not execute a script with write flag using *_ro command."));
-    }
-    if !flags.no_writes {
-        client.check_disk()?;
-    }
-    if has_no_room && !flags.allow_oom && !flags.no_writes {
-        return Err(CommandError::Text("OOM command not allowed when used memory > 'maxmemory'."));
-    }
-    Ok(Rules { reads_only: is_ro || flags.no_writes, has_no_room: has_no_room && !flags.allow_oom })
 }
 
 fn run(
@@ -132,13 +107,13 @@ fn run(
     (digest, script, key_count): (&str, &Script, usize),
     is_ro: bool,
 ) -> Result<(), CommandError> {
-    let rules = rules(client, script.flags, is_ro)?;
+    let rules = client.admit_script(script.flags, is_ro)?;
     let callable = Callable::Script { digest, script };
     let mut few: [&[u8]; FEW_WORDS] = [&[]; FEW_WORDS];
     if let Some(words) = few.get_mut(..args.len() - 3) {
         words.iter_mut().zip(args.from(3)).for_each(|(to, word)| *to = word);
-        return execute(client, shards, callable, words.split_at(key_count), rules);
+        return run_script(client, shards, callable, words.split_at(key_count), rules);
     }
     let words: Vec<&[u8]> = args.from(3).collect();
-    execute(client, shards, callable, words.split_at(key_count), rules)
+    run_script(client, shards, callable, words.split_at(key_count), rules)
 }

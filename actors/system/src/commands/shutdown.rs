@@ -1,6 +1,7 @@
 //! SHUTDOWN: stops the node once everything acknowledged is on the disk, and a snapshot if one is wanted.
 
-use crate::client::{Client, Wait};
+use crate::client::Client;
+use crate::client::wait::Wait;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 
@@ -26,10 +27,10 @@ pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     if abort {
         return Err(CommandError::Text("ERR No shutdown in progress."));
     }
-    if client.transaction.is_some() {
+    if client.session.transaction.is_some() {
         return Err(CommandError::Text("ERR SHUTDOWN is not allowed between MULTI and EXEC"));
     }
     let saves = save || (!nosave && !client.live().config.save_points.is_empty());
-    client.wait = Some(Wait::Shutdown { saves, forced: force });
+    client.pending.wait = Some(Wait::Shutdown { saves, forced: force });
     Ok(())
 }

@@ -1,7 +1,8 @@
 //! SLOWLOG: the commands that took longest, of which COMMANDLOG has the log.
 
-use super::commandlog::{Kind, forget, wanted, write_entries, write_len};
+use super::commandlog::{forget, wanted, write_entries, write_len};
 use crate::client::Client;
+use crate::stats::command_log::CommandLogKind;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -15,19 +16,19 @@ pub fn get(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Re
         return Err(super::wrong_subcommand(args, "SLOWLOG"));
     }
     let wanted = args.get(2).map_or(Ok(ANSWERED), wanted)?;
-    write_entries(client, Kind::Slow, wanted);
+    write_entries(client, CommandLogKind::Slow, wanted);
     Ok(())
 }
 
 /// SLOWLOG LEN.
 pub fn len(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    write_len(client, Kind::Slow);
+    write_len(client, CommandLogKind::Slow);
     Ok(())
 }
 
 /// SLOWLOG RESET.
 pub fn reset(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    forget(client, Kind::Slow);
+    forget(client, CommandLogKind::Slow);
     Ok(())
 }
 

@@ -1,19 +1,19 @@
 //! Switching the append-only file on and off. Its states are in `log/life.rs`.
 
 use super::Job;
-use crate::log::{Event, Life, Mode};
-use crate::node::{Node, mode_of};
-use crate::shard::{HeldShards, hold_all};
+use crate::persistence::Store;
+use crate::shards::{HeldShards, hold_all};
+use crate::stream::log::{Event, Life, Mode, mode_of};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
 use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-impl Node {
+impl Store {
     /// Loading has ended. Applies `appendonly` and `appendfsync`, which CONFIG SET may have changed meanwhile.
     pub(crate) fn aof_loaded(&self, has_file: bool) {
-        let _alone = self.setting.lock().unwrap_or_else(PoisonError::into_inner);
+        let _alone = self.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
         let live = self.configuration.current();
         self.log.advance(Event::Loaded { has_file });
         self.log.advance(if live.config.append_only { Event::Enabled } else { Event::Disabled });
@@ -43,7 +43,7 @@ impl Node {
                 Life::Opening | Life::Starting => has_tried = true,
                 Life::Scheduled | Life::Failed => {
                     self.cancel_snapshot(Job::Save);
-                    let mut held = hold_all(self).await;
+                    let mut held = hold_all(&self.shards).await;
                     let _guard = AbortOnUnwind::new();
                     has_tried = self.log.life().lacks_base()
                         && self.begin_snapshot(&mut HeldShards(&mut held), Job::Rewrite).is_some();

@@ -1,7 +1,7 @@
 //! The manifest of the log on the disk: read, and replaced in one step.
 
-use crate::node::Node;
-use crate::recovery::RecoveryError;
+use crate::persistence::Store;
+use crate::persistence::recovery::RecoveryError;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use std::io;
@@ -15,8 +15,8 @@ pub(crate) struct Place {
 
 impl Place {
     /// Of this node.
-    pub fn of(node: &Node) -> Self {
-        let live = node.configuration.current();
+    pub fn of(store: &Store) -> Self {
+        let live = store.configuration.current();
         Self { folder: live.config.append_dir_name.clone(), prefix: live.config.append_file_name.clone() }
     }
 
@@ -27,14 +27,14 @@ impl Place {
 }
 
 /// The manifest in force, or else the one that an earlier run has left. Creates the folder, which may also have been deleted since.
-pub(crate) async fn current_manifest(node: &Node, place: &Place) -> Result<Manifest, RecoveryError> {
-    let created = node.disk.create_directory(&place.folder).await;
+pub(crate) async fn current_manifest(store: &Store, place: &Place) -> Result<Manifest, RecoveryError> {
+    let created = store.disk.create_directory(&place.folder).await;
     created.map_err(|error| RecoveryError::Disk { path: place.folder.clone(), error })?;
-    if let Some(manifest) = node.persistence.state().manifest.clone() {
+    if let Some(manifest) = store.persistence.state().manifest.clone() {
         return Ok(manifest);
     }
     let path = place.path(&manifest_name(&place.prefix));
-    match node.disk.read(&path).await {
+    match store.disk.read(&path).await {
         Ok(bytes) => Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Manifest::default()),
         Err(error) => Err(RecoveryError::Disk { path, error }),

@@ -8,14 +8,20 @@
 //! At most one is under way. What it is made of is in `storage::snapshot`; the actor that writes it is [`snapshotter`].
 
 mod append_only;
+mod gathering;
+pub(crate) mod loading;
+pub(crate) mod log_writer;
 mod manifest_file;
+pub mod offline;
 mod output;
+pub(crate) mod recovery;
 pub(crate) mod reload;
 mod rewrite;
 mod schedule;
 pub(crate) mod snapshotter;
 mod state;
 mod stop;
+mod store;
 
 pub(crate) use manifest_file::{
     Installed, Place, announce_manifest, current_manifest, install_manifest, manifest_unsynced, write_new,
@@ -23,16 +29,15 @@ pub(crate) use manifest_file::{
 pub use reload::Reload;
 pub(crate) use rewrite::discard_leftovers;
 pub(crate) use state::{Active, State};
+pub use store::Store;
 
-use crate::log::{Event, Mode, Switched};
-use crate::node::{Node, mode_of};
-use simurgh_kernel::rehearsal;
+use crate::stream::log::{Event, Mode, Switched, mode_of};
 use simurgh_kernel::sync::{Notify, oneshot};
-use simurgh_kernel::time;
+use simurgh_kernel::{rehearsal, time};
 use simurgh_storage::Shards;
 use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::snapshot::{Format, Hint, Plan};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// What a snapshot is for.
@@ -79,6 +84,14 @@ pub(crate) struct Begun {
 /// Snapshots and rewrites of a node.
 #[derive(Default)]
 pub struct Persistence {
+    /// The length of the increment that is being written, in bytes.
+    pub(crate) aof_size: AtomicU64,
+    /// The length of the base and of earlier increments.
+    pub(crate) aof_earlier_size: AtomicU64,
+    /// The length of all of them at the start or after the last rewrite.
+    pub(crate) aof_base_size: AtomicU64,
+    /// Notified when the log writer has closed its file for good.
+    pub(crate) log_closed: Notify,
     state: Mutex<State>,
     begun: Mutex<Option<Begun>>,
     /// Wakes the snapshotter.
@@ -130,7 +143,7 @@ impl Persistence {
     }
 }
 
-impl Node {
+impl Store {
     /// Cuts, and leaves the rest to the snapshotter. All shards are held. Nothing if a snapshot is under way; who waits for the end
     /// gets it otherwise.
     pub(crate) fn begin_snapshot(&self, shards: &mut dyn Shards, job: Job) -> Option<oneshot::Receiver<Outcome>> {

@@ -1,7 +1,7 @@
 //! The file that a snapshot goes to: written beside, in pieces, each at most as fast as the disk takes it.
 
 use super::{Begun, Job, SnapshotError};
-use crate::node::Node;
+use crate::persistence::Store;
 use simurgh_kernel::disk::{LogFile, Sync};
 use simurgh_kernel::time;
 use simurgh_storage::aof::whole::Whole;
@@ -26,14 +26,14 @@ pub(super) struct Output {
 
 impl Output {
     /// Begins the file at `path`.
-    pub async fn create(node: &Node, path: String, begun: &Begun) -> Result<Self, SnapshotError> {
-        let live = node.configuration.current();
-        let file = node.disk.create(&path).await.map_err(|error| failed(&path, error))?;
+    pub async fn create(store: &Store, path: String, begun: &Begun) -> Result<Self, SnapshotError> {
+        let live = store.configuration.current();
+        let file = store.disk.create(&path).await.map_err(|error| failed(&path, error))?;
         let (job, (id, database)) = (begun.active.job, &begun.stream);
         let origin = Origin {
             version: &live.config.advertised_version,
             created_s: u64::try_from(time::wall_ms() / 1000).unwrap_or(0),
-            used_memory_bytes: node.memory.used() as u64,
+            used_memory_bytes: store.memory.used() as u64,
             is_aof_base: job == Job::Rewrite,
             replicated: begun.position.map(|offset| Replicated { id: id.as_str(), offset, database: *database }),
         };

@@ -2,10 +2,11 @@
 
 use super::Job;
 use super::snapshotter::{self, AllHeld};
-use crate::loading::{Functions, Loaded, Loader};
-use crate::node::Node;
-use crate::recovery::{RecoveryError, disk_error, load_snapshot};
-use crate::scripting::Collision;
+use crate::persistence::Store;
+use crate::persistence::loading::{Functions, Loaded, Loader};
+use crate::persistence::recovery::{RecoveryError, disk_error, load_snapshot};
+use crate::scripting::functions::Collision;
+use crate::shards::hold_all;
 use simurgh_kernel::{core, time};
 use simurgh_storage::aof::manifest::{Manifest, manifest_name};
 use simurgh_storage::{Discarded, Shard};
@@ -29,15 +30,15 @@ pub enum Reload {
 }
 
 /// Loads the keyspace anew, with every shard held.
-pub(crate) async fn reload(node: &Arc<Node>, source: Reload) -> Result<(), RecoveryError> {
+pub(crate) async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryError> {
     if source == Reload::Log {
-        node.finish_base().await;
+        store.finish_base().await;
     }
     let mut held = loop {
-        node.cancel_snapshot(Job::Save);
-        node.cancel_snapshot(Job::Rewrite);
-        let held = crate::shard::hold_all(node).await;
-        if node.persistence.state().active.is_none() {
+        store.cancel_snapshot(Job::Save);
+        store.cancel_snapshot(Job::Rewrite);
+        let held = hold_all(&store.shards).await;
+        if store.persistence.state().active.is_none() {
             break held;
         }
         drop(held);
@@ -47,56 +48,56 @@ pub(crate) async fn reload(node: &Arc<Node>, source: Reload) -> Result<(), Recov
     let _guard = core::AbortOnUnwind::new();
     match source {
         Reload::Log => {
-            let loaded = reload_log(node).await?;
-            replace(node, &mut held, loaded);
+            let loaded = reload_log(store).await?;
+            replace(store, &mut held, loaded);
             Ok(())
         }
         Reload::Snapshot { saves, flushes, merges } => {
             if saves {
-                let saved = snapshotter::save_held(node, &mut held).await;
+                let saved = snapshotter::save_held(store, &mut held).await;
                 saved.map_err(|error| RecoveryError::Save(error.to_string()))?;
             }
-            reload_snapshot(node, &mut held, flushes, merges).await
+            reload_snapshot(store, &mut held, flushes, merges).await
         }
     }
 }
 
 async fn reload_snapshot(
-    node: &Arc<Node>,
+    store: &Arc<Store>,
     held: &mut AllHeld<'_>,
     flushes: bool,
     merges: bool,
 ) -> Result<(), RecoveryError> {
     let functions = match (flushes, merges) {
-        (true, _) => Functions::of(node),
-        (false, true) => Functions::beside(node, Collision::Replace),
-        (false, false) => Functions::beside(node, Collision::Refuse),
+        (true, _) => Functions::of(store),
+        (false, true) => Functions::beside(store, Collision::Replace),
+        (false, false) => Functions::beside(store, Collision::Refuse),
     };
-    let mut loaded = Shard::all(&node.layout);
-    let beside = load_snapshot(node, &mut loaded, functions).await?.ok_or(RecoveryError::NoSnapshot)?;
+    let mut loaded = Shard::all(&store.layout);
+    let beside = load_snapshot(store, &mut loaded, functions).await?.ok_or(RecoveryError::NoSnapshot)?;
     if flushes {
-        replace(node, held, loaded);
+        replace(store, held, loaded);
     } else {
-        add(node, held, loaded, merges)?;
+        add(store, held, loaded, merges)?;
     }
     beside.functions.install();
     Ok(())
 }
 
 /// What was loaded takes the place of what there was.
-fn replace(node: &Arc<Node>, held: &mut AllHeld<'_>, loaded: Vec<Shard>) {
+fn replace(store: &Arc<Store>, held: &mut AllHeld<'_>, loaded: Vec<Shard>) {
     for (index, mut shard) in loaded.into_iter().enumerate() {
-        for database in 0..node.layout.databases {
+        for database in 0..store.layout.databases {
             let content = shard.take_database(database);
             let replaced = held.get(index).replace_database(database, content);
-            node.discard(replaced.into_iter().map(Discarded::Database).collect());
+            store.discard(replaced.into_iter().map(Discarded::Database).collect());
         }
     }
 }
 
 /// What was loaded joins what there is: all of it, or nothing where a key is in both and may not be replaced.
-fn add(node: &Arc<Node>, held: &mut AllHeld<'_>, loaded: Vec<Shard>, merges: bool) -> Result<(), RecoveryError> {
-    let (databases, hasher) = (0..node.layout.databases, &node.layout.hasher);
+fn add(store: &Arc<Store>, held: &mut AllHeld<'_>, loaded: Vec<Shard>, merges: bool) -> Result<(), RecoveryError> {
+    let (databases, hasher) = (0..store.layout.databases, &store.layout.hasher);
     for (index, shard) in loaded.iter().enumerate().filter(|_| !merges) {
         let here = held.get(index);
         if databases.clone().any(|database| here.shares_key(database, shard.database(database), hasher)) {
@@ -112,21 +113,21 @@ fn add(node: &Arc<Node>, held: &mut AllHeld<'_>, loaded: Vec<Shard>, merges: boo
     Ok(())
 }
 
-async fn reload_log(node: &Arc<Node>) -> Result<Vec<Shard>, RecoveryError> {
-    let end = node.log.end();
-    while node.log.safe() < end && !node.log.refuses() {
-        node.log.writer.notify_one();
+async fn reload_log(store: &Arc<Store>) -> Result<Vec<Shard>, RecoveryError> {
+    let end = store.log.end();
+    while store.log.safe() < end && !store.log.refuses() {
+        store.log.writer.notify_one();
         core::yield_now().await;
     }
-    let config = node.configuration.current();
+    let config = store.configuration.current();
     let (folder, prefix) = (&config.config.append_dir_name, &config.config.append_file_name);
     let path = format!("{folder}/{}", manifest_name(prefix));
-    if node.log.safe() < end || node.log.life().lacks_base() {
+    if store.log.safe() < end || store.log.life().lacks_base() {
         return Err(disk_error(folder)(std::io::Error::other("the append-only file lacks the latest writes")));
     }
-    let bytes = node.disk.read(&path).await.map_err(disk_error(&path))?;
+    let bytes = store.disk.read(&path).await.map_err(disk_error(&path))?;
     let manifest = Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error })?;
-    let mut loader = Loader::start(node, Shard::all(&node.layout)).await?;
+    let mut loader = Loader::start(store, Shard::all(&store.layout)).await?;
     for file in manifest.data_files() {
         // Nothing may be cut: the writer has the file open, and what it has written is whole.
         loader.load(format!("{folder}/{}", file.name), file, false).await?;

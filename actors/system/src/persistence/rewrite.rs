@@ -17,28 +17,28 @@ use super::manifest_file::{
 };
 use super::output::failed;
 use super::{Begun, Outcome, SnapshotError};
-use crate::log::{Event, Switched};
-use crate::node::Node;
-use crate::recovery::RecoveryError;
+use crate::persistence::Store;
+use crate::persistence::recovery::RecoveryError;
+use crate::stream::log::{Event, Switched};
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
 use simurgh_storage::snapshot::Format;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// Writes the base, installs it, and tells the append-only file's state machine how that went.
-pub(super) async fn rewrite(node: &Arc<Node>, begun: &mut Begun) -> Outcome {
-    let (place, mut created) = (Place::of(node), Vec::new());
-    let outcome = rebase(node, &place, begun, &mut created).await;
-    node.log.advance(match &outcome {
+pub(super) async fn rewrite(store: &Arc<Store>, begun: &mut Begun) -> Outcome {
+    let (place, mut created) = (Place::of(store), Vec::new());
+    let outcome = rebase(store, &place, begun, &mut created).await;
+    store.log.advance(match &outcome {
         Ok(()) => Event::BaseInstalled,
         Err(SnapshotError::Cancelled) => Event::RewriteCancelled,
         Err(SnapshotError::Disk { .. } | SnapshotError::Switch(_)) => Event::RewriteFailed,
     });
     if outcome.is_ok() {
-        forget_history(node, &place).await;
+        forget_history(store, &place).await;
     } else {
         for path in created {
-            let _ = node.disk.unlink(&path).await;
+            let _ = store.disk.unlink(&path).await;
         }
     }
     outcome
@@ -55,38 +55,41 @@ async fn switched(begun: &mut Begun) -> Result<Option<Switched>, SnapshotError> 
 }
 
 /// The steps from the switch to the new manifest. `created` collects the paths to delete after a failure.
-async fn rebase(node: &Arc<Node>, place: &Place, begun: &mut Begun, created: &mut Vec<String>) -> Outcome {
+async fn rebase(store: &Arc<Store>, place: &Place, begun: &mut Begun, created: &mut Vec<String>) -> Outcome {
     let switched = switched(begun).await?;
     let first_increment = switched.as_ref().filter(|it| !it.is_named).map(|it| it.increment.name.clone());
     let temporary = |name: &str| place.path(&temporary_name(name));
     created.extend(first_increment.as_deref().map(temporary));
-    let mut manifest = current_manifest(node, place).await.map_err(|error| failed(&place.folder, error))?;
+    let mut manifest = current_manifest(store, place).await.map_err(|error| failed(&place.folder, error))?;
     let format = match begun.active.plan.format {
         Format::Rdb => BaseFormat::Rdb,
         Format::Commands => BaseFormat::Aof,
     };
     let mut base = manifest.next_base(&place.prefix, format);
     created.push(temporary(&base.name));
-    let whole = super::snapshotter::write(node, &temporary(&base.name), begun, None).await?;
+    let whole = super::snapshotter::write(store, &temporary(&base.name), begun, None).await?;
     base.whole = Some(whole);
-    announce_manifest(node.disk.as_ref(), place).await.map_err(|error| failed(&place.folder, error))?;
+    announce_manifest(store.disk.as_ref(), place).await.map_err(|error| failed(&place.folder, error))?;
     for name in [base.name.clone()].into_iter().chain(first_increment) {
         let path = place.path(&name);
-        node.disk.rename(&temporary(&name), &path).await.map_err(|error| failed(&path, error))?;
+        store.disk.rename(&temporary(&name), &path).await.map_err(|error| failed(&path, error))?;
         created.push(path);
     }
     // With `appendonly no` changes are not counted, so the base has no offset.
-    manifest.lineage = begun.position.map(|_| node.replication.lineage());
+    manifest.lineage = begun.position.map(|_| store.replication.lineage());
     replace(&mut manifest, base, switched.as_ref())
         .ok_or_else(|| failed(&place.prefix, "a manifest cannot hold this name; change appendfilename"))?;
-    match install_manifest(node.disk.as_ref(), place, &manifest).await {
+    match install_manifest(store.disk.as_ref(), place, &manifest).await {
         Installed::Yes => {}
         Installed::No(error) => return Err(failed(&place.folder, error)),
-        Installed::Unknown(error) => node.fail(&manifest_unsynced(&error)).await,
+        Installed::Unknown(error) => store.fail(&manifest_unsynced(&error)).await,
     }
-    node.aof_earlier_size.store(whole.bytes, Ordering::Relaxed);
-    node.aof_base_size.store(whole.bytes + node.aof_size.load(Ordering::Relaxed), Ordering::Relaxed);
-    node.persistence.state().manifest = Some(manifest);
+    store.persistence.aof_earlier_size.store(whole.bytes, Ordering::Relaxed);
+    store
+        .persistence
+        .aof_base_size
+        .store(whole.bytes + store.persistence.aof_size.load(Ordering::Relaxed), Ordering::Relaxed);
+    store.persistence.state().manifest = Some(manifest);
     Ok(())
 }
 
@@ -106,14 +109,14 @@ fn replace(manifest: &mut Manifest, base: ManifestFile, switched: Option<&Switch
 }
 
 /// Deletes what the manifest on the disk calls history, and then the mention of it. What fails is tried again at the next start.
-async fn forget_history(node: &Node, place: &Place) {
-    let Some(mut manifest) = node.persistence.state().manifest.clone() else { return };
+async fn forget_history(store: &Store, place: &Place) {
+    let Some(mut manifest) = store.persistence.state().manifest.clone() else { return };
     let history = manifest.take_history();
     if history.is_empty() {
         return;
     }
     for file in &history {
-        if let Err(error) = node.disk.unlink(&place.path(&file.name)).await
+        if let Err(error) = store.disk.unlink(&place.path(&file.name)).await
             && error.kind() != std::io::ErrorKind::NotFound
         {
             tracing::warn!(
@@ -123,30 +126,30 @@ async fn forget_history(node: &Node, place: &Place) {
             return;
         }
     }
-    match install_manifest(node.disk.as_ref(), place, &manifest).await {
-        Installed::Yes => node.persistence.state().manifest = Some(manifest),
+    match install_manifest(store.disk.as_ref(), place, &manifest).await {
+        Installed::Yes => store.persistence.state().manifest = Some(manifest),
         Installed::No(error) => {
             tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them")
         }
         // Both hold the same data set: the history is no part of it.
         Installed::Unknown(error) => {
             tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them");
-            node.persistence.state().manifest = Some(manifest);
+            store.persistence.state().manifest = Some(manifest);
         }
     }
 }
 
 /// Removes what a rewrite that was killed has left: history and temporary files. Recovery has set aside those with data of their own.
-pub(crate) async fn discard_leftovers(node: &Node) -> Result<(), RecoveryError> {
-    let place = Place::of(node);
-    forget_history(node, &place).await;
+pub(crate) async fn discard_leftovers(store: &Store) -> Result<(), RecoveryError> {
+    let place = Place::of(store);
+    forget_history(store, &place).await;
     let temporary = temporary_name(&format!("{}.", place.prefix));
     let failed = |error| RecoveryError::Disk { path: place.folder.clone(), error };
-    for name in node.disk.list(&place.folder).await.map_err(failed)? {
+    for name in store.disk.list(&place.folder).await.map_err(failed)? {
         if name.starts_with(&temporary) && [".manifest", ".base.rdb", ".base.aof"].iter().any(|end| name.ends_with(end))
         {
             tracing::info!(file = %name, "removing what a rewrite that did not finish has left");
-            node.disk.unlink(&place.path(&name)).await.map_err(failed)?;
+            store.disk.unlink(&place.path(&name)).await.map_err(failed)?;
         }
     }
     Ok(())

@@ -2,7 +2,7 @@
 
 use super::Job;
 use super::state::{Record, State};
-use crate::log::Life;
+use crate::stream::log::Life;
 use simurgh_protocol::config::{Config, SavePoint};
 
 /// After a snapshot that failed, so many seconds pass before save points ask for another.

@@ -5,13 +5,12 @@
 
 use super::output::{Output, PIECE, failed};
 use super::{Begun, Job, Outcome, SnapshotError, schedule};
-use crate::client::Client;
-use crate::node::Node;
-use crate::shard::HeldShards;
+use crate::persistence::Store;
+use crate::shards::{HeldShards, ShardHold, hold_all, hold_set};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::{self, AbortOnUnwind};
-use simurgh_kernel::mailbox::Held;
 use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
 use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::whole::Whole;
 use simurgh_storage::snapshot::{Piece, Plan, Step, Stop, Tour};
@@ -40,70 +39,71 @@ pub(crate) enum SnapshotMessage {
 
 impl Actor for Snapshotter {
     type Msg = SnapshotMessage;
-    type State = Arc<Node>;
-    type Arguments = Arc<Node>;
+    type State = Arc<Store>;
+    type Arguments = Arc<Store>;
 
     async fn pre_start(
         &self,
         myself: ActorRef<SnapshotMessage>,
-        node: Arc<Node>,
-    ) -> Result<Arc<Node>, ActorProcessingErr> {
+        store: Arc<Store>,
+    ) -> Result<Arc<Store>, ActorProcessingErr> {
         myself.cast(SnapshotMessage::Turn)?;
-        Ok(node)
+        Ok(store)
     }
 
     async fn handle(
         &self,
         myself: ActorRef<SnapshotMessage>,
         SnapshotMessage::Turn: SnapshotMessage,
-        node: &mut Arc<Node>,
+        store: &mut Arc<Store>,
     ) -> Result<(), ActorProcessingErr> {
-        if let Some(begun) = node.persistence.take_begun() {
+        if let Some(begun) = store.persistence.take_begun() {
             // Whoever waits for it is told, and INFO.
-            let _ = perform(node, begun, None).await;
-        } else if let Some(job) = due(node) {
-            let mut held = crate::shard::hold_all(node).await;
+            let _ = perform(store, begun, None).await;
+        } else if let Some(job) = due(store) {
+            let mut held = hold_all(&store.shards).await;
             let _guard = AbortOnUnwind::new();
-            node.begin_snapshot(&mut HeldShards(&mut held), job);
+            store.begin_snapshot(&mut HeldShards(&mut held), job);
         } else {
-            let _ = time::timeout(TICK, node.persistence.wake.notified()).await;
+            let _ = time::timeout(TICK, store.persistence.wake.notified()).await;
         }
         Ok(myself.cast(SnapshotMessage::Turn)?)
     }
 }
 
 /// What is to begin by itself now.
-fn due(node: &Node) -> Option<Job> {
-    if node.shutdown.is_asked() || node.loading.is_loading.load(Ordering::Acquire) {
+fn due(store: &Store) -> Option<Job> {
+    if store.shutdown.is_asked() || store.loading.is_loading.load(Ordering::Acquire) {
         return None;
     }
-    let live = node.configuration.current();
-    let size = node.aof_earlier_size.load(Ordering::Relaxed) + node.aof_size.load(Ordering::Relaxed);
-    let log_bytes = (size, node.aof_base_size.load(Ordering::Relaxed));
-    let state = node.persistence.state();
+    let live = store.configuration.current();
+    let size =
+        store.persistence.aof_earlier_size.load(Ordering::Relaxed) + store.persistence.aof_size.load(Ordering::Relaxed);
+    let log_bytes = (size, store.persistence.aof_base_size.load(Ordering::Relaxed));
+    let state = store.persistence.state();
     // A stop that waits for its final snapshot would cancel whatever begins now.
-    let is_stopping = node.persistence.stopping.try_lock().is_err();
+    let is_stopping = store.persistence.stopping.try_lock().is_err();
     if is_stopping {
         return None;
     }
-    if schedule::is_base_due(node.log.life(), &state.rewrites, time::wall_ms()) {
+    if schedule::is_base_due(store.log.life(), &state.rewrites, time::wall_ms()) {
         return Some(Job::Rewrite);
     }
-    schedule::due(&state, &live.config, node.stats.changes.get(), log_bytes, time::wall_ms())
+    schedule::due(&state, &live.config, store.stats.changes.get(), log_bytes, time::wall_ms())
 }
 
 /// Writes a snapshot that has begun, and tells how it went.
-async fn perform(node: &Arc<Node>, mut begun: Begun, mut held: Option<&mut AllHeld<'_>>) -> Outcome {
+async fn perform(store: &Arc<Store>, mut begun: Begun, mut held: Option<&mut AllHeld<'_>>) -> Outcome {
     let (job, plan) = (begun.active.job, begun.active.plan.clone());
     tracing::info!(keys = begun.active.keys_total, "{} started", title(job));
     let outcome = match job {
-        Job::Save => save(node, &begun, held.as_deref_mut()).await,
-        Job::Rewrite => super::rewrite::rewrite(node, &mut begun).await,
+        Job::Save => save(store, &begun, held.as_deref_mut()).await,
+        Job::Rewrite => super::rewrite::rewrite(store, &mut begun).await,
     };
     if outcome.is_err() {
         plan.cancel();
         let mut nothing = Piece::default();
-        let mut visitor = Visitor::new(node, &plan, held);
+        let mut visitor = Visitor::new(store, &plan, held);
         while visitor.step(&mut nothing).await {
             core::yield_now().await;
         }
@@ -123,21 +123,21 @@ async fn perform(node: &Arc<Node>, mut begun: Begun, mut held: Option<&mut AllHe
     }
     let now_ms = time::wall_ms();
     let is_ok = {
-        let mut state = node.persistence.state();
+        let mut state = store.persistence.state();
         state.ended(&outcome, now_ms, begun.changes);
-        node.persistence.is_active.store(false, Ordering::Release);
+        store.persistence.is_active.store(false, Ordering::Release);
         state.saves.is_ok
     };
-    node.persistence.set_save_failed(!is_ok);
+    store.persistence.set_save_failed(!is_ok);
     // Nobody may be waiting.
     let _ = begun.ended.send(outcome.clone());
     outcome
 }
 
 /// Makes a snapshot while the caller holds all shards, and so nothing else happens: DEBUG RELOAD.
-pub(crate) async fn save_held(node: &Arc<Node>, held: &mut AllHeld<'_>) -> Outcome {
-    match node.cut(&mut HeldShards(held), Job::Save) {
-        Some((begun, _)) => perform(node, begun, Some(held)).await,
+pub(crate) async fn save_held(store: &Arc<Store>, held: &mut AllHeld<'_>) -> Outcome {
+    match store.cut(&mut HeldShards(held), Job::Save) {
+        Some((begun, _)) => perform(store, begun, Some(held)).await,
         None => Err(SnapshotError::Cancelled),
     }
 }
@@ -150,34 +150,34 @@ fn title(job: Job) -> &'static str {
 }
 
 /// Writes the file that `dbfilename` names.
-async fn save(node: &Arc<Node>, begun: &Begun, held: Option<&mut AllHeld<'_>>) -> Outcome {
-    let live = node.configuration.current();
+async fn save(store: &Arc<Store>, begun: &Begun, held: Option<&mut AllHeld<'_>>) -> Outcome {
+    let live = store.configuration.current();
     let name = &live.config.db_file_name;
     let temporary = temporary_name(name);
-    let written = write(node, &temporary, begun, held).await;
+    let written = write(store, &temporary, begun, held).await;
     let renamed = match written {
-        Ok(_) => node.disk.rename(&temporary, name).await.map_err(|error| failed(name, error)),
+        Ok(_) => store.disk.rename(&temporary, name).await.map_err(|error| failed(name, error)),
         Err(error) => Err(error),
     };
     if renamed.is_err() {
         // It may not even be there.
-        let _ = node.disk.unlink(&temporary).await;
+        let _ = store.disk.unlink(&temporary).await;
         return renamed;
     }
-    node.disk.sync_directory("").await.map_err(|error| failed(name, error))
+    store.disk.sync_directory("").await.map_err(|error| failed(name, error))
 }
 
 /// Writes the snapshot to a new file at `path`, and syncs it; what all of it is.
 pub(super) async fn write(
-    node: &Arc<Node>,
+    store: &Arc<Store>,
     path: &str,
     begun: &Begun,
     held: Option<&mut AllHeld<'_>>,
 ) -> Result<Whole, SnapshotError> {
-    let sums = node.configuration.current().config.rdb_checksum;
+    let sums = store.configuration.current().config.rdb_checksum;
     let plan = &begun.active.plan;
-    let mut output = Output::create(node, path.to_owned(), begun).await?;
-    let mut visitor = Visitor::new(node, plan, held);
+    let mut output = Output::create(store, path.to_owned(), begun).await?;
+    let mut visitor = Visitor::new(store, plan, held);
     let mut keys = 0;
     while visitor.step(&mut output.piece).await {
         if plan.is_cancelled() {
@@ -186,7 +186,7 @@ pub(super) async fn write(
         if output.piece.bytes.len() >= PIECE / 2 {
             output.write().await?;
         }
-        linger(node, plan, &mut keys).await;
+        linger(store, plan, &mut keys).await;
         core::give_way().await;
     }
     if plan.is_cancelled() {
@@ -196,11 +196,11 @@ pub(super) async fn write(
 }
 
 /// `rdb-key-save-delay`: what the keys that were written since the last time have to take, until the setting changes.
-async fn linger(node: &Node, plan: &Plan, keys: &mut u64) {
+async fn linger(store: &Store, plan: &Plan, keys: &mut u64) {
     let new = plan.keys() - std::mem::replace(keys, plan.keys());
     let begin_ns = time::monotonic_ns();
-    while !plan.is_cancelled() && !node.shutdown.is_asked() && !node.persistence.hurries.load(Ordering::Relaxed) {
-        let owed_us = match node.configuration.current().config.rdb_key_save_delay {
+    while !plan.is_cancelled() && !store.shutdown.is_asked() && !store.persistence.hurries.load(Ordering::Relaxed) {
+        let owed_us = match store.configuration.current().config.rdb_key_save_delay {
             0 => return,
             delay @ 1.. => new.saturating_mul(delay.unsigned_abs()),
             delay => new / delay.unsigned_abs(),
@@ -214,11 +214,11 @@ async fn linger(node: &Node, plan: &Plan, keys: &mut u64) {
 }
 
 /// All shards, held by one.
-pub(crate) type AllHeld<'a> = Held<'a, Shard, Client>;
+pub(crate) type AllHeld<'a> = ShardHold<'a>;
 
 /// A walk through what a snapshot has not seen.
 struct Visitor<'a, 'h> {
-    node: &'a Arc<Node>,
+    store: &'a Arc<Store>,
     plan: &'a Plan,
     /// The shards, if whoever walks holds them anyway.
     held: Option<&'a mut AllHeld<'h>>,
@@ -226,15 +226,15 @@ struct Visitor<'a, 'h> {
 }
 
 impl<'a, 'h> Visitor<'a, 'h> {
-    fn new(node: &'a Arc<Node>, plan: &'a Plan, held: Option<&'a mut AllHeld<'h>>) -> Self {
-        Self { node, plan, held, tour: Tour::new(node.layout.shards) }
+    fn new(store: &'a Arc<Store>, plan: &'a Plan, held: Option<&'a mut AllHeld<'h>>) -> Self {
+        Self { store, plan, held, tour: Tour::new(store.layout.shards) }
     }
 
     async fn with_shard<R>(&mut self, index: usize, with: impl FnOnce(&mut Shard, &mut Tour) -> R) -> R {
         match &mut self.held {
             Some(held) => with(held.get(index), &mut self.tour),
             None => {
-                let mut held = crate::shard::hold(self.node, index).await;
+                let mut held = hold_set(&self.store.shards, ShardSet::one(index)).await;
                 let _guard = AbortOnUnwind::new();
                 with(held.get(index), &mut self.tour)
             }
@@ -247,7 +247,7 @@ impl<'a, 'h> Visitor<'a, 'h> {
             return true;
         }
         if !piece.is_open() && self.plan.whole_bytes() > HANDED_BYTES_MAX {
-            for index in self.tour.seen()..self.node.layout.shards {
+            for index in self.tour.seen()..self.store.layout.shards {
                 self.with_shard(index, |shard, _| shard.take_handed_over(piece)).await;
             }
         }
@@ -255,7 +255,7 @@ impl<'a, 'h> Visitor<'a, 'h> {
             Stop::Shard(index) => {
                 let freed = self.with_shard(index, |shard, tour| tour.step(shard, STEP, piece)).await;
                 if let Some(database) = freed {
-                    self.node.discard(vec![Discarded::Database(database)]);
+                    self.store.discard(vec![Discarded::Database(database)]);
                 }
                 true
             }

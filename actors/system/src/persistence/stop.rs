@@ -1,9 +1,9 @@
 //! What SHUTDOWN and signals write before the node may stop: the append-only file's first base, and the final snapshot.
 
 use super::{Job, Place};
-use crate::commands::pause::Paused;
-use crate::node::Node;
-use crate::shard::{HeldShards, hold_all};
+use crate::control::pause::Paused;
+use crate::persistence::Store;
+use crate::shards::{HeldShards, hold_all};
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
@@ -11,7 +11,7 @@ use simurgh_protocol::config::Key;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-impl Node {
+impl Store {
     /// SHUTDOWN with the options in `shutdown-on-sigterm` or `shutdown-on-sigint`. Returns whether the node stops.
     pub async fn stop_on_signal(&self, signal: Signal) -> bool {
         let live = self.configuration.current();
@@ -66,7 +66,7 @@ impl Node {
         let ended = loop {
             self.cancel_snapshot(Job::Save);
             self.cancel_snapshot(Job::Rewrite);
-            let mut held = hold_all(self).await;
+            let mut held = hold_all(&self.shards).await;
             if let Some(ended) = self.begin_snapshot(&mut HeldShards(&mut held), Job::Save) {
                 break ended;
             }

@@ -1,7 +1,8 @@
 //! The texts of scripts, by their digests. Those that came with EVAL are kept as long as they are among the last used;
 //! those of SCRIPT LOAD until SCRIPT FLUSH.
 
-use simurgh_scripting::{Script, ScriptFlags};
+use simurgh_scripting::{DIGEST_LENGTH, Script, ScriptFlags};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -108,6 +109,13 @@ impl Cache {
     pub fn bytes(&self) -> usize {
         self.bytes
     }
+}
+
+/// A digest as it is kept: in small letters.
+pub(crate) fn digest_of(word: &[u8]) -> Option<Cow<'_, str>> {
+    let text = std::str::from_utf8(word).ok().filter(|text| text.len() == DIGEST_LENGTH)?;
+    let is_small = !text.bytes().any(|byte| byte.is_ascii_uppercase());
+    Some(if is_small { Cow::Borrowed(text) } else { Cow::Owned(text.to_ascii_lowercase()) })
 }
 
 #[cfg(test)]

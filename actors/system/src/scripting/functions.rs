@@ -7,7 +7,7 @@
 //! Whoever changes libraries holds every shard, so the log has the changes in the order in which they were made.
 
 use super::{Engines, Scripting, with_engine};
-use crate::node::Node;
+use crate::scripting::write_script_log;
 use simurgh_kernel::time;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_scripting::{CallError, Function, HeaderError, Host, Library, LogLevel, ScriptEngine, Watch};
@@ -142,8 +142,8 @@ impl Libraries {
     }
 
     /// The library that a text is, if it may come; its functions are not known yet.
-    pub fn read(&self, node: &Node, source: &[u8], collision: Collision) -> Result<Library, LibraryError> {
-        let id = node.scripting.next_library.fetch_add(1, Relaxed);
+    pub fn read(&self, scripting: &Scripting, source: &[u8], collision: Collision) -> Result<Library, LibraryError> {
+        let id = scripting.next_library.fetch_add(1, Relaxed);
         let library = Library::new(id, source)?;
         if self.by_name.contains_key(&library.name) && collision == Collision::Refuse {
             return Err(LibraryError::Exists(library.name));
@@ -154,20 +154,20 @@ impl Libraries {
     /// Runs a text and adds the library that it makes.
     pub fn load(
         &mut self,
-        node: &Node,
+        scripting: &Scripting,
         source: &[u8],
         collision: Collision,
         patience: Patience,
     ) -> Result<(), LibraryError> {
-        let mut library = self.read(node, source, collision)?;
-        library.functions = register(node, &library, patience)?;
+        let mut library = self.read(scripting, source, collision)?;
+        library.functions = register(scripting, &library, patience)?;
         self.add(library, collision)
     }
 
     /// The libraries of a payload, together with these; all or, in an error, none.
     pub fn restored(
         &self,
-        node: &Node,
+        scripting: &Scripting,
         payload: &[u8],
         policy: Policy,
         patience: Patience,
@@ -179,7 +179,7 @@ impl Libraries {
             Patience::Until(_) | Patience::Endless => patience,
         };
         for source in sources {
-            arriving.load(node, &source, Collision::Refuse, patience)?;
+            arriving.load(scripting, &source, Collision::Refuse, patience)?;
         }
         let mut all = self.clone();
         if policy == Policy::Flush {
@@ -217,7 +217,11 @@ impl Scripting {
 }
 
 /// Runs a library's text on an engine of this core, which tells its functions.
-pub(crate) fn register(node: &Node, library: &Library, patience: Patience) -> Result<Vec<Function>, LibraryError> {
+pub(crate) fn register(
+    scripting: &Scripting,
+    library: &Library,
+    patience: Patience,
+) -> Result<Vec<Function>, LibraryError> {
     let soon = || time::monotonic_ns().saturating_add(LOAD_NS_MAX);
     let until = match patience {
         Patience::Usual => soon(),
@@ -225,9 +229,9 @@ pub(crate) fn register(node: &Node, library: &Library, patience: Patience) -> Re
         Patience::Endless => u64::MAX,
     };
     let mut fault = None;
-    let registered = with_engine(node, Engines::Functions, |engine| {
+    let registered = with_engine(scripting, Engines::Functions, |engine| {
         let loaded = engine.load(library, Rc::new(Deadline(until)), &mut Loading);
-        node.scripting.function_engine_bytes.store(engine.memory() as u64, Relaxed);
+        scripting.function_engine_bytes.store(engine.memory() as u64, Relaxed);
         Ok(loaded.unwrap_or_else(|text| {
             fault = Some(text);
             Vec::new()
@@ -262,7 +266,7 @@ impl Host for Loading {
     }
 
     fn log(&mut self, level: LogLevel, text: &[u8]) {
-        super::host::write_line(level, text);
+        write_script_log(level, text);
     }
 }
 

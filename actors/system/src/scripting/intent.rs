@@ -2,39 +2,38 @@
 //!
 //! A script with flags writes unless it says that it does not, EVAL_RO or not; without flags, its command decides.
 
-use crate::admission;
-use crate::commands::scripting::digest_of;
-use crate::node::Node;
+use crate::scripting::Scripting;
+use crate::scripting::cache::digest_of;
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Command, CommandFlags, ConnectionCommand};
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, ConnectionCommand};
 use simurgh_scripting::ScriptFlags;
 
 /// Whether a pause of writes holds a request back.
-pub(crate) fn may_write(node: &Node, command: Command, args: &Args<'_>) -> bool {
-    match flags(node, command, args) {
+pub(crate) fn may_write(scripting: &Scripting, command: Command, args: &Args<'_>) -> bool {
+    match flags(scripting, command, args) {
         Some(flags) if flags.are_given => !flags.no_writes,
-        Some(_) | None => admission::may_write(command),
+        Some(_) | None => command.has(CommandTraits::REPLICATED),
     }
 }
 
 /// Whether a request is a write command, or a script whose flags say that it writes.
-pub(crate) fn declares_writes(node: &Node, command: Command, args: &Args<'_>) -> bool {
+pub(crate) fn declares_writes(scripting: &Scripting, command: Command, args: &Args<'_>) -> bool {
     command.spec().flags.contains(CommandFlags::WRITE)
-        || flags(node, command, args).is_some_and(|flags| flags.are_given && !flags.no_writes)
+        || flags(scripting, command, args).is_some_and(|flags| flags.are_given && !flags.no_writes)
 }
 
 /// The flags of the script that a request runs, if it runs one that is known.
-fn flags(node: &Node, command: Command, args: &Args<'_>) -> Option<ScriptFlags> {
+fn flags(scripting: &Scripting, command: Command, args: &Args<'_>) -> Option<ScriptFlags> {
     use ConnectionCommand::{Eval, EvalRo, Evalsha, EvalshaRo, Fcall, FcallRo};
     let is_one = |all: [ConnectionCommand; 2]| all.iter().any(|one| command == Command::Connection(*one));
     if is_one([Eval, EvalRo]) {
         return ScriptFlags::of(args.at(1)).ok();
     }
     if is_one([Evalsha, EvalshaRo]) {
-        return node.scripting.cache().flags(&digest_of(args.at(1))?);
+        return scripting.cache().flags(&digest_of(args.at(1))?);
     }
     if is_one([Fcall, FcallRo]) {
-        let (library, index) = node.scripting.libraries().function(args.at(1))?;
+        let (library, index) = scripting.libraries().function(args.at(1))?;
         return library.functions.get(index).map(|function| function.flags);
     }
     None

@@ -1,32 +1,21 @@
-//! Scripts on this node: the cache of their texts, the one that runs, and the engines.
+//! The scripts that a node knows: cached texts, function libraries, long-running scripts, and the engines of each core.
 //!
-//! A script holds the shards of the keys that it names, and gets others when it touches their keys (`reach.rs`). Each core has engines of its own, made
-//! when scripts need them. A long script takes turns with everything else that its core does (`turns.rs`); what others may know of
-//! it, and ask of it, is in a few atomics (`running.rs`).
+//! `execution/script` runs them for clients.
 
-mod cache;
-mod execute;
-mod functions;
-mod host;
-mod intent;
-mod reach;
-mod running;
-mod turns;
-mod wide;
+pub mod cache;
+pub mod functions;
+pub mod intent;
+pub mod replay;
+pub mod running;
+pub mod wide;
 
-pub(crate) use cache::Cache;
-pub(crate) use execute::execute;
-pub(crate) use functions::{Collision, Libraries, LibraryError, Patience, Policy, register};
-pub(crate) use host::{Rules, ScriptHost};
-pub(crate) use intent::{declares_writes, may_write};
-pub(crate) use running::{FunctionCall, Kind, NotKilled, Running, Watcher};
-pub(crate) use turns::run_in_turns;
-
-use crate::node::Node;
+use crate::scripting::cache::Cache;
+use crate::scripting::functions::Libraries;
+use crate::scripting::running::LongScripts;
 use simurgh_kernel::rehearsal;
 use simurgh_protocol::CommandError;
 use simurgh_protocol::command::Command;
-use simurgh_scripting::{LuaEngine, ScriptEngine};
+use simurgh_scripting::{LogLevel, LuaEngine, ScriptEngine};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
@@ -36,11 +25,13 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 /// What the node knows of scripts.
 #[derive(Debug, Default)]
 pub struct Scripting {
+    /// Tells the engines of nodes apart that share a thread, as in the simulator.
+    seed: u64,
     cache: Mutex<Cache>,
     /// The script that runs.
-    pub(crate) running: Running,
+    pub(crate) running: LongScripts,
     /// Scripts that take all shards.
-    wide: wide::Wide,
+    pub(crate) wide: wide::Wide,
     /// Memory of the engine that ran last, in bytes.
     pub(crate) engine_bytes: AtomicU64,
     /// The same of those that run functions.
@@ -65,6 +56,11 @@ pub(crate) struct Figures {
 }
 
 impl Scripting {
+    /// Without scripts, for the node with this seed.
+    pub(crate) fn new(seed: u64) -> Self {
+        Self { seed, ..Self::default() }
+    }
+
     /// What scripts and functions take.
     pub(crate) fn figures(&self) -> Figures {
         let libraries = self.libraries();
@@ -121,8 +117,8 @@ const IDLE_MAX: usize = 4;
 impl Owned {
     /// Whether the engine can go on, knowing what is known now. Scripts are forgotten with their engine; libraries one by one,
     /// since their functions may have a state.
-    fn catch_up(&mut self, node: &Node, which: Engines, as_of: u64) -> bool {
-        if self.seed != node.seed {
+    fn catch_up(&mut self, scripting: &Scripting, which: Engines, as_of: u64) -> bool {
+        if self.seed != scripting.seed {
             return false;
         }
         if self.as_of == as_of {
@@ -131,7 +127,7 @@ impl Owned {
         match which {
             Engines::Scripts => false,
             Engines::Functions => {
-                let ids: BTreeSet<u64> = node.scripting.libraries().all().map(|library| library.id).collect();
+                let ids: BTreeSet<u64> = scripting.libraries().all().map(|library| library.id).collect();
                 self.engine.keep_libraries(&ids);
                 self.as_of = as_of;
                 !ids.is_empty()
@@ -141,10 +137,10 @@ impl Owned {
 }
 
 /// An engine of this core that knows what is known now.
-fn engine(node: &Node, which: Engines) -> Result<Owned, CommandError> {
+fn engine(scripting: &Scripting, which: Engines) -> Result<Owned, CommandError> {
     let as_of = match which {
-        Engines::Scripts => node.scripting.cache().flushes(),
-        Engines::Functions => node.scripting.libraries().generation,
+        Engines::Scripts => scripting.cache().flushes(),
+        Engines::Functions => scripting.libraries().generation,
     };
     let take = |idle: &mut Vec<Owned>| {
         let at = idle.iter().position(|owned| owned.which == which)?;
@@ -152,7 +148,7 @@ fn engine(node: &Node, which: Engines) -> Result<Owned, CommandError> {
     };
     // One that cannot go on is gone before a new one is made.
     while let Some(mut owned) = IDLE.with_borrow_mut(take) {
-        if owned.catch_up(node, which, as_of) {
+        if owned.catch_up(scripting, which, as_of) {
             return Ok(owned);
         }
     }
@@ -163,16 +159,16 @@ fn engine(node: &Node, which: Engines) -> Result<Owned, CommandError> {
     let engine =
         if rehearsal::is_on() { engine.and_then(|engine| engine.with_slice(rehearsal::SLICE)) } else { engine };
     let engine = engine.map_err(|why| CommandError::Owned(format!("ERR no script engine: {why}")))?;
-    Ok(Owned { engine: Box::new(engine), which, seed: node.seed, as_of })
+    Ok(Owned { engine: Box::new(engine), which, seed: scripting.seed, as_of })
 }
 
 /// Uses an engine of this core. A script that lets others have their turn keeps it meanwhile.
 pub(crate) fn with_engine<R>(
-    node: &Node,
+    scripting: &Scripting,
     which: Engines,
     with: impl FnOnce(&mut LuaEngine) -> Result<R, CommandError>,
 ) -> Result<R, CommandError> {
-    let mut owned = engine(node, which)?;
+    let mut owned = engine(scripting, which)?;
     let result = with(&mut owned.engine);
     if owned.engine.is_spent() {
         tracing::warn!("libraries keep more memory between their calls than they may: they are loaded anew");
@@ -184,4 +180,14 @@ pub(crate) fn with_engine<R>(
         }
     });
     result
+}
+
+/// A line of `redis.log`.
+pub(crate) fn write_script_log(level: simurgh_scripting::LogLevel, text: &[u8]) {
+    let text = String::from_utf8_lossy(text);
+    match level {
+        LogLevel::Debug => tracing::debug!("{text}"),
+        LogLevel::Verbose | LogLevel::Notice => tracing::info!("{text}"),
+        LogLevel::Warning => tracing::warn!("{text}"),
+    }
 }

@@ -3,16 +3,10 @@
 //!
 //! A script that ends within its first slice is never entered here, and nobody could have noticed it.
 
-use crate::client::Client;
-use crate::node::Node;
-use crate::request::Prepared;
-use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
-use simurgh_kernel::{fiber, time};
-use simurgh_protocol::CommandError;
-use simurgh_protocol::command::{Command, CommandFlags, Lookup};
-use simurgh_scripting::Watch;
-use std::cell::{Cell, OnceCell};
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use simurgh_protocol::{CommandError, ShardSet};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 const BUSY_EVAL: &str = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.";
@@ -20,7 +14,7 @@ const BUSY_FUNCTION: &str = "BUSY Redis is busy running a script. You can only c
 
 /// What kind of script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+pub(crate) enum ScriptKind {
     /// Of EVAL and its like, which SCRIPT KILL ends.
     Eval,
     /// Of FCALL and its like, which FUNCTION KILL ends.
@@ -45,7 +39,7 @@ impl FunctionCall {
 
 /// A script either changes data or is killed, whichever comes first: half of a script must never stay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Fate {
+pub(crate) enum ScriptFate {
     Writes,
     Killed,
 }
@@ -56,34 +50,34 @@ pub(crate) struct LongScript {
     /// Whose it is.
     pub client: u64,
     /// What was called, if it is a function.
-    call: Option<FunctionCall>,
-    started_ns: u64,
-    slow_after_ns: u64,
+    pub call: Option<FunctionCall>,
+    pub started_ns: u64,
+    pub slow_after_ns: u64,
     /// The shards that it holds, and the gate.
-    held: AtomicU64,
-    fate: OnceLock<Fate>,
-    is_killed: AtomicBool,
+    pub held: Mutex<ShardSet>,
+    pub fate: OnceLock<ScriptFate>,
+    pub is_killed: AtomicBool,
     /// It runs for longer than `busy-reply-threshold`.
-    is_slow: AtomicBool,
+    pub is_slow: AtomicBool,
 }
 
 impl LongScript {
-    fn kind(&self) -> Kind {
-        if self.call.is_some() { Kind::Function } else { Kind::Eval }
+    fn kind(&self) -> ScriptKind {
+        if self.call.is_some() { ScriptKind::Function } else { ScriptKind::Eval }
     }
 
     /// The shards that it holds.
-    pub fn held(&self) -> u64 {
-        self.held.load(Ordering::Acquire)
+    pub fn held(&self) -> ShardSet {
+        *self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Whether it has changed data.
     pub fn has_written(&self) -> bool {
-        self.fate.get() == Some(&Fate::Writes)
+        self.fate.get() == Some(&ScriptFate::Writes)
     }
 
     /// Whether this is the script's fate; the first call decides.
-    fn decide(&self, fate: Fate) -> bool {
+    pub fn decide(&self, fate: ScriptFate) -> bool {
         *self.fate.get_or_init(|| fate) == fate
     }
 
@@ -95,10 +89,10 @@ impl LongScript {
 
 /// All of them.
 #[derive(Debug, Default)]
-pub(crate) struct Running {
+pub(crate) struct LongScripts {
     scripts: Mutex<Vec<Arc<LongScript>>>,
-    /// The shards of those that are slow.
-    busy: AtomicU64,
+    /// One of them is slow.
+    is_busy: AtomicBool,
 }
 
 /// Why no script was killed.
@@ -109,27 +103,26 @@ pub(crate) enum NotKilled {
     /// It has changed data, which nobody takes back.
     HasWritten,
     /// It is of the other kind.
-    OtherKind(Kind),
+    OtherKind(ScriptKind),
 }
 
-impl Running {
+impl LongScripts {
     fn scripts(&self) -> MutexGuard<'_, Vec<Arc<LongScript>>> {
         self.scripts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn begin(&self, script: &Arc<LongScript>) {
+    pub fn begin(&self, script: &Arc<LongScript>) {
         self.scripts().push(script.clone());
     }
 
-    fn end(&self, script: &Arc<LongScript>) {
+    pub fn end(&self, script: &Arc<LongScript>) {
         let mut scripts = self.scripts();
         scripts.retain(|other| !Arc::ptr_eq(other, script));
         self.note_busy(&scripts);
     }
 
     fn note_busy(&self, scripts: &[Arc<LongScript>]) {
-        let slow = scripts.iter().filter(|script| script.is_slow());
-        self.busy.store(slow.fold(0, |set, script| set | script.held()), Ordering::Release);
+        self.is_busy.store(scripts.iter().any(|script| script.is_slow()), Ordering::Release);
     }
 
     /// The script that `client` runs.
@@ -162,22 +155,29 @@ impl Running {
         if scripts.iter().any(|script| script.is_slow()) { Err(CommandError::Text(BUSY_EVAL)) } else { Ok(None) }
     }
 
-    /// The shards of slow scripts.
+    /// Whether a script is slow.
     #[inline]
-    pub fn busy(&self) -> u64 {
-        self.busy.load(Ordering::Acquire)
+    pub fn is_busy(&self) -> bool {
+        self.is_busy.load(Ordering::Acquire)
+    }
+
+    /// The shards of slow scripts.
+    pub fn busy(&self) -> ShardSet {
+        self.scripts().iter().filter(|script| script.is_slow()).fold(ShardSet::EMPTY, |set, script| set | script.held())
     }
 
     /// What those are told who need one of these shards.
-    pub fn busy_error(&self, wanted: u64) -> CommandError {
+    pub fn busy_error(&self, wanted: ShardSet) -> CommandError {
         let is_function = |script: &Arc<LongScript>| {
-            script.is_slow() && (wanted == 0 || script.held() & wanted != 0) && script.kind() == Kind::Function
+            script.is_slow()
+                && (wanted.is_empty() || !(script.held() & wanted).is_empty())
+                && script.kind() == ScriptKind::Function
         };
         CommandError::Text(if self.scripts().iter().any(is_function) { BUSY_FUNCTION } else { BUSY_EVAL })
     }
 
     /// Asks all scripts of a kind to end that have changed nothing.
-    pub fn kill(&self, kind: Kind) -> Result<(), NotKilled> {
+    pub fn kill(&self, kind: ScriptKind) -> Result<(), NotKilled> {
         let scripts = self.scripts();
         let mut failure = NotKilled::NotBusy;
         let mut has_killed = false;
@@ -186,7 +186,7 @@ impl Running {
                 if failure == NotKilled::NotBusy && script.is_slow() {
                     failure = NotKilled::OtherKind(script.kind());
                 }
-            } else if !script.decide(Fate::Killed) && !has(Mistake::KilledWriter) {
+            } else if !script.decide(ScriptFate::Killed) && !has(Mistake::KilledWriter) {
                 failure = NotKilled::HasWritten;
             } else {
                 script.is_killed.store(true, Ordering::Release);
@@ -202,167 +202,13 @@ impl NotKilled {
     pub fn error(self) -> CommandError {
         CommandError::Text(match self {
             Self::NotBusy => "NOTBUSY No scripts in execution right now.",
-            Self::OtherKind(Kind::Eval) => BUSY_EVAL,
-            Self::OtherKind(Kind::Function) => BUSY_FUNCTION,
+            Self::OtherKind(ScriptKind::Eval) => BUSY_EVAL,
+            Self::OtherKind(ScriptKind::Function) => BUSY_FUNCTION,
             Self::HasWritten => {
                 "UNKILLABLE Sorry the script already executed write commands against the dataset. You can either wait \
                  the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command."
             }
         })
-    }
-}
-
-/// Watches a script for its engine, and gives others their turn.
-#[derive(Debug)]
-pub(crate) struct Watcher {
-    node: Arc<Node>,
-    client: u64,
-    call: Option<FunctionCall>,
-    held: Cell<u64>,
-    started_ns: u64,
-    slow_after_ns: u64,
-    has_written: Cell<bool>,
-    /// Since its first slice is over.
-    long: OnceCell<Arc<LongScript>>,
-}
-
-impl Watcher {
-    /// From now on, for a script of `client` with these shards.
-    pub fn new(client: &Client, call: Option<FunctionCall>, held: u64) -> Self {
-        let slow_after_ms = client.live().config.busy_reply_threshold_ms;
-        Self {
-            node: client.node.clone(),
-            client: client.shared.id,
-            call,
-            held: Cell::new(held),
-            started_ns: time::monotonic_ns(),
-            slow_after_ns: if slow_after_ms == 0 { u64::MAX } else { slow_after_ms.saturating_mul(1_000_000) },
-            has_written: Cell::new(false),
-            long: OnceCell::new(),
-        }
-    }
-
-    /// The script is about to change data. Returns false if it must not, because it has been killed.
-    #[must_use]
-    pub fn note_write(&self) -> bool {
-        let may_write = self.long.get().is_none_or(|long| long.decide(Fate::Writes));
-        self.has_written.set(may_write);
-        may_write
-    }
-
-    /// Whether it has changed data.
-    pub fn has_written(&self) -> bool {
-        self.has_written.get()
-    }
-
-    /// The script holds more than before.
-    pub fn note_held(&self, held: u64) {
-        self.held.set(held);
-        if let Some(long) = self.long.get() {
-            long.held.store(held, Ordering::Release);
-        }
-    }
-
-    /// A slice is over: others have their turn, and then whoever resumes the fiber has looked how long it has been.
-    pub fn take_turns(&self) -> &LongScript {
-        let long = self.long.get_or_init(|| {
-            let long = Arc::new(LongScript {
-                client: self.client,
-                call: self.call.clone(),
-                started_ns: self.started_ns,
-                slow_after_ns: self.slow_after_ns,
-                held: AtomicU64::new(self.held.get()),
-                fate: if self.has_written.get() { Fate::Writes.into() } else { OnceLock::new() },
-                is_killed: AtomicBool::new(false),
-                is_slow: AtomicBool::new(false),
-            });
-            self.node.scripting.running.begin(&long);
-            long
-        });
-        reached(Point::ScriptTurn);
-        if !fiber::suspend() {
-            self.node.scripting.running.look(long);
-        }
-        long
-    }
-}
-
-impl Drop for Watcher {
-    fn drop(&mut self) {
-        if let Some(long) = self.long.get() {
-            self.node.scripting.running.end(long);
-        }
-    }
-}
-
-impl Watch for Watcher {
-    fn is_killed(&self) -> bool {
-        let script = self.take_turns();
-        // A node that stops waits for no script. One that has changed data is left suspended instead (`turns.rs`).
-        script.is_killed.load(Ordering::Acquire)
-            || (self.node.shutdown.is_asked() && (script.decide(Fate::Killed) || has(Mistake::HalfAtShutdown)))
-    }
-
-    fn clock_seconds(&self) -> f64 {
-        time::monotonic_ns() as f64 / 1e9
-    }
-}
-
-impl Client {
-    /// While a script runs too long, requests that need its shards are refused at once, and with all shards held all but a few.
-    #[inline]
-    pub(crate) fn is_refused_as_busy(&mut self, next: &Prepared) -> bool {
-        let busy = self.node.scripting.running.busy();
-        busy != 0 && self.refuse_as_busy(next, busy)
-    }
-
-    /// Whether it waits for a shard with a request that is refused while that shard is busy.
-    pub(crate) fn can_be_turned_away(&self) -> bool {
-        let is_refused = |command: Command| !command.spec().flags.contains(CommandFlags::ALLOW_BUSY);
-        self.blocked.is_none()
-            && self.walking.is_none()
-            && self
-                .incoming
-                .peek()
-                .is_some_and(|next| matches!(next.found, Lookup::Found(command) if is_refused(command)))
-    }
-
-    /// Whether a request runs a script.
-    #[inline]
-    pub(crate) fn runs_script(&self, next: &Prepared) -> bool {
-        match &self.transaction {
-            None => next.is_script,
-            Some(transaction) => {
-                transaction.has_script()
-                    && matches!(next.found, Lookup::Found(command) if command == crate::commands::EXEC)
-            }
-        }
-    }
-
-    /// Refuses the next request, if it is one of those that are refused while these shards are busy.
-    #[cold]
-    pub(crate) fn refuse_as_busy(&mut self, next: &Prepared, busy: u64) -> bool {
-        let Lookup::Found(command) = next.found else { return false };
-        let is_queued = self.transaction.is_some() && !crate::commands::runs_inside_multi(command);
-        let wanted = if is_queued { next.shards } else { self.shards_wanted(next) };
-        let all = self.node.shards.all();
-        if (wanted & busy == 0 && busy & all != all)
-            || self.walking.is_some()
-            || command.spec().flags.contains(CommandFlags::ALLOW_BUSY)
-        {
-            return false;
-        }
-        self.reply_mode.begin(&self.reply);
-        let incoming = std::mem::take(&mut self.incoming);
-        let refusal = match self.identify(next.found, &incoming.args(next)) {
-            Err(refusal) => refusal,
-            Ok(_) => self.node.scripting.running.busy_error(wanted).into(),
-        };
-        self.refuse(next.found, &refusal);
-        self.incoming = incoming;
-        self.reply_mode.end(&mut self.reply);
-        self.incoming.advance();
-        true
     }
 }
 
@@ -376,7 +222,7 @@ mod tests {
             call: None,
             started_ns: 0,
             slow_after_ns: 0,
-            held: AtomicU64::new(6),
+            held: Mutex::new(ShardSet::one(2)),
             fate: OnceLock::new(),
             is_killed: AtomicBool::new(false),
             is_slow: AtomicBool::new(false),
@@ -385,20 +231,23 @@ mod tests {
 
     #[test]
     fn only_a_script_that_has_changed_nothing_is_killed_and_only_by_its_own_command() {
-        let (running, one) = (Running::default(), script());
-        assert_eq!(running.kill(Kind::Eval), Err(NotKilled::NotBusy));
+        let (running, one) = (LongScripts::default(), script());
+        assert_eq!(running.kill(ScriptKind::Eval), Err(NotKilled::NotBusy));
         running.begin(&one);
-        assert_eq!(running.kill(Kind::Function), Err(NotKilled::NotBusy));
+        assert_eq!(running.kill(ScriptKind::Function), Err(NotKilled::NotBusy));
         assert!(running.look(&one));
-        assert_eq!((running.busy(), running.kill(Kind::Function)), (6, Err(NotKilled::OtherKind(Kind::Eval))));
-        assert_eq!((running.kill(Kind::Eval), one.is_killed.load(Ordering::Relaxed)), (Ok(()), true));
-        assert!(!one.decide(Fate::Writes), "a killed script may not begin to write");
+        assert_eq!(
+            (running.busy(), running.kill(ScriptKind::Function)),
+            (ShardSet::one(2), Err(NotKilled::OtherKind(ScriptKind::Eval)))
+        );
+        assert_eq!((running.kill(ScriptKind::Eval), one.is_killed.load(Ordering::Relaxed)), (Ok(()), true));
+        assert!(!one.decide(ScriptFate::Writes), "a killed script may not begin to write");
         running.end(&one);
         let one = script();
         running.begin(&one);
-        assert!(one.decide(Fate::Writes));
-        assert_eq!(running.kill(Kind::Eval), Err(NotKilled::HasWritten));
+        assert!(one.decide(ScriptFate::Writes));
+        assert_eq!(running.kill(ScriptKind::Eval), Err(NotKilled::HasWritten));
         running.end(&one);
-        assert_eq!((running.busy(), running.kill(Kind::Eval)), (0, Err(NotKilled::NotBusy)));
+        assert_eq!((running.busy(), running.kill(ScriptKind::Eval)), (ShardSet::EMPTY, Err(NotKilled::NotBusy)));
     }
 }

@@ -4,8 +4,6 @@
 //! A script is known here by the hash of its text, digest or name, as the request has it. To take one for another costs
 //! nothing but parallel work.
 
-use super::Scripting;
-use crate::request::Incoming;
 use simurgh_protocol::Args;
 use simurgh_storage::Layout;
 use std::collections::BTreeSet;
@@ -33,23 +31,15 @@ impl Wide {
         self.has_any.store(true, Ordering::Release);
     }
 
-    fn has(&self, args: &Args<'_>, layout: &Layout) -> bool {
+    /// Whether any script has.
+    #[inline]
+    pub fn has_any(&self) -> bool {
+        self.has_any.load(Ordering::Acquire)
+    }
+
+    /// Whether the script of this request has.
+    pub fn has(&self, args: &Args<'_>, layout: &Layout) -> bool {
         let hashes = self.hashes.lock().unwrap_or_else(PoisonError::into_inner);
         args.get(1).is_some_and(|name| hashes.contains(&layout.hasher.key(name).hash))
-    }
-}
-
-impl Scripting {
-    /// The script of this request has wanted more than it had named.
-    pub(crate) fn learn_wide(&self, args: &Args<'_>, layout: &Layout) {
-        self.wide.learn(args, layout);
-    }
-
-    /// Gives requests with such scripts all shards.
-    #[inline]
-    pub(crate) fn widen(&self, incoming: &mut Incoming, layout: &Layout) {
-        if self.wide.has_any.load(Ordering::Acquire) {
-            incoming.widen(layout, |args| self.wide.has(args, layout));
-        }
     }
 }

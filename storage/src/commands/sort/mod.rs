@@ -18,6 +18,7 @@ use crate::values::list::{List, ListEnd, ListLimit};
 use crate::values::packed::listpack::Item;
 use options::SortOptions;
 use pattern::SortPattern;
+use simurgh_protocol::command::Origin;
 use simurgh_protocol::{Args, CommandError};
 use std::ops::Range;
 
@@ -46,7 +47,7 @@ fn run(cx: &mut Context<'_>, args: &Args<'_>, options: &SortOptions<'_>) -> Resu
 
 /// The elements that LIMIT picks, in the order asked for.
 fn pick(cx: &mut Context<'_>, key: &Key<'_>, options: &SortOptions<'_>) -> Result<Vec<Vec<u8>>, CommandError> {
-    let must_repeat = options.store.is_some() || cx.in_script;
+    let must_repeat = options.store.is_some() || cx.origin == Origin::Script;
     let Some(entry) = cx.read(key) else { return Ok(Vec::new()) };
     let collection = entry.collection().ok_or(CommandError::WrongType)?;
     let (length, picked) = (collection.len(), options.range(collection.len()));

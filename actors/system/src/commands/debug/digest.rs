@@ -65,7 +65,7 @@ fn of_elements(collection: &Collection) -> Digest {
 
 /// DEBUG DIGEST.
 pub(super) fn all(client: &mut Client, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let (layout, now_ms) = (&client.node.layout, client.now_ms);
+    let (layout, now_ms) = (&client.node.store.layout, client.batch.now_ms);
     let mut digest = Digest::default();
     for index in 0..layout.shards {
         for database in 0..layout.databases {
@@ -86,10 +86,10 @@ pub(super) fn all(client: &mut Client, shards: &mut dyn Shards) -> Result<(), Co
 pub(super) fn values(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     client.reply.array(args.len() - 2);
     for key in args.from(2) {
-        let key = client.node.layout.hasher.key(key);
-        let index = client.node.layout.shard_of(&key);
-        let entry = shards.shard(index).database(client.database).get(&key);
-        let entry = entry.filter(|entry| entry.expires_at().is_none_or(|at| at > client.now_ms));
+        let key = client.node.store.layout.hasher.key(key);
+        let index = client.node.store.layout.shard_of(&key);
+        let entry = shards.shard(index).database(client.session.database).get(&key);
+        let entry = entry.filter(|entry| entry.expires_at().is_none_or(|at| at > client.batch.now_ms));
         let digest = entry.map_or_else(Digest::default, |entry| of_value(entry, Vec::new()));
         client.reply.simple(&digest.text());
     }

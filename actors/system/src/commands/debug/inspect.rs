@@ -13,7 +13,7 @@ const POPULATE_SIZE_MAX: i64 = 512 << 20;
 
 /// DEBUG OBJECT key.
 pub(super) fn object(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let (now_ms, live) = (client.now_ms, client.live().clone());
+    let (now_ms, live) = (client.batch.now_ms, client.live().clone());
     let (policy, list_size) = (live.storage.access, live.storage.packing.list_size);
     let text = client.with_context(shards, None, |cx| {
         let key = cx.key(args.at(2));
@@ -109,7 +109,7 @@ pub(super) fn listpack(client: &mut Client, args: &Args<'_>, shards: &mut dyn Sh
 
 /// DEBUG HTSTATS dbid.
 pub(super) fn tables(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let layout = &client.node.layout;
+    let layout = &client.node.store.layout;
     let database = parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)?;
     let database = usize::try_from(database).ok().filter(|database| *database < layout.databases);
     let database = database.ok_or(CommandError::Text("ERR Out of range database"))?;

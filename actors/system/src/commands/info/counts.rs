@@ -1,10 +1,10 @@
 //! INFO stats, commandstats, errorstats, latencystats.
 
 use super::{Lines, Source};
-use crate::pubsub::Kind;
+use crate::registry::subscriptions::SubscriptionKind;
 
 pub(super) fn stats(source: &mut Source<'_>, lines: &mut Lines) {
-    let (node, rates) = (source.node, source.node.samples.rates());
+    let (node, rates) = (source.node, source.node.stats.samples.rates());
     let stats = &node.stats;
     lines.field("total_connections_received", stats.total_connections_received.get());
     lines.field("total_commands_processed", stats.total_commands_processed.get());
@@ -28,14 +28,14 @@ pub(super) fn stats(source: &mut Source<'_>, lines: &mut Lines) {
     lines.zeros(&["total_eviction_exceeded_time", "current_eviction_exceeded_time"]);
     lines.field("keyspace_hits", source.sum(|shard| shard.stats.hits));
     lines.field("keyspace_misses", source.sum(|shard| shard.stats.misses));
-    lines.field("pubsub_channels", node.pubsub.count(Kind::Channel));
-    lines.field("pubsub_patterns", node.pubsub.count(Kind::Pattern));
-    lines.field("pubsubshard_channels", node.pubsub.count(Kind::ShardChannel));
+    lines.field("pubsub_channels", node.observers.pubsub.count(SubscriptionKind::Channel));
+    lines.field("pubsub_patterns", node.observers.pubsub.count(SubscriptionKind::Pattern));
+    lines.field("pubsubshard_channels", node.observers.pubsub.count(SubscriptionKind::ShardChannel));
     lines.zeros(&["latest_fork_usec", "total_forks"]);
     lines.zeros(&["migrate_cached_sockets", "slave_expires_tracked_keys"]);
     lines.zeros(&["active_defrag_hits", "active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses"]);
     lines.zeros(&["total_active_defrag_time", "current_active_defrag_time"]);
-    let tracking = node.tracking.counts();
+    let tracking = node.observers.tracking.counts();
     lines.field("tracking_total_keys", tracking.keys);
     lines.field("tracking_total_items", tracking.items);
     lines.field("tracking_total_prefixes", tracking.prefixes);
@@ -58,8 +58,8 @@ pub(super) fn stats(source: &mut Source<'_>, lines: &mut Lines) {
 
 /// What Redis tells of its event loop, over the loops of all cores: a cycle is a turn, from waking to sleeping.
 fn event_loop(source: &Source<'_>, lines: &mut Lines) {
-    let (turns, rates) = (source.node.turns_so_far(), source.node.samples.rates());
-    let nanos: u64 = source.node.command_stats.commands().iter().map(|(_, count)| count.nanos).sum();
+    let (turns, rates) = (source.node.stats.turns_so_far(), source.node.stats.samples.rates());
+    let nanos: u64 = source.node.stats.commands.commands().iter().map(|(_, count)| count.nanos).sum();
     lines.field("eventloop_cycles", turns.turns);
     lines.field("eventloop_duration_sum", turns.busy_ns / 1000);
     lines.field("eventloop_duration_cmd_sum", nanos / 1000);
@@ -69,7 +69,7 @@ fn event_loop(source: &Source<'_>, lines: &mut Lines) {
 
 /// INFO debug, which only who names it is told. The log is written beside the loops: its time is the writer's.
 pub(super) fn debug(source: &mut Source<'_>, lines: &mut Lines) {
-    let (stats, turns) = (&source.node.stats, source.node.turns_so_far());
+    let (stats, turns) = (&source.node.stats, source.node.stats.turns_so_far());
     lines.field("eventloop_duration_aof_sum", stats.log_ns.get() / 1000);
     lines.field("eventloop_duration_cron_sum", stats.cron_ns.get() / 1000);
     lines.field("eventloop_duration_max", turns.longest_ns / 1000);
@@ -77,7 +77,7 @@ pub(super) fn debug(source: &mut Source<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn commandstats(source: &mut Source<'_>, lines: &mut Lines) {
-    for (spec, count) in source.node.command_stats.commands() {
+    for (spec, count) in source.node.stats.commands.commands() {
         let usec = count.nanos / 1000;
         let per_call = if count.calls == 0 { 0.0 } else { count.nanos as f64 / 1000.0 / count.calls as f64 };
         lines.field(
@@ -91,7 +91,7 @@ pub(super) fn commandstats(source: &mut Source<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn errorstats(source: &mut Source<'_>, lines: &mut Lines) {
-    for (code, count) in source.node.command_stats.errors() {
+    for (code, count) in source.node.stats.commands.errors() {
         lines.field(&format!("errorstat_{code}"), format_args!("count={count}"));
     }
 }
@@ -101,9 +101,9 @@ pub(super) fn latencystats(source: &mut Source<'_>, lines: &mut Lines) {
     if !live.config.latency_tracking {
         return;
     }
-    for (spec, _) in source.node.command_stats.commands() {
+    for (spec, _) in source.node.stats.commands.commands() {
         let Some(command) = spec.command else { continue };
-        let (calls, histogram) = source.node.command_stats.histogram(command);
+        let (calls, histogram) = source.node.stats.commands.histogram(command);
         if calls == 0 {
             continue;
         }

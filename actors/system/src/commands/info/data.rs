@@ -17,10 +17,10 @@ fn eta_seconds(elapsed_s: u64, read: u64, total: u64) -> u64 {
 
 pub(super) fn persistence(source: &mut Source<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
-    let is_loading = node.loading.is_loading.load(Acquire);
+    let is_loading = node.store.loading.is_loading.load(Acquire);
     lines.field("loading", u8::from(is_loading));
     lines.field("async_loading", 0);
-    let state = node.persistence.state();
+    let state = node.store.persistence.state();
     let active = state.active.clone();
     let (held, peak) = active.as_ref().map_or((0, 0), |active| (active.plan.held_bytes(), active.plan.peak_bytes()));
     lines.field("current_cow_peak", peak);
@@ -44,51 +44,57 @@ pub(super) fn persistence(source: &mut Source<'_>, lines: &mut Lines) {
     lines.field("rdb_current_bgsave_time_sec", seconds_of(Job::Save));
     lines.field("rdb_saves", state.saves.count);
     lines.field("rdb_last_cow_size", state.saves.held_bytes);
-    lines.field("rdb_last_load_keys_expired", node.loading.keys_expired.load(Relaxed));
-    lines.field("rdb_last_load_keys_loaded", node.loading.keys_loaded.load(Relaxed));
+    lines.field("rdb_last_load_keys_expired", node.store.loading.keys_expired.load(Relaxed));
+    lines.field("rdb_last_load_keys_loaded", node.store.loading.keys_loaded.load(Relaxed));
     lines.field("aof_enabled", u8::from(live.config.append_only));
-    lines.field("aof_rewrite_in_progress", u8::from(state.is_active(Job::Rewrite) || node.log.life().lacks_base()));
+    lines.field(
+        "aof_rewrite_in_progress",
+        u8::from(state.is_active(Job::Rewrite) || node.store.log.life().lacks_base()),
+    );
     lines.field("aof_rewrite_scheduled", u8::from(state.rewrite_scheduled));
     lines.field("aof_last_rewrite_time_sec", state.rewrites.seconds);
     lines.field("aof_current_rewrite_time_sec", seconds_of(Job::Rewrite));
     lines.field("aof_last_bgrewrite_status", status(state.rewrites.is_ok));
     lines.field("aof_rewrites", state.rewrites.count);
     lines.field("aof_rewrites_consecutive_failures", state.rewrites.failures);
-    lines.field("aof_last_write_status", status(!node.log.refuses()));
+    lines.field("aof_last_write_status", status(!node.store.log.refuses()));
     lines.field("aof_last_cow_size", state.rewrites.held_bytes);
     lines.zeros(&["module_fork_in_progress", "module_fork_last_cow_size"]);
     if live.config.append_only {
-        let (size, backlog) = (node.aof_earlier_size.load(Relaxed) + node.aof_size.load(Relaxed), node.log.backlog());
+        let (size, backlog) = (
+            node.store.persistence.aof_earlier_size.load(Relaxed) + node.store.persistence.aof_size.load(Relaxed),
+            node.store.log.backlog(),
+        );
         lines.field("aof_current_size", size);
-        lines.field("aof_base_size", node.aof_base_size.load(Relaxed));
+        lines.field("aof_base_size", node.store.persistence.aof_base_size.load(Relaxed));
         lines.field("aof_pending_rewrite", u8::from(state.rewrite_scheduled));
         lines.field("aof_buffer_length", backlog);
         lines.field("aof_pending_bio_fsync", 0);
         lines.field("aof_delayed_fsync", 0);
-        lines.field("aof_position", node.log.end());
-        lines.field("aof_safe_position", node.log.safe());
-        lines.field("aof_synced_position", node.log.synced());
+        lines.field("aof_position", node.store.log.end());
+        lines.field("aof_safe_position", node.store.log.safe());
+        lines.field("aof_synced_position", node.store.log.synced());
     }
     if is_loading {
-        let (read, total) = (node.loading.read_bytes.load(Relaxed), node.loading.total_bytes.load(Relaxed));
-        lines.field("loading_start_time", node.loading.started_ms.load(Relaxed) / 1000);
+        let (read, total) = (node.store.loading.read_bytes.load(Relaxed), node.store.loading.total_bytes.load(Relaxed));
+        lines.field("loading_start_time", node.store.loading.started_ms.load(Relaxed) / 1000);
         lines.field("loading_total_bytes", total);
         lines.field("loading_loaded_bytes", read);
         lines.field("loading_loaded_perc", percent(read, total));
-        let elapsed_s = (source.now_ms - node.loading.started_ms.load(Relaxed) as i64).max(0) as u64 / 1000;
+        let elapsed_s = (source.now_ms - node.store.loading.started_ms.load(Relaxed) as i64).max(0) as u64 / 1000;
         lines.field("loading_eta_seconds", eta_seconds(elapsed_s, read, total));
     }
 }
 
 pub(super) fn keyspace(source: &mut Source<'_>, lines: &mut Lines) {
-    for database in 0..source.node.layout.databases {
+    for database in 0..source.node.store.layout.databases {
         let keys = source.sum(|shard| shard.database(database).len() as u64);
         if keys == 0 {
             continue;
         }
         let expires = source.sum(|shard| shard.database(database).expiring() as u64);
         let (mut total_ms, mut samples) = (0i64, 0i64);
-        for index in 0..source.node.layout.shards {
+        for index in 0..source.node.store.layout.shards {
             for at_ms in sampled_expiries(source.shards.shard(index).database(database)) {
                 total_ms = total_ms.saturating_add((at_ms - source.now_ms).max(0));
                 samples += 1;
@@ -104,9 +110,9 @@ pub(super) fn keyspace(source: &mut Source<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn keysizes(source: &mut Source<'_>, lines: &mut Lines) {
-    for database in 0..source.node.layout.databases {
+    for database in 0..source.node.store.layout.databases {
         let mut sum = KeySizes::default();
-        for index in 0..source.node.layout.shards {
+        for index in 0..source.node.store.layout.shards {
             source.shards.shard(index).database(database).sizes().into_iter().for_each(|sizes| sum.merge(sizes));
         }
         for (name, text) in sum.lines() {

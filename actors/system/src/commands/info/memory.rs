@@ -2,18 +2,18 @@
 
 use super::server::about;
 use super::{Lines, Source};
-use crate::clients::ClientShared;
-use crate::memory::AllocatorFigures;
+use crate::registry::shared::ClientShared;
+use crate::stats::allocator::AllocatorFigures;
 use simurgh_kernel::process;
 use std::sync::atomic::Ordering::Relaxed;
 
 pub(super) fn memory(source: &mut Source<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
     let used = source.used_memory();
-    let startup = node.memory.startup.load(Relaxed) as u64;
+    let startup = node.store.memory.startup.load(Relaxed) as u64;
     let dataset = source.sum(|shard| shard.bytes() as u64).min(used);
     let resident = process::resident_bytes();
-    let peak = node.samples.note_memory(used as usize, source.now_ms / 1000);
+    let peak = node.stats.samples.note_memory(used as usize, source.now_ms / 1000);
     lines.bytes("used_memory", used);
     lines.bytes("used_memory_rss", resident);
     lines.bytes("used_memory_peak", peak.bytes as u64);
@@ -23,7 +23,7 @@ pub(super) fn memory(source: &mut Source<'_>, lines: &mut Lines) {
     lines.field("used_memory_startup", startup);
     lines.field("used_memory_dataset", dataset);
     lines.field("used_memory_dataset_perc", percent(dataset, used.saturating_sub(startup)));
-    let figures = node.allocator.map_or(AllocatorFigures::default(), |allocator| (allocator.figures)());
+    let figures = node.store.memory.allocator.map_or(AllocatorFigures::default(), |allocator| (allocator.figures)());
     lines.field("allocator_allocated", used);
     lines.field("allocator_active", figures.active);
     lines.field("allocator_resident", figures.resident);
@@ -49,8 +49,8 @@ pub(super) fn memory(source: &mut Source<'_>, lines: &mut Lines) {
     let of_clients: u64 = clients.iter().map(|client| of_client(client)).sum();
     lines.field("mem_clients_normal", of_clients);
     lines.field("mem_cluster_links", 0);
-    lines.field("mem_aof_buffer", node.log.backlog());
-    lines.field("mem_allocator", node.allocator_name());
+    lines.field("mem_aof_buffer", node.store.log.backlog());
+    lines.field("mem_allocator", node.store.memory.allocator_name());
     lines.zeros(&["mem_overhead_db_hashtable_rehashing", "active_defrag_running"]);
     lines.field("lazyfree_pending_objects", node.stats.lazyfree_pending.load(Relaxed));
     lines.field("lazyfreed_objects", node.stats.lazyfreed_objects.get());

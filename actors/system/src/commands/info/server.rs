@@ -15,7 +15,7 @@ pub(super) fn about() -> &'static process::About {
 pub(super) fn server(source: &mut Source<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
     let config = &live.config;
-    let uptime_s = (source.now_ms - node.started_ms).max(0) / 1000;
+    let uptime_s = (source.now_ms - node.process.started_ms).max(0) / 1000;
     lines.field("redis_version", &config.advertised_version);
     lines.field("simurgh_version", env!("CARGO_PKG_VERSION"));
     // As Redis has it where it was not built from a repository.
@@ -27,7 +27,7 @@ pub(super) fn server(source: &mut Source<'_>, lines: &mut Lines) {
     lines.field("process_id", about().id);
     lines
         .field("process_supervised", if config.supervised == Supervised::No { "no" } else { config.supervised.name() });
-    lines.field("run_id", &node.run_id);
+    lines.field("run_id", &node.process.run_id);
     lines.field("tcp_port", config.port);
     lines.field("server_time_usec", time::wall_us());
     lines.field("uptime_in_seconds", uptime_s);
@@ -36,9 +36,9 @@ pub(super) fn server(source: &mut Source<'_>, lines: &mut Lines) {
     lines.field("configured_hz", config.hz);
     lines.field("lru_clock", (source.now_ms / 1000) & 0xff_ffff);
     lines.field("executable", &about().executable);
-    lines.field("config_file", node.config_file.as_deref().unwrap_or(""));
-    lines.field("threads", node.cores);
-    lines.field("shards", node.layout.shards);
+    lines.field("config_file", node.process.config_file.as_deref().unwrap_or(""));
+    lines.field("threads", node.process.cores);
+    lines.field("shards", node.store.layout.shards);
     lines.field("io_threads_active", 0);
     if config.port != 0 {
         let any = ["*".to_owned(), "-::*".to_owned()];
@@ -56,7 +56,7 @@ pub(super) fn clients(source: &mut Source<'_>, lines: &mut Lines) {
     lines.field("client_recent_max_input_buffer", counts.input_max.load(Relaxed));
     lines.field("client_recent_max_output_buffer", counts.output_max.load(Relaxed));
     lines.field("blocked_clients", counts.blocked.load(Relaxed));
-    lines.field("tracking_clients", source.node.tracking.counts().clients);
+    lines.field("tracking_clients", source.node.observers.tracking.counts().clients);
     lines.field("pubsub_clients", counts.subscribed.load(Relaxed));
     lines.field("watching_clients", counts.watching.load(Relaxed));
     lines.field("clients_in_timeout_table", 0);
@@ -68,7 +68,7 @@ pub(super) fn clients(source: &mut Source<'_>, lines: &mut Lines) {
 /// The cores, with the connections that each serves.
 pub(super) fn threads(source: &mut Source<'_>, lines: &mut Lines) {
     let clients = source.node.clients.all();
-    for core in 0..source.node.cores {
+    for core in 0..source.node.process.cores {
         let served = clients.iter().filter(|client| client.core == core).count();
         lines.field(&format!("io_thread_{core}"), format_args!("clients={served}"));
     }
@@ -78,17 +78,17 @@ pub(super) fn replication(source: &mut Source<'_>, lines: &mut Lines) {
     lines.field("role", "master");
     lines.field("connected_slaves", 0);
     lines.field("master_failover_state", "no-failover");
-    let lineage = source.node.replication.lineage();
+    let lineage = source.node.store.replication.lineage();
     lines.field("master_replid", lineage.id.as_str());
     match lineage.before {
         Some((id, offset)) => {
             lines.field("master_replid2", id.as_str());
-            lines.field("master_repl_offset", source.node.log.end());
+            lines.field("master_repl_offset", source.node.store.log.end());
             lines.field("second_repl_offset", offset);
         }
         None => {
             lines.field("master_replid2", "0".repeat(40));
-            lines.field("master_repl_offset", source.node.log.end());
+            lines.field("master_repl_offset", source.node.store.log.end());
             lines.field("second_repl_offset", -1);
         }
     }
@@ -110,7 +110,13 @@ pub(super) fn cpu(source: &mut Source<'_>, lines: &mut Lines) {
     lines.field("used_cpu_sys_main_thread", format_args!("{:.6}", main.system));
     lines.field("used_cpu_user_main_thread", format_args!("{:.6}", main.user));
     // Valkey's: the time in which a thread was not asleep.
-    let cores = source.node.turns.get().map(|turns| &turns[..source.node.cores.min(turns.len())]).unwrap_or_default();
+    let cores = source
+        .node
+        .stats
+        .turns
+        .get()
+        .map(|turns| &turns[..source.node.process.cores.min(turns.len())])
+        .unwrap_or_default();
     let seconds = |turns: &simurgh_kernel::core::Turns| turns.so_far().busy_ns as f64 / 1e9;
     if let Some((main, others)) = cores.split_first() {
         lines.field("used_active_time_main_thread", format_args!("{:.6}", seconds(main)));

@@ -1,0 +1,3 @@
+//! Access control: the record of refused attempts.
+
+pub mod log;

@@ -1,0 +1,139 @@
+//! What a client is promised beyond `appendfsync`, and what WAIT and WAITAOF wait for.
+
+use crate::node::Node;
+use crate::registry::shared::ClientShared;
+use crate::stream::log::{Life, Mode};
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use simurgh_protocol::{CommandError, Reply};
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+pub(crate) const WAITAOF_OFF: CommandError =
+    CommandError::Text("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
+
+/// What a client has chosen.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Durability {
+    /// For all that it does.
+    pub lasting: Option<Mode>,
+    /// For its next command or transaction that changes anything.
+    pub next: Option<Mode>,
+    /// The position of the log behind its last change.
+    pub(crate) last_change: u64,
+}
+
+impl Durability {
+    /// What counts now.
+    #[must_use]
+    pub fn in_force(self) -> Option<Mode> {
+        self.next.or(self.lasting)
+    }
+
+    /// Whether the choice promises something that only a working append-only file keeps.
+    pub fn needs_aof(self) -> bool {
+        matches!(self.in_force(), Some(Mode::Write | Mode::Always))
+    }
+
+    /// As before anything was chosen.
+    pub fn reset(&mut self) {
+        (self.lasting, self.next) = (None, None);
+    }
+
+    /// Something was logged in the middle of a hold, up to this position: WAITAOF waits for it.
+    pub fn logged(&mut self, position: u64) {
+        self.last_change = position;
+    }
+
+    /// Something was changed, up to this position of the log; what was chosen for that is over, unless a transaction goes on.
+    pub fn changed(&mut self, position: u64, in_transaction: bool) {
+        self.logged(position);
+        if !in_transaction {
+            self.next = None;
+        }
+    }
+}
+
+/// A reply that depends on the append-only file, and is finished once the client holds no shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AofWait {
+    /// WAITAOF waits for the position of the writes in its own hold.
+    Position(Acknowledged),
+    /// `CONFIG SET appendonly yes` waits until the increment is created.
+    Opened,
+    /// CLIENT DURABILITY waits for the first base.
+    Choice(Durability),
+}
+
+/// How often a wait looks again: for the disk, and for replicas that do not exist.
+const LOOK_OFTEN_MS: i64 = 1;
+
+const LOOK_RARELY_MS: i64 = 20;
+
+/// What WAIT and WAITAOF wait for.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Acknowledged {
+    /// Whether the log here is asked about.
+    pub is_aof: bool,
+    /// Whether it must be on the disk here.
+    pub local: bool,
+    /// How many replicas must have it.
+    pub replicas: i64,
+    /// Up to where.
+    pub position: u64,
+    /// Until when it is waited for; none is for ever.
+    pub deadline_ms: Option<i64>,
+}
+
+impl Acknowledged {
+    /// Whether the disk has what is wanted of it.
+    #[must_use]
+    pub fn is_local_met(&self, node: &Node) -> bool {
+        !self.local || self.is_on_disk(node)
+    }
+
+    /// The position is read first: it also moves while there is no file, but a base that is installed later covers it.
+    fn is_on_disk(&self, node: &Node) -> bool {
+        node.store.log.synced() >= self.position
+            && (node.store.log.life() == Life::On || has(Mistake::EarlyWaitAof) && node.store.log.mode() != Mode::Off)
+    }
+
+    /// Whether it asks for an append-only file that is switched off.
+    fn is_futile(&self, node: &Node) -> bool {
+        self.local && node.store.log.life() == Life::Off
+    }
+
+    /// Whether nothing more is waited for. There are no replicas.
+    #[must_use]
+    pub fn is_met(&self, node: &Node) -> bool {
+        self.replicas <= 0 && self.is_local_met(node) || self.is_futile(node)
+    }
+
+    /// Waits until the log is where it is wanted, the time is over, or nobody waits for the answer any more.
+    pub(crate) async fn reached(&self, node: &Node, client: &ClientShared) {
+        loop {
+            let left = self.deadline_ms.map_or(i64::MAX, |deadline| deadline - time::wall_ms());
+            let is_gone = client.close_asap.load(Relaxed) || node.store.shutdown.is_asked();
+            if self.is_met(node) || left <= 0 || is_gone {
+                return;
+            }
+            if self.local {
+                node.store.log.want_synced(client.core, self.position);
+            }
+            let pause = if self.is_local_met(node) { LOOK_RARELY_MS } else { LOOK_OFTEN_MS };
+            time::sleep(Duration::from_millis(left.clamp(1, pause) as u64)).await;
+        }
+    }
+
+    /// Who has it now.
+    pub fn reply(&self, node: &Node, reply: &mut Reply) {
+        if self.is_futile(node) {
+            return WAITAOF_OFF.reply(reply);
+        }
+        if self.is_aof {
+            reply.array(2);
+            reply.integer(i64::from(self.is_on_disk(node)));
+        }
+        reply.integer(0);
+    }
+}

@@ -1,0 +1,238 @@
+//! A client's replies on their way out: which of them may be sent, and what the others wait for.
+//!
+//! A reply waits for the position of the log that it depends on; those behind it wait with it, so that none overtakes another.
+
+use crate::client::Client;
+use crate::client::pushes::Pushes;
+use crate::client::reply_mode::ReplyMode;
+use crate::registry::limits::clients_max;
+use crate::stream::embargo::Embargo;
+use crate::stream::log::Promise;
+use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::task::{Poll, Waker};
+
+/// So many bytes fit into the buffer of any socket that waits for nothing.
+const LAST_BYTES_MAX: usize = 4096;
+
+/// A slow reader keeps a reply buffer of up to this size, however little of it is in use.
+const SLOW_READER_KEPT: usize = 256 * 1024;
+/// The position of a hold whose embargo is not settled; no promise is ever kept that far.
+const UNSETTLED: u64 = u64::MAX;
+
+/// Output that may wait before a client without limits is not executed any further.
+const OUTPUT_PAUSE: usize = 1 << 20;
+
+/// Bytes of replies that no limit counts. Redis keeps as many in the client itself, up to 16 KiB if it has needed them lately.
+pub(crate) const OUTPUT_UNCOUNTED: usize = 1024;
+
+/// The state of a client's replies besides their bytes.
+#[derive(Debug, Default)]
+pub(crate) struct OutputState {
+    /// CLIENT REPLY.
+    pub mode: ReplyMode,
+    pub pushes: Pushes,
+    /// Replies that wait for a position of the stream, sorted by their first byte.
+    pub holds: VecDeque<ReplyHold>,
+    /// Bytes at the start of the replies that have been sent.
+    pub sent: usize,
+    /// Execution stops for a write to the socket once the replies have this length.
+    pub end: usize,
+    /// A position that the replies of this hold wait for, besides those of its shards.
+    pub waits_for: u64,
+    /// The range of the latest replies that reveal no key, such as INFO and refusals. A hold with only such replies waits
+    /// for no position, so an operator can still see that the disk is full.
+    pub keyless: Option<(usize, usize)>,
+}
+
+/// Output that waits.
+#[derive(Debug)]
+pub(crate) struct ReplyHold {
+    /// Where it begins.
+    start: usize,
+    /// The position of the log that it waits for.
+    position: u64,
+    /// What must have become of the log up to there.
+    promise: Promise,
+    /// Where an unsettled position will come from.
+    embargo: Option<Arc<Embargo>>,
+    /// The connection has left its waker with the embargo or with the log.
+    has_waker: bool,
+}
+
+/// How much output may wait before the client is not executed any further.
+fn output_pause(client: &Client) -> usize {
+    let config = &client.live().config;
+    let (limit, clients) = (&config.client_output_buffer_limits.normal, clients_max(config));
+    OUTPUT_PAUSE.max(limit.hard_bytes as usize).max(limit.soft_bytes as usize).max(clients as usize)
+}
+
+impl Client {
+    /// Whether replies are to be sent before more are made.
+    pub(crate) fn is_output_due(&self) -> bool {
+        self.reply.len() >= self.output.end
+    }
+
+    /// Whether so much output waits that nothing more may be executed until some of it is sent.
+    #[inline]
+    pub(crate) fn must_pause(&self) -> bool {
+        let waiting = self.reply.len() - self.output.sent;
+        let is_too_much = waiting > OUTPUT_PAUSE && waiting > output_pause(self);
+        if is_too_much {
+            reached(Point::OutputPause);
+        }
+        is_too_much && !has(Mistake::UnboundedOutput)
+    }
+
+    /// Replies that are longer than the hard limit allows end where they are: nobody gets them.
+    pub(crate) fn limit_replies(&mut self) {
+        let hard_bytes = self.live().config.client_output_buffer_limits.normal.hard_bytes;
+        let end = usize::try_from(hard_bytes).unwrap_or(usize::MAX).saturating_add(self.output.sent + OUTPUT_UNCOUNTED);
+        self.reply.give_up_at(if hard_bytes == 0 { usize::MAX } else { end });
+    }
+
+    /// Bytes of replies that have not been sent.
+    pub(crate) fn output_waiting(&self) -> usize {
+        self.reply.len() - self.output.sent
+    }
+
+    /// The reply that begins here tells nothing of keys.
+    pub(crate) fn note_keyless(&mut self, begin: usize) {
+        let begin = self.output.keyless.filter(|(_, end)| *end == begin).map_or(begin, |(before, _)| before);
+        self.output.keyless = Some((begin, self.reply.len()));
+    }
+
+    /// The replies from byte `start` on wait until a promise is kept up to `position` of the log.
+    pub(crate) fn hold_from(&mut self, start: usize, position: u64, promise: Promise) {
+        if position > self.node.store.log.kept(promise) {
+            self.add_hold(ReplyHold { start, position, promise, embargo: None, has_waker: false });
+            if promise == Promise::Synced {
+                self.node.store.log.want_synced(self.shared.core, position);
+            }
+        }
+    }
+
+    /// The message at byte `start` waits for its embargo.
+    pub(crate) fn hold_message(&mut self, start: usize, embargo: &Arc<Embargo>) {
+        let Some(promise) = embargo.promise_with(self.promise()).filter(|_| !has(Mistake::EarlyPush)) else { return };
+        if let Some(position) = embargo.position() {
+            return self.hold_from(start, position, promise);
+        }
+        let last = self.output.holds.back().and_then(|hold| hold.embargo.as_ref());
+        if last.is_none_or(|last| !Arc::ptr_eq(last, embargo)) {
+            self.add_hold(ReplyHold {
+                start,
+                position: UNSETTLED,
+                promise,
+                embargo: Some(embargo.clone()),
+                has_waker: false,
+            });
+        }
+    }
+
+    /// Holds stay sorted by their start. A message is held when it is taken, but the replies before it only when their
+    /// shards are released.
+    #[inline]
+    fn add_hold(&mut self, hold: ReplyHold) {
+        if self.output.holds.back().is_none_or(|last| last.start <= hold.start) {
+            return self.output.holds.push_back(hold);
+        }
+        self.output.holds.insert(self.output.holds.partition_point(|other| other.start <= hold.start), hold);
+    }
+
+    /// The replies from byte `start` on are promised what was found before they were made; `change` is the position behind what they changed.
+    pub(crate) fn promise_from(&mut self, start: usize, needed: u64, promise: Option<Promise>, change: Option<u64>) {
+        if let Some(promise) = promise.filter(|_| self.reply.len() > start) {
+            self.hold_from(start, needed, promise);
+        }
+        if let Some(position) = change {
+            self.session.durability.changed(position, self.session.transaction.is_some());
+        }
+    }
+
+    /// What its replies wait for, by the mode in force and by its own choice.
+    pub(crate) fn promise(&self) -> Option<Promise> {
+        Promise::of(self.node.store.log.mode(), self.session.durability.in_force())
+    }
+
+    /// What has just been replied tells of something up to this position of the log.
+    pub(crate) fn wait_for_position(&mut self, position: u64) {
+        self.output.waits_for = position;
+    }
+
+    /// How many bytes of the replies may be sent.
+    #[inline]
+    pub(crate) fn sendable(&mut self) -> usize {
+        let end = if self.output.holds.is_empty() { self.reply.len() } else { self.end_of_safe_output() };
+        end - self.output.sent
+    }
+
+    fn end_of_safe_output(&mut self) -> usize {
+        while let Some(hold) = self.output.holds.front() {
+            if let Some(position) = hold.embargo.as_ref().and_then(|embargo| embargo.position()) {
+                let (start, promise) = (hold.start, hold.promise);
+                self.output.holds.pop_front();
+                self.hold_from(start, position, promise);
+            } else if hold.position <= self.node.store.log.kept(hold.promise) {
+                self.output.holds.pop_front();
+            } else {
+                return hold.start.min(self.reply.len());
+            }
+        }
+        self.reply.len()
+    }
+
+    /// Ready when the first hold may have ended. Always called with the waker of the client's connection.
+    pub(crate) fn poll_hold(&mut self, waker: &Waker) -> Poll<()> {
+        let Some(hold) = self.output.holds.front_mut() else { return Poll::Ready(()) };
+        if std::mem::replace(&mut hold.has_waker, true) {
+            return Poll::Pending;
+        }
+        let has_ended = match &hold.embargo {
+            Some(embargo) => embargo.position_or_wake(waker).is_some(),
+            None => {
+                self.node.store.log.wake_when_kept(self.shared.core, hold.promise, hold.position, waker);
+                // The position may have become safe before the waker was there.
+                hold.position <= self.node.store.log.kept(hold.promise)
+            }
+        };
+        if has_ended { Poll::Ready(()) } else { Poll::Pending }
+    }
+
+    /// Whether the next `count` bytes are the last that it is sent, and few enough for a socket to take them at once.
+    pub(crate) fn takes_leave_with(&self, count: usize) -> bool {
+        self.pending.close.is_some() && count <= LAST_BYTES_MAX && self.output.sent + count == self.reply.len()
+    }
+
+    /// The first `count` bytes that have not been sent.
+    pub(crate) fn unsent(&self, count: usize) -> &[u8] {
+        &self.reply.bytes()[self.output.sent..self.output.sent + count]
+    }
+
+    /// `count` more bytes of the replies have been sent.
+    pub(crate) fn sent(&mut self, count: usize) {
+        self.output.sent += count;
+        if self.output.sent == self.reply.len() {
+            self.reply.buffer().clear();
+        } else if self.output.sent > self.reply.len() / 2 {
+            // Not sooner, or a large reply to a slow reader would be moved for every piece of it.
+            self.reply.buffer().drain(..self.output.sent);
+        } else {
+            return;
+        }
+        for hold in &mut self.output.holds {
+            hold.start = hold.start.saturating_sub(self.output.sent);
+        }
+        self.output.sent = 0;
+    }
+
+    /// The socket is full: gives back the memory of what has been sent, which counts towards `maxmemory`.
+    #[cold]
+    pub(crate) fn free_sent_output(&mut self) {
+        let buffer = self.reply.buffer();
+        if buffer.capacity() > (buffer.len() * 2).max(SLOW_READER_KEPT) {
+            buffer.shrink_to_fit();
+        }
+    }
+}

@@ -1,0 +1,135 @@
+//! Moves pushes from a client's inbox between its replies.
+//!
+//! A client takes pushes between two commands, never inside one. Pushes that a command causes for its own client follow right
+//! behind its reply, as in Redis. They pass through the inbox too, so all subscribers hear messages in the same order.
+
+use crate::client::Client;
+use crate::observers::pubsub::Publisher;
+use crate::registry::push::Push;
+use crate::shards::ShardHold;
+use crate::stream::embargo::Embargo;
+use crate::stream::log::Mode;
+use simurgh_protocol::resp::Protocol;
+use std::sync::Arc;
+
+/// A client's pushes on their way from the inbox to the replies.
+#[derive(Debug, Default)]
+pub(crate) struct Pushes {
+    /// What is no reply and goes behind that of the request under way.
+    aside: Vec<u8>,
+    /// The request under way has left something in the client's own inbox.
+    are_expected: bool,
+    /// Taken from the inbox; empty but for a moment, kept for its memory.
+    taken: Vec<Push>,
+    /// Of the messages that this client has published in the hold under way.
+    embargo: Option<Arc<Embargo>>,
+}
+
+impl Client {
+    /// Where what is no reply goes: behind the replies, or aside while CLIENT REPLY drops those.
+    pub(crate) fn out_of_band(&mut self, with: impl FnOnce(&mut simurgh_protocol::Reply)) {
+        if !self.output.mode.is_silent() {
+            return with(&mut self.reply);
+        }
+        let mut aside = simurgh_protocol::Reply::new(self.reply.protocol());
+        std::mem::swap(aside.buffer(), &mut self.output.pushes.aside);
+        with(&mut aside);
+        std::mem::swap(aside.buffer(), &mut self.output.pushes.aside);
+    }
+
+    /// Takes the pushes from the inbox and puts them behind the replies so far. Not within a command.
+    pub(crate) fn take_pushes(&mut self) {
+        let mut out = std::mem::take(self.reply.buffer());
+        self.write_pushes(&mut out, 0);
+        *self.reply.buffer() = out;
+    }
+
+    /// The same within a command, before it goes on: what was sent before it comes before what it answers. Within EXEC
+    /// there is no place for them but its end.
+    pub(crate) fn take_pushes_first(&mut self) {
+        if self.batch.executing.is_some() {
+            return self.expect_pushes();
+        }
+        let mut out = Vec::new();
+        let aside = if self.output.mode.is_silent() { self.output.pushes.aside.len() } else { 0 };
+        self.write_pushes(&mut out, self.reply.len() + aside);
+        self.out_of_band(|reply| reply.buffer().append(&mut out));
+    }
+
+    /// The same, before the reply that begins at `mark`.
+    pub(crate) fn take_pushes_at(&mut self, mark: usize) {
+        let mut out = Vec::new();
+        let mark = mark.min(self.reply.len());
+        self.write_pushes(&mut out, mark);
+        self.reply.buffer().splice(mark..mark, out);
+    }
+
+    /// Appends the pushes to `out`, whose first byte will be byte `offset` of the replies.
+    fn write_pushes(&mut self, out: &mut Vec<u8>, offset: usize) {
+        let mut taken = std::mem::take(&mut self.output.pushes.taken);
+        self.shared.inbox.take_pushes(&mut taken);
+        let (is_leaving, is_shown_lines) =
+            (self.pending.close.is_some(), self.session.is_monitor && !self.output.mode.is_silent());
+        let (protocol, is_subscriber) = (self.reply.protocol(), self.session.is_subscriber);
+        for push in taken.drain(..) {
+            let is_wanted = match &push {
+                Push::Line(_) => is_shown_lines,
+                Push::Message(..) => true,
+                Push::Invalidation { .. } => protocol == Protocol::Resp3 || is_subscriber,
+            };
+            if is_wanted && !is_leaving {
+                if let Push::Message(_, Some(embargo)) = &push {
+                    self.hold_message(offset + out.len(), embargo);
+                }
+                push.write(out, protocol);
+            }
+        }
+        self.output.pushes.taken = taken;
+    }
+
+    /// This client as the source of a message. [`Client::settle_messages`] must follow.
+    pub(crate) fn publisher(&mut self) -> Publisher {
+        if self.output.pushes.embargo.is_none() && self.node.store.log.mode() != Mode::Off {
+            self.output.pushes.embargo = Some(Embargo::new(self.promise()));
+        }
+        Publisher { client: self.shared.id, embargo: self.output.pushes.embargo.clone() }
+    }
+
+    /// The client's records have joined the stream. Its messages wait for its own changes, and for the last change of
+    /// each shard that it may have read.
+    #[inline]
+    pub(crate) fn settle_messages(&mut self, held: Option<&mut ShardHold<'_>>) {
+        if self.output.pushes.embargo.is_some() {
+            self.settle_embargo(held);
+        }
+    }
+
+    #[cold]
+    fn settle_embargo(&mut self, held: Option<&mut ShardHold<'_>>) {
+        let Some(embargo) = self.output.pushes.embargo.take() else { return };
+        let read = held.and_then(|held| held.set().iter().map(|index| held.get(index).log_position).max());
+        embargo.settle(self.session.durability.last_change.max(read.unwrap_or(0)));
+    }
+
+    /// A command of its own has left something in its inbox: it belongs right behind that command's reply.
+    pub(crate) fn expect_pushes(&mut self) {
+        self.output.pushes.are_expected = true;
+    }
+
+    /// The request has ended: what it caused besides its reply follows.
+    #[inline]
+    pub(crate) fn follow_up(&mut self) {
+        if !self.output.pushes.aside.is_empty() || self.output.pushes.are_expected {
+            self.append_own_pushes();
+        }
+    }
+
+    #[cold]
+    fn append_own_pushes(&mut self) {
+        self.reply.buffer().append(&mut self.output.pushes.aside);
+        if self.output.pushes.are_expected {
+            self.output.pushes.are_expected = false;
+            self.take_pushes();
+        }
+    }
+}

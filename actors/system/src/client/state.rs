@@ -1,0 +1,106 @@
+//! The parts of a client's state, by how long they live: a connection, a batch, a hold, a script.
+
+use crate::client::caching::CachingState;
+use crate::client::durability::Durability;
+use crate::client::transaction::{Transaction, WatchedKeys};
+use crate::observers::tracking::Changed;
+use simurgh_storage::Discarded;
+
+/// What commands have set for the connection.
+#[derive(Debug, Default)]
+pub(crate) struct SessionState {
+    /// SELECT.
+    pub database: usize,
+    /// The client may do more than authenticate.
+    pub authenticated: bool,
+    /// CLIENT NO-TOUCH.
+    pub no_touch: bool,
+    pub is_monitor: bool,
+    pub is_subscriber: bool,
+    /// Between MULTI and EXEC.
+    pub transaction: Option<Transaction>,
+    pub watch: WatchedKeys,
+    pub durability: Durability,
+    pub caching: CachingState,
+}
+
+/// The batch of requests that is running.
+#[derive(Debug, Default)]
+pub(crate) struct BatchState {
+    /// The time of the whole batch, in milliseconds of Unix time.
+    pub now_ms: i64,
+    /// The same in microseconds.
+    pub now_us: i64,
+    /// The cycle counter when the running command began.
+    pub ticks: u64,
+    /// Executed commands that the shared counters still lack.
+    pub commands: u64,
+    /// Within EXEC, the number of its commands; 0 within a script outside EXEC.
+    pub executing: Option<usize>,
+    /// While the shards of the whole batch are held: the count of collisions when they were taken.
+    pub alone_since: Option<u32>,
+    pub room: Room,
+}
+
+/// Whether there is room for the next command.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Room {
+    /// Not looked at yet.
+    #[default]
+    Unknown,
+    /// Enough, or it is being made.
+    Enough,
+    /// None, and no key may go.
+    None,
+}
+
+/// Results of commands that wait for the commit, besides [`simurgh_storage::Effects`].
+#[derive(Debug, Default)]
+pub(crate) struct Outbox {
+    /// Replies for waiting commands of other clients.
+    pub served: Vec<Served>,
+    /// Changed keys for clients that track by prefix.
+    pub changed_keys: Vec<Changed>,
+    /// Values to be freed on another thread; empty between commands.
+    pub discarded: Vec<Discarded>,
+}
+
+/// A reply for a client that waited, on its way once the log's position is known.
+#[derive(Debug)]
+pub(crate) struct Served {
+    pub client: u64,
+    pub reply: Vec<u8>,
+}
+
+/// The script that a client runs.
+#[derive(Debug, Default)]
+pub(crate) struct ScriptState {
+    pub is_running: bool,
+    pub rules: ScriptRules,
+    pub has_written: bool,
+    pub errors: ScriptErrors,
+    /// The script ended early without any effect, and has to run again with all shards.
+    pub restarts: bool,
+    /// The next request is such a second run.
+    pub wants_all: bool,
+    /// The client runs in a fiber, so a script may begin.
+    pub in_turns: bool,
+}
+
+/// What a script may do.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ScriptRules {
+    /// It changes no data.
+    pub reads_only: bool,
+    /// Memory is full, and the script has no leave to use more.
+    pub has_no_room: bool,
+}
+
+/// The errors that the reply of a script holds.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct ScriptErrors {
+    /// Of its commands.
+    pub of_commands: u32,
+    /// Of itself.
+    pub has_own: bool,
+}

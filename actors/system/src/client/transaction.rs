@@ -1,0 +1,184 @@
+//! A client's transaction: the commands queued since MULTI, and the keys that it watches.
+
+use crate::client::Client;
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits};
+use simurgh_protocol::resp::Range;
+use simurgh_protocol::{Args, ShardSet};
+use simurgh_storage::{Shards, WatchFlag};
+
+/// What has been queued since MULTI.
+#[derive(Debug, Default)]
+pub struct Transaction {
+    buffer: Vec<u8>,
+    ranges: Vec<Range>,
+    commands: Vec<Queued>,
+    shards: ShardSet,
+    may_write: bool,
+    writes: bool,
+    pub is_aborted: bool,
+    needs_memory: bool,
+    has_script: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Queued {
+    command: Command,
+    /// Where its words begin in the buffer. Its ranges count from here: a request fits 32 bits, a transaction need not.
+    base: usize,
+    first: usize,
+    count: usize,
+}
+
+impl Transaction {
+    /// Queues a command.
+    pub(crate) fn push(&mut self, command: Command, args: &Args<'_>, shards: ShardSet, may_write: bool) {
+        if self.is_aborted {
+            return;
+        }
+        let base = self.buffer.len();
+        self.commands.push(Queued { command, base, first: self.ranges.len(), count: args.len() });
+        for word in args.from(0) {
+            self.ranges.push(Range { start: (self.buffer.len() - base) as u32, length: word.len() as u32 });
+            self.buffer.extend_from_slice(word);
+        }
+        self.shards |= shards;
+        self.may_write = may_write;
+        self.has_script |= command.has(CommandTraits::RUNS_SCRIPT);
+        self.needs_memory |= command.spec().flags.contains(CommandFlags::DENYOOM);
+    }
+
+    /// The queued commands with their arguments, in order.
+    pub(crate) fn commands(&self) -> impl Iterator<Item = (Command, Args<'_>)> {
+        self.commands.iter().map(|queued| (queued.command, self.args(queued)))
+    }
+
+    fn args(&self, queued: &Queued) -> Args<'_> {
+        Args::new(&self.buffer[queued.base..], &self.ranges[queued.first..queued.first + queued.count])
+    }
+
+    /// A request was refused: EXEC will do nothing.
+    pub(crate) fn abort(&mut self) {
+        self.is_aborted = true;
+    }
+
+    /// Whether one of the queued commands may write.
+    pub(crate) fn may_write(&self) -> bool {
+        self.may_write
+    }
+
+    /// One of the queued commands is declared to write, so EXEC is refused while the disk fails.
+    pub(crate) fn note_write(&mut self) {
+        self.writes = true;
+    }
+
+    /// Whether such a command is queued. Unlike [`Transaction::may_write`], PUBLISH and scripts without flags do not count.
+    pub(crate) fn writes(&self) -> bool {
+        self.writes
+    }
+
+    /// Whether one of them runs a script.
+    pub(crate) fn has_script(&self) -> bool {
+        self.has_script
+    }
+
+    /// How many commands are queued.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.commands.len()
+    }
+
+    /// Bytes of the queued requests.
+    #[must_use]
+    pub fn memory(&self) -> usize {
+        let queued = self.commands.capacity() * size_of::<Queued>();
+        self.buffer.capacity() + self.ranges.capacity() * size_of::<Range>() + queued
+    }
+
+    /// Whether one of the queued commands may need more memory.
+    #[must_use]
+    pub fn needs_memory(&self) -> bool {
+        self.needs_memory
+    }
+
+    /// The shards that the queued commands need.
+    #[must_use]
+    pub fn shards(&self) -> ShardSet {
+        self.shards
+    }
+}
+
+/// What a client watches.
+#[derive(Debug, Default)]
+pub struct WatchedKeys {
+    pub flag: WatchFlag,
+    pub keys: Vec<(usize, Vec<u8>)>,
+    /// Bytes of the keys' names.
+    pub names: usize,
+    pub shards: ShardSet,
+}
+
+/// What a watched key costs beside its name, here and with its shard, about.
+const WATCHED_BYTES: usize = 2 * size_of::<(usize, Vec<u8>)>();
+
+impl WatchedKeys {
+    /// How many keys are watched.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.keys.len()
+    }
+
+    /// Whether none is.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.keys.is_empty()
+    }
+
+    /// Memory that the watches take; a name lies here and with its shard.
+    #[must_use]
+    pub fn memory(&self) -> usize {
+        self.keys.len() * WATCHED_BYTES + 2 * self.names
+    }
+
+    /// The shards of the watched keys.
+    #[must_use]
+    pub fn shards(&self) -> ShardSet {
+        self.shards
+    }
+
+    /// Ends every watch.
+    pub(crate) fn end(&mut self, client_layout: &simurgh_storage::Layout, shards: &mut dyn Shards) {
+        let watch = std::mem::take(self);
+        for (database, key) in &watch.keys {
+            let index = client_layout.shard_of(&client_layout.hasher.key(key));
+            shards.shard(index).unwatch(*database, key, &watch.flag);
+        }
+    }
+}
+
+/// Ends the client's watches; their shards are held.
+pub(crate) fn end_watch(client: &mut Client, shards: &mut dyn Shards) {
+    if !client.session.watch.is_empty() {
+        let node = client.node.clone();
+        client.session.watch.end(&node.store.layout, shards);
+        client.shared.note_watched(None);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::with_words;
+    use simurgh_protocol::command::DataCommand;
+
+    #[test]
+    fn words_queued_beyond_4_gib_are_the_words_that_run() {
+        // Zeroed pages that are never touched take no memory.
+        let mut transaction = Transaction { buffer: vec![0; (1 << 32) + 100], ..Transaction::default() };
+        transaction.buffer.truncate((1 << 32) - 4);
+        for line in ["SET a 1", "SET b 2"] {
+            with_words(line, |args| transaction.push(Command::Data(DataCommand::Set), args, ShardSet::one(0), true));
+            let words: Vec<_> = transaction.args(transaction.commands.last().unwrap()).from(0).collect();
+            assert_eq!(words.join(&b' '), line.as_bytes());
+        }
+    }
+}

@@ -1,0 +1,79 @@
+//! The reasons for which a client's next request has to wait.
+
+use crate::client::durability::{Acknowledged, AofWait};
+use crate::persistence::{Outcome, Reload};
+use simurgh_kernel::sync::oneshot;
+use simurgh_storage::blocking::Waiter;
+use simurgh_storage::walk::Walk;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How a connection ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Close {
+    /// Once everything written so far has been sent.
+    AfterReply,
+    /// At once.
+    Now,
+}
+
+/// Something that a command asks of the connection's asynchronous part before the next request.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Wait {
+    /// DEBUG SLEEP: the whole core stands still, as Redis would.
+    Sleep(Duration),
+    /// DEBUG RELOAD, DEBUG LOADAOF: the keyspace is loaded from the disk.
+    Reload(Reload),
+    /// SAVE: the snapshot's end.
+    Snapshot,
+    /// WAIT, WAITAOF: the log, or replicas, get as far as is wanted.
+    Acknowledged(Acknowledged),
+    /// A reply that depends on the append-only file.
+    Aof(AofWait),
+    /// SHUTDOWN: the node stops.
+    Shutdown {
+        /// After a snapshot.
+        saves: bool,
+        /// Even if that fails.
+        forced: bool,
+    },
+    /// DEBUG PANIC-CONNECTION: a mistake in a connection, on demand.
+    Panic,
+}
+
+/// What keeps a client from beginning its next request.
+#[derive(Debug, Default)]
+pub(crate) struct Pending {
+    /// The connection is closing.
+    pub close: Option<Close>,
+    /// The connection has to await this first.
+    pub wait: Option<Wait>,
+    /// The end of the snapshot that SAVE waits for.
+    pub snapshot: Option<oneshot::Receiver<Outcome>>,
+    /// A command waits for a key.
+    pub blocked: Option<KeyWait>,
+    /// KEYS or SCAN has further steps to take.
+    pub walking: Option<Box<Walking>>,
+}
+
+/// The wait of a client.
+#[derive(Debug)]
+pub(crate) struct KeyWait {
+    pub waiter: Arc<Waiter>,
+    /// Its answer is not wanted (CLIENT REPLY).
+    pub is_silent: bool,
+    /// It is to try again by itself.
+    pub(crate) retries: bool,
+}
+
+/// A walk under way.
+#[derive(Debug)]
+pub(crate) struct Walking {
+    pub walk: Walk,
+    /// Time of its steps so far.
+    pub nanos: u64,
+    /// The last position in the log of all shards that it has seen: what its reply must wait for.
+    pub seen_position: u64,
+    /// It has had its turn.
+    pub is_paused: bool,
+}

@@ -1,0 +1,5 @@
+//! Switches that hold back or stop the work of a whole node.
+
+pub mod debug;
+pub mod pause;
+pub mod shutdown;

@@ -1,0 +1,44 @@
+//! The request to stop a node, and how far the stop has come.
+
+use simurgh_kernel::sync::Notify;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// Stopping: first no new requests, then the log, then the end.
+#[derive(Debug, Default)]
+pub struct Shutdown {
+    asked: AtomicBool,
+    pub(crate) forced: AtomicBool,
+    pub(crate) connections_gone: AtomicBool,
+    pub(crate) changed: Notify,
+    finished: Notify,
+}
+
+impl Shutdown {
+    /// Asks the node to stop.
+    pub fn ask(&self) {
+        self.asked.store(true, Ordering::Release);
+        self.changed.notify_one();
+    }
+
+    /// SHUTDOWN FORCE: the stop does not wait for a base of the append-only file.
+    pub(crate) fn force(&self) {
+        self.forced.store(true, Ordering::Release);
+    }
+
+    /// Whether it has been asked to.
+    #[must_use]
+    pub fn is_asked(&self) -> bool {
+        self.asked.load(Ordering::Acquire)
+    }
+
+    /// Every connection has stopped executing: what the log holds now is all there will be.
+    #[must_use]
+    pub fn connections_gone(&self) -> bool {
+        self.connections_gone.load(Ordering::Acquire)
+    }
+
+    /// Ends only with the node.
+    pub async fn finished(&self) {
+        self.finished.notified().await;
+    }
+}

@@ -1,0 +1,127 @@
+//! What is counted of a command when it has run, and of errors.
+//!
+//! The errors of a script are those of its commands, which were counted when they failed, or its own. So each error that it answers
+//! says which it is: its own one counts as an error, one of a command only makes the script one that has failed.
+
+use crate::client::Client;
+use crate::client::state::ScriptErrors;
+use crate::observers::monitors::monitor_line;
+use crate::registry::push::Push;
+use crate::stats::command_log::CommandLogKind;
+use simurgh_kernel::time;
+use simurgh_protocol::Args;
+use simurgh_protocol::command::{Command, CommandFlags};
+use std::sync::Arc;
+
+/// How many bytes a request and its reply have.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Sizes {
+    pub request: u64,
+    pub reply: u64,
+}
+
+/// The bytes of a request as an encoder would write it.
+fn encoded_bytes(args: &Args<'_>) -> usize {
+    // `*2` or `$10` with the end of its line.
+    let head = |number: usize| number.checked_ilog10().unwrap_or(0) as usize + b"*1\r\n".len();
+    head(args.len()) + args.from(0).map(|word| head(word.len()) + word.len() + b"\r\n".len()).sum::<usize>()
+}
+
+impl Client {
+    /// A command has run: counters, COMMANDLOG, MONITOR.
+    #[inline(always)]
+    pub(crate) fn called(&mut self, command: Command, args: &Args<'_>, sizes: Sizes, nanos: u64, succeeded: bool) {
+        let (stats, config, micros) = (&self.node.stats, &self.live.config, nanos / 1000);
+        stats.commands.called(command, nanos, succeeded, config.latency_tracking);
+        // A command that waits is logged when its wait ends.
+        if config.slowlog_microseconds_least.is_some_and(|least| micros >= least) && !self.is_waiting() {
+            stats.command_logs.record(
+                self.shared.address_and_name(),
+                config,
+                (command, args),
+                (CommandLogKind::Slow, micros),
+            );
+        }
+        let flags = command.spec().flags;
+        let event = if flags.contains(CommandFlags::FAST) { "fast-command" } else { "command" };
+        stats.note_latency(&self.node.configuration, event, nanos);
+        if sizes.request >= config.large_request_bytes_least || sizes.reply >= config.large_reply_bytes_least {
+            self.note_large(command, args, sizes);
+        }
+        if self.node.observers.monitors.has_any() && !flags.intersects(CommandFlags::ADMIN | CommandFlags::SKIP_MONITOR)
+        {
+            self.show_to_monitors(command, args);
+        }
+    }
+
+    /// Sends a command's line to all monitors. A monitor's own commands go straight behind their replies.
+    #[cold]
+    pub(crate) fn show_to_monitors(&mut self, command: Command, args: &Args<'_>) {
+        let address = if self.script.is_running { "lua".into() } else { self.shared.address.remote.to_string() };
+        let line: Arc<[u8]> = monitor_line(time::wall_us(), self.session.database, &address, command, args).into();
+        for monitor in self.node.observers.monitors.all().iter() {
+            if monitor.id != self.shared.id {
+                self.node.clients.push(&self.live.config, monitor, Push::Line(line.clone()));
+            } else if self.pending.close.is_none() {
+                self.reply.buffer().extend_from_slice(&line);
+            }
+        }
+    }
+
+    /// COMMANDLOG of a command whose request or reply is large. A command that waits is told of when its wait ends.
+    #[cold]
+    fn note_large(&self, command: Command, args: &Args<'_>, sizes: Sizes) {
+        if self.is_waiting() {
+            return;
+        }
+        let config = &self.live().config;
+        // What EXEC or a script runs was no request of its own.
+        if sizes.request > 0 && sizes.request >= config.large_request_bytes_least {
+            self.node.stats.command_logs.record(
+                self.shared.address_and_name(),
+                config,
+                (command, args),
+                (CommandLogKind::LargeRequest, sizes.request),
+            );
+        }
+        if sizes.reply >= config.large_reply_bytes_least {
+            self.node.stats.command_logs.record(
+                self.shared.address_and_name(),
+                config,
+                (command, args),
+                (CommandLogKind::LargeReply, sizes.reply),
+            );
+        }
+    }
+
+    /// The bytes of a request that has no bytes of its own as an encoder would write them: of an inline one those that it would have,
+    /// none of what EXEC or a script runs.
+    pub(crate) fn request_bytes(&self, args: &Args<'_>) -> u64 {
+        if self.batch.executing.is_some() { 0 } else { encoded_bytes(args) as u64 }
+    }
+
+    /// The reply of its script holds an error: its line, and whether it is one that a command of the script has failed with.
+    pub(crate) fn note_script_error(&mut self, line: &[u8], of_command: bool) {
+        if of_command {
+            self.script.errors.of_commands = self.script.errors.of_commands.saturating_add(1);
+        } else {
+            self.script.errors.has_own = true;
+            self.node.stats.count_error(line);
+        }
+    }
+
+    /// A script has ended: it has failed once for each error of a command in its reply, and once for all of its own.
+    #[cold]
+    fn count_failed_script(&self, command: Command, errors: ScriptErrors) {
+        (0..errors.of_commands + u32::from(errors.has_own)).for_each(|_| self.node.stats.commands.failed(command));
+    }
+
+    /// Counts what the errors noted of its script make of the command that ran it.
+    #[inline]
+    pub(crate) fn settle_script_errors(&mut self, command: Command) {
+        let errors = std::mem::take(&mut self.script.errors);
+        if errors.of_commands > 0 || errors.has_own {
+            self.count_failed_script(command, errors);
+        }
+    }
+}

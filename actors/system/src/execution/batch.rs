@@ -1,0 +1,250 @@
+//! Runs a client's batch of requests: takes the shards that they need, executes them, and commits before each release.
+
+use crate::client::Client;
+use crate::client::incoming::{Incoming, Prepared};
+use crate::client::state::Room;
+use crate::execution::eviction::make_room;
+use crate::execution::script::turns::run_in_turns;
+use crate::node::Node;
+use crate::shards::{HeldShards, NoShards, ShardHold, ShardJob};
+use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::mailbox::Entered;
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup};
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// Replies that are made before an attempt to send them.
+const OUTPUT_STEP: usize = 256 * 1024;
+
+const OUTPUT_STEP_UNAUTHENTICATED: usize = 1024;
+
+/// Where a client is after [`run_batch`].
+pub(crate) enum Ran {
+    /// Here, with nothing left to execute, or something to wait for first.
+    Here(Box<Client>),
+    /// In the queue of a busy shard, or in a long script. It will come back through its inbox.
+    Away,
+    /// Here, because a queue was full or other connections are due. It should run again soon.
+    Busy(Box<Client>),
+}
+
+/// Executes the client's parsed requests.
+pub(crate) fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
+    client.begin_batch();
+    if let Some(wanted) = client.shards_to_retry() {
+        client = match enter(node, wanted, client) {
+            Ran::Here(client) => client,
+            elsewhere @ (Ran::Away | Ran::Busy(_)) => return elsewhere,
+        };
+    }
+    if client.run_ahead(node) && client.is_walk_paused() {
+        return Ran::Busy(client);
+    }
+    while client.may_continue() {
+        let Some(next) = client.incoming.peek().filter(|next| !client.is_held_back(&client.incoming, next)) else {
+            break;
+        };
+        let (wanted, scripts) = (client.shards_wanted(next), &node.scripting.running);
+        if scripts.is_busy() && client.refuse_as_busy(scripts.busy()) {
+            continue;
+        }
+        client.make_room();
+        if wanted.is_empty() {
+            client.run_without_shards();
+            continue;
+        }
+        client = match enter(node, wanted, client) {
+            Ran::Here(client) => client,
+            elsewhere @ (Ran::Away | Ran::Busy(_)) => return elsewhere,
+        };
+    }
+    client.end_batch();
+    Ran::Here(client)
+}
+
+/// Runs the client with the `wanted` shards, here or in the queue of a busy one.
+#[inline]
+fn enter(node: &Node, wanted: ShardSet, client: Box<Client>) -> Ran {
+    match node.store.shards.enter(wanted, client) {
+        Entered::Here(mut held, job) => match run_with(Client::from_job(job), &mut held) {
+            Some(client) if client.is_walk_paused() => Ran::Busy(client),
+            Some(client) => Ran::Here(client),
+            None => Ran::Away,
+        },
+        Entered::Queued => Ran::Away,
+        Entered::Full(job) => Ran::Busy(Client::from_job(job)),
+    }
+}
+
+/// Runs a client whose shards are held. Returns `None` if a long script has taken client and shards with it.
+#[inline]
+fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
+    if client.pending.blocked.is_none() && client.incoming.peek().is_some_and(|next| client.runs_script(next)) {
+        return run_in_turns(client, held);
+    }
+    let _guard = AbortOnUnwind::new();
+    client.run_held(held);
+    Some(client)
+}
+
+impl ShardJob for Client {
+    fn run_queued(self: Box<Self>, held: &mut ShardHold<'_>) {
+        self.node.stats.queued_at_shard.add(1);
+        if has(Mistake::LostWakeUp) && self.node.stats.queued_at_shard.get().is_multiple_of(16) {
+            return;
+        }
+        let shared = self.shared.clone();
+        if let Some(client) = run_with(self, held) {
+            shared.inbox.give_back(client);
+        }
+    }
+
+    fn can_be_turned_away(&self) -> bool {
+        let Some(Lookup::Found(command)) = self.incoming.peek().map(|next| next.found) else { return false };
+        self.pending.blocked.is_none()
+            && self.pending.walking.is_none()
+            && !command.spec().flags.contains(CommandFlags::ALLOW_BUSY)
+    }
+}
+
+/// Blocks this thread for the rest of another client's DEBUG SLEEP. The simulator's threads do not block.
+#[cold]
+fn stand_still(node: &Node, until_ns: u64) {
+    let left = Duration::from_nanos(until_ns.saturating_sub(time::monotonic_ns()));
+    let _ = !left.is_zero() && time::stand_still(left);
+    let _ = node.debug.sleeps_until_ns.compare_exchange(until_ns, 0, Relaxed, Relaxed);
+}
+
+impl Client {
+    /// A batch begins: all of it runs at one time, with one state of the configuration.
+    pub(crate) fn begin_batch(&mut self) {
+        let still_until_ns = self.node.debug.sleeps_until_ns.load(Relaxed);
+        if still_until_ns > 0 {
+            stand_still(&self.node, still_until_ns);
+        }
+        self.refresh();
+        self.batch.now_us = time::wall_us();
+        self.batch.now_ms = self.batch.now_us.div_euclid(1000);
+        self.shared.last_interaction_ms.store(self.batch.now_ms, Relaxed);
+        self.publish_input();
+        if self.node.observers.tracking.is_active() {
+            self.tell_before();
+        }
+        self.batch.ticks = time::ticks();
+        self.limit_replies();
+        self.output.end =
+            self.reply.len() + if self.session.authenticated { OUTPUT_STEP } else { OUTPUT_STEP_UNAUTHENTICATED };
+    }
+
+    /// A batch has ended, or stops for a while: its next request may wait for ever, or never run.
+    pub(crate) fn end_batch(&mut self) {
+        if !self.outbox.changed_keys.is_empty() {
+            self.broadcast_changes();
+        }
+        self.publish_commands();
+        self.publish();
+    }
+
+    /// Evicts keys for the next request, if memory is full. No shard may be held.
+    #[inline]
+    fn make_room(&mut self) {
+        if self.live.config.max_memory_bytes > 0 && self.batch.room == Room::Unknown {
+            self.batch.room = make_room(&self.node, &self.live);
+            if self.node.observers.tracking.is_active() {
+                self.tell_before();
+            }
+        }
+    }
+
+    fn run_without_shards(&mut self) {
+        let mut incoming = std::mem::take(&mut self.incoming);
+        let is_done = incoming.peek().is_some_and(|next| self.run_request(&incoming, next, &mut NoShards));
+        debug_assert!(is_done, "only requests with shards take several steps");
+        incoming.advance();
+        self.incoming = incoming;
+        self.settle_messages(None);
+    }
+
+    /// Executes requests for as long as they need no other shards, then commits.
+    pub(super) fn run_held(&mut self, held: &mut ShardHold<'_>) {
+        let (set, reply_start) = (held.set_with_gate(), self.reply.len());
+        self.node.prepare_effects(&mut self.effects);
+        self.choose_expiry();
+        if self.pending.blocked.is_some() {
+            self.retry(held);
+        }
+        let mut lent = std::mem::take(&mut self.incoming);
+        let incoming = &mut *lent;
+        if incoming.is_fresh() {
+            self.prefetch(incoming, held);
+        }
+        while let Some(next) = incoming.peek().filter(|next| self.may_run_held(incoming, next, set)) {
+            if !self.run_request(incoming, next, &mut HeldShards(held)) {
+                if self.script.wants_all {
+                    incoming.widen_next(&self.node.store.layout);
+                }
+                break;
+            }
+            self.commit_request(held, next);
+            incoming.advance();
+        }
+        self.incoming = lent;
+        self.commit(held, reply_start);
+    }
+
+    /// Whether the next request can run within a hold of `set`. A pause begins with all shards held, so a check at this
+    /// point never misses one. Eviction needs the shards released.
+    #[inline]
+    fn may_run_held(&self, incoming: &Incoming, next: &Prepared, set: ShardSet) -> bool {
+        let max = self.live.config.max_memory_bytes as usize;
+        self.may_continue()
+            && set.covers(self.shards_wanted(next))
+            && !self.is_in_the_way()
+            && (self.script.in_turns || !self.runs_script(next))
+            && !self.is_held_back(incoming, next)
+            && (max == 0 || self.batch.room != Room::Unknown || !self.node.store.exceeds_memory(max))
+    }
+
+    /// Whether the hold ends only because the batch needs another one.
+    pub(super) fn continues_with_other_shards(&self, held: &ShardHold<'_>) -> bool {
+        self.incoming
+            .peek()
+            .is_some_and(|next| !held.set_with_gate().covers(self.shards_wanted(next)) || self.is_in_the_way())
+    }
+
+    /// Whether a request runs a script, directly or by EXEC.
+    #[inline]
+    fn runs_script(&self, next: &Prepared) -> bool {
+        match &self.session.transaction {
+            None => next.is_script,
+            Some(transaction) => transaction.has_script() && matches!(next.found, Lookup::Found(Command::EXEC)),
+        }
+    }
+
+    /// The shards that the next request needs.
+    #[inline]
+    pub(super) fn shards_wanted(&self, next: &Prepared) -> ShardSet {
+        let is_ordinary =
+            self.pending.walking.is_none() && self.session.transaction.is_none() && self.session.watch.is_empty();
+        if is_ordinary { next.placement.shards() } else { self.shards_wanted_by_state(next) }
+    }
+
+    /// The same in the middle of a walk or a transaction, or with watched keys.
+    fn shards_wanted_by_state(&self, next: &Prepared) -> ShardSet {
+        let Lookup::Found(command) = next.found else { return ShardSet::EMPTY };
+        if let Some(walking) = &self.pending.walking {
+            return ShardSet::one(walking.walk.shard(&self.node.store.layout));
+        }
+        let watched =
+            if command.has(CommandTraits::ENDS_WATCH) { self.session.watch.shards() } else { ShardSet::EMPTY };
+        match &self.session.transaction {
+            Some(transaction) if command == Command::EXEC => transaction.shards() | watched,
+            // A command that is only queued needs no shard.
+            Some(_) => watched,
+            None => next.placement.shards() | watched,
+        }
+    }
+}

@@ -1,0 +1,278 @@
+//! Clients that wait for a key: how they come to wait, how they are served, and how else their wait ends.
+//!
+//! A waiting command lies with the shards of its keys (see `simurgh_storage::blocking`); its client is at its connection, which goes on
+//! reading and sending. Whoever changes such a key runs the waiting commands before letting go of the shards, so nobody gets in
+//! between: their effects follow the change in the log, and their replies go to their connections with the position of the log that
+//! they depend on. A command that needs further shards gets them if they are idle at that moment; otherwise its own client tries again by
+//! the ordinary way, and somebody else may come first.
+//!
+//! A wait ends once: whoever moves the waiter on from `Waiting` decides how.
+
+use crate::client::Client;
+use crate::client::state::Served;
+use crate::client::wait::KeyWait;
+use crate::node::Node;
+use crate::registry::inbox::{ConnectionMessage, WaitEnd};
+use crate::shards::placement::place;
+use crate::shards::{HeldShards, ShardHold, hold_set};
+use crate::stats::command_log::CommandLogKind;
+use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
+use simurgh_kernel::time;
+use simurgh_protocol::command::{Command, DataCommand};
+use simurgh_protocol::{Args, Reply, ShardSet};
+use simurgh_storage::blocking::{Block, ReadyKey, Terms, Waiter, WaiterState};
+use simurgh_storage::{Shard, Shards, execute};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+const UNBLOCKED: &str = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
+
+/// The shards of the keys that are waited for.
+fn shards_of_keys(node: &Node, waiter: &Waiter) -> ShardSet {
+    waiter.keys.iter().map(|key| node.store.layout.shard_of(&node.store.layout.hasher.key(key))).collect()
+}
+
+/// A waiter waits for none of its keys any more; their shards are held.
+fn leave_queues(node: &Node, waiter: &Waiter, shards: &mut dyn Shards) {
+    for key in &waiter.keys {
+        let index = node.store.layout.shard_of(&node.store.layout.hasher.key(key));
+        shards.shard(index).stop_waiting(key, waiter);
+    }
+}
+
+impl Client {
+    /// When the client gives up waiting, if it waits and does not wait forever.
+    pub(crate) fn wait_deadline(&self) -> Option<i64> {
+        self.pending.blocked.as_ref().and_then(|wait| wait.waiter.deadline_ms)
+    }
+
+    /// The command that has just run waits; its shards are held.
+    pub(crate) fn begin_wait(&mut self, command: DataCommand, args: &Args<'_>, block: Block, shards: &mut dyn Shards) {
+        let terms = Terms {
+            client: self.shared.id,
+            database: self.session.database,
+            protocol: self.reply.protocol(),
+            no_touch: self.session.no_touch,
+            shards: place(Command::Data(command), args, &self.node.store.layout).shards(),
+        };
+        let waiter = Arc::new(Waiter::new(terms, command, args, block));
+        for key in &waiter.keys {
+            let key = self.node.store.layout.hasher.key(key);
+            shards.shard(self.node.store.layout.shard_of(&key)).wait(&key, &waiter);
+        }
+        self.shared.set_waiter(Some(waiter.clone()));
+        if self.shared.close_asap.load(Relaxed) {
+            // It was killed before there was a wait to end.
+            self.shared.stop_wait();
+        }
+        self.pending.blocked = Some(KeyWait { waiter, is_silent: self.output.mode.is_silent(), retries: false });
+        // It is counted when it is answered.
+        self.batch.commands = self.batch.commands.saturating_sub(1);
+    }
+
+    /// The shards that the client wants for another try.
+    pub(crate) fn shards_to_retry(&self) -> Option<ShardSet> {
+        self.pending.blocked.as_ref().filter(|wait| wait.retries).map(|wait| wait.waiter.terms.shards)
+    }
+
+    /// Tries the waiting command again where its client stands, and serves those behind it; its shards are held.
+    pub(crate) fn retry(&mut self, held: &mut ShardHold<'_>) {
+        self.retry_own(held);
+        self.serve_ready(held);
+    }
+
+    fn retry_own(&mut self, held: &mut ShardHold<'_>) {
+        let Some(wait) = &mut self.pending.blocked else { return };
+        wait.retries = false;
+        let (waiter, is_silent) = (wait.waiter.clone(), wait.is_silent);
+        waiter.take_asked_back();
+        let reply = self.run_waiting(&waiter, held);
+        // Others stayed behind it when it was told to come: whatever came of it, it is their turn now.
+        let database = waiter.terms.database;
+        self.effects.ready.extend(waiter.keys.iter().map(|key| ReadyKey { database, key: key.clone() }));
+        let Some(reply) = reply else { return };
+        self.shared.set_waiter(None);
+        self.pending.blocked = None;
+        self.batch.commands += 1;
+        if !is_silent {
+            self.reply.buffer().extend_from_slice(&reply);
+        }
+    }
+
+    /// Runs the commands that wait for keys which have changed, until no such key is left.
+    #[cold]
+    pub(crate) fn serve_ready(&mut self, held: &mut ShardHold<'_>) {
+        // What woke them may have taken long, and what it left may have expired by now.
+        self.batch.now_us = self.batch.now_us.max(time::wall_us());
+        self.batch.now_ms = self.batch.now_us.div_euclid(1000);
+        while let Some(ready) = self.effects.ready.pop_front() {
+            let key = self.node.store.layout.hasher.key(&ready.key);
+            let index = self.node.store.layout.shard_of(&key);
+            let mut waiters = held.get(index).waiters(ready.database, &ready.key);
+            if has(Mistake::Overtaking) {
+                waiters.make_contiguous().reverse();
+            }
+            for waiter in waiters {
+                let found = held.get(index).database(ready.database).get(&key);
+                if !waiter.awaits.may_be_served_by(found.map(|entry| entry.type_name())) {
+                    continue;
+                }
+                let has_shards = held.try_extend(waiter.terms.shards);
+                self.notice_trackers();
+                if !has_shards {
+                    reached(Point::RetryOfWaiter);
+                    if !has(Mistake::ForgottenRetry) {
+                        waiter.ask_back();
+                        self.tell(&waiter, ConnectionMessage::Retry);
+                    }
+                    // Whoever waits behind it stays behind it.
+                    break;
+                }
+                if let Some(reply) = self.run_waiting(&waiter, held) {
+                    self.outbox.served.push(Served { client: waiter.terms.client, reply });
+                }
+            }
+        }
+    }
+
+    fn tell(&self, waiter: &Waiter, message: ConnectionMessage) {
+        if let Some(shared) = self.node.clients.get(waiter.terms.client) {
+            shared.inbox.send(message);
+        }
+    }
+
+    /// Runs a waiting command; its reply, unless it has to wait on or has ended.
+    fn run_waiting(&mut self, waiter: &Arc<Waiter>, held: &mut ShardHold<'_>) -> Option<Vec<u8>> {
+        if !waiter.turn(WaiterState::Waiting, WaiterState::Served) {
+            return None;
+        }
+        let own = std::mem::replace(&mut self.reply, Reply::new(waiter.terms.protocol));
+        let database = std::mem::replace(&mut self.session.database, waiter.terms.database);
+        let no_touch = std::mem::replace(&mut self.session.no_touch, waiter.terms.no_touch);
+        let mut shards = HeldShards(held);
+        let started = time::ticks();
+        let succeeded = self.with_context(&mut shards, None, |cx| execute(waiter.command, cx, &waiter.args(), None));
+        let micros = time::ticks_to_ns(started, time::ticks()) / 1000;
+        let mut reply = std::mem::replace(&mut self.reply, own);
+        (self.session.database, self.session.no_touch) = (database, no_touch);
+        if self.effects.block.take().is_some() {
+            waiter.turn(WaiterState::Served, WaiterState::Waiting);
+            // Its time may have come meanwhile.
+            self.tell(waiter, ConnectionMessage::Look);
+            return None;
+        }
+        waiter.turn(WaiterState::Served, WaiterState::Ended);
+        leave_queues(&self.node, waiter, &mut shards);
+        self.announce(self.reply.len(), waiter.terms.client);
+        self.note_in_logs(waiter, micros, reply.len() as u64);
+        if !succeeded {
+            self.node.stats.failed_after_wait(waiter.command, reply.bytes());
+        }
+        Some(std::mem::take(reply.buffer()))
+    }
+
+    /// A waiting command has run for so long, and its reply has so many bytes: COMMANDLOG.
+    fn note_in_logs(&self, waiter: &Waiter, micros: u64, reply: u64) {
+        let config = &self.live().config;
+        let is_slow = config.slowlog_microseconds_least.is_some_and(|least| micros >= least);
+        for (is_kept, kind, amount) in [
+            (is_slow, CommandLogKind::Slow, micros),
+            (reply >= config.large_reply_bytes_least, CommandLogKind::LargeReply, reply),
+        ] {
+            if is_kept && let Some(client) = self.node.clients.get(waiter.terms.client) {
+                let command = (Command::Data(waiter.command), &waiter.args());
+                self.node.stats.command_logs.record(client.address_and_name(), config, command, (kind, amount));
+            }
+        }
+    }
+
+    /// Sends the replies of those who were served; they wait for `position` of the log.
+    pub(crate) fn deliver_served(&mut self, position: u64) {
+        for Served { client, reply } in self.outbox.served.drain(..) {
+            if let Some(shared) = self.node.clients.get(client) {
+                shared.inbox.send(ConnectionMessage::Served { reply, position });
+            }
+        }
+    }
+
+    /// Takes the reply of the command that waited.
+    pub(crate) fn accept_served(&mut self, reply: &[u8], position: u64) {
+        let Some(wait) = self.pending.blocked.take() else { return };
+        self.shared.set_waiter(None);
+        self.batch.commands += 1;
+        self.publish_commands();
+        if wait.is_silent {
+            return;
+        }
+        if let Some(promise) = self.promise() {
+            self.hold_from(self.reply.len(), position, promise);
+        }
+        self.reply.buffer().extend_from_slice(reply);
+    }
+
+    /// Its time is over. What is left of the wait is to be taken out of the shards, unless somebody serves it at this moment.
+    pub(crate) fn give_up_wait(&mut self) -> Option<Arc<Waiter>> {
+        let is_over = self.pending.blocked.as_ref()?.waiter.turn(WaiterState::Waiting, WaiterState::Ended);
+        if is_over { self.end_wait(WaitEnd::Timeout) } else { None }
+    }
+
+    /// The wait has ended without a reply of its own.
+    pub(crate) fn end_wait(&mut self, ending: WaitEnd) -> Option<Arc<Waiter>> {
+        let wait = self.pending.blocked.take()?;
+        self.shared.set_waiter(None);
+        self.batch.commands += 1;
+        self.publish_commands();
+        let mark = self.reply.len();
+        if ending == WaitEnd::Error {
+            self.node.stats.failed_after_wait(wait.waiter.command, format!("-{UNBLOCKED}").as_bytes());
+        }
+        if !wait.is_silent {
+            match ending {
+                WaitEnd::Timeout => self.reply.null_array(),
+                WaitEnd::Error => self.reply.error(UNBLOCKED),
+            }
+        }
+        self.note_in_logs(&wait.waiter, 0, (self.reply.len() - mark) as u64);
+        Some(wait.waiter)
+    }
+
+    /// The connection ends: what is left of a wait.
+    pub(crate) fn abandon_wait(&mut self) -> Option<Arc<Waiter>> {
+        let wait = self.pending.blocked.take()?;
+        self.shared.set_waiter(None);
+        wait.waiter.turn(WaiterState::Waiting, WaiterState::Ended);
+        Some(wait.waiter)
+    }
+}
+
+impl Node {
+    /// Takes a waiter whose wait has ended out of the queues of its keys. If it was told to try again, others stay behind it until
+    /// it has: the next of them is told instead.
+    pub(crate) async fn forget_waiter(&self, waiter: &Waiter) {
+        let mut held = hold_set(&self.store.shards, shards_of_keys(self, waiter)).await;
+        leave_queues(self, waiter, &mut HeldShards(&mut held));
+        if waiter.take_asked_back() {
+            self.tell_next(waiter, &mut HeldShards(&mut held));
+        }
+    }
+
+    /// Gives the turn to the next waiting command of each of this waiter's keys.
+    fn tell_next(&self, waiter: &Waiter, shards: &mut dyn Shards) {
+        for key in &waiter.keys {
+            let shard = shards.shard(self.store.layout.shard_of(&self.store.layout.hasher.key(key)));
+            self.retry_first_waiter(shard, waiter.terms.database, key);
+        }
+    }
+
+    /// Asks the client of the first command that this key could serve to run it again. That client serves the rest.
+    pub(crate) fn retry_first_waiter(&self, shard: &mut Shard, database: usize, key: &[u8]) {
+        let type_name = shard.database(database).get(&self.store.layout.hasher.key(key)).map(|entry| entry.type_name());
+        let first = shard.waiters(database, key).into_iter().find(|waiter| waiter.awaits.may_be_served_by(type_name));
+        if let Some(first) = first {
+            first.ask_back();
+            if let Some(shared) = self.clients.get(first.terms.client) {
+                shared.inbox.send(ConnectionMessage::Retry);
+            }
+        }
+    }
+}

@@ -1,0 +1,48 @@
+//! The special cases that a request may have to consider, as one word of flags.
+
+use crate::client::Client;
+use crate::client::state::Room;
+use std::sync::atomic::Ordering;
+
+bitflags::bitflags! {
+    /// No data command changes any of these, so they are decided once for a run of data commands. Nearly always none is set.
+    #[derive(Clone, Copy, Debug, PartialEq, Eq)]
+    pub(crate) struct SpecialCases: u32 {
+        const UNAUTHENTICATED = 1;
+        /// Between MULTI and EXEC.
+        const QUEUING = 1 << 1;
+        /// Memory is full and no key may be evicted.
+        const OUT_OF_MEMORY = 1 << 2;
+        /// The append-only file or the last snapshot has failed.
+        const DISK_FAILING = 1 << 3;
+        const SUBSCRIBED = 1 << 4;
+        const LOADING = 1 << 5;
+        /// A client of the node is a monitor.
+        const MONITORED = 1 << 6;
+        const PAUSED = 1 << 7;
+        /// CLIENT REPLY drops replies.
+        const SILENT = 1 << 8;
+        /// The client's reads are tracked for its cache.
+        const CACHING = 1 << 9;
+    }
+}
+
+impl Client {
+    /// The cases that apply now.
+    #[inline]
+    pub(crate) fn special_cases(&self) -> SpecialCases {
+        let (session, store) = (&self.session, &self.node.store);
+        let mut cases = SpecialCases::empty();
+        cases.set(SpecialCases::UNAUTHENTICATED, !session.authenticated);
+        cases.set(SpecialCases::QUEUING, session.transaction.is_some());
+        cases.set(SpecialCases::OUT_OF_MEMORY, self.batch.room == Room::None);
+        cases.set(SpecialCases::DISK_FAILING, store.log.refuses() || store.persistence.save_failed());
+        cases.set(SpecialCases::SUBSCRIBED, session.is_subscriber);
+        cases.set(SpecialCases::LOADING, store.loading.is_loading.load(Ordering::Acquire));
+        cases.set(SpecialCases::MONITORED, self.node.observers.monitors.has_any());
+        cases.set(SpecialCases::PAUSED, store.pause.is_active());
+        cases.set(SpecialCases::SILENT, self.output.mode.is_silent());
+        cases.set(SpecialCases::CACHING, session.caching.tracks_reads || session.caching.is_opted);
+        cases
+    }
+}

@@ -1,0 +1,172 @@
+//! Commit: the only place that passes changes on. It runs while the changed shards are still held.
+//!
+//! | receiver | when | function |
+//! | --- | --- | --- |
+//! | client-side caches, keyspace events | after each command, because pushes stand between replies | `announce` |
+//! | waiting commands, the memory gauge | after each request, so the next request sees the result | `commit_request` |
+//! | change stream, snapshots, counters | once for a hold | `Node::commit` |
+//!
+//! A shard sets the flags of WATCH itself, as part of the change (`Shard::key_changed`).
+
+use crate::client::Client;
+use crate::client::incoming::Prepared;
+use crate::configuration::Live;
+use crate::node::Node;
+use crate::observers::pubsub::Publisher;
+use crate::observers::{Author, Heard, NO_CLIENT};
+use crate::shards::{HeldShards, ShardHold};
+use crate::stream::embargo::Embargo;
+use crate::stream::log::{Mode, Promise};
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_protocol::command::{Command, Lookup, Origin};
+use simurgh_storage::{Effects, Shard, Shards};
+
+impl Node {
+    /// Appends the records to the stream, and marks the held shards with their position. Returns that position, if there
+    /// were records. `core` is the core that will wait for it.
+    #[inline]
+    fn commit(
+        &self,
+        effects: &mut Effects,
+        shards: &mut (impl Shards + ?Sized),
+        core: usize,
+        now_ms: i64,
+    ) -> Option<u64> {
+        if effects.take_flushed_all() {
+            self.store.flushed_all();
+        }
+        let changes = effects.take_changes();
+        if changes > 0 {
+            self.stats.changes.add(changes);
+        }
+        if !effects.has_records() {
+            return None;
+        }
+        let position = self.store.log.append(core, effects, now_ms);
+        effects.clear();
+        for index in (shards.held() - ShardSet::GATE).iter() {
+            shards.shard(index).log_position = position;
+        }
+        Some(position)
+    }
+
+    /// Makes and commits a change of [`Origin::Timer`] to the held shard `index`.
+    pub(crate) fn change_in_background<R>(
+        &self,
+        live: &Live,
+        held: &mut ShardHold<'_>,
+        index: usize,
+        change: impl FnOnce(&mut Shard, &mut Effects) -> R,
+    ) -> R {
+        let mut effects = Effects::default();
+        self.prepare_effects(&mut effects);
+        let result = change(held.get(index), &mut effects);
+        self.commit(&mut effects, &mut HeldShards(held), 0, time::wall_ms());
+        let shard = held.get(index);
+        if effects.has_news() {
+            let (embargo, mut for_prefixes) = (Embargo::new(Promise::of(self.store.log.mode(), None)), Vec::new());
+            embargo.settle(shard.log_position);
+            let runner = Publisher { client: NO_CLIENT, embargo: Some(embargo) };
+            let author = Author { origin: Origin::Timer, client: NO_CLIENT, runner };
+            self.observers.announce(live, &mut effects, &author, &mut for_prefixes);
+            self.observers.broadcast(&live.config, &mut for_prefixes, NO_CLIENT);
+        }
+        for ready in &effects.ready {
+            self.retry_first_waiter(shard, ready.database, &ready.key);
+        }
+        self.store.memory.publish(shard);
+        result
+    }
+
+    /// Tells storage which effects have a receiver. A shard must be held: recording is switched on with all shards held.
+    #[inline]
+    pub(crate) fn prepare_effects(&self, effects: &mut Effects) {
+        effects.recording = self.store.log.mode() != Mode::Off;
+        effects.watching = self.observers.tracking.is_active();
+    }
+}
+
+impl Client {
+    /// Sends the invalidations and keyspace events of a command that `sender` sent and whose reply begins at `mark`.
+    #[inline]
+    pub(super) fn announce(&mut self, mark: usize, sender: u64) {
+        if self.effects.has_news() {
+            self.announce_news(mark, sender);
+        }
+    }
+
+    #[cold]
+    fn announce_news(&mut self, mark: usize, sender: u64) {
+        let author = Author { origin: self.origin(), client: sender, runner: self.publisher() };
+        match self.node.observers.announce(&self.live, &mut self.effects, &author, &mut self.outbox.changed_keys) {
+            Heard::Nothing => {}
+            Heard::Flush if author.origin == Origin::Client && !self.output.mode.is_silent() => {
+                self.take_pushes_at(mark)
+            }
+            Heard::Flush | Heard::Change => self.expect_pushes(),
+        }
+    }
+
+    /// Sends the keys that the batch has changed so far to the clients that track by prefix.
+    #[cold]
+    pub(super) fn broadcast_changes(&mut self) {
+        if self.node.observers.broadcast(&self.live.config, &mut self.outbox.changed_keys, self.shared.id) {
+            self.take_pushes();
+        }
+    }
+
+    /// Serves the commands that a request has made ready, and updates the memory gauge.
+    #[inline]
+    pub(super) fn commit_request(&mut self, held: &mut ShardHold<'_>, request: &Prepared) {
+        let has_served = !self.effects.ready.is_empty();
+        if has_served {
+            self.serve_ready(held);
+        }
+        if self.live.config.max_memory_bytes > 0 {
+            // Only a data command is known to change nothing but the shards of its own keys.
+            let is_confined = !has_served && matches!(request.found, Lookup::Found(Command::Data(_)));
+            let changed = if is_confined { request.placement.shards() & held.set() } else { held.set() };
+            changed.iter().for_each(|index| self.node.store.memory.publish(held.get(index)));
+        }
+    }
+
+    /// Commits in the middle of a hold, for example before the cut of a snapshot.
+    pub(crate) fn commit_so_far(&mut self, shards: &mut dyn Shards) {
+        if let Some(position) = self.node.commit(&mut self.effects, shards, self.shared.core, self.batch.now_ms) {
+            self.session.durability.logged(position);
+        }
+    }
+
+    /// Commits at the end of a hold. The replies from `reply_start` on wait for the position that they depend on.
+    pub(super) fn commit(&mut self, held: &mut ShardHold<'_>, reply_start: usize) {
+        self.announce(self.reply.len(), self.shared.id);
+        if !self.outbox.changed_keys.is_empty() && !self.continues_with_other_shards(held) {
+            self.broadcast_changes();
+        }
+        self.follow_up();
+        let promise = self.promise().filter(|_| !has(Mistake::EarlyReply));
+        let is_keyless = self.output.keyless.take() == Some((reply_start, self.reply.len()));
+        let change = self.node.commit(&mut self.effects, &mut HeldShards(held), self.shared.core, self.batch.now_ms);
+        let mut needed = 0;
+        if change.is_some() || (promise.is_some() && !is_keyless) {
+            needed = change.unwrap_or_else(|| last_change(held)).max(std::mem::take(&mut self.output.waits_for));
+            if let Some(walking) = &mut self.pending.walking {
+                walking.seen_position = walking.seen_position.max(needed);
+            }
+            self.promise_from(reply_start, needed, promise, change);
+        }
+        if !self.outbox.served.is_empty() {
+            self.deliver_served(if has(Mistake::HastyServing) { 0 } else { needed });
+        }
+        self.settle_messages(Some(held));
+    }
+}
+
+/// The position of the latest change that a read of these shards may have seen.
+fn last_change(held: &mut ShardHold<'_>) -> u64 {
+    let mut positions = held.set().iter().map(|index| held.get(index).log_position);
+    let latest = if has(Mistake::FirstShardOnly) { positions.next() } else { positions.max() };
+    latest.filter(|_| !has(Mistake::UnheldRead)).unwrap_or(0)
+}

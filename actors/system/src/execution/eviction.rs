@@ -1,0 +1,139 @@
+//! Making room for the next command, by removing keys.
+//!
+//! Room is made before a command takes its shards, so that every shard can be asked in turn, the busy ones left out, and none is
+//! held for longer than one key takes. A pass has a time limit, set by `maxmemory-eviction-tenacity`; what it leaves the next
+//! command or the timer does. While it gets on, commands are allowed, as in Redis; only when no key may go are they refused.
+
+use crate::client::state::Room;
+use crate::configuration::Live;
+use crate::node::Node;
+use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_storage::Random;
+use simurgh_storage::eviction::{Eviction, EvictionPolicy};
+use std::sync::atomic::Ordering::{self, Relaxed};
+
+/// Rounds over all shards, some of them busy and the others without a key to give, after which a pass ends.
+const BUSY_ROUNDS: usize = 64;
+/// Keys between two looks at the clock.
+const CLOCK_STEP: usize = 8;
+
+/// Looks whether there is room, and makes some. No shard may be held.
+#[inline]
+pub(crate) fn make_room(node: &Node, live: &Live) -> Room {
+    let max = live.config.max_memory_bytes as usize;
+    if max == 0
+        || !node.store.exceeds_memory(max)
+        || node.store.pause.is_active()
+        || node.store.loading.is_loading.load(Ordering::Acquire)
+    {
+        return Room::Enough;
+    }
+    evict(node, live, max)
+}
+
+/// The timer's part: goes on where commands have left off, step by step.
+pub(crate) async fn keep_room(node: &Node) {
+    let live = node.configuration.current();
+    let max = live.config.max_memory_bytes as usize;
+    if max == 0 {
+        node.store.memory.rest();
+    }
+    if max == 0 || node.store.pause.is_active() {
+        return;
+    }
+    while node.store.exceeds_memory(max) && evict(node, &live, max) == Room::Enough && !node.store.shutdown.is_asked() {
+        core::yield_now().await;
+    }
+}
+
+/// For how long a pass may last, in nanoseconds, by `maxmemory-eviction-tenacity`.
+fn patience_ns(tenacity: u32) -> u64 {
+    match tenacity {
+        0..=10 => 50_000 * u64::from(tenacity),
+        11..=99 => (500_000.0 * 1.15f64.powi(tenacity as i32 - 10)) as u64,
+        _ => u64::MAX,
+    }
+}
+
+#[cold]
+fn evict(node: &Node, live: &Live, max: usize) -> Room {
+    let policy = EvictionPolicy::parse(live.config.max_memory_policy.name()).unwrap_or_default();
+    if policy == EvictionPolicy::NoEviction || live.config.import_mode {
+        return Room::None;
+    }
+    let gauge = &node.store.memory;
+    let pass = gauge.passes.fetch_add(1, Relaxed);
+    let mut random = Random::new(node.store.seed ^ pass.wrapping_mul(0x9e37_79b9_7f4a_7c15));
+    let terms = Eviction {
+        policy,
+        samples: live.config.max_memory_samples as usize,
+        access: live.storage.access,
+        now_ms: time::wall_ms(),
+        hasher: &node.store.layout.hasher,
+        events: live.storage.events,
+    };
+    let began_ns = time::monotonic_ns();
+    let end = began_ns.saturating_add(patience_ns(live.config.max_memory_eviction_tenacity));
+    let (mut without, mut busy) = (0, 0);
+    for step in 1.. {
+        match evict_from_next(node, live, &terms, &mut random) {
+            Asked::Evicted => (without, busy) = (0, 0),
+            Asked::Nothing => without += 1,
+            Asked::Busy => busy += 1,
+        }
+        if gauge.used() <= max {
+            break;
+        }
+        if without >= node.store.layout.shards && busy == 0 {
+            node.stats.note_latency(&node.configuration, "eviction-cycle", time::monotonic_ns() - began_ns);
+            return Room::None;
+        }
+        let is_too_busy = busy > 0 && without + busy >= node.store.layout.shards * BUSY_ROUNDS;
+        if is_too_busy || (step % CLOCK_STEP == 0 && time::monotonic_ns() > end) {
+            break;
+        }
+    }
+    node.stats.note_latency(&node.configuration, "eviction-cycle", time::monotonic_ns() - began_ns);
+    Room::Enough
+}
+
+/// What came of asking a shard.
+enum Asked {
+    Evicted,
+    /// It has no key that may go.
+    Nothing,
+    Busy,
+}
+
+fn evict_from_next(node: &Node, live: &Live, terms: &Eviction<'_>, random: &mut Random) -> Asked {
+    let gauge = &node.store.memory;
+    let index = gauge.next_shard.fetch_add(1, Relaxed) % node.store.layout.shards;
+    let Some(mut held) = node.store.shards.try_hold(ShardSet::one(index)) else { return Asked::Busy };
+    let _guard = AbortOnUnwind::new();
+    let freed = node.change_in_background(live, &mut held, index, |shard, effects| {
+        let began_ns = time::monotonic_ns();
+        let freed = terms.evict_one(shard, random, effects);
+        node.stats.note_latency(&node.configuration, "eviction-del", time::monotonic_ns() - began_ns);
+        freed
+    });
+    match freed {
+        Some(_) => Asked::Evicted,
+        None => Asked::Nothing,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn tenacity_is_the_time_of_a_pass() {
+        assert_eq!(patience_ns(0), 0);
+        assert_eq!(patience_ns(10), 500_000);
+        assert!((570_000..=580_000).contains(&patience_ns(11)));
+        assert!(patience_ns(99) > 100_000_000_000, "minutes");
+        assert_eq!(patience_ns(100), u64::MAX);
+    }
+}

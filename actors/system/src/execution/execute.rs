@@ -1,0 +1,181 @@
+//! Execution of one request or command whose shards are held.
+
+use crate::client::Client;
+use crate::client::incoming::{Incoming, Prepared};
+use crate::client::state::Room;
+use crate::client::transaction::end_watch;
+use crate::execution::accounting::Sizes;
+use crate::scripting::intent::{declares_writes, may_write};
+use crate::shards::placement::Placement;
+use simurgh_kernel::time;
+use simurgh_protocol::Args;
+use simurgh_protocol::command::{Command, CommandTraits, Lookup};
+use simurgh_storage::{Context, Shards};
+use std::sync::atomic::Ordering::Relaxed;
+
+impl Client {
+    /// Admits and executes the next request. Returns false if it is not done: a walk takes several steps, and a script may
+    /// have to run again.
+    pub(super) fn run_request(&mut self, incoming: &Incoming, next: &Prepared, shards: &mut dyn Shards) -> bool {
+        let args = incoming.args(next);
+        if self.pending.walking.is_none() {
+            self.output.mode.begin(&self.reply);
+            let last = if let Lookup::Found(command) = next.found { command.index() as u32 + 1 } else { 0 };
+            self.shared.last_command.store(last, Relaxed);
+            match self.admit_request(next.found, &args) {
+                Ok(command) if self.queues(command) => self.queue(command, &args, &next.placement),
+                Ok(command)
+                    if command.has(CommandTraits::WALKS_KEYSPACE) && self.begins_walk(command, &args, shards) => {}
+                Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),
+                Err(refusal) => {
+                    self.refuse(next.found, &refusal);
+                    if matches!(next.found, Lookup::Found(Command::EXEC)) {
+                        end_watch(self, shards);
+                    }
+                }
+            }
+        }
+        self.script.wants_all = std::mem::take(&mut self.script.restarts);
+        if self.script.wants_all {
+            self.node.scripting.wide.learn(&args, &self.node.store.layout);
+            return false;
+        }
+        if self.pending.walking.is_some() && !self.walk_on(next.found, &args, shards) {
+            return false;
+        }
+        self.output.mode.end(&mut self.reply);
+        self.follow_up();
+        self.forget_caching(next.found);
+        self.batch.room = Room::Unknown;
+        true
+    }
+
+    /// Whether MULTI queues the command.
+    #[inline]
+    pub(super) fn queues(&self, command: Command) -> bool {
+        self.session.transaction.is_some() && !command.has(CommandTraits::RUNS_IN_MULTI)
+    }
+
+    #[inline(never)]
+    fn queue(&mut self, command: Command, args: &Args<'_>, placement: &Placement) {
+        let (Some(transaction), node) = (&mut self.session.transaction, &self.node) else { return };
+        // Within a transaction, a script or a walk could neither wait for more shards nor begin again.
+        let needs_all = command.spec().traits.intersects(CommandTraits::RUNS_SCRIPT | CommandTraits::WALKS_KEYSPACE);
+        let shards = if needs_all { node.store.shards.all() } else { placement.shards() };
+        transaction.push(command, args, shards, transaction.may_write() || may_write(&node.scripting, command, args));
+        if !transaction.writes() && declares_writes(&node.scripting, command, args) {
+            transaction.note_write();
+        }
+        self.reply.simple("QUEUED");
+    }
+
+    /// Runs an admitted command. `raw` is the request as received, if it may join the stream unchanged.
+    pub(crate) fn execute(
+        &mut self,
+        command: Command,
+        args: &Args<'_>,
+        raw: Option<&[u8]>,
+        first_hash: Option<u64>,
+        shards: &mut dyn Shards,
+    ) {
+        let mark = self.reply.len();
+        let succeeded = if let Command::Data(command) = command {
+            self.batch.commands += 1;
+            self.with_context(shards, first_hash, |cx| simurgh_storage::execute(command, cx, args, raw))
+        } else {
+            self.dispatch(command, args, shards)
+        };
+        if self.script.restarts {
+            self.batch.commands -= 1;
+        } else {
+            self.conclude(command, args, raw, (mark, succeeded), shards);
+        }
+    }
+
+    /// Runs the handler of a command about clients or the server, and returns whether it succeeded.
+    fn dispatch(&mut self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
+        let mark = self.reply.len();
+        self.shared.measured_buffers.store(u64::MAX, Relaxed);
+        self.publish_commands();
+        self.batch.commands += 1;
+        let started = self.batch.ticks;
+        let result = (self.dispatch)(self, command, args, shards);
+        // The time of EXEC or a script includes that of its commands.
+        self.batch.ticks = started;
+        self.settle_script_errors(command);
+        if let Err(error) = &result {
+            self.reply.truncate(mark);
+            error.reply(&mut self.reply);
+        }
+        result.is_ok()
+    }
+
+    /// The work that follows a handler whose reply begins at `mark`: waiting, announcing, counting.
+    #[inline]
+    pub(super) fn conclude(
+        &mut self,
+        command: Command,
+        args: &Args<'_>,
+        raw: Option<&[u8]>,
+        (mark, succeeded): (usize, bool),
+        shards: &mut dyn Shards,
+    ) {
+        if let Command::Data(command) = command
+            && self.effects.block.is_some()
+            && let Some(block) = self.effects.block.take()
+        {
+            self.begin_wait(command, args, block, shards);
+        }
+        if !succeeded {
+            self.node.stats.count_error(&self.reply.bytes()[mark.min(self.reply.len())..]);
+        }
+        self.announce(mark, self.shared.id);
+        if self.session.caching.tracks_reads {
+            self.remember_keys(command, args);
+        }
+        // A command begins where the one before it ended, so each reads the cycle counter once.
+        let started = std::mem::replace(&mut self.batch.ticks, time::ticks());
+        let request = raw.map_or_else(|| self.request_bytes(args), |raw| raw.len() as u64);
+        let sizes = Sizes { request, reply: self.reply.len().saturating_sub(mark) as u64 };
+        self.called(command, args, sizes, time::ticks_to_ns(started, self.batch.ticks), succeeded);
+    }
+
+    /// How commands that run now treat what has expired.
+    #[inline]
+    pub(crate) fn choose_expiry(&mut self) {
+        let is_importing = self.live().config.import_mode;
+        let keeps_expired = is_importing || self.node.store.pause.is_active();
+        let shows_expired = is_importing && self.shared.is_import_source.load(Relaxed);
+        let effects = &mut self.effects;
+        (effects.keeps_expired, effects.is_importing, effects.shows_expired) =
+            (keeps_expired, is_importing, shows_expired);
+    }
+
+    /// Gives a command what it may use.
+    pub fn with_context<R>(
+        &mut self,
+        shards: &mut dyn Shards,
+        first_hash: Option<u64>,
+        with: impl FnOnce(&mut Context<'_>) -> R,
+    ) -> R {
+        let mut cx = Context {
+            origin: self.origin(),
+            reply: &mut self.reply,
+            effects: &mut self.effects,
+            database: self.session.database,
+            now_ms: self.batch.now_ms,
+            settings: &self.live.storage,
+            layout: &self.node.store.layout,
+            random: &mut self.random,
+            first_hash,
+            no_touch: self.session.no_touch,
+            discarded: &mut self.outbox.discarded,
+            shards,
+        };
+        let result = with(&mut cx);
+        if !self.outbox.discarded.is_empty() {
+            self.node.store.discard(std::mem::take(&mut self.outbox.discarded));
+        }
+        result
+    }
+}

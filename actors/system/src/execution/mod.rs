@@ -1,0 +1,24 @@
+//! The one way on which commands run.
+//!
+//! ```text
+//! client ─┐
+//! EXEC ───┼─> admit ─> execute ─┬─> commit ─> stream, waiting commands, caches, events, memory, counters
+//! script ─┘                     │
+//! timer, eviction ──────────────┘
+//! ```
+//!
+//! `batch` takes the shards for a client's requests and drives them along this way.
+
+pub mod admit;
+pub mod batch;
+pub mod cases;
+pub mod eviction;
+pub mod script;
+
+mod accounting;
+mod blocking;
+mod commit;
+mod execute;
+mod prefetch;
+mod refusal;
+mod walk;

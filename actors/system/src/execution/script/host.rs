@@ -1,0 +1,131 @@
+//! What a script's commands run on: its client, and the shards that it holds.
+//!
+//! A command takes the way that EXEC's take, `Client::execute`, with the engine's reply buffer in place of the client's.
+
+use crate::client::Client;
+use crate::client::state::ScriptRules;
+use crate::execution::script::watchdog::ScriptWatchdog;
+use crate::scripting::write_script_log;
+use crate::shards::placement::place;
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_protocol::command::{
+    Command, CommandFlags, CommandTraits, Lookup, Naming, Origin, check_arity, lookup, with_name,
+};
+use simurgh_protocol::{Args, Reply};
+use simurgh_scripting::{CallError, Host, LogLevel, Watch};
+use simurgh_storage::Shards;
+use std::borrow::Cow;
+use std::rc::Rc;
+
+const UNKNOWN: &str = "ERR Unknown Redis command called from script";
+const WRONG_ARITY: &str = "ERR Wrong number of args calling Redis command from script";
+const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
+
+/// Commands that take about a slice.
+const CALLS_PER_LOOK: u32 = 2000;
+
+/// The server, as a script sees it.
+pub(crate) struct ScriptHost<'a> {
+    pub(super) client: &'a mut Client,
+    pub(super) shards: &'a mut dyn Shards,
+    pub(super) watcher: Rc<ScriptWatchdog>,
+    /// Commands since the last look at the watcher.
+    calls: u32,
+    /// It has done what others may notice.
+    pub(super) has_acted: bool,
+    /// It ends for want of shards, to run again with all.
+    pub(super) restarts: bool,
+}
+
+impl<'a> ScriptHost<'a> {
+    /// For the script that `client` runs.
+    pub fn new(
+        client: &'a mut Client,
+        shards: &'a mut dyn Shards,
+        rules: ScriptRules,
+        watcher: Rc<ScriptWatchdog>,
+    ) -> Self {
+        (client.script.rules, client.script.has_written) = (rules, false);
+        Self { client, shards, watcher, calls: 0, has_acted: false, restarts: false }
+    }
+
+    /// The command, if it may run now. One that may not is counted as refused.
+    fn admit(&self, args: &Args<'_>) -> Result<Command, CallError> {
+        let command = match lookup(args.at(0), args.get(1)) {
+            Lookup::Found(command) => command,
+            Lookup::MissingSubcommand(_) => return Err(self.refuse(None, WRONG_ARITY.into())),
+            Lookup::UnknownCommand | Lookup::UnknownSubcommand(_) => return Err(self.refuse(None, UNKNOWN.into())),
+        };
+        check_arity(command.spec(), args.len()).map_err(|_| self.refuse(Some(command), WRONG_ARITY.into()))?;
+        match self.client.admit(Origin::Script, command, args) {
+            Ok(()) => Ok(command),
+            Err(error) => Err(self.refuse(Some(command), error.to_string().into())),
+        }
+    }
+
+    #[cold]
+    fn refuse(&self, command: Option<Command>, text: Cow<'static, str>) -> CallError {
+        if let Some(command) = command {
+            self.client.node.stats.commands.rejected(command);
+        }
+        self.client.node.stats.count_error(format!("-{text}").as_bytes());
+        CallError::Refused(text.into_owned())
+    }
+
+    #[cold]
+    fn call_renamed(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
+        let restored = match self.client.node.configuration.renames.naming(args.at(0)) {
+            Naming::Unchanged => return self.call_original(args, reply),
+            Naming::Removed => None,
+            Naming::Renamed(original) => with_name(original, args, 0),
+        };
+        let (bytes, ranges) = restored.ok_or_else(|| self.refuse(None, UNKNOWN.into()))?;
+        self.call_original(&Args::new(&bytes, &ranges), reply)
+    }
+
+    /// Runs a request that names its command as the command table does.
+    fn call_original(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
+        let command = self.admit(args)?;
+        self.calls += 1;
+        if self.calls == CALLS_PER_LOOK {
+            self.calls = 0;
+            // One that is to end ends at its next instructions.
+            let _ = self.watcher.is_killed();
+        }
+        if has(Mistake::EarlyRelease) && self.has_acted {
+            self.let_others_in();
+        }
+        let placement = place(command, args, &self.client.node.store.layout);
+        let lacking = placement.shards() - self.shards.held();
+        if !lacking.is_empty() {
+            self.reach(lacking)?;
+        }
+        if command.spec().flags.contains(CommandFlags::WRITE) && !self.watcher.note_write() {
+            return Err(KILLED.into());
+        }
+        self.client.script.has_written |= command.spec().flags.contains(CommandFlags::WRITE);
+        self.has_acted |= command.has(CommandTraits::REPLICATED);
+        std::mem::swap(&mut self.client.reply, reply);
+        self.client.execute(command, args, None, placement.first_hash(), self.shards);
+        std::mem::swap(&mut self.client.reply, reply);
+        Ok(())
+    }
+}
+
+impl Host for ScriptHost<'_> {
+    fn call(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
+        if self.client.node.configuration.renames.is_empty() {
+            self.call_original(args, reply)
+        } else {
+            self.call_renamed(args, reply)
+        }
+    }
+
+    fn note_error(&mut self, line: &[u8], of_command: bool) {
+        self.client.note_script_error(line, of_command);
+    }
+
+    fn log(&mut self, level: LogLevel, text: &[u8]) {
+        write_script_log(level, text);
+    }
+}

@@ -1,0 +1,175 @@
+//! Starts a node: store, cores, listeners, log writer, snapshotter and timer.
+//!
+//! The binary and the simulator both call [`Node::start`]. They differ only in the disk and in the kernel's runtime.
+
+mod cron;
+mod stop;
+mod supervisor;
+
+use crate::lifecycle::stop::Running;
+use crate::lifecycle::supervisor::supervise;
+use crate::listening::{BindError, bind};
+use crate::node::{Node, NodeProcess};
+use crate::persistence::Store;
+use crate::persistence::loading::{Functions, RecoveryError};
+use crate::persistence::log_writer::{LogWriter, SharedWriting, Writing, write_for};
+use crate::persistence::recovery::{Recovered, load_snapshot, recover, stream_after};
+use crate::persistence::snapshotter::Snapshotter;
+use crate::shards::hold_all;
+use crate::stats::allocator::Allocator;
+use crate::stream::history::fresh_id;
+use crate::stream::log::mode_of;
+use simurgh_kernel::actor::{Actor, ActorCell};
+use simurgh_kernel::core::{self, Core, abort_on_panic};
+use simurgh_kernel::disk::{DirectoryLock, Disk};
+use simurgh_kernel::{random, time};
+use simurgh_protocol::config::{Config, LogLevel, Settings};
+use simurgh_storage::Shard;
+use simurgh_storage::aof::manifest::temporary_name;
+use simurgh_storage::aof::seal::Sealer;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+/// What a node is started with.
+pub struct NodeOptions {
+    /// The configuration.
+    pub settings: Settings,
+    /// Where CONFIG REWRITE writes, if there is such a file.
+    pub config_file: Option<String>,
+    /// The data folder.
+    pub disk: Arc<dyn Disk>,
+    /// Changes how much the process logs.
+    pub set_log_level: Option<fn(LogLevel)>,
+    /// The allocator, where there is one to ask. Without it the keyspace's count of bytes serves.
+    pub allocator: Option<Allocator>,
+}
+
+/// Why a node did not start.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "each variant is its text")]
+pub enum StartError {
+    #[error("the data folder is in use by another server; stop that one, or set another dir")]
+    Locked,
+    #[error("cannot lock the data folder: {0}. Check its owner and permissions")]
+    Disk(io::Error),
+    #[error(
+        "cannot start a thread: {0}. Raise the limits of open files and processes (ulimit -n, -u), or lower threads"
+    )]
+    Thread(io::Error),
+    #[error("internal error, please report it: the listeners did not start: {0}")]
+    Actor(String),
+    #[error(transparent)]
+    Bind(#[from] BindError),
+    #[error(transparent)]
+    Recovery(#[from] RecoveryError),
+}
+
+impl Node {
+    /// Starts a node: clients wait while little data loads, and get LOADING while much does.
+    ///
+    /// # Errors
+    /// [`StartError`].
+    pub async fn start(options: NodeOptions) -> Result<Running, StartError> {
+        Self::start_with(options, || ()).await
+    }
+
+    /// As [`Node::start`]; `on_listening` runs when the folder is locked and the sockets are bound, before data is loaded.
+    pub async fn start_with(options: NodeOptions, on_listening: impl FnOnce()) -> Result<Running, StartError> {
+        let lock = lock_folder(options.disk.as_ref()).await?;
+        let config = options.settings.config();
+        let core_count = if config.threads == 0 { core::available_cores() } else { config.threads as usize };
+        let NodeOptions { settings, config_file, disk, set_log_level, allocator } = options;
+        let store = Store::new(settings, &config, disk, allocator, core_count).map_err(StartError::Thread)?;
+        let (run_id, started_ms) = (fresh_id().as_str().to_owned(), time::wall_ms());
+        let node = Arc::new(Self::new(
+            store,
+            NodeProcess { run_id, started_ms, cores: core_count, config_file, set_log_level },
+        ));
+        node.store.memory.startup.store(node.store.memory.allocated_bytes().unwrap_or(0), Ordering::Relaxed);
+        let cores: Result<Vec<Core>, _> = (0..core_count).map(|index| Core::start("core", index)).collect();
+        let cores = Arc::new(cores.map_err(StartError::Thread)?);
+        for core in cores.iter() {
+            let (node, index) = (node.clone(), core.index());
+            // Without it replies that wait would wait for ever.
+            core.spawn(abort_on_panic(async move { node.store.log.relay(index).await }));
+        }
+        let listeners = Core::start("listen", 0).map_err(StartError::Thread)?;
+        // Nobody has set it before.
+        let _ = node.stats.turns.set(cores.iter().chain([&listeners]).map(Core::turns).collect());
+        let supervisor = supervise(&node, bind(&config)?, &cores, &listeners).await?;
+        on_listening();
+        node.store.persistence.state().last_save_s = node.process.started_ms / 1000;
+        let (log_core, writing) = Self::load(&node, &config, supervisor.clone()).await?;
+        for core in cores.iter() {
+            core.spawn(abort_on_panic(write_for(writing.clone(), node.store.clone(), core.index())));
+        }
+        let snapshot_core = Core::start("snapshot", 0).map_err(StartError::Thread)?;
+        let arguments = node.store.clone();
+        snapshot_core.spawn(abort_on_panic(async move {
+            let started = Actor::spawn_linked(None, Snapshotter, arguments, supervisor).await;
+            started.expect("an actor without a name starts");
+        }));
+        node.store.loading.is_loading.store(false, Ordering::Release);
+        Ok(Running { node, cores, listeners, log_core, snapshot_core, _lock: lock })
+    }
+
+    /// Loads the data, from the log if there is one, else from the last snapshot, and starts the log writer.
+    async fn load(
+        node: &Arc<Self>,
+        config: &Config,
+        supervisor: ActorCell,
+    ) -> Result<(Core, SharedWriting), StartError> {
+        let started = time::monotonic_ns();
+        let mut loaded = Shard::all(&node.store.layout);
+        node.store.loading.started_ms.store(u64::try_from(time::wall_ms()).unwrap_or(0), Ordering::Relaxed);
+        let (file, sealer, source) = if config.append_only {
+            let Recovered { file, sealer, earlier_bytes, manifest, lineage } =
+                recover(&node.store, &mut loaded).await?;
+            node.store.replication.set(lineage);
+            node.store.persistence.aof_earlier_size.store(earlier_bytes, Ordering::Relaxed);
+            node.store.persistence.aof_base_size.store(earlier_bytes + file.length(), Ordering::Relaxed);
+            node.store.persistence.state().manifest = Some(manifest);
+            crate::persistence::discard_leftovers(&node.store).await?;
+            (Some(file), sealer, "append only file")
+        } else {
+            let found = load_snapshot(&node.store, &mut loaded, Functions::of(&node.store)).await?;
+            let origin = found.and_then(|beside| {
+                beside.functions.install();
+                beside.origin
+            });
+            let offset = origin.as_ref().map_or(0, |(_, offset)| *offset);
+            node.store.replication.set(stream_after(origin));
+            (None, Sealer::new(offset, random::entropy_u64()), "disk")
+        };
+        // What a snapshot that was killed has left; nobody minds if there is none.
+        let _ = node.store.disk.unlink(&temporary_name(&config.db_file_name)).await;
+        let keys: usize = loaded.iter().map(|shard| shard.keys()).sum();
+        let mut held = hold_all(&node.store.shards).await;
+        for (index, shard) in loaded.into_iter().enumerate() {
+            *held.get(index) = shard;
+        }
+        drop(held);
+        let seconds = (time::monotonic_ns() - started) as f64 / 1e9;
+        tracing::info!("DB loaded from {source}: {keys} keys in {seconds:.3} seconds");
+        node.store.log.begin_at(sealer.position());
+        node.store.log.set_mode(mode_of(config));
+        node.store.log.set_tells_time(config.aof_tells_time);
+        let log_core = Core::start("log", 0).map_err(StartError::Thread)?;
+        let writing = Arc::new(simurgh_kernel::sync::Mutex::new(Writing::new(node.store.clone(), file, sealer)));
+        let shared = writing.clone();
+        log_core.spawn(abort_on_panic(async move {
+            let started = Actor::spawn_linked(None, LogWriter, shared, supervisor).await;
+            started.expect("an actor without a name starts");
+        }));
+        Ok((log_core, writing))
+    }
+}
+
+async fn lock_folder(disk: &dyn Disk) -> Result<DirectoryLock, StartError> {
+    match disk.lock_directory("").await {
+        Ok(lock) => Ok(lock),
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(StartError::Locked),
+        Err(error) => Err(StartError::Disk(error)),
+    }
+}

@@ -1,0 +1,77 @@
+//! A node that runs, and how it stops: first no new requests, then the log, then the end.
+
+use crate::node::Node;
+use crate::stream::log::Life;
+use simurgh_kernel::core::Core;
+use simurgh_kernel::disk::DirectoryLock;
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// A node that runs. Dropping it does not stop it.
+pub struct Running {
+    /// The node.
+    pub node: Arc<Node>,
+    pub(crate) cores: Arc<Vec<Core>>,
+    pub(crate) listeners: Core,
+    pub(crate) log_core: Core,
+    pub(crate) snapshot_core: Core,
+    pub(crate) _lock: DirectoryLock,
+}
+
+impl Running {
+    /// Waits for a request to stop, then stops the node. Returns false if `appendonly` is on and writes are missing from the disk.
+    pub async fn until_shutdown(self) -> bool {
+        while !self.node.store.shutdown.is_asked() {
+            self.node.store.shutdown.changed.notified().await;
+        }
+        self.stop().await
+    }
+
+    /// Stops: no new connections, no more requests, everything in the log on the disk.
+    async fn stop(self) -> bool {
+        tracing::info!("stopping: no more requests");
+        // Listeners turn connections away from now on. They end last: with them goes the supervisor, and with that the log
+        // writer, which still has work to do.
+        for client in self.node.clients.all() {
+            client.kill();
+        }
+        let patience = time::monotonic_ns() + 5_000_000_000;
+        while !self.node.clients.is_empty() && time::monotonic_ns() < patience {
+            time::sleep(Duration::from_millis(1)).await;
+        }
+        if !self.node.store.shutdown.forced.load(Ordering::Acquire) && !has(Mistake::StopWithoutBase) {
+            // A client may have switched `appendonly` on since the stop was prepared.
+            self.node.store.finish_base().await;
+        }
+        self.node.store.shutdown.connections_gone.store(true, Ordering::Release);
+        self.node.store.log.writer.notify_one();
+        self.node.store.persistence.log_closed.notified().await;
+        let is_kept = self.report() || has(Mistake::StopWithoutBase);
+        self.listeners.stop();
+        for core in self.cores.iter() {
+            core.stop();
+        }
+        self.log_core.stop();
+        self.snapshot_core.stop();
+        is_kept
+    }
+
+    /// Logs what the next start will find. Returns false if that is less than `appendonly` promises.
+    fn report(&self) -> bool {
+        let (life, live) = (self.node.store.log.life(), self.node.configuration.current());
+        let (folder, snapshot) = (&live.config.append_dir_name, &live.config.db_file_name);
+        if life.lacks_base() {
+            tracing::error!(
+                "stopped: the latest writes are missing from the append-only file in {folder}; the next start finds older data"
+            );
+        } else if life == Life::On {
+            tracing::info!("stopped: every acknowledged write is in the append-only file in {folder}");
+        } else {
+            tracing::info!("stopped: appendonly is off, so only what was saved to {snapshot} is kept");
+        }
+        !life.lacks_base()
+    }
+}

@@ -1,0 +1,441 @@
+//! Reads the files of a log, or a single snapshot, and hands what is in them to the workers. Nothing on the disk is changed.
+
+use super::scripts::Scripts;
+use super::{Crew, Ground, RecoveryError, disk_error};
+use crate::persistence::Store;
+use crate::scripting::functions::{Collision, Libraries, Patience};
+use crate::scripting::replay::replay_function;
+use simurgh_kernel::{core, time};
+use simurgh_protocol::command::{Command, Lookup, check_arity};
+use simurgh_protocol::number::parse_i64;
+use simurgh_storage::Shard;
+use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
+use simurgh_storage::aof::replay::{Before, End, Options, Record, Replay, ReplayError};
+use simurgh_storage::aof::seal::Sealer;
+use simurgh_storage::aof::whole::Whole;
+use simurgh_storage::rdb::read::{Item, RawItem, ReadError, Reader, compressor, is_rdb};
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// Bytes that are read at once.
+pub(crate) const PIECE: usize = 1 << 20;
+/// How often a line tells how far loading has come.
+const TELL_NS: u64 = 5_000_000_000;
+/// How often a long `key-load-delay` is looked at again.
+const TICK: Duration = Duration::from_millis(10);
+/// The fewest bytes that a key takes in a file: how many are said to follow is believed as far as there is room for them.
+const KEY_BYTES_MIN: u64 = 4;
+
+/// Libraries of functions, as they come.
+pub(crate) struct Functions {
+    store: Arc<Store>,
+    libraries: Libraries,
+    collision: Collision,
+}
+
+impl Functions {
+    /// Of a node.
+    pub fn of(store: &Arc<Store>) -> Self {
+        Self { store: store.clone(), libraries: Libraries::default(), collision: Collision::Refuse }
+    }
+
+    /// Of a node, beside those that it has.
+    pub fn beside(store: &Arc<Store>, collision: Collision) -> Self {
+        Self { store: store.clone(), libraries: store.scripting.libraries().clone(), collision }
+    }
+
+    /// Replaces the node's libraries. The new generation makes engines forget the old ones.
+    pub fn install(mut self) {
+        let mut installed = self.store.scripting.libraries();
+        self.libraries.generation += installed.generation + 1;
+        *installed = self.libraries;
+    }
+
+    /// The texts of the libraries.
+    pub fn sources(&self) -> Vec<Vec<u8>> {
+        self.libraries.all().map(|library| library.source.to_vec()).collect()
+    }
+
+    fn take(&mut self, source: &[u8], path: &str) -> Result<(), RecoveryError> {
+        let loaded = self.libraries.load(&self.store.scripting, source, self.collision, Patience::Endless);
+        loaded.map_err(|error| RecoveryError::Library { path: path.to_owned(), error: error.to_string() })
+    }
+}
+
+/// What came of loading.
+pub(crate) struct Loaded {
+    pub shards: Vec<Shard>,
+    /// Where the log stands.
+    pub sealer: Option<Sealer>,
+    /// What its last file was found to be.
+    pub end: Option<End>,
+    pub functions: Functions,
+    /// Where in somebody's stream of changes a snapshot stands.
+    pub origin: Option<(ReplicationId, u64)>,
+    /// Length and sum of the last file.
+    pub whole: Whole,
+    /// What was skipped, as it was logged.
+    pub warnings: Vec<String>,
+}
+
+/// Applies files to shards.
+pub(crate) struct Loader<'a> {
+    crew: Crew,
+    store: &'a Arc<Store>,
+    ground: Arc<Ground>,
+    scripts: Scripts,
+    /// Bytes of the files that are loaded.
+    done_bytes: u64,
+    told_ns: u64,
+    /// Keys of a snapshot whose time had come by then are left out; in a log's base they stay, for the log goes on from all of it.
+    pub expired_before_ms: Option<i64>,
+    /// What comes before the next file.
+    before: Before,
+    /// What was read of the file that is loaded.
+    read: Whole,
+    /// What the last file of records was found to be.
+    end: Option<End>,
+    /// What a snapshot says of the stream of changes: its id, and the offset there.
+    stream: (Option<ReplicationId>, Option<u64>),
+    /// What becomes of libraries of functions.
+    pub functions: Functions,
+    delay: Delay,
+}
+
+/// `key-load-delay`, which may change while a node loads.
+struct Delay {
+    /// The generation of the configuration that it was read from.
+    generation: u64,
+    /// Microseconds for each key, or, below 0, keys for each microsecond.
+    value: i64,
+    /// Keys since the last pause of those that share a microsecond.
+    keys: u64,
+}
+
+impl<'a> Loader<'a> {
+    /// Begins to load into `shards`.
+    pub async fn start(store: &'a Arc<Store>, shards: Vec<Shard>) -> Result<Self, RecoveryError> {
+        let ground = Ground::of(store);
+        let config = &ground.live.config;
+        let workers = if config.threads == 0 { core::available_cores() } else { config.threads as usize };
+        let mut crew = Crew::start(&ground, workers)?;
+        crew.deal_out(shards).await?;
+        Ok(Self {
+            crew,
+            store,
+            ground,
+            scripts: Scripts::default(),
+            done_bytes: 0,
+            told_ns: time::monotonic_ns(),
+            expired_before_ms: None,
+            before: Before::Unknown,
+            read: Whole::default(),
+            end: None,
+            stream: (None, None),
+            functions: Functions::of(store),
+            delay: Delay { generation: u64::MAX, value: 0, keys: 0 },
+        })
+    }
+
+    /// What was loaded.
+    pub async fn finish(mut self) -> Result<Loaded, RecoveryError> {
+        let shards = self.crew.gather().await?;
+        let warnings = self.ground.skipped.warnings();
+        warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+        let (id, offset) = self.stream;
+        Ok(Loaded {
+            shards,
+            sealer: self.before.sealer(),
+            end: self.end,
+            functions: self.functions,
+            origin: id.zip(offset),
+            whole: self.read,
+            warnings,
+        })
+    }
+
+    /// Loads the files that a manifest names, each from where `path_of` says.
+    pub async fn load_all(
+        &mut self,
+        manifest: &Manifest,
+        path_of: impl Fn(&str) -> String,
+    ) -> Result<(), RecoveryError> {
+        let Some(last) = manifest.data_files().last() else { return Ok(()) };
+        for file in manifest.data_files() {
+            // The single file of an old server may be torn at its end; a base that was written as a whole may not.
+            self.load(path_of(&file.name), file, file == last && file.whole.is_none()).await?;
+        }
+        match manifest.missing_bytes(self.before.sealer().map(|sealer| sealer.position())) {
+            // Another program's records in place of ours: the position says nothing about them.
+            Some(_) if self.before == Before::Foreign => {
+                tracing::warn!(
+                    "{} was replaced or cut since the last stop: it lacks what this server wrote (endoffset in the manifest). \
+                     If that was not intended, stop the server and put the whole file back",
+                    path_of(&last.name)
+                );
+                Ok(())
+            }
+            Some(bytes) => Err(RecoveryError::Short { path: path_of(&last.name), bytes }),
+            None => Ok(()),
+        }
+    }
+
+    /// Loads one file; only the last may have a torn end.
+    pub async fn load(&mut self, path: String, file: &ManifestFile, is_last: bool) -> Result<(), RecoveryError> {
+        let disk = self.store.disk.clone();
+        let length = match disk.length(&path).await {
+            Ok(length) => length,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(RecoveryError::Missing { path }),
+            Err(error) => return Err(disk_error(&path)(error)),
+        };
+        tracing::info!(file = %path, bytes = length, "reading");
+        self.read = Whole::default();
+        let front = disk.read_range(&path, 0, 16).await.map_err(disk_error(&path))?;
+        let mut offset = 0;
+        // What is neither a snapshot nor records gets its error from the snapshot's reader.
+        let is_misnamed = file.name.ends_with(".rdb") && !matches!(front.first(), Some(b'*' | b'#'));
+        if is_rdb(&front) || is_misnamed || compressor(&front).is_some() {
+            offset = self.load_rdb(&path, length).await?;
+        }
+        if offset < length || file.kind == FileKind::Increment {
+            self.load_records(&path, file.kind, offset..length, is_last).await?;
+        }
+        self.crew.flush().await?;
+        self.done_bytes += length;
+        match file.whole {
+            Some(written) if written != self.read => Err(RecoveryError::NotWhole { path, found: self.read, written }),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Loads an RDB file of `length` bytes, or the part of a log file that is one; returns where it ends.
+    pub async fn load_rdb(&mut self, path: &str, length: u64) -> Result<u64, RecoveryError> {
+        self.crew.resume().await?;
+        let mut reader = Reader::new();
+        if self.ground.live.config.rdb_any_version {
+            reader.take_any_version();
+        }
+        let shared: Arc<str> = path.into();
+        let failed = |error| RecoveryError::Base { path: path.to_owned(), error };
+        let (mut read, mut keys, mut expired) = (0, 0, 0);
+        while !reader.is_ended() {
+            let piece = self.store.disk.read_range(path, read, PIECE).await.map_err(disk_error(path))?;
+            self.read.absorb(&piece);
+            read += piece.len() as u64;
+            let is_all = piece.is_empty();
+            if is_all {
+                reader.finish();
+            }
+            reader.feed(&piece);
+            while let Some(item) = reader.next_raw(simurgh_storage::LENGTH_MAX).map_err(failed)? {
+                match item {
+                    RawItem::Key(raw) if self.is_expired(raw.expire_at_ms) => expired += 1,
+                    RawItem::Key(raw) => {
+                        keys += 1;
+                        self.crew.insert(&raw, &shared).await?;
+                        self.linger().await;
+                    }
+                    RawItem::Other(item) => self.take(&item, path, length).await?,
+                }
+            }
+            if is_all && !reader.is_ended() {
+                return Err(failed(ReadError::Truncated(reader.offset())));
+            }
+            self.progress(read).await?;
+        }
+        self.store.loading.keys_loaded.fetch_add(keys, Ordering::Relaxed);
+        self.store.loading.keys_expired.fetch_add(expired, Ordering::Relaxed);
+        Ok(reader.offset())
+    }
+
+    fn is_expired(&self, expire_at_ms: Option<i64>) -> bool {
+        matches!((expire_at_ms, self.expired_before_ms), (Some(at), Some(now)) if at <= now)
+    }
+
+    /// What stands beside the keys.
+    async fn take(&mut self, item: &Item<'_>, path: &str, length: u64) -> Result<(), RecoveryError> {
+        match item {
+            Item::Resize { database, keys, .. } => {
+                let (database, keys) = (*database as usize, (*keys).min(length / KEY_BYTES_MIN));
+                if database < self.ground.layout.databases {
+                    self.crew.expect(database, keys as usize).await?;
+                }
+            }
+            Item::Library { source } => self.functions.take(source, path)?,
+            Item::ModuleAux { module } => {
+                tracing::warn!(file = path, %module, "what a module keeps beside the keys was skipped");
+            }
+            Item::Aux { name, value } => match name.as_ref() {
+                // A script that does not load is reported by the EVALSHA that needs it.
+                b"lua" => drop(self.scripts.load(value)),
+                b"repl-id" => self.stream.0 = ReplicationId::parse(value),
+                b"repl-offset" => self.stream.1 = parse_i64(value).and_then(|offset| u64::try_from(offset).ok()),
+                _ => {}
+            },
+            Item::Key { .. } | Item::End => {}
+        }
+        Ok(())
+    }
+
+    async fn load_records(
+        &mut self,
+        path: &str,
+        kind: FileKind,
+        bytes: std::ops::Range<u64>,
+        is_last: bool,
+    ) -> Result<(), RecoveryError> {
+        let (offset, length) = (bytes.start, bytes.end);
+        let mut replay = Replay::new(Options {
+            load_truncated: self.ground.live.config.aof_load_truncated && is_last,
+            offset,
+            before: self.before,
+            ..Options::default()
+        });
+        let shared: Arc<str> = path.into();
+        let failed = |error| {
+            if let ReplayError::Truncated { offset, reason, .. } = error
+                && !is_last
+            {
+                return RecoveryError::Incomplete { path: path.to_owned(), offset, reason };
+            }
+            RecoveryError::Log { path: path.to_owned(), error }
+        };
+        let mut read = offset;
+        while read < length {
+            let piece = self.store.disk.read_range(path, read, PIECE).await.map_err(disk_error(path))?;
+            if piece.is_empty() {
+                break;
+            }
+            // The reader of a snapshot at the front has read beyond its end.
+            let summed = usize::try_from(self.read.bytes.saturating_sub(read)).unwrap_or(usize::MAX);
+            self.read.absorb(piece.get(summed..).unwrap_or_default());
+            read += piece.len() as u64;
+            replay.feed(&piece);
+            while let Some(record) = replay.next_record().map_err(failed)? {
+                self.run(&record, &shared).await?;
+            }
+            self.progress(read).await?;
+        }
+        let end = replay.finish().map_err(failed)?;
+        while let Some(record) = replay.next_record().map_err(failed)? {
+            self.run(&record, &shared).await?;
+        }
+        if kind == FileKind::Increment {
+            self.before = self.before.then(&end);
+        }
+        self.end = Some(end);
+        self.progress(read).await
+    }
+
+    async fn run(&mut self, record: &Record<'_>, path: &Arc<str>) -> Result<(), RecoveryError> {
+        let (args, offset) = (&record.arguments, record.offset);
+        // Cluster nodes and replicas write these two.
+        if args.is(0, "REPLCONF") {
+            return Ok(());
+        }
+        let name = if args.is(0, "RESTORE-ASKING") { b"RESTORE" } else { args.at(0) };
+        let Lookup::Found(command) = self.store.configuration.renames.lookup_recorded(name, args.get(1)) else {
+            return Err(unknown(record, path));
+        };
+        let databases = self.ground.layout.databases;
+        if record.database as usize >= databases {
+            return Err(RecoveryError::Databases { path: path.to_string(), offset, databases });
+        }
+        let failure = if check_arity(command.spec(), args.len()).is_err() {
+            Some("ERR wrong number of arguments".to_owned())
+        } else if let Command::Data(command) = command {
+            self.crew.run(command, args, record.database, offset, path).await?;
+            None
+        } else {
+            self.run_here(command, record, path).await?
+        };
+        if let Some(error) = failure {
+            self.ground.skipped.command(command.spec().name, path, offset, error.as_bytes());
+        }
+        self.linger().await;
+        Ok(())
+    }
+
+    /// Runs a command that is no data command; returns the error that it failed with.
+    async fn run_here(
+        &mut self,
+        command: Command,
+        record: &Record<'_>,
+        path: &str,
+    ) -> Result<Option<String>, RecoveryError> {
+        let (store, args) = (self.store, &record.arguments);
+        if let Some(applied) = replay_function(&store.scripting, command, args, &mut self.functions.libraries) {
+            return Ok(applied.err().map(|error| error.to_string()));
+        }
+        Ok(match command.spec().name {
+            "eval" | "evalsha" => self.scripts.run(store, self.crew.all_shards().await?, args, record.database).err(),
+            "script|load" => self.scripts.load(args.at(2)).err(),
+            "script|flush" => {
+                self.scripts.flush();
+                None
+            }
+            "ping" | "publish" | "spublish" => None,
+            // No server writes these, and skipping one could lose its changes.
+            "fcall" | "debug" | "migrate" => return Err(unknown(record, path)),
+            _ => Some("ERR this command needs a client".to_owned()),
+        })
+    }
+
+    /// What a key or a record has to take, until the setting changes.
+    async fn linger(&mut self) {
+        let store = self.store;
+        let mut waited = Duration::ZERO;
+        loop {
+            let generation = store.configuration.generation();
+            if generation != self.delay.generation {
+                let value = store.configuration.current().config.key_load_delay;
+                self.delay = Delay { generation, value, keys: 0 };
+            }
+            let owed_us = match self.delay.value {
+                0 => return,
+                delay @ 1.. => delay.unsigned_abs(),
+                _ if !waited.is_zero() => return,
+                delay => {
+                    self.delay.keys += 1;
+                    if self.delay.keys < delay.unsigned_abs() {
+                        return;
+                    }
+                    self.delay.keys = 0;
+                    1
+                }
+            };
+            let owed = Duration::from_micros(owed_us).saturating_sub(waited).min(TICK);
+            if owed.is_zero() || self.store.shutdown.is_asked() {
+                return;
+            }
+            time::sleep(owed).await;
+            waited += owed;
+        }
+    }
+
+    /// Tells how far it has come, and lets clients be answered; ends when the node is to stop.
+    async fn progress(&mut self, read: u64) -> Result<(), RecoveryError> {
+        let done = self.done_bytes + read;
+        self.store.loading.read_bytes.store(done, Ordering::Relaxed);
+        core::yield_now().await;
+        if self.store.shutdown.is_asked() {
+            return Err(RecoveryError::Stopped);
+        }
+        let now_ns = time::monotonic_ns();
+        if now_ns - self.told_ns >= TELL_NS {
+            self.told_ns = now_ns;
+            let total = self.store.loading.total_bytes.load(Ordering::Relaxed).max(1);
+            tracing::info!("loading: {done} of {total} bytes, {:.0}%", done as f64 * 100.0 / total as f64);
+        }
+        Ok(())
+    }
+}
+
+fn unknown(record: &Record<'_>, path: &str) -> RecoveryError {
+    let name = record.arguments.at(0);
+    let name = name[..name.len().min(128)].escape_ascii().to_string();
+    RecoveryError::UnknownCommand { path: path.to_owned(), name, offset: record.offset }
+}

@@ -1,0 +1,135 @@
+//! What the log writer does when the disk refuses.
+//!
+//! A failed write leaves nothing in the file, so the same bytes are tried again, and write commands are refused meanwhile. A failed
+//! sync is never repeated, because the kernel may have dropped the pages and would report success (fsyncgate). If the disk is
+//! full, the file is abandoned and a rewrite replaces it from memory. Any other failed sync stops the node.
+
+use super::{Writing, append};
+use crate::persistence::{Job, Place};
+use crate::stream::log::{Event, Life};
+use simurgh_kernel::disk::{Failure, Sync};
+use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
+use simurgh_kernel::time;
+use std::io::{self, ErrorKind};
+use std::time::Duration;
+
+/// How long before a failed write is tried again.
+const RETRY: Duration = Duration::from_millis(500);
+/// The same while the node stops, and how often it is tried then.
+const RETRY_AT_STOP: Duration = Duration::from_millis(20);
+const TRIES_AT_STOP: u32 = 10;
+
+impl Writing {
+    /// Appends a group. When this returns, the group is in the file or the writer has no file any more.
+    pub(super) async fn append(&mut self, mut group: Vec<u8>, sync: Sync, wants_room: bool) {
+        let mut tries_at_stop = 0;
+        while let Some(file) = &mut self.file {
+            let (done, room) = append(file, group, sync, wants_room && self.has_space).await;
+            group = done.buffer;
+            match done.result {
+                Ok(()) => break,
+                Err(Failure::Write(_)) if room > 0 => self.has_space = false,
+                Err(Failure::Write(_)) if has(Mistake::WriteErrorIgnored) => break,
+                Err(Failure::Write(error)) => self.write_failed(&error, &mut tries_at_stop).await,
+                Err(failure @ (Failure::Sync(_) | Failure::Poisoned(_))) => {
+                    self.sync_failed(&failure).await;
+                    break;
+                }
+            }
+        }
+        if self.store.log.refuses() && !self.store.log.is_stalled() {
+            self.accept_writes();
+        }
+        self.keep(group);
+    }
+
+    /// Waits for the next attempt, or gives the file up if it is no longer needed or the node stops.
+    async fn write_failed(&mut self, error: &io::Error, tries_at_stop: &mut u32) {
+        if !self.store.log.life().has_file() || *tries_at_stop == TRIES_AT_STOP {
+            self.collect_sync(true).await;
+            if let Some(file) = &mut self.file {
+                // What did fit may still reach the disk. No promise depends on it.
+                let _ = file.append(Vec::new(), Sync::Data).await;
+            }
+            return self.abandon_file(error);
+        }
+        if !self.store.log.refuses() {
+            let folder = Place::of(&self.store).folder;
+            tracing::warn!(
+                "The append-only file in {folder} cannot be written: {error}. Write commands are refused until it can; \
+                 free space or repair the disk"
+            );
+        }
+        self.refuse_writes(error);
+        // A shutdown waits for a cancelled rewrite, which must therefore not wait for this disk.
+        self.cut.take_if(|cut| cut.is_needless());
+        self.store.log.drop_needless_cut();
+        let stops = self.store.shutdown.connections_gone();
+        *tries_at_stop += u32::from(stops);
+        time::sleep(if stops { RETRY_AT_STOP } else { RETRY }).await;
+    }
+
+    /// Abandons the file after a failed sync, or stops the node.
+    pub(super) async fn sync_failed(&mut self, failure: &Failure) {
+        let folder = Place::of(&self.store).folder;
+        match failure {
+            _ if has(Mistake::SyncErrorIgnored) => {}
+            _ if !self.store.log.life().has_file() => {
+                tracing::warn!(
+                    "The closed append-only file in {folder} may lack its last records ({failure}). Check the disk"
+                );
+                self.file = None;
+            }
+            Failure::Sync(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
+                tracing::error!(
+                    "The append-only file in {folder} cannot be synced: {error}. It will be rewritten from memory; free \
+                     enough space for the whole data set"
+                );
+                self.abandon_file(error);
+            }
+            Failure::Write(_) | Failure::Sync(_) | Failure::Poisoned(_) => {
+                if self.store.log.backlog() > 0 {
+                    reached(Point::SyncErrorInGroupCommit);
+                }
+                let why = format!(
+                    "The append-only file in {folder} could not be synced ({failure}). Check the disk before a restart"
+                );
+                self.store.fail(&why).await;
+            }
+        }
+    }
+
+    /// Closes a file that may lack records. If replies depend on it, they wait for a new base.
+    fn abandon_file(&mut self, error: &io::Error) {
+        self.file = None;
+        let before = self.store.log.advance(Event::FileLost);
+        if before.has_file() {
+            self.store.cancel_snapshot(Job::Rewrite);
+        }
+        if before == Life::On {
+            self.store.log.set_stalled(true);
+            self.refuse_writes(error);
+        }
+    }
+
+    /// Ends a stall once a new base is installed or `appendonly` is off.
+    pub(super) fn resume(&mut self, life: Life) {
+        if self.store.log.is_stalled() && !life.lacks_base() {
+            self.store.log.set_stalled(false);
+            self.accept_writes();
+            self.announce();
+        }
+    }
+
+    fn refuse_writes(&self, error: &io::Error) {
+        let log = &self.store.log;
+        log.set_refusal(Some(error.to_string()));
+        log.announce_attempt(log.end());
+    }
+
+    fn accept_writes(&self) {
+        reached(Point::Refusal);
+        tracing::info!("The append-only file no longer holds up write commands");
+        self.store.log.set_refusal(None);
+    }
+}

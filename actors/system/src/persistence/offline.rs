@@ -1,0 +1,83 @@
+//! Files without a running server, for tools and the simulator. The server's own loader reads them, so a tool judges as a start would.
+
+mod copy;
+
+pub use crate::persistence::recovery::RecoveryError;
+pub use copy::{Copied, CopyError, copy_log, date_of};
+
+use crate::persistence::loading::{Loader, disk_error};
+use crate::persistence::recovery::Strays;
+use crate::persistence::{Place, Store};
+use simurgh_kernel::core;
+use simurgh_kernel::disk::Disk;
+use simurgh_protocol::config::{Config, Settings};
+use simurgh_storage::Shard;
+use simurgh_storage::aof::manifest::Manifest;
+use std::sync::Arc;
+
+/// A tool does not know the server's `databases`, so it has more than are in common use.
+const DATABASES: u16 = 1024;
+
+/// What files hold.
+#[derive(Debug)]
+pub struct Held {
+    /// All shards.
+    pub shards: Vec<Shard>,
+    /// The texts of the libraries of functions.
+    pub libraries: Vec<Vec<u8>>,
+    /// What was skipped.
+    pub warnings: Vec<String>,
+}
+
+/// Loads the files that `manifest` names in `folder`.
+///
+/// # Errors
+/// [`RecoveryError`].
+pub async fn load_log(
+    settings: Settings,
+    disk: Arc<dyn Disk>,
+    folder: &str,
+    manifest: &Manifest,
+) -> Result<Held, RecoveryError> {
+    let store = idle_store(settings, disk)?;
+    let mut loader = Loader::start(&store, Shard::all(&store.layout)).await?;
+    loader.load_all(manifest, |name| format!("{folder}/{name}")).await?;
+    finish(loader).await
+}
+
+/// Loads a snapshot.
+///
+/// # Errors
+/// [`RecoveryError`].
+pub async fn load_snapshot(settings: Settings, disk: Arc<dyn Disk>, path: &str) -> Result<Held, RecoveryError> {
+    let length = disk.length(path).await.map_err(disk_error(path))?;
+    let store = idle_store(settings, disk)?;
+    let mut loader = Loader::start(&store, Shard::all(&store.layout)).await?;
+    loader.load_rdb(path, length).await?;
+    finish(loader).await
+}
+
+/// Checks that the disk's root holds no newer files of `prefix` than `manifest` names. `shown` is its name for messages.
+///
+/// # Errors
+/// What a start would be refused with.
+pub async fn check_folder(
+    disk: &dyn Disk,
+    prefix: &str,
+    manifest: &Manifest,
+    shown: String,
+) -> Result<(), RecoveryError> {
+    let place = Place { folder: ".".to_owned(), prefix: prefix.to_owned() };
+    Strays::find(disk, &place, manifest).await?.check(manifest, shown)
+}
+
+/// A store that no node serves.
+fn idle_store(settings: Settings, disk: Arc<dyn Disk>) -> Result<Arc<Store>, RecoveryError> {
+    let config = Config { databases: DATABASES.into(), ..settings.config() };
+    Store::new(settings, &config, disk, None, core::available_cores()).map(Arc::new).map_err(RecoveryError::Thread)
+}
+
+async fn finish(loader: Loader<'_>) -> Result<Held, RecoveryError> {
+    let loaded = loader.finish().await?;
+    Ok(Held { shards: loaded.shards, libraries: loaded.functions.sources(), warnings: loaded.warnings })
+}

@@ -1,0 +1,206 @@
+//! A copy of an append-only file, as it is (`simurgh backup`) or as it was at a moment (`simurgh restore`).
+//!
+//! A restored copy holds nothing from after its moment. Where the files cannot show that, the moment is refused.
+
+use crate::persistence::loading::{PIECE, RecoveryError, disk_error};
+use crate::persistence::recovery::{append_all, copy_file};
+use jiff::Timestamp;
+use simurgh_kernel::disk::Disk;
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_storage::aof::check::{Check, Report, Verdict};
+use simurgh_storage::aof::manifest::{LineFault, Manifest, ManifestFile};
+use simurgh_storage::aof::replay::Before;
+use simurgh_storage::aof::until::{Finder, Place, Until};
+use simurgh_storage::rdb::front::{FRONT_BYTES, Front};
+
+/// A folder on a disk.
+type Folder<'a> = (&'a dyn Disk, &'a str);
+
+/// Why no copy was made.
+#[derive(Debug, thiserror::Error)]
+#[expect(missing_docs, reason = "each variant is its text")]
+pub enum CopyError {
+    #[error(
+        "the base was written at {}, after {}: a rewrite keeps no earlier data. Choose a later moment or an older backup",
+        date_of(*base_s), date_of(*wanted_s)
+    )]
+    BeforeBase { base_s: u64, wanted_s: u64 },
+    #[error("position {wanted} lies before the files begin, at {first}. Choose a later position or an older backup")]
+    BeforeStart { first: u64, wanted: u64 },
+    #[error(
+        "the files do not show what was written by {}: the data around that moment has no timestamps (aof-timestamp-enabled \
+         was no, or it is in a base of commands). Choose another moment, or use --to @POSITION",
+        date_of(*.0)
+    )]
+    NoTimes(u64),
+    #[error("the files have no positions because another server wrote them. Use --to with a date")]
+    NoPositions,
+    #[error("{path} cannot be copied; examine it with `simurgh check-aof`\n{report}")]
+    Damaged { path: String, report: String },
+    #[error(transparent)]
+    Manifest(#[from] LineFault),
+    #[error(transparent)]
+    Files(#[from] RecoveryError),
+}
+
+/// A second since 1970, for messages.
+#[must_use]
+pub fn date_of(second: u64) -> String {
+    let timestamp = i64::try_from(second).ok().and_then(|second| Timestamp::from_second(second).ok());
+    timestamp.map_or_else(|| second.to_string(), |timestamp| timestamp.strftime("%Y-%m-%d %H:%M:%S UTC").to_string())
+}
+
+/// A finished copy.
+#[derive(Debug)]
+pub struct Copied {
+    /// Its manifest, which the caller writes.
+    pub manifest: Manifest,
+    /// The position at its end, if the files have positions.
+    pub position: Option<u64>,
+}
+
+/// Copies the files that `manifest` names into the existing folder `target`, up to a moment if one is given. A server may be
+/// writing to them.
+///
+/// # Errors
+/// [`CopyError`]. A moment is refused before anything is written.
+pub async fn copy_log(
+    source: Folder<'_>,
+    target: Folder<'_>,
+    manifest: &Manifest,
+    until: Option<Until>,
+) -> Result<Copied, CopyError> {
+    let plan = Plan::make(source, manifest, until).await?;
+    if !has(Mistake::LateRestore) {
+        plan.check(until)?;
+    }
+    let mut kept = Manifest::default();
+    if let Some(base) = manifest.base() {
+        copy_file((source.0, &path(source, base)), (target.0, &path(target, base)), 0..u64::MAX).await?;
+        kept.replace_base(base.clone(), 0)?;
+    }
+    for (file, length) in manifest.increments().iter().zip(plan.lengths) {
+        copy_file((source.0, &path(source, file)), (target.0, &path(target, file)), 0..length).await?;
+        kept.push_increment(file.clone())?;
+    }
+    if let (Some(place), Some(last)) = (plan.cut, kept.increments().last()) {
+        seal(target.0, &path(target, last), &place).await?;
+    }
+    // Without an end the copy gets a replication id of its own at its first start.
+    kept.set_end(None);
+    kept.lineage.clone_from(&manifest.lineage);
+    Ok(Copied { manifest: kept, position: plan.position })
+}
+
+fn path((_, folder): Folder<'_>, file: &ManifestFile) -> String {
+    format!("{folder}/{}", file.name)
+}
+
+/// How much of the files a copy takes.
+#[derive(Default)]
+struct Plan {
+    /// When the base was written, if it says so.
+    base_s: Option<u64>,
+    /// Bytes of each increment, up to the one in which the moment lies.
+    lengths: Vec<u64>,
+    /// The moment's place in the last of them.
+    cut: Option<Place>,
+    position: Option<u64>,
+    /// See [`Finder::may_be_later`].
+    may_be_later: bool,
+}
+
+impl Plan {
+    async fn make(source: Folder<'_>, manifest: &Manifest, until: Option<Until>) -> Result<Self, CopyError> {
+        let (mut plan, mut before) = (Self::default(), Before::Unknown);
+        if let Some(base) = manifest.base() {
+            let path = path(source, base);
+            let front = source.0.read_range(&path, 0, FRONT_BYTES).await.map_err(disk_error(&path))?;
+            plan.base_s = Front::read(&front).created_s;
+            // In the single file of an old server, records without times follow the snapshot.
+            plan.may_be_later = plan.base_s.is_none() || !base.name.ends_with(".rdb");
+        }
+        for file in manifest.increments() {
+            let path = path(source, file);
+            let report = read(source.0, &path, before).await?;
+            let length = usable_length(&report, manifest.increments().last() == Some(file));
+            let length = length.ok_or_else(|| CopyError::Damaged { path: path.clone(), report: report.to_string() })?;
+            before = report.then;
+            if let Some(until) = until {
+                plan.search(source.0, &path, length, until).await?;
+            }
+            plan.lengths.push(plan.cut.map_or(length, |place| place.keep));
+            if let Some(place) = plan.cut {
+                return Ok(Self { position: place.position(), ..plan });
+            }
+        }
+        plan.position = before.sealer().map(|sealer| sealer.position());
+        match (manifest.missing_bytes(plan.position), manifest.increments().last()) {
+            (Some(bytes), Some(last)) if before != Before::Foreign => {
+                Err(RecoveryError::Short { path: path(source, last), bytes }.into())
+            }
+            _ => Ok(plan),
+        }
+    }
+
+    /// Looks for the moment in the first `length` bytes of an increment.
+    async fn search(&mut self, disk: &dyn Disk, path: &str, length: u64, until: Until) -> Result<(), CopyError> {
+        let mut finder = Finder::new(until, 0).after(self.may_be_later);
+        for offset in (0..length).step_by(PIECE) {
+            let wanted = (length - offset).min(PIECE as u64) as usize;
+            let found = finder.feed(&disk.read_range(path, offset, wanted).await.map_err(disk_error(path))?);
+            self.cut =
+                found.map_err(|error| CopyError::Damaged { path: path.to_owned(), report: error.to_string() })?;
+            if self.cut.is_some() {
+                break;
+            }
+        }
+        self.may_be_later = finder.may_be_later();
+        Ok(())
+    }
+
+    /// Refuses a copy that may hold data from after the moment.
+    fn check(&self, until: Option<Until>) -> Result<(), CopyError> {
+        match (until, self.base_s, self.position) {
+            (Some(Until::Second(wanted_s)), Some(base_s), _) if base_s > wanted_s => {
+                Err(CopyError::BeforeBase { base_s, wanted_s })
+            }
+            (Some(Until::Second(wanted_s)), ..) if self.may_be_later => Err(CopyError::NoTimes(wanted_s)),
+            (Some(Until::Position(_)), _, None) => Err(CopyError::NoPositions),
+            (Some(Until::Position(wanted)), _, Some(first)) if first > wanted => {
+                Err(CopyError::BeforeStart { first, wanted })
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+/// How much of an increment is whole. The last one may be in the middle of a write.
+fn usable_length(report: &Report, is_last: bool) -> Option<u64> {
+    (report.verdict == Verdict::Sound || is_last && matches!(report.verdict, Verdict::Torn(_))).then_some(report.keep)
+}
+
+async fn read(disk: &dyn Disk, path: &str, before: Before) -> Result<Report, RecoveryError> {
+    // Only as far as the file reaches now: a busy server may write faster than this reads.
+    let length = disk.length(path).await.map_err(disk_error(path))?;
+    let mut check = Check::after(before);
+    for offset in (0..length).step_by(PIECE) {
+        let piece = disk.read_range(path, offset, PIECE).await.map_err(disk_error(path))?;
+        check.feed(&piece);
+        if piece.len() < PIECE {
+            break;
+        }
+    }
+    Ok(check.finish())
+}
+
+/// Seals what was kept of the last group, so that the copy is as sound as its source.
+async fn seal(disk: &dyn Disk, path: &str, place: &Place) -> Result<(), RecoveryError> {
+    let Some(mut sealer) = place.sealer else { return Ok(()) };
+    for offset in (place.from..place.keep).step_by(PIECE) {
+        sealer.absorb(&disk.read_range(path, offset, PIECE).await.map_err(disk_error(path))?);
+    }
+    let mut seal = Vec::new();
+    sealer.write_seal(&mut seal, sealer.position());
+    append_all(&mut disk.append(path).await.map_err(disk_error(path))?, seal, path).await
+}

@@ -1,0 +1,123 @@
+//! Data in the data folder that a start does not load. `appendonly` decides what is loaded, as in Redis; the rest gets a warning.
+//!
+//! The next save overwrites the snapshot, so one that the append-only file is not known to contain is also copied. Times cannot
+//! tell: a snapshot that an operator has just brought from another server is older than the empty append-only file beside it.
+
+use super::{RecoveryError, copy_file, disk_error, length_of};
+use crate::persistence::Place;
+use crate::persistence::loading::PIECE;
+use simurgh_kernel::disk::Disk;
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
+use simurgh_storage::aof::whole::Whole;
+use simurgh_storage::rdb::front::{FRONT_BYTES, Front};
+use std::io;
+
+/// With `appendonly no`: warns of append-only files. `loaded` is the snapshot, if there is one.
+pub(super) async fn beside_snapshot(disk: &dyn Disk, place: &Place, loaded: Option<&str>) {
+    let has_folder = disk.list(&place.folder).await.is_ok_and(|names| !names.is_empty());
+    let has_single = disk.length(&place.prefix).await.is_ok();
+    for (_, path) in [(has_folder, &place.folder), (has_single, &place.prefix)].into_iter().filter(|(has, _)| *has) {
+        tracing::warn!(
+            "{path} was not loaded because appendonly is no; the server starts with {}. To load it instead, stop with \
+             SHUTDOWN NOSAVE and start with `--appendonly yes`; CONFIG SET appendonly yes would replace it",
+            loaded.unwrap_or("no data")
+        );
+    }
+}
+
+/// With `appendonly yes`, after the files of `manifest` were loaded up to `position`: warns of other data, and keeps the snapshot.
+pub(super) async fn beside_log(
+    disk: &dyn Disk,
+    place: &Place,
+    snapshot: &str,
+    manifest: &Manifest,
+    position: Option<u64>,
+) -> Result<(), RecoveryError> {
+    let Place { folder, prefix } = place;
+    warn_of_other_logs(disk, place).await?;
+    if has(Mistake::StaleLogWins) {
+        return Ok(());
+    }
+    let kept = match uncontained(disk, snapshot, manifest, position).await {
+        Ok(Some(whole)) => keep(disk, snapshot, whole).await?,
+        Ok(None) => {
+            tracing::info!("{snapshot} is not needed: {folder}/{} has all its data", manifest_name(prefix));
+            return Ok(());
+        }
+        Err(error) if [io::ErrorKind::NotFound, io::ErrorKind::IsADirectory].contains(&error.kind()) => return Ok(()),
+        Err(_) if length_of(disk, snapshot).await?.is_none() => return Ok(()),
+        Err(error) => {
+            tracing::warn!("{snapshot} cannot be read, so it is renamed instead of copied: {error}");
+            let kept = format!("{snapshot}.kept-unread-{}", time::wall_ms());
+            disk.rename(snapshot, &kept).await.map_err(disk_error(snapshot))?;
+            kept
+        }
+    };
+    disk.sync_directory("").await.map_err(disk_error(""))?;
+    tracing::warn!(
+        "{snapshot} was not loaded and may hold other or newer data than {folder}, which was loaded because appendonly is yes. \
+         It is kept as {kept}. To load it instead: stop the server, move {folder} away, rename {kept} to {snapshot} and start \
+         again. Otherwise run BGSAVE and delete {kept}"
+    );
+    Ok(())
+}
+
+async fn warn_of_other_logs(disk: &dyn Disk, Place { folder, prefix }: &Place) -> Result<(), RecoveryError> {
+    if prefix != folder && length_of(disk, prefix).await?.is_some() {
+        tracing::warn!(
+            "{prefix} was not loaded; {folder} was. To load it instead: stop the server, move {folder} away and start again"
+        );
+    }
+    for name in disk.list(folder).await.map_err(disk_error(folder))? {
+        if let Some(other) = name.strip_suffix(".manifest")
+            && other != prefix
+            && !other.starts_with("temp-")
+        {
+            tracing::warn!(
+                "{folder}/{name} was not loaded because appendfilename is {prefix}. To load it instead, start with \
+                 `--appendfilename {other}`"
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Length and sum of the snapshot, unless it was taken from the loaded files or is their base.
+async fn uncontained(
+    disk: &dyn Disk,
+    snapshot: &str,
+    manifest: &Manifest,
+    position: Option<u64>,
+) -> io::Result<Option<Whole>> {
+    let front = Front::read(&disk.read_range(snapshot, 0, FRONT_BYTES).await?);
+    if let (Some(id), Some(taken_at), Some(lineage)) = (&front.stream, front.position, &manifest.lineage)
+        && lineage.contains(id, taken_at)
+        && Some(taken_at) <= position
+    {
+        return Ok(None);
+    }
+    let mut whole = Whole::default();
+    loop {
+        let piece = disk.read_range(snapshot, whole.bytes, PIECE).await?;
+        if piece.is_empty() {
+            return Ok((manifest.base().and_then(|base| base.whole) != Some(whole)).then_some(whole));
+        }
+        whole.absorb(&piece);
+    }
+}
+
+/// Returns the name of the copy. It is made of the sum, so that each snapshot is copied once, however often the server starts.
+async fn keep(disk: &dyn Disk, snapshot: &str, whole: Whole) -> Result<String, RecoveryError> {
+    let (kept, temporary) = (format!("{snapshot}.kept-{:016x}", whole.sum), temporary_name(snapshot));
+    if length_of(disk, &kept).await?.is_none() {
+        // Without space for a copy, the snapshot itself gets the name.
+        let is_copied = copy_file((disk, snapshot), (disk, &temporary), 0..u64::MAX).await.is_ok();
+        if !is_copied {
+            let _ = disk.unlink(&temporary).await;
+        }
+        disk.rename(if is_copied { &temporary } else { snapshot }, &kept).await.map_err(disk_error(&kept))?;
+    }
+    Ok(kept)
+}

@@ -1,0 +1,127 @@
+//! The data of a node: its shards in memory, their stream of changes, and their files.
+
+use crate::configuration::Configuration;
+use crate::control::pause::Pause;
+use crate::control::shutdown::Shutdown;
+use crate::persistence::Persistence;
+use crate::persistence::loading::Loading;
+use crate::scripting::Scripting;
+use crate::shards::ShardMailboxes;
+use crate::shards::gauge::Gauge;
+use crate::stats::Stats;
+use crate::stats::allocator::Allocator;
+use crate::stream::history::Replication;
+use crate::stream::log::{CONGESTED_BYTES, Log};
+use simurgh_kernel::core::{self, Core};
+use simurgh_kernel::disk::Disk;
+use simurgh_kernel::mailbox::Mailboxes;
+use simurgh_kernel::random;
+use simurgh_protocol::SHARDS_MAX;
+use simurgh_protocol::config::{Config, Settings};
+use simurgh_storage::{Discarded, KeyHasher, Layout, Shard};
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// How many shards each thread gets, so that two threads seldom meet at one.
+const SHARDS_PER_CORE: usize = 8;
+
+/// How often a busy shard is tried before a client queues there. Nothing to gain where one thread does everything.
+const SPINS: u32 = 200;
+
+/// All that loading and saving need. A store knows no client, so the offline tools use one without a node.
+pub struct Store {
+    /// The shards.
+    pub shards: ShardMailboxes,
+    /// The numbers of shards and databases, and the hash that places keys.
+    pub(crate) layout: Layout,
+    pub(crate) memory: Gauge,
+    pub(crate) log: Log,
+    pub(crate) replication: Replication,
+    /// The data folder.
+    pub(crate) disk: Arc<dyn Disk>,
+    pub(crate) persistence: Persistence,
+    pub(crate) loading: Loading,
+    pub(crate) pause: Pause,
+    /// The request to stop.
+    pub shutdown: Shutdown,
+    /// Function libraries are data too, and old append-only files contain scripts.
+    pub(crate) scripting: Arc<Scripting>,
+    pub(crate) configuration: Arc<Configuration>,
+    pub(crate) stats: Arc<Stats>,
+    /// Seeds every random generator of the node.
+    pub(crate) seed: u64,
+    /// The thread that frees large values.
+    reaper: Core,
+}
+
+impl std::fmt::Debug for Store {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("Store")
+    }
+}
+
+impl Store {
+    /// An empty store for `cores` threads, marked as loading. Fails if a thread cannot be started.
+    pub(crate) fn new(
+        settings: Settings,
+        config: &Config,
+        disk: Arc<dyn Disk>,
+        allocator: Option<Allocator>,
+        cores: usize,
+    ) -> io::Result<Self> {
+        let seed = random::entropy_u64();
+        let default_shards = if cores == 1 { 1 } else { (cores * SHARDS_PER_CORE).min(SHARDS_MAX) };
+        let shards = if config.shards == 0 { default_shards } else { config.shards as usize };
+        let layout =
+            Layout { shards, databases: config.databases as usize, hasher: KeyHasher::new(random::entropy_u64()) };
+        let (capacity, spins) = (config.max_clients as usize + 64, if cores == 1 { 0 } else { SPINS });
+        Ok(Self {
+            shards: Mailboxes::new(Shard::all(&layout), capacity, spins),
+            layout,
+            memory: Gauge::new(shards, allocator),
+            log: Log::new(cores),
+            replication: Replication::new(),
+            disk,
+            persistence: Persistence::default(),
+            loading: Loading { is_loading: AtomicBool::new(true), ..Loading::default() },
+            pause: Pause::default(),
+            shutdown: Shutdown::default(),
+            scripting: Arc::new(Scripting::new(seed)),
+            configuration: Arc::new(Configuration::new(settings)),
+            stats: Arc::new(Stats::new(cores)),
+            seed,
+            reaper: Core::start("reaper", 0)?,
+        })
+    }
+
+    /// Whether more than `max` bytes are in use.
+    #[inline]
+    pub(crate) fn exceeds_memory(&self, max: usize) -> bool {
+        self.memory.is_over(&self.shards, &self.log, max)
+    }
+
+    /// Whether the log or a snapshot has fallen so far behind that nothing more should be read from clients.
+    #[must_use]
+    pub fn is_congested(&self) -> bool {
+        self.log.backlog() > CONGESTED_BYTES || self.persistence.handed_bytes() > CONGESTED_BYTES as u64
+    }
+
+    /// Frees what was taken out of databases, off the path.
+    pub(crate) fn discard(self: &Arc<Self>, discarded: Vec<Discarded>) {
+        let objects = discarded.iter().map(Discarded::objects).sum::<usize>() as u64;
+        self.stats.lazyfree_pending.fetch_add(objects, Ordering::Relaxed);
+        let store = self.clone();
+        self.reaper.spawn(async move {
+            drop(discarded);
+            store.stats.lazyfree_pending.fetch_sub(objects, Ordering::Relaxed);
+            store.stats.lazyfreed_objects.add(objects);
+        });
+    }
+
+    /// The node cannot go on: it stops here rather than acknowledge what may be lost. Recovery goes by what is on the disk.
+    pub(crate) async fn fail(&self, why: &str) -> ! {
+        tracing::error!("{why}; the server stops, so that nothing is acknowledged that may not be on the disk");
+        core::abort_node()
+    }
+}

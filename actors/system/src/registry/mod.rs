@@ -1,0 +1,112 @@
+//! The connected clients, as other threads see and reach them.
+
+pub mod inbox;
+pub mod limits;
+pub mod line;
+pub mod push;
+pub mod shared;
+pub mod subscriptions;
+pub mod tracking_mode;
+
+mod counts;
+
+use crate::registry::shared::ClientShared;
+use crate::stats::Stats;
+use counts::{Counts, Share};
+use simurgh_kernel::net::{Address, PeerAddress};
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// Every client, in the order of connecting.
+#[derive(Debug)]
+pub struct Clients {
+    stats: Arc<Stats>,
+    /// The memory of all clients, in bytes.
+    pub(crate) memory: AtomicI64,
+    next_id: AtomicU64,
+    registry: Mutex<Registry>,
+    pub(crate) counts: Arc<Counts>,
+}
+
+#[derive(Debug, Default)]
+struct Registry {
+    by_id: BTreeMap<u64, Arc<ClientShared>>,
+    /// Remote addresses and ids of TCP clients. One remote address can be connected to several local ones.
+    by_address: BTreeSet<(SocketAddr, u64)>,
+}
+
+impl Clients {
+    /// An empty registry that counts disconnections in `stats`.
+    pub fn new(stats: Arc<Stats>) -> Self {
+        Self {
+            stats,
+            memory: AtomicI64::new(0),
+            next_id: AtomicU64::new(0),
+            registry: Mutex::default(),
+            counts: Arc::default(),
+        }
+    }
+
+    fn lock(&self) -> MutexGuard<'_, Registry> {
+        self.registry.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Adds a client if fewer than `limit` are connected.
+    pub fn add(&self, address: PeerAddress, core: usize, now_ms: i64, limit: usize) -> Option<Arc<ClientShared>> {
+        let mut clients = self.lock();
+        if clients.by_id.len() >= limit {
+            return None;
+        }
+        let id = self.next_id.fetch_add(1, Ordering::Relaxed) + 1;
+        let client =
+            Arc::new(ClientShared { share: Share::of(&self.counts), ..ClientShared::new(id, address, core, now_ms) });
+        client.recount();
+        if let Address::Tcp(remote) = client.address.remote {
+            clients.by_address.insert((remote, id));
+        }
+        clients.by_id.insert(id, client.clone());
+        Some(client)
+    }
+
+    /// Removes a client that has gone.
+    pub fn remove(&self, id: u64) {
+        let mut clients = self.lock();
+        let Some(client) = clients.by_id.remove(&id) else { return };
+        client.share.end();
+        if let Address::Tcp(remote) = client.address.remote {
+            clients.by_address.remove(&(remote, id));
+        }
+    }
+
+    /// How many are connected.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        self.lock().by_id.len()
+    }
+
+    /// Whether nobody is connected.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// All of them, without those that have been told to close.
+    #[must_use]
+    pub fn all(&self) -> Vec<Arc<ClientShared>> {
+        let stays = |client: &&Arc<ClientShared>| !client.close_asap.load(Ordering::Relaxed);
+        self.lock().by_id.values().filter(stays).cloned().collect()
+    }
+
+    /// The ids of the clients that are connected from `remote`.
+    pub(crate) fn ids_at(&self, remote: SocketAddr) -> BTreeSet<u64> {
+        self.lock().by_address.range((remote, 0)..=(remote, u64::MAX)).map(|(_, id)| *id).collect()
+    }
+
+    /// One of them.
+    #[must_use]
+    pub fn get(&self, id: u64) -> Option<Arc<ClientShared>> {
+        self.lock().by_id.get(&id).cloned()
+    }
+}

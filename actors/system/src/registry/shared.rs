@@ -1,0 +1,228 @@
+//! The part of a client that other threads may read. Its connection refreshes the relaxed atomics after each batch.
+
+use super::counts::{Share, States};
+use crate::registry::inbox::{ConnectionMessage, Inbox, WaitEnd};
+use crate::registry::subscriptions::Subscriptions;
+use crate::registry::tracking_mode::TrackingMode;
+use simurgh_kernel::net::PeerAddress;
+use simurgh_storage::WatchFlag;
+use simurgh_storage::blocking::Waiter;
+use std::sync::atomic::Ordering::{self, Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, AtomicUsize};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// Texts that a client has set.
+#[derive(Clone, Debug, Default)]
+pub struct ClientTexts {
+    pub name: Vec<u8>,
+    pub lib_name: Vec<u8>,
+    pub lib_ver: Vec<u8>,
+}
+
+impl ClientTexts {
+    /// Memory that they hold, in bytes.
+    pub(crate) fn memory(&self) -> usize {
+        self.name.capacity() + self.lib_name.capacity() + self.lib_ver.capacity()
+    }
+}
+
+/// What others may know of a client.
+#[derive(Debug)]
+pub struct ClientShared {
+    pub id: u64,
+    pub address: PeerAddress,
+    pub core: usize,
+    pub connected_ms: i64,
+    pub inbox: Inbox,
+    pub texts: Mutex<ClientTexts>,
+    pub watched: Mutex<Option<WatchFlag>>,
+    /// When the client last sent a command, in milliseconds of Unix time.
+    pub last_interaction_ms: AtomicI64,
+    /// `Command::index() + 1` of its last command; 0 before the first.
+    pub last_command: AtomicU32,
+    pub database: AtomicU32,
+    pub resp: AtomicU32,
+    /// Commands queued by MULTI; -1 outside.
+    pub multi: AtomicI64,
+    pub watch: AtomicU32,
+    pub watched_memory: AtomicU64,
+    pub query_buffer: AtomicU64,
+    pub query_buffer_free: AtomicU64,
+    pub multi_memory: AtomicU64,
+    /// Output that waits to be sent, in bytes.
+    pub output: AtomicU64,
+    pub output_capacity: AtomicU64,
+    /// The most that has waited.
+    pub output_peak: AtomicU64,
+    /// A request of its waits for the end of a pause.
+    pub(super) is_paused: AtomicBool,
+    /// Its part of the memory of all clients.
+    pub counted_memory: AtomicU64,
+    /// Memory of its buffers when its memory was last looked at; not a size of any when more than buffers may have changed.
+    pub measured_buffers: AtomicU64,
+    /// Since when more output waits than the soft limit allows, in milliseconds of Unix time; 0 while it does not.
+    pub over_soft_since_ms: AtomicI64,
+    pub is_authenticated: AtomicBool,
+    pub net_input: AtomicU64,
+    pub net_output: AtomicU64,
+    pub commands: AtomicU64,
+    pub no_evict: AtomicBool,
+    pub no_touch: AtomicBool,
+    /// It is where imported data comes from.
+    pub is_import_source: AtomicBool,
+    /// It goes where it is sent (CLIENT CAPA REDIRECT).
+    pub may_redirect: AtomicBool,
+    pub is_monitor: AtomicBool,
+    /// It waits in a command.
+    pub is_blocked: AtomicBool,
+    /// The command that it waits in.
+    pub waiter: Mutex<Option<Arc<Waiter>>>,
+    pub close_asap: AtomicBool,
+    /// What it is subscribed to.
+    pub subscriptions: Subscriptions,
+    /// How it tracks keys.
+    pub tracking: TrackingMode,
+    /// The size of the structures that every client has, in bytes.
+    pub fixed_memory: AtomicUsize,
+    pub(super) share: Share,
+}
+
+impl ClientShared {
+    /// A client that has just connected.
+    #[must_use]
+    pub fn new(id: u64, address: PeerAddress, core: usize, now_ms: i64) -> Self {
+        Self {
+            id,
+            address,
+            core,
+            connected_ms: now_ms,
+            inbox: Inbox::default(),
+            texts: Mutex::default(),
+            watched: Mutex::default(),
+            last_interaction_ms: AtomicI64::new(now_ms),
+            last_command: AtomicU32::new(0),
+            database: AtomicU32::new(0),
+            resp: AtomicU32::new(2),
+            multi: AtomicI64::new(-1),
+            watch: AtomicU32::new(0),
+            watched_memory: AtomicU64::new(0),
+            query_buffer: AtomicU64::new(0),
+            query_buffer_free: AtomicU64::new(0),
+            multi_memory: AtomicU64::new(0),
+            output: AtomicU64::new(0),
+            output_capacity: AtomicU64::new(0),
+            output_peak: AtomicU64::new(0),
+            is_paused: AtomicBool::new(false),
+            counted_memory: AtomicU64::new(0),
+            measured_buffers: AtomicU64::new(u64::MAX),
+            over_soft_since_ms: AtomicI64::new(0),
+            is_authenticated: AtomicBool::new(true),
+            net_input: AtomicU64::new(0),
+            net_output: AtomicU64::new(0),
+            commands: AtomicU64::new(0),
+            no_evict: AtomicBool::new(false),
+            no_touch: AtomicBool::new(false),
+            is_import_source: AtomicBool::new(false),
+            may_redirect: AtomicBool::new(false),
+            is_monitor: AtomicBool::new(false),
+            is_blocked: AtomicBool::new(false),
+            waiter: Mutex::default(),
+            close_asap: AtomicBool::new(false),
+            subscriptions: Subscriptions::default(),
+            tracking: TrackingMode::default(),
+            fixed_memory: AtomicUsize::new(size_of::<Self>()),
+            share: Share::default(),
+        }
+    }
+
+    /// Notes what becomes of the keys that the client watches; none if it watches none.
+    pub(crate) fn note_watched(&self, flag: Option<WatchFlag>) {
+        *self.watched.lock().unwrap_or_else(PoisonError::into_inner) = flag;
+        self.recount();
+    }
+
+    /// Notes whether a request waits for the end of a pause.
+    pub(crate) fn note_paused(&self, is_paused: bool) {
+        self.is_paused.store(is_paused, Ordering::Relaxed);
+        self.recount();
+    }
+
+    /// Updates the totals of `INFO clients`. Must follow each change of what it reads.
+    pub(crate) fn recount(&self) {
+        self.share.update(|| States {
+            connected: true,
+            blocked: self.waits(),
+            subscribed: self.subscriptions.any(),
+            watching: self.watched.lock().unwrap_or_else(PoisonError::into_inner).is_some(),
+        });
+    }
+
+    /// Whether a key that the client watches has changed.
+    pub(crate) fn has_watched_in_vain(&self) -> bool {
+        self.watched.lock().unwrap_or_else(PoisonError::into_inner).as_ref().is_some_and(WatchFlag::is_set)
+    }
+
+    /// Whether it waits: in a command, or for the end of a pause.
+    pub(crate) fn waits(&self) -> bool {
+        self.is_paused.load(Ordering::Relaxed) || self.is_blocked.load(Ordering::Relaxed)
+    }
+
+    /// Its memory without buffers: fixed structures, names, subscriptions, prefixes and watched keys.
+    pub(crate) fn memory_beside(&self) -> usize {
+        let watched = self.watched_memory.load(Ordering::Relaxed) as usize;
+        self.fixed_memory.load(Ordering::Relaxed)
+            + self.texts().memory()
+            + self.subscriptions.memory()
+            + self.tracking.memory()
+            + watched
+    }
+
+    /// The texts that the client has set.
+    pub fn texts(&self) -> MutexGuard<'_, ClientTexts> {
+        self.texts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// How the command logs name the client.
+    pub(crate) fn address_and_name(&self) -> (String, Vec<u8>) {
+        (self.address.remote.to_string(), self.texts().name.clone())
+    }
+
+    pub(crate) fn set_waiter(&self, waiter: Option<Arc<Waiter>>) {
+        self.is_blocked.store(waiter.is_some(), Relaxed);
+        *self.waiter.lock().unwrap_or_else(PoisonError::into_inner) = waiter;
+        self.recount();
+    }
+
+    /// Ends the client's wait; whether it waited.
+    pub(crate) fn stop_wait(&self) -> bool {
+        let waiter = self.waiter.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        waiter.is_some_and(|waiter| waiter.end())
+    }
+
+    /// Ends the client's wait for others; whether it waited.
+    pub(crate) fn unblock(&self, ending: WaitEnd) -> bool {
+        let ended = self.stop_wait();
+        if ended {
+            self.inbox.send(ConnectionMessage::Unblocked(ending));
+        }
+        ended
+    }
+
+    /// For how long it has been connected.
+    pub(crate) fn age_seconds(&self, now_ms: i64) -> i64 {
+        (now_ms - self.connected_ms).max(0) / 1000
+    }
+
+    /// For how long it has not sent anything.
+    pub(crate) fn idle_seconds(&self, now_ms: i64) -> i64 {
+        (now_ms - self.last_interaction_ms.load(Ordering::Relaxed)).max(0) / 1000
+    }
+
+    /// Tells the connection to close. If it waits in a command, nobody serves that any more: what it was given would be lost.
+    pub fn kill(&self) {
+        self.close_asap.store(true, Ordering::Relaxed);
+        self.stop_wait();
+        self.share.end();
+        self.inbox.send(ConnectionMessage::Kill);
+    }
+}

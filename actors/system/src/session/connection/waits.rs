@@ -1,0 +1,84 @@
+//! What a command leaves to its connection because it takes waiting: SAVE, WAIT, DEBUG RELOAD, SHUTDOWN.
+
+use super::{BLOCKED_INPUT_MAX, Connection, ConnectionEvent};
+use crate::client::durability::Acknowledged;
+use crate::client::wait::Wait;
+use crate::persistence::Reload;
+use simurgh_kernel::time;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::{Context, Poll, ready};
+
+impl Connection {
+    pub(super) async fn perform(&mut self, wait: Wait) {
+        match wait {
+            Wait::Sleep(duration) => time::sleep(duration).await,
+            Wait::Reload(source) => {
+                let reloaded = crate::persistence::reload::reload(&self.node.store, source).await;
+                if let Some(client) = &mut self.client {
+                    match reloaded {
+                        Ok(()) => client.reply.ok(),
+                        Err(error) => {
+                            let what = if source == Reload::Log { "AOF files" } else { "RDB dump" };
+                            tracing::warn!(%error, "DEBUG: the {what} could not be loaded; the keys stay as they were");
+                            client.reply.error(format_args!("ERR Error trying to load the {what}: {error}"));
+                        }
+                    }
+                }
+            }
+            Wait::Snapshot => {
+                let Some(ended) = self.client.as_mut().and_then(|client| client.pending.snapshot.take()) else {
+                    return;
+                };
+                let saved = matches!(ended.await, Ok(Ok(())));
+                if let Some(client) = &mut self.client {
+                    if saved { client.reply.ok() } else { client.reply.error("ERR") }
+                }
+            }
+            Wait::Acknowledged(wanted) => self.wait_until_acknowledged(wanted).await,
+            Wait::Aof(wait) => wait.perform(self.client.as_mut().expect("a client waits at its connection")).await,
+            Wait::Panic => simurgh_kernel::core::panic_as_asked(),
+            Wait::Shutdown { saves, forced } => {
+                if !self.node.store.prepare_stop(saves, forced).await {
+                    if let Some(client) = &mut self.client {
+                        client.reply.error("ERR Errors trying to SHUTDOWN. Check logs.");
+                    }
+                    return;
+                }
+                self.node.store.shutdown.ask();
+                // The one who asked hears of the end by the connection's end; nothing of it is waited for.
+                self.node.forget_client(&self.shared);
+                self.node.store.shutdown.finished().await;
+            }
+        }
+    }
+
+    /// WAIT may last for ever, so earlier replies are sent meanwhile, and the end of the connection ends it.
+    async fn wait_until_acknowledged(&mut self, wanted: Acknowledged) {
+        let (node, shared) = (self.node.clone(), self.shared.clone());
+        let mut reached = pin!(wanted.reached(&node, &shared));
+        let is_reached = poll_fn(|cx| match reached.as_mut().poll(cx) {
+            Poll::Ready(()) => Poll::Ready(true),
+            Poll::Pending => self.poll_end_of_input(cx).map(|()| false),
+        });
+        if !is_reached.await {
+            return self.close_after_replies().await;
+        }
+        if let Some(client) = &mut self.client {
+            wanted.reply(&node, &mut client.reply);
+        }
+    }
+
+    /// Sends and receives without executing. Ready when the peer will send nothing more.
+    fn poll_end_of_input(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if self.at_end || matches!(self.poll_write(cx), Poll::Ready(Err(()))) {
+            return Poll::Ready(());
+        }
+        while self.client.as_ref().is_some_and(|client| client.incoming.pending_bytes() < BLOCKED_INPUT_MAX) {
+            if !matches!(ready!(self.poll_read(cx)), ConnectionEvent::Read) {
+                return Poll::Ready(());
+            }
+        }
+        Poll::Pending
+    }
+}

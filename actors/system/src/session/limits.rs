@@ -1,0 +1,134 @@
+//! What a client's buffers may take.
+//!
+//! - **Query buffer**: what has come of an unfinished request, and what MULTI has queued, up to `client-query-buffer-limit`.
+//! - **Output**: replies that wait, up to `client-output-buffer-limit`. As in Redis a reply that is larger than the hard limit is not sent
+//!   at all, but for what Redis keeps elsewhere and does not count; the soft limit looks at what an attempt to
+//!   send has left.
+//! - **Before authentication**: 1 KiB of output, so that nobody without a password can make the node remember anything
+//!   (CVE-2025-21605).
+//! - **All clients together**: `maxmemory-clients`; the largest goes first, by powers of two as in Redis.
+//!
+//! Redis goes on executing for a client that does not read, up to its limit, which is infinite unless configured. Here such a client
+//! is not executed any further once 1 MiB waits for it: its requests stay in the read buffer, as far as that goes, and in the
+//! socket, TCP tells the sender, and nothing is lost when it reads again. A configured limit is a wish to see the client cut, not stalled: then execution goes
+//! on until the limit is exceeded, wherever it lies. What is pushed has no request to hold back: subscribers have a limit of
+//! their own, and monitors get it too where normal clients have none.
+
+use crate::client::Client;
+use crate::client::output::OUTPUT_UNCOUNTED;
+use crate::node::Node;
+use crate::registry::limits::{clients_max, output_limit};
+use crate::registry::line::line;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// What a client's memory must have changed by to be counted anew, where there is no limit.
+const COUNTED_STEP: u64 = 64 * 1024;
+/// Input that is not measured when it comes, but when nothing is left to execute.
+const INPUT_UNMEASURED: usize = 64 * 1024;
+/// How much of the buffer a log line shows.
+const SHOWN: usize = 64;
+
+/// Before an attempt to send: whether the client may have what its commands have answered.
+#[inline]
+pub(crate) fn may_send(node: &Node, client: &Client) -> bool {
+    (client.output_waiting() <= OUTPUT_UNCOUNTED && !client.reply.is_stopped()) || may_send_much(node, client)
+}
+
+#[inline(never)]
+fn may_send_much(node: &Node, client: &Client) -> bool {
+    let (shared, waiting) = (&client.shared, client.output_waiting().saturating_sub(OUTPUT_UNCOUNTED));
+    let limit = output_limit(
+        &client.live().config,
+        client.session.is_monitor,
+        shared.subscriptions.any(),
+        client.session.authenticated,
+    );
+    let exceeded = client.reply.is_stopped() || (limit.hard_bytes > 0 && waiting as u64 > limit.hard_bytes);
+    if exceeded {
+        client.publish_output();
+        node.clients.note_output_cut(shared);
+    }
+    !exceeded
+}
+
+/// After an attempt to send: whether the client may stay.
+#[inline]
+pub(crate) fn check_output(node: &Node, client: &Client) -> bool {
+    let waiting = client.output_waiting() as u64;
+    if waiting == 0 && client.shared.output.load(Relaxed) == 0 {
+        return true;
+    }
+    client.publish_output();
+    client.shared.is_authenticated.store(client.session.authenticated, Relaxed);
+    measure(node, client);
+    node.clients.may_stay(client.live(), &client.shared)
+}
+
+/// Memory of a client's buffers.
+fn buffers_of(client: &Client) -> u64 {
+    (client.incoming.memory() + client.reply.capacity() + client.transaction_memory()) as u64
+}
+
+/// Memory of a client: itself, its buffers and what belongs to it.
+fn memory_of(client: &Client, buffers: u64) -> u64 {
+    let fixed = client.shared.memory_beside();
+    (fixed + client.shared.inbox.pushed()) as u64 + buffers
+}
+
+/// The client's memory joins the sum of all.
+fn measure(node: &Node, client: &Client) {
+    let shared = &client.shared;
+    if shared.close_asap.load(Relaxed) {
+        return;
+    }
+    let max = clients_max(&client.live().config);
+    // Data commands change nothing but the buffers, and those seldom.
+    let buffers = buffers_of(client);
+    if max == 0 && buffers.abs_diff(shared.measured_buffers.load(Relaxed)) < COUNTED_STEP / 2 {
+        return;
+    }
+    shared.measured_buffers.store(buffers, Relaxed);
+    let memory = memory_of(client, buffers);
+    let step = if max > 0 { 1 } else { COUNTED_STEP };
+    if memory.abs_diff(shared.counted_memory.load(Relaxed)) < step {
+        return;
+    }
+    let before = shared.counted_memory.swap(memory, Relaxed);
+    let sum = node.clients.memory.fetch_add(memory as i64 - before as i64, Relaxed) + memory as i64 - before as i64;
+    if max > 0 && sum > max {
+        node.clients.evict_clients(max);
+    }
+}
+
+/// Whether the memory of all clients together has a limit, and so every byte of a client's counts.
+pub(crate) fn counts_all(client: &Client) -> bool {
+    clients_max(&client.live().config) > 0
+}
+
+/// More has come from a client: whether that is within the limits. Requests that are held back count when they are executed.
+#[inline]
+pub(crate) fn check_arrived(node: &Node, client: &mut Client) -> bool {
+    let is_little = client.incoming.buffer.len() <= INPUT_UNMEASURED && !counts_all(client);
+    if is_little || client.is_waiting() || client.incoming.peek().is_some() {
+        return true;
+    }
+    client.publish_input();
+    check_buffers(node, client)
+}
+
+/// A client has nothing left to execute: its numbers for CLIENT LIST, and whether its query buffer is within the limit.
+pub(crate) fn check_buffers(node: &Node, client: &mut Client) -> bool {
+    let (pending, queued) = (client.incoming.pending_bytes(), client.transaction_memory());
+    let shared = &client.shared;
+    measure(node, client);
+    let max = client.live().config.client_query_buffer_bytes_max;
+    if (pending + queued) as u64 <= max {
+        return true;
+    }
+    node.stats.client_query_buffer_limit_disconnections.add(1);
+    let buffer = &client.incoming.buffer;
+    let shown = buffer[buffer.len() - pending..][..pending.min(SHOWN)].escape_ascii().to_string();
+    let line = line(shared);
+    tracing::warn!("Closing client that reached max query buffer length: {line} (qbuf initial bytes: \"{shown}\")");
+    false
+}

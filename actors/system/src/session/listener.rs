@@ -1,0 +1,140 @@
+//! The listener actor: accepts connections on one address and deals them out to the cores in turn.
+//!
+//! An error of `accept` never stops the others (CVE-2025-48367): a connection that was gone before it was accepted is skipped,
+//! and when the process is out of descriptors the listener waits a little and goes on.
+
+use crate::node::Node;
+use crate::registry::shared::ClientShared;
+use crate::session::connection::serve;
+use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
+use simurgh_kernel::core::Core;
+use simurgh_kernel::net::{Incoming, Listener, PeerAddress, WriteExt};
+use simurgh_kernel::time;
+use std::io;
+use std::ops::ControlFlow;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// How long to wait when no descriptor or memory is left.
+const EXHAUSTED_PAUSE: Duration = Duration::from_millis(50);
+/// Requests wait for data files of up to this size to load, instead of getting `-LOADING`.
+const SMALL_DATA_BYTES: u64 = 32 << 20;
+/// How long they wait at most.
+const LOADING_WAIT_NS: u64 = 5_000_000_000;
+
+/// The listener; each message is one turn: accept a connection, deal it out.
+pub(crate) struct ListenerActor;
+
+pub(crate) struct ListenerState {
+    node: Arc<Node>,
+    listener: Arc<Listener>,
+    cores: Arc<Vec<Core>>,
+    next: usize,
+}
+
+/// Messages of the listener.
+pub(crate) enum ListenerMessage {
+    /// Accept the next connection.
+    Accept,
+}
+
+impl Actor for ListenerActor {
+    type Msg = ListenerMessage;
+    type State = ListenerState;
+    type Arguments = (Arc<Node>, Arc<Listener>, Arc<Vec<Core>>);
+
+    async fn pre_start(
+        &self,
+        myself: ActorRef<ListenerMessage>,
+        (node, listener, cores): Self::Arguments,
+    ) -> Result<ListenerState, ActorProcessingErr> {
+        myself.cast(ListenerMessage::Accept)?;
+        Ok(ListenerState { node, listener, cores, next: 0 })
+    }
+
+    async fn handle(
+        &self,
+        myself: ActorRef<ListenerMessage>,
+        ListenerMessage::Accept: ListenerMessage,
+        state: &mut ListenerState,
+    ) -> Result<(), ActorProcessingErr> {
+        if state.accept().await.is_break() {
+            myself.stop(None);
+            return Ok(());
+        }
+        Ok(myself.cast(ListenerMessage::Accept)?)
+    }
+}
+
+impl ListenerState {
+    /// Deals the next connection out; breaks off where the socket has been stopped.
+    async fn accept(&mut self) -> ControlFlow<()> {
+        match self.listener.accept().await {
+            Ok((incoming, address)) => self.admit(incoming, address).await,
+            Err(error) if error.kind() == io::ErrorKind::InvalidInput => return ControlFlow::Break(()),
+            Err(error) if is_exhausted(&error) => {
+                tracing::warn!(%error, "cannot accept connections for now; raise the limit of open files or lower maxclients");
+                time::sleep(EXHAUSTED_PAUSE).await;
+            }
+            Err(error) => tracing::debug!(%error, "a connection was gone before it was accepted"),
+        }
+        ControlFlow::Continue(())
+    }
+
+    /// Hands a connection to the next core, or closes it before another is accepted. A burst of refused connections therefore
+    /// takes one descriptor, and leaves those that are reserved for snapshots.
+    async fn admit(&mut self, incoming: Incoming, address: PeerAddress) {
+        let node = &self.node;
+        let live = node.configuration.current();
+        if live.config.protected_mode && live.config.require_pass.is_none() && !address.remote.is_local() {
+            return turn_away(node, incoming, PROTECTED).await;
+        }
+        let core = self.next % self.cores.len();
+        match node.clients.add(address, core, time::wall_ms(), live.config.max_clients as usize) {
+            // Looked at after the client can be seen: one that the shutdown did not see to kill sees the shutdown.
+            Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
+            Some(shared) => {
+                self.next = self.next.wrapping_add(1);
+                self.cores[core].spawn(welcome(node.clone(), shared, incoming));
+            }
+            None => turn_away(node, incoming, b"-ERR max number of clients reached\r\n").await,
+        }
+    }
+}
+
+/// EMFILE, ENFILE, ENOBUFS, ENOMEM: nothing about this connection.
+fn is_exhausted(error: &io::Error) -> bool {
+    matches!(error.raw_os_error(), Some(24 | 23 | 105 | 12))
+}
+
+/// Serves a connection on its core.
+async fn welcome(node: Arc<Node>, shared: Arc<ClientShared>, incoming: Incoming) {
+    let Ok(stream) = incoming.open() else { return node.clients.remove(shared.id) };
+    let _ = stream.set_nodelay(true);
+    let _ = stream.set_keepalive(node.configuration.current().config.tcp_keepalive_seconds);
+    node.stats.total_connections_received.add(1);
+    let deadline_ns = time::monotonic_ns() + LOADING_WAIT_NS;
+    while is_loading_briefly(&node) && time::monotonic_ns() < deadline_ns {
+        time::sleep(Duration::from_millis(1)).await;
+    }
+    serve(node, shared, stream).await;
+}
+
+/// Whether data is loading and will be there in a moment. Test suites use a server as soon as its port is open.
+fn is_loading_briefly(node: &Node) -> bool {
+    node.store.loading.is_loading.load(Ordering::Acquire)
+        && node.store.loading.total_bytes.load(Ordering::Relaxed) <= SMALL_DATA_BYTES
+        && node.configuration.current().config.key_load_delay == 0
+}
+
+const PROTECTED: &[u8] = b"-DENIED This server is in protected mode: it has no password, so it answers clients of this \
+machine alone. Set a password (requirepass), bind it to addresses that are safe and switch protected-mode off, or connect \
+over the loopback interface.\r\n";
+
+async fn turn_away(node: &Node, incoming: Incoming, reason: &[u8]) {
+    node.stats.rejected_connections.add(1);
+    let Ok(mut stream) = incoming.open() else { return };
+    let _ = stream.write_all(reason).await;
+    let _ = stream.flush().await;
+}

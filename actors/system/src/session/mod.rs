@@ -1,0 +1,6 @@
+//! The actors at the sockets: listeners, and one connection for each client.
+
+mod buffers;
+mod connection;
+mod limits;
+pub mod listener;

@@ -1,0 +1,139 @@
+//! The shards of a node behind the kernel's mailboxes, and the ways to hold them.
+//!
+//! A client that meets a busy shard joins its queue as a [`ShardJob`], and the thread that holds the shard runs it. Background
+//! tasks poll instead. A panic while a shard is held stops the node, because the shard may contain half a change.
+
+pub mod contention;
+pub mod gauge;
+pub mod placement;
+
+use simurgh_kernel::core::yield_now;
+use simurgh_kernel::mailbox::{Held, Job, Mailboxes};
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_storage::{Shard, Shards};
+use std::any::Any;
+use std::time::Duration;
+
+/// All shards of a node.
+pub type ShardMailboxes = Mailboxes<Shard, dyn ShardJob>;
+/// Exclusive access to some of them.
+pub type ShardHold<'a> = Held<'a, Shard, dyn ShardJob>;
+
+/// Work that waits in the queue of a busy shard. The trait keeps this module independent of clients.
+pub trait ShardJob: Any + Send + std::fmt::Debug {
+    /// Runs with all shards that the job asked for.
+    fn run_queued(self: Box<Self>, held: &mut ShardHold<'_>);
+
+    /// Whether the job may be answered with BUSY while a slow script holds its shards.
+    fn can_be_turned_away(&self) -> bool;
+}
+
+impl Job<Shard> for dyn ShardJob {
+    fn run(self: Box<Self>, held: &mut ShardHold<'_>) {
+        self.run_queued(held);
+    }
+}
+
+/// A hold, as command handlers see it.
+pub(crate) struct HeldShards<'a, 'b>(pub &'a mut ShardHold<'b>);
+
+impl Shards for HeldShards<'_, '_> {
+    #[inline]
+    fn shard(&mut self, index: usize) -> &mut Shard {
+        self.0.get(index)
+    }
+
+    fn held(&self) -> ShardSet {
+        self.0.set_with_gate()
+    }
+
+    fn borrowed(&self) -> ShardSet {
+        self.0.borrowed()
+    }
+
+    fn try_take(&mut self, wanted: ShardSet, may_borrow: bool) -> bool {
+        if wanted.is_empty() && has(Mistake::EarlyRelease) {
+            self.0.let_go();
+        }
+        self.0.try_extend(wanted) || (may_borrow && self.0.try_borrow(wanted))
+    }
+}
+
+/// How often a busy shard is tried in turns with others before a moment's sleep: a script may hold it for long.
+const TURNS: u32 = 64;
+const REST: Duration = Duration::from_micros(100);
+
+/// Takes `set` as soon as all of it is idle.
+pub(crate) async fn hold_set<S: Send, J: Job<S> + ?Sized>(
+    mailboxes: &Mailboxes<S, J>,
+    set: ShardSet,
+) -> Held<'_, S, J> {
+    let mut tries = 0;
+    loop {
+        match mailboxes.try_hold(set) {
+            Some(held) => return held,
+            None => wait(&mut tries).await,
+        }
+    }
+}
+
+/// Takes all shards in ascending order, which ends even under load. The gate comes first, because a running script may
+/// still want a shard that it has not named.
+pub(crate) async fn hold_all<S: Send, J: Job<S> + ?Sized>(mailboxes: &Mailboxes<S, J>) -> Held<'_, S, J> {
+    let mut held = hold_set(mailboxes, ShardSet::GATE).await;
+    for index in 0..mailboxes.count() {
+        let mut tries = 0;
+        while !held.try_extend(ShardSet::one(index)) {
+            wait(&mut tries).await;
+        }
+    }
+    held
+}
+
+/// Until the next of these tries, which are few at once: a script may hold a shard for long.
+async fn wait(tries: &mut u32) {
+    *tries += 1;
+    if *tries < TURNS { yield_now().await } else { time::sleep(REST).await }
+}
+
+/// For commands that run without any shard.
+pub(crate) struct NoShards;
+
+impl Shards for NoShards {
+    fn shard(&mut self, index: usize) -> &mut Shard {
+        panic!("shard {index} is used by a command whose row says that it needs none")
+    }
+}
+
+#[cfg(all(test, not(madsim)))]
+mod tests {
+    use super::*;
+    use std::pin::pin;
+    use std::task::{Context, Poll, Waker};
+
+    struct NoJob;
+
+    impl Job<()> for NoJob {
+        fn run(self: Box<Self>, _held: &mut Held<'_, (), Self>) {}
+    }
+
+    /// Found by seed 19 of the simulator: a snapshot that began by itself held shard 0 and waited for shard 2, which a script held that
+    /// wanted shard 0.
+    #[test]
+    fn taking_all_shards_does_not_block_a_script_that_wants_more() {
+        let mailboxes = Mailboxes::<(), NoJob>::new(vec![(); 3], 8, 0);
+        // As a script comes that has named a key of shard 2 alone (see `scripting/reach.rs`).
+        let mut script = mailboxes.try_hold(ShardSet::GATE | ShardSet::one(2)).expect("all are idle");
+        let mut all = pin!(hold_all(&mailboxes));
+        let mut cx = Context::from_waker(Waker::noop());
+        for _ in 0..TURNS / 2 {
+            assert!(all.as_mut().poll(&mut cx).is_pending());
+        }
+        assert!(script.try_extend(ShardSet::one(0)) || script.try_borrow(ShardSet::one(0)), "each waits for the other");
+        drop(script);
+        let Poll::Ready(held) = all.as_mut().poll(&mut cx) else { panic!("all are idle again") };
+        assert_eq!(held.set(), mailboxes.all());
+    }
+}

@@ -1,0 +1,24 @@
+//! The interface to the allocator of the process, which the binary provides.
+
+/// What the allocator says of itself.
+#[derive(Clone, Copy, Debug, Default)]
+#[expect(missing_docs, reason = "the names that INFO and MEMORY STATS give")]
+pub struct AllocatorFigures {
+    pub allocated: usize,
+    pub active: usize,
+    pub resident: usize,
+    pub muzzy: usize,
+}
+
+/// The allocator of the process.
+#[derive(Clone, Copy, Debug)]
+pub struct Allocator {
+    /// Bytes that the process has allocated and not freed.
+    pub allocated: fn() -> usize,
+    /// Its figures.
+    pub figures: fn() -> AllocatorFigures,
+    /// Everything it can say, for a person.
+    pub report: fn() -> String,
+    /// Gives unused memory back to the system.
+    pub purge: fn(),
+}

@@ -1,0 +1,190 @@
+//! What the node counts, for INFO. Relaxed atomics: each is a fact by itself.
+
+pub mod allocator;
+pub mod command_log;
+pub mod commands;
+pub mod latency;
+pub mod redaction;
+pub mod samples;
+
+use crate::stats::command_log::CommandLogs;
+use crate::stats::commands::{CommandStats, thread_number};
+use crate::stats::latency::LatencyMonitor;
+use crate::stats::samples::Samples;
+use simurgh_kernel::core::{Turns, TurnsSoFar};
+use simurgh_protocol::command::{Command, DataCommand};
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, OnceLock};
+
+/// A counter.
+#[derive(Debug, Default)]
+pub struct Counter(AtomicU64);
+
+impl Counter {
+    /// Adds to it.
+    #[inline]
+    pub fn add(&self, amount: u64) {
+        self.0.fetch_add(amount, Ordering::Relaxed);
+    }
+
+    /// Its value.
+    #[must_use]
+    pub fn get(&self) -> u64 {
+        self.0.load(Ordering::Relaxed)
+    }
+
+    /// Sets it.
+    pub fn set(&self, value: u64) {
+        self.0.store(value, Ordering::Relaxed);
+    }
+}
+
+/// Lanes of a [`BusyCounter`]; the last is shared by all threads that came late.
+const LANES: usize = 16;
+
+/// A place where one thread counts, on a cache line of its own.
+#[derive(Debug, Default)]
+#[repr(align(64))]
+struct CounterLane(AtomicU64);
+
+/// A counter of what every batch adds to: each thread counts in a lane of its own, so that it costs a load and a store and no other
+/// core's cache is disturbed. Whoever reads adds up.
+#[derive(Debug, Default)]
+pub struct BusyCounter {
+    lanes: [CounterLane; LANES],
+    /// What is not counted any more since the last reset.
+    before: AtomicU64,
+}
+
+impl BusyCounter {
+    /// Adds to it.
+    #[inline]
+    pub fn add(&self, amount: u64) {
+        let number = thread_number();
+        if number < LANES - 1 {
+            let lane = &self.lanes[number].0;
+            lane.store(lane.load(Ordering::Relaxed).wrapping_add(amount), Ordering::Relaxed);
+        } else {
+            self.lanes[LANES - 1].0.fetch_add(amount, Ordering::Relaxed);
+        }
+    }
+
+    fn sum(&self) -> u64 {
+        self.lanes.iter().fold(0, |sum, lane| sum.wrapping_add(lane.0.load(Ordering::Relaxed)))
+    }
+
+    /// Its value.
+    #[must_use]
+    pub fn get(&self) -> u64 {
+        self.sum().wrapping_sub(self.before.load(Ordering::Relaxed))
+    }
+
+    /// Counts from nothing again.
+    fn reset(&self) {
+        self.before.store(self.sum(), Ordering::Relaxed);
+    }
+}
+
+/// Counters of a node since its start, or since CONFIG RESETSTAT.
+#[derive(Debug, Default)]
+pub struct Stats {
+    pub commands: CommandStats,
+    pub command_logs: CommandLogs,
+    pub samples: Samples,
+    latency: Mutex<LatencyMonitor>,
+    /// The event loops of the cores, and last that of the listeners and the timer.
+    pub turns: OnceLock<Vec<Arc<Turns>>>,
+    pub total_connections_received: Counter,
+    pub rejected_connections: Counter,
+    pub total_commands_processed: BusyCounter,
+    pub total_net_input_bytes: BusyCounter,
+    pub total_net_output_bytes: BusyCounter,
+    pub total_reads_processed: BusyCounter,
+    pub total_writes_processed: BusyCounter,
+    pub total_error_replies: Counter,
+    pub evicted_clients: Counter,
+    pub acl_access_denied_auth: Counter,
+    pub client_query_buffer_limit_disconnections: Counter,
+    pub client_output_buffer_limit_disconnections: Counter,
+    pub unexpected_error_replies: Counter,
+    /// Changes of the keyspace since the start: `rdb_changes_since_last_save`.
+    pub changes: BusyCounter,
+    pub lazyfreed_objects: Counter,
+    /// Nanoseconds of the timer's rounds, with what others did while it let them.
+    pub cron_ns: Counter,
+    /// Nanoseconds that writing the log has taken.
+    pub log_ns: Counter,
+    /// Objects that are being freed off the path.
+    pub lazyfree_pending: AtomicU64,
+    /// Clients that met a busy shard and queued there. No field of INFO: the simulator looks whether that way was taken.
+    pub queued_at_shard: Counter,
+}
+
+impl Stats {
+    /// For a node with `cores` cores of connections.
+    pub fn new(cores: usize) -> Self {
+        Self { commands: CommandStats::new(cores), ..Self::default() }
+    }
+
+    /// What the loops of all cores have done together.
+    #[must_use]
+    pub fn turns_so_far(&self) -> TurnsSoFar {
+        self.turns.get().into_iter().flatten().fold(TurnsSoFar::default(), |sum, turns| sum.and(turns.so_far()))
+    }
+
+    /// An error is answered, or given to a script: its line, with the `-`.
+    pub(crate) fn count_error(&self, line: &[u8]) {
+        self.total_error_replies.add(1);
+        self.commands.error(line);
+    }
+
+    /// A command that has waited ends with an error; that it ran has been counted when it began to wait.
+    #[cold]
+    pub(crate) fn failed_after_wait(&self, command: DataCommand, line: &[u8]) {
+        self.count_error(line);
+        self.commands.failed(Command::Data(command));
+    }
+
+    /// CONFIG RESETSTAT.
+    pub fn reset(&self) {
+        for counter in [
+            &self.total_connections_received,
+            &self.rejected_connections,
+            &self.total_error_replies,
+            &self.evicted_clients,
+            &self.acl_access_denied_auth,
+            &self.client_query_buffer_limit_disconnections,
+            &self.client_output_buffer_limit_disconnections,
+            &self.unexpected_error_replies,
+            &self.lazyfreed_objects,
+        ] {
+            counter.set(0);
+        }
+        for counter in [
+            &self.total_commands_processed,
+            &self.total_net_input_bytes,
+            &self.total_net_output_bytes,
+            &self.total_reads_processed,
+            &self.total_writes_processed,
+        ] {
+            counter.reset();
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_busy_counter_has_what_all_threads_added_since_its_reset() {
+        let counter = BusyCounter::default();
+        counter.add(7);
+        counter.reset();
+        let add = || (0..100).for_each(|_| counter.add(1));
+        std::thread::scope(|scope| (0..2 * LANES).for_each(|_| drop(scope.spawn(add))));
+        assert_eq!(counter.get(), 200 * LANES as u64);
+        counter.reset();
+        assert_eq!(counter.get(), 0);
+    }
+}
