@@ -166,10 +166,9 @@ fn exclusions(out: &mut String, suite: &str, text: &str) {
 /// What `tests/tcl/run --score --keep` has counted, by suite and file.
 fn scores(out: &mut String, text: &str) {
     out.push_str(
-        "## Scores of the Tcl suites\n\nOf the files of data types, client features and introspection, slow tests included, against a server from outside. Left out:\n\
-         what the next sections list for other reasons than that replication, users or cluster mode are needed; those count as not passed.\n\
-         Not counted: what needs replication, users, cluster mode or MIGRATE, and those tests of Valkey that want another answer than \
-         Redis 8.2, the contract, gives: `tests/tcl/run --contradictions` shows that they fail there, too.\n\n",
+        "## Scores of the Tcl suites\n\nThe suites' files on data types, client features and introspection run against an external server, slow tests included.\n\
+         Tests that are left out count as not passed. Two kinds are not counted: tests that need a feature which is not built, and\n\
+         Valkey tests that Redis 8.2 fails too (`tests/tcl/run --contradictions`).\n\n",
     );
     for (suite, name) in [("redis-8.2", "Redis 8.2"), ("valkey", "Valkey")] {
         let rows: Vec<(&str, [u32; 4])> = text.lines().filter_map(|line| score_row(line, suite)).collect();
@@ -196,7 +195,7 @@ fn share([passed, failed, left, _]: [u32; 4]) -> String {
     format!("{passed} of {counted}, {:.2}%", f64::from(passed) * 100.0 / f64::from(counted.max(1)))
 }
 
-/// Who runs unchanged: `tests/clients` and the cases of handshakes.
+/// The clients that run unchanged: `tests/clients` and the cases of handshakes.
 const CLIENTS: &str = "\
 ## Clients and tools
 
