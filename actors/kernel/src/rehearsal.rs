@@ -3,6 +3,10 @@
 //!
 //! Only the simulator's build can plant a mistake; everywhere else [`has`] is a constant `false` and its branch is not compiled.
 
+mod replication;
+
+pub use replication::ReplicationMistake;
+
 /// Instructions in one slice of a simulated script. Short slices give as many turns as long ones, for less processor time.
 pub const SLICE: u32 = 2000;
 

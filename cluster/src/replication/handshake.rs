@@ -1,0 +1,148 @@
+//! A replica's side of the handshake: PING, AUTH, REPLCONF and PSYNC, each answered by one line.
+
+use super::{PeerError, parse_count};
+use simurgh_protocol::resp::encode_command;
+use std::collections::VecDeque;
+
+/// Offsets above this are refused, so that counting on from one cannot overflow.
+const OFFSET_MAX: u64 = 1 << 62;
+/// Replies to PING that show a live server. The errors mean that AUTH must follow.
+const ALIVE: [&[u8]; 4] = [b"+", b"-NOAUTH", b"-NOPERM", b"-ERR operation not permitted"];
+
+/// What a replica tells its primary.
+#[derive(Clone, Copy, Default)]
+pub struct Greeting<'a> {
+    /// `masteruser`.
+    pub user: Option<&'a [u8]>,
+    /// `masterauth`.
+    pub password: Option<&'a [u8]>,
+    /// The port to announce.
+    pub port: u16,
+    /// `replica-announce-ip`.
+    pub address: Option<&'a [u8]>,
+    /// The id of the stream that the replica has followed, and how many of its bytes it has applied.
+    pub history: Option<(&'a str, u64)>,
+    /// The peer is still a replica, and is asked to take over.
+    pub is_failover: bool,
+}
+
+/// What a reply leads to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum HandshakeStep {
+    /// Send the next request.
+    Next,
+    /// A snapshot follows.
+    FullSync {
+        /// The stream's id.
+        id: String,
+        /// The bytes of the stream that the snapshot contains.
+        offset: u64,
+    },
+    /// The missing bytes follow, under this id if there is one.
+    Continue(Option<String>),
+}
+
+/// The requests that are not answered yet.
+pub struct ReplicaHandshake {
+    requests: VecDeque<(&'static str, Vec<u8>)>,
+    may_continue: bool,
+}
+
+impl ReplicaHandshake {
+    /// A handshake before its first request.
+    #[must_use]
+    pub fn new(greeting: &Greeting<'_>) -> Self {
+        let mut handshake = Self { requests: VecDeque::new(), may_continue: greeting.history.is_some() };
+        handshake.add("PING", &[]);
+        match (greeting.user, greeting.password) {
+            (Some(user), Some(password)) => handshake.add("AUTH", &[user, password]),
+            (None, Some(password)) => handshake.add("AUTH", &[password]),
+            (_, None) => {}
+        }
+        handshake.add("REPLCONF", &[b"listening-port", greeting.port.to_string().as_bytes()]);
+        if let Some(address) = greeting.address {
+            handshake.add("REPLCONF", &[b"ip-address", address]);
+        }
+        handshake.add("REPLCONF", &[b"capa", b"eof", b"capa", b"psync2", b"capa", b"simurgh"]);
+        // Valkey sends hashes with expiring fields only to replicas of this version or later.
+        handshake.add("REPLCONF", &[b"version", b"9.0.0"]);
+        let (id, next) = greeting.history.map_or(("?", "-1".into()), |(id, offset)| (id, (offset + 1).to_string()));
+        let words = [id.as_bytes(), next.as_bytes(), b"FAILOVER"];
+        handshake.add("PSYNC", &words[..2 + usize::from(greeting.is_failover)]);
+        handshake
+    }
+
+    fn add(&mut self, name: &'static str, words: &[&[u8]]) {
+        let mut request = Vec::new();
+        encode_command(&mut request, [&[name.as_bytes()], words].concat().into_iter());
+        self.requests.push_back((name, request));
+    }
+
+    /// The request to send now.
+    #[must_use]
+    pub fn request(&self) -> &[u8] {
+        self.requests.front().map_or(&[], |(_, request)| request)
+    }
+
+    /// Whether that request is PSYNC.
+    #[must_use]
+    pub fn is_at_psync(&self) -> bool {
+        self.requests.len() == 1
+    }
+
+    /// Takes the reply to that request.
+    pub fn reply(&mut self, line: &[u8]) -> Result<HandshakeStep, PeerError> {
+        let (name, _) = self.requests.pop_front().ok_or(PeerError::Malformed("a reply without a request"))?;
+        let step = match name {
+            "PING" => ALIVE.iter().any(|start| line.starts_with(start)).then_some(HandshakeStep::Next),
+            "AUTH" => line.starts_with(b"+").then_some(HandshakeStep::Next),
+            "PSYNC" => self.parse_psync_reply(line),
+            // Older primaries do not know every option.
+            _ => Some(HandshakeStep::Next),
+        };
+        step.ok_or_else(|| PeerError::refused(name, line))
+    }
+
+    fn parse_psync_reply(&self, line: &[u8]) -> Option<HandshakeStep> {
+        match std::str::from_utf8(line).ok()?.split_ascii_whitespace().collect::<Vec<_>>()[..] {
+            ["+FULLRESYNC", id, offset] => {
+                let offset = parse_count(offset.as_bytes()).filter(|&offset| offset <= OFFSET_MAX)?;
+                Some(HandshakeStep::FullSync { id: id.to_ascii_lowercase(), offset })
+            }
+            ["+CONTINUE"] if self.may_continue => Some(HandshakeStep::Continue(None)),
+            ["+CONTINUE", id] if self.may_continue => Some(HandshakeStep::Continue(Some(id.to_ascii_lowercase()))),
+            _ => None,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at_psync(history: Option<(&str, u64)>) -> ReplicaHandshake {
+        let mut handshake = ReplicaHandshake::new(&Greeting { password: Some(b"p"), history, ..Greeting::default() });
+        for reply in ["-NOAUTH", "+OK", "+OK", "+OK", "-ERR Unrecognized REPLCONF option: version"] {
+            assert_eq!(handshake.reply(reply.as_bytes()), Ok(HandshakeStep::Next));
+        }
+        handshake
+    }
+
+    #[test]
+    fn psync_asks_for_the_first_missing_byte() {
+        let mut handshake = at_psync(Some(("ab", 774)));
+        assert_eq!(handshake.request(), b"*3\r\n$5\r\nPSYNC\r\n$2\r\nab\r\n$3\r\n775\r\n");
+        assert_eq!(handshake.reply(b"+CONTINUE CD"), Ok(HandshakeStep::Continue(Some("cd".into()))));
+    }
+
+    #[test]
+    fn a_replica_without_history_accepts_only_a_full_sync() {
+        for reply in ["+CONTINUE", "-LOADING", "+FULLRESYNC ab -1", "+FULLRESYNC ab 9223372036854775807"] {
+            assert!(at_psync(None).reply(reply.as_bytes()).is_err(), "{reply}");
+        }
+        assert_eq!(
+            at_psync(None).reply(b"+FULLRESYNC ab 9"),
+            Ok(HandshakeStep::FullSync { id: "ab".into(), offset: 9 })
+        );
+    }
+}
