@@ -53,6 +53,11 @@ impl<'a> Cursor<'a> {
         self.length - self.rest.len()
     }
 
+    /// How many bytes are left.
+    pub fn remaining(&self) -> usize {
+        self.rest.len()
+    }
+
     /// The next `count` bytes.
     pub fn take(&mut self, count: usize) -> Result<&'a [u8], RdbFault> {
         let (taken, rest) = self.rest.split_at_checked(count).ok_or(RdbFault::Short)?;

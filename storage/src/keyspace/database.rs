@@ -326,7 +326,8 @@ impl Database {
 
     /// Every entry.
     pub fn for_each(&self, mut with: impl FnMut(EntryRef<'_>)) {
-        for (_, table) in self.tables.range(0..self.slots.len()).filter(|(_, table)| table.len() > 0) {
+        for (slot, table) in self.tables.range(0..self.slots.len()).filter(|(_, table)| table.len() > 0) {
+            self.tables.prefetch_after(slot);
             table.for_each(&mut with);
         }
     }
@@ -334,6 +335,7 @@ impl Database {
     /// Every entry of a slot that the shard owns.
     pub fn for_each_in(&self, slot: usize, with: impl FnMut(EntryRef<'_>)) {
         if let Some(table) = self.tables.get(slot - self.slots.start) {
+            self.tables.prefetch_after(slot - self.slots.start);
             table.for_each(with);
         }
     }

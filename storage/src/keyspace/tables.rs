@@ -45,6 +45,12 @@ impl Tables {
         self.dense.get(slot)
     }
 
+    /// Prefetches for a walk that has reached `slot`: buckets far ahead, and the entries of buckets that have arrived.
+    pub fn prefetch_after(&self, slot: usize) {
+        self.dense.get(slot + 8).inspect(|table| table.prefetch_first_buckets());
+        self.dense.get(slot + 3).inspect(|table| table.prefetch_first_elements());
+    }
+
     #[cold]
     fn get_sparse(&self, slot: usize) -> Option<&SlotTable> {
         self.sparse.get(self.position(slot)).filter(|(own, _)| *own == slot).map(|(_, table)| table)

@@ -54,9 +54,9 @@ pub fn bitpos(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     Ok(())
 }
 
-/// The first bit of that value from `first` to `last`, which both lie in the string. Eight bytes at a time are skipped.
+/// The first bit of that value from `first` to `last`, which both lie in the string. Whole cache lines are skipped.
 fn find(bytes: &[u8], bit: bool, first: usize, last: usize) -> Option<usize> {
-    let (skipped, flip) = if bit { (0, 0) } else { (u64::MAX, 0xff) };
+    let flip = if bit { 0 } else { 0xff };
     let (head, tail) = (first / 8, last / 8);
     // As if set bits were sought: flipped, and those outside of the range cleared.
     let sought = |index: usize| {
@@ -76,7 +76,7 @@ fn find(bytes: &[u8], bit: bool, first: usize, last: usize) -> Option<usize> {
     if let Some(found) = in_byte(head) {
         return Some(found);
     }
-    let (words, _) = bytes[head + 1..(tail + 1).max(head + 1)].as_chunks::<8>();
-    let words = words.iter().take_while(|word| u64::from_ne_bytes(**word) == skipped).count();
-    (head + 1 + words * 8..=tail).find_map(in_byte)
+    let (lines, _) = bytes[head + 1..(tail + 1).max(head + 1)].as_chunks::<64>();
+    let is_skipped = |line: &&[u8; 64]| line.iter().fold(0, |sought, byte| sought | (byte ^ flip)) == 0;
+    (head + 1 + lines.iter().take_while(is_skipped).count() * 64..=tail).find_map(in_byte)
 }

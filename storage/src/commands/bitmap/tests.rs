@@ -126,3 +126,15 @@ fn only_changes_are_recorded() {
     assert_eq!(fixture.run(bitop, &["BITOP", "AND", "d", "none"]).1, ["BITOP AND d none"]);
     assert!(fixture.run(bitop, &["BITOP", "AND", "d", "none"]).1.is_empty());
 }
+
+#[test]
+fn bitpos_finds_a_single_bit_in_any_byte_of_a_long_string() {
+    let mut fixture = Fixture::new();
+    for offset in (0..2400).rev().step_by(7) {
+        fixture.reply(setbit, &["SETBIT", "k", &offset.to_string(), "1"]);
+        fixture.reply(bitop, &["BITOP", "NOT", "inverse", "k"]);
+        assert_eq!(fixture.reply(bitpos, &["BITPOS", "k", "1"]), format!(":{offset} "));
+        assert_eq!(fixture.reply(bitpos, &["BITPOS", "inverse", "0"]), format!(":{offset} "));
+        fixture.reply(setbit, &["SETBIT", "k", &offset.to_string(), "0"]);
+    }
+}

@@ -1,7 +1,8 @@
 //! PFADD, PFCOUNT, PFMERGE.
 
-use super::sketch::{OwnedSketch, Sketch, SketchEncoding, add_dense, count, set_cache};
-use super::{REGISTERS, place};
+use super::estimate::estimate;
+use super::sketch::{OwnedSketch, Sketch, SketchEncoding, add_dense, set_cache};
+use super::{dense, place, sparse};
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
@@ -59,11 +60,8 @@ pub fn pfadd(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 /// `PFCOUNT key [key ...]`: the estimate, of several keys that of their union. Of one key it is kept in the key.
 pub fn pfcount(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     if args.len() > 2 {
-        let mut all = Box::new([0; REGISTERS]);
-        for bytes in args.from(1) {
-            join(cx, &cx.key(bytes), &mut all)?;
-        }
-        reply_count(cx, count(&all));
+        let (all, _) = union(cx, args)?;
+        reply_count(cx, estimate(&dense::histogram(&all)));
         return Ok(());
     }
     let key = cx.first_key(args);
@@ -89,36 +87,37 @@ fn reply_count(cx: &mut Context<'_>, count: u64) {
     cx.reply.integer(count as i64);
 }
 
-/// Raises registers to those of a key, if it is there; how its registers are stored.
-fn join(
-    cx: &mut Context<'_>,
-    key: &Key<'_>,
-    all: &mut [u8; REGISTERS],
-) -> Result<Option<SketchEncoding>, CommandError> {
-    let Some(entry) = cx.read(key) else { return Ok(None) };
-    let sketch = Sketch::of(entry.string()?)?;
-    let registers = sketch.registers()?;
-    all.iter_mut().zip(&*registers).for_each(|(all, register)| *all = (*all).max(*register));
-    Ok(Some(sketch.encoding()))
+/// The highest registers of all named keys, densely packed, and whether any of the keys is dense.
+fn union(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(Vec<u8>, bool), CommandError> {
+    let (mut all, mut has_dense) = (vec![0; dense::BYTES], false);
+    for bytes in args.from(1) {
+        let Some(entry) = cx.read(&cx.key(bytes)) else { continue };
+        let sketch = Sketch::of(entry.string()?)?;
+        match sketch.encoding() {
+            SketchEncoding::Dense => {
+                dense::merge(&mut all, sketch.body());
+                has_dense = true;
+            }
+            SketchEncoding::Sparse => sparse::merge_into_dense(sketch.body(), &mut all)?,
+        }
+    }
+    Ok((all, has_dense))
 }
 
 /// `PFMERGE destkey [sourcekey ...]`: the union of all of them, `destkey` included.
 pub fn pfmerge(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (target, longest) = (cx.first_key(args), longest(cx));
-    let mut all = Box::new([0; REGISTERS]);
-    let mut dense = false;
-    for bytes in args.from(1) {
-        dense |= join(cx, &cx.key(bytes), &mut all)? == Some(SketchEncoding::Dense);
-    }
+    let (all, has_dense) = union(cx, args)?;
     let mut draft = match cx.peek(&target) {
         Some(entry) => OwnedSketch::copy(Sketch::of(entry.string()?)?, longest),
         None => OwnedSketch::empty(longest),
     };
-    if dense {
-        draft.make_dense()?;
-    }
-    for (index, value) in all.iter().enumerate().filter(|(_, value)| **value > 0) {
-        draft.raise(index, *value)?;
+    if has_dense {
+        draft.set_dense(all);
+    } else {
+        for (index, value) in dense::registers(&all).iter().enumerate().filter(|(_, value)| **value > 0) {
+            draft.raise(index, *value)?;
+        }
     }
     store(cx, &target, &draft.finish(true));
     cx.reply.ok();

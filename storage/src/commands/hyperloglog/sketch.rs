@@ -79,7 +79,10 @@ impl<'a> Sketch<'a> {
 
     /// Estimates anew.
     pub fn count(&self) -> Result<u64, CommandError> {
-        Ok(count(&*self.registers()?))
+        match self.encoding() {
+            SketchEncoding::Dense => Ok(estimate(&dense::histogram(self.body()))),
+            SketchEncoding::Sparse => Ok(count(&*self.registers()?)),
+        }
     }
 }
 
@@ -161,12 +164,15 @@ impl OwnedSketch {
         Ok(dense::raise(&mut self.body, index, value))
     }
 
+    /// Replaces all registers with densely packed ones.
+    pub fn set_dense(&mut self, body: Vec<u8>) {
+        (self.body, self.encoding, self.header[ENCODING]) = (body, SketchEncoding::Dense, 0);
+    }
+
     /// Stores the registers densely.
     pub fn make_dense(&mut self) -> Result<(), CommandError> {
         if self.encoding == SketchEncoding::Sparse {
-            self.body = dense::bytes(&*sparse::registers(&self.body)?);
-            self.encoding = SketchEncoding::Dense;
-            self.header[ENCODING] = 0;
+            self.set_dense(dense::bytes(&*sparse::registers(&self.body)?));
         }
         Ok(())
     }

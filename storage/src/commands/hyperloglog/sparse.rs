@@ -8,7 +8,7 @@
 //!
 //! Lengths and values are stored less one. How runs are split and merged decides the bytes, so it is done as Redis does it.
 
-use super::{CORRUPT, REGISTERS, Registers};
+use super::{CORRUPT, REGISTERS, Registers, dense};
 use simurgh_protocol::CommandError;
 
 /// The highest value that a run can have.
@@ -62,6 +62,21 @@ pub fn registers(bytes: &[u8]) -> Result<Box<Registers>, CommandError> {
         index += run.length;
     }
     if index == REGISTERS { Ok(registers) } else { Err(CORRUPT) }
+}
+
+/// Raises densely packed registers to those of the runs, which must cover all registers exactly.
+pub fn merge_into_dense(bytes: &[u8], packed: &mut [u8]) -> Result<(), CommandError> {
+    let mut index = 0;
+    for run in runs(bytes) {
+        let end = Some(index + run.length).filter(|end| *end <= REGISTERS).ok_or(CORRUPT)?;
+        if run.value > 0 {
+            for register in index..end {
+                dense::raise(packed, register, run.value);
+            }
+        }
+        index = end;
+    }
+    if index == REGISTERS { Ok(()) } else { Err(CORRUPT) }
 }
 
 /// What came of a register to be raised.

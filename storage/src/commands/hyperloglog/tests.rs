@@ -187,3 +187,14 @@ fn the_estimate_is_zero_for_nothing_and_ends_for_everything() {
     assert_eq!(count(&[51; REGISTERS]), 1 << 63);
     assert_eq!(count(&[63; REGISTERS]), 1 << 63);
 }
+
+#[test]
+fn packed_registers_merge_and_count_like_unpacked_ones() {
+    let mut random = crate::primitives::random::Random::new(1);
+    let [one, other]: [Registers; 2] = std::array::from_fn(|_| std::array::from_fn(|_| random.below(64) as u8));
+    let highest: Registers = std::array::from_fn(|index| one[index].max(other[index]));
+    let mut packed = dense::bytes(&one);
+    dense::merge(&mut packed, &dense::bytes(&other));
+    assert_eq!(*dense::registers(&packed), highest);
+    assert_eq!(estimate::estimate(&dense::histogram(&packed)), count(&highest));
+}

@@ -9,7 +9,8 @@ use super::sources::with_sets;
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::values::collection::Collection;
-use crate::values::packed::listpack::Listpack;
+use crate::values::packed::listpack::{Item, Listpack};
+use crate::values::set::probe::Probe;
 use crate::values::set::{Set, SetLimits, SetShape};
 use simurgh_protocol::{Args, CommandError};
 
@@ -31,11 +32,33 @@ fn store(cx: &mut Context<'_>, args: &Args<'_>, build: Build, event: &'static st
     Ok(())
 }
 
+/// The members of `source` that `keep` accepts, if `source` is a large table. Copying its layout saves the splits of a new table.
+fn filter_large(source: &Set, limits: &SetLimits<'_>, keep: impl Fn(Probe<'_>) -> bool) -> Option<Set> {
+    let SetShape::Table(table) = source.shape() else { return None };
+    if !limits.force_table(table.len()) {
+        return None;
+    }
+    let kept = table.copy_where(|member| keep(Probe::new(Item::Bytes(member))));
+    if limits.force_table(kept.len()) && kept.len() >= table.len() / 8 {
+        return Some(Set::of_table(kept));
+    }
+    // A small result gets the representation and layout that suit its own size.
+    let mut result = Set::default();
+    for member in kept.iter() {
+        result.insert(Item::Bytes(member), limits);
+    }
+    Some(result)
+}
+
 fn intersection(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
-    let smallest = by_size(sets).and_then(|sets| sets.first().copied());
-    let mut result = match smallest.map(Set::shape) {
-        Some(SetShape::Packed(_)) => Set::of_listpack(Listpack::new()),
-        Some(SetShape::Ints(_) | SetShape::Table(_)) | None => Set::default(),
+    let ordered = by_size(sets).unwrap_or_default();
+    let [smallest, others @ ..] = &ordered[..] else { return Set::default() };
+    if let Some(result) = filter_large(smallest, limits, |mut probe| others.iter().all(|set| probe.is_in(set))) {
+        return result;
+    }
+    let mut result = match smallest.shape() {
+        SetShape::Packed(_) => Set::of_listpack(Listpack::new()),
+        SetShape::Ints(_) | SetShape::Table(_) => Set::default(),
     };
     intersect(sets, limits.hasher, &mut |item| {
         result.insert(item, limits);
@@ -46,8 +69,11 @@ fn intersection(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
 }
 
 fn union(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
-    let mut result = Set::default();
-    for item in sets.iter().flatten().flat_map(|set| set.iter()) {
+    let Some(largest) = sets.iter().flatten().max_by_key(|set| set.len()) else { return Set::default() };
+    let mut result = filter_large(largest, limits, |_| true).unwrap_or_default();
+    let has_largest = !result.is_empty();
+    let others = sets.iter().flatten().filter(|set| !(has_largest && std::ptr::eq(**set, *largest)));
+    for item in others.flat_map(|set| set.iter()) {
         result.insert(item, limits);
     }
     result
@@ -55,14 +81,21 @@ fn union(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
 
 fn difference(sets: &[Option<&Set>], limits: &SetLimits<'_>) -> Set {
     let mut result = Set::default();
+    let [Some(first), others @ ..] = sets else { return result };
     if is_asking_cheaper(sets) {
+        let others: Vec<&Set> = others.iter().flatten().copied().collect();
+        if others.iter().any(|other| std::ptr::eq(*other, *first)) {
+            return result;
+        }
+        if let Some(result) = filter_large(first, limits, |mut probe| !others.iter().any(|set| probe.is_in(set))) {
+            return result;
+        }
         subtract(sets, limits.hasher, &mut |item| {
             result.insert(item, limits);
             true
         });
         return result;
     }
-    let [Some(first), others @ ..] = sets else { return result };
     for item in first.iter() {
         result.insert(item, limits);
     }

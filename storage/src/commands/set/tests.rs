@@ -269,3 +269,25 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn results_of_large_sets_have_the_right_members_and_the_encoding_of_their_size() {
+    for (prefix, small) in [("m", "listpack"), ("", "intset")] {
+        let (mut fixture, members) = (Fixture::new(), numbered(prefix, 6000));
+        for (key, range) in [("a", 0..3000), ("b", 10..4000), ("c", 2990..6000)] {
+            fixture.reply(sadd, &words("SADD", key, &members[range]));
+        }
+        for (handler, other, range, expected) in [
+            (sinterstore as Handler, "b", 10..3000, "hashtable"),
+            (sinterstore, "c", 2990..3000, small),
+            (sdiffstore, "b", 0..10, small),
+            (sdiffstore, "c", 0..2990, "hashtable"),
+            (sunionstore, "c", 0..6000, "hashtable"),
+            (sunionstore, "a", 0..3000, "hashtable"),
+        ] {
+            assert_eq!(fixture.reply(handler, &["STORE", "x", "a", other]), format!(":{} ", range.len()));
+            assert!(!fixture.reply(smismember, &words("SMISMEMBER", "x", &members[range])).contains(":0"));
+            assert!(encoding(&mut fixture, "x").contains(expected));
+        }
+    }
+}

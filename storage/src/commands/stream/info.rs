@@ -61,27 +61,13 @@ fn reply_counters(stream: &Stream, reply: &mut Reply) {
     let entries = &stream.entries;
     reply_count(reply, "length", entries.len());
     reply_count(reply, "radix-tree-keys", entries.nodes().len() as u64);
-    let ids: Vec<[u8; 16]> = entries.nodes().keys().map(|id| id.to_bytes()).collect();
-    reply_count(reply, "radix-tree-nodes", radix_nodes(&ids, 0));
+    reply_count(reply, "radix-tree-nodes", entries.radix_nodes());
     reply_id(reply, "last-generated-id", entries.last_id);
     reply_id(reply, "max-deleted-entry-id", entries.max_deleted_id);
     reply.bulk(b"entries-added");
     // Counted on beyond what a signed number holds, as in Redis.
     reply.integer(entries.added as i64);
     reply_id(reply, "recorded-first-entry-id", entries.first_id());
-}
-
-/// How many nodes a compressed radix tree has that holds `keys` (in order, all the same up to `depth`): Redis keeps nodes in one,
-/// and tells its size.
-fn radix_nodes(keys: &[[u8; 16]], depth: usize) -> u64 {
-    let (Some(first), Some(last)) = (keys.first(), keys.last()) else { return 1 };
-    let shared = (depth..first.len()).take_while(|at| first[*at] == last[*at]).count();
-    let (run, at) = (u64::from(shared > 0), depth + shared);
-    if at == first.len() {
-        return run + 1;
-    }
-    let children = keys.chunk_by(|one, other| one[at] == other[at]);
-    run + 1 + children.map(|child| radix_nodes(child, at + 1)).sum::<u64>()
 }
 
 fn reply_entry_or_null(reply: &mut Reply, name: &str, entry: Option<StreamEntry<'_>>) {

@@ -97,6 +97,13 @@ impl Hash {
         }
     }
 
+    /// Prepares a hash table that is being built for `count` fields in all. Packed representations stay as they are.
+    pub(crate) fn reserve(&mut self, count: usize) {
+        if let PackedForm::Large(BoxedHash::Table(table)) = self.0.get_mut() {
+            table.reserve(count);
+        }
+    }
+
     /// Number of fields, expired ones that are still there included.
     #[must_use]
     pub fn len(&self) -> usize {

@@ -45,6 +45,10 @@ impl FieldTable {
         table
     }
 
+    pub fn reserve(&mut self, count: usize) {
+        self.fields.reserve(count);
+    }
+
     pub fn len(&self) -> usize {
         self.fields.len()
     }

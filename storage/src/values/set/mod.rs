@@ -66,6 +66,11 @@ impl<'a> SetLimits<'a> {
         let integers = packing.set_integers.min(INTEGERS_MAX);
         Self { integers, entries: packing.set_entries, value: packing.set_value, hasher }
     }
+
+    /// Whether a set of `count` members is a hash table, whatever the members are.
+    pub(crate) fn force_table(&self, count: usize) -> bool {
+        count as u64 > self.integers.max(self.entries)
+    }
 }
 
 impl Set {
@@ -119,6 +124,13 @@ impl Set {
                 PackedSetForm::List(list) => SetShapeMut::Packed(list),
             },
             PackedForm::Large(table) => SetShapeMut::Table(table),
+        }
+    }
+
+    /// Prepares a hash table that is being built for `count` members in all. Packed representations stay as they are.
+    pub(crate) fn reserve(&mut self, count: usize) {
+        if let SetShapeMut::Table(table) = self.shape_mut() {
+            table.reserve(count);
         }
     }
 

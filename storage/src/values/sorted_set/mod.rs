@@ -131,6 +131,13 @@ impl SortedSet {
         }
     }
 
+    /// Prepares a hash table that is being built for `count` members in all. Packed representations stay as they are.
+    pub(crate) fn reserve(&mut self, count: usize) {
+        if let PackedForm::Large(table) = self.0.get_mut() {
+            table.reserve(count);
+        }
+    }
+
     /// Number of members.
     #[must_use]
     pub fn len(&self) -> usize {

@@ -6,6 +6,7 @@
 use super::handover::EntriesHandover;
 use super::id::StreamId;
 use super::node::{self, EntryCounts, NodeEntries, StreamEntry};
+use super::radix;
 use crate::values::handover::HandoverSlot;
 use crate::values::packed::block::Malformed;
 use crate::values::packed::listpack::{Item, Listpack};
@@ -65,6 +66,8 @@ pub struct Entries {
     pub max_deleted_id: StreamId,
     /// How many entries there ever were.
     pub added: u64,
+    /// Nodes of Redis's radix tree, without the one that an empty tree has.
+    radix_nodes: u64,
     /// What the allocator spends on the nodes.
     bytes: usize,
     /// What a snapshot has not seen.
@@ -96,6 +99,19 @@ impl Entries {
         self.bytes + self.nodes.len() * NODE_OVERHEAD
     }
 
+    /// `radix-tree-nodes` of XINFO STREAM.
+    #[must_use]
+    pub fn radix_nodes(&self) -> u64 {
+        1 + self.radix_nodes
+    }
+
+    fn insert_node(&mut self, id: StreamId, node: Listpack) {
+        if !self.nodes.contains_key(&id) {
+            self.radix_nodes += radix::nodes_added_by(id, &self.nodes);
+        }
+        self.nodes.insert(id, node);
+    }
+
     /// The nodes, as DUMP and RDB have them: each under its id.
     #[must_use]
     pub fn nodes(&self) -> &BTreeMap<StreamId, Listpack> {
@@ -115,7 +131,7 @@ impl Entries {
         }
         self.length += valid;
         self.bytes += node.bytes();
-        self.nodes.insert(id, node);
+        self.insert_node(id, node);
         if self.first_id.is_zero() {
             self.find_first();
         }
@@ -150,7 +166,7 @@ impl Entries {
                 let mut node = node::new(pairs.clone());
                 node::append(&mut node, id, id, pairs);
                 self.bytes += node.bytes();
-                self.nodes.insert(id, node);
+                self.insert_node(id, node);
             }
         }
         self.length += 1;
@@ -270,6 +286,7 @@ impl Entries {
 
     fn drop_node(&mut self, master: StreamId) {
         if let Some(node) = self.nodes.remove(&master) {
+            self.radix_nodes -= radix::nodes_added_by(master, &self.nodes);
             self.bytes -= node.bytes();
             if let Some(unsaved) = &mut *self.unsaved {
                 unsaved.keep(master, || node);

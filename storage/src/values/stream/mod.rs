@@ -15,6 +15,7 @@ mod handover;
 pub(crate) mod id;
 pub(crate) mod lag;
 pub(crate) mod node;
+mod radix;
 
 pub use entries::{Entries, EntryRange, NodeLimits};
 pub use group::{ConsumerGroup, ConsumerId, Pending, StreamConsumer};

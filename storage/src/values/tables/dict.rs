@@ -82,6 +82,20 @@ impl<E: SnapshotElement> Dict<E> {
         Self { hasher: hasher.clone(), parts, directory, depth: 0, len: 0, bytes: 0, unsaved: HandoverSlot::default() }
     }
 
+    /// Lays out the parts for `count` elements in all, so that filling them needs few splits. This is for a table that is being
+    /// built: it does nothing after the first split or during a snapshot.
+    pub fn reserve(&mut self, count: usize) {
+        if count <= TABLE_MAX || self.depth > 0 || self.unsaved.is_some() {
+            return;
+        }
+        let Ok(parts) = u32::try_from(count.div_ceil(TABLE_MAX).next_power_of_two()) else { return };
+        let (mut old, depth) = (std::mem::take(&mut self.parts[0].table), parts.ilog2());
+        self.parts = (0..parts).map(|_| DictPart { table: SlotTable::with_room(count >> depth), depth }).collect();
+        (self.directory, self.depth, self.len) = ((0..parts).collect(), depth, 0);
+        self.bytes = self.parts.iter().map(|part| part.table.bytes()).sum();
+        old.drain(|element| drop(self.insert(element)));
+    }
+
     /// Number of elements.
     #[must_use]
     pub fn len(&self) -> usize {
@@ -351,22 +365,29 @@ impl<E: SnapshotElement> Dict<E> {
     }
 }
 
-impl<E: SnapshotElement + Clone> Clone for Dict<E> {
-    /// Copies elements and directory; buckets are filled anew.
-    fn clone(&self) -> Self {
-        let mut bytes = 0;
-        let mut copied = |part: &DictPart<E>| {
-            let mut table = SlotTable::with_room(part.table.len());
-            part.table.for_each_owned(|element| {
-                bytes += E::bytes(element.view_of());
-                table.insert(self.hasher.hash(E::key(element.view_of())), element.clone());
+impl<E: SnapshotElement + Clone> Dict<E> {
+    /// A copy with the elements that `keep` accepts. It has as many parts as the original, however few elements are kept.
+    pub fn copy_where(&self, mut keep: impl FnMut(E::View<'_>) -> bool) -> Self {
+        let (mut len, mut bytes) = (0, 0);
+        let copy = |part: &DictPart<E>| {
+            let table = part.table.copy_where(|element| {
+                let is_kept = keep(element);
+                bytes += if is_kept { E::bytes(element) } else { 0 };
+                is_kept
             });
+            len += table.len();
             bytes += table.bytes();
             DictPart { table, depth: part.depth }
         };
-        let parts = self.parts.iter().map(&mut copied).collect();
+        let parts = self.parts.iter().map(copy).collect();
         let (hasher, directory) = (self.hasher.clone(), self.directory.clone());
-        Self { hasher, parts, directory, depth: self.depth, len: self.len, bytes, unsaved: HandoverSlot::default() }
+        Self { hasher, parts, directory, depth: self.depth, len, bytes, unsaved: HandoverSlot::default() }
+    }
+}
+
+impl<E: SnapshotElement + Clone> Clone for Dict<E> {
+    fn clone(&self) -> Self {
+        self.copy_where(|_| true)
     }
 }
 

@@ -168,6 +168,11 @@ impl ScoredDict {
         Self { dict: Dict::new(hasher), ranked: Ranked::default() }
     }
 
+    /// As [`Dict::reserve`].
+    pub fn reserve(&mut self, count: usize) {
+        self.dict.reserve(count);
+    }
+
     /// Number of members.
     #[must_use]
     pub fn len(&self) -> usize {
@@ -312,6 +317,7 @@ impl ScoredDict {
 impl Clone for ScoredDict {
     fn clone(&self) -> Self {
         let mut copy = Self { dict: self.dict.emptied(), ranked: Ranked::default() };
+        copy.reserve(self.len());
         for found in self.range(0..self.len()) {
             copy.insert(found.member(), found.score());
         }

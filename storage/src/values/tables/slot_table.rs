@@ -81,11 +81,6 @@ impl Bucket {
         if !self.is_chained() { std::ptr::null_mut() } else { self.words[WAYS - 1] as *mut Bucket }
     }
 
-    #[inline]
-    fn is_used(&self, way: usize) -> bool {
-        self.state() & (1 << way) != 0
-    }
-
     /// The used ways whose tag is `tag`, as bits 0..7. All seven are compared in one word: a byte of `differences` is zero where a
     /// tag agrees, and only such a byte has its high bit set in `zeros` (the test of Mycroft, exact for the lowest such byte and
     /// above it wrong only towards "agrees", which the full comparison of hash and key corrects).
@@ -330,8 +325,8 @@ impl<E: Element> SlotTable<E> {
         loop {
             // SAFETY: the caller has made the array; by the bucket rule `&mut self` covers the whole chain.
             let bucket = unsafe { &mut *at };
-            let ways = bucket.ways();
-            if let Some(way) = (0..ways).find(|way| !bucket.is_used(*way)) {
+            let way = bucket.used().trailing_ones() as usize;
+            if way < bucket.ways() {
                 bucket.head[way] = tag;
                 bucket.words[way] = word;
                 bucket.head[WAYS] |= 1 << way;
@@ -433,7 +428,7 @@ impl<E: Element> FoundElement<'_, E> {
 
 impl<E: Element> Drop for SlotTable<E> {
     fn drop(&mut self) {
-        for (_, word) in self.words() {
+        for (_, word) in self.prefetched_words() {
             // SAFETY: each word owns its element, and nothing reads the words afterwards.
             unsafe { E::from_raw(element_of(word)) }.free();
         }

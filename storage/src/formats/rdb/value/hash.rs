@@ -2,7 +2,7 @@
 //!
 //! Redis keeps the soonest expiry in front and each field's beyond it; Valkey keeps each field's as it is.
 
-use super::{Loading, kind, read_listpack, read_ziplist};
+use super::{Loading, RESERVE_AFTER, kind, plausible_count, read_listpack, read_ziplist};
 use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
@@ -77,7 +77,11 @@ fn read_fields(
     // The early form has absolute times, which is the same as counting from one.
     let soonest = if kind == kind::HASH_METADATA { i64::from_le_bytes(cursor.array()?) } else { 1 };
     let has_expiry_first = matches!(kind, kind::HASH_METADATA | kind::HASH_METADATA_EARLY);
-    for _ in 0..read_length(cursor)? {
+    let count = read_length(cursor)?;
+    for index in 0..count {
+        if index == RESERVE_AFTER {
+            builder.hash.reserve(plausible_count(count, cursor));
+        }
         // Beyond the soonest, from one on; zero is none.
         let beyond = if has_expiry_first { read_length(cursor)? } else { 0 };
         let field = read_string(cursor, loading.string_bytes_max)?;

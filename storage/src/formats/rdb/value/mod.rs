@@ -239,6 +239,14 @@ fn read_listpack(cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Listp
     Ok(Listpack::from_bytes(&read_string(cursor, loading.string_bytes_max)?)?)
 }
 
+/// A collection's table is reserved after this many elements were read: by default it is no longer packed, and not yet split.
+const RESERVE_AFTER: u64 = 1024;
+
+/// How many elements to reserve for. The claimed count is untrusted, so the input must have four bytes for each.
+fn plausible_count(claimed: u64, cursor: &Cursor<'_>) -> usize {
+    usize::try_from(claimed).unwrap_or(usize::MAX).min(cursor.remaining() / 4)
+}
+
 /// Reads a string that is a ziplist, checks all of it, and repacks it.
 fn read_ziplist(cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Listpack, RdbFault> {
     let bytes = read_string(cursor, loading.string_bytes_max)?;

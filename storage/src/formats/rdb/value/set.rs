@@ -1,6 +1,6 @@
 //! Sets. A packed one is written member by member: listpacks of sets are younger than Redis 7.0.
 
-use super::{Loading, kind, read_listpack};
+use super::{Loading, RESERVE_AFTER, kind, plausible_count, read_listpack};
 use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
@@ -13,22 +13,26 @@ use crate::values::tables::member::Member;
 pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Set, RdbFault> {
     let limits = SetLimits::new(loading.packing, loading.hasher);
     let mut set = Set::default();
-    let mut add = |item: Item<'_>| set.insert(item, &limits).then_some(()).ok_or(RdbFault::Repeated);
+    let add = |set: &mut Set, item: Item<'_>| set.insert(item, &limits).then_some(()).ok_or(RdbFault::Repeated);
     match kind {
         kind::SET_INTSET => {
             let bytes = read_string(cursor, loading.string_bytes_max)?;
             for number in Intset::from_bytes(&bytes)?.iter() {
-                add(Item::Int(number))?;
+                add(&mut set, Item::Int(number))?;
             }
         }
         kind::SET_LISTPACK => {
             for item in read_listpack(cursor, loading)?.iter() {
-                add(item)?;
+                add(&mut set, item)?;
             }
         }
         _ => {
-            for _ in 0..read_length(cursor)? {
-                add(Item::from(&*read_string(cursor, loading.string_bytes_max)?))?;
+            let count = read_length(cursor)?;
+            for index in 0..count {
+                if index == RESERVE_AFTER {
+                    set.reserve(plausible_count(count, cursor));
+                }
+                add(&mut set, Item::from(&*read_string(cursor, loading.string_bytes_max)?))?;
             }
         }
     }

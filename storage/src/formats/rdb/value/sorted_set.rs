@@ -1,6 +1,6 @@
 //! Sorted sets: a listpack of members and scores, or members with their scores as eight bytes.
 
-use super::{Loading, kind, read_listpack, read_ziplist};
+use super::{Loading, RESERVE_AFTER, kind, plausible_count, read_listpack, read_ziplist};
 use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
@@ -22,7 +22,11 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> 
         kind::ZSET_ZIPLIST => of_listpack(read_ziplist(cursor, loading)?, &limits),
         _ => {
             let mut set = SortedSet::default();
-            for _ in 0..read_length(cursor)? {
+            let count = read_length(cursor)?;
+            for index in 0..count {
+                if index == RESERVE_AFTER {
+                    set.reserve(plausible_count(count, cursor));
+                }
                 let member = read_string(cursor, loading.string_bytes_max)?;
                 let score =
                     if kind == kind::ZSET_2 { f64::from_le_bytes(cursor.array()?) } else { read_old_score(cursor)? };

@@ -12,6 +12,7 @@ const INTEGER_TEXT_MAX: usize = 20;
 pub use crate::values::string::StringValue as Item;
 
 impl<'a> From<&'a [u8]> for Item<'a> {
+    #[inline]
     fn from(text: &'a [u8]) -> Self {
         // The first byte tells most texts from numbers without a call.
         let may_be_integer = matches!(text.first(), Some(b'-' | b'0'..=b'9')) && text.len() <= INTEGER_TEXT_MAX;
@@ -57,9 +58,8 @@ impl Item<'_> {
         match (self, other) {
             (Self::Int(one), Item::Int(other)) => one == other,
             (Self::Bytes(one), Item::Bytes(other)) => one == other,
-            (Self::Int(_), Item::Bytes(text)) => self.with_text(|own| own == *text),
-            (Self::Bytes(text), Item::Int(_)) => {
-                text.len() <= INTEGER_TEXT_MAX && other.with_text(|theirs| theirs == *text)
+            (Self::Int(number), Item::Bytes(text)) | (Self::Bytes(text), Item::Int(number)) => {
+                Item::from(*text) == Item::Int(*number)
             }
         }
     }

@@ -212,3 +212,24 @@ fn random_picks_are_uniform() {
     }
     assert!(Dict::<Member>::new(&hasher()).random(&mut Random::new(1)).is_none());
 }
+
+#[test]
+fn reserving_keeps_the_elements_and_takes_no_more_memory_than_growing() {
+    let mut set = set_of(500);
+    set.reserve(8000);
+    assert_eq!((set.parts.len(), set.len()), (8, 500));
+    for number in 0..8000 {
+        assert_eq!(set.insert_with(&name(number), || Member::new(&name(number))), number >= 500);
+    }
+    assert_counted(&set);
+    assert!(set.bytes() <= set_of(8000).bytes());
+}
+
+#[test]
+fn a_filtered_copy_finds_exactly_the_kept_elements() {
+    for kept in [0, 1, 2000, 5000] {
+        let copy = set_of(5000).copy_where(|member| member < &name(kept)[..]);
+        assert_counted(&copy);
+        assert!((0..5000).all(|number| copy.contains(&name(number)) == (number < kept)));
+    }
+}

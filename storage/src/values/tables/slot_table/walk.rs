@@ -1,8 +1,25 @@
 //! Walks over the hash table: every element, the n-th, the step of a scan, and a probe at a random bucket.
 
-use super::{Bucket, Element, GROUPS, SlotTable, WAYS, change_word, element_of, group_of, tag_of};
+use super::{ADDRESS, Bucket, Element, GROUPS, SlotTable, WAYS, change_word, element_of, group_of, pack, tag_of};
+use crate::primitives::prefetch::prefetch;
 use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
+
+/// How many buckets ahead of a walk the elements are prefetched. They are scattered, so each would be a cache miss.
+const BUCKETS_AHEAD: usize = 2;
+
+impl Bucket {
+    /// Prefetches the elements and the chained bucket.
+    #[inline]
+    fn prefetch_words(&self) {
+        let live = self.used() | u8::from(self.is_chained()) << (WAYS - 1);
+        for (way, word) in self.words.iter().enumerate() {
+            // An unused word may be null, and prefetching an unmapped address costs a page walk.
+            let (target, harmless) = ((word & ADDRESS) as *const u8, self.head.as_ptr());
+            prefetch(std::hint::select_unpredictable(live & 1 << way != 0, target, harmless));
+        }
+    }
+}
 
 /// The buckets of a table, each with its chain behind it.
 struct Buckets<'a, E: Element> {
@@ -38,6 +55,7 @@ pub(super) struct TaggedWords<'a, E: Element> {
     bucket: Option<&'a Bucket>,
     /// The ways of `bucket` that are still to come, as bits.
     ways: u8,
+    prefetches: bool,
 }
 
 impl<E: Element> Iterator for TaggedWords<'_, E> {
@@ -46,6 +64,9 @@ impl<E: Element> Iterator for TaggedWords<'_, E> {
     #[inline]
     fn next(&mut self) -> Option<(u8, u64)> {
         while self.ways == 0 {
+            if self.prefetches && self.buckets.chain.is_null() {
+                self.buckets.table.prefetch_ahead_of(self.buckets.index);
+            }
             let bucket = self.buckets.next()?;
             (self.bucket, self.ways) = (Some(bucket), bucket.used());
         }
@@ -85,18 +106,46 @@ impl<E: Element> SlotTable<E> {
     }
 
     pub(super) fn words(&self) -> TaggedWords<'_, E> {
-        TaggedWords { buckets: self.buckets(), bucket: None, ways: 0 }
+        TaggedWords { buckets: self.buckets(), bucket: None, ways: 0, prefetches: false }
+    }
+
+    /// The words, for a walk that reads their elements.
+    pub(super) fn prefetched_words(&self) -> TaggedWords<'_, E> {
+        TaggedWords { prefetches: true, ..self.words() }
+    }
+
+    #[inline]
+    fn bucket(&self, index: usize) -> Option<&Bucket> {
+        // SAFETY: by the bucket rule the array has `bucket_count` buckets.
+        (index < self.bucket_count()).then(|| unsafe { &*self.buckets.add(index) })
+    }
+
+    fn prefetch_ahead_of(&self, index: usize) {
+        self.bucket(index + BUCKETS_AHEAD).inspect(|bucket| bucket.prefetch_words());
+        // SAFETY: by the bucket rule a link is null or leads to a bucket that the table owns.
+        let chained = self.bucket(index + 1).and_then(|bucket| unsafe { bucket.next().as_ref() });
+        chained.inspect(|bucket| bucket.prefetch_words());
+    }
+
+    /// Prefetches the buckets that [`SlotTable::prefetch_first_elements`] reads.
+    pub fn prefetch_first_buckets(&self) {
+        (0..BUCKETS_AHEAD).map_while(|index| self.bucket(index)).for_each(|bucket| prefetch(bucket.head.as_ptr()));
+    }
+
+    /// Prefetches the elements that a walk meets before its own prefetching takes effect.
+    pub fn prefetch_first_elements(&self) {
+        (0..BUCKETS_AHEAD).map_while(|index| self.bucket(index)).for_each(Bucket::prefetch_words);
     }
 
     /// The elements, in no particular order.
     pub fn iter(&self) -> Elements<'_, E> {
-        Elements { words: self.words(), elements: PhantomData }
+        Elements { words: self.prefetched_words(), elements: PhantomData }
     }
 
     /// Gives every element to `with` and leaves the table empty. If `with` panics, the remaining elements are leaked.
     pub fn drain(&mut self, mut with: impl FnMut(E)) {
         let mut old = ManuallyDrop::new(std::mem::take(self));
-        for (_, word) in old.words() {
+        for (_, word) in old.prefetched_words() {
             // SAFETY: each word owns its element; it is read once, and `old` is not dropped, not even by a panic.
             with(unsafe { E::from_raw(element_of(word)) });
         }
@@ -136,13 +185,23 @@ impl<E: Element> SlotTable<E> {
         self.iter().for_each(with);
     }
 
-    /// Lends every element as it is owned, to be copied.
-    pub fn for_each_owned(&self, mut with: impl FnMut(&E)) {
-        for (_, word) in self.words() {
-            // SAFETY: the word goes on owning the element: what is taken back here is lent for reading and never dropped.
+    /// A table with copies of the elements that `keep` accepts. No key is hashed: tags and words have the bits that place it.
+    pub fn copy_where(&self, mut keep: impl FnMut(E::View<'_>) -> bool) -> Self
+    where
+        E: Clone,
+    {
+        let mut kept = Vec::with_capacity(self.len());
+        // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
+        kept.extend(self.prefetched_words().filter(|(_, word)| keep(unsafe { E::view(element_of(*word)) })));
+        let mut copy = if kept.is_empty() { Self::default() } else { Self::with_room(kept.len()) };
+        for (tag, word) in kept {
+            // SAFETY: the word goes on owning the element, which is only read here and never dropped.
             let element = ManuallyDrop::new(unsafe { E::from_raw(element_of(word)) });
-            with(&element);
+            // SAFETY: `with_room` has made the buckets, and the new word takes the clone over.
+            unsafe { copy.place(tag, pack(word >> 48, E::clone(&element).into_raw())) };
+            copy.len += 1;
         }
+        copy
     }
 
     /// The element that has `rank` others before it in the table's present order.
