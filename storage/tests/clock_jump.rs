@@ -1,5 +1,5 @@
-//! A clock that jumps while the server is down (RELIABILITY D17): what the log decided stays decided, moments stay what they were, and
-//! nothing but the clock's own present tells whether a key is there.
+//! Tests of a clock jump while the server is down (D17): recorded removals stay, expiry times do not move, and only the
+//! current time decides whether a key exists.
 
 use simurgh_protocol::Reply;
 use simurgh_protocol::command::Origin;

@@ -1,4 +1,4 @@
-//! SHA-1, by which scripts are named (FIPS 180-4, section 6.1). A name, not a protection.
+//! SHA-1 (FIPS 180-4, section 6.1). It only names scripts; no security depends on it.
 
 use std::fmt::Write;
 

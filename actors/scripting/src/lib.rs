@@ -1,8 +1,8 @@
-//! Scripts: the seam between the server and a language, and Lua 5.1 behind it.
+//! The interface between the server and a script language, and its Lua 5.1 implementation.
 //!
-//! [`ScriptEngine`] is all that the server knows of a language, [`Host`] all that a script knows of the server. An engine is pure:
-//! commands, time, the wish to stop and the seed of its random numbers come in; replies go out. So a script runs the same in
-//! the simulator, and the log holds what its commands did, never the script.
+//! The server sees a language as a [`ScriptEngine`], and a script sees the server as a [`Host`]. An engine is pure:
+//! commands, time, kill requests and the random seed come from outside, so a script behaves the same in the simulator.
+//! The append-only file records a script's effects, never its text.
 
 mod digest;
 mod library;

@@ -1,5 +1,5 @@
-//! A library of functions: its text, what its first line says (`#!lua name=mylib`), and the functions that it registers
-//! when it is loaded (<https://redis.io/docs/latest/develop/programmability/functions-intro/>).
+//! A library of functions: its source, its header line (`#!lua name=mylib`), and the functions that it registers when
+//! it is loaded (<https://redis.io/docs/latest/develop/programmability/functions-intro/>).
 
 use crate::ScriptFlags;
 use simurgh_protocol::quoted::split_quoted;

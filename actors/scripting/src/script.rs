@@ -1,4 +1,4 @@
-//! A script's text and what its first line says: `#!lua flags=no-writes,allow-oom`.
+//! A script's source and its header line, such as `#!lua flags=no-writes,allow-oom`.
 
 /// What the first line allows and promises.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -1,9 +1,9 @@
-//! CRC-64 as Redis computes it (Jones polynomial, reflected, initial value and final xor zero): the sum of RDB files, of
-//! DUMP payloads and of our log's seals.
+//! CRC-64 as Redis computes it (Jones polynomial, reflected, initial value and final xor zero): the checksum of RDB
+//! files, DUMP payloads and the seals of the append-only file.
 //!
-//! With nothing mixed in at the start or the end, a sum is also the state to go on from, so sums of consecutive pieces
-//! chain without any extra bookkeeping. `crc-fast` computes it with carry-less multiplication (tens of GB/s on pieces of
-//! some KiB), so a sum costs far less than the copy of the same bytes into the page cache.
+//! Because both are zero, a checksum is also the state from which to continue with the next piece. `crc-fast` computes
+//! it with carry-less multiplication (tens of GB/s on pieces of some KiB), so a sum costs far less than the copy of the
+//! same bytes into the page cache.
 
 use crc_fast::{CrcAlgorithm, Digest};
 

@@ -1,4 +1,4 @@
-//! A place in bytes that are read from front to back, which never reads past their end.
+//! A bounds-checked reader of a byte slice.
 
 /// Why a value could not be read.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]

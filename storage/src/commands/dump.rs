@@ -1,9 +1,8 @@
 //! DUMP and RESTORE: a value as a payload of bytes and back. The payload's format is in `rdb/dump.rs`.
 //!
-//! What a RESTORE did is recorded as `SET key value [PXAT ms]`, or as a RESTORE with a payload of ours: the one that came may be from a
-//! server whose version the next reader of the log refuses (Redis and Valkey refuse each other's newest), and a time to live must
-//! become a time. `IDLETIME` and
-//! `FREQ` are lost in a replay, as every other access is.
+//! RESTORE is recorded as `SET key value [PXAT ms]`, or as a RESTORE with a re-encoded payload and an absolute expiry.
+//! The original payload may have a version that the next reader refuses: Redis and Valkey refuse each other's newest. A
+//! replay loses `IDLETIME` and `FREQ`, like all access data.
 
 use crate::context::Context;
 use crate::formats::rdb::dump::{dump as write_payload, restore_trusting as read_payload};

@@ -1,4 +1,4 @@
-//! From a command of the table to its handler, and what every data command owes before and after.
+//! Dispatches a data command to its handler, and does the bookkeeping before and after it.
 
 use crate::context::Context;
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand};

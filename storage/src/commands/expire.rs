@@ -1,7 +1,7 @@
-//! Expiry of keys: EXPIRE and its like, TTL and its like, PERSIST.
+//! Expiry of keys: the EXPIRE and TTL families, and PERSIST.
 //!
-//! Whatever a client wrote, the log gets the outcome: `PEXPIREAT key ms`, or `DEL key` when the time has passed already, so that
-//! a replay a day later ends in the same state.
+//! Every form is recorded as `PEXPIREAT key ms`, or as `DEL key` if the time has passed, so that a later replay gives
+//! the same state.
 
 use crate::context::Context;
 use crate::keyspace::notify::Class;

@@ -1,7 +1,7 @@
-//! Commands on keys whatever their values: DEL, EXISTS, TYPE, RENAME, COPY, MOVE and their like.
+//! Commands on keys of any type, such as DEL, EXISTS, TYPE, RENAME, COPY and MOVE.
 //!
-//! Commands: <https://redis.io/docs/latest/commands/?group=generic>. A rename takes the entry out of the table and
-//! puts it back under the other key; a string moves with it, of a collection only its word does.
+//! Commands: <https://redis.io/docs/latest/commands/?group=generic>. A rename takes the entry out of the table and puts
+//! it back under the other key. That copies a string's bytes, but only a collection's pointer.
 
 use crate::context::Context;
 use crate::keyspace::notify::Class;

@@ -1,4 +1,4 @@
-//! OBJECT: how a value is stored and how it has been used. Looking here leaves no trace on the access field.
+//! OBJECT: how a value is stored and how it has been used. It does not update the access field.
 
 use crate::context::Context;
 use crate::values::access::{AccessPolicy, idle_seconds};

@@ -1,4 +1,4 @@
-//! SCAN: a walk through a database in steps, while it changes.
+//! SCAN: incremental iteration over a database.
 //!
 //! ```text
 //! cursor:  [ position in the slot's table (up to 16 bits) ][ slot (14) ]

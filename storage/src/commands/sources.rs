@@ -1,7 +1,7 @@
-//! Several collections at once, wherever their keys lie.
+//! Borrows several collections at once, from any shards.
 //!
-//! A context lends one shard at a time, and collections of several shards must be compared element by element. So a command takes
-//! those that it names out of their entries, a type and a word each, and puts them back when it has looked: nothing is copied.
+//! A context gives access to one shard at a time. So the collections' pointers are taken out of their entries for the
+//! command and put back afterwards. No element is copied.
 
 use crate::context::Context;
 use crate::primitives::key_hash::Key;

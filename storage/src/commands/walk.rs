@@ -1,8 +1,8 @@
-//! Commands that walk through a whole database, in steps: KEYS and SCAN. A step needs one shard and sees a bounded number of keys, so
-//! that others get their turn between two of them.
+//! Commands that walk through a whole database, in steps: KEYS and SCAN. A step needs one shard and sees a bounded
+//! number of keys, so that other clients are served between steps.
 //!
-//! What that costs: a KEYS in steps is no snapshot. A key that is there from its beginning to its end is answered once; one that
-//! comes, goes or is renamed meanwhile may or may not be. Small databases are walked in one go (see [`KEYS_AT_ONCE`]).
+//! A KEYS in steps is not atomic. A key that is there from its beginning to its end is returned once; one that comes,
+//! goes or is renamed meanwhile may or may not be. Small databases are walked in one go (see [`KEYS_AT_ONCE`]).
 
 use crate::commands::scan;
 use crate::context::Context;

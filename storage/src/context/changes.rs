@@ -1,4 +1,4 @@
-//! Who hears of a changed key: those who have read it or watch it, and those who wait for it.
+//! Reports a changed key to client-side caches, WATCH and blocked commands.
 
 use super::Context;
 use crate::keyspace::effects::Effects;

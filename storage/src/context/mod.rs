@@ -1,7 +1,7 @@
-//! What a command's handler is given: the shards it may use, the time, and where its reply and its effects go.
+//! A handler's context: the held shards, the time, and the buffers for its reply and effects.
 //!
-//! A handler looks keys up, changes them and writes its reply through this one value, and so cannot forget what every command
-//! owes: expired keys are gone before they are seen, accesses are noted, watchers hear of changes, memory is counted.
+//! All access to keys goes through the context. It removes expired keys, updates the access field, invalidates watches
+//! and counts memory, so a handler cannot forget any of these.
 //!
 //! ```ignore
 //! pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {

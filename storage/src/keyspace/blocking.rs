@@ -1,10 +1,9 @@
-//! Commands that wait for a key: what a waiting one is, and who waits for which key.
+//! Blocked commands: their requests, timeouts and states.
 //!
-//! A handler that finds nothing to answer calls `Context::block` and returns. Whoever runs it then leaves a [`Waiter`], which holds the
-//! command itself, with the shards of its keys. A change of such a key is noted in [`Effects::ready`](crate::keyspace::effects::Effects::ready); before
-//! the shards are let go, the commands that wait for it are run again, in the order of their arrival (see `actors/system`). So a
-//! waiter is served at the very point of the stream of commands at which it could be, and blocked clients cost a writer nothing
-//! but the look whether anybody waits.
+//! A handler with nothing to return calls `Context::block`. Its caller then queues a [`Waiter`], which holds the
+//! command, at each key (`wait_queues.rs`). A change of such a key is noted in `Effects::ready`, and the waiters run
+//! again in order of arrival before the shards are released. So a waiter is served at the earliest possible point, and
+//! other writes pay only one check.
 //!
 //! <https://redis.io/docs/latest/commands/blpop/>
 

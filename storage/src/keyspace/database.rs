@@ -1,9 +1,9 @@
 //! One shard's part of one numbered database: the tables of its slots, and which keys expire when.
 //!
-//! The expiry index holds `(when, hash)` of every key that has an expiry, in order of time, so that what is due is found by
-//! time and not by sampling. Keys without an expiry have no part in it. The memory of entries, tables and index is counted
-//! here, in the allocator's size classes, so that `maxmemory` and `MEMORY USAGE` need no allocator (and give the same figure
-//! in the simulator).
+//! The expiry index holds `(when, hash)` of every key that has an expiry, in order of time, so that due keys are found
+//! by time and not by sampling. Keys without an expiry have no part in it. The memory of entries, tables and index is
+//! counted here, in the allocator's size classes, so that `maxmemory` and `MEMORY USAGE` need no allocator (and give
+//! the same figure in the simulator).
 
 use crate::formats::rdb::value::LoadedValue;
 use crate::keyspace::key_sizes::{Bin, KeySizes, bin_of};

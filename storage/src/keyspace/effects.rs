@@ -1,4 +1,4 @@
-//! What a command did, as values: the records for the log, and how many changes there were.
+//! A command's effects as values: its records for the change stream, and the number of changes.
 //!
 //! Records are encoded once, as RESP, into one buffer that is reused from batch to batch. A record joins the log's stream
 //! while its shards are still held, so the order of the stream is an order in which the commands really ran. Each run of

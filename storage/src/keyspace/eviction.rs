@@ -1,13 +1,13 @@
-//! Making room: removing keys when memory is short, by `maxmemory-policy`.
+//! Eviction: removes keys by `maxmemory-policy` when memory is short.
 //!
 //! The exact order of last use would cost every key two pointers. Instead, as Redis does
-//! (<https://redis.io/docs/latest/develop/reference/eviction/>), a few keys are drawn at random and the worst of them goes, and
-//! the best candidates met so far are kept in a small pool, so that a bad draw does not cost a key in use. What is kept is how
-//! the key was when it was drawn: its rank is worked out anew each time, and a candidate that was used, changed or removed
-//! since is dropped.
+//! (<https://redis.io/docs/latest/develop/reference/eviction/>), a few keys are drawn at random and the best candidate
+//! is evicted. The best candidates met so far are kept in a small pool, so that a bad draw does not cost a key in use.
+//! The pool stores each key's state when it was drawn. Ranks are recomputed each time, and a candidate that was used,
+//! changed or removed since is dropped.
 //!
-//! Draws are uniform over all databases of a shard: of every key (`allkeys-*`) or of those with an expiry (`volatile-*`). Which
-//! key expires soonest needs no draw: the index of expiries knows.
+//! Draws are uniform over all databases of a shard: of every key (`allkeys-*`) or of those with an expiry
+//! (`volatile-*`). `volatile-ttl` reads the expiry index instead.
 
 use crate::keyspace::database::Database;
 use crate::keyspace::effects::Effects;

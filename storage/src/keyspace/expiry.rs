@@ -1,7 +1,7 @@
-//! Removing keys whose time has come, in bounded steps, whether or not anybody asks for them.
+//! Active expiry: removes expired keys in bounded steps.
 //!
-//! Each database knows its expiries in order of time, so a step goes straight to what is due, the longest overdue first over all
-//! databases. Commands never see an expired key in any case; this gives the memory back.
+//! A step follows the expiry indexes and takes the longest overdue key of all databases first. Commands never see an
+//! expired key anyway; this frees its memory.
 
 use crate::keyspace::effects::Effects;
 use crate::keyspace::notify::Class;

@@ -1,8 +1,8 @@
-//! How many values of each type are how large: what INFO's section `keysizes` shows.
+//! The histograms of value sizes for `INFO keysizes`.
 //!
-//! A value is counted in the bin of the power of two below its size: bytes of a string, elements of a collection. The counts follow
-//! every change of an entry in `database.rs` and `occupied.rs`, as memory does, so that nothing is walked over when somebody asks.
-//! Streams are not counted, as in Redis 8.2.
+//! A value is counted in the bin of the power of two below its size: bytes of a string, elements of a collection. The
+//! counts follow every change of an entry in `database.rs` and `occupied.rs`, as memory does, so that INFO needs no
+//! walk. Streams are not counted, as in Redis 8.2.
 
 use crate::values::collection::Collection;
 use crate::values::entry::EntryRef;

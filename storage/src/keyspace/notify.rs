@@ -1,7 +1,6 @@
-//! Keyspace events: what happened to which key, for those who subscribe to it (`notify-keyspace-events`).
+//! Keyspace events and their classes (`notify-keyspace-events`).
 //!
-//! A handler names the event and its class; whether anybody wants that class is asked here, before anything is built. Delivery is
-//! Pub/Sub's, which storage does not know.
+//! An event is built only if its class is enabled. Storage collects events, and the caller publishes them.
 
 use std::ops::BitOr;
 

@@ -1,5 +1,5 @@
-//! An entry that is there, to be read, changed or removed: every way in which a key's entry changes keeps the database's counts of
-//! memory, keys and expiries true.
+//! Access to an existing entry. Every change made through it keeps the database's counts of memory, keys and expiries
+//! correct.
 //!
 //! An [`Occupied`] borrows its database exclusively, and only `take`, which consumes it, changes a table. So its place stays current.
 #![allow(unsafe_code)]

@@ -1,7 +1,7 @@
 //! A shard: the part of the keyspace that one actor owns, over all databases.
 //!
-//! A shard owns a contiguous range of slots. Whoever holds some shards lends them to a command as [`Shards`]; a command that
-//! names keys of several shards finds them all held, so it is atomic without a coordinator.
+//! A shard owns a contiguous range of slots. The caller passes the held shards to a command as [`Shards`]; a command
+//! that names keys of several shards finds them all held, so it is atomic without a coordinator.
 
 use crate::keyspace::database::Database;
 use crate::keyspace::databases::Databases;

@@ -1,5 +1,6 @@
-//! A small seeded generator (SplitMix64; Steele, Lea and Flood, OOPSLA 2014) for choices that need no secrecy: `RANDOMKEY`,
-//! eviction samples, LFU's coin. Its seed comes in from above, so that a simulated node draws the same numbers each time.
+//! A small seeded generator (SplitMix64; Steele, Lea and Flood, OOPSLA 2014) for choices that need no secrecy:
+//! `RANDOMKEY`, eviction samples, LFU increments. The caller provides the seed, so that a simulated node draws the same
+//! numbers each time.
 
 /// The generator's state.
 #[derive(Clone, Debug)]

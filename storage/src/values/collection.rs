@@ -1,7 +1,8 @@
-//! A value that is no string: what all collection types have in common, and how a handler borrows one.
+//! Collections: the operations common to all values other than strings, and typed views of them.
 //!
-//! A [`Collection`] is a type and a pointer, which lie in its entry (`collection_word.rs`). Small ones are packed blocks in
-//! Redis's own formats, large ones structures of ours; each type decides that for itself. Handlers change one through an `Edit`.
+//! A [`Collection`] is a type and a pointer, both stored in its entry (`collection_word.rs`). Small ones are packed
+//! blocks in Redis's own formats, large ones structures of ours; each type decides that for itself. Handlers change one
+//! through an `Edit`.
 
 pub use crate::values::collection_word::CollectionRef;
 use crate::values::collection_word::Type;

@@ -1,4 +1,4 @@
-//! A collection as it lies in an entry: one word there, and its type in the entry's header.
+//! How an entry stores a collection: one word as the value, and the type in the header.
 //!
 //! Every collection is one pointer already, whatever it leads to (`packed_or.rs`, a box); only the enum around it takes a second
 //! word for the type, which an entry has room for among its bits. Those eight bytes decide which size class the entry of a small

@@ -1,4 +1,4 @@
-//! An entry: a key, its value and what is known of both, in one allocation.
+//! An entry: a key, its value and their metadata, in one allocation.
 //!
 //! ```text
 //! 0         4             8               12        12+key        12+key+value
@@ -10,9 +10,9 @@
 //! The value of a string is its bytes or eight bytes of integer; that of any other type is the word of a [`Collection`], which leads to
 //! everything else and is not aligned (`collection_word.rs`).
 //!
-//! One pointer leads from the table to everything a GET needs, and a key without an expiry pays nothing for those that have
-//! one. What is asked of the allocator is a whole size class, so a value may change its length within the class without a call
-//! to it; the classes are at least an eighth apart, so appending stays amortised without a capacity field.
+//! One pointer leads from the table to everything a GET needs, and a key without an expiry pays nothing for those that
+//! have one. Allocations are whole size classes, so a value can change its length within the class without
+//! reallocating; the classes are at least an eighth apart, so appending stays amortised without a capacity field.
 //!
 //! The `unsafe` code relies on two rules. The header is written only in this file, and every safe method leaves both true.
 //!

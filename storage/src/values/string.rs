@@ -1,4 +1,4 @@
-//! A string as it is stored: an integer where it is one in its only spelling, its bytes otherwise.
+//! A stored string: an integer if the text is a canonical decimal number, otherwise bytes.
 
 use crate::values::entry::{EXPIRY, Encoding};
 

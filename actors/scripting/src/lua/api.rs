@@ -1,4 +1,4 @@
-//! `redis.*`: what a script may ask of the server (<https://redis.io/docs/latest/develop/programmability/lua-api/>).
+//! `redis.*`: the server's API for scripts (<https://redis.io/docs/latest/develop/programmability/lua-api/>).
 
 use super::EngineShared;
 use super::native::call::{self, NO_ARGUMENT, NOT_WORDS};

@@ -1,6 +1,6 @@
-//! The server that the run under way asks: functions of the state reach it, which outlive every run.
+//! Gives the state's long-lived functions access to the host of the current run.
 //!
-//! To make those functions anew for each run would cost more than most scripts do.
+//! Creating those functions for each run would cost more than most scripts do.
 #![allow(unsafe_code)]
 
 use crate::Host;

@@ -1,9 +1,8 @@
 //! Libraries: `redis.register_function`, and the functions that have been registered
 //! (<https://redis.io/docs/latest/develop/programmability/functions-intro/>).
 //!
-//! A library is loaded by running its chunk once, with a `redis` that registers and does little else (`library.lua`). A
-//! state that is asked for a function of a library that it does not know loads that first, so each core's state gets them
-//! when it needs them.
+//! Loading runs a library's chunk once, with a reduced `redis` table (`library.lua`). Each core's state loads a library
+//! on the first call of one of its functions.
 
 use super::api::{self, text_of};
 use super::memory::Budget;

@@ -1,9 +1,8 @@
-//! What a run may take of memory: [`MEMORY_MAX`] beyond what the state held when it began.
+//! The memory limit of a run: [`MEMORY_MAX`] beyond the state's size at the start of the run.
 //!
-//! So neither what libraries keep nor what earlier scripts have left behind counts against it. Lua 5.1 does not collect when
-//! memory runs out, so a run's own garbage would count; therefore the collector is made to work when a run has half of its due, and is no longer
-//! left to wait until memory has doubled. What a run builds outside of the state (JSON, a request, its reply) has the same limit,
-//! each for itself: the same small table may stand in it any number of times.
+//! Libraries and the garbage of earlier scripts do not count. Lua 5.1 does not collect when an allocation fails, so
+//! collection is forced once a run has used half its limit. Each output built outside the state (JSON, a request, the
+//! reply) has the same limit separately, because one small table can appear in it any number of times.
 
 use super::{COLLECTOR_STEP, EngineShared};
 use crate::MEMORY_MAX;

@@ -1,8 +1,7 @@
 //! Plain Lua 5.1, sandboxed as Redis does it.
 //!
-//! One state serves many scripts, one after the other: what a script can reach it cannot change (`sandbox.lua`), so none
-//! finds traces of another but in what it was given. The server's functions raise [`RaisedError`], which is no Lua value; `pcall`
-//! and its kin turn it into one when a script catches it.
+//! One state runs many scripts in turn. Everything they share is read-only (`sandbox.lua`), so no script affects the
+//! next. The server's functions raise [`RaisedError`], which `pcall` and `xpcall` convert to a Lua value.
 
 #![expect(clippy::wildcard_enum_match_arm, reason = "the kinds of Lua's values and errors are not our enum")]
 

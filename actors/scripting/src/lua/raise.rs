@@ -1,4 +1,4 @@
-//! Errors that the server's functions raise, and what is made of errors of any kind.
+//! Errors raised by the server's functions, and the conversion of any error to text or to a Lua value.
 
 use mlua::{Error, Lua, Table, Value};
 

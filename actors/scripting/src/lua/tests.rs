@@ -1,4 +1,4 @@
-//! The engine through its seam: replies, errors, the sandbox and its limits.
+//! Tests of the engine through its public interface: replies, errors, the sandbox and its limits.
 
 use super::*;
 use crate::{CallError, LogLevel, ScriptEngine, sha1_hex};

@@ -1,7 +1,7 @@
 //! BITOP: strings combined bit by bit.
 //!
-//! Keys are taken one after the other, since each lies in a shard of its own; what is known of the result so far is kept in one
-//! or two buffers. The loops over bytes are such that the compiler makes them loops over vectors.
+//! Keys may be in different shards, so they are folded one at a time into one or two buffers. The loops are written so
+//! that the compiler vectorises them.
 
 use crate::context::Context;
 use crate::keyspace::notify::Class;

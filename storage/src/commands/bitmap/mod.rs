@@ -1,4 +1,4 @@
-//! Bitmaps: strings seen as bits, of which the first is the highest of the first byte.
+//! Bitmaps: strings addressed by bit. Bit 0 is the highest bit of the first byte.
 //!
 //! | file | commands |
 //! | --- | --- |
@@ -10,8 +10,8 @@
 //! | `field_number` | the numbers inside a string and their overflow |
 //! | `range` | which bits a start, an end and a unit mean |
 //!
-//! Commands: <https://redis.io/docs/latest/commands/?group=bitmap>. There is no type of its own: what the string commands
-//! write, these read, and the other way round.
+//! Commands: <https://redis.io/docs/latest/commands/?group=bitmap>. A bitmap is an ordinary string, so the string
+//! commands work on it too.
 
 mod bit;
 mod combine;

@@ -1,4 +1,4 @@
-//! Which bits a start, an end and a unit mean.
+//! Converts a start, an end and a unit to a range of bits.
 //!
 //! Both ends are included, and negative ones count from the end of the string. BITCOUNT and BITPOS share this.
 

@@ -1,4 +1,4 @@
-//! Bitmaps against a string of '0' and '1', which is slow and plain; what only a small limit shows; what is recorded.
+//! Tests of bitmaps against a string of '0' and '1', at the size limit, and of their records.
 
 use super::field_number::{FieldType, Overflow};
 use super::*;

@@ -1,4 +1,4 @@
-//! GEOADD: ZADD, with places for scores.
+//! GEOADD: a ZADD whose scores are geohashes.
 
 use super::place;
 use crate::commands::sorted_set::{ZaddOptions, add_all};

@@ -1,7 +1,7 @@
-//! What lies in a circle or a box around a place: distances on a sphere, and the geohash boxes that cover it.
+//! Search areas: distances on a sphere, and the geohash boxes that cover a circle or a rectangle.
 //!
-//! A search looks at the box that the place lies in, chosen about as wide as the area, and at its eight neighbours. The order in which
-//! these are looked at is the order of an answer that is not sorted, so it is Redis's: the middle, then N S E W, NE NW SE SW.
+//! A search reads the box around the centre, sized about like the area, and its eight neighbours. Unsorted replies
+//! reveal the order, so it is Redis's: the centre, then N S E W, NE NW SE SW.
 
 use super::hash::{Coordinates, DegreeSpan, GeoHash, STEPS_MAX};
 use super::polygon::Polygon;

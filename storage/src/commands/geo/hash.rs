@@ -1,11 +1,11 @@
-//! Geohashes: a place as one number whose leading bits name ever smaller boxes.
+//! Geohashes: a position as one number whose leading bits name ever smaller boxes.
 //!
 //! ```text
 //! step 2:   [ lon 1 ][ lat 1 ][ lon 0 ][ lat 0 ]      each bit halves the box: longitude in the odd bits, latitude in the even
 //! ```
 //!
-//! A member's score is the geohash of 26 steps, 52 bits, which a double holds. Members of one box are so the members between two
-//! scores. Latitudes end where the Mercator projection's square does (EPSG:3857).
+//! A member's score is the geohash of 26 steps, 52 bits, which a double holds. The members of one box therefore form a
+//! range of scores. Latitudes end where the Mercator projection's square does (EPSG:3857).
 
 /// A span of degrees.
 #[derive(Clone, Copy, Debug, PartialEq)]

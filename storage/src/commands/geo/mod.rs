@@ -1,4 +1,4 @@
-//! Places: sorted sets whose scores are geohashes.
+//! Geospatial indexes: sorted sets whose scores are geohashes.
 //!
 //! | file | what |
 //! | --- | --- |

@@ -1,7 +1,7 @@
 //! A polygon on the map, as Valkey's GEOSEARCH BYPOLYGON takes it.
 //!
-//! Its edges are straight lines in degrees, and what they enclose an odd number of times lies inside, so edges may cross. Distances
-//! are from the middle of its vertices on the sphere: the direction of the sum of theirs, seen from the earth's centre.
+//! Edges are straight lines in degrees and may cross: the even-odd rule decides what is inside. Distances are measured
+//! from the centroid, the direction of the sum of the vertices' unit vectors.
 
 use super::area::Degrees;
 use super::hash::{Coordinates, DegreeSpan, LATITUDES, LONGITUDES};

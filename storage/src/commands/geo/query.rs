@@ -1,7 +1,7 @@
-//! What GEOSEARCH and the commands before it are asked for.
+//! Parses the arguments of GEOSEARCH and the GEORADIUS family.
 //!
-//! The source is looked up first and members are found while options are read, as Redis does: so where several things are wrong, the
-//! same one is told.
+//! As in Redis, the source is looked up first and members are resolved during parsing. A request with several faults
+//! thus gets the same error.
 
 use super::area::SearchShape;
 use super::hash::Coordinates;

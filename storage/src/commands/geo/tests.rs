@@ -1,4 +1,4 @@
-//! Handlers against a keyspace; what they answer was asked of Redis 8.2.3.
+//! Tests of the geo commands against the replies of Redis 8.2.3.
 
 use super::*;
 use crate::commands::sorted_set::zrange;

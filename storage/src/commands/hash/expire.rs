@@ -1,7 +1,7 @@
 //! HEXPIRE, HPEXPIRE, HEXPIREAT, HPEXPIREAT and HPERSIST.
 //!
-//! Whatever a client wrote, the log gets the outcome: `HPEXPIREAT key ms FIELDS n field ...` with the fields whose expiry was set, or `HDEL`
-//! with those that are gone because the time has passed.
+//! The outcome is recorded: `HPEXPIREAT key ms FIELDS n field ...` with the fields whose expiry was set, or `HDEL` with
+//! those that are gone because the time has passed.
 
 use super::expired::forget_expired;
 use super::field_list::{FieldList, FieldTimeForm, record};

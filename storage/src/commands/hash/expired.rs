@@ -1,4 +1,4 @@
-//! Fields whose time has come: removed by whoever names them, and by the cron in bounded steps.
+//! Removes expired hash fields: when a command names them, and on a timer in bounded steps.
 
 use crate::context::Context;
 use crate::keyspace::edit::Edit;

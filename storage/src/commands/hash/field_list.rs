@@ -1,4 +1,4 @@
-//! What the commands of field expiry have in common: `FIELDS numfields field ...` at the end, and times.
+//! Parses the arguments that the field expiry commands share: times, and `FIELDS numfields field ...`.
 
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};

@@ -1,6 +1,6 @@
-//! HSCAN: a walk through a hash in steps, while it changes.
+//! HSCAN: incremental iteration over a hash.
 //!
-//! A packed hash comes at once, as in Redis; a table in steps with the guarantee of `dict.rs`.
+//! A packed hash is returned in one call, as in Redis; a table in steps with the guarantee of `dict.rs`.
 
 use super::field_clock;
 use crate::commands::scan::found::ScanResults;

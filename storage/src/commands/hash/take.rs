@@ -1,4 +1,4 @@
-//! HGETEX and HGETDEL: commands that answer values and change what they read.
+//! HGETEX and HGETDEL: return fields, then change their expiry or delete them.
 
 use super::expire::FieldExpiryChange;
 use super::expired::forget_expired;

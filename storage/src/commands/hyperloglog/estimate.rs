@@ -1,5 +1,5 @@
-//! From registers to an estimate, by the method of Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog sketches"
-//! (2017), section 4: no table of corrections, and right from zero on.
+//! From registers to an estimate, by the method of Otmar Ertl, "New cardinality estimation algorithms for HyperLogLog
+//! sketches" (2017), section 4: it needs no correction table and is accurate for small counts too.
 
 use super::{REGISTER_BITS, REGISTERS};
 

@@ -10,9 +10,9 @@
 //! | `estimate` | from registers to a number |
 //! | `murmur` | the hash of an element |
 //!
-//! Commands: <https://redis.io/docs/latest/commands/?group=hyperloglog>. A sketch is a string like any other, which clients read
-//! with GET, write with SET and move between servers, so its bytes are those of Redis: the same hash, the same registers, the
-//! same runs split and merged in the same way. For the same reason its bytes may be anything, and are trusted in nothing.
+//! Commands: <https://redis.io/docs/latest/commands/?group=hyperloglog>. A sketch is a string like any other, which
+//! clients read with GET, write with SET and move between servers, so its bytes are those of Redis: the same hash, the
+//! same registers, the same runs split and merged in the same way. For the same reason its bytes are untrusted.
 
 mod commands;
 mod dense;

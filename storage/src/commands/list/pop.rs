@@ -1,6 +1,6 @@
-//! LPOP, RPOP, LMPOP: elements go from an end.
+//! LPOP, RPOP, LMPOP: remove elements from an end of a list.
 //!
-//! [`pop_one`] and [`pop_several`] take from a key, answer, and tell of it: whoever waited for an element does just that when there is one.
+//! [`pop_one`] and [`pop_several`] remove, reply and emit events. The blocking commands use them too.
 
 use crate::context::Context;
 use crate::keyspace::notify::Class;

@@ -1,4 +1,4 @@
-//! LPUSH, RPUSH, LPUSHX, RPUSHX: elements come to an end.
+//! LPUSH, RPUSH, LPUSHX, RPUSHX: add elements at an end of a list.
 
 use crate::context::Context;
 use crate::keyspace::notify::Class;

@@ -1,4 +1,4 @@
-//! LMOVE, RPOPLPUSH: an element goes from an end of one list to an end of another, or of the same.
+//! LMOVE, RPOPLPUSH: move an element from an end of one list to an end of another, or of the same.
 
 use crate::context::Context;
 use crate::keyspace::notify::Class;

@@ -1,7 +1,7 @@
-//! LMOVEM (Redis 8.10): several elements go from an end of one list to an end of another, or of the same.
+//! LMOVEM (Redis 8.10): moves several elements from an end of one list to an end of another, or of the same.
 //!
-//! `OBO` moves them one by one, as so many LMOVE would; `BULK` takes them in one piece, so that they keep their order. Either way the
-//! answer is the piece as it then stands in the destination.
+//! `OBO` moves them one by one, like repeated LMOVEs; `BULK` keeps their order. The reply lists them in their order in
+//! the destination.
 
 use super::pop::positive;
 use super::transfer::{MovedElement, length};

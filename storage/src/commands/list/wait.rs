@@ -1,7 +1,7 @@
-//! BLPOP, BRPOP, BLMPOP, BLMOVE, BLMOVEM, BRPOPLPUSH: as LPOP and its like where there is something, waiting for it where there is not.
+//! BLPOP, BRPOP, BLMPOP, BLMOVE, BLMOVEM, BRPOPLPUSH: the blocking forms of the pop and move commands.
 //!
-//! Each tries, and wants to wait if nothing is there; it is run again, the same from its beginning, when one of its keys is ready. The log
-//! gets what it did, so nobody who replays it waits.
+//! A command that finds no element blocks, and runs again from the start when one of its keys is ready. It is recorded
+//! in its non-blocking form, so a replay never waits.
 
 use super::{HowMany, LmpopArguments, log_pop, move_one, move_several, pop_first_of, pop_one};
 use crate::context::Context;

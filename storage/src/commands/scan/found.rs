@@ -1,4 +1,4 @@
-//! What a call of HSCAN, SSCAN or ZSCAN has come upon, and how far it goes on.
+//! Collects the results of one HSCAN, SSCAN or ZSCAN call, and decides when the call stops.
 
 use crate::commands::scan::options::ScanOptions;
 use crate::values::packed::listpack::Item;

@@ -1,4 +1,4 @@
-//! SCAN: cursors, whole iterations while keys come and go, and what is refused.
+//! Tests of SCAN: cursors, full iterations during changes, and errors.
 
 use super::*;
 use crate::commands::{expire, generic, keyspace, string};

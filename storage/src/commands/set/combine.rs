@@ -1,6 +1,6 @@
-//! What several sets have in common, hold together or hold alone: SINTER, SUNION, SDIFF and the commands that count it.
+//! SINTER, SUNION, SDIFF and their counting forms.
 //!
-//! Each member is given away as soon as it is found, straight into the reply or a count; no result is built on the way.
+//! Members go straight into the reply or the count, without an intermediate set.
 
 use super::sources::with_sets;
 use crate::context::Context;

@@ -1,6 +1,6 @@
 //! Members picked at random: SRANDMEMBER, SPOP.
 //!
-//! SPOP is logged as what it took: as SREM, or as DEL if it took all.
+//! SPOP is recorded as SREM of the chosen members, or as DEL if it empties the set.
 
 use super::limits_of;
 use super::read::write_all;

@@ -1,6 +1,6 @@
-//! SSCAN: a walk through a set in steps, while it changes.
+//! SSCAN: incremental iteration over a set.
 //!
-//! A packed set comes at once, as in Redis; a table in steps with the guarantee of `dict.rs`.
+//! A packed set is returned in one call, as in Redis; a table in steps with the guarantee of `dict.rs`.
 
 use crate::commands::scan::found::ScanResults;
 use crate::commands::scan::options::ScanOptions;

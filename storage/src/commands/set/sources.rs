@@ -1,4 +1,4 @@
-//! Several sets at once, wherever their keys lie (`commands/sources.rs`).
+//! Borrows several sets at once, from any shards (see `commands/sources.rs`).
 
 use crate::commands::sources;
 use crate::context::Context;

@@ -1,7 +1,8 @@
-//! Commands that store what several sets make: SINTERSTORE, SUNIONSTORE, SDIFFSTORE.
+//! SINTERSTORE, SUNIONSTORE, SDIFFSTORE.
 //!
-//! A new set is built, and its representation is that to which Redis's way of building leads: an integer at a time from an empty
-//! intset, but an intersection from a listpack if the smallest set is one, which becomes an intset again if it can.
+//! The result has the encoding that Redis would give it. Redis starts from an empty intset and adds members one by one.
+//! An intersection whose smallest source is a listpack starts as a listpack, and becomes an intset at the end if it
+//! can.
 
 use super::combine::{by_size, intersect, is_asking_cheaper, subtract};
 use super::limits_of;

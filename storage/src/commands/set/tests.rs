@@ -1,4 +1,4 @@
-//! Sets against a model, and what the text cases do not show: records, events, accounting, how even the picks are.
+//! Tests of sets against a model, and of records, events, memory accounting and the uniformity of random picks.
 
 use super::*;
 use crate::commands::generic;

@@ -1,8 +1,8 @@
 //! SORT and SORT_RO: the elements of a list, a set or a sorted set, in order.
 //!
-//! Commands: <https://redis.io/docs/latest/commands/sort/>. The keys that BY and GET name follow from the elements, so all shards are
-//! held. Elements that compare equal are in the order of their texts, so that a replay stores the same list; where fields of
-//! hashes had a say, which may expire by themselves, the outcome is recorded instead.
+//! Commands: <https://redis.io/docs/latest/commands/sort/>. The keys that BY and GET name follow from the elements, so
+//! all shards are held. Elements that compare equal are in the order of their texts, so that a replay stores the same
+//! list. If hash fields were used, the outcome is recorded instead, because fields can expire.
 
 mod options;
 mod order;

@@ -1,4 +1,4 @@
-//! What a SORT asks for.
+//! Parses the options of SORT.
 
 use super::pattern::SortPattern;
 use simurgh_protocol::number::parse_i64;

@@ -1,4 +1,4 @@
-//! The order: by number or by text, of the element or of what BY finds for it.
+//! SORT's comparison: numeric or lexical, on the element or on its BY value.
 
 use super::options::SortOptions;
 use crate::context::Context;

@@ -1,4 +1,4 @@
-//! SORT against what Redis 8.2.3 answers.
+//! Tests of SORT against the replies of Redis 8.2.3.
 
 use super::*;
 use crate::commands::{hash, list, string};

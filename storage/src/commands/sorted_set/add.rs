@@ -1,4 +1,4 @@
-//! ZADD and ZINCRBY: members come, or get other scores.
+//! ZADD and ZINCRBY: add members or change their scores.
 
 use super::limits_of;
 use crate::context::Context;

@@ -1,7 +1,7 @@
 //! ZUNION, ZINTER, ZDIFF, their STORE forms and ZINTERCARD. A plain set is a source too: its members have the score 1.
 //!
-//! An intersection walks through the smallest source and asks the others. Scores are added from the smallest source on, so that sums
-//! are rounded as Redis rounds them.
+//! An intersection walks through the smallest source and probes the others. Scores are added from the smallest source
+//! on, so that sums are rounded as Redis rounds them.
 
 use super::limits_of;
 use super::query::{self, Aggregate, AllowedOptions, CombineOptions};

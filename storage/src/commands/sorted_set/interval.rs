@@ -1,4 +1,4 @@
-//! What part of a sorted set a command asks for: by rank, by score or, where all scores are equal, by member.
+//! Intervals of a sorted set: by rank, by score or, where all scores are equal, by member.
 
 use crate::values::packed::listpack::Item;
 use crate::values::sorted_set::SortedSet;

@@ -10,7 +10,7 @@
 //! | `random`, `scan` | ZRANDMEMBER, ZSCAN |
 //! | `combine`, `query` | ZUNION ZINTER ZDIFF, each with STORE, ZINTERCARD |
 //!
-//! Ranks are counted from the lowest score here; `interval` turns what a command asks for into such ranks.
+//! Ranks are counted from the lowest score here; `interval` turns a command's bounds into such ranks.
 
 mod add;
 mod combine;

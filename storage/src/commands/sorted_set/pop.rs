@@ -1,6 +1,6 @@
-//! ZPOPMIN, ZPOPMAX, ZMPOP and those that wait for a sorted set: members are taken from an end.
+//! ZPOPMIN, ZPOPMAX, ZMPOP and their blocking forms.
 //!
-//! The log says what was taken in commands that do not wait: `ZPOPMIN key`, or `ZPOPMIN key count`.
+//! All are recorded in a non-blocking form, such as `ZPOPMIN key` or `ZPOPMIN key count`.
 
 use super::remove::tell;
 use super::reply_members;

@@ -1,4 +1,4 @@
-//! What ZUNION, ZINTER, ZDIFF and their kin are asked for: keys, then weights, how scores become one, what to answer.
+//! Parses the arguments of ZUNION, ZINTER, ZDIFF and their variants: keys, weights, aggregation and reply options.
 
 use simurgh_protocol::number::{parse_f64, parse_i64};
 use simurgh_protocol::{Args, CommandError};

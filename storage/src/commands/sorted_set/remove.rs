@@ -1,4 +1,4 @@
-//! ZREM, ZREMRANGEBYRANK, ZREMRANGEBYSCORE, ZREMRANGEBYLEX: members go.
+//! ZREM, ZREMRANGEBYRANK, ZREMRANGEBYSCORE, ZREMRANGEBYLEX: remove members.
 
 use super::interval::{Interval, Measure};
 use crate::context::Context;

@@ -1,7 +1,7 @@
-//! ZSCAN: a walk through a sorted set in steps, while it changes.
+//! ZSCAN: incremental iteration over a sorted set.
 //!
-//! A packed set comes at once, as in Redis; a large one in steps with the guarantee of `dict.rs`. Its scores come with 17 digits, as
-//! Redis writes them here and nowhere else.
+//! A packed set is returned in one call, as in Redis; a large one in steps with the guarantee of `dict.rs`. Its scores
+//! come with 17 digits, as Redis writes them here and nowhere else.
 
 use crate::commands::scan::found::ScanResults;
 use crate::commands::scan::options::ScanOptions;

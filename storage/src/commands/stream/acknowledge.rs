@@ -1,4 +1,4 @@
-//! XACK, XACKDEL: entries that a group has dealt with. Commands: <https://redis.io/docs/latest/commands/xack/>.
+//! XACK, XACKDEL: acknowledge pending entries. Commands: <https://redis.io/docs/latest/commands/xack/>.
 
 use super::delete::{DeleteOutcome, Selection, read_ids};
 use crate::context::Context;

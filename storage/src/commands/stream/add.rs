@@ -1,4 +1,4 @@
-//! XADD: an entry joins a stream. Commands: <https://redis.io/docs/latest/commands/xadd/>.
+//! XADD: appends an entry to a stream. Commands: <https://redis.io/docs/latest/commands/xadd/>.
 //!
 //! Its record has the id that the entry got and the exact place up to which the stream was trimmed, so a replay neither reads a
 //! clock nor depends on how entries are spread over nodes.

@@ -1,4 +1,5 @@
-//! XAUTOCLAIM: a consumer takes over whatever others have held for too long. Commands: <https://redis.io/docs/latest/commands/xautoclaim/>.
+//! XAUTOCLAIM: transfers idle pending entries to a consumer. Commands:
+//! <https://redis.io/docs/latest/commands/xautoclaim/>.
 
 use super::claim::{
     ClaimRecords, FoundConsumer, Position, no_key_or_group, read_min_idle, report_new_consumer, write_claimed,

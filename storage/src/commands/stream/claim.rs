@@ -1,7 +1,7 @@
 //! XCLAIM: a consumer takes over entries that were delivered before. Commands: <https://redis.io/docs/latest/commands/xclaim/>.
 //!
-//! What a group holds changes by reading too, and all such changes are recorded as XCLAIM with their outcome ([`ClaimRecords`]): who holds
-//! the entry, since when, and how often it was delivered.
+//! Every change of a group's pending entries, also by a read, is recorded as an XCLAIM ([`ClaimRecords`]) with the
+//! entry's consumer, delivery time and delivery count.
 
 use super::edit_replying;
 use super::manage::no_group;

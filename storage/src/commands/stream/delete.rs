@@ -1,4 +1,5 @@
-//! XDEL, XDELEX: entries are deleted by name. XSETID: the counters are set. Commands: <https://redis.io/docs/latest/commands/xdelex/>.
+//! XDEL and XDELEX delete entries by id; XSETID sets a stream's counters. Commands:
+//! <https://redis.io/docs/latest/commands/xdelex/>.
 
 use super::trim::References;
 use crate::context::Context;

@@ -1,4 +1,5 @@
-//! XINFO: what a stream, its groups and their consumers are like. Commands: <https://redis.io/docs/latest/commands/xinfo-stream/>.
+//! XINFO: describes a stream, its groups and their consumers. Commands:
+//! <https://redis.io/docs/latest/commands/xinfo-stream/>.
 
 use super::manage::no_group_of_key;
 use super::range::{write_entries, write_entry};

@@ -1,4 +1,4 @@
-//! XPENDING: what a group has yet to acknowledge. Commands: <https://redis.io/docs/latest/commands/xpending/>.
+//! XPENDING: lists a group's unacknowledged entries. Commands: <https://redis.io/docs/latest/commands/xpending/>.
 
 use super::claim::no_key_or_group;
 use crate::context::Context;

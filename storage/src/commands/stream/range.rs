@@ -1,4 +1,4 @@
-//! XLEN, XRANGE, XREVRANGE: what is in a stream. Commands: <https://redis.io/docs/latest/commands/xrange/>.
+//! XLEN, XRANGE, XREVRANGE: count and list entries. Commands: <https://redis.io/docs/latest/commands/xrange/>.
 
 use crate::context::Context;
 use crate::values::stream::id::StreamId;

@@ -1,7 +1,7 @@
-//! XREAD: what follows given ids in streams. Commands: <https://redis.io/docs/latest/commands/xread/>.
+//! XREAD: reads the entries after given ids. Commands: <https://redis.io/docs/latest/commands/xread/>.
 //!
-//! A read is parsed first ([`StreamRead::of_xread`]), then served ([`super::serve`], which knows groups too). `$` becomes the id that it stands for while parsing, so that a
-//! reading that waits means the same when it is tried again.
+//! A read is parsed first ([`StreamRead::of_xread`]), then served ([`super::serve`], which handles groups too). Parsing
+//! resolves `$` to an id, so that a blocked read means the same when it is retried.
 
 use super::range::write_entries;
 use super::read_group::no_key_or_group;

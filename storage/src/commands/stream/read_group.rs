@@ -1,7 +1,7 @@
-//! XREADGROUP: a consumer is given what no other of its group was, or again what it holds already.
-//! Commands: <https://redis.io/docs/latest/commands/xreadgroup/>.
+//! XREADGROUP: delivers new entries to a consumer, or its pending entries again. Commands:
+//! <https://redis.io/docs/latest/commands/xreadgroup/>.
 //!
-//! The record is the outcome: XCLAIM for what a consumer was given, XGROUP SETID for up to where the group was given entries.
+//! The outcome is recorded: XCLAIM for the delivered entries, and XGROUP SETID for the group's position.
 
 use super::claim::{ClaimRecords, FoundConsumer, Position, log_position, report_new_consumer};
 use super::edit_replying;

@@ -1,4 +1,4 @@
-//! The commands against a keyspace, with values asked of Redis 8.2.3, and the entries against a model.
+//! Tests of the stream commands against the replies of Redis 8.2.3, and of the entries against a model.
 
 use super::*;
 use crate::fixture::{Fixture, Handler};

@@ -1,4 +1,4 @@
-//! Trimming: what XADD and XTRIM remove from the front of a stream, and how a client asks for it.
+//! Trimming by XADD and XTRIM: its options, and the removal of the oldest entries.
 
 use crate::context::Context;
 use crate::keyspace::notify::Class;

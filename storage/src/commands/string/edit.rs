@@ -1,4 +1,4 @@
-//! APPEND and SETRANGE: commands that change a string where it lies.
+//! APPEND and SETRANGE: commands that change a string in place.
 
 use super::{checked_length, longest};
 use crate::context::Context;

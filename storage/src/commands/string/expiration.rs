@@ -1,6 +1,6 @@
 //! The options EX, PX, EXAT and PXAT that several commands share.
 //!
-//! What was typed is kept until the other options have been read, since a misspelt option is reported before a wrong number.
+//! The number is parsed after the other options, because a syntax error takes precedence over an invalid number.
 
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};

@@ -1,4 +1,4 @@
-//! INCREX: a number is added to within bounds, and the key's expiry changes in the same step (a rate limiter in one command).
+//! INCREX: increments a number within bounds and changes the key's expiry in one step, as a rate limiter needs.
 //!
 //! Its record is the outcome: a SET or a DEL. Commands: <https://redis.io/docs/latest/commands/increx/>.
 

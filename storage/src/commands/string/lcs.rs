@@ -1,4 +1,4 @@
-//! LCS: the longest subsequence that two strings have in common, by the textbook's table.
+//! LCS: the longest common subsequence of two strings, by dynamic programming.
 //!
 //! ```text
 //! length(i, j): of the first i bytes of one string and the first j of the other
@@ -6,8 +6,7 @@
 //!   = max(length(i - 1, j), length(i, j - 1))          otherwise
 //! ```
 //!
-//! The way back from the table's last corner finds the subsequence from its end, which is why the matches are answered last
-//! one first. Where both ways are as good, the other string gives way, as in Redis.
+//! Backtracking starts at the table's last corner, so matches are listed last first. Ties are broken as in Redis.
 
 use crate::context::Context;
 use simurgh_protocol::number::parse_i64;

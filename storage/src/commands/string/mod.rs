@@ -15,8 +15,8 @@
 //! Commands: <https://redis.io/docs/latest/commands/?group=string>. To add one, write its row in
 //! `protocol/commands/string.toml`, its function here and its case in `tests/cases`.
 //!
-//! What goes to the log must mean the same whenever it is replayed, and to Redis 8.2 and Valkey 9 too. So an expiry is recorded
-//! as the instant it falls at, and a condition or a number computed on this node as its outcome.
+//! A record must mean the same at any later time, also to Redis 8.2 and Valkey 9. So expiries are recorded as absolute
+//! times, and conditions and computed numbers by their outcome.
 
 mod compare;
 mod edit;

@@ -1,4 +1,4 @@
-//! MSET, MSETNX, MSETEX: several strings at one instant.
+//! MSET, MSETNX, MSETEX: set several strings atomically.
 
 use super::compare::ValueCondition;
 use super::expiration::Lifetime;

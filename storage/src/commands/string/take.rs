@@ -1,4 +1,4 @@
-//! GETDEL, GETEX, GETSET: commands that answer a string and change its key.
+//! GETDEL, GETEX, GETSET: commands that return a string and change its key.
 
 use super::expiration::Expiration;
 use super::reply_value;

@@ -1,9 +1,9 @@
-//! What string commands answer, record and store.
+//! Tests of the replies, records and encodings of string commands.
 //!
-//! The files in `cases` hold one command a line with its reply and records: `SET k v EX 10 => +OK | SET k v PXAT 1010000`.
-//! Replies and encodings were observed on the server that the file names, and are never edited to please the code. Records are
-//! ours, where they say more plainly what a condition came to. `@k int` states an encoding, `RESP3` changes the protocol, an
-//! empty line begins a new keyspace.
+//! The files in `cases` hold one command a line with its reply and records: `SET k v EX 10 => +OK | SET k v PXAT
+//! 1010000`. Replies and encodings were observed on the server that the file names, and are never edited to fit the
+//! code. Records may differ from that server's where ours state a condition's outcome. `@k int` states an encoding,
+//! `RESP3` changes the protocol, an empty line begins a new keyspace.
 
 use super::*;
 use crate::commands::{expire, generic};

@@ -1,4 +1,4 @@
-//! What the files before one of the log say about how it must begin.
+//! The conditions that earlier files put on the start of an append-only file.
 
 use super::seal::Sealer;
 use super::verdict::{End, ReplayError};

@@ -1,5 +1,5 @@
-//! The logic of `simurgh check-aof [--fix]`: reads one file of a log as recovery would, and says how far it is good.
-//! An RDB file at the front (a base, or an old single-file log that was rewritten) is read too.
+//! The logic of `simurgh check-aof [--fix]`: reads one append-only file as recovery would, and reports how much of it
+//! is valid. An RDB file at the front (a base, or an old single-file log that was rewritten) is read too.
 
 use super::replay::{Before, Options, Reason, Replay, ReplayError, TruncatedTail};
 use super::whole::Whole;

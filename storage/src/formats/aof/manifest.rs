@@ -6,14 +6,16 @@
 //! file appendonly.aof.4.incr.aof seq 4 type i startoffset 0    increments in ascending order, the last one is written to
 //! ```
 //!
-//! What is accepted was asked of Redis 8.2.3, 7.0.15 and Valkey 9.1.2: words come in pairs and in any order, keys in any
-//! case, unknown keys are skipped, names may be quoted, `#` in the first column is a comment, every other line must end
-//! and none is longer than 1024 bytes. Stricter than they are: a sequence must be a plain positive number (they read
-//! `1x` as 1 and take `-3`), a type must be one letter, a name must not be empty, `.` or `..`, and no key may come twice.
+//! The grammar was checked against Redis 8.2.3, 7.0.15 and Valkey 9.1.2: words come in pairs and in any order, keys in
+//! any case, unknown keys are skipped, names may be quoted, `#` in the first column is a comment, every other line must
+//! end and none is longer than 1024 bytes. This parser is stricter in four ways: a sequence must be a plain positive
+//! number (they read `1x` as 1 and take `-3`), a type must be one letter, a name must not be empty, `.` or `..`, and no
+//! key may come twice.
 //!
-//! Ours adds to the first line what the log's stream of changes is called (`simurgh-replid`, `simurgh-replid2`, see `lineage.rs`), and
-//! `simurgh-manifest CRC64`: the sum of all lines, because a single flipped bit makes an increment (`i`)
-//! history (`h`), which is deleted. It sums what the lines mean, as [`Manifest::lines`] writes it, not how they are spelled.
+//! Simurgh extends the first line with the change stream's ids (`simurgh-replid`, `simurgh-replid2`, see `lineage.rs`),
+//! and `simurgh-manifest CRC64`: a checksum of all lines. Without it, one flipped bit could turn an increment (`i`)
+//! into history (`h`), which is deleted. It covers the canonical form of [`Manifest::lines`], so spelling does not
+//! matter.
 
 use super::lineage::{Lineage, ReplicationId};
 use super::whole::Whole;

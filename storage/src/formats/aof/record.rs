@@ -1,12 +1,14 @@
-//! One record of the log: a command as a RESP array of bulk strings, which is also how replicas and clients send it.
+//! One record of the append-only file: a command as a RESP array of bulk strings, which is also how replicas and
+//! clients send it.
 //!
 //! ```text
 //! *3\r\n $3\r\nSET\r\n $1\r\nk\r\n $5\r\nvalue\r\n        (without the blanks)
 //! ```
 //!
 //! Encoding appends to the caller's buffer and allocates nothing else. Parsing copies nothing: it notes where each
-//! argument lies, as the parser of requests does, so that a handler takes both alike. It is stricter than Redis's loader, which reads numbers like `atoi`: lengths are plain decimal without
-//! sign or leading zeros and every line ends in CR LF. All writers write it so, and what else is found is damage.
+//! argument is, as the parser of requests does, so that a handler takes both alike. It is stricter than Redis's loader,
+//! which reads numbers like `atoi`: lengths are plain decimal without sign or leading zeros and every line ends in CR
+//! LF. Every known writer follows these rules, so anything else is damage.
 
 use simurgh_protocol::resp::{Range, encode_command};
 

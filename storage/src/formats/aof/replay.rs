@@ -1,6 +1,6 @@
-//! Reads a log back, chunk by chunk, and decides what of it counts. It never skips a byte and goes on.
+//! Reads an append-only file in chunks and decides which records are valid. It never skips damage to continue after it.
 //!
-//! What counts, for a file (or the part of one) that our start line begins:
+//! The rules for a file, or the part of one, that begins with our start line:
 //!
 //! ```text
 //!  |== sealed group ==|== sealed group ==|== tail: no good seal behind it ==|
@@ -20,15 +20,16 @@
 //!      Later groups that did arrive are cut too, because what survives must be a prefix. In `everysec` mode
 //!      this is the last second; in `always` mode the last group.
 //!
-//! The price of rule 3 is that rot in the last group of an `always` log looks like a torn write, and is cut with a warning.
+//! Under rule 3, corruption in the last group of an `always` file looks like a torn write, and is cut with a warning.
 //! The writer closes that gap by adding a seal of an empty group after a sync when it has nothing else to write.
 //!
 //! A start line must be synced before the first group is written, or a torn one could not be told from a damaged one.
 //!
-//! A file without a start line was written by Redis or Valkey and loads by Redis's rules: a truncated or zero-filled tail is
-//! cut, any other damage refused. With `aof-load-truncated no` every cut is refused. An open MULTI at the end is cut as a
-//! whole, always. Room that was laid out (`room.rs`) is no part of the log, and so no tail. What a real server appended to a file of ours is a tail without seals (rule 2); once such a tail is longer
-//! than any group of ours it is handed out as it is read.
+//! A file without a start line was written by Redis or Valkey and loads by Redis's rules: a truncated or zero-filled
+//! tail is cut, any other damage refused. With `aof-load-truncated no` every cut is refused. An open MULTI at the end
+//! is cut as a whole, always. Preallocated room (`room.rs`) does not count as a tail. Records that Redis or Valkey
+//! appended to our file are a tail without seals (rule 2); once such a tail is longer than any group of ours it is
+//! handed out as it is read.
 
 pub use super::before::Before;
 use super::mark::{MarkTracker, SealedMark};

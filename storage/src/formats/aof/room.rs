@@ -1,6 +1,5 @@
-//! Room at the end of the log, laid out before there is anything to put into it. Where every group is synced, each sync of a file that grows
-//! has to write the new length too, which on a journaling file system takes as long again as the data. So a piece of the file is written
-//! beforehand, and the groups go over it.
+//! Room: space preallocated at the end of the append-only file. Syncing a growing file also writes its length, which
+//! doubles the time on a journaling file system. So filler is written in advance, and groups overwrite it.
 //!
 //! ```text
 //!              64              128             192             256
@@ -8,9 +7,10 @@
 //!          the log's next group begins here, and these bytes are no part of the log
 //! ```
 //!
-//! A killed node leaves its room in the file. It is made of lines that Redis and Valkey skip, wherever they begin to read it, and its last
-//! byte ends a line: they load such a file, and may go on behind it. (Tried with Redis 7.0 and 8.2 and Valkey 9.1, for each remainder of 64.)
-//! Its last line is told from the others, so that room with a record behind it is known from a write that never reached the disk.
+//! A killed node leaves its room in the file. It is made of lines that Redis and Valkey skip, wherever they begin to
+//! read it, and its last byte ends a line: they load such a file, and may append to it. (Tried with Redis 7.0 and 8.2
+//! and Valkey 9.1, for each remainder of 64.) The last line is marked, to distinguish complete room followed by a
+//! record from a write that never reached the disk.
 
 /// Length of its lines. They end where the file's offset is a multiple of it.
 const LINE: u64 = 64;

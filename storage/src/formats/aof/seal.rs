@@ -1,6 +1,6 @@
-//! The sums in the log: each written group of records ends in a line that says where the log stands and what all of it
-//! up to there sums to. Lines that begin with `#` are annotations in Redis's format, and Redis 7.0, 8.2 and Valkey 9.1
-//! skip those they do not know (tried between and after records), so the file stays loadable by them.
+//! Seals: each written group of records ends in a line with the position and the checksum of everything before it.
+//! Lines that begin with `#` are annotations in Redis's format, and Redis 7.0, 8.2 and Valkey 9.1 skip those they do
+//! not know (tried between and after records), so the file stays loadable by them.
 //!
 //! ```text
 //! #SIMURGH:1:<position>:<chain>:<check>\r\n                 the start: a file, or our part of one, continues from here

@@ -1,5 +1,4 @@
-//! What can be told from the bytes after the last good seal: whether seals are among them, and what they say was synced;
-//! and whether sectors are missing.
+//! Examines the bytes after the last valid seal for later seals, their synced positions, and missing sectors.
 
 use super::room;
 use super::seal::{self, Annotation, LINE_BYTES_MAX, SEAL_PREFIX};

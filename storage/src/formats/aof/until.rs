@@ -1,7 +1,7 @@
-//! Where a log stood at a moment: the place to cut a file so that what is kept is the data as it was then.
+//! Finds where to cut an append-only file to restore the data of a given moment.
 //!
-//! A moment is a second of the clock, told by the annotations of `aof-timestamp-enabled`, or a position of the log, told by seals.
-//! Cuts lie between records, never within a transaction.
+//! A moment is a second, from the annotations of `aof-timestamp-enabled`, or a position, from the seals. A cut is
+//! always between records and outside a transaction.
 
 use super::record::{self, Limits, Parsed, RecordFault};
 use super::role::RecordRole;

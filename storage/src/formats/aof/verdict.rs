@@ -1,4 +1,4 @@
-//! What a log can be found to be: good up to somewhere, cut there, or refused. The rules are in `replay.rs`.
+//! The outcomes of reading an append-only file: valid, truncated or refused. `replay.rs` states the rules.
 
 use super::record::RecordFault;
 use super::seal::Sealer;

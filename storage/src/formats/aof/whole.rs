@@ -1,9 +1,8 @@
-//! What a file of the log that is written once must be: as long, and with the same sum, as it was when it was named in the manifest. A
-//! base of commands has no end of its own, and an empty file reads as one, so a disk that lost what it said was synced would
-//! otherwise go unnoticed.
+//! The length and checksum that the manifest keeps for a file that is written once. A base file of commands has no end
+//! marker, and even an empty one parses, so lost data would otherwise go unnoticed.
 //!
-//! The sum is another than the one that an RDB file ends in: a CRC of bytes and of that CRC of them is the same number whatever the
-//! bytes are, so that any two snapshots of one length would do for each other.
+//! The polynomial differs from RDB's. A CRC over data followed by its own CRC is constant, so all snapshots of one
+//! length would have the same checksum.
 
 use crc_fast::{CrcAlgorithm, Digest};
 

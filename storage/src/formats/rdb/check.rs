@@ -1,4 +1,5 @@
-//! The logic of `simurgh check-rdb`: reads a file as the server would, values and all, and says what is in it and what is wrong.
+//! The logic of `simurgh check-rdb`: reads a file as the server would, including its values, and reports its contents
+//! and faults.
 
 use super::kind::type_name;
 use super::read::{Item, RawItem, ReadError, Reader};

@@ -4,9 +4,10 @@
 //! type value | version, 2 bytes little endian | CRC-64 of everything before it, 8 bytes little endian
 //! ```
 //!
-//! We write version 10, which Redis from 7.0 on and Valkey restore, but for hashes with expiring fields; a number or short text is
-//! written byte for byte as they do (long texts they compress, we do not). We read every version of both. Unlike they do, we do not let a value
-//! reach into the footer: `\0\5abc` is refused here, and restored as `abc\n\0` there.
+//! We write version 10, which Redis from 7.0 on and Valkey restore, except for hashes with expiring fields; a number or
+//! short text is written byte for byte as they do (long texts they compress, we do not). We read every version of both.
+//! Unlike them, we do not let a value reach into the footer: `\0\5abc` is refused here, and restored as `abc\n\0`
+//! there.
 
 use super::value::{
     LoadedValue, Loading, ValueRefusal, kind_in, kind_of, read_value, refusal_of, version_of, write_value,

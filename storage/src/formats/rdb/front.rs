@@ -1,4 +1,4 @@
-//! What the first bytes of a file say about it: the auxiliary fields of a snapshot.
+//! Reads the auxiliary fields from the first bytes of a snapshot.
 
 use super::read::{Item, RawItem, Reader};
 use crate::formats::aof::lineage::ReplicationId;

@@ -1,4 +1,4 @@
-//! The payload of FUNCTION DUMP and RESTORE: the texts of libraries as they stand in an RDB file, the version, and a sum.
+//! The payload of FUNCTION DUMP and RESTORE: library sources in RDB form, the version, and a checksum.
 //!
 //! ```text
 //! (F5 text)... | version, 2 bytes little endian | CRC-64 of everything before it, 8 bytes little endian

@@ -1,4 +1,4 @@
-//! The names of the types that a value's type byte can say, so that a refusal names what it found.
+//! The names of RDB type bytes, for error messages.
 
 /// What type byte `byte` stands for, for people; none if no server writes it.
 pub fn type_name(byte: u8) -> Option<&'static str> {

@@ -1,4 +1,4 @@
-//! The snapshot format (RDB) and its little sister, the payload of DUMP and RESTORE. No I/O: bytes in, values out.
+//! The snapshot format (RDB) and the related payload of DUMP and RESTORE. No I/O: bytes in, values out.
 //!
 //! ```text
 //! "REDIS0010" | "VALKEY080"                       9 bytes: who, and which version

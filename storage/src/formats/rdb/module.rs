@@ -1,5 +1,5 @@
-//! What modules left in a file: their name, which is packed into a number, and data that can be skipped without knowing the
-//! module, because each piece says what it is.
+//! Module data in an RDB file. The module's name is packed into a number, and each item is tagged, so the data can be
+//! skipped without the module.
 //!
 //! ```text
 //! id                                  54 bits of name (nine letters of six bits each), 10 bits of version

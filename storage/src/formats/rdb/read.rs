@@ -1,12 +1,12 @@
-//! Reads an RDB file, chunk by chunk: what Redis up to version 15 (8.10) and Valkey 80 (9.1) write. A value of a type that is not
-//! built is refused by name and offset, never skipped: that would be silent data loss. What stands beside the keys is handed out:
-//! libraries of functions with their text, a module's data with its name.
+//! Reads an RDB file, chunk by chunk: what Redis up to version 15 (8.10) and Valkey 80 (9.1) write. A value of an
+//! unsupported type is refused by name and offset, never skipped: that would be silent data loss. Function libraries
+//! are returned with their source, and module data with the module's name.
 //!
 //! [`Reader::next_raw`] finds an entry without building its value ([`RawKey::build`] does, wherever that is wanted);
 //! [`Reader::next_item`] does both.
 //!
-//! Memory is bounded by the largest single entry, and nothing is allocated for a length before its bytes are there. What was
-//! handed out counts only once [`Item::End`] came: only then is the file's sum known to fit.
+//! Memory is bounded by the largest single entry, and nothing is allocated for a length before its bytes are there.
+//! Items are provisional until [`Item::End`], when the checksum has been verified.
 
 use super::module::{self, ModuleType};
 use super::skip::skip_value;

@@ -1,6 +1,6 @@
-//! How far a value reaches, without building it: one thread finds the entries of a file, others build their values.
+//! Finds the end of a value without building it, so that one thread can split a file and others build the values.
 //!
-//! Only lengths are looked at. Whoever builds the value checks it, and that it reaches as far as was found here.
+//! Only lengths are read here. Building validates the value, and that it ends at the same offset.
 
 use super::value::kind;
 use crate::codec::cursor::{Cursor, RdbFault};

@@ -1,4 +1,4 @@
-//! Ziplists: what Redis before 7.0 kept small lists, hashes and sorted sets in. Read only; a new file has listpacks.
+//! Ziplists: the format of small lists, hashes and sorted sets before Redis 7.0. Read only; a new file has listpacks.
 //!
 //! ```text
 //! [ total u32 ][ tail u32 ][ count u16 ][ entry | entry ... ][ FF ]          little endian; tail: the last entry's offset

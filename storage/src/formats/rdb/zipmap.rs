@@ -1,4 +1,4 @@
-//! Zipmaps: what Redis before 2.6 kept small hashes in. Read only.
+//! Zipmaps: the format of small hashes before Redis 2.6. Read only.
 //!
 //! ```text
 //! [ count u8 ][ pair | pair ... ][ FF ]                count: 254 is unknown, to be counted by walking

@@ -1,4 +1,4 @@
-//! Eviction: which keys go under each policy, and who is told.
+//! Tests of eviction: the keys chosen under each policy, and the effects.
 
 use super::*;
 use crate::keyspace::shard::Layout;

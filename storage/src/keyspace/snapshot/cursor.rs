@@ -1,7 +1,7 @@
-//! The way of a snapshot's visitor through the shards.
+//! The order in which a snapshot visits the shards.
 //!
-//! One shard after the other is seen to its end. But once a large collection is being written, everything else has to wait for its
-//! end, wherever the collection is by then: it may have been renamed into another shard, or be on its way to being freed.
+//! Shards are finished one after another. A large collection must be written contiguously, so the cursor follows it
+//! even if it is renamed into another shard or deleted.
 
 use super::Visited;
 use crate::keyspace::database::Database;

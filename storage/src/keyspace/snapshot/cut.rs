@@ -1,4 +1,4 @@
-//! A database's part in a snapshot: what is still to be seen, how far the visit has come, and what was handed over.
+//! A database's snapshot state: the unwritten entries, the visit's position, and the entries handed over.
 
 use super::large::{begin, is_large};
 use crate::keyspace::database::Database;

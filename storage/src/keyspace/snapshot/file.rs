@@ -1,4 +1,4 @@
-//! The frame of a snapshot's file: what stands before the keys and behind them, and the sum of all of it.
+//! The header, trailer and checksum of a snapshot file.
 
 use crate::formats::rdb::VERSION_WRITTEN;
 use crate::formats::rdb::value::VERSION_OF_FIELD_EXPIRY;

@@ -1,5 +1,5 @@
-//! Whatever happens to large collections between the cut and the end of a snapshot, its file holds what there was at the cut; and
-//! no command hands over more than the elements near those that it changes.
+//! Tests that a snapshot holds large collections as they were at the cut, and that a command hands over only the
+//! elements near those it changes.
 
 use super::tests::{KeyspaceContent, RunningSnapshot, content, load, pass, run};
 use crate::fixture::Fixture;

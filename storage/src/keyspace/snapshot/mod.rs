@@ -7,11 +7,11 @@
 //! end        no entry is without the mark, and every buffer has been taken
 //! ```
 //!
-//! An entry that comes to be after the cut is born with the mark, so it is not part of the snapshot; one that is visited or handed
-//! over twice cannot be. The mark is one bit (`entry.rs`), and nothing has to be reset between two snapshots. A snapshot that
-//! is given up is visited to its end all the same, without writing anything.
+//! An entry created after the cut starts with the mark, so the snapshot skips it. The mark also prevents an entry from
+//! being written twice. It is one bit (`entry.rs`) and needs no reset between snapshots. A cancelled snapshot still
+//! visits every entry, without writing.
 //!
-//! What is handed over lies in memory until the next visit: that, and what a flush would have freed, is all that a snapshot costs.
+//! A snapshot's extra memory is the entries handed over since the last visit, plus flushed databases not yet written.
 //! [`Plan::held_bytes`] counts it.
 
 mod cursor;

@@ -1,4 +1,4 @@
-//! Whatever commands come between the cut and the end of a snapshot, its file holds what there was at the cut.
+//! Tests that a snapshot holds the data of its cut, whatever commands run before it ends.
 
 use super::{Front, Hint, SnapshotFile, Stop, Tour};
 use crate::commands::execute::execute;

@@ -1,5 +1,5 @@
-//! What one snapshot is made by: what is written and how, how much memory it holds, and the large collections that the keyspace has
-//! let go of before they were written.
+//! The state that all shards share during one snapshot: its format, its memory counters, and large collections that
+//! were deleted before they were written.
 
 use super::{Format, Piece, Step};
 use super::{Stepwise, is_writing};

@@ -1,4 +1,4 @@
-//! Large collections in a snapshot: seen in steps, and handed over element by element.
+//! Large collections in a snapshot: written in steps, and handed over element by element.
 //!
 //! ```text
 //! begin      the visit comes to it, or a command is about to change it: what stands before its elements is written down, with their
@@ -8,9 +8,9 @@
 //! end        no element is unseen
 //! ```
 //!
-//! A [`Handover`] is part of the collection's own structure while this lasts, so whatever changes the structure meets it. Renamed or
-//! moved, the collection takes it along; a structure that is dropped with it is not freed but given to the [`Plan`], which has it visited
-//! to its end. An RDB file has the elements of a collection in one piece: while one is being written, nothing else is.
+//! A [`Handover`] is stored inside the collection, so no change can bypass it. It follows the collection through RENAME
+//! and MOVE. A structure that is dropped with it is not freed but given to the [`Plan`], which has it visited to its
+//! end. An RDB file has the elements of a collection in one piece: while one is being written, nothing else is.
 
 use super::piece::{write_command, write_field_expiry};
 use crate::codec::string::Sink;

@@ -4,9 +4,9 @@
 //! expiries (`table.rs`). A hash that has once outgrown its packed form stays a table, and one that has once had an expiry keeps the
 //! room for them, as in Redis.
 //!
-//! A field whose time has come is invisible from that millisecond on, whether or not it is still there: whoever reads passes `now_ms`
-//! and gets live fields only. Who names such a field, and the cron, remove it and log `HDEL` (`expired.rs`). HLEN counts what is
-//! there, as Redis does. A replay sees every field as live, since the log says when it went.
+//! An expired field is invisible at once, even before its removal: reads take `now_ms` and return live fields only. A
+//! command that names the field, or the timer, removes it and records `HDEL` (`commands/hash/expired.rs`). HLEN counts
+//! it until then, as in Redis. A replay treats all fields as live, because removals are recorded.
 
 pub(crate) mod packed;
 pub(crate) mod table;

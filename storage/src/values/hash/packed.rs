@@ -5,8 +5,9 @@
 //! with expiries:     [ field ][ value ][ when, 0: never ] ...   soonest first, those that never expire last
 //! ```
 //!
-//! In the second form the first row tells when the next field expires, and what is due is a prefix. A row that gets an expiry goes
-//! before those of the same moment, one that loses it goes to the end; clients see that order in HGETALL.
+//! In the second form the first row tells when the next field expires, and expired rows form a prefix. A row that gets
+//! an expiry goes before those of the same moment, one that loses it goes to the end; clients see that order in
+//! HGETALL.
 
 use super::{HashRow, expiry_after};
 use crate::values::entry::Expiry;

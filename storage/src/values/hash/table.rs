@@ -1,7 +1,7 @@
 //! Large hashes: a hash table of fields, and an index of those that expire.
 //!
-//! The index holds `(when, hash of the field)` in order of time, as that of the keyspace does, so that what is due is found by time.
-//! Fields without an expiry have no part in it.
+//! The index holds `(when, hash of the field)` in order of time, as that of the keyspace does, so that due fields are
+//! found by time. Fields without an expiry have no part in it.
 
 use super::{HashRow, expiry_after};
 use crate::primitives::key_hash::KeyHasher;

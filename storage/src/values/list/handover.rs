@@ -1,8 +1,8 @@
-//! What a large list owes to a snapshot: its nodes at the cut, in order.
+//! Writes a large list to a snapshot: its nodes as they were at the cut, in order.
 //!
-//! At the beginning the nodes are numbered. A node that has a number is as it was at the cut and not written yet; whoever changes it or
-//! takes it out keeps a copy, or the node itself, under its number. Nodes do not change places, so those with numbers stand in the
-//! order of these, and the visit goes through the list once, with what was kept in between.
+//! The nodes are numbered at the start. A numbered node is unchanged and unwritten. Before it is changed or removed, a
+//! copy or the node itself is kept under its number. Nodes never change order, so the visit walks the list once and
+//! merges in the kept nodes.
 
 use super::node::{ListNode, NodeIter, NodeRef};
 use super::quicklist::Quicklist;

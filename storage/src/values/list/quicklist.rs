@@ -4,9 +4,9 @@
 //! [ listpack, 120 ][ listpack, 90 ][ one large element ][ listpack, 3 ]
 //! ```
 //!
-//! An end is a step away, an index is found by adding up counts that lie side by side, from the nearer end, and a change in
-//! the middle moves one node's bytes and perhaps some pointers. How nodes come to be, split and merge is Redis's way, since
-//! `OBJECT ENCODING` shows whether there is one node or more.
+//! The ends are reached in constant time, an index is found by adding up counts that lie side by side, from the nearer
+//! end, and a change in the middle moves one node's bytes and perhaps some pointers. Nodes are created, split and
+//! merged as in Redis, since `OBJECT ENCODING` shows whether there is one node or more.
 
 use super::ListEnd;
 use super::handover::ListHandover;

@@ -1,4 +1,4 @@
-//! A packed value's memory: one allocation behind a thin pointer, whose size the bytes themselves tell.
+//! A packed value's memory: one allocation behind a thin pointer, with the size stored in its header.
 //!
 //! Listpacks and intsets begin with a header from which their length follows, and must keep that header anyway, because DUMP and
 //! RDB copy them as they are. So neither length nor capacity is stored beside the pointer: the allocation is always the size

@@ -4,8 +4,8 @@
 //! [ width u32: 2, 4 or 8 ][ count u32 ][ member | member ... ]      little endian, ascending
 //! ```
 //!
-//! A small set of integers is kept so: a member costs its width alone, is found by halving, and DUMP and RDB copy the bytes as
-//! they are. The width is that of the widest member there ever was; as in Redis it does not shrink again.
+//! A member takes only its width and is found by binary search. DUMP and RDB copy the bytes unchanged. The width fits
+//! the widest member ever added; as in Redis, it never shrinks.
 
 use crate::values::packed::block::{Header, IntsetHeader, Malformed, PackedBlock};
 

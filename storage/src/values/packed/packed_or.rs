@@ -1,4 +1,4 @@
-//! One word that is a packed value or a box: what a collection is before and after it has outgrown its packed form.
+//! One word that holds either a small collection's packed block or a large collection's box.
 //!
 //! A collection in its entry is a type and one word (`collection.rs`). A packed value is a pointer to a block aligned to four
 //! bytes, a box of a structure one to eight; so the lowest bit tells them apart, and neither costs an allocation for saying

@@ -1,4 +1,4 @@
-//! The members of a set, one after the other, whatever its representation.
+//! An iterator over the members of a set in any representation.
 
 use super::SetShape;
 use crate::values::packed::intset::Intset;

@@ -1,8 +1,8 @@
-//! Sets: members without order, each there once.
+//! Sets: unordered, unique members.
 //!
-//! Three representations: an intset while all members are integers and few, a listpack while they are few and short, a hash table
-//! beyond. A set goes over to the next when it outgrows one (`insert`), and back only where a command builds a new set, as in
-//! Redis. Members of the packed ones come in the order in which they lie.
+//! Three representations: an intset while all members are integers and few, a listpack while they are few and short, a
+//! hash table beyond. A set converts to the next when it outgrows one (`insert`), and back only where a command builds
+//! a new set, as in Redis. Packed sets are iterated in stored order.
 
 pub(crate) mod members;
 pub(crate) mod packed;

@@ -1,4 +1,4 @@
-//! A small set as one word: an intset or a listpack, told apart by what they begin with.
+//! A small set as one word: an intset or a listpack, told apart by their first four bytes.
 //!
 //! An intset begins with its width, which is 2, 4 or 8; a listpack with its length, which is 7 or at least 9, since its head takes
 //! six bytes, its end one and an element two or more. So nothing beside the block needs to say which it is.

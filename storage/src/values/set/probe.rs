@@ -1,4 +1,4 @@
-//! One member looked for in several sets: read as an integer once, hashed once.
+//! Looks one member up in several sets, parsing and hashing it only once.
 
 use super::{Set, SetShape};
 use crate::values::packed::listpack::Item;

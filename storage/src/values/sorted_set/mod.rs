@@ -1,4 +1,5 @@
-//! Sorted sets: members that differ, each with a score, in the order of their scores (and of their bytes, where scores are equal).
+//! Sorted sets: unique members, each with a score, in the order of their scores (and of their bytes, where scores are
+//! equal).
 //!
 //! Two representations: a listpack while members are few and short, and beyond that a hash table and a counted tree over the same
 //! elements (`scored.rs`). A set that has outgrown the first keeps the second; only where a command builds a new set does it choose

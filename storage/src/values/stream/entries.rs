@@ -1,7 +1,7 @@
 //! The entries of a stream: nodes in the order of their ids, and the counters that Redis keeps beside them.
 //!
-//! A node lies under the id that its first entry had. Entries only join at the end, and so the last node alone grows; nodes before
-//! it lose entries to XDEL and XTRIM and go when the last is lost.
+//! A node's key is the id of its original first entry. Entries are only appended, so only the last node grows. A node
+//! is removed when XDEL or XTRIM deletes its last entry.
 
 use super::handover::EntriesHandover;
 use super::id::StreamId;

@@ -1,7 +1,7 @@
-//! A consumer group: up to where it was given entries, which of them it has yet to acknowledge, and who holds those.
+//! A consumer group: its last delivered id, its pending entries, and its consumers.
 //!
-//! What is pending is kept twice, by id for the group and by id for each consumer, as clients ask for both; a consumer is known
-//! there by a number, so that a long name costs once.
+//! Pending entries are indexed by id for the group and again for each consumer, because commands query both. They refer
+//! to a consumer by number, so a long name is stored once.
 
 use super::group_handover::PendingHandover;
 use super::handover::StepProgress;

@@ -1,8 +1,8 @@
-//! What the consumer groups of a stream owe to a snapshot: what is pending in each, first by id, then by consumer, as a file has it.
+//! Writes consumer groups to a snapshot: each group's pending entries by id, then by consumer, as RDB orders them.
 //!
-//! When the snapshot begins with the stream, what stands before such lists is written down: names, counters, how much is pending,
-//! in each group and with each consumer. The lists themselves are visited in steps. Who changes what is pending under an id keeps
-//! what it was at the cut, or that there was nothing; whatever was not kept is as it was. A group that is removed is kept whole.
+//! Names, counters and list lengths are encoded when the snapshot begins the stream. The lists are written in steps.
+//! Before a pending entry changes, its state at the cut (or its absence) is kept; all others are unchanged. A removed
+//! group is kept whole.
 
 use super::group::{ConsumerGroup, ConsumerId, Pending, StreamConsumer};
 use super::groups::Groups;

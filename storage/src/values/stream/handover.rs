@@ -1,8 +1,7 @@
-//! What a stream owes to a snapshot: its nodes at the cut, in the order of their ids, then its counters, then its groups
-//! (`owed_groups.rs`).
+//! Writes a stream to a snapshot: its nodes at the cut in id order, then its counters, then its groups
+//! (`group_handover.rs`).
 //!
-//! Nodes behind the last one at the cut are no part of it. A node before that which the visit has not come to is as it was at the cut,
-//! unless it was kept: who changes one keeps a copy first, who removes one keeps the node itself.
+//! Nodes added after the cut are skipped. An unwritten node is copied before it changes, and kept if it is removed.
 
 use super::{Entries, Stream, StreamId};
 use crate::codec::string::Sink;

@@ -1,8 +1,8 @@
-//! How far a group is behind: how many entries of the stream it has yet to be given.
+//! A group's lag: the number of entries not yet delivered to it.
 //!
-//! A group counts what it is given, and the stream counts what it is given in all, so the difference is the answer for as long as
-//! no entry between the two was deleted. Where one was, or where the group was put somewhere by hand, the count can sometimes be
-//! had from where the group stands: at the end, or before the first entry. Else it is not known, and is told as null.
+//! The lag is the entries added minus the entries read, provided that none in between was deleted. After a deletion or
+//! XGROUP SETID, it is still known if the group is at the end or before the first entry. Otherwise it is reported as
+//! null.
 
 use super::entries::Entries;
 use super::group::ConsumerGroup;

@@ -1,4 +1,4 @@
-//! Streams: entries of fields and values that only join at the end, and groups of consumers that share them out.
+//! Streams: append-only entries of fields and values, and the consumer groups that read them.
 //!
 //! | file | what |
 //! | --- | --- |

@@ -6,9 +6,10 @@
 //!    or:  [ flags ][ ms ][ seq ][ fields m ][ name 1 ][ value 1 ] ... [ value m ]    [ elements: 2m + 4 ]
 //! ```
 //!
-//! The master holds the field names of the first entry; entries with the same names in the same order leave them out. Times and
-//! numbers are kept as differences from the node's own id, the one under which the stream keeps it. A deleted entry stays, with a
-//! flag, until the last valid one of its node goes. The count behind an entry is for those who walk backwards.
+//! The master holds the field names of the first entry; entries with the same names in the same order leave them out.
+//! Times and numbers are kept as differences from the node's own id, the one under which the stream keeps it. A deleted
+//! entry stays, with a flag, until the last valid one of its node goes. The count behind an entry allows walking
+//! backwards.
 
 use super::id::StreamId;
 use crate::values::packed::block::Malformed;

@@ -11,11 +11,10 @@
 //! tables:                                       depth 1  depth 2  depth 2
 //! ```
 //!
-//! A scan's cursor is the top 32 bits of the hash at which it stands, and below them a cursor into the table there: tables are
-//! visited in the order of the hash, so one that is split is either behind the cursor in whole, ahead of it in whole, or is the
-//! one it stands in; then the first half is resumed where it was (both halves keep the low bits of the hash, by which the inner
-//! cursor counts) and the second is visited from its beginning. Tables are not merged again but when nothing is left at all, and
-//! then there is nothing that a scan could miss.
+//! A scan's cursor is the top 32 bits of a hash, followed by a cursor into that hash's table. Tables are visited in
+//! hash order, so a split matters only for the current table. Its first half resumes at the same position, because the
+//! inner cursor uses the low hash bits, and its second half starts from the beginning. Tables are merged only when the
+//! whole collection is empty, so a scan misses nothing.
 
 pub(super) mod handover;
 

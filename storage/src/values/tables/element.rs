@@ -1,5 +1,5 @@
-//! What the hash table holds: elements that are one pointer wide. The keyspace's entries are such elements, and so are the
-//! members of sets, the fields of hashes and the members of sorted sets.
+//! The trait for the hash table's elements, which are one pointer wide. The keyspace's entries are such elements, and
+//! so are the members of sets, the fields of hashes and the members of sorted sets.
 #![allow(unsafe_code)]
 
 use crate::values::entry::{Entry, EntryRef};

@@ -1,7 +1,7 @@
-//! Tagged blocks: the allocations of a collection's elements, each behind a pointer whose low three bits say something about it.
+//! Tagged blocks: the allocations of a collection's elements, each behind a pointer whose low three bits are a tag.
 //!
-//! A block is asked for in whole size classes and is aligned to eight bytes, so three bits of its pointer are free. They hold
-//! what would cost a byte in it: at sixteen bytes a member, that byte would double the allocation.
+//! A block is allocated in whole size classes and is aligned to eight bytes, so three bits of its pointer are free.
+//! They hold data that would cost a byte in it: at sixteen bytes a member, that byte would double the allocation.
 //!
 //! The invariant behind the unsafe code of the elements: a [`TaggedBlock`] points to a live allocation of `size_class(size)` bytes
 //! owned by one element, which knows `size` from the pointer's bits and the block's own first bytes.

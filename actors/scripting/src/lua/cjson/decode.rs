@@ -1,4 +1,4 @@
-//! JSON to values. The parser goes as deep as `decode_max_depth`, and its faults are worded and placed as lua-cjson's.
+//! Decodes JSON, nested up to `decode_max_depth`. Error texts and offsets match lua-cjson's.
 
 use super::super::native::values::{self, Builder};
 use super::super::number::read_f64;

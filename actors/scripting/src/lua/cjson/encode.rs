@@ -1,4 +1,4 @@
-//! Values to JSON: what is an array, what is an object, and which tables are neither, is decided as lua-cjson does it.
+//! Encodes JSON. Tables become arrays or objects, or are refused, by lua-cjson's rules.
 
 use super::super::native::values::{self, TableRef, ValueRef};
 use super::super::number::push_g;

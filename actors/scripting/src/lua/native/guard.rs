@@ -1,9 +1,9 @@
-//! What must be looked at before a function sees its arguments: how many there are, and whether it may change the first.
+//! Checks that run before a function sees its arguments: their number, and whether the first is writable.
 //!
-//! Every value that `mlua` hands to a function of ours has a place among its references, which are fewer than the arguments that a
-//! script can give; without a place it panics.
+//! `mlua` needs a reference slot for each argument and panics when it runs out. A script can pass more arguments than
+//! there are slots.
 //!
-//! `table.insert` would write past the guards of what scripts share: it alone of Lua's own functions sets a field of a table
+//! `table.insert` would bypass the protection of shared tables: it alone of Lua's own functions sets a field of a table
 //! without asking its metatable. (`table.remove` and `table.sort` find nothing to change in a table that stays empty.)
 
 use super::super::memory::REFERENCES_MAX;

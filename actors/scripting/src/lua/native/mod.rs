@@ -1,8 +1,9 @@
-//! The way into a script and out of it again, and what scripts do most, by Lua's own interface instead of `mlua`'s.
+//! Calling a script, and its most frequent operations, through Lua's C API instead of `mlua`.
 //!
-//! Most scripts are a call or two, and what `mlua` does around each of those (a protected call, a closure and a reference for every value
-//! that crosses) costs several times what they do themselves. So the run of a script is one protected call of [`enter`], in which
-//! its words become values, it runs, and its value becomes a reply; `redis.call` (`call.rs`) reads its arguments where they stand.
+//! Most scripts make one or two calls, and `mlua`'s overhead (a protected call, a closure, and a reference for each
+//! value) costs several times as much as the calls. So a run is one protected call of [`enter`], which converts the
+//! arguments, runs the script and writes the reply. `redis.call` (`call.rs`) reads its arguments directly from the
+//! stack.
 //!
 //! # The contract of this directory
 //!

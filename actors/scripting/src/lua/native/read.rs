@@ -1,4 +1,5 @@
-//! Replies as values of Lua (<https://redis.io/docs/latest/develop/programmability/lua-api/>, "Data type conversion").
+//! Converts replies to Lua values (<https://redis.io/docs/latest/develop/programmability/lua-api/>, "Data type
+//! conversion").
 
 use super::{push_bytes, push_error, push_field};
 use mlua::ffi::{

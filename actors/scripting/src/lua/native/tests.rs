@@ -1,4 +1,4 @@
-//! The unsafe part of the engine with arguments, errors and limits that it does not expect. `valgrind` finds nothing to say of these.
+//! Tests of the engine's unsafe code with unexpected arguments, errors and limits. They also run under valgrind.
 
 use super::super::tests::CountingWatchdog;
 use crate::{CallError, Callable, Host, LogLevel, LuaEngine, Run, Script, ScriptEngine, sha1_hex};

@@ -1,4 +1,5 @@
-//! Values of Lua as replies (<https://redis.io/docs/latest/develop/programmability/lua-api/>, "Data type conversion").
+//! Converts Lua values to replies (<https://redis.io/docs/latest/develop/programmability/lua-api/>, "Data type
+//! conversion").
 
 use super::super::EngineShared;
 use super::super::memory::NO_MEMORY;

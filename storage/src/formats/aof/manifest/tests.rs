@@ -1,4 +1,4 @@
-//! Manifests: what Redis takes and refuses, and what damage to one is found.
+//! Tests of manifests: agreement with Redis's parser, and detection of damage.
 
 use super::*;
 use proptest::prelude::*;

@@ -1,5 +1,4 @@
-//! The end of a file is known: what of the bytes after the last good seal counts. The rules stand at the head of
-//! `replay.rs`.
+//! Decides, at the end of a file, which bytes after the last valid seal count. `replay.rs` states the rules.
 
 use super::{AofDamage, Replay, ReplayProgress, Sealed};
 use crate::formats::aof::tail::{SealSearch, missing_sector};

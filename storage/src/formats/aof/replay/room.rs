@@ -1,5 +1,5 @@
-//! Room in the file (`aof/room.rs`) as its reader meets it: no part of the log at its end, and a part of it once another server has gone on behind
-//! all of it.
+//! Reads preallocated room (`aof/room.rs`). Room at the end of a file is ignored; it becomes content once another
+//! server has appended after it.
 
 use super::{Reason, Replay, Sealed};
 use crate::formats::aof::room::{self, RoomLine};

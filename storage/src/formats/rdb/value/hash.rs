@@ -1,6 +1,6 @@
 //! Hashes, with and without fields that expire.
 //!
-//! Redis keeps the soonest expiry in front and each field's beyond it; Valkey keeps each field's as it is.
+//! Redis stores the earliest expiry first and each field's as an offset from it. Valkey stores absolute times.
 
 use super::{Loading, RESERVE_AFTER, kind, plausible_count, read_listpack, read_ziplist};
 use crate::codec::cursor::{Cursor, RdbFault};

@@ -1,4 +1,4 @@
-//! Lists: nodes as the quicklists of Redis have them.
+//! Lists, in the form of Redis's quicklist nodes.
 
 use super::{Loading, kind, read_listpack, read_ziplist};
 use crate::codec::cursor::{Cursor, RdbFault};

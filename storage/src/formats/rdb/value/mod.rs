@@ -1,8 +1,9 @@
-//! Values of every type: what a type byte says, and the bytes behind it, in every form that Redis and Valkey have written.
+//! Reads and writes values of every type, in every form that Redis and Valkey have written.
 //!
-//! We write each value in the oldest form that holds all of it, so that every server since Redis 7.0 takes it; only a hash with
-//! expiring fields needs a newer one. What is read is checked to the last byte, as it may come from a client (C9, C10): packed blocks
-//! entry by entry, elements for repetition, and nothing is allocated for a count before its bytes are there.
+//! We write each value in the oldest form that holds all of it, so that every server since Redis 7.0 takes it; only a
+//! hash with expiring fields needs a newer one. Input is validated completely, as it may come from a client (C9, C10):
+//! packed blocks entry by entry, elements for repetition, and nothing is allocated for a count before its bytes are
+//! there.
 
 pub(super) mod hash;
 pub(crate) mod list;

@@ -1,4 +1,4 @@
-//! What servers gave for DUMP: who, under which key, and the payload. Made by asking each of them for the same values.
+//! DUMP payloads of the same values from several real servers: the server, the key and the payload.
 
 /// The payloads.
 #[rustfmt::skip]

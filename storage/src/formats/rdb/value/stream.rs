@@ -1,4 +1,4 @@
-//! Streams: their nodes as they are, then the counters, then the groups with what each consumer holds.
+//! Streams: their nodes as they are, then the counters, then the groups with each consumer's pending entries.
 //!
 //! ```text
 //! nodes: count, then for each its id (16 bytes, as a string) and its listpack

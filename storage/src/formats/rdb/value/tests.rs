@@ -1,4 +1,4 @@
-//! Values of every type as other servers dump them, and what no server writes.
+//! Tests with other servers' payloads of every type, and with malformed payloads.
 
 use super::payloads::PAYLOADS;
 use super::*;

@@ -1,4 +1,4 @@
-//! One element of a packed list, as it is read and as it is put in: the same as a string, an integer where it is one.
+//! An element of a listpack. Like a string value, it is either an integer or bytes.
 
 use super::wire;
 use simurgh_protocol::number::parse_i64;

@@ -6,12 +6,13 @@
 //!                65535: unknown, to be counted by walking
 //! ```
 //!
-//! Small lists, hashes, sets and sorted sets are kept so, and so are the nodes of large lists: an element costs two bytes beside
-//! its text, and DUMP and RDB copy the bytes as they are.
+//! Small lists, hashes, sets and sorted sets are listpacks, and so are the nodes of large lists: an element costs two
+//! bytes beside its text, and DUMP and RDB copy the bytes as they are.
 //!
-//! A position (`at`) is an element's offset in bytes. It is good until the list changes; a change returns the one to go on from.
-//! Every change of one place, of however many elements, is one [`Listpack::splice`]: one move of the bytes behind it, and a call
-//! to the allocator only where the size class changes. Positions that are none give nonsense or panic, never more than that.
+//! A position (`at`) is an element's offset in bytes. It is valid until the list changes; a change returns the one to
+//! go on from. Every change of one place, of however many elements, is one [`Listpack::splice`]: one move of the bytes
+//! behind it, and a call to the allocator only where the size class changes. An invalid position gives a wrong result
+//! or a panic, but is memory-safe.
 
 mod item;
 #[cfg(test)]

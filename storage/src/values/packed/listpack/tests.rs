@@ -1,4 +1,4 @@
-//! Packed lists against what Redis wrote, against vectors, and against bytes that are no packed lists.
+//! Tests of listpacks against Redis's bytes, against vectors, and with malformed input.
 
 use super::{BYTES_MAX, COUNT_UNKNOWN, Item, Listpack};
 use crate::primitives::size_class::size_class;

@@ -1,9 +1,9 @@
-//! What a hash table owes to a snapshot: its elements, in 64 groups of each part.
+//! Writes a hash table to a snapshot, in 64 groups for each part.
 //!
-//! The elements of a part whose hashes end with the same six bits are a group, some ten to twenty of them. One bit says whether a group
-//! is as it was at the cut and not written; who changes an element of such a group, adds one to it or takes one from it, hands
-//! the group over first. Growing, shrinking and splitting move no element from one group to another, since parts are split by the
-//! highest bits of the hash.
+//! The elements of a part whose hashes end with the same six bits are a group, some ten to twenty of them. One bit says
+//! whether a group is as it was at the cut and not written. Such a group is handed over before any of its elements is
+//! changed, added or removed. Growing, shrinking and splitting move no element from one group to another, since parts
+//! are split by the highest bits of the hash.
 
 use crate::values::handover::{
     ElementFormat, Handover, HandoverSlot, Piece, SnapshotElement, Step, Stepwise, save_all,

@@ -1,4 +1,4 @@
-//! Room behind the log: cut, flipped, written over in part, and gone on behind by another server.
+//! Tests of preallocated room: truncated, corrupted, partly overwritten, and appended to by another server.
 
 use super::*;
 use crate::formats::aof::room;
