@@ -23,7 +23,8 @@ fn main() {
     println!("cargo::rerun-if-changed=commands");
     println!("cargo::rerun-if-changed=build");
     println!("cargo::rerun-if-changed=src/command/fold.rs");
-    let written = read("commands").and_then(|rows| table::Table::new(&rows).map(|table| generate::generate(&table)));
+    let written =
+        read("commands").and_then(|rows| table::CommandTable::new(&rows).map(|table| generate::generate(&table)));
     let commands = match written {
         Ok(commands) => commands,
         Err(fault) => {
@@ -37,7 +38,7 @@ fn main() {
 }
 
 /// Every row of every file, files in the order of their names, each row checked.
-fn read(folder: &str) -> Result<Vec<row::Row>, String> {
+fn read(folder: &str) -> Result<Vec<row::CommandRow>, String> {
     let mut paths: Vec<_> = std::fs::read_dir(folder)
         .map_err(|fault| format!("{folder}: {fault}"))?
         .filter_map(|entry| entry.ok().map(|entry| entry.path()))
@@ -48,7 +49,7 @@ fn read(folder: &str) -> Result<Vec<row::Row>, String> {
     for path in paths {
         let name = path.display().to_string();
         let text = std::fs::read_to_string(&path).map_err(|fault| format!("{name}: {fault}"))?;
-        let file: row::File = toml::from_str(&text).map_err(|fault| format!("{name}: {fault}"))?;
+        let file: row::CommandFile = toml::from_str(&text).map_err(|fault| format!("{name}: {fault}"))?;
         for row in file.into_rows() {
             check::check(&row).map_err(|fault| format!("{name}: {}: {fault}", row.name))?;
             rows.push(row);

@@ -2,12 +2,12 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use simurgh_storage::aof::replay::{End, Options, Replay, ReplayError};
+use simurgh_storage::aof::replay::{AofEnd, ReplayOptions, Replay, ReplayError};
 
 type Seen = Vec<(u32, Vec<Vec<u8>>)>;
 
-fn read(bytes: &[u8], chunk: usize) -> (Seen, Result<End, ReplayError>) {
-    let mut replay = Replay::new(Options::default());
+fn read(bytes: &[u8], chunk: usize) -> (Seen, Result<AofEnd, ReplayError>) {
+    let mut replay = Replay::new(ReplayOptions::default());
     let mut seen = Seen::new();
     for chunk in bytes.chunks(chunk) {
         replay.feed(chunk);

@@ -2,10 +2,10 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use simurgh_storage::aof::until::{Finder, Place, Until, UntilError};
+use simurgh_storage::aof::until::{CutPointFinder, CutPoint, Until, UntilError};
 
-fn find(bytes: &[u8], until: Until, piece: usize) -> Result<Place, UntilError> {
-    let mut finder = Finder::new(until, 0);
+fn find(bytes: &[u8], until: Until, piece: usize) -> Result<CutPoint, UntilError> {
+    let mut finder = CutPointFinder::new(until, 0);
     for piece in bytes.chunks(piece) {
         if let Some(place) = finder.feed(piece)? {
             return Ok(place);

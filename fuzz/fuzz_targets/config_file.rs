@@ -2,11 +2,11 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use simurgh_protocol::config::{Settings, read_lines, rewrite};
+use simurgh_protocol::config::{ConfigValues, read_lines, rewrite};
 
 /// The settings of a file; none if a line of it is refused.
-fn read(text: &[u8]) -> Option<Settings> {
-    let mut settings = Settings::default();
+fn read(text: &[u8]) -> Option<ConfigValues> {
+    let mut settings = ConfigValues::default();
     for line in read_lines("redis.conf", text, &mut |_| Err("no files here".to_owned())) {
         settings.apply(&line.ok()?).ok()?;
     }

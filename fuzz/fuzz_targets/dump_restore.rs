@@ -2,22 +2,22 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use simurgh_protocol::config::Settings;
+use simurgh_protocol::config::ConfigValues;
 use simurgh_storage::KeyHasher;
 use simurgh_storage::rdb::crc64::crc64;
 use simurgh_storage::rdb::dump::{dump_loaded, restore};
 use simurgh_storage::rdb::string::STRING_BYTES_MAX;
-use simurgh_storage::rdb::value::Loading;
+use simurgh_storage::rdb::value::LoadOptions;
 use std::sync::LazyLock;
 
-static SETTINGS: LazyLock<simurgh_protocol::config::Config> = LazyLock::new(|| Settings::default().config());
+static SETTINGS: LazyLock<simurgh_protocol::config::Config> = LazyLock::new(|| ConfigValues::default().config());
 static HASHER: LazyLock<KeyHasher> = LazyLock::new(|| KeyHasher::new(1));
 
 fuzz_target!(|body: &[u8]| {
     let mut payload = [body, &10u16.to_le_bytes()].concat();
     let sum = crc64(0, &payload);
     payload.extend_from_slice(&sum.to_le_bytes());
-    let loading = Loading { packing: &SETTINGS.packing, hasher: &HASHER, string_bytes_max: STRING_BYTES_MAX };
+    let loading = LoadOptions { packing: &SETTINGS.packing, hasher: &HASHER, string_bytes_max: STRING_BYTES_MAX };
     if let Ok(value) = restore(&payload, &loading) {
         let mut dumped = Vec::new();
         dump_loaded(&mut dumped, value);

@@ -2,7 +2,7 @@
 
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, Reply};
-use simurgh_scripting::{CallError, Callable, ScriptError, Host, LogLevel, LuaEngine, Run, Script, ScriptEngine, Watch, sha1_hex};
+use simurgh_scripting::{CallError, Callable, ScriptError, Host, LogLevel, LuaEngine, ScriptRun, Script, ScriptEngine, Watchdog, sha1_hex};
 use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 
@@ -31,7 +31,7 @@ impl Patience {
     }
 }
 
-impl Watch for Patience {
+impl Watchdog for Patience {
     fn is_killed(&self) -> bool {
         self.0.set(self.0.get().saturating_sub(1));
         self.0.get() == 0
@@ -49,7 +49,7 @@ pub fn holds(source: &str, args: &[&[u8]]) {
     let digest = sha1_hex(source.as_bytes());
     let mut reply = Reply::new(Protocol::Resp2);
     let callable = Callable::Script { digest: &digest, script: &script };
-    let run = Run { callable, keys: &[], args, seed: 1, watch: Patience::new(1000) };
+    let run = ScriptRun { callable, keys: &[], args, seed: 1, watch: Patience::new(1000) };
     let ended = ENGINE.with_borrow_mut(|engine| engine.run(&run, &mut Nothing, &mut reply));
     match ended {
         Ok(()) => assert_eq!(String::from_utf8_lossy(reply.bytes()), ":1\r\n"),

@@ -7,7 +7,7 @@ use engine::{Nothing, Patience};
 use libfuzzer_sys::fuzz_target;
 use simurgh_protocol::Reply;
 use simurgh_protocol::resp::Protocol;
-use simurgh_scripting::{Callable, Library, LuaEngine, Run, ScriptEngine, is_name};
+use simurgh_scripting::{Callable, Library, LuaEngine, ScriptRun, ScriptEngine, is_name};
 use std::cell::RefCell;
 
 thread_local! {
@@ -36,7 +36,7 @@ fuzz_target!(|text: &[u8]| {
         for function in functions.iter().take(8) {
             assert!(is_name(function.name.as_bytes()));
             let callable = Callable::Function { library: &library, name: &function.name, request: &[] };
-            let run = Run { callable, keys: &[b"k"], args: &[b"a"], seed: 1, watch: Patience::new(10) };
+            let run = ScriptRun { callable, keys: &[b"k"], args: &[b"a"], seed: 1, watch: Patience::new(10) };
             let mut reply = Reply::new(Protocol::Resp3);
             if let Err(fault) = engine.run(&run, &mut Nothing, &mut reply) {
                 assert!(!fault.text.is_empty());

@@ -3,25 +3,25 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use simurgh_protocol::config::{Config, Settings};
+use simurgh_protocol::config::{Config, ConfigValues};
 use simurgh_storage::KeyHasher;
-use simurgh_storage::rdb::check::Check;
+use simurgh_storage::rdb::check::RdbCheck;
 use simurgh_storage::rdb::dump::{dump_loaded, restore};
-use simurgh_storage::rdb::read::{Item, RawItem, ReadError, Reader};
+use simurgh_storage::rdb::read::{RdbItem, RawItem, ReadError, RdbReader};
 use simurgh_storage::rdb::string::STRING_BYTES_MAX;
-use simurgh_storage::rdb::value::Loading;
+use simurgh_storage::rdb::value::LoadOptions;
 use std::sync::LazyLock;
 
-static SETTINGS: LazyLock<Config> = LazyLock::new(|| Settings::default().config());
+static SETTINGS: LazyLock<Config> = LazyLock::new(|| ConfigValues::default().config());
 static HASHER: LazyLock<KeyHasher> = LazyLock::new(|| KeyHasher::new(1));
 
-fn loading() -> Loading<'static> {
-    Loading { packing: &SETTINGS.packing, hasher: &HASHER, string_bytes_max: STRING_BYTES_MAX }
+fn loading() -> LoadOptions<'static> {
+    LoadOptions { packing: &SETTINGS.packing, hasher: &HASHER, string_bytes_max: STRING_BYTES_MAX }
 }
 
 /// The keys of a file, and how it ends.
 fn read(bytes: &[u8], chunk: usize) -> (Vec<Vec<u8>>, Result<bool, ReadError>) {
-    let (mut reader, mut keys) = (Reader::new(), Vec::new());
+    let (mut reader, mut keys) = (RdbReader::new(), Vec::new());
     for chunk in bytes.chunks(chunk).chain([&b""[..]]) {
         match chunk {
             b"" => reader.finish(),
@@ -29,7 +29,7 @@ fn read(bytes: &[u8], chunk: usize) -> (Vec<Vec<u8>>, Result<bool, ReadError>) {
         }
         loop {
             match reader.next_item(&loading()) {
-                Ok(Some(Item::Key { key, value, .. })) => {
+                Ok(Some(RdbItem::Key { key, value, .. })) => {
                     keys.push(key.into_owned());
                     let mut dumped = Vec::new();
                     dump_loaded(&mut dumped, value);
@@ -47,7 +47,7 @@ fn read(bytes: &[u8], chunk: usize) -> (Vec<Vec<u8>>, Result<bool, ReadError>) {
 
 /// How many entries there are, values not looked at.
 fn count(bytes: &[u8]) -> usize {
-    let (mut reader, mut count) = (Reader::new(), 0);
+    let (mut reader, mut count) = (RdbReader::new(), 0);
     reader.feed(bytes);
     reader.finish();
     while let Ok(Some(item)) = reader.next_raw(STRING_BYTES_MAX) {
@@ -66,7 +66,7 @@ fuzz_target!(|input: (u8, &[u8])| {
     let (keys, end) = read(&bytes, usize::from(chunk) + 1);
     assert_eq!((&keys, &end), (&read(&bytes, usize::MAX).0, &end));
     assert!(count(&bytes) >= keys.len());
-    let mut check = Check::new(0);
+    let mut check = RdbCheck::new(0);
     check.feed(&bytes);
     let report = check.finish();
     assert_eq!(report.keys(), keys.len() as u64);

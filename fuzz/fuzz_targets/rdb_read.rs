@@ -2,18 +2,18 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use simurgh_protocol::config::{Config, Settings};
+use simurgh_protocol::config::{Config, ConfigValues};
 use simurgh_storage::KeyHasher;
-use simurgh_storage::rdb::read::{ReadError, Reader};
+use simurgh_storage::rdb::read::{ReadError, RdbReader};
 use simurgh_storage::rdb::string::STRING_BYTES_MAX;
-use simurgh_storage::rdb::value::Loading;
+use simurgh_storage::rdb::value::LoadOptions;
 use std::sync::LazyLock;
 
-static SETTINGS: LazyLock<Config> = LazyLock::new(|| Settings::default().config());
+static SETTINGS: LazyLock<Config> = LazyLock::new(|| ConfigValues::default().config());
 static HASHER: LazyLock<KeyHasher> = LazyLock::new(|| KeyHasher::new(1));
 
 fn read(bytes: &[u8], chunk: usize) -> (Vec<String>, Result<bool, ReadError>) {
-    let mut reader = Reader::default();
+    let mut reader = RdbReader::default();
     let mut seen = Vec::new();
     for chunk in bytes.chunks(chunk) {
         reader.feed(chunk);
@@ -26,8 +26,8 @@ fn read(bytes: &[u8], chunk: usize) -> (Vec<String>, Result<bool, ReadError>) {
     (seen, drained.map(|()| reader.is_ended()))
 }
 
-fn drain(reader: &mut Reader, seen: &mut Vec<String>) -> Result<(), ReadError> {
-    let loading = Loading { packing: &SETTINGS.packing, hasher: &HASHER, string_bytes_max: STRING_BYTES_MAX };
+fn drain(reader: &mut RdbReader, seen: &mut Vec<String>) -> Result<(), ReadError> {
+    let loading = LoadOptions { packing: &SETTINGS.packing, hasher: &HASHER, string_bytes_max: STRING_BYTES_MAX };
     while let Some(item) = reader.next_item(&loading)? {
         seen.push(format!("{item:?}"));
     }

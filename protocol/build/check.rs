@@ -1,6 +1,6 @@
 //! Whether one row makes sense by itself. What needs the other rows is checked in `table.rs`.
 
-use crate::row::{Argument, Key, Place, Row, Shards};
+use crate::row::{ArgumentRow, CommandRow, HandlerPlace, KeyRow, ShardNeed};
 
 /// The flags that a row may carry, in the order in which `COMMAND INFO` shows them. `movablekeys` follows from
 /// the key specs and so is not for rows to say.
@@ -60,7 +60,7 @@ const ARGUMENT_TYPES: &[&str] =
     &["string", "integer", "double", "key", "pattern", "unix-time", "pure-token", "oneof", "block"];
 
 /// The first fault of the row.
-pub fn check(row: &Row) -> Result<(), String> {
+pub fn check(row: &CommandRow) -> Result<(), String> {
     name(&row.name)?;
     handler(row)?;
     if row.arity == 0 {
@@ -69,7 +69,7 @@ pub fn check(row: &Row) -> Result<(), String> {
     known("flag", &row.flags, FLAGS)?;
     known("ACL category", &row.acl, CATEGORIES)?;
     known("doc flag", &row.doc_flags, &["deprecated", "syscmd"])?;
-    if row.place == Some(Place::Data) && row.shards == Some(Shards::None) {
+    if row.place == Some(HandlerPlace::Data) && row.shards == Some(ShardNeed::None) {
         return Err("a data command holds shards".into());
     }
     if has(&row.flags, "write") && has(&row.flags, "readonly") {
@@ -94,7 +94,7 @@ fn name(name: &str) -> Result<(), String> {
     Ok(())
 }
 
-fn handler(row: &Row) -> Result<(), String> {
+fn handler(row: &CommandRow) -> Result<(), String> {
     let Some(path) = &row.handler else { return Ok(()) };
     let plain = |word: &str| {
         !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase() || b"_0123456789".contains(&byte))
@@ -105,7 +105,7 @@ fn handler(row: &Row) -> Result<(), String> {
     }
 }
 
-fn key(key: &Key) -> Result<(), String> {
+fn key(key: &KeyRow) -> Result<(), String> {
     known("key flag", &key.flags, KEY_FLAGS)?;
     let access = ["RO", "RW", "OW", "RM"].iter().filter(|flag| has(&key.flags, flag)).count();
     if access != usize::from(!has(&key.flags, "not_key")) {
@@ -126,7 +126,7 @@ fn key(key: &Key) -> Result<(), String> {
     }
 }
 
-fn argument(part: &Argument, keys: usize) -> Result<(), String> {
+fn argument(part: &ArgumentRow, keys: usize) -> Result<(), String> {
     let name = part.name().ok_or("an argument needs a name or a token")?;
     let kind = part.kind();
     if !ARGUMENT_TYPES.contains(&kind) {

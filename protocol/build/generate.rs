@@ -1,18 +1,18 @@
 //! Writes the Rust text of the command table: what the rows say, in the types of `src/command/spec.rs`.
 
 use crate::lookup::lay_out;
-use crate::row::{Argument, Key, Place, Row, Shards};
-use crate::table::Table;
+use crate::row::{ArgumentRow, CommandRow, HandlerPlace, KeyRow, ShardNeed};
+use crate::table::CommandTable;
 use std::fmt::Write;
 
-const PLACES: [(Place, &str, &str); 3] = [
-    (Place::Data, "DataCommand", "dispatch_data"),
-    (Place::Connection, "ConnectionCommand", "dispatch_connection"),
-    (Place::Server, "ServerCommand", "dispatch_server"),
+const PLACES: [(HandlerPlace, &str, &str); 3] = [
+    (HandlerPlace::Data, "DataCommand", "dispatch_data"),
+    (HandlerPlace::Connection, "ConnectionCommand", "dispatch_connection"),
+    (HandlerPlace::Server, "ServerCommand", "dispatch_server"),
 ];
 
 /// The whole file.
-pub fn generate(table: &Table<'_>) -> String {
+pub fn generate(table: &CommandTable<'_>) -> String {
     let mut out = String::new();
     for (place, name, macro_name) in PLACES {
         enumeration(&mut out, table, place, name);
@@ -26,8 +26,8 @@ pub fn generate(table: &Table<'_>) -> String {
     out
 }
 
-fn enumeration(out: &mut String, table: &Table<'_>, place: Place, name: &str) {
-    let rows: Vec<&Row> = table.at(place).collect();
+fn enumeration(out: &mut String, table: &CommandTable<'_>, place: HandlerPlace, name: &str) {
+    let rows: Vec<&CommandRow> = table.at(place).collect();
     let first = table.commands.iter().take_while(|row| row.place < Some(place)).count();
     writeln!(out, "/// The commands that run in this place; generated from the rows.").expect("String");
     writeln!(
@@ -52,7 +52,7 @@ fn enumeration(out: &mut String, table: &Table<'_>, place: Place, name: &str) {
 }
 
 /// A match without a wildcard arm: a row whose handler is missing stops the build of the floor that calls this.
-fn dispatch(out: &mut String, table: &Table<'_>, place: Place, name: &str, macro_name: &str) {
+fn dispatch(out: &mut String, table: &CommandTable<'_>, place: HandlerPlace, name: &str, macro_name: &str) {
     writeln!(
         out,
         "/// Calls the handler that the command's row names, found under the given path:\n\
@@ -73,7 +73,7 @@ fn dispatch(out: &mut String, table: &Table<'_>, place: Place, name: &str, macro
     writeln!(out, "}}\n}};\n}}").expect("String");
 }
 
-fn specs(out: &mut String, name: &str, about: &str, table: &Table<'_>, rows: &[&Row]) {
+fn specs(out: &mut String, name: &str, about: &str, table: &CommandTable<'_>, rows: &[&CommandRow]) {
     let items: Vec<String> = rows.iter().map(|row| spec(table, row)).collect();
     list(out, &format!("pub static {name}"), "CommandSpec", about, &items);
 }
@@ -87,8 +87,8 @@ fn list(out: &mut String, declaration: &str, kind: &str, about: &str, items: &[S
 }
 
 /// `SPECS[12]` or `CONTAINERS[3]`.
-fn reference(table: &Table<'_>, name: &str) -> String {
-    let number = |rows: &[&Row]| rows.iter().position(|row| row.name == name);
+fn reference(table: &CommandTable<'_>, name: &str) -> String {
+    let number = |rows: &[&CommandRow]| rows.iter().position(|row| row.name == name);
     match (number(&table.commands), number(&table.containers)) {
         (Some(number), _) => format!("SPECS[{number}]"),
         (None, Some(number)) => format!("CONTAINERS[{number}]"),
@@ -96,23 +96,23 @@ fn reference(table: &Table<'_>, name: &str) -> String {
     }
 }
 
-fn command(row: &Row) -> Option<String> {
+fn command(row: &CommandRow) -> Option<String> {
     row.handler.as_ref()?;
     let (_, name, _) = PLACES.iter().find(|(place, ..)| Some(*place) == row.place)?;
     let place = name.strip_suffix("Command").expect("the enums are named so");
     Some(format!("Command::{place}({name}::{})", row.variant()))
 }
 
-fn spec(table: &Table<'_>, row: &Row) -> String {
+fn spec(table: &CommandTable<'_>, row: &CommandRow) -> String {
     let subcommands = table.subcommands.get(row.name.as_str()).map_or(&[][..], |rows| rows);
     let subcommands: Vec<String> = subcommands.iter().map(|row| format!("&{}", reference(table, &row.name))).collect();
     let is_replicated = row.flags.iter().any(|flag| flag == "write" || flag == "may_replicate");
     let traits =
         bits("CommandTraits", row.traits.iter().map(String::as_str).chain(is_replicated.then_some("replicated")));
     let shards = match (row.place, row.shards) {
-        (_, Some(Shards::Keys)) | (Some(Place::Data), None) => "Keys",
-        (_, Some(Shards::All)) => "All",
-        (_, Some(Shards::None)) | (_, None) => "None",
+        (_, Some(ShardNeed::Keys)) | (Some(HandlerPlace::Data), None) => "Keys",
+        (_, Some(ShardNeed::All)) => "All",
+        (_, Some(ShardNeed::None)) | (_, None) => "None",
     };
     let (first, last, step) = row.key_range();
     format!(
@@ -140,7 +140,7 @@ fn bits<'a>(kind: &str, names: impl Iterator<Item = &'a str>) -> String {
     format!("{kind}::empty(){}", names.concat())
 }
 
-fn key(key: &Key) -> String {
+fn key(key: &KeyRow) -> String {
     let begin = match (&key.keyword, key.index) {
         (Some(keyword), _) => {
             format!("BeginSearch::Keyword {{ keyword: {keyword:?}, from: {} }}", key.from.unwrap_or(1))
@@ -159,7 +159,7 @@ fn key(key: &Key) -> String {
     format!("KeySpec {{ begin: {begin}, find: {find}, flags: {flags}, notes: {:?} }}", key.notes)
 }
 
-fn docs(row: &Row) -> String {
+fn docs(row: &CommandRow) -> String {
     format!(
         "&CommandDocs {{ summary: {:?}, since: {:?}, group: {:?}, complexity: {:?}, history: &{:?}, \
          flags: &{:?}, deprecated_since: {:?}, replaced_by: {:?}, arguments: &[{}] }}",
@@ -175,7 +175,7 @@ fn docs(row: &Row) -> String {
     )
 }
 
-fn argument(part: &Argument) -> String {
+fn argument(part: &ArgumentRow) -> String {
     let key_spec = part.key_spec();
     format!(
         "Argument {{ name: {:?}, kind: {:?}, token: {:?}, key_spec: {key_spec:?}, display: {:?}, optional: {}, multiple: {}, \
@@ -195,7 +195,7 @@ fn argument(part: &Argument) -> String {
 }
 
 /// The lookup table: names of one word under container 0, subcommands under the number of their container.
-fn names(out: &mut String, table: &Table<'_>) {
+fn names(out: &mut String, table: &CommandTable<'_>) {
     let containers: Vec<&str> = table.subcommands.keys().copied().collect();
     let mut names = Vec::new();
     for name in &table.top {

@@ -6,7 +6,7 @@
 use crate::fold::{Folded, fold, place};
 
 /// Where every name stands.
-pub struct Layout {
+pub struct NameLayout {
     /// The multiplier that was found.
     pub seed: u64,
     /// Each slot empty, or a folded name and what it names.
@@ -14,12 +14,12 @@ pub struct Layout {
 }
 
 /// Places the names: each with its container (0: none) and the code of what it names.
-pub fn lay_out(names: &[(u8, String, String)]) -> Layout {
+pub fn lay_out(names: &[(u8, String, String)]) -> NameLayout {
     let size = (names.len() * 8).next_power_of_two();
     let mut seed = 0x9E37_79B9_7F4A_7C15_u64;
     for _ in 0..100_000 {
         if let Some(slots) = try_seed(names, size, seed) {
-            return Layout { seed, slots };
+            return NameLayout { seed, slots };
         }
         // A step of splitmix64: any sequence of odd numbers would do, this one is the same on every machine.
         seed = (seed ^ (seed >> 30)).wrapping_mul(0xBF58_476D_1CE4_E5B9).wrapping_add(0x9E37_79B9_7F4A_7C15) | 1;

@@ -22,17 +22,17 @@ use serde::Deserialize;
 /// One file of rows.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct File {
+pub struct CommandFile {
     group: String,
-    place: Place,
-    command: Vec<Row>,
+    place: HandlerPlace,
+    command: Vec<CommandRow>,
 }
 
-impl File {
+impl CommandFile {
     /// The rows, with what the head of the file says filled in.
-    pub fn into_rows(self) -> Vec<Row> {
+    pub fn into_rows(self) -> Vec<CommandRow> {
         let (group, place) = (self.group, self.place);
-        let fill = |mut row: Row| {
+        let fill = |mut row: CommandRow| {
             row.group = row.group.or_else(|| Some(group.clone()));
             row.place = row.place.or(Some(place));
             row
@@ -44,7 +44,7 @@ impl File {
 /// Which floor runs a command, so which enum it belongs to.
 #[derive(Deserialize, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[serde(rename_all = "lowercase")]
-pub enum Place {
+pub enum HandlerPlace {
     /// On shards, with the keyspace at hand.
     Data,
     /// In the connection that sent it.
@@ -56,7 +56,7 @@ pub enum Place {
 /// Which shards a command holds while it runs.
 #[derive(Deserialize, Clone, Copy, PartialEq, Eq, Debug)]
 #[serde(rename_all = "lowercase")]
-pub enum Shards {
+pub enum ShardNeed {
     /// None; not for data commands.
     None,
     /// Those of its keys; a command without keys runs on any one.
@@ -68,15 +68,15 @@ pub enum Shards {
 /// One command, subcommand or container.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Row {
+pub struct CommandRow {
     /// In capitals; `CONTAINER SUBCOMMAND` for a subcommand.
     pub name: String,
     /// `module::function`; absent for a container that does nothing on its own.
     pub handler: Option<String>,
     /// As the file's head says when absent.
-    pub place: Option<Place>,
+    pub place: Option<HandlerPlace>,
     /// When absent, those of its keys for a data command, none for others.
-    pub shards: Option<Shards>,
+    pub shards: Option<ShardNeed>,
     /// Number of words of a request, negative: at least so many.
     pub arity: i16,
     /// As `COMMAND INFO` names them; `movablekeys` follows from `keys`.
@@ -90,7 +90,7 @@ pub struct Row {
     pub acl: Vec<String>,
     /// Where the keys are.
     #[serde(default)]
-    pub keys: Vec<Key>,
+    pub keys: Vec<KeyRow>,
     /// Tips for clients and proxies, as `COMMAND INFO` shows them.
     #[serde(default)]
     pub tips: Vec<String>,
@@ -114,7 +114,7 @@ pub struct Row {
     pub replaced_by: Option<String>,
     /// The grammar of what follows the name.
     #[serde(default)]
-    pub arguments: Vec<Argument>,
+    pub arguments: Vec<ArgumentRow>,
 }
 
 /// Where keys begin (`index`, or the word after `keyword` sought from `from` on) and how they go on: a range up
@@ -122,7 +122,7 @@ pub struct Row {
 /// Or it is `unknown`: no rule finds them before the command runs.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Key {
+pub struct KeyRow {
     /// Word at which keys begin.
     pub index: Option<i32>,
     /// Word after which keys begin.
@@ -158,7 +158,7 @@ fn one() -> i32 {
 /// One argument of a command.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Argument {
+pub struct ArgumentRow {
     /// Absent only for a pure token, which is named for its token.
     name: Option<String>,
     /// Absent: `pure-token` when there is no name, else `string`.
@@ -187,10 +187,10 @@ pub struct Argument {
     pub deprecated_since: Option<String>,
     /// The alternatives of a `oneof`, the parts of a `block`.
     #[serde(default)]
-    pub of: Vec<Argument>,
+    pub of: Vec<ArgumentRow>,
 }
 
-impl Argument {
+impl ArgumentRow {
     /// Its name, or the token's in lower case.
     pub fn name(&self) -> Option<String> {
         self.name.clone().or_else(|| self.token.as_ref().map(|token| token.to_lowercase()))

@@ -1,26 +1,26 @@
 //! The rows as one table: commands numbered, subcommands under their containers, the fields that follow from others.
 
 use crate::check::has;
-use crate::row::{Key, Place, Row};
+use crate::row::{CommandRow, HandlerPlace, KeyRow};
 use std::collections::BTreeMap;
 
 /// All rows, in the order of their numbers.
-pub struct Table<'a> {
+pub struct CommandTable<'a> {
     /// Rows that can run: first the data commands, then connection, then server; by name within a place.
-    pub commands: Vec<&'a Row>,
+    pub commands: Vec<&'a CommandRow>,
     /// Rows that only hold subcommands.
-    pub containers: Vec<&'a Row>,
+    pub containers: Vec<&'a CommandRow>,
     /// Names of the rows of one word, sorted.
     pub top: Vec<&'a str>,
     /// Subcommands by the name of their container.
-    pub subcommands: BTreeMap<&'a str, Vec<&'a Row>>,
+    pub subcommands: BTreeMap<&'a str, Vec<&'a CommandRow>>,
 }
 
-impl<'a> Table<'a> {
+impl<'a> CommandTable<'a> {
     /// Numbers the rows; a fault is a doubled name, a subcommand without container or a container without subcommands.
-    pub fn new(rows: &'a [Row]) -> Result<Self, String> {
+    pub fn new(rows: &'a [CommandRow]) -> Result<Self, String> {
         let mut by_name = BTreeMap::new();
-        let mut subcommands: BTreeMap<&str, Vec<&Row>> = BTreeMap::new();
+        let mut subcommands: BTreeMap<&str, Vec<&CommandRow>> = BTreeMap::new();
         for row in rows {
             if by_name.insert(row.name.as_str(), row).is_some() {
                 return Err(format!("{}: there are two rows of this name", row.name));
@@ -40,19 +40,19 @@ impl<'a> Table<'a> {
             return Err(format!("{}: a row without a handler needs subcommands", row.name));
         }
         let top = by_name.keys().copied().filter(|name| !name.contains(' ')).collect();
-        let mut commands: Vec<&Row> = rows.iter().filter(|row| row.handler.is_some()).collect();
+        let mut commands: Vec<&CommandRow> = rows.iter().filter(|row| row.handler.is_some()).collect();
         commands.sort_by_key(|row| (row.place, &row.name));
         let containers = by_name.values().copied().filter(|row| row.handler.is_none()).collect();
-        Ok(Table { commands, containers, top, subcommands })
+        Ok(CommandTable { commands, containers, top, subcommands })
     }
 
     /// The commands of one place.
-    pub fn at(&self, place: Place) -> impl Iterator<Item = &'a Row> + '_ {
+    pub fn at(&self, place: HandlerPlace) -> impl Iterator<Item = &'a CommandRow> + '_ {
         self.commands.iter().copied().filter(move |row| row.place == Some(place))
     }
 }
 
-impl Row {
+impl CommandRow {
     /// `ClientNoEvict` for `CLIENT NO-EVICT`: the variant in the enum of its place.
     pub fn variant(&self) -> String {
         let capital = |word: &str| {
@@ -97,7 +97,7 @@ impl Row {
         if let [key] = &self.keys[..] {
             return key.range().map_or((0, 0, 0), |(first, last)| (first, last, key.step));
         }
-        let plain = self.keys.iter().filter(|key| key.step == 1).filter_map(Key::range);
+        let plain = self.keys.iter().filter(|key| key.step == 1).filter_map(KeyRow::range);
         plain.fold((0, 0, 0), |range, (first, last)| match range {
             (0, ..) => (first, last, 1),
             (begin, end, _) if end >= 0 && end + 1 == first => (begin, last, 1),
@@ -107,14 +107,14 @@ impl Row {
 
     /// Whether the range leaves keys out.
     pub fn has_movable_keys(&self) -> bool {
-        let plain = |key: &Key| key.range().is_some() && !has(&key.flags, "incomplete");
+        let plain = |key: &KeyRow| key.range().is_some() && !has(&key.flags, "incomplete");
         let (_, last, _) = self.key_range();
-        let ends = self.keys.last().and_then(Key::range);
+        let ends = self.keys.last().and_then(KeyRow::range);
         !self.keys.iter().all(plain) || ends.is_some_and(|(_, end)| end != last)
     }
 }
 
-impl Key {
+impl KeyRow {
     /// First and last word, if it is a range from an index.
     fn range(&self) -> Option<(i32, i32)> {
         let first = self.index.filter(|_| self.count.is_none() && self.limit == 0)?;

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use simurgh_kernel::core;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::signal::Signals;
-use simurgh_protocol::config::{Given, Key, Origin, Settings};
+use simurgh_protocol::config::{ConfigKey, ConfigSource, ConfigValues, Given};
 use simurgh_system::{Node, NodeOptions};
 
 use crate::busy;
@@ -81,22 +81,24 @@ pub async fn run(disk: Arc<dyn Disk>, world: SimWorld, persistence: PersistenceS
     }
 }
 
-fn settings(options: &TimelineOptions, persistence: PersistenceSettings) -> Settings {
-    let mut settings = Settings::default();
+fn settings(options: &TimelineOptions, persistence: PersistenceSettings) -> ConfigValues {
+    let mut settings = ConfigValues::default();
     let (threads, shards) = (options.threads.to_string(), options.shards.to_string());
     for (key, value) in [
-        (Key::Bind, "0.0.0.0"),
-        (Key::ProtectedMode, "no"),
-        (Key::AppendOnly, yes_or_no(persistence.append_only)),
-        (Key::Save, save_points(persistence.saves)),
-        (Key::AofUseRdbPreamble, yes_or_no(persistence.preamble)),
-        (Key::AofTimestampEnabled, yes_or_no(persistence.timestamps)),
-        (Key::EnableDebugCommand, "yes"),
-        (Key::AppendFsync, persistence.mode.word()),
-        (Key::Threads, &threads),
-        (Key::Shards, &shards),
+        (ConfigKey::Bind, "0.0.0.0"),
+        (ConfigKey::ProtectedMode, "no"),
+        (ConfigKey::AppendOnly, yes_or_no(persistence.append_only)),
+        (ConfigKey::Save, save_points(persistence.saves)),
+        (ConfigKey::AofUseRdbPreamble, yes_or_no(persistence.preamble)),
+        (ConfigKey::AofTimestampEnabled, yes_or_no(persistence.timestamps)),
+        (ConfigKey::EnableDebugCommand, "yes"),
+        (ConfigKey::AppendFsync, persistence.mode.word()),
+        (ConfigKey::Threads, &threads),
+        (ConfigKey::Shards, &shards),
     ] {
-        settings.put(key, Given::Whole(value.as_bytes()), Origin::CommandLine).expect("a value that the table allows");
+        settings
+            .put(key, Given::Whole(value.as_bytes()), ConfigSource::CommandLine)
+            .expect("a value that the table allows");
     }
     settings
 }

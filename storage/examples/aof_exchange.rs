@@ -5,18 +5,18 @@
 //! each key that is left, in order.
 #![allow(clippy::disallowed_methods, reason = "a tool for a test: it reads and writes real files")]
 
-use simurgh_protocol::config::Settings;
+use simurgh_protocol::config::ConfigValues;
 use simurgh_protocol::resp::Args;
 use simurgh_storage::KeyHasher;
-use simurgh_storage::aof::check::Check;
+use simurgh_storage::aof::check::AofCheck;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, manifest_name};
 use simurgh_storage::aof::record::encode;
-use simurgh_storage::aof::replay::{Before, Options, Replay};
+use simurgh_storage::aof::replay::{PrecedingFile, Replay, ReplayOptions};
 use simurgh_storage::aof::room;
 use simurgh_storage::aof::seal::Sealer;
-use simurgh_storage::rdb::read::{Item, Reader, is_rdb};
-use simurgh_storage::rdb::value::{LoadedValue, Loading};
-use simurgh_storage::rdb::write::{Access, Origin, Writer};
+use simurgh_storage::rdb::read::{RdbItem, RdbReader, is_rdb};
+use simurgh_storage::rdb::value::{LoadOptions, LoadedValue};
+use simurgh_storage::rdb::write::{Access, RdbOrigin, RdbWriter};
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -42,14 +42,14 @@ fn write(directory: &Path, keys: u32) -> Result<(), ExchangeError> {
     manifest.push_increment(manifest.next_increment(PREFIX, None))?;
     manifest.push_increment(manifest.next_increment(PREFIX, None))?;
     let mut base = Vec::new();
-    let origin = Origin {
+    let origin = RdbOrigin {
         version: "8.2.3",
         created_s: 1_700_000_000,
         used_memory_bytes: 1 << 20,
         is_aof_base: true,
         replicated: None,
     };
-    let mut writer = Writer::begin(&mut base, &origin);
+    let mut writer = RdbWriter::begin(&mut base, &origin);
     writer.database(&mut base, 0, u64::from(keys), 1);
     for key in 0..keys {
         let name = format!("base:{key}");
@@ -102,15 +102,19 @@ fn write_group(group: &mut Vec<u8>, part: u32, key: u32) {
 fn read(directory: &Path) -> Result<(), ExchangeError> {
     let manifest = Manifest::parse(&std::fs::read(directory.join(manifest_name(PREFIX)))?)?;
     let mut keys = ExchangedKeys::new();
-    let mut before = Before::Unknown;
+    let mut before = PrecedingFile::Unknown;
     for file in manifest.data_files() {
         let bytes = std::fs::read(directory.join(&file.name))?;
-        let mut check = Check::default();
+        let mut check = AofCheck::default();
         bytes.chunks(4096).for_each(|chunk| check.feed(chunk));
         eprintln!("{}\n{}", file.name, check.finish());
         let offset = if is_rdb(&bytes) { read_rdb(&bytes, &mut keys)? } else { 0 };
         if offset < bytes.len() as u64 {
-            before = read_log(&bytes[offset as usize..], Options { offset, before, ..Options::default() }, &mut keys)?;
+            before = read_log(
+                &bytes[offset as usize..],
+                ReplayOptions { offset, before, ..ReplayOptions::default() },
+                &mut keys,
+            )?;
         }
     }
     for ((database, key), (value, expire_at_ms)) in keys {
@@ -124,7 +128,7 @@ fn hex(bytes: &[u8]) -> String {
 }
 
 fn read_rdb(bytes: &[u8], keys: &mut ExchangedKeys) -> Result<u64, ExchangeError> {
-    let mut reader = Reader::default();
+    let mut reader = RdbReader::default();
     for chunk in bytes.chunks(4096) {
         reader.feed(chunk);
         take_items(&mut reader, keys)?;
@@ -134,18 +138,18 @@ fn read_rdb(bytes: &[u8], keys: &mut ExchangedKeys) -> Result<u64, ExchangeError
     if reader.is_ended() { Ok(reader.offset()) } else { Err("the RDB file is truncated".into()) }
 }
 
-fn take_items(reader: &mut Reader, keys: &mut ExchangedKeys) -> Result<(), ExchangeError> {
-    let (packing, hasher) = (Settings::default().config().packing, KeyHasher::new(0));
-    let loading = Loading { packing: &packing, hasher: &hasher, string_bytes_max: simurgh_storage::LENGTH_MAX };
+fn take_items(reader: &mut RdbReader, keys: &mut ExchangedKeys) -> Result<(), ExchangeError> {
+    let (packing, hasher) = (ConfigValues::default().config().packing, KeyHasher::new(0));
+    let loading = LoadOptions { packing: &packing, hasher: &hasher, string_bytes_max: simurgh_storage::LENGTH_MAX };
     while let Some(item) = reader.next_item(&loading)? {
-        if let Item::Key { database, key, value: LoadedValue::String(value), expire_at_ms, .. } = item {
+        if let RdbItem::Key { database, key, value: LoadedValue::String(value), expire_at_ms, .. } = item {
             keys.insert((database, key.into_owned()), (value.into_owned(), expire_at_ms));
         }
     }
     Ok(())
 }
 
-fn read_log(bytes: &[u8], options: Options, keys: &mut ExchangedKeys) -> Result<Before, ExchangeError> {
+fn read_log(bytes: &[u8], options: ReplayOptions, keys: &mut ExchangedKeys) -> Result<PrecedingFile, ExchangeError> {
     let before = options.before;
     let mut replay = Replay::new(options);
     for chunk in bytes.chunks(4096) {

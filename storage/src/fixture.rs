@@ -1,8 +1,8 @@
 //! A keyspace to run handlers against in unit tests: several shards, a clock that the test sets, replies and records as text.
 
-use crate::context::{Context, Settings};
-use crate::formats::rdb::value::Loading;
-use crate::keyspace::blocking::Block;
+use crate::context::{Context, HandlerSettings};
+use crate::formats::rdb::value::LoadOptions;
+use crate::keyspace::blocking::BlockRequest;
 use crate::keyspace::database::Discarded;
 use crate::keyspace::effects::Effects;
 use crate::keyspace::notify::Class;
@@ -24,7 +24,7 @@ pub(crate) struct Fixture {
     pub now_ms: i64,
     pub database: usize,
     pub protocol: Protocol,
-    pub settings: Settings,
+    pub settings: HandlerSettings,
     pub random: Random,
     pub discarded: Vec<Discarded>,
     pub replaying: bool,
@@ -32,7 +32,7 @@ pub(crate) struct Fixture {
     pub keeps_expired: bool,
     pub may_block: bool,
     /// How the last command wanted to wait.
-    pub block: Option<Block>,
+    pub block: Option<BlockRequest>,
     /// The events of the command that ran last.
     pub events: Vec<crate::keyspace::notify::KeyspaceEvent>,
     /// Every record so far, in order, as its words.
@@ -52,11 +52,11 @@ impl Fixture {
             now_ms: 1_000_000,
             database: 0,
             protocol: Protocol::Resp2,
-            settings: Settings {
+            settings: HandlerSettings {
                 access: AccessPolicy::Lru,
                 bulk_max: 512 << 20,
                 lazy_flush: false,
-                packing: simurgh_protocol::config::Settings::default().config().packing,
+                packing: simurgh_protocol::config::ConfigValues::default().config().packing,
                 events: Class::NONE,
                 trust: crate::formats::rdb::dump::Trust::default(),
             },
@@ -72,8 +72,8 @@ impl Fixture {
     }
 
     /// What values are built with.
-    pub fn loading(&self) -> Loading<'_> {
-        Loading {
+    pub fn loading(&self) -> LoadOptions<'_> {
+        LoadOptions {
             packing: &self.settings.packing,
             hasher: &self.layout.hasher,
             string_bytes_max: crate::codec::string::STRING_BYTES_MAX,

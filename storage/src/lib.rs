@@ -31,7 +31,7 @@ pub use keyspace::{blocking, eviction, expiry, snapshot};
 pub use values::{access, list};
 
 pub use commands::execute::execute;
-pub use context::{Context, Settings};
+pub use context::{Context, HandlerSettings};
 pub use keyspace::database::{Database, Discarded};
 pub use keyspace::edit::Edit;
 pub use keyspace::effects::{Effects, RecordRun, Touched};
@@ -47,4 +47,4 @@ pub use primitives::size_class::size_class;
 pub use values::collection::{Collection, CollectionKind, CollectionRef, View};
 pub use values::entry::{Encoding, EntryRef, Expiry, LENGTH_MAX};
 pub use values::packed::block::Malformed;
-pub use values::string::{StringValue, StringValue as Value};
+pub use values::string::StringValue;

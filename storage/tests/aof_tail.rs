@@ -5,7 +5,7 @@
 
 use simurgh_storage::Random;
 use simurgh_storage::aof::record::encode;
-use simurgh_storage::aof::replay::{End, Options, Replay, ReplayError};
+use simurgh_storage::aof::replay::{AofEnd, Replay, ReplayError, ReplayOptions};
 use simurgh_storage::aof::seal::Sealer;
 
 /// How much of the log's end is damaged.
@@ -35,7 +35,7 @@ struct KnownAof {
 
 impl KnownAof {
     /// Groups of one to a dozen records or transactions, each synced before the next is sealed.
-    fn written(options: &Options) -> Self {
+    fn written(options: &ReplayOptions) -> Self {
         let mut random = Random::new(20);
         let mut sealer = Sealer::new(0, 0x0123_4567_89ab_cdef);
         let mut log = Self { bytes: Vec::new(), groups: Vec::new(), units: Vec::new(), records: Vec::new() };
@@ -93,7 +93,7 @@ impl KnownAof {
 
     /// Reads `rest` after everything before `group`; how many records of the log count then. Every record must be the one
     /// that was written there.
-    fn read(&self, group: &GroupStart, rest: &[u8]) -> (usize, Result<End, ReplayError>) {
+    fn read(&self, group: &GroupStart, rest: &[u8]) -> (usize, Result<AofEnd, ReplayError>) {
         let mut reader = group.reader.clone();
         let mut count = group.records;
         let mut drain = |reader: &mut Replay| -> Result<(), ReplayError> {
@@ -180,7 +180,8 @@ fn some_record(random: &mut Random, number: usize) -> RecordWords {
 
 #[test]
 fn d1_a_log_cut_at_every_byte_of_its_tail_is_its_longest_whole_prefix() {
-    let (lenient, strict) = (Options::default(), Options { load_truncated: false, ..Options::default() });
+    let (lenient, strict) =
+        (ReplayOptions::default(), ReplayOptions { load_truncated: false, ..ReplayOptions::default() });
     let (log, refusing) = (KnownAof::written(&lenient), KnownAof::written(&strict));
     for cut in log.tail()..log.bytes.len() {
         let group = log.group_of(cut);
@@ -199,7 +200,7 @@ fn d1_a_log_cut_at_every_byte_of_its_tail_is_its_longest_whole_prefix() {
 
 #[test]
 fn d2_a_log_with_zeros_from_every_byte_of_its_tail_on_is_its_longest_whole_prefix() {
-    let log = KnownAof::written(&Options::default());
+    let log = KnownAof::written(&ReplayOptions::default());
     for from in log.tail()..log.bytes.len() {
         let group = log.group_of(from);
         let mut rest = log.bytes[group.start..from].to_vec();
@@ -213,7 +214,7 @@ fn d2_a_log_with_zeros_from_every_byte_of_its_tail_on_is_its_longest_whole_prefi
 
 /// The flips, in quarters so that they run beside each other.
 fn d2_quarter(number: usize) -> Flipped {
-    let log = KnownAof::written(&Options::default());
+    let log = KnownAof::written(&ReplayOptions::default());
     let begin = log.tail() + number * TAIL_BYTES / 4;
     let flipped = log.flip_every_bit(begin..begin + TAIL_BYTES / 4);
     assert_eq!(flipped.refused + flipped.cut, 8 * TAIL_BYTES / 4);

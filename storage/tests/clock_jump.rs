@@ -4,12 +4,12 @@
 use simurgh_protocol::Reply;
 use simurgh_protocol::command::Origin;
 use simurgh_protocol::command::{Command, Lookup, lookup};
-use simurgh_protocol::config::Settings as Configured;
+use simurgh_protocol::config::ConfigValues as Configured;
 use simurgh_protocol::resp::{Args, Range};
 use simurgh_storage::access::AccessPolicy;
 use simurgh_storage::aof::record::encode;
-use simurgh_storage::aof::replay::{Options, Replay};
-use simurgh_storage::{Class, Context, Effects, KeyHasher, Layout, Random, Settings, Shard};
+use simurgh_storage::aof::replay::{Replay, ReplayOptions};
+use simurgh_storage::{Class, Context, Effects, HandlerSettings, KeyHasher, Layout, Random, Shard};
 
 /// When the log was written.
 const THEN_MS: i64 = 1_800_000_000_000;
@@ -17,7 +17,7 @@ const HOUR_MS: i64 = 3_600_000;
 
 struct ClockedKeyspace {
     layout: Layout,
-    settings: Settings,
+    settings: HandlerSettings,
     shards: Vec<Shard>,
 }
 
@@ -25,7 +25,7 @@ impl ClockedKeyspace {
     fn new() -> Self {
         let config = Configured::default().config();
         let layout = Layout { shards: 4, databases: 1, hasher: KeyHasher::new(3) };
-        let settings = Settings {
+        let settings = HandlerSettings {
             access: AccessPolicy::Lru,
             bulk_max: config.proto_max_bulk_bytes,
             lazy_flush: true,
@@ -73,7 +73,7 @@ impl ClockedKeyspace {
     /// A node that starts with `log` when its clock says `now_ms`.
     fn started_with(log: &[u8], now_ms: i64) -> Self {
         let mut node = Self::new();
-        let mut replay = Replay::new(Options::default());
+        let mut replay = Replay::new(ReplayOptions::default());
         replay.feed(log);
         while let Some(record) = replay.next_record().expect("the log is good") {
             node.run(&record.arguments, now_ms, true);

@@ -64,7 +64,7 @@ pub trait Host {
 }
 
 /// Looked at while a script runs.
-pub trait Watch {
+pub trait Watchdog {
     /// Called every so many instructions; whether the script is to end now.
     fn is_killed(&self) -> bool;
 
@@ -109,7 +109,7 @@ impl From<Vec<u8>> for ScriptError {
 }
 
 /// A script's run.
-pub struct Run<'a> {
+pub struct ScriptRun<'a> {
     /// What runs.
     pub callable: Callable<'a>,
     /// The names of keys.
@@ -119,7 +119,7 @@ pub struct Run<'a> {
     /// Where its random numbers begin.
     pub seed: u32,
     /// Looked at while it runs.
-    pub watch: Rc<dyn Watch>,
+    pub watch: Rc<dyn Watchdog>,
 }
 
 /// A language.
@@ -134,7 +134,12 @@ pub trait ScriptEngine {
     ///
     /// # Errors
     /// The whole text of the fault.
-    fn load(&mut self, library: &Library, watch: Rc<dyn Watch>, host: &mut dyn Host) -> Result<Vec<Function>, Vec<u8>>;
+    fn load(
+        &mut self,
+        library: &Library,
+        watch: Rc<dyn Watchdog>,
+        host: &mut dyn Host,
+    ) -> Result<Vec<Function>, Vec<u8>>;
 
     /// Forgets the libraries that are not among these.
     fn keep_libraries(&mut self, ids: &BTreeSet<u64>);
@@ -143,7 +148,7 @@ pub trait ScriptEngine {
     ///
     /// # Errors
     /// The error that ended it.
-    fn run(&mut self, run: &Run<'_>, host: &mut dyn Host, reply: &mut Reply) -> Result<(), ScriptError>;
+    fn run(&mut self, run: &ScriptRun<'_>, host: &mut dyn Host, reply: &mut Reply) -> Result<(), ScriptError>;
 
     /// Memory that the engine takes, in bytes.
     fn memory(&self) -> usize;

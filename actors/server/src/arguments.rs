@@ -18,7 +18,7 @@ use std::path::PathBuf;
 use crate::help;
 use crate::tool::Tool;
 
-use simurgh_protocol::config::{Line, Origin, VARIABLE_PREFIX};
+use simurgh_protocol::config::{ConfigLine, ConfigSource, VARIABLE_PREFIX};
 use simurgh_protocol::quoted::{quote, split_quoted};
 
 /// What the person who started the program wants.
@@ -48,7 +48,7 @@ pub struct Sources {
     /// The environment variables that begin with `SIMURGH_`.
     pub variables: Vec<(String, Vec<u8>)>,
     /// One line for each option.
-    pub options: Vec<Line>,
+    pub options: Vec<ConfigLine>,
 }
 
 /// A command line that has no meaning.
@@ -217,8 +217,8 @@ impl OpenOption {
         self.words.push(value);
     }
 
-    fn close(self) -> Line {
-        Line { origin: Origin::CommandLine, text: self.text, words: self.words }
+    fn close(self) -> ConfigLine {
+        ConfigLine { origin: ConfigSource::CommandLine, text: self.text, words: self.words }
     }
 }
 

@@ -8,10 +8,10 @@ use crate::tool::folder::{AofFolder, cannot, free_path, name_of, parent_of};
 use anyhow::Context as _;
 use simurgh_kernel::core;
 use simurgh_kernel::disk::PlainDisk;
-use simurgh_protocol::config::Settings;
-use simurgh_storage::aof::check::{Check, Report, Verdict};
+use simurgh_protocol::config::ConfigValues;
+use simurgh_storage::aof::check::{AofCheck, AofReport, AofVerdict};
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
-use simurgh_storage::aof::replay::Before;
+use simurgh_storage::aof::replay::PrecedingFile;
 use simurgh_system::offline::{check_folder, load_log};
 use std::fs::File;
 use std::io::{Read, Seek, SeekFrom, Write};
@@ -39,7 +39,7 @@ pub fn check_aof(path: &Path, fix: bool, out: &mut impl Write) -> anyhow::Result
 }
 
 fn check_one(path: &Path, fix: bool, out: &mut impl Write) -> anyhow::Result<bool> {
-    let (report, name) = (read(path, Before::Unknown)?, name_of(path));
+    let (report, name) = (read(path, PrecedingFile::Unknown)?, name_of(path));
     writeln!(out, "{report}")?;
     let folders = AofFolder::all_in(parent_of(path)).unwrap_or_default();
     let mut manifests = folders.iter().filter_map(|folder| Some((folder, folder.manifest().ok()?)));
@@ -63,8 +63,8 @@ pub fn check_files(
     manifest: &Manifest,
     fix: bool,
     out: &mut impl Write,
-) -> anyhow::Result<Option<Before>> {
-    let (mut before, mut is_good) = (Before::Unknown, true);
+) -> anyhow::Result<Option<PrecedingFile>> {
+    let (mut before, mut is_good) = (PrecedingFile::Unknown, true);
     for file in manifest.data_files() {
         let path = folder.path.join(&file.name);
         writeln!(out, "--- {}", file.name)?;
@@ -87,11 +87,16 @@ pub fn check_files(
 }
 
 fn loads(folder: &Path, manifest: &Manifest, out: &mut impl Write) -> anyhow::Result<bool> {
-    tell_loaded(core::run(load_log(Settings::default(), Arc::new(PlainDisk::new(folder)), ".", manifest))?, out)
+    tell_loaded(core::run(load_log(ConfigValues::default(), Arc::new(PlainDisk::new(folder)), ".", manifest))?, out)
 }
 
 /// Lets a server start on files that end before the manifest's `endoffset`.
-fn accept_end(folder: &AofFolder, manifest: &mut Manifest, end: Before, out: &mut impl Write) -> anyhow::Result<()> {
+fn accept_end(
+    folder: &AofFolder,
+    manifest: &mut Manifest,
+    end: PrecedingFile,
+    out: &mut impl Write,
+) -> anyhow::Result<()> {
     if manifest.missing_bytes(end.sealer().map(|sealer| sealer.position())).is_some() {
         manifest.set_end(None);
         folder.install(manifest)?;
@@ -100,9 +105,9 @@ fn accept_end(folder: &AofFolder, manifest: &mut Manifest, end: Before, out: &mu
     Ok(())
 }
 
-fn read(path: &Path, before: Before) -> anyhow::Result<Report> {
+fn read(path: &Path, before: PrecedingFile) -> anyhow::Result<AofReport> {
     let mut file = File::open(path).with_context(|| cannot("read", path))?;
-    let (mut check, mut piece) = (Check::after(before), vec![0; PIECE]);
+    let (mut check, mut piece) = (AofCheck::after(before), vec![0; PIECE]);
     loop {
         match file.read(&mut piece).with_context(|| cannot("read", path))? {
             0 => return Ok(check.finish()),
@@ -112,8 +117,8 @@ fn read(path: &Path, before: Before) -> anyhow::Result<Report> {
 }
 
 /// Gives advice on a file, or cuts it; whether it is good then.
-fn mend(path: &Path, report: &Report, is_last: bool, fix: bool, out: &mut impl Write) -> anyhow::Result<bool> {
-    let Some(length) = report.cut_to() else { return Ok(report.verdict == Verdict::Sound) };
+fn mend(path: &Path, report: &AofReport, is_last: bool, fix: bool, out: &mut impl Write) -> anyhow::Result<bool> {
+    let Some(length) = report.cut_to() else { return Ok(report.verdict == AofVerdict::Sound) };
     if !is_last {
         writeln!(out, "this is not the last file, and the others build on all of it. Restore it from a backup")?;
     } else if fix {
@@ -121,7 +126,7 @@ fn mend(path: &Path, report: &Report, is_last: bool, fix: bool, out: &mut impl W
         cut(path, length, &kept)
             .with_context(|| format!("cannot move the end of {} to {}", path.display(), kept.display()))?;
         writeln!(out, "cut to {length} bytes; the rest is kept in {}", kept.display())?;
-    } else if matches!(report.verdict, Verdict::Torn(_)) {
+    } else if matches!(report.verdict, AofVerdict::Torn(_)) {
         writeln!(
             out,
             "this looks like an unfinished write. A server cuts the file to {length} bytes by itself, unless \

@@ -5,9 +5,9 @@ use crate::tool::folder::{cannot, name_of, parent_of};
 use anyhow::Context as _;
 use simurgh_kernel::core;
 use simurgh_kernel::disk::PlainDisk;
-use simurgh_protocol::config::Settings;
+use simurgh_protocol::config::ConfigValues;
 use simurgh_storage::Shard;
-use simurgh_storage::rdb::check::Check;
+use simurgh_storage::rdb::check::RdbCheck;
 use simurgh_system::offline::{Held, RecoveryError, load_snapshot};
 use std::fs::File;
 use std::io::{Read, Write};
@@ -22,7 +22,7 @@ const PIECE: usize = 1 << 20;
 pub fn check_rdb(path: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
     let mut file = File::open(path).with_context(|| cannot("read", path))?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
-    let (mut check, mut piece) = (Check::new(i64::try_from(now)?), vec![0; PIECE]);
+    let (mut check, mut piece) = (RdbCheck::new(i64::try_from(now)?), vec![0; PIECE]);
     loop {
         let count = file.read(&mut piece).with_context(|| cannot("read", path))?;
         if count == 0 {
@@ -34,7 +34,7 @@ pub fn check_rdb(path: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
     // Only loading finds a key that stands twice or a library that does not compile. A pipe cannot be read again.
     if report.is_good() && path.is_file() {
         let disk = Arc::new(PlainDisk::new(parent_of(path)));
-        if !tell_loaded(core::run(load_snapshot(Settings::default(), disk, &name_of(path)))?, out)? {
+        if !tell_loaded(core::run(load_snapshot(ConfigValues::default(), disk, &name_of(path)))?, out)? {
             return Ok(false);
         }
     }
@@ -59,7 +59,7 @@ pub fn tell_loaded(loaded: Result<Held, RecoveryError>, out: &mut impl Write) ->
         writeln!(out, "warning: {warning}")?;
     }
     let beyond_default =
-        Settings::default().config().databases as usize..held.shards.first().map_or(0, Shard::databases);
+        ConfigValues::default().config().databases as usize..held.shards.first().map_or(0, Shard::databases);
     let is_used = |&number: &usize| held.shards.iter().any(|shard| !shard.database(number).is_empty());
     if let Some(highest) = beyond_default.rev().find(is_used) {
         writeln!(out, "warning: a server needs `databases {}` or more to load it", highest + 1)?;

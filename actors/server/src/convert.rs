@@ -8,12 +8,12 @@ use crate::tool::folder::{AofFolder, DEFAULT_PREFIX, cannot, name_of, parent_of,
 use anyhow::{Context as _, anyhow, bail, ensure};
 use simurgh_kernel::disk::PlainDisk;
 use simurgh_kernel::{core, random, time};
-use simurgh_protocol::config::Settings;
+use simurgh_protocol::config::ConfigValues;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest};
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::rdb::value::{kind_of, version_of};
-use simurgh_storage::rdb::write::{Access, Origin, Writer};
+use simurgh_storage::rdb::write::{Access, RdbOrigin, RdbWriter};
 use simurgh_system::offline::{Held, load_log, load_snapshot};
 use std::fs::File;
 use std::io::{BufWriter, Write};
@@ -34,9 +34,13 @@ pub fn convert(source: &Path, target: &Path, is_version_9: bool, out: &mut impl 
     }
     let loaded = if is_log {
         let folder = AofFolder::find(source)?;
-        core::run(load_log(Settings::default(), Arc::new(PlainDisk::new(&folder.path)), ".", &folder.manifest()?))?
+        core::run(load_log(ConfigValues::default(), Arc::new(PlainDisk::new(&folder.path)), ".", &folder.manifest()?))?
     } else {
-        core::run(load_snapshot(Settings::default(), Arc::new(PlainDisk::new(parent_of(source))), &name_of(source)))?
+        core::run(load_snapshot(
+            ConfigValues::default(),
+            Arc::new(PlainDisk::new(parent_of(source))),
+            &name_of(source),
+        ))?
     };
     to_rdb(&loaded.with_context(|| cannot("load", source))?, target, is_version_9, out)
 }
@@ -98,7 +102,7 @@ fn write_rdb(held: &Held, file: File, is_version_9: bool) -> anyhow::Result<usiz
             shard.database(database).for_each(|entry| version = version.max(version_of(kind_of(entry))));
         }
     }
-    let origin = Origin {
+    let origin = RdbOrigin {
         version: ADVERTISED,
         created_s: u64::try_from(time::wall_ms() / 1000).unwrap_or(0),
         used_memory_bytes: shards.iter().map(Shard::bytes).sum::<usize>() as u64,
@@ -107,7 +111,7 @@ fn write_rdb(held: &Held, file: File, is_version_9: bool) -> anyhow::Result<usiz
     };
     let mut file = BufWriter::with_capacity(PIECE, file);
     let mut bytes = Vec::new();
-    let mut writer = Writer::begin_as(&mut bytes, &origin, if is_version_9 { 9 } else { version });
+    let mut writer = RdbWriter::begin_as(&mut bytes, &origin, if is_version_9 { 9 } else { version });
     for source in &held.libraries {
         writer.library(&mut bytes, source);
     }

@@ -1,16 +1,16 @@
 //! Finds the data folder. A folder is never created: a mistyped or unmounted `dir` would start an empty server.
 
 use crate::arguments::path_of;
-use simurgh_protocol::config::{Config, Key, LineError, Origin, Settings};
+use simurgh_protocol::config::{Config, ConfigKey, ConfigSource, ConfigValues, LineError};
 use std::path::{Path, PathBuf};
 
 /// The default `dir` of version 0.1.0.
 const EARLIER_DEFAULT: &str = "data";
 
 /// The absolute path of the folder that holds the data.
-pub fn find(settings: &Settings) -> Result<PathBuf, LineError> {
+pub fn find(settings: &ConfigValues) -> Result<PathBuf, LineError> {
     let config = settings.config();
-    let refuse = |reason: String| settings.error_at(Key::Dir, &reason);
+    let refuse = |reason: String| settings.error_at(ConfigKey::Dir, &reason);
     let given = path_of(&config.dir);
     let folder = given.canonicalize().and_then(|folder| folder.read_dir().map(|_| folder)).map_err(|error| {
         let folder = std::path::absolute(given).unwrap_or_else(|_| given.to_owned());
@@ -20,7 +20,7 @@ pub fn find(settings: &Settings) -> Result<PathBuf, LineError> {
             folder.display()
         ))
     })?;
-    if *settings.origin(Key::Dir) != Origin::Default {
+    if *settings.origin(ConfigKey::Dir) != ConfigSource::Default {
         return Ok(folder);
     }
     let earlier = folder.join(EARLIER_DEFAULT);

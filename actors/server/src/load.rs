@@ -4,7 +4,9 @@
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use simurgh_protocol::config::{Applied, Key, Line, LineError, Origin, Reader, Settings, read_lines};
+use simurgh_protocol::config::{
+    Applied, ConfigKey, ConfigLine, ConfigReader, ConfigSource, ConfigValues, LineError, read_lines,
+};
 use simurgh_protocol::glob;
 
 use crate::arguments::{Sources, path_of, shown};
@@ -16,7 +18,7 @@ const FILE_BYTES_MAX: u64 = 64 << 20;
 #[derive(Debug, Clone)]
 pub struct LoadedConfig {
     /// The values of all keys.
-    pub settings: Settings,
+    pub settings: ConfigValues,
     /// The absolute path of the file, which `CONFIG REWRITE` writes.
     pub file: Option<PathBuf>,
     /// What was set although it means nothing here.
@@ -27,7 +29,7 @@ pub struct LoadedConfig {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WithoutMeaning {
     /// Where it stands.
-    pub origin: Origin,
+    pub origin: ConfigSource,
     /// The directive.
     pub name: String,
     /// Why it changes nothing.
@@ -50,13 +52,15 @@ pub fn load(sources: &Sources) -> Result<LoadedConfig, LineError> {
 pub fn load_all(sources: &Sources) -> (LoadedConfig, Vec<LineError>) {
     let mut loading = ConfigLoader::default();
     let mut read_files = read_included;
-    let mut reader = Reader::new(&mut read_files);
+    let mut reader = ConfigReader::new(&mut read_files);
     let file = sources.file.as_deref().map(|path| (shown(path), read_file(path)));
     let stdin = sources.stdin.then(|| ("standard input".to_owned(), read_stdin()));
     for (name, text) in file.into_iter().chain(stdin) {
         match text {
             Ok(text) => reader.file(&name, &text),
-            Err(reason) => loading.errors.push(LineError { origin: Origin::CommandLine, text: name.into(), reason }),
+            Err(reason) => {
+                loading.errors.push(LineError { origin: ConfigSource::CommandLine, text: name.into(), reason })
+            }
         }
     }
     reader.take_lines().into_iter().for_each(|line| loading.line(line));
@@ -73,13 +77,13 @@ pub fn load_all(sources: &Sources) -> (LoadedConfig, Vec<LineError>) {
 
 #[derive(Default)]
 struct ConfigLoader {
-    settings: Settings,
+    settings: ConfigValues,
     errors: Vec<LineError>,
     without_meaning: Vec<WithoutMeaning>,
 }
 
 impl ConfigLoader {
-    fn line(&mut self, line: Result<Line, LineError>) {
+    fn line(&mut self, line: Result<ConfigLine, LineError>) {
         let applied = line.and_then(|line| self.settings.apply(&line).map(|applied| (line, applied)));
         match applied {
             Ok((_, Applied::Done)) => {}
@@ -96,14 +100,14 @@ impl ConfigLoader {
     fn acl_file(&mut self) {
         const ONLY_USERS: &str =
             "every line of an ACL file begins with 'user'; move this one to the configuration file";
-        let name = self.settings.text(Key::AclFile);
+        let name = self.settings.text(ConfigKey::AclFile);
         if name.is_empty() {
             return;
         }
-        let path = path_of(&self.settings.text(Key::Dir)).join(path_of(&name));
+        let path = path_of(&self.settings.text(ConfigKey::Dir)).join(path_of(&name));
         let text = match read_file(&path) {
             Ok(text) => text,
-            Err(reason) => return self.errors.push(self.settings.error_at(Key::AclFile, &reason)),
+            Err(reason) => return self.errors.push(self.settings.error_at(ConfigKey::AclFile, &reason)),
         };
         for line in read_lines(&shown(&path), &text, &mut |_| Err(ONLY_USERS.to_owned())) {
             self.line(line.and_then(|line| match line.words.first() {
@@ -115,7 +119,7 @@ impl ConfigLoader {
 
     fn finish(self, file: Option<&Path>) -> (LoadedConfig, Vec<LineError>) {
         let ConfigLoader { settings, errors, mut without_meaning } = self;
-        let of_key = |(key, reason): (Key, &'static str)| WithoutMeaning {
+        let of_key = |(key, reason): (ConfigKey, &'static str)| WithoutMeaning {
             origin: settings.origin(key).clone(),
             name: key.row().name.to_owned(),
             reason,

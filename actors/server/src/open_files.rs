@@ -2,7 +2,7 @@
 
 use anyhow::Context as _;
 use simurgh_kernel::{core, service};
-use simurgh_protocol::config::Settings;
+use simurgh_protocol::config::ConfigValues;
 
 /// Descriptors for the standard streams, the background threads, the data files and the log.
 const RESERVED: u64 = 52;
@@ -12,7 +12,7 @@ const PER_THREAD: u64 = 8;
 const PER_ADDRESS: u64 = 2;
 
 /// Raises the limit as far as it goes, and lowers `maxclients` to what is left.
-pub fn fit_clients(settings: &mut Settings) -> anyhow::Result<()> {
+pub fn fit_clients(settings: &mut ConfigValues) -> anyhow::Result<()> {
     let config = settings.config();
     let threads = if config.threads == 0 { core::available_cores() as u64 } else { config.threads.into() };
     let reserved = RESERVED + threads * PER_THREAD + config.bind.len() as u64 * PER_ADDRESS;

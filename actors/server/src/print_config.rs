@@ -8,19 +8,19 @@
 
 use std::io::{self, Write};
 
-use simurgh_protocol::config::{Key, Settings};
+use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_protocol::quoted::quote;
 
 /// Writes one line for each key.
-pub fn print_config(settings: &Settings, out: &mut impl Write) -> io::Result<()> {
-    for &key in Key::ALL {
+pub fn print_config(settings: &ConfigValues, out: &mut impl Write) -> io::Result<()> {
+    for &key in ConfigKey::ALL {
         let (name, value, origin) = (key.row().name, shown_value(settings, key), settings.origin(key));
         writeln!(out, "{name:<38} {value:<30} {origin}")?;
     }
     Ok(())
 }
 
-fn shown_value(settings: &Settings, key: Key) -> String {
+fn shown_value(settings: &ConfigValues, key: ConfigKey) -> String {
     let value = settings.text(key);
     let plain = !value.is_empty() && value.iter().all(|byte| byte.is_ascii_graphic());
     match (key.row().secret && !value.is_empty(), plain) {
@@ -33,14 +33,14 @@ fn shown_value(settings: &Settings, key: Key) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use simurgh_protocol::config::{Given, Origin};
+    use simurgh_protocol::config::{ConfigSource, Given};
 
     #[test]
     fn values_come_with_their_origin_and_passwords_hidden() {
-        let mut settings = Settings::default();
-        let file = Origin::File { file: "redis.conf".into(), line: 12 };
-        settings.put(Key::Port, Given::Whole(b"7000"), file).unwrap();
-        settings.put(Key::RequirePass, Given::Whole(b"secret"), Origin::CommandLine).unwrap();
+        let mut settings = ConfigValues::default();
+        let file = ConfigSource::File { file: "redis.conf".into(), line: 12 };
+        settings.put(ConfigKey::Port, Given::Whole(b"7000"), file).unwrap();
+        settings.put(ConfigKey::RequirePass, Given::Whole(b"secret"), ConfigSource::CommandLine).unwrap();
         let mut out = Vec::new();
         print_config(&settings, &mut out).unwrap();
         let text = String::from_utf8(out).unwrap();
@@ -52,7 +52,7 @@ mod tests {
         assert_eq!(line("bind"), "bind \"* -::*\" default");
         assert_eq!(line("requirepass"), "requirepass (hidden) command line");
         assert_eq!(line("masterauth"), "masterauth \"\" default");
-        assert_eq!(text.lines().count(), Key::ALL.len());
+        assert_eq!(text.lines().count(), ConfigKey::ALL.len());
         assert!(!text.contains("secret"));
     }
 }

@@ -4,7 +4,7 @@
 //! lock for it.
 
 use simurgh_protocol::command::Renames;
-use simurgh_protocol::config::{Config, MaxMemoryPolicy, Settings};
+use simurgh_protocol::config::{Config, ConfigValues, MaxMemoryPolicy};
 use simurgh_storage::Class;
 use simurgh_storage::access::AccessPolicy;
 use simurgh_storage::rdb::dump::Trust;
@@ -24,18 +24,18 @@ pub(crate) struct Debugged {
 #[derive(Debug)]
 pub struct Live {
     /// By name and as text: CONFIG GET, SET and REWRITE.
-    pub settings: Settings,
+    pub settings: ConfigValues,
     /// By field.
     pub config: Config,
     /// What the keyspace reads.
-    pub storage: simurgh_storage::Settings,
+    pub storage: simurgh_storage::HandlerSettings,
 }
 
 impl Live {
-    pub(crate) fn new(settings: Settings, debugged: Debugged) -> Self {
+    pub(crate) fn new(settings: ConfigValues, debugged: Debugged) -> Self {
         let mut config = settings.config();
         config.packing.list_plain = debugged.list_plain;
-        let storage = simurgh_storage::Settings {
+        let storage = simurgh_storage::HandlerSettings {
             access: access_policy(&config),
             bulk_max: config.proto_max_bulk_bytes,
             // Freeing is always done off the path.
@@ -71,7 +71,7 @@ pub struct Configuration {
 impl Configuration {
     /// As it is at the start.
     #[must_use]
-    pub fn new(settings: Settings) -> Self {
+    pub fn new(settings: ConfigValues) -> Self {
         let renames = settings.renames().clone();
         let current = Mutex::new(Arc::new(Live::new(settings, Debugged::default())));
         Self { renames, changing: Mutex::default(), generation: AtomicU64::new(0), current, debugged: Mutex::default() }
@@ -91,7 +91,7 @@ impl Configuration {
     }
 
     /// Replaces it.
-    pub fn replace(&self, settings: Settings) {
+    pub fn replace(&self, settings: ConfigValues) {
         let debugged = *self.debugged.lock().unwrap_or_else(PoisonError::into_inner);
         *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(Live::new(settings, debugged));
         self.generation.fetch_add(1, Ordering::Release);

@@ -1,6 +1,6 @@
 //! `docs/configuration.md`, made from the table; a test fails when the file in the repository says something else.
 
-use super::row::{Kind, Mutability, Row, State};
+use super::row::{ConfigKind, ConfigRow, ConfigSupport, Mutability};
 use super::table::{DIRECTIVES, TABLE};
 
 const HEAD: &str = "\
@@ -44,7 +44,7 @@ These lines are no keys, so `CONFIG GET` does not show them. Each may also be an
 fn document() -> String {
     let mut page = HEAD.to_owned();
     page.push_str("\n## What works\n\n| directive | values | default | |\n| --- | --- | --- | --- |\n");
-    for row in TABLE.iter().filter(|row| row.state == State::Works) {
+    for row in TABLE.iter().filter(|row| row.state == ConfigSupport::Works) {
         page.push_str(&format!(
             "| {} | {} | {} | {} |\n",
             name(row),
@@ -59,12 +59,12 @@ fn document() -> String {
          | directive | default | why |\n| --- | --- | --- |\n",
     );
     for row in TABLE {
-        if let State::Refused(reason) = row.state {
+        if let ConfigSupport::Refused(reason) = row.state {
             page.push_str(&format!("| {} | {} | {reason} |\n", name(row), code(row.default)));
         }
     }
     for directive in DIRECTIVES {
-        if let State::Refused(reason) = directive.state {
+        if let ConfigSupport::Refused(reason) = directive.state {
             page.push_str(&format!("| `{}` | | {reason} |\n", directive.name));
         }
     }
@@ -73,19 +73,19 @@ fn document() -> String {
          The server says so once at its start.\n\n| directive | default | why |\n| --- | --- | --- |\n",
     );
     for row in TABLE {
-        if let State::NoMeaning(reason) = row.state {
+        if let ConfigSupport::NoMeaning(reason) = row.state {
             page.push_str(&format!("| {} | {} | {reason} |\n", name(row), code(row.default)));
         }
     }
     for directive in DIRECTIVES {
-        if let State::NoMeaning(reason) = directive.state {
+        if let ConfigSupport::NoMeaning(reason) = directive.state {
             page.push_str(&format!("| `{}` | | {reason} |\n", directive.name));
         }
     }
     page
 }
 
-fn name(row: &Row) -> String {
+fn name(row: &ConfigRow) -> String {
     let mark = match row.mutability {
         Mutability::Runtime => "",
         Mutability::StartOnly => " \u{2020}",
@@ -99,23 +99,23 @@ fn code(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("`{text}`") }
 }
 
-fn values(kind: Kind) -> String {
+fn values(kind: ConfigKind) -> String {
     match kind {
-        Kind::Bool => "`yes`, `no`".to_owned(),
-        Kind::Integer(bounds) => format!("{} to {}", bound(bounds.least), bound(bounds.largest)),
-        Kind::Octal(largest) => format!("octal, to {largest:o}"),
-        Kind::Memory(_) => "bytes".to_owned(),
-        Kind::Share => "bytes or percent".to_owned(),
-        Kind::Choice(names) | Kind::Flags(names) => {
+        ConfigKind::Bool => "`yes`, `no`".to_owned(),
+        ConfigKind::Integer(bounds) => format!("{} to {}", bound(bounds.least), bound(bounds.largest)),
+        ConfigKind::Octal(largest) => format!("octal, to {largest:o}"),
+        ConfigKind::Memory(_) => "bytes".to_owned(),
+        ConfigKind::Share => "bytes or percent".to_owned(),
+        ConfigKind::Choice(names) | ConfigKind::Flags(names) => {
             names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
         }
-        Kind::Text(_) => "text".to_owned(),
-        Kind::Words(most) => format!("up to {most} words"),
-        Kind::Master => "host and port".to_owned(),
-        Kind::SavePoints => "pairs of seconds and changes".to_owned(),
-        Kind::OutputLimits => "class, hard, soft, seconds".to_owned(),
-        Kind::OomScores => "three numbers".to_owned(),
-        Kind::Percentiles => "numbers".to_owned(),
+        ConfigKind::Text(_) => "text".to_owned(),
+        ConfigKind::Words(most) => format!("up to {most} words"),
+        ConfigKind::Master => "host and port".to_owned(),
+        ConfigKind::SavePoints => "pairs of seconds and changes".to_owned(),
+        ConfigKind::OutputLimits => "class, hard, soft, seconds".to_owned(),
+        ConfigKind::OomScores => "three numbers".to_owned(),
+        ConfigKind::Percentiles => "numbers".to_owned(),
     }
 }
 

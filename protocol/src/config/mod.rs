@@ -32,12 +32,12 @@ mod tests;
 pub use memory::memory_of;
 pub use packing::Packing;
 pub use redis_conf::{
-    Applied, INCLUDE_DEPTH_MAX, LINES_MAX, Line, LineError, ReadFiles, Reader, VARIABLE_PREFIX, read_lines,
+    Applied, ConfigLine, ConfigReader, INCLUDE_DEPTH_MAX, LINES_MAX, LineError, ReadFiles, VARIABLE_PREFIX, read_lines,
 };
 pub use rewrite::rewrite;
-pub use row::{Bounds, ConfigEffect, Kind, Mutability, Row, State, TextRule};
-pub use settings::{Change, Given, Origin, SetError, Settings};
-pub use table::{DIRECTIVES, Directive, Key, TABLE};
+pub use row::{Bounds, ConfigEffect, ConfigKind, ConfigRow, ConfigSupport, Mutability, TextRule};
+pub use settings::{ConfigChange, ConfigSource, ConfigValues, Given, SetError};
+pub use table::{ConfigKey, DIRECTIVES, Directive, TABLE};
 pub use typed::{AppendFsync, Config, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};
 pub use user::Password;
-pub use value::{OutputLimit, OutputLimits, SavePoint, Share, Value, ValueError};
+pub use value::{BytesOrPercent, ConfigValue, OutputLimit, OutputLimits, SavePoint, ValueError};

@@ -1,7 +1,7 @@
 //! Up to which size a collection is one packed block: Redis's `*-max-listpack-*` settings and their kin.
 
-use super::Settings;
-use super::table::Key;
+use super::ConfigValues;
+use super::table::ConfigKey;
 
 /// The limits, by type.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -32,22 +32,22 @@ pub struct Packing {
     pub hyperloglog_sparse_bytes: u64,
 }
 
-impl Settings {
+impl ConfigValues {
     /// The limits as the settings have them.
     pub(super) fn packing(&self) -> Packing {
         Packing {
-            hash_entries: self.number(Key::HashMaxListpackEntries),
-            hash_value: self.number(Key::HashMaxListpackValue),
-            list_size: self.number(Key::ListMaxListpackSize),
+            hash_entries: self.number(ConfigKey::HashMaxListpackEntries),
+            hash_value: self.number(ConfigKey::HashMaxListpackValue),
+            list_size: self.number(ConfigKey::ListMaxListpackSize),
             list_plain: None,
-            set_integers: self.number(Key::SetMaxIntsetEntries),
-            set_entries: self.number(Key::SetMaxListpackEntries),
-            set_value: self.number(Key::SetMaxListpackValue),
-            sorted_set_entries: self.number(Key::ZsetMaxListpackEntries),
-            sorted_set_value: self.number(Key::ZsetMaxListpackValue),
-            stream_node_bytes: self.number(Key::StreamNodeMaxBytes),
-            stream_node_entries: self.number(Key::StreamNodeMaxEntries),
-            hyperloglog_sparse_bytes: self.number(Key::HllSparseMaxBytes),
+            set_integers: self.number(ConfigKey::SetMaxIntsetEntries),
+            set_entries: self.number(ConfigKey::SetMaxListpackEntries),
+            set_value: self.number(ConfigKey::SetMaxListpackValue),
+            sorted_set_entries: self.number(ConfigKey::ZsetMaxListpackEntries),
+            sorted_set_value: self.number(ConfigKey::ZsetMaxListpackValue),
+            stream_node_bytes: self.number(ConfigKey::StreamNodeMaxBytes),
+            stream_node_entries: self.number(ConfigKey::StreamNodeMaxEntries),
+            hyperloglog_sparse_bytes: self.number(ConfigKey::HllSparseMaxBytes),
         }
     }
 }

@@ -15,9 +15,9 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::encoding::plain_text;
-use super::row::State;
-use super::settings::{Given, Origin, Settings, default_value};
-use super::table::{Directive, Key};
+use super::row::ConfigSupport;
+use super::settings::{ConfigSource, ConfigValues, Given, default_value};
+use super::table::{ConfigKey, Directive};
 use super::user::DefaultUser;
 use crate::quoted::split_quoted;
 
@@ -33,9 +33,9 @@ const BAD_DIRECTIVE: &str = "Bad directive or wrong number of arguments";
 
 /// A line with at least one word.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Line {
+pub struct ConfigLine {
     /// Where it stands.
-    pub origin: Origin,
+    pub origin: ConfigSource,
     /// The line as it stands there, without blanks around it.
     pub text: Vec<u8>,
     /// Its words, unquoted.
@@ -46,7 +46,7 @@ pub struct Line {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LineError {
     /// Where it stands.
-    pub origin: Origin,
+    pub origin: ConfigSource,
     /// The line as it stands there.
     pub text: Vec<u8>,
     /// What is wrong with it.
@@ -58,12 +58,12 @@ impl fmt::Display for LineError {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(out, "*** FATAL CONFIG FILE ERROR (Redis 8.2.3) ***")?;
         match &self.origin {
-            Origin::File { file, line } => {
+            ConfigSource::File { file, line } => {
                 writeln!(out, "Reading the configuration file, at line {line} of {file}")?;
             }
-            Origin::Environment(variable) => writeln!(out, "Reading the environment variable {variable}")?,
-            Origin::CommandLine => writeln!(out, "Reading the options on the command line")?,
-            Origin::Default | Origin::Client => {}
+            ConfigSource::Environment(variable) => writeln!(out, "Reading the environment variable {variable}")?,
+            ConfigSource::CommandLine => writeln!(out, "Reading the options on the command line")?,
+            ConfigSource::Default | ConfigSource::Client => {}
         }
         writeln!(out, ">>> '{}'", String::from_utf8_lossy(&self.text))?;
         out.write_str(&self.reason)
@@ -76,21 +76,21 @@ impl std::error::Error for LineError {}
 pub type ReadFiles<'a> = dyn FnMut(&str) -> Result<Vec<(String, Vec<u8>)>, String> + 'a;
 
 /// The lines of `text`, those of included files in their place. What cannot be a line stands among them as an error.
-pub fn read_lines(file: &str, text: &[u8], read_files: &mut ReadFiles<'_>) -> Vec<Result<Line, LineError>> {
-    let mut reader = Reader::new(read_files);
+pub fn read_lines(file: &str, text: &[u8], read_files: &mut ReadFiles<'_>) -> Vec<Result<ConfigLine, LineError>> {
+    let mut reader = ConfigReader::new(read_files);
     reader.file(file, text);
     reader.take_lines()
 }
 
 /// Gathers lines from files and options, with included files in their place.
-pub struct Reader<'a, 'b> {
-    lines: Vec<Result<Line, LineError>>,
+pub struct ConfigReader<'a, 'b> {
+    lines: Vec<Result<ConfigLine, LineError>>,
     read_files: &'a mut ReadFiles<'b>,
     /// The value of the last `dir` line.
     dir: Option<String>,
 }
 
-impl<'a, 'b> Reader<'a, 'b> {
+impl<'a, 'b> ConfigReader<'a, 'b> {
     /// A reader that gets included files from `read_files`.
     pub fn new(read_files: &'a mut ReadFiles<'b>) -> Self {
         Self { lines: Vec::new(), read_files, dir: None }
@@ -102,16 +102,16 @@ impl<'a, 'b> Reader<'a, 'b> {
     }
 
     /// Adds an option of the command line.
-    pub fn option(&mut self, line: Line) {
+    pub fn option(&mut self, line: ConfigLine) {
         self.add(line, 0);
     }
 
     /// The lines added since the last call.
-    pub fn take_lines(&mut self) -> Vec<Result<Line, LineError>> {
+    pub fn take_lines(&mut self) -> Vec<Result<ConfigLine, LineError>> {
         std::mem::take(&mut self.lines)
     }
 
-    fn add(&mut self, line: Line, depth: usize) {
+    fn add(&mut self, line: ConfigLine, depth: usize) {
         match line.words.as_slice() {
             [name, ..] if name.eq_ignore_ascii_case(b"include") => return self.include(line, depth),
             [name, dir] if name.eq_ignore_ascii_case(b"dir") => self.dir = Some(String::from_utf8_lossy(dir).into()),
@@ -134,7 +134,7 @@ impl<'a, 'b> Reader<'a, 'b> {
             if text.is_empty() || text.starts_with(b"#") {
                 continue;
             }
-            let origin = Origin::File { file: Arc::clone(&file), line: at + 1 };
+            let origin = ConfigSource::File { file: Arc::clone(&file), line: at + 1 };
             if self.lines.len() >= LINES_MAX {
                 self.lines.push(Err(error(origin, text, "too many lines of configuration")));
                 return;
@@ -147,7 +147,7 @@ impl<'a, 'b> Reader<'a, 'b> {
         }
     }
 
-    fn include(&mut self, line: Line, depth: usize) {
+    fn include(&mut self, line: ConfigLine, depth: usize) {
         let [_, name] = line.words.as_slice() else {
             self.lines.push(Err(error(line.origin, &line.text, BAD_DIRECTIVE)));
             return;
@@ -163,15 +163,15 @@ impl<'a, 'b> Reader<'a, 'b> {
     }
 }
 
-fn error(origin: Origin, text: &[u8], reason: &str) -> LineError {
+fn error(origin: ConfigSource, text: &[u8], reason: &str) -> LineError {
     LineError { origin, text: text.to_vec(), reason: reason.to_owned() }
 }
 
 /// Splits one line; a line of blanks or a NUL has no words.
-fn line(origin: Origin, text: &[u8]) -> Result<Option<Line>, LineError> {
+fn line(origin: ConfigSource, text: &[u8]) -> Result<Option<ConfigLine>, LineError> {
     match split_quoted(text) {
         Ok(words) if words.is_empty() => Ok(None),
-        Ok(words) => Ok(Some(Line { origin, text: text.to_vec(), words })),
+        Ok(words) => Ok(Some(ConfigLine { origin, text: text.to_vec(), words })),
         Err(_) => Err(error(origin, text, "Unbalanced quotes in configuration line")),
     }
 }
@@ -185,12 +185,12 @@ pub enum Applied {
     WithoutMeaning(&'static str),
 }
 
-impl Settings {
+impl ConfigValues {
     /// Does what a line of a file or an option says.
-    pub fn apply(&mut self, line: &Line) -> Result<Applied, LineError> {
+    pub fn apply(&mut self, line: &ConfigLine) -> Result<Applied, LineError> {
         let fail = |reason: &str| error(line.origin.clone(), &line.text, reason);
         let Some((name, values)) = line.words.split_first() else { return Ok(Applied::Done) };
-        if let Some(key) = Key::named(name) {
+        if let Some(key) = ConfigKey::named(name) {
             let put = self.put(key, Given::Words(values), line.origin.clone());
             return put.map(|()| Applied::Done).map_err(|reason| fail(&reason.to_string()));
         }
@@ -198,7 +198,12 @@ impl Settings {
         self.follow(directive.ok_or_else(|| fail(BAD_DIRECTIVE))?, values, &line.origin).map_err(fail)
     }
 
-    fn follow(&mut self, directive: &Directive, values: &[Vec<u8>], origin: &Origin) -> Result<Applied, &'static str> {
+    fn follow(
+        &mut self,
+        directive: &Directive,
+        values: &[Vec<u8>],
+        origin: &ConfigSource,
+    ) -> Result<Applied, &'static str> {
         match (directive.name, values, directive.state) {
             ("rename-command", [from, to], _) => self.renames.rename(from, to).map(|()| Applied::Done),
             ("user", [name, rules @ ..], _) => {
@@ -208,22 +213,22 @@ impl Settings {
             ("loadmodule", [path, ..], _) if is_bundled_module(path) => Ok(Applied::WithoutMeaning(
                 "modules are not supported, so the commands of this one are unknown; remove the line if clients do not use them",
             )),
-            (_, _, State::Works) => Err(BAD_DIRECTIVE),
-            (_, _, State::NoMeaning(reason)) => Ok(Applied::WithoutMeaning(reason)),
-            (_, _, State::Refused(reason)) => Err(reason),
+            (_, _, ConfigSupport::Works) => Err(BAD_DIRECTIVE),
+            (_, _, ConfigSupport::NoMeaning(reason)) => Ok(Applied::WithoutMeaning(reason)),
+            (_, _, ConfigSupport::Refused(reason)) => Err(reason),
         }
     }
 
     /// The values in force that stop the start, because they ask for a feature that is not built.
     pub fn refusals(&self) -> impl Iterator<Item = LineError> {
-        Key::ALL.iter().filter_map(|&key| {
-            let State::Refused(reason) = key.row().state else { return None };
+        ConfigKey::ALL.iter().filter_map(|&key| {
+            let ConfigSupport::Refused(reason) = key.row().state else { return None };
             (*self.value(key) != default_value(key)).then(|| self.error_at(key, reason))
         })
     }
 
     /// An error that points at the line that last set `key`.
-    pub fn error_at(&self, key: Key, reason: &str) -> LineError {
+    pub fn error_at(&self, key: ConfigKey, reason: &str) -> LineError {
         error(self.origin(key).clone(), &[key.row().name.as_bytes(), b" ", &self.text(key)].concat(), reason)
     }
 
@@ -236,9 +241,9 @@ impl Settings {
             return Ok(());
         }
         let text = [variable.as_bytes(), b"=", value].concat();
-        let fail = |reason: &str| error(Origin::Environment(variable.to_owned()), &text, reason);
+        let fail = |reason: &str| error(ConfigSource::Environment(variable.to_owned()), &text, reason);
         let key = variable_key(name).ok_or_else(|| fail("no directive has this name"))?;
-        let put = self.put(key, Given::Whole(value), Origin::Environment(variable.to_owned()));
+        let put = self.put(key, Given::Whole(value), ConfigSource::Environment(variable.to_owned()));
         put.map_err(|reason| fail(&reason.to_string()))
     }
 }
@@ -250,14 +255,14 @@ fn is_bundled_module(path: &[u8]) -> bool {
 }
 
 /// The key whose name or alias is `name` in capitals with underscores.
-fn variable_key(name: &str) -> Option<Key> {
+fn variable_key(name: &str) -> Option<ConfigKey> {
     // simurgh-advertised-version would be SIMURGH_SIMURGH_...: its prefix may be left out.
     let as_variable = |key: &str| key.replace('-', "_").to_ascii_uppercase();
     let same = |key: &str| {
         let key = as_variable(key);
         key == name || key.strip_prefix(VARIABLE_PREFIX) == Some(name)
     };
-    Key::ALL.iter().copied().find(|key| key.row().names().any(same))
+    ConfigKey::ALL.iter().copied().find(|key| key.row().names().any(same))
 }
 
 /// Docker links and Kubernetes services appear as `SIMURGH_PORT=tcp://10.0.0.1:6379`, `SIMURGH_PORT_6379_TCP_ADDR`,
@@ -281,8 +286,8 @@ mod tests {
     }
 
     /// The settings of a file, or its first error.
-    fn load(text: &str) -> Result<Settings, String> {
-        let mut settings = Settings::default();
+    fn load(text: &str) -> Result<ConfigValues, String> {
+        let mut settings = ConfigValues::default();
         for line in read_lines("a.conf", text.as_bytes(), &mut no_files) {
             settings.apply(&line.map_err(|error| error.to_string())?).map_err(|error| error.to_string())?;
         }
@@ -301,8 +306,8 @@ mod tests {
         assert_eq!(config.require_pass, Some(vec![crate::config::Password::Plain(b"a A".to_vec())]));
         assert_eq!(config.bind, ["127.0.0.1", "::1"]);
         assert_eq!(config.client_output_buffer_limits.normal.soft_seconds, 3);
-        assert_eq!(settings.text(Key::Save), b"60 1 300 10 900 1");
-        assert_eq!(settings.origin(Key::Port).to_string(), "a.conf:4");
+        assert_eq!(settings.text(ConfigKey::Save), b"60 1 300 10 900 1");
+        assert_eq!(settings.origin(ConfigKey::Port).to_string(), "a.conf:4");
     }
 
     #[test]
@@ -357,7 +362,7 @@ mod tests {
 
     #[test]
     fn variables_name_keys() {
-        let mut settings = Settings::default();
+        let mut settings = ConfigValues::default();
         for (variable, value) in [
             ("SIMURGH_PORT", "7000"),
             ("SIMURGH_MAXMEMORY_POLICY", "allkeys-lru"),
@@ -374,8 +379,8 @@ mod tests {
         }
         assert_eq!(settings.config().port, 7000);
         assert_eq!(settings.config().advertised_version, "7.4.0");
-        assert_eq!(settings.text(Key::Save), b"60 1 5 2");
-        assert_eq!(settings.origin(Key::Port).to_string(), "environment SIMURGH_PORT");
+        assert_eq!(settings.text(ConfigKey::Save), b"60 1 5 2");
+        assert_eq!(settings.origin(ConfigKey::Port).to_string(), "environment SIMURGH_PORT");
         let error = settings.apply_variable("SIMURGH_PRT", b"1").unwrap_err().to_string();
         assert!(error.ends_with(">>> 'SIMURGH_PRT=1'\nno directive has this name"), "{error}");
     }
@@ -383,7 +388,7 @@ mod tests {
     proptest! {
         #[test]
         fn any_bytes_are_read_without_a_panic(text in proptest::collection::vec(any::<u8>(), 0..300)) {
-            let mut settings = Settings::default();
+            let mut settings = ConfigValues::default();
             for line in read_lines("a.conf", &text, &mut no_files).into_iter().flatten() {
                 let _ = settings.apply(&line);
             }

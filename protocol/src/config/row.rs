@@ -6,7 +6,7 @@
 
 /// One row of the config table.
 #[derive(Debug, Clone, Copy)]
-pub struct Row {
+pub struct ConfigRow {
     /// The directive's name as `CONFIG GET` and `CONFIG REWRITE` print it.
     pub name: &'static str,
     /// Older names, and those of Valkey, that mean the same.
@@ -14,13 +14,13 @@ pub struct Row {
     /// One sentence for the documentation.
     pub summary: &'static str,
     /// Which values it takes.
-    pub kind: Kind,
+    pub kind: ConfigKind,
     /// The default as it would stand in redis.conf.
     pub default: &'static str,
     /// When it may be set.
     pub mutability: Mutability,
     /// Whether it does anything here.
-    pub state: State,
+    pub state: ConfigSupport,
     /// Passwords: never printed by `--print-config`.
     pub secret: bool,
     /// `CONFIG GET` gives it by its name alone, not by patterns.
@@ -63,7 +63,7 @@ pub enum Mutability {
 
 /// Whether a key does anything here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum State {
+pub enum ConfigSupport {
     /// It does what its documentation says.
     Works,
     /// It is checked, kept, readable and rewritten, and changes nothing; the text says why.
@@ -74,7 +74,7 @@ pub enum State {
 
 /// Which values a key takes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Kind {
+pub enum ConfigKind {
     /// `yes` or `no`.
     Bool,
     /// A decimal number.
@@ -105,24 +105,24 @@ pub enum Kind {
     Percentiles,
 }
 
-impl Kind {
+impl ConfigKind {
     /// Whether a line may give several words for this kind.
     pub const fn takes_words(self) -> bool {
         match self {
-            Kind::Flags(_)
-            | Kind::Words(_)
-            | Kind::SavePoints
-            | Kind::OutputLimits
-            | Kind::OomScores
-            | Kind::Percentiles
-            | Kind::Master => true,
-            Kind::Bool
-            | Kind::Integer(_)
-            | Kind::Octal(_)
-            | Kind::Memory(_)
-            | Kind::Share
-            | Kind::Choice(_)
-            | Kind::Text(_) => false,
+            ConfigKind::Flags(_)
+            | ConfigKind::Words(_)
+            | ConfigKind::SavePoints
+            | ConfigKind::OutputLimits
+            | ConfigKind::OomScores
+            | ConfigKind::Percentiles
+            | ConfigKind::Master => true,
+            ConfigKind::Bool
+            | ConfigKind::Integer(_)
+            | ConfigKind::Octal(_)
+            | ConfigKind::Memory(_)
+            | ConfigKind::Share
+            | ConfigKind::Choice(_)
+            | ConfigKind::Text(_) => false,
         }
     }
 }
@@ -173,15 +173,15 @@ impl Bounds {
     }
 }
 
-const fn row(name: &'static str, kind: Kind, default: &'static str) -> Row {
-    Row {
+const fn row(name: &'static str, kind: ConfigKind, default: &'static str) -> ConfigRow {
+    ConfigRow {
         name,
         aliases: &[],
         summary: "",
         kind,
         default,
         mutability: Mutability::Runtime,
-        state: State::Works,
+        state: ConfigSupport::Works,
         secret: false,
         hidden: false,
         may_repeat: false,
@@ -190,85 +190,85 @@ const fn row(name: &'static str, kind: Kind, default: &'static str) -> Row {
 }
 
 /// A key that is `yes` or `no`.
-pub(super) const fn switch(name: &'static str, default: &'static str) -> Row {
-    row(name, Kind::Bool, default)
+pub(super) const fn switch(name: &'static str, default: &'static str) -> ConfigRow {
+    row(name, ConfigKind::Bool, default)
 }
 
 /// A key that is a number.
-pub(super) const fn integer(name: &'static str, default: &'static str, bounds: Bounds) -> Row {
-    row(name, Kind::Integer(bounds), default)
+pub(super) const fn integer(name: &'static str, default: &'static str, bounds: Bounds) -> ConfigRow {
+    row(name, ConfigKind::Integer(bounds), default)
 }
 
 /// A key that is a number of bytes.
-pub(super) const fn memory(name: &'static str, default: &'static str, bounds: Bounds) -> Row {
-    row(name, Kind::Memory(bounds), default)
+pub(super) const fn memory(name: &'static str, default: &'static str, bounds: Bounds) -> ConfigRow {
+    row(name, ConfigKind::Memory(bounds), default)
 }
 
 /// A key that is one of several names.
-pub(super) const fn choice(name: &'static str, default: &'static str, names: &'static [&'static str]) -> Row {
-    row(name, Kind::Choice(names), default)
+pub(super) const fn choice(name: &'static str, default: &'static str, names: &'static [&'static str]) -> ConfigRow {
+    row(name, ConfigKind::Choice(names), default)
 }
 
 /// A key that is any text.
-pub(super) const fn text(name: &'static str, default: &'static str) -> Row {
-    row(name, Kind::Text(TextRule::Any), default)
+pub(super) const fn text(name: &'static str, default: &'static str) -> ConfigRow {
+    row(name, ConfigKind::Text(TextRule::Any), default)
 }
 
 /// A key of any other kind.
-pub(super) const fn special(name: &'static str, default: &'static str, kind: Kind) -> Row {
+pub(super) const fn special(name: &'static str, default: &'static str, kind: ConfigKind) -> ConfigRow {
     row(name, kind, default)
 }
 
-impl Row {
-    pub(super) const fn aliases(mut self, aliases: &'static [&'static str]) -> Row {
+impl ConfigRow {
+    pub(super) const fn aliases(mut self, aliases: &'static [&'static str]) -> ConfigRow {
         self.aliases = aliases;
         self
     }
 
-    pub(super) const fn summary(mut self, summary: &'static str) -> Row {
+    pub(super) const fn summary(mut self, summary: &'static str) -> ConfigRow {
         self.summary = summary;
         self
     }
 
-    pub(super) const fn start_only(mut self) -> Row {
+    pub(super) const fn start_only(mut self) -> ConfigRow {
         self.mutability = Mutability::StartOnly;
         self
     }
 
     /// A directive that Redis does not know, and that may be set only before the start. Who writes back all that CONFIG GET told, but for
     /// what is known not to change, is not refused for it.
-    pub(super) const fn own_start_only(mut self) -> Row {
+    pub(super) const fn own_start_only(mut self) -> ConfigRow {
         self.may_repeat = true;
         self.start_only()
     }
 
-    pub(super) const fn protected(mut self) -> Row {
+    pub(super) const fn protected(mut self) -> ConfigRow {
         self.mutability = Mutability::Protected;
         self
     }
 
-    pub(super) const fn secret(mut self) -> Row {
+    pub(super) const fn secret(mut self) -> ConfigRow {
         self.secret = true;
         self
     }
 
-    pub(super) const fn effect(mut self, effect: ConfigEffect) -> Row {
+    pub(super) const fn effect(mut self, effect: ConfigEffect) -> ConfigRow {
         self.effect = Some(effect);
         self
     }
 
-    pub(super) const fn hidden(mut self) -> Row {
+    pub(super) const fn hidden(mut self) -> ConfigRow {
         self.hidden = true;
         self
     }
 
-    pub(super) const fn no_meaning(mut self, reason: &'static str) -> Row {
-        self.state = State::NoMeaning(reason);
+    pub(super) const fn no_meaning(mut self, reason: &'static str) -> ConfigRow {
+        self.state = ConfigSupport::NoMeaning(reason);
         self
     }
 
-    pub(super) const fn refused(mut self, reason: &'static str) -> Row {
-        self.state = State::Refused(reason);
+    pub(super) const fn refused(mut self, reason: &'static str) -> ConfigRow {
+        self.state = ConfigSupport::Refused(reason);
         self
     }
 

@@ -3,18 +3,18 @@
 use std::fmt;
 use std::sync::Arc;
 
-use super::row::{Kind, Mutability, State};
-use super::table::Key;
+use super::row::{ConfigKind, ConfigSupport, Mutability};
+use super::table::ConfigKey;
 use super::user::{DefaultUser, Password};
-use super::value::{Value, ValueError, parse, split_single};
+use super::value::{ConfigValue, ValueError, parse, split_single};
 use crate::command::Renames;
 use crate::glob;
 
 /// The value of every key and where it came from.
 #[derive(Debug, Clone, PartialEq)]
-pub struct Settings {
-    /// Indexed by [`Key`].
-    entries: Vec<Entry>,
+pub struct ConfigValues {
+    /// Indexed by [`ConfigKey`].
+    entries: Vec<ConfigEntry>,
     pub(super) renames: Renames,
     pub(super) user: Option<DefaultUser>,
     /// The largest `maxclients` that the limit of open files allows.
@@ -22,14 +22,14 @@ pub struct Settings {
 }
 
 #[derive(Debug, Clone, PartialEq)]
-struct Entry {
-    value: Value,
-    origin: Origin,
+struct ConfigEntry {
+    value: ConfigValue,
+    origin: ConfigSource,
 }
 
 /// Where a value came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Origin {
+pub enum ConfigSource {
     /// Nobody set it.
     Default,
     /// A line of a file.
@@ -47,21 +47,21 @@ pub enum Origin {
     Client,
 }
 
-impl fmt::Display for Origin {
+impl fmt::Display for ConfigSource {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Origin::Default => out.write_str("default"),
-            Origin::File { file, line } => write!(out, "{file}:{line}"),
-            Origin::Environment(variable) => write!(out, "environment {variable}"),
-            Origin::CommandLine => out.write_str("command line"),
-            Origin::Client => out.write_str("CONFIG SET"),
+            ConfigSource::Default => out.write_str("default"),
+            ConfigSource::File { file, line } => write!(out, "{file}:{line}"),
+            ConfigSource::Environment(variable) => write!(out, "environment {variable}"),
+            ConfigSource::CommandLine => out.write_str("command line"),
+            ConfigSource::Client => out.write_str("CONFIG SET"),
         }
     }
 }
 
-impl Origin {
+impl ConfigSource {
     /// Whether both are lines of files, or both options, and so on: only then do several `save` lines add up.
-    fn same_source(&self, other: &Origin) -> bool {
+    fn same_source(&self, other: &ConfigSource) -> bool {
         std::mem::discriminant(self) == std::mem::discriminant(other)
     }
 }
@@ -76,7 +76,7 @@ pub enum Given<'a> {
 }
 
 impl Given<'_> {
-    fn words(self, kind: Kind) -> Vec<Vec<u8>> {
+    fn words(self, kind: ConfigKind) -> Vec<Vec<u8>> {
         match self {
             Given::Words(words) if kind.takes_words() => split_single(words),
             Given::Words(words) => words.to_vec(),
@@ -108,7 +108,7 @@ pub enum SetError {
 
 impl SetError {
     /// The error when a side effect of a change failed, such as listening on a new port.
-    pub fn failed(key: Key, reason: impl Into<String>) -> SetError {
+    pub fn failed(key: ConfigKey, reason: impl Into<String>) -> SetError {
         SetError::Failed { name: key.row().name.into(), reason: reason.into() }
     }
 }
@@ -133,76 +133,78 @@ impl std::error::Error for SetError {}
 
 /// What `CONFIG SET` would change. The node performs the side effects, then takes `settings` as its own.
 #[derive(Debug, Clone)]
-pub struct Change {
+pub struct ConfigChange {
     /// All settings, with the change made.
-    pub settings: Settings,
+    pub settings: ConfigValues,
     /// The keys that have another value than before.
-    pub changed: Vec<Key>,
+    pub changed: Vec<ConfigKey>,
 }
 
-impl Default for Settings {
+impl Default for ConfigValues {
     fn default() -> Self {
-        let entries = Key::ALL.iter().map(|&key| Entry { value: default_value(key), origin: Origin::Default });
-        Settings { entries: entries.collect(), renames: Renames::default(), user: None, clients_max: u32::MAX }
+        let entries =
+            ConfigKey::ALL.iter().map(|&key| ConfigEntry { value: default_value(key), origin: ConfigSource::Default });
+        ConfigValues { entries: entries.collect(), renames: Renames::default(), user: None, clients_max: u32::MAX }
     }
 }
 
 /// The default in the table's row, which is written as in redis.conf.
-pub(super) fn default_value(key: Key) -> Value {
+pub(super) fn default_value(key: ConfigKey) -> ConfigValue {
     let row = key.row();
     let words = Given::Words(&[row.default.as_bytes().to_vec()]).words(row.kind);
     parse(row.name, row.kind, &words, None).expect("a test reads the default of every row")
 }
 
-impl Settings {
+impl ConfigValues {
     /// The value of `key`.
-    pub fn value(&self, key: Key) -> &Value {
+    pub fn value(&self, key: ConfigKey) -> &ConfigValue {
         &self.entries[key as usize].value
     }
 
     /// The value of `key` as `CONFIG GET` answers it.
-    pub fn text(&self, key: Key) -> Vec<u8> {
+    pub fn text(&self, key: ConfigKey) -> Vec<u8> {
         self.value(key).text(key.row().kind)
     }
 
     /// Where the value of `key` came from.
-    pub fn origin(&self, key: Key) -> &Origin {
+    pub fn origin(&self, key: ConfigKey) -> &ConfigSource {
         &self.entries[key as usize].origin
     }
 
     /// Sets `key` as files, variables and flags do: also what may only be set before the start. A later line may take back a
-    /// refused value, so [`Settings::refusals`] judges those at the end.
-    pub fn put(&mut self, key: Key, given: Given<'_>, origin: Origin) -> Result<(), ValueError> {
+    /// refused value, so [`ConfigValues::refusals`] judges those at the end.
+    pub fn put(&mut self, key: ConfigKey, given: Given<'_>, origin: ConfigSource) -> Result<(), ValueError> {
         let row = key.row();
         let current = &self.entries[key as usize];
         let words = given.words(row.kind);
         let mut value = parse(row.name, row.kind, &words, Some(&current.value))?;
-        if let State::Refused(reason) = row.state
-            && origin == Origin::Client
+        if let ConfigSupport::Refused(reason) = row.state
+            && origin == ConfigSource::Client
             && value != default_value(key)
         {
             return Err(ValueError::Refused(reason));
         }
-        if let (Value::SavePoints(new), Value::SavePoints(old)) = (&mut value, &current.value)
+        if let (ConfigValue::SavePoints(new), ConfigValue::SavePoints(old)) = (&mut value, &current.value)
             && !new.is_empty()
-            && origin != Origin::Client
+            && origin != ConfigSource::Client
             && origin.same_source(&current.origin)
         {
             new.splice(0..0, old.iter().copied());
         }
-        self.entries[key as usize] = Entry { value, origin };
+        self.entries[key as usize] = ConfigEntry { value, origin };
         Ok(())
     }
 
     /// Puts the absolute path of the data folder in the place of the one that was given.
     pub fn resolve_dir(&mut self, absolute: impl Into<Vec<u8>>) {
-        self.entries[Key::Dir as usize].value = Value::Text(absolute.into());
+        self.entries[ConfigKey::Dir as usize].value = ConfigValue::Text(absolute.into());
     }
 
     /// Lowers `maxclients` to `most` if it is higher, and makes `CONFIG SET` refuse more.
     pub fn limit_clients(&mut self, most: u32) {
         self.clients_max = most;
-        self.entries[Key::MaxClients as usize].value = Value::Integer(most.min(self.number(Key::MaxClients)).into());
+        self.entries[ConfigKey::MaxClients as usize].value =
+            ConfigValue::Integer(most.min(self.number(ConfigKey::MaxClients)).into());
     }
 
     /// The result of all `rename-command` lines.
@@ -214,12 +216,12 @@ impl Settings {
     pub(super) fn passwords(&self) -> Vec<Password> {
         match &self.user {
             Some(user) => user.passwords.clone(),
-            None => self.filled(Key::RequirePass).map(Password::Plain).into_iter().collect(),
+            None => self.filled(ConfigKey::RequirePass).map(Password::Plain).into_iter().collect(),
         }
     }
 
     /// Whether `name` is among the flags of `key`, as `nosave` in `shutdown-on-sigterm nosave now`.
-    pub fn has_flag(&self, key: Key, name: &str) -> bool {
+    pub fn has_flag(&self, key: ConfigKey, name: &str) -> bool {
         self.text(key).split(|&byte| byte == b' ').any(|flag| flag == name.as_bytes())
     }
 
@@ -229,21 +231,21 @@ impl Settings {
     /// what a pattern finds is in order.
     pub fn get(&self, patterns: &[&[u8]]) -> Vec<(Vec<u8>, Vec<u8>)> {
         let mut found: Vec<(Vec<u8>, Vec<u8>)> = Vec::new();
-        let mut add = |name: &[u8], key: Key| {
+        let mut add = |name: &[u8], key: ConfigKey| {
             if !found.iter().any(|(other, _)| other.eq_ignore_ascii_case(name)) {
                 found.push((name.to_vec(), self.text(key)));
             }
         };
         for pattern in patterns {
             if !pattern.iter().any(|byte| b"[*?".contains(byte)) {
-                if let Some(key) = Key::named(pattern) {
+                if let Some(key) = ConfigKey::named(pattern) {
                     add(pattern, key);
                 }
                 continue;
             }
-            let shown = Key::ALL.iter().filter(|key| !key.row().hidden);
+            let shown = ConfigKey::ALL.iter().filter(|key| !key.row().hidden);
             let names = shown.flat_map(|key| key.row().names().map(move |name| (name, *key)));
-            let mut matched: Vec<(&str, Key)> =
+            let mut matched: Vec<(&str, ConfigKey)> =
                 names.filter(|(name, _)| glob::matches_ignoring_case(pattern, name.as_bytes())).collect();
             matched.sort_unstable_by_key(|(name, _)| *name);
             matched.iter().for_each(|(name, key)| add(name.as_bytes(), *key));
@@ -254,7 +256,7 @@ impl Settings {
     /// What `CONFIG SET` of these names and values, one after the other, would change: everything or nothing.
     ///
     /// `local` says whether the client is on this machine, which `enable-protected-configs local` asks.
-    pub fn change(&self, names_and_values: &[&[u8]], local: bool) -> Result<Change, SetError> {
+    pub fn change(&self, names_and_values: &[&[u8]], local: bool) -> Result<ConfigChange, SetError> {
         let (pairs, rest) = names_and_values.as_chunks::<2>();
         if pairs.is_empty() || !rest.is_empty() {
             return Err(SetError::Syntax);
@@ -269,24 +271,24 @@ impl Settings {
         }
         let mut settings = self.clone();
         for (key, [name, value]) in keys.iter().zip(pairs) {
-            let put = settings.put(*key, Given::Whole(value), Origin::Client);
+            let put = settings.put(*key, Given::Whole(value), ConfigSource::Client);
             put.map_err(|error| failed(name, error.to_string()))?;
         }
-        let changed = |key: &Key| self.value(*key) != settings.value(*key);
-        let changed: Vec<Key> = Key::ALL.iter().copied().filter(changed).collect();
-        if settings.number::<u32>(Key::MaxClients) > self.clients_max {
+        let changed = |key: &ConfigKey| self.value(*key) != settings.value(*key);
+        let changed: Vec<ConfigKey> = ConfigKey::ALL.iter().copied().filter(changed).collect();
+        if settings.number::<u32>(ConfigKey::MaxClients) > self.clients_max {
             let reason = "The operating system is not able to handle the specified number of clients, try with";
-            return Err(SetError::failed(Key::MaxClients, format!("{reason} {}", self.clients_max)));
+            return Err(SetError::failed(ConfigKey::MaxClients, format!("{reason} {}", self.clients_max)));
         }
-        if changed.contains(&Key::RequirePass) && settings.user.take().is_some() {
-            settings.user = Some(DefaultUser { passwords: settings.passwords(), origin: Origin::Client });
+        if changed.contains(&ConfigKey::RequirePass) && settings.user.take().is_some() {
+            settings.user = Some(DefaultUser { passwords: settings.passwords(), origin: ConfigSource::Client });
         }
-        Ok(Change { settings, changed })
+        Ok(ConfigChange { settings, changed })
     }
 
     /// The key of this name, if a client may set it to this value.
-    fn settable(&self, name: &[u8], value: &[u8], local: bool) -> Result<Key, SetError> {
-        let key = Key::named(name).ok_or_else(|| SetError::Unknown { name: name.to_vec() })?;
+    fn settable(&self, name: &[u8], value: &[u8], local: bool) -> Result<ConfigKey, SetError> {
+        let key = ConfigKey::named(name).ok_or_else(|| SetError::Unknown { name: name.to_vec() })?;
         match key.row().mutability {
             Mutability::Runtime => Ok(key),
             Mutability::StartOnly if key.row().may_repeat && self.text(key) == value => Ok(key),
@@ -297,17 +299,17 @@ impl Settings {
     }
 
     /// The keys that somebody set although they mean nothing here, with the reason: said once at the start.
-    pub fn without_meaning(&self) -> impl Iterator<Item = (Key, &'static str)> {
-        Key::ALL.iter().filter_map(|&key| match key.row().state {
-            State::NoMeaning(reason)
-                if *self.origin(key) != Origin::Default && *self.value(key) != default_value(key) =>
+    pub fn without_meaning(&self) -> impl Iterator<Item = (ConfigKey, &'static str)> {
+        ConfigKey::ALL.iter().filter_map(|&key| match key.row().state {
+            ConfigSupport::NoMeaning(reason)
+                if *self.origin(key) != ConfigSource::Default && *self.value(key) != default_value(key) =>
             {
                 Some((key, reason))
             }
-            State::Works if key == Key::RequirePass && self.filled(key).is_some() && self.passwords().is_empty() => {
+            ConfigSupport::Works if key == ConfigKey::RequirePass && self.filled(key).is_some() && self.passwords().is_empty() => {
                 Some((key, "'user default ... nopass' overrides it, as in Redis, so NO password is asked for; remove that line"))
             }
-            State::NoMeaning(_) | State::Works | State::Refused(_) => None,
+            ConfigSupport::NoMeaning(_) | ConfigSupport::Works | ConfigSupport::Refused(_) => None,
         })
     }
 }

@@ -4,7 +4,10 @@
 //! `UPDATE_DOCS=1 cargo test -p simurgh-protocol config` to bring `docs/configuration.md` up to date. The text above a row
 //! is its documentation. What a row does not say: `yes`/`no` defaults and bounds are those of Redis 8.2.3, asked of it.
 
-use super::row::{Bounds, ConfigEffect, Kind, Row, State, TextRule, choice, integer, memory, special, switch, text};
+use super::row::{
+    Bounds, ConfigEffect, ConfigKind, ConfigRow, ConfigSupport, TextRule, choice, integer, memory, special, switch,
+    text,
+};
 
 const INT_MAX: i64 = i32::MAX as i64;
 
@@ -62,30 +65,30 @@ macro_rules! rows {
     ($( $(#[doc = $summary:literal])+ $key:ident => $row:expr; )+) => {
         /// A config key: the position of its row in [`TABLE`].
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-        pub enum Key {
+        pub enum ConfigKey {
             $( $(#[doc = $summary])+ $key, )+
         }
 
         /// Every config key, in the order of the documentation.
-        pub const TABLE: &[Row] = &[ $( $row.summary(concat!($($summary),+)), )+ ];
+        pub const TABLE: &[ConfigRow] = &[ $( $row.summary(concat!($($summary),+)), )+ ];
 
-        impl Key {
+        impl ConfigKey {
             /// Every key, in the order of [`TABLE`].
-            pub const ALL: &[Key] = &[ $( Key::$key, )+ ];
+            pub const ALL: &[ConfigKey] = &[ $( ConfigKey::$key, )+ ];
         }
     };
 }
 
-impl Key {
+impl ConfigKey {
     /// The key's row.
-    pub fn row(self) -> &'static Row {
+    pub fn row(self) -> &'static ConfigRow {
         &TABLE[self as usize]
     }
 
     /// The key of this name or alias, in any case.
-    pub fn named(name: &[u8]) -> Option<Key> {
+    pub fn named(name: &[u8]) -> Option<ConfigKey> {
         let same = |other: &str| other.as_bytes().eq_ignore_ascii_case(name);
-        Key::ALL.iter().copied().find(|key| key.row().names().any(same))
+        ConfigKey::ALL.iter().copied().find(|key| key.row().names().any(same))
     }
 }
 
@@ -95,13 +98,13 @@ rows! {
     /// The TCP port; 0 listens on none.
     Port => integer("port", "6379", PORT).effect(ConfigEffect::Listen);
     /// The addresses to listen on: `*` and `::*` mean all, and one after `-` may be missing on this machine.
-    Bind => special("bind", "* -::*", Kind::Words(16)).effect(ConfigEffect::Listen);
+    Bind => special("bind", "* -::*", ConfigKind::Words(16)).effect(ConfigEffect::Listen);
     /// Refuse connections from other machines while there is no password.
     ProtectedMode => switch("protected-mode", "yes");
     /// The path of a Unix socket to listen on, relative to `dir`.
     UnixSocket => text("unixsocket", "").start_only();
     /// The mode of the Unix socket, in octal; 0 leaves it to the umask.
-    UnixSocketPerm => special("unixsocketperm", "0", Kind::Octal(0o777)).start_only();
+    UnixSocketPerm => special("unixsocketperm", "0", ConfigKind::Octal(0o777)).start_only();
     /// The group of the Unix socket.
     UnixSocketGroup => text("unixsocketgroup", "").own_start_only().refused("the group of the socket is not changed; use unixsocketperm and the folder's group");
     /// How many connections may wait to be accepted.
@@ -121,7 +124,7 @@ rows! {
     /// How much of an unfinished request a client may have outstanding.
     ClientQueryBufferLimit => memory("client-query-buffer-limit", "1gb", Bounds::unsigned(1 << 20, i64::MAX));
     /// How much output may wait for a client before it is cut: class (normal, replica, pubsub), hard limit, soft limit, seconds.
-    ClientOutputBufferLimit => special("client-output-buffer-limit", "normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60", Kind::OutputLimits).effect(ConfigEffect::LimitClients);
+    ClientOutputBufferLimit => special("client-output-buffer-limit", "normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60", ConfigKind::OutputLimits).effect(ConfigEffect::LimitClients);
     /// The mark of sockets, for packet filters.
     SocketMarkId => integer("socket-mark-id", "0", Bounds::unsigned(0, u32::MAX as i64)).start_only().refused("sockets are not marked; set it to 0 and filter packets by port, user or cgroup");
     /// The address that outgoing connections start from.
@@ -193,9 +196,9 @@ rows! {
     /// Test the memory after a crash.
     CrashMemcheckEnabled => switch("crash-memcheck-enabled", "yes").no_meaning("memory is not tested after a crash");
     /// The options of SHUTDOWN that SIGINT stands for.
-    ShutdownOnSigint => special("shutdown-on-sigint", "default", Kind::Flags(SHUTDOWN));
+    ShutdownOnSigint => special("shutdown-on-sigint", "default", ConfigKind::Flags(SHUTDOWN));
     /// The options of SHUTDOWN that SIGTERM stands for.
-    ShutdownOnSigterm => special("shutdown-on-sigterm", "default", Kind::Flags(SHUTDOWN));
+    ShutdownOnSigterm => special("shutdown-on-sigterm", "default", ConfigKind::Flags(SHUTDOWN));
     /// How many seconds a shutdown waits for replicas.
     ShutdownTimeout => integer("shutdown-timeout", "10", COUNT).no_meaning(NO_REPLICATION);
     /// Which warnings about the system are not given.
@@ -203,7 +206,7 @@ rows! {
     /// Adjust the scores of the kernel's out-of-memory killer.
     OomScoreAdj => choice("oom-score-adj", "no", &["no", "yes", "relative", "absolute"]).no_meaning("the score is left to the service manager");
     /// The scores of the out-of-memory killer.
-    OomScoreAdjValues => special("oom-score-adj-values", "0 200 800", Kind::OomScores).no_meaning("the score is left to the service manager");
+    OomScoreAdjValues => special("oom-score-adj-values", "0 200 800", ConfigKind::OomScores).no_meaning("the score is left to the service manager");
     /// Switch transparent huge pages off.
     DisableThp => switch("disable-thp", "yes").start_only().no_meaning("nothing forks, so huge pages only help");
     /// The cores of the server's threads.
@@ -263,7 +266,7 @@ rows! {
     /// How long a command may wait for eviction: 0 is least, 100 is without limit.
     MaxMemoryEvictionTenacity => integer("maxmemory-eviction-tenacity", "10", Bounds::new(0, 100));
     /// How much memory all clients together may use, in bytes or percent of maxmemory; 0 means no limit.
-    MaxMemoryClients => special("maxmemory-clients", "0", Kind::Share).effect(ConfigEffect::LimitClients);
+    MaxMemoryClients => special("maxmemory-clients", "0", ConfigKind::Share).effect(ConfigEffect::LimitClients);
     /// How fast access counters grow: larger is slower.
     LfuLogFactor => integer("lfu-log-factor", "10", COUNT);
     /// After how many minutes an access counter loses one.
@@ -308,9 +311,9 @@ rows! {
     /// When a reply may promise that a write is safe: `always` (on the disk), `write` (handed to the kernel: survives `kill -9`), `everysec` or `no`.
     AppendFsync => choice("appendfsync", "everysec", FSYNC_MODES).effect(ConfigEffect::SetFsync);
     /// The base of the names of the append-only files.
-    AppendFileName => special("appendfilename", "appendonly.aof", Kind::Text(TextRule::FileName)).start_only();
+    AppendFileName => special("appendfilename", "appendonly.aof", ConfigKind::Text(TextRule::FileName)).start_only();
     /// The folder of the append-only files, below dir.
-    AppendDirName => special("appenddirname", "appendonlydir", Kind::Text(TextRule::FolderName)).start_only();
+    AppendDirName => special("appenddirname", "appendonlydir", ConfigKind::Text(TextRule::FolderName)).start_only();
     /// Start although the end of the append-only file is cut, and cut it off.
     AofLoadTruncated => switch("aof-load-truncated", "yes");
     /// Begin a rewritten append-only file with a snapshot.
@@ -326,9 +329,9 @@ rows! {
     /// Do not sync while a child writes.
     NoAppendfsyncOnRewrite => switch("no-appendfsync-on-rewrite", "no").no_meaning(NO_FORK);
     /// When a snapshot is due: pairs of seconds and changes. Unless it is empty, an orderly stop writes one too.
-    Save => special("save", "3600 1 300 100 60 10000", Kind::SavePoints);
+    Save => special("save", "3600 1 300 100 60 10000", ConfigKind::SavePoints);
     /// The name of the snapshot.
-    DbFileName => special("dbfilename", "dump.rdb", Kind::Text(TextRule::FileName)).protected();
+    DbFileName => special("dbfilename", "dump.rdb", ConfigKind::Text(TextRule::FileName)).protected();
     /// Compress snapshots.
     RdbCompression => switch("rdbcompression", "yes");
     /// Put a checksum into snapshots.
@@ -358,7 +361,7 @@ rows! {
     /// Keep a histogram of each command's latency.
     LatencyTracking => switch("latency-tracking", "yes");
     /// The percentiles that INFO latencystats gives.
-    LatencyTrackingInfoPercentiles => special("latency-tracking-info-percentiles", "50 99 99.9", Kind::Percentiles);
+    LatencyTrackingInfoPercentiles => special("latency-tracking-info-percentiles", "50 99 99.9", ConfigKind::Percentiles);
     /// How many large requests COMMANDLOG keeps.
     CommandlogLargeRequestMaxLen => integer("commandlog-large-request-max-len", "128", LONG);
     /// Keep requests of at least this many bytes; -1 keeps none.
@@ -368,7 +371,7 @@ rows! {
     /// Keep commands with replies of at least this many bytes; -1 keeps none.
     CommandlogReplyLargerThan => integer("commandlog-reply-larger-than", "1048576", THRESHOLD);
     /// Which events are published for keys.
-    NotifyKeyspaceEvents => special("notify-keyspace-events", "", Kind::Text(TextRule::EventClasses));
+    NotifyKeyspaceEvents => special("notify-keyspace-events", "", ConfigKind::Text(TextRule::EventClasses));
     /// How many keys client tracking remembers.
     TrackingTableMaxKeys => integer("tracking-table-max-keys", "1000000", SIZE);
 
@@ -408,7 +411,7 @@ rows! {
     // Replication.
 
     /// The master that is followed: a host and a port, or `no one`.
-    ReplicaOf => special("replicaof", "no one", Kind::Master).aliases(&["slaveof"]).start_only().refused("replication is not built yet; remove this line, and copy the primary's data with redis-cli --rdb dump.rdb");
+    ReplicaOf => special("replicaof", "no one", ConfigKind::Master).aliases(&["slaveof"]).start_only().refused("replication is not built yet; remove this line, and copy the primary's data with redis-cli --rdb dump.rdb");
     /// The password of the master.
     MasterAuth => text("masterauth", "").aliases(&["primaryauth"]).secret().no_meaning(NO_REPLICATION);
     /// The user at the master.
@@ -497,7 +500,7 @@ rows! {
     /// The bus port that the node announces.
     ClusterAnnounceBusPort => integer("cluster-announce-bus-port", "0", PORT).no_meaning(NO_CLUSTER);
     /// The host name that the node announces.
-    ClusterAnnounceHostname => special("cluster-announce-hostname", "", Kind::Text(TextRule::HostName)).no_meaning(NO_CLUSTER);
+    ClusterAnnounceHostname => special("cluster-announce-hostname", "", ConfigKind::Text(TextRule::HostName)).no_meaning(NO_CLUSTER);
     /// The name of the node for people.
     ClusterAnnounceHumanNodename => text("cluster-announce-human-nodename", "").no_meaning(NO_CLUSTER);
     /// The IPv4 address for clients.
@@ -608,60 +611,67 @@ pub struct Directive {
     /// One sentence for the documentation.
     pub summary: &'static str,
     /// Whether it does anything here.
-    pub state: State,
+    pub state: ConfigSupport,
 }
 
 /// Every directive that is not a key.
 pub const DIRECTIVES: &[Directive] = &[
-    Directive { name: "include", least_words: 1, summary: "Read another file in this place.", state: State::Works },
+    Directive {
+        name: "include",
+        least_words: 1,
+        summary: "Read another file in this place.",
+        state: ConfigSupport::Works,
+    },
     Directive {
         name: "rename-command",
         least_words: 2,
         summary: "Give a command another name, or none.",
-        state: State::Works,
+        state: ConfigSupport::Works,
     },
-    Directive { name: "user", least_words: 1, summary: "Declare a user.", state: State::Works },
+    Directive { name: "user", least_words: 1, summary: "Declare a user.", state: ConfigSupport::Works },
     Directive {
         name: "loadmodule",
         least_words: 1,
         summary: "Load a module.",
-        state: State::Refused("modules are not supported; remove this line if clients do not use the module"),
+        state: ConfigSupport::Refused("modules are not supported; remove this line if clients do not use the module"),
     },
     Directive {
         name: "sentinel",
         least_words: 1,
         summary: "Configure Sentinel.",
-        state: State::Refused("sentinel directive while not in sentinel mode; run this file with redis-sentinel"),
+        state: ConfigSupport::Refused(
+            "sentinel directive while not in sentinel mode; run this file with redis-sentinel",
+        ),
     },
     Directive {
         name: "io-threads-do-reads",
         least_words: 1,
         summary: "Read sockets on several threads.",
-        state: State::NoMeaning("Redis 8 ignores it too"),
+        state: ConfigSupport::NoMeaning("Redis 8 ignores it too"),
     },
     Directive {
         name: "lua-replicate-commands",
         least_words: 1,
         summary: "Record the effects of scripts.",
-        state: State::NoMeaning("the effects of scripts are always recorded"),
+        state: ConfigSupport::NoMeaning("the effects of scripts are always recorded"),
     },
     Directive {
         name: "gopher-enabled",
         least_words: 1,
         summary: "Speak Gopher.",
-        state: State::NoMeaning("Gopher is not spoken; Redis 7 removed it too"),
+        state: ConfigSupport::NoMeaning("Gopher is not spoken; Redis 7 removed it too"),
     },
     Directive {
         name: "list-max-ziplist-entries",
         least_words: 1,
         summary: "How many elements a compact list has.",
-        state: State::NoMeaning("Redis has ignored it since 3.2"),
+        state: ConfigSupport::NoMeaning("Redis has ignored it since 3.2"),
     },
     Directive {
         name: "list-max-ziplist-value",
         least_words: 1,
         summary: "How long an element of a compact list is.",
-        state: State::NoMeaning("Redis has ignored it since 3.2"),
+        state: ConfigSupport::NoMeaning("Redis has ignored it since 3.2"),
     },
 ];
 

@@ -6,12 +6,12 @@ use proptest::prelude::*;
 
 /// `CONFIG SET` of one value on the defaults.
 fn set(name: &str, value: &str) -> Result<String, String> {
-    let change = Settings::default().change(&[name.as_bytes(), value.as_bytes()], false);
+    let change = ConfigValues::default().change(&[name.as_bytes(), value.as_bytes()], false);
     let settings = change.map_err(|error| error.to_string())?.settings;
     Ok(get(&settings, name))
 }
 
-fn get(settings: &Settings, name: &str) -> String {
+fn get(settings: &ConfigValues, name: &str) -> String {
     let found = settings.get(&[name.as_bytes()]);
     String::from_utf8(found[0].1.clone()).unwrap()
 }
@@ -29,10 +29,10 @@ fn every_directive_of_redis_is_in_the_table_and_gives_its_default() {
     let differing = ["aof-timestamp-enabled", "appendonly", "dir"];
     let defaults = include_str!("defaults_redis_8_2_3.txt");
     assert_eq!(defaults.lines().count(), 205);
-    let settings = Settings::default();
+    let settings = ConfigValues::default();
     for line in defaults.lines() {
         let (name, default) = line.split_once('=').unwrap();
-        assert!(Key::named(name.as_bytes()).is_some(), "{name} is missing");
+        assert!(ConfigKey::named(name.as_bytes()).is_some(), "{name} is missing");
         if !differing.contains(&name) {
             assert_eq!(get(&settings, name), default, "{name}");
         }
@@ -41,22 +41,23 @@ fn every_directive_of_redis_is_in_the_table_and_gives_its_default() {
 
 #[test]
 fn names_are_unique_and_rows_are_documented() {
-    let mut names: Vec<&str> = TABLE.iter().flat_map(Row::names).chain(DIRECTIVES.iter().map(|one| one.name)).collect();
+    let mut names: Vec<&str> =
+        TABLE.iter().flat_map(ConfigRow::names).chain(DIRECTIVES.iter().map(|one| one.name)).collect();
     names.sort_unstable();
     let count = names.len();
     names.dedup();
     assert_eq!(names.len(), count);
     assert!(TABLE.iter().all(|row| row.summary.ends_with('.')));
-    assert_eq!(TABLE.len(), Key::ALL.len());
+    assert_eq!(TABLE.len(), ConfigKey::ALL.len());
 }
 
 #[test]
 fn both_ends_of_all_bounds_fit_the_typed_fields() {
-    for &key in Key::ALL {
-        let (Kind::Integer(bounds) | Kind::Memory(bounds)) = key.row().kind else { continue };
+    for &key in ConfigKey::ALL {
+        let (ConfigKind::Integer(bounds) | ConfigKind::Memory(bounds)) = key.row().kind else { continue };
         for number in [bounds.least, bounds.largest] {
-            let mut settings = Settings::default();
-            let put = settings.put(key, Given::Whole(number.to_string().as_bytes()), Origin::Client);
+            let mut settings = ConfigValues::default();
+            let put = settings.put(key, Given::Whole(number.to_string().as_bytes()), ConfigSource::Client);
             if put.is_ok() {
                 let _ = settings.config();
             }
@@ -66,7 +67,7 @@ fn both_ends_of_all_bounds_fit_the_typed_fields() {
 
 #[test]
 fn typed_defaults() {
-    let config = Settings::default().config();
+    let config = ConfigValues::default().config();
     assert_eq!(config.port, 6379);
     assert_eq!(config.bind, ["*", "-::*"]);
     assert_eq!(config.append_fsync, AppendFsync::EverySecond);
@@ -76,10 +77,10 @@ fn typed_defaults() {
     assert_eq!(config.latency_monitor_milliseconds_least, None);
     assert_eq!(config.client_output_buffer_limits.pubsub.hard_bytes, 32 << 20);
     assert_eq!(config.require_pass, None);
-    assert_eq!(config.max_memory_clients, Share::Bytes(0));
+    assert_eq!(config.max_memory_clients, BytesOrPercent::Bytes(0));
     assert!(config.append_only);
     for (at, name) in table::POLICIES.iter().enumerate() {
-        let settings = Settings::default().change(&[b"maxmemory-policy", name.as_bytes()], false).unwrap().settings;
+        let settings = ConfigValues::default().change(&[b"maxmemory-policy", name.as_bytes()], false).unwrap().settings;
         assert_eq!(settings.config().max_memory_policy.name(), *name, "{at}");
     }
 }
@@ -183,27 +184,27 @@ fn bad_values_get_the_texts_of_redis() {
 
 #[test]
 fn start_only_values_are_checked_by_the_same_kinds() {
-    let error = |key: Key, words: &[&str]| {
+    let error = |key: ConfigKey, words: &[&str]| {
         let words: Vec<Vec<u8>> = words.iter().map(|word| word.as_bytes().to_vec()).collect();
-        Settings::default().put(key, Given::Words(&words), Origin::CommandLine).unwrap_err().to_string()
+        ConfigValues::default().put(key, Given::Words(&words), ConfigSource::CommandLine).unwrap_err().to_string()
     };
-    assert_eq!(error(Key::UnixSocketPerm, &["999"]), "argument couldn't be parsed as an octal number");
-    assert_eq!(error(Key::UnixSocketPerm, &["2000"]), "argument must be between 0 and 777 inclusive");
-    assert_eq!(error(Key::AppendFileName, &["a/b"]), "appendfilename can't be a path, just a filename");
-    assert_eq!(error(Key::AppendDirName, &["a/b"]), "appenddirname can't be a path, just a dirname");
-    assert_eq!(error(Key::AppendDirName, &[""]), "appenddirname can't be empty");
-    assert_eq!(error(Key::DbFileName, &["a/b"]), "dbfilename can't be a path, just a filename");
-    assert_eq!(error(Key::Port, &["1", "2"]), "wrong number of arguments");
-    assert_eq!(error(Key::Port, &[]), "wrong number of arguments");
-    assert_eq!(error(Key::ReplicaOf, &["host"]), "wrong number of arguments");
-    assert_eq!(error(Key::ReplicaOf, &["host", "b"]), "Invalid master port");
-    assert_eq!(error(Key::Bind, &["1"; 17]), "Too many bind addresses specified.");
-    assert_eq!(error(Key::Save, &["60 1", "2"]), "Invalid save parameters");
+    assert_eq!(error(ConfigKey::UnixSocketPerm, &["999"]), "argument couldn't be parsed as an octal number");
+    assert_eq!(error(ConfigKey::UnixSocketPerm, &["2000"]), "argument must be between 0 and 777 inclusive");
+    assert_eq!(error(ConfigKey::AppendFileName, &["a/b"]), "appendfilename can't be a path, just a filename");
+    assert_eq!(error(ConfigKey::AppendDirName, &["a/b"]), "appenddirname can't be a path, just a dirname");
+    assert_eq!(error(ConfigKey::AppendDirName, &[""]), "appenddirname can't be empty");
+    assert_eq!(error(ConfigKey::DbFileName, &["a/b"]), "dbfilename can't be a path, just a filename");
+    assert_eq!(error(ConfigKey::Port, &["1", "2"]), "wrong number of arguments");
+    assert_eq!(error(ConfigKey::Port, &[]), "wrong number of arguments");
+    assert_eq!(error(ConfigKey::ReplicaOf, &["host"]), "wrong number of arguments");
+    assert_eq!(error(ConfigKey::ReplicaOf, &["host", "b"]), "Invalid master port");
+    assert_eq!(error(ConfigKey::Bind, &["1"; 17]), "Too many bind addresses specified.");
+    assert_eq!(error(ConfigKey::Save, &["60 1", "2"]), "Invalid save parameters");
 }
 
 #[test]
 fn a_change_is_all_or_nothing_and_names_come_first() {
-    let settings = Settings::default();
+    let settings = ConfigValues::default();
     let error = |words: &[&str]| {
         let words: Vec<&[u8]> = words.iter().map(|word| word.as_bytes()).collect();
         settings.change(&words, false).unwrap_err().to_string()
@@ -221,8 +222,8 @@ fn a_change_is_all_or_nothing_and_names_come_first() {
     assert_eq!(error(&["timeout", "1", "maxclients"]), "ERR syntax error");
 
     let change = settings.change(&[b"timeout", b"5", b"hz", b"10", b"slowlog-max-len", b"1"], false).unwrap();
-    assert_eq!(change.changed, [Key::Timeout, Key::SlowlogMaxLen]);
-    assert_eq!(*change.settings.origin(Key::Hz), Origin::Client);
+    assert_eq!(change.changed, [ConfigKey::Timeout, ConfigKey::SlowlogMaxLen]);
+    assert_eq!(*change.settings.origin(ConfigKey::Hz), ConfigSource::Client);
     // Two names of one key are two parameters, and the later one wins.
     let change = settings.change(&[b"replica-priority", b"5", b"slave-priority", b"6"], false).unwrap();
     assert_eq!(get(&change.settings, "replica-priority"), "6");
@@ -230,15 +231,15 @@ fn a_change_is_all_or_nothing_and_names_come_first() {
 
 #[test]
 fn protected_keys_follow_the_permission() {
-    let mut settings = Settings::default();
-    settings.put(Key::EnableProtectedConfigs, Given::Whole(b"local"), Origin::CommandLine).unwrap();
+    let mut settings = ConfigValues::default();
+    settings.put(ConfigKey::EnableProtectedConfigs, Given::Whole(b"local"), ConfigSource::CommandLine).unwrap();
     assert!(settings.change(&[b"dir", b"/tmp"], true).is_ok());
     assert!(settings.change(&[b"dir", b"/tmp"], false).is_err());
 }
 
 #[test]
 fn get_knows_patterns_aliases_and_duplicates() {
-    let settings = Settings::default();
+    let settings = ConfigValues::default();
     let names = |patterns: &[&str]| {
         let patterns: Vec<&[u8]> = patterns.iter().map(|pattern| pattern.as_bytes()).collect();
         settings.get(&patterns).into_iter().map(|(name, _)| String::from_utf8(name).unwrap()).collect::<Vec<_>>()
@@ -250,13 +251,13 @@ fn get_knows_patterns_aliases_and_duplicates() {
     assert_eq!(names(&["slave-priority"]), ["slave-priority"]);
     assert_eq!(names(&["*-priority"]), ["replica-priority", "slave-priority"]);
     assert_eq!(names(&["nope", "include"]), Vec::<String>::new());
-    assert_eq!(names(&["*"]).len(), TABLE.iter().filter(|row| !row.hidden).flat_map(Row::names).count());
+    assert_eq!(names(&["*"]).len(), TABLE.iter().filter(|row| !row.hidden).flat_map(ConfigRow::names).count());
     assert_eq!(names(&["rdb-key-save-dela*", "rdb-key-save-delay"]), ["rdb-key-save-delay"]);
 }
 
 #[test]
 fn own_directives_that_cannot_change_may_be_set_to_what_they_are() {
-    let settings = Settings::default();
+    let settings = ConfigValues::default();
     let set = |name: &str, value: &str| {
         settings.change(&[name.as_bytes(), value.as_bytes()], true).map(|change| change.changed)
     };
@@ -269,32 +270,32 @@ fn own_directives_that_cannot_change_may_be_set_to_what_they_are() {
 
 #[test]
 fn save_lines_of_one_source_add_up_and_an_empty_one_clears() {
-    let file = |line| Origin::File { file: "a".into(), line };
-    let mut settings = Settings::default();
-    settings.put(Key::Save, Given::Words(&[b"60 1".to_vec()]), file(1)).unwrap();
-    settings.put(Key::Save, Given::Words(&[b"5".to_vec(), b"2".to_vec()]), file(2)).unwrap();
-    assert_eq!(settings.text(Key::Save), b"60 1 5 2");
-    settings.put(Key::Save, Given::Words(&[b"7".to_vec(), b"7".to_vec()]), Origin::CommandLine).unwrap();
-    assert_eq!(settings.text(Key::Save), b"7 7");
-    settings.put(Key::RdbDelSyncFiles, Given::Whole(b"yes"), Origin::CommandLine).unwrap();
-    assert_eq!(settings.without_meaning().map(|(key, _)| key).collect::<Vec<_>>(), [Key::RdbDelSyncFiles]);
-    settings.put(Key::Save, Given::Words(&[b"".to_vec()]), Origin::CommandLine).unwrap();
-    assert_eq!(settings.text(Key::Save), b"");
+    let file = |line| ConfigSource::File { file: "a".into(), line };
+    let mut settings = ConfigValues::default();
+    settings.put(ConfigKey::Save, Given::Words(&[b"60 1".to_vec()]), file(1)).unwrap();
+    settings.put(ConfigKey::Save, Given::Words(&[b"5".to_vec(), b"2".to_vec()]), file(2)).unwrap();
+    assert_eq!(settings.text(ConfigKey::Save), b"60 1 5 2");
+    settings.put(ConfigKey::Save, Given::Words(&[b"7".to_vec(), b"7".to_vec()]), ConfigSource::CommandLine).unwrap();
+    assert_eq!(settings.text(ConfigKey::Save), b"7 7");
+    settings.put(ConfigKey::RdbDelSyncFiles, Given::Whole(b"yes"), ConfigSource::CommandLine).unwrap();
+    assert_eq!(settings.without_meaning().map(|(key, _)| key).collect::<Vec<_>>(), [ConfigKey::RdbDelSyncFiles]);
+    settings.put(ConfigKey::Save, Given::Words(&[b"".to_vec()]), ConfigSource::CommandLine).unwrap();
+    assert_eq!(settings.text(ConfigKey::Save), b"");
 }
 
 proptest! {
     #[test]
-    fn any_value_of_any_key_is_taken_or_refused(at in 0..Key::ALL.len(), value in proptest::collection::vec(any::<u8>(), 0..30)) {
-        let key = Key::ALL[at];
-        let mut settings = Settings::default();
-        if settings.put(key, Given::Whole(&value), Origin::Client).is_ok() {
+    fn any_value_of_any_key_is_taken_or_refused(at in 0..ConfigKey::ALL.len(), value in proptest::collection::vec(any::<u8>(), 0..30)) {
+        let key = ConfigKey::ALL[at];
+        let mut settings = ConfigValues::default();
+        if settings.put(key, Given::Whole(&value), ConfigSource::Client).is_ok() {
             let text = settings.text(key);
             let again = settings.change(&[key.row().name.as_bytes(), &text], true);
-            if key.row().mutability == Mutability::Runtime && key != Key::ReplicaOf {
-                prop_assert_eq!(again.unwrap().changed, Vec::<Key>::new());
+            if key.row().mutability == Mutability::Runtime && key != ConfigKey::ReplicaOf {
+                prop_assert_eq!(again.unwrap().changed, Vec::<ConfigKey>::new());
             }
         }
-        let fresh = Settings::default();
+        let fresh = ConfigValues::default();
         prop_assert_eq!(fresh.value(key), &default_value(key));
     }
 }

@@ -1,11 +1,11 @@
-//! The configuration as the code wants it: one plain field for each key that works, made from [`Settings`] at the start
+//! The configuration as the code wants it: one plain field for each key that works, made from [`ConfigValues`] at the start
 //! and after each `CONFIG SET`.
 
 use super::packing::Packing;
-use super::settings::Settings;
-use super::table::{FSYNC_MODES, Key, LOG_FORMATS, LOG_LEVELS, PERMISSIONS, POLICIES, SUPERVISORS};
+use super::settings::ConfigValues;
+use super::table::{ConfigKey, FSYNC_MODES, LOG_FORMATS, LOG_LEVELS, PERMISSIONS, POLICIES, SUPERVISORS};
 use super::user::Password;
-use super::value::{OutputLimits, SavePoint, Share, Value};
+use super::value::{BytesOrPercent, ConfigValue, OutputLimits, SavePoint};
 
 /// The configuration of a node.
 #[derive(Debug, Clone, PartialEq)]
@@ -81,7 +81,7 @@ pub struct Config {
     /// From 0 to 100.
     pub max_memory_eviction_tenacity: u32,
     /// How much memory all clients together may use; 0 bytes means no limit.
-    pub max_memory_clients: Share,
+    pub max_memory_clients: BytesOrPercent,
     /// How slowly access counters grow.
     pub lfu_log_factor: u32,
     /// After how many minutes an access counter loses one.
@@ -156,153 +156,153 @@ pub struct Config {
     pub tracking_table_keys_max: u64,
 }
 
-impl Settings {
+impl ConfigValues {
     /// The configuration as plain fields.
     pub fn config(&self) -> Config {
         Config {
-            port: self.number(Key::Port),
-            bind: self.words(Key::Bind),
-            unix_socket: self.filled(Key::UnixSocket),
-            unix_socket_mode: Some(self.number(Key::UnixSocketPerm)).filter(|&mode: &u32| mode != 0),
-            tcp_backlog: self.number(Key::TcpBacklog),
-            tcp_keepalive_seconds: self.number(Key::TcpKeepalive),
-            timeout_seconds: self.number(Key::Timeout),
-            protected_mode: self.on(Key::ProtectedMode),
-            max_clients: self.number(Key::MaxClients),
-            proto_max_bulk_bytes: self.number(Key::ProtoMaxBulkLen),
-            client_query_buffer_bytes_max: self.number(Key::ClientQueryBufferLimit),
-            client_output_buffer_limits: self.output_limits(Key::ClientOutputBufferLimit),
-            threads: self.number(Key::Threads),
-            shards: self.number(Key::Shards),
-            log_io_uring: self.on(Key::LogIoUring),
+            port: self.number(ConfigKey::Port),
+            bind: self.words(ConfigKey::Bind),
+            unix_socket: self.filled(ConfigKey::UnixSocket),
+            unix_socket_mode: Some(self.number(ConfigKey::UnixSocketPerm)).filter(|&mode: &u32| mode != 0),
+            tcp_backlog: self.number(ConfigKey::TcpBacklog),
+            tcp_keepalive_seconds: self.number(ConfigKey::TcpKeepalive),
+            timeout_seconds: self.number(ConfigKey::Timeout),
+            protected_mode: self.on(ConfigKey::ProtectedMode),
+            max_clients: self.number(ConfigKey::MaxClients),
+            proto_max_bulk_bytes: self.number(ConfigKey::ProtoMaxBulkLen),
+            client_query_buffer_bytes_max: self.number(ConfigKey::ClientQueryBufferLimit),
+            client_output_buffer_limits: self.output_limits(ConfigKey::ClientOutputBufferLimit),
+            threads: self.number(ConfigKey::Threads),
+            shards: self.number(ConfigKey::Shards),
+            log_io_uring: self.on(ConfigKey::LogIoUring),
             packing: self.packing(),
-            databases: self.number(Key::Databases),
-            dir: self.bytes(Key::Dir),
-            daemonize: self.on(Key::Daemonize),
-            syslog_ident: self.on(Key::SyslogEnabled).then(|| self.bytes(Key::SyslogIdent)),
-            syslog_facility: self.chosen(Key::SyslogFacility, &[1, 16, 17, 18, 19, 20, 21, 22, 23]),
-            supervised: self.chosen(Key::Supervised, &Supervised::BY_NAME),
-            pid_file: self.filled(Key::PidFile),
-            log_level: self.chosen(Key::LogLevel, &LogLevel::BY_NAME),
-            log_file: self.filled(Key::LogFile),
-            log_format: self.chosen(Key::LogFormat, &LogFormat::BY_NAME),
-            hz: self.number(Key::Hz),
-            advertised_version: self.string(Key::AdvertisedVersion),
+            databases: self.number(ConfigKey::Databases),
+            dir: self.bytes(ConfigKey::Dir),
+            daemonize: self.on(ConfigKey::Daemonize),
+            syslog_ident: self.on(ConfigKey::SyslogEnabled).then(|| self.bytes(ConfigKey::SyslogIdent)),
+            syslog_facility: self.chosen(ConfigKey::SyslogFacility, &[1, 16, 17, 18, 19, 20, 21, 22, 23]),
+            supervised: self.chosen(ConfigKey::Supervised, &Supervised::BY_NAME),
+            pid_file: self.filled(ConfigKey::PidFile),
+            log_level: self.chosen(ConfigKey::LogLevel, &LogLevel::BY_NAME),
+            log_file: self.filled(ConfigKey::LogFile),
+            log_format: self.chosen(ConfigKey::LogFormat, &LogFormat::BY_NAME),
+            hz: self.number(ConfigKey::Hz),
+            advertised_version: self.string(ConfigKey::AdvertisedVersion),
             require_pass: Some(self.passwords()).filter(|passwords| !passwords.is_empty()),
-            enable_debug_command: self.chosen(Key::EnableDebugCommand, &Permission::BY_NAME),
-            enable_protected_configs: self.chosen(Key::EnableProtectedConfigs, &Permission::BY_NAME),
-            max_memory_bytes: self.number(Key::MaxMemory),
-            max_memory_policy: self.chosen(Key::MaxMemoryPolicy, &MaxMemoryPolicy::BY_NAME),
-            max_memory_samples: self.number(Key::MaxMemorySamples),
-            max_memory_eviction_tenacity: self.number(Key::MaxMemoryEvictionTenacity),
-            max_memory_clients: self.share(Key::MaxMemoryClients),
-            lfu_log_factor: self.number(Key::LfuLogFactor),
-            lfu_decay_minutes: self.number(Key::LfuDecayTime),
-            active_expire_effort: self.number(Key::ActiveExpireEffort),
-            append_only: self.on(Key::AppendOnly),
-            append_fsync: self.chosen(Key::AppendFsync, &AppendFsync::BY_NAME),
-            append_file_name: self.string(Key::AppendFileName),
-            append_dir_name: self.string(Key::AppendDirName),
-            aof_load_truncated: self.on(Key::AofLoadTruncated),
-            aof_use_rdb_preamble: self.on(Key::AofUseRdbPreamble),
-            aof_rewrite_incremental_sync: self.on(Key::AofRewriteIncrementalFsync),
-            auto_rewrite_percentage: self.number(Key::AutoAofRewritePercentage),
-            auto_rewrite_bytes_least: self.number(Key::AutoAofRewriteMinSize),
-            save_points: self.save_points(Key::Save),
-            db_file_name: self.string(Key::DbFileName),
-            rdb_compression: self.on(Key::RdbCompression),
-            rdb_checksum: self.on(Key::RdbChecksum),
-            rdb_key_save_delay: self.integer(Key::RdbKeySaveDelay),
-            rdb_any_version: self.is_other_than_first(Key::RdbVersionCheck),
-            key_load_delay: self.integer(Key::KeyLoadDelay),
-            rdb_incremental_sync: self.on(Key::RdbSaveIncrementalFsync),
-            stop_writes_on_save_error: self.on(Key::StopWritesOnBgsaveError),
-            aof_tells_time: self.on(Key::AofTimestampEnabled),
-            busy_reply_threshold_ms: self.number(Key::BusyReplyThreshold),
-            import_mode: self.on(Key::ImportMode),
-            slowlog_microseconds_least: u64::try_from(self.integer(Key::SlowlogLogSlowerThan)).ok(),
-            slowlog_len_max: self.number(Key::SlowlogMaxLen),
+            enable_debug_command: self.chosen(ConfigKey::EnableDebugCommand, &Permission::BY_NAME),
+            enable_protected_configs: self.chosen(ConfigKey::EnableProtectedConfigs, &Permission::BY_NAME),
+            max_memory_bytes: self.number(ConfigKey::MaxMemory),
+            max_memory_policy: self.chosen(ConfigKey::MaxMemoryPolicy, &MaxMemoryPolicy::BY_NAME),
+            max_memory_samples: self.number(ConfigKey::MaxMemorySamples),
+            max_memory_eviction_tenacity: self.number(ConfigKey::MaxMemoryEvictionTenacity),
+            max_memory_clients: self.share(ConfigKey::MaxMemoryClients),
+            lfu_log_factor: self.number(ConfigKey::LfuLogFactor),
+            lfu_decay_minutes: self.number(ConfigKey::LfuDecayTime),
+            active_expire_effort: self.number(ConfigKey::ActiveExpireEffort),
+            append_only: self.on(ConfigKey::AppendOnly),
+            append_fsync: self.chosen(ConfigKey::AppendFsync, &AppendFsync::BY_NAME),
+            append_file_name: self.string(ConfigKey::AppendFileName),
+            append_dir_name: self.string(ConfigKey::AppendDirName),
+            aof_load_truncated: self.on(ConfigKey::AofLoadTruncated),
+            aof_use_rdb_preamble: self.on(ConfigKey::AofUseRdbPreamble),
+            aof_rewrite_incremental_sync: self.on(ConfigKey::AofRewriteIncrementalFsync),
+            auto_rewrite_percentage: self.number(ConfigKey::AutoAofRewritePercentage),
+            auto_rewrite_bytes_least: self.number(ConfigKey::AutoAofRewriteMinSize),
+            save_points: self.save_points(ConfigKey::Save),
+            db_file_name: self.string(ConfigKey::DbFileName),
+            rdb_compression: self.on(ConfigKey::RdbCompression),
+            rdb_checksum: self.on(ConfigKey::RdbChecksum),
+            rdb_key_save_delay: self.integer(ConfigKey::RdbKeySaveDelay),
+            rdb_any_version: self.is_other_than_first(ConfigKey::RdbVersionCheck),
+            key_load_delay: self.integer(ConfigKey::KeyLoadDelay),
+            rdb_incremental_sync: self.on(ConfigKey::RdbSaveIncrementalFsync),
+            stop_writes_on_save_error: self.on(ConfigKey::StopWritesOnBgsaveError),
+            aof_tells_time: self.on(ConfigKey::AofTimestampEnabled),
+            busy_reply_threshold_ms: self.number(ConfigKey::BusyReplyThreshold),
+            import_mode: self.on(ConfigKey::ImportMode),
+            slowlog_microseconds_least: u64::try_from(self.integer(ConfigKey::SlowlogLogSlowerThan)).ok(),
+            slowlog_len_max: self.number(ConfigKey::SlowlogMaxLen),
             // -1 becomes the largest number.
-            large_request_bytes_least: self.integer(Key::CommandlogRequestLargerThan) as u64,
-            large_request_len_max: self.number(Key::CommandlogLargeRequestMaxLen),
-            large_reply_bytes_least: self.integer(Key::CommandlogReplyLargerThan) as u64,
-            large_reply_len_max: self.number(Key::CommandlogLargeReplyMaxLen),
-            acl_log_len_max: self.number(Key::AclLogMaxLen),
-            latency_monitor_milliseconds_least: Some(self.number(Key::LatencyMonitorThreshold))
+            large_request_bytes_least: self.integer(ConfigKey::CommandlogRequestLargerThan) as u64,
+            large_request_len_max: self.number(ConfigKey::CommandlogLargeRequestMaxLen),
+            large_reply_bytes_least: self.integer(ConfigKey::CommandlogReplyLargerThan) as u64,
+            large_reply_len_max: self.number(ConfigKey::CommandlogLargeReplyMaxLen),
+            acl_log_len_max: self.number(ConfigKey::AclLogMaxLen),
+            latency_monitor_milliseconds_least: Some(self.number(ConfigKey::LatencyMonitorThreshold))
                 .filter(|&least| least > 0),
-            latency_tracking: self.on(Key::LatencyTracking),
-            latency_percentiles: self.percentiles(Key::LatencyTrackingInfoPercentiles),
-            notify_keyspace_events: self.bytes(Key::NotifyKeyspaceEvents),
-            tracking_table_keys_max: self.number(Key::TrackingTableMaxKeys),
+            latency_tracking: self.on(ConfigKey::LatencyTracking),
+            latency_percentiles: self.percentiles(ConfigKey::LatencyTrackingInfoPercentiles),
+            notify_keyspace_events: self.bytes(ConfigKey::NotifyKeyspaceEvents),
+            tracking_table_keys_max: self.number(ConfigKey::TrackingTableMaxKeys),
         }
     }
 
-    fn on(&self, key: Key) -> bool {
-        let Value::Bool(on) = self.value(key) else { other_kind(key) };
+    fn on(&self, key: ConfigKey) -> bool {
+        let ConfigValue::Bool(on) = self.value(key) else { other_kind(key) };
         *on
     }
 
-    fn integer(&self, key: Key) -> i64 {
-        let Value::Integer(number) = self.value(key) else { other_kind(key) };
+    fn integer(&self, key: ConfigKey) -> i64 {
+        let ConfigValue::Integer(number) = self.value(key) else { other_kind(key) };
         *number
     }
 
     /// A number whose bounds in the table fit the field's type.
-    pub(super) fn number<T: TryFrom<i64>>(&self, key: Key) -> T {
+    pub(super) fn number<T: TryFrom<i64>>(&self, key: ConfigKey) -> T {
         T::try_from(self.integer(key)).ok().expect("the bounds in the table fit the field; a test checks both ends")
     }
 
-    fn bytes(&self, key: Key) -> Vec<u8> {
-        let Value::Text(text) = self.value(key) else { other_kind(key) };
+    fn bytes(&self, key: ConfigKey) -> Vec<u8> {
+        let ConfigValue::Text(text) = self.value(key) else { other_kind(key) };
         text.clone()
     }
 
-    fn string(&self, key: Key) -> String {
+    fn string(&self, key: ConfigKey) -> String {
         String::from_utf8_lossy(&self.bytes(key)).into_owned()
     }
 
-    pub(super) fn filled(&self, key: Key) -> Option<Vec<u8>> {
+    pub(super) fn filled(&self, key: ConfigKey) -> Option<Vec<u8>> {
         Some(self.bytes(key)).filter(|text| !text.is_empty())
     }
 
-    fn words(&self, key: Key) -> Vec<String> {
-        let Value::Words(words) = self.value(key) else { other_kind(key) };
+    fn words(&self, key: ConfigKey) -> Vec<String> {
+        let ConfigValue::Words(words) = self.value(key) else { other_kind(key) };
         words.iter().map(|word| String::from_utf8_lossy(word).into_owned()).collect()
     }
 
-    fn chosen<T: Copy, const N: usize>(&self, key: Key, by_name: &[T; N]) -> T {
-        let Value::Choice(at) = self.value(key) else { other_kind(key) };
+    fn chosen<T: Copy, const N: usize>(&self, key: ConfigKey, by_name: &[T; N]) -> T {
+        let ConfigValue::Choice(at) = self.value(key) else { other_kind(key) };
         by_name[*at]
     }
 
     /// Whether a choice of two is the second.
-    fn is_other_than_first(&self, key: Key) -> bool {
+    fn is_other_than_first(&self, key: ConfigKey) -> bool {
         self.chosen(key, &[false, true])
     }
 
-    fn share(&self, key: Key) -> Share {
-        let Value::Share(share) = self.value(key) else { other_kind(key) };
+    fn share(&self, key: ConfigKey) -> BytesOrPercent {
+        let ConfigValue::Share(share) = self.value(key) else { other_kind(key) };
         *share
     }
 
-    fn save_points(&self, key: Key) -> Vec<SavePoint> {
-        let Value::SavePoints(points) = self.value(key) else { other_kind(key) };
+    fn save_points(&self, key: ConfigKey) -> Vec<SavePoint> {
+        let ConfigValue::SavePoints(points) = self.value(key) else { other_kind(key) };
         points.clone()
     }
 
-    fn output_limits(&self, key: Key) -> OutputLimits {
-        let Value::OutputLimits(limits) = self.value(key) else { other_kind(key) };
+    fn output_limits(&self, key: ConfigKey) -> OutputLimits {
+        let ConfigValue::OutputLimits(limits) = self.value(key) else { other_kind(key) };
         *limits
     }
 
-    fn percentiles(&self, key: Key) -> Vec<f64> {
-        let Value::Percentiles(percentiles) = self.value(key) else { other_kind(key) };
+    fn percentiles(&self, key: ConfigKey) -> Vec<f64> {
+        let ConfigValue::Percentiles(percentiles) = self.value(key) else { other_kind(key) };
         percentiles.clone()
     }
 }
 
 /// A value has the shape of its row's kind; a test reads every field, so a field that asks for another never ships.
-fn other_kind(key: Key) -> ! {
+fn other_kind(key: ConfigKey) -> ! {
     unreachable!("{key:?} is {:?} in the table", key.row().kind)
 }
 

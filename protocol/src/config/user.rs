@@ -6,7 +6,7 @@
 //!
 //! Its passwords replace `requirepass`, as in Redis. A line that withholds a right is refused: rights are not checked yet.
 
-use super::settings::Origin;
+use super::settings::ConfigSource;
 use crate::quoted::quote;
 
 const OTHER_USER: &str =
@@ -30,12 +30,12 @@ pub enum Password {
 pub(super) struct DefaultUser {
     /// Empty for `nopass`.
     pub passwords: Vec<Password>,
-    pub origin: Origin,
+    pub origin: ConfigSource,
 }
 
 impl DefaultUser {
     /// Reads the words after `user`. `&*` may be missing: Redis 6.0 has no rules for channels.
-    pub fn parse(name: &[u8], rules: &[Vec<u8>], origin: Origin) -> Result<Self, &'static str> {
+    pub fn parse(name: &[u8], rules: &[Vec<u8>], origin: ConfigSource) -> Result<Self, &'static str> {
         if name != b"default" {
             return Err(OTHER_USER);
         }

@@ -1,19 +1,19 @@
 //! The value of one key: read from words by its kind, and written back as `CONFIG GET` and redis.conf show it.
 
 use super::memory::{MemoryError, format_memory, parse_memory};
-use super::row::{Bounds, Kind, TextRule};
+use super::row::{Bounds, ConfigKind, TextRule};
 use crate::number::parse_i64;
 use crate::quoted::{quote, split_quoted};
 
-/// The value of a key, in the shape that its [`Kind`] names.
+/// The value of a key, in the shape that its [`ConfigKind`] names.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Value {
+pub enum ConfigValue {
     /// `yes` or `no`.
     Bool(bool),
     /// A number, a number of bytes or a file mode.
     Integer(i64),
     /// A number of bytes or a percentage.
-    Share(Share),
+    Share(BytesOrPercent),
     /// The position among the names of the kind.
     Choice(usize),
     /// A bit for each name of the kind.
@@ -34,7 +34,7 @@ pub enum Value {
 
 /// A number of bytes, or a percentage of another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Share {
+pub enum BytesOrPercent {
     /// So many bytes; 0 means no limit.
     Bytes(u64),
     /// So many percent of `maxmemory`, from 1 to 100.
@@ -113,32 +113,32 @@ const INVALID_SAVE: ValueError = ValueError::Other("Invalid save parameters");
 /// Reads `words` as a value of `kind`. `current` is the value until now: output limits name only the classes they change.
 pub(super) fn parse(
     name: &'static str,
-    kind: Kind,
+    kind: ConfigKind,
     words: &[Vec<u8>],
-    current: Option<&Value>,
-) -> Result<Value, ValueError> {
+    current: Option<&ConfigValue>,
+) -> Result<ConfigValue, ValueError> {
     if kind.takes_words() {
         return parse_words(kind, words, current);
     }
     let [word] = words else { return Err(ValueError::WordCount) };
     match kind {
-        Kind::Bool => parse_bool(word),
-        Kind::Integer(bounds) => parse_integer(word, bounds),
-        Kind::Octal(largest) => parse_octal(word, largest),
-        Kind::Memory(bounds) => parse_bytes(word, bounds).map(Value::Integer),
-        Kind::Share => parse_share(word).map(Value::Share),
-        Kind::Choice(names) => position(names, word).map(Value::Choice).ok_or(ValueError::NotOneOf(names)),
-        Kind::Text(TextRule::EventClasses) => {
-            super::events::canonical(word).map(Value::Text).ok_or(ValueError::Other(UNKNOWN_EVENT_CLASS))
+        ConfigKind::Bool => parse_bool(word),
+        ConfigKind::Integer(bounds) => parse_integer(word, bounds),
+        ConfigKind::Octal(largest) => parse_octal(word, largest),
+        ConfigKind::Memory(bounds) => parse_bytes(word, bounds).map(ConfigValue::Integer),
+        ConfigKind::Share => parse_share(word).map(ConfigValue::Share),
+        ConfigKind::Choice(names) => position(names, word).map(ConfigValue::Choice).ok_or(ValueError::NotOneOf(names)),
+        ConfigKind::Text(TextRule::EventClasses) => {
+            super::events::canonical(word).map(ConfigValue::Text).ok_or(ValueError::Other(UNKNOWN_EVENT_CLASS))
         }
-        Kind::Text(rule) => check_text(name, rule, word).map(|()| Value::Text(word.clone())),
-        Kind::Flags(_)
-        | Kind::Words(_)
-        | Kind::Master
-        | Kind::SavePoints
-        | Kind::OutputLimits
-        | Kind::OomScores
-        | Kind::Percentiles => Err(ValueError::WordCount),
+        ConfigKind::Text(rule) => check_text(name, rule, word).map(|()| ConfigValue::Text(word.clone())),
+        ConfigKind::Flags(_)
+        | ConfigKind::Words(_)
+        | ConfigKind::Master
+        | ConfigKind::SavePoints
+        | ConfigKind::OutputLimits
+        | ConfigKind::OomScores
+        | ConfigKind::Percentiles => Err(ValueError::WordCount),
     }
 }
 
@@ -150,39 +150,39 @@ pub(super) fn split_single(words: &[Vec<u8>]) -> Vec<Vec<u8>> {
     }
 }
 
-fn parse_words(kind: Kind, words: &[Vec<u8>], current: Option<&Value>) -> Result<Value, ValueError> {
+fn parse_words(kind: ConfigKind, words: &[Vec<u8>], current: Option<&ConfigValue>) -> Result<ConfigValue, ValueError> {
     match kind {
-        Kind::Flags(names) => parse_flags(words, names),
-        Kind::Words(most) if words.len() > most => Err(ValueError::Other("Too many bind addresses specified.")),
-        Kind::Words(_) => parse_addresses(words),
-        Kind::Master => parse_master(words),
-        Kind::SavePoints => parse_save_points(words),
-        Kind::OutputLimits => parse_output_limits(words, current),
-        Kind::OomScores => parse_oom_scores(words),
-        Kind::Percentiles => parse_percentiles(words),
-        Kind::Bool
-        | Kind::Integer(_)
-        | Kind::Octal(_)
-        | Kind::Memory(_)
-        | Kind::Share
-        | Kind::Choice(_)
-        | Kind::Text(_) => Err(ValueError::WordCount),
+        ConfigKind::Flags(names) => parse_flags(words, names),
+        ConfigKind::Words(most) if words.len() > most => Err(ValueError::Other("Too many bind addresses specified.")),
+        ConfigKind::Words(_) => parse_addresses(words),
+        ConfigKind::Master => parse_master(words),
+        ConfigKind::SavePoints => parse_save_points(words),
+        ConfigKind::OutputLimits => parse_output_limits(words, current),
+        ConfigKind::OomScores => parse_oom_scores(words),
+        ConfigKind::Percentiles => parse_percentiles(words),
+        ConfigKind::Bool
+        | ConfigKind::Integer(_)
+        | ConfigKind::Octal(_)
+        | ConfigKind::Memory(_)
+        | ConfigKind::Share
+        | ConfigKind::Choice(_)
+        | ConfigKind::Text(_) => Err(ValueError::WordCount),
     }
 }
 
-fn parse_bool(word: &[u8]) -> Result<Value, ValueError> {
+fn parse_bool(word: &[u8]) -> Result<ConfigValue, ValueError> {
     if word.eq_ignore_ascii_case(b"yes") {
-        Ok(Value::Bool(true))
+        Ok(ConfigValue::Bool(true))
     } else if word.eq_ignore_ascii_case(b"no") {
-        Ok(Value::Bool(false))
+        Ok(ConfigValue::Bool(false))
     } else {
         Err(ValueError::NotYesOrNo)
     }
 }
 
-fn parse_integer(word: &[u8], bounds: Bounds) -> Result<Value, ValueError> {
+fn parse_integer(word: &[u8], bounds: Bounds) -> Result<ConfigValue, ValueError> {
     let number = parse_i64(word).ok_or(ValueError::NotAnInteger)?;
-    within(number, bounds).map(Value::Integer)
+    within(number, bounds).map(ConfigValue::Integer)
 }
 
 fn within(number: i64, bounds: Bounds) -> Result<i64, ValueError> {
@@ -195,13 +195,13 @@ fn within(number: i64, bounds: Bounds) -> Result<i64, ValueError> {
     Ok(bounds.clamp.map_or(number, |(least, largest)| number.clamp(least, largest)))
 }
 
-fn parse_octal(word: &[u8], largest: i64) -> Result<Value, ValueError> {
+fn parse_octal(word: &[u8], largest: i64) -> Result<ConfigValue, ValueError> {
     if word.is_empty() || !word.iter().all(|digit| (b'0'..=b'7').contains(digit)) {
         return Err(ValueError::NotOctal);
     }
     let text = std::str::from_utf8(word).map_err(|_| ValueError::NotOctal)?;
     match i64::from_str_radix(text, 8) {
-        Ok(mode) if mode <= largest => Ok(Value::Integer(mode)),
+        Ok(mode) if mode <= largest => Ok(ConfigValue::Integer(mode)),
         Ok(_) | Err(_) => Err(ValueError::OctalOutOfBounds(largest)),
     }
 }
@@ -215,17 +215,17 @@ fn parse_bytes(word: &[u8], bounds: Bounds) -> Result<i64, ValueError> {
     }
 }
 
-fn parse_share(word: &[u8]) -> Result<Share, ValueError> {
+fn parse_share(word: &[u8]) -> Result<BytesOrPercent, ValueError> {
     if let Some(number) = word.strip_suffix(b"%") {
         let percent = parse_i64(number).filter(|&percent| percent >= 0).ok_or(ValueError::NotMemoryOrPercent)?;
         return match u8::try_from(percent) {
-            Ok(0) => Ok(Share::Bytes(0)),
-            Ok(percent @ 1..=100) => Ok(Share::Percent(percent)),
+            Ok(0) => Ok(BytesOrPercent::Bytes(0)),
+            Ok(percent @ 1..=100) => Ok(BytesOrPercent::Percent(percent)),
             Ok(_) | Err(_) => Err(ValueError::PercentTooLarge),
         };
     }
     let bytes = parse_memory(word).map_err(|_| ValueError::NotMemoryOrPercent)?;
-    Ok(Share::Bytes(bytes.unsigned_abs()))
+    Ok(BytesOrPercent::Bytes(bytes.unsigned_abs()))
 }
 
 fn position(names: &[&str], word: &[u8]) -> Option<usize> {
@@ -257,7 +257,7 @@ fn check_name(name: &'static str, noun: &'static str, word: &[u8]) -> Result<(),
     }
 }
 
-fn parse_flags(words: &[Vec<u8>], names: &'static [&'static str]) -> Result<Value, ValueError> {
+fn parse_flags(words: &[Vec<u8>], names: &'static [&'static str]) -> Result<ConfigValue, ValueError> {
     let mut flags = 0_u32;
     if words.is_empty() {
         return Err(ValueError::NotOneOf(names));
@@ -271,30 +271,30 @@ fn parse_flags(words: &[Vec<u8>], names: &'static [&'static str]) -> Result<Valu
     if has("save") && has("nosave") {
         return Err(ValueError::Other("shutdown options SAVE and NOSAVE can't be used simultaneously"));
     }
-    Ok(Value::Flags(flags))
+    Ok(ConfigValue::Flags(flags))
 }
 
 /// No address has blanks or quotes, so a list of them never needs quoting.
-fn parse_addresses(words: &[Vec<u8>]) -> Result<Value, ValueError> {
+fn parse_addresses(words: &[Vec<u8>]) -> Result<ConfigValue, ValueError> {
     let odd = |byte: &u8| !byte.is_ascii_graphic() || b"\"'\\#".contains(byte);
     if words.iter().flatten().any(odd) {
         return Err(ValueError::Other("Failed to bind to specified addresses."));
     }
-    Ok(Value::Words(words.iter().filter(|word| !word.is_empty()).cloned().collect()))
+    Ok(ConfigValue::Words(words.iter().filter(|word| !word.is_empty()).cloned().collect()))
 }
 
-fn parse_master(words: &[Vec<u8>]) -> Result<Value, ValueError> {
+fn parse_master(words: &[Vec<u8>]) -> Result<ConfigValue, ValueError> {
     let [host, port] = words else { return Err(ValueError::WordCount) };
     if host.eq_ignore_ascii_case(b"no") && port.eq_ignore_ascii_case(b"one") {
-        return Ok(Value::Words(Vec::new()));
+        return Ok(ConfigValue::Words(Vec::new()));
     }
     match parse_i64(port) {
-        Some(0..=65535) => Ok(Value::Words(words.to_vec())),
+        Some(0..=65535) => Ok(ConfigValue::Words(words.to_vec())),
         Some(_) | None => Err(ValueError::Other("Invalid master port")),
     }
 }
 
-fn parse_save_points(words: &[Vec<u8>]) -> Result<Value, ValueError> {
+fn parse_save_points(words: &[Vec<u8>]) -> Result<ConfigValue, ValueError> {
     let pairs = words.chunks_exact(2);
     if !pairs.remainder().is_empty() {
         return Err(INVALID_SAVE);
@@ -304,13 +304,13 @@ fn parse_save_points(words: &[Vec<u8>]) -> Result<Value, ValueError> {
         let changes = parse_i64(&pair[1]).filter(|&changes| changes >= 0)?;
         Some(SavePoint { seconds, changes })
     });
-    points.collect::<Option<Vec<_>>>().map(Value::SavePoints).ok_or(INVALID_SAVE)
+    points.collect::<Option<Vec<_>>>().map(ConfigValue::SavePoints).ok_or(INVALID_SAVE)
 }
 
-fn parse_output_limits(words: &[Vec<u8>], current: Option<&Value>) -> Result<Value, ValueError> {
+fn parse_output_limits(words: &[Vec<u8>], current: Option<&ConfigValue>) -> Result<ConfigValue, ValueError> {
     const NONE: OutputLimit = OutputLimit { hard_bytes: 0, soft_bytes: 0, soft_seconds: 0 };
     let mut limits = match current {
-        Some(Value::OutputLimits(limits)) => *limits,
+        Some(ConfigValue::OutputLimits(limits)) => *limits,
         _ => OutputLimits { normal: NONE, replica: NONE, pubsub: NONE },
     };
     let groups = words.chunks_exact(4);
@@ -327,7 +327,7 @@ fn parse_output_limits(words: &[Vec<u8>], current: Option<&Value>) -> Result<Val
         *limit = parse_output_limit(&group[1..])
             .ok_or(ValueError::Other("Error in hard, soft or soft_seconds setting in buffer limit configuration."))?;
     }
-    Ok(Value::OutputLimits(limits))
+    Ok(ConfigValue::OutputLimits(limits))
 }
 
 fn parse_output_limit(words: &[Vec<u8>]) -> Option<OutputLimit> {
@@ -339,17 +339,17 @@ fn parse_output_limit(words: &[Vec<u8>]) -> Option<OutputLimit> {
     })
 }
 
-fn parse_oom_scores(words: &[Vec<u8>]) -> Result<Value, ValueError> {
+fn parse_oom_scores(words: &[Vec<u8>]) -> Result<ConfigValue, ValueError> {
     let [master, replica, child] = words else { return Err(ValueError::WordCount) };
     let score = |word: &[u8]| {
         parse_i64(word)
             .filter(|score| (-2000..=2000).contains(score))
             .ok_or(ValueError::Other("Invalid oom-score-adj-values, elements must be between -2000 and 2000."))
     };
-    Ok(Value::OomScores([score(master)?, score(replica)?, score(child)?]))
+    Ok(ConfigValue::OomScores([score(master)?, score(replica)?, score(child)?]))
 }
 
-fn parse_percentiles(words: &[Vec<u8>]) -> Result<Value, ValueError> {
+fn parse_percentiles(words: &[Vec<u8>]) -> Result<ConfigValue, ValueError> {
     let percentile = |word: &Vec<u8>| {
         let number = std::str::from_utf8(word)
             .ok()
@@ -363,52 +363,64 @@ fn parse_percentiles(words: &[Vec<u8>]) -> Result<Value, ValueError> {
         }
         Ok(number)
     };
-    words.iter().map(percentile).collect::<Result<Vec<_>, _>>().map(Value::Percentiles)
+    words.iter().map(percentile).collect::<Result<Vec<_>, _>>().map(ConfigValue::Percentiles)
 }
 
-impl Value {
+impl ConfigValue {
     /// The value as `CONFIG GET` answers it.
-    pub fn text(&self, kind: Kind) -> Vec<u8> {
+    pub fn text(&self, kind: ConfigKind) -> Vec<u8> {
         match self {
-            Value::Bool(on) => yes_or_no(*on).into(),
-            Value::Integer(mode) if matches!(kind, Kind::Octal(_)) => format!("{mode:o}").into(),
-            Value::Integer(number) => number.to_string().into(),
-            Value::Share(Share::Bytes(bytes)) => bytes.to_string().into(),
-            Value::Share(Share::Percent(percent)) => format!("{percent}%").into(),
-            Value::Choice(at) => names(kind).get(*at).copied().unwrap_or_default().into(),
-            Value::Flags(flags) => flag_names(*flags, names(kind)).into(),
-            Value::Text(text) if matches!(kind, Kind::Text(TextRule::EventClasses)) => super::events::shown(text),
-            Value::Text(text) => text.clone(),
-            Value::Words(words) => words.join(&b' '),
-            Value::SavePoints(points) => points.iter().map(SavePoint::text).collect::<Vec<_>>().join(" ").into(),
-            Value::OutputLimits(limits) => limits.by_class().map(|(class, limit)| limit.text(class)).join(" ").into(),
-            Value::OomScores(scores) => scores.map(|score| score.to_string()).join(" ").into(),
-            Value::Percentiles(all) => all.iter().map(|one| percentile_text(*one)).collect::<Vec<_>>().join(" ").into(),
+            ConfigValue::Bool(on) => yes_or_no(*on).into(),
+            ConfigValue::Integer(mode) if matches!(kind, ConfigKind::Octal(_)) => format!("{mode:o}").into(),
+            ConfigValue::Integer(number) => number.to_string().into(),
+            ConfigValue::Share(BytesOrPercent::Bytes(bytes)) => bytes.to_string().into(),
+            ConfigValue::Share(BytesOrPercent::Percent(percent)) => format!("{percent}%").into(),
+            ConfigValue::Choice(at) => names(kind).get(*at).copied().unwrap_or_default().into(),
+            ConfigValue::Flags(flags) => flag_names(*flags, names(kind)).into(),
+            ConfigValue::Text(text) if matches!(kind, ConfigKind::Text(TextRule::EventClasses)) => {
+                super::events::shown(text)
+            }
+            ConfigValue::Text(text) => text.clone(),
+            ConfigValue::Words(words) => words.join(&b' '),
+            ConfigValue::SavePoints(points) => points.iter().map(SavePoint::text).collect::<Vec<_>>().join(" ").into(),
+            ConfigValue::OutputLimits(limits) => {
+                limits.by_class().map(|(class, limit)| limit.text(class)).join(" ").into()
+            }
+            ConfigValue::OomScores(scores) => scores.map(|score| score.to_string()).join(" ").into(),
+            ConfigValue::Percentiles(all) => {
+                all.iter().map(|one| percentile_text(*one)).collect::<Vec<_>>().join(" ").into()
+            }
         }
     }
 
     /// What follows the name on each of the key's lines in redis.conf.
-    pub(super) fn line_values(&self, kind: Kind) -> Vec<Vec<u8>> {
+    pub(super) fn line_values(&self, kind: ConfigKind) -> Vec<Vec<u8>> {
         match self {
-            Value::Integer(bytes) if matches!(kind, Kind::Memory(_)) => vec![format_memory(*bytes).into()],
-            Value::Share(Share::Bytes(bytes)) => {
+            ConfigValue::Integer(bytes) if matches!(kind, ConfigKind::Memory(_)) => vec![format_memory(*bytes).into()],
+            ConfigValue::Share(BytesOrPercent::Bytes(bytes)) => {
                 vec![i64::try_from(*bytes).map_or_else(|_| bytes.to_string(), format_memory).into()]
             }
-            Value::Text(text) => vec![quote(text)],
-            Value::SavePoints(points) if !points.is_empty() => points.iter().map(|point| point.text().into()).collect(),
-            Value::OutputLimits(limits) => limits.by_class().map(|(class, limit)| limit.line(class).into()).to_vec(),
-            Value::Words(_) | Value::SavePoints(_) | Value::Percentiles(_) if self.text(kind).is_empty() => {
+            ConfigValue::Text(text) => vec![quote(text)],
+            ConfigValue::SavePoints(points) if !points.is_empty() => {
+                points.iter().map(|point| point.text().into()).collect()
+            }
+            ConfigValue::OutputLimits(limits) => {
+                limits.by_class().map(|(class, limit)| limit.line(class).into()).to_vec()
+            }
+            ConfigValue::Words(_) | ConfigValue::SavePoints(_) | ConfigValue::Percentiles(_)
+                if self.text(kind).is_empty() =>
+            {
                 vec![b"\"\"".to_vec()]
             }
-            Value::Bool(_)
-            | Value::Integer(_)
-            | Value::Share(_)
-            | Value::Choice(_)
-            | Value::Flags(_)
-            | Value::Words(_)
-            | Value::SavePoints(_)
-            | Value::OomScores(_)
-            | Value::Percentiles(_) => vec![self.text(kind)],
+            ConfigValue::Bool(_)
+            | ConfigValue::Integer(_)
+            | ConfigValue::Share(_)
+            | ConfigValue::Choice(_)
+            | ConfigValue::Flags(_)
+            | ConfigValue::Words(_)
+            | ConfigValue::SavePoints(_)
+            | ConfigValue::OomScores(_)
+            | ConfigValue::Percentiles(_) => vec![self.text(kind)],
         }
     }
 }
@@ -417,21 +429,21 @@ fn yes_or_no(on: bool) -> &'static str {
     if on { "yes" } else { "no" }
 }
 
-fn names(kind: Kind) -> &'static [&'static str] {
+fn names(kind: ConfigKind) -> &'static [&'static str] {
     match kind {
-        Kind::Choice(names) | Kind::Flags(names) => names,
-        Kind::Bool
-        | Kind::Integer(_)
-        | Kind::Octal(_)
-        | Kind::Memory(_)
-        | Kind::Share
-        | Kind::Text(_)
-        | Kind::Words(_)
-        | Kind::Master
-        | Kind::SavePoints
-        | Kind::OutputLimits
-        | Kind::OomScores
-        | Kind::Percentiles => &[],
+        ConfigKind::Choice(names) | ConfigKind::Flags(names) => names,
+        ConfigKind::Bool
+        | ConfigKind::Integer(_)
+        | ConfigKind::Octal(_)
+        | ConfigKind::Memory(_)
+        | ConfigKind::Share
+        | ConfigKind::Text(_)
+        | ConfigKind::Words(_)
+        | ConfigKind::Master
+        | ConfigKind::SavePoints
+        | ConfigKind::OutputLimits
+        | ConfigKind::OomScores
+        | ConfigKind::Percentiles => &[],
     }
 }
 

@@ -6,7 +6,7 @@
 
 use crate::context::Context;
 use crate::formats::rdb::dump::{dump as write_payload, restore_trusting as read_payload};
-use crate::formats::rdb::value::Loading;
+use crate::formats::rdb::value::LoadOptions;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
 use crate::values::access::{AccessPolicy, lfu_of_frequency, lru_of_idle};
@@ -119,7 +119,7 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
         return Err(CommandError::Text("ERR Invalid TTL value, must be >= 0"));
     }
     let bytes_max = usize::try_from(cx.settings.bulk_max).unwrap_or(usize::MAX).min(LENGTH_MAX);
-    let loading = Loading { packing: &cx.settings.packing, hasher: &cx.layout.hasher, string_bytes_max: bytes_max };
+    let loading = LoadOptions { packing: &cx.settings.packing, hasher: &cx.layout.hasher, string_bytes_max: bytes_max };
     let loaded = read_payload(args.at(3), cx.settings.trust, &loading)
         .map_err(|error| CommandError::Owned(error.to_string()))?;
     let expires_at = match deadline(cx, ttl_ms, options.is_absolute) {

@@ -13,7 +13,7 @@ pub(super) mod found;
 pub(super) mod options;
 
 use crate::commands::scan::options::ScanOptions;
-use crate::commands::walk::Step;
+use crate::commands::walk::WalkProgress;
 use crate::context::Context;
 use crate::primitives::key_hash::SLOTS;
 use crate::values::entry::EntryRef;
@@ -53,7 +53,7 @@ impl KeyScanOptions {
 /// `SCAN cursor [MATCH pattern] [COUNT count] [TYPE type]`: the next cursor, 0 at the end, and some keys.
 pub fn scan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let mut call = ScanCall::begin(args, cx.reply.protocol())?;
-    while call.step(cx, u64::MAX) != Step::Done {}
+    while call.step(cx, u64::MAX) != WalkProgress::Done {}
     call.finish(cx.reply);
     Ok(())
 }
@@ -102,7 +102,7 @@ impl ScanCall {
     }
 
     /// Walks on, through one shard at the most, until so many more keys were seen.
-    pub fn step(&mut self, cx: &mut Context<'_>, limit: u64) -> Step {
+    pub fn step(&mut self, cx: &mut Context<'_>, limit: u64) -> WalkProgress {
         let (now_ms, mut expired) = (cx.expiry_clock(), Vec::new());
         let until = self.options.common.count.min(self.seen.saturating_add(limit));
         let database = cx.shards.shard(cx.layout.shard_of_slot(self.slot)).database(cx.database);
@@ -129,11 +129,11 @@ impl ScanCall {
             cx.peek(&cx.key(key));
         }
         if self.slot >= SLOTS || self.seen >= self.options.common.count {
-            Step::Done
+            WalkProgress::Done
         } else if self.slot >= end {
-            Step::NextShard
+            WalkProgress::NextShard
         } else {
-            Step::Paused
+            WalkProgress::Paused
         }
     }
 

@@ -18,7 +18,7 @@ pub const KEYS_AT_ONCE: usize = 8192;
 
 /// How far a step has come.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
+pub enum WalkProgress {
     /// The command is done.
     Done,
     /// The shard is done, others follow.
@@ -72,7 +72,7 @@ impl Walk {
     }
 
     /// Walks on, through one shard at the most, until so many more keys were seen.
-    pub fn step(&mut self, cx: &mut Context<'_>, limit: u64) -> Step {
+    pub fn step(&mut self, cx: &mut Context<'_>, limit: u64) -> WalkProgress {
         match self {
             Self::Keys(keys) => keys.step(cx, limit),
             Self::Scan(call) => call.step(cx, limit),
@@ -102,7 +102,7 @@ impl KeysWalk {
         Self { pattern: Glob::new(args.at(1)), slot: 0, found: Reply::new(protocol), count: 0 }
     }
 
-    fn step(&mut self, cx: &mut Context<'_>, limit: u64) -> Step {
+    fn step(&mut self, cx: &mut Context<'_>, limit: u64) -> WalkProgress {
         let (mut seen, clock) = (0, cx.expiry_clock());
         let database = cx.shards.shard(cx.layout.shard_of_slot(self.slot)).database(cx.database);
         // A slot is taken whole, and so no key twice.
@@ -117,11 +117,11 @@ impl KeysWalk {
             });
             self.slot = slot + 1;
             if seen >= limit && self.slot < database.slots().end {
-                return Step::Paused;
+                return WalkProgress::Paused;
             }
         }
         self.slot = database.slots().end;
-        if self.slot >= SLOTS { Step::Done } else { Step::NextShard }
+        if self.slot >= SLOTS { WalkProgress::Done } else { WalkProgress::NextShard }
     }
 
     fn finish(self, reply: &mut Reply) {
@@ -155,8 +155,8 @@ mod tests {
         let line = format!("KEYS{pattern}");
         let ranges = [range(0, 4), range(4, pattern.len() as u32)];
         let mut keys = KeysWalk::begin(&Args::new(line.as_bytes(), &ranges), Protocol::Resp2);
-        let mut step = Step::Paused;
-        while step != Step::Done {
+        let mut step = WalkProgress::Paused;
+        while step != WalkProgress::Done {
             step = fixture.with(|cx| keys.step(cx, limit));
             between(fixture);
         }

@@ -1,12 +1,12 @@
 //! How a handler makes its command wait for keys.
 
 use super::Context;
-use crate::keyspace::blocking::{Block, Null};
+use crate::keyspace::blocking::{BlockRequest, Null};
 use simurgh_protocol::command::Origin;
 
 impl Context<'_> {
     /// The command waits for its keys; where it may not, it answers `null` at once, as after its time.
-    pub fn block(&mut self, block: Block, null: Null) {
+    pub fn block(&mut self, block: BlockRequest, null: Null) {
         if self.origin == Origin::Client {
             self.effects.block = Some(block);
             return;

@@ -40,7 +40,7 @@ use simurgh_protocol::resp::{Args, Reply};
 
 /// The settings that handlers read.
 #[derive(Clone, Debug)]
-pub struct Settings {
+pub struct HandlerSettings {
     /// What the access field holds, by `maxmemory-policy`.
     pub access: AccessPolicy,
     /// `proto-max-bulk-len`: the longest string, in bytes.
@@ -69,7 +69,7 @@ pub struct Context<'a> {
     /// The time at which the command runs, in milliseconds of Unix time; the same for all of a transaction.
     pub now_ms: i64,
     /// Settings.
-    pub settings: &'a Settings,
+    pub settings: &'a HandlerSettings,
     /// Slots, shards and the hash.
     pub layout: &'a Layout,
     /// Random numbers.

@@ -52,7 +52,7 @@ pub enum Null {
 
 /// A command's wish to wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Block {
+pub struct BlockRequest {
     /// The keys that it waits for.
     pub keys: Vec<Box<[u8]>>,
     /// What for.
@@ -107,7 +107,7 @@ pub enum WaiterState {
 
 /// On whose behalf a command waits, and how it is run.
 #[derive(Clone, Copy, Debug)]
-pub struct Terms {
+pub struct WaiterSession {
     /// The client.
     pub client: u64,
     /// Its database.
@@ -124,7 +124,7 @@ pub struct Terms {
 #[derive(Debug)]
 pub struct Waiter {
     /// On whose behalf, and how it is run.
-    pub terms: Terms,
+    pub terms: WaiterSession,
     /// The command.
     pub command: DataCommand,
     bytes: Vec<u8>,
@@ -142,7 +142,7 @@ pub struct Waiter {
 impl Waiter {
     /// The command `args`, which wants to wait as `block` says.
     #[must_use]
-    pub fn new(terms: Terms, command: DataCommand, args: &Args<'_>, block: Block) -> Self {
+    pub fn new(terms: WaiterSession, command: DataCommand, args: &Args<'_>, block: BlockRequest) -> Self {
         let mut waiter = Self {
             terms,
             command,
@@ -227,9 +227,14 @@ mod tests {
     use super::*;
 
     fn waiter() -> Waiter {
-        let terms =
-            Terms { client: 1, database: 0, protocol: Protocol::Resp2, no_touch: false, shards: ShardSet::one(0) };
-        let block = Block { keys: Vec::new(), awaits: Awaits::List, deadline_ms: None, words: None };
+        let terms = WaiterSession {
+            client: 1,
+            database: 0,
+            protocol: Protocol::Resp2,
+            no_touch: false,
+            shards: ShardSet::one(0),
+        };
+        let block = BlockRequest { keys: Vec::new(), awaits: Awaits::List, deadline_ms: None, words: None };
         Waiter::new(terms, DataCommand::Blpop, &Args::new(b"", &[]), block)
     }
 

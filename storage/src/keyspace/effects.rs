@@ -5,7 +5,7 @@
 //! records for one database is marked, since the stream needs a `SELECT` between them and only the stream knows which database
 //! it was left at.
 
-use crate::keyspace::blocking::{Block, ReadyKey};
+use crate::keyspace::blocking::{BlockRequest, ReadyKey};
 use crate::keyspace::notify::{Class, KeyspaceEvent};
 use simurgh_protocol::resp::encode_command;
 use std::collections::VecDeque;
@@ -39,7 +39,7 @@ pub struct Effects {
     /// Keys that commands wait for and that have changed, in the order in which they did.
     pub ready: VecDeque<ReadyKey>,
     /// The command that ran has found nothing and wants to wait.
-    pub block: Option<Block>,
+    pub block: Option<BlockRequest>,
     bytes: Vec<u8>,
     runs: Vec<RecordRun>,
     records: usize,

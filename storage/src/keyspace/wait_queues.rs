@@ -127,15 +127,20 @@ mod tests {
     use super::*;
     use crate::commands::stream::xadd;
     use crate::fixture::Fixture;
-    use crate::keyspace::blocking::{Block, Terms};
+    use crate::keyspace::blocking::{BlockRequest, WaiterSession};
     use simurgh_protocol::Args;
     use simurgh_protocol::command::DataCommand;
     use simurgh_protocol::resp::Protocol;
 
     fn waiter(client: u64, awaits: Awaits) -> Arc<Waiter> {
-        let terms =
-            Terms { client, database: 0, protocol: Protocol::Resp2, no_touch: false, shards: Default::default() };
-        let block = Block { keys: Vec::new(), awaits, deadline_ms: None, words: None };
+        let terms = WaiterSession {
+            client,
+            database: 0,
+            protocol: Protocol::Resp2,
+            no_touch: false,
+            shards: Default::default(),
+        };
+        let block = BlockRequest { keys: Vec::new(), awaits, deadline_ms: None, words: None };
         Arc::new(Waiter::new(terms, DataCommand::Blpop, &Args::new(b"", &[]), block))
     }
 

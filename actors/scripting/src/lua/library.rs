@@ -10,7 +10,7 @@ use super::native::guard::count_arguments;
 use super::raise::command_error;
 use super::{EngineShared, LuaEngine};
 use crate::library::{Function as Registered, Library, is_name};
-use crate::{Host, MEMORY_MAX, ScriptFlags, Watch};
+use crate::{Host, MEMORY_MAX, ScriptFlags, Watchdog};
 use mlua::{Function, Lua, MultiValue, Table, Value};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
@@ -115,7 +115,7 @@ impl LuaEngine {
     pub(super) fn know(
         &mut self,
         library: &Library,
-        watch: &Rc<dyn Watch>,
+        watch: &Rc<dyn Watchdog>,
         host: &mut dyn Host,
     ) -> Result<(), Vec<u8>> {
         if !self.libraries.loaded.contains(&library.id) {
@@ -132,7 +132,7 @@ impl LuaEngine {
     pub(super) fn load_library(
         &mut self,
         library: &Library,
-        watch: Rc<dyn Watch>,
+        watch: Rc<dyn Watchdog>,
         host: &mut dyn Host,
     ) -> Result<Vec<Registered>, Vec<u8>> {
         let chunk = self

@@ -19,7 +19,7 @@ mod random;
 mod structure;
 
 use crate::library::{Function as Registered, Library};
-use crate::{Callable, Host, Run, Script, ScriptEngine, ScriptError, Watch};
+use crate::{Callable, Host, Script, ScriptEngine, ScriptError, ScriptRun, Watchdog};
 use memory::Budget;
 use mlua::{ChunkMode, Error, Function, HookTriggers, Lua, LuaOptions, RegistryKey, StdLib, Table, Value, VmState};
 use native::CallTarget;
@@ -50,7 +50,7 @@ struct FinalError {
 
 /// What the state's functions share.
 pub(super) struct EngineShared {
-    watch: RefCell<Option<Rc<dyn Watch>>>,
+    watch: RefCell<Option<Rc<dyn Watchdog>>>,
     /// The server, for the run under way.
     host: current::CurrentHost,
     /// The command that is called; its memory is used again by the next.
@@ -220,7 +220,7 @@ impl LuaEngine {
         })
     }
 
-    fn prepare(&self, watch: Rc<dyn Watch>, seed: u32) {
+    fn prepare(&self, watch: Rc<dyn Watchdog>, seed: u32) {
         let shared = &self.shared;
         *shared.watch.borrow_mut() = Some(watch);
         self.json.reset();
@@ -274,7 +274,7 @@ impl ScriptEngine for LuaEngine {
     fn load(
         &mut self,
         library: &Library,
-        watch: Rc<dyn Watch>,
+        watch: Rc<dyn Watchdog>,
         host: &mut dyn Host,
     ) -> Result<Vec<Registered>, Vec<u8>> {
         self.load_library(library, watch, host)
@@ -284,7 +284,7 @@ impl ScriptEngine for LuaEngine {
         self.libraries.keep(ids);
     }
 
-    fn run(&mut self, run: &Run<'_>, host: &mut dyn Host, reply: &mut Reply) -> Result<(), ScriptError> {
+    fn run(&mut self, run: &ScriptRun<'_>, host: &mut dyn Host, reply: &mut Reply) -> Result<(), ScriptError> {
         let (name, called) = match run.callable {
             Callable::Script { digest, script } => (digest, CallTarget::Script(self.script(digest, script)?)),
             Callable::Function { library, name, .. } => {

@@ -35,7 +35,7 @@ impl Host for EchoHost {
 /// Kills after so many looks.
 pub(super) struct CountingWatchdog(pub Cell<u32>);
 
-impl Watch for CountingWatchdog {
+impl Watchdog for CountingWatchdog {
     fn is_killed(&self) -> bool {
         self.0.set(self.0.get().saturating_sub(1));
         self.0.get() == 0
@@ -55,7 +55,7 @@ fn run_for(looks: u32, engine: &mut LuaEngine, server: &mut EchoHost, source: &s
     let script = Script::new(source.as_bytes()).expect("a script");
     let digest = sha1_hex(source.as_bytes());
     let mut reply = Reply::new(protocol);
-    let run = Run {
+    let run = ScriptRun {
         callable: Callable::Script { digest: &digest, script: &script },
         keys: &[b"k1", b"k2"],
         args: &[b"a1"],
@@ -184,7 +184,7 @@ fn nothing_that_scripts_share_can_be_changed() {
 fn ten_thousand_libraries_are_loaded() {
     let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), EchoHost::default());
     let source = b"#!lua name=l\nredis.register_function('f', function(keys, args) return args[1] end)";
-    let watch: Rc<dyn Watch> = Rc::new(CountingWatchdog(Cell::new(u32::MAX)));
+    let watch: Rc<dyn Watchdog> = Rc::new(CountingWatchdog(Cell::new(u32::MAX)));
     for id in 1..=10_000 {
         let library = Library::new(id, source).expect("a library");
         let functions = engine.load(&library, watch.clone(), &mut server).expect("it loads");
@@ -194,7 +194,7 @@ fn ten_thousand_libraries_are_loaded() {
     let library = Library::new(9_999, source).expect("a library");
     let mut reply = Reply::new(Protocol::Resp2);
     let callable = Callable::Function { library: &library, name: "f", request: &[] };
-    let run = Run { callable, keys: &[], args: &[b"it"], seed: 7, watch };
+    let run = ScriptRun { callable, keys: &[], args: &[b"it"], seed: 7, watch };
     engine.run(&run, &mut server, &mut reply).expect("a reply");
     assert_eq!(reply.bytes(), b"$2\r\nit\r\n");
 }
@@ -204,7 +204,7 @@ fn ten_thousand_libraries_are_loaded() {
 fn a_library_of_one_function_takes_little_memory() {
     let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), EchoHost::default());
     let before = engine.memory();
-    let watch: Rc<dyn Watch> = Rc::new(CountingWatchdog(Cell::new(u32::MAX)));
+    let watch: Rc<dyn Watchdog> = Rc::new(CountingWatchdog(Cell::new(u32::MAX)));
     for id in 1..=20_000 {
         let source = format!(
             "#!lua name=test{id}\nredis.register_function('test{id}', function(KEYS, ARGV)\n --xxxxxxxxxx\nreturn {id:06} \nend)"
@@ -235,9 +235,9 @@ fn nothing_is_registered_but_while_a_library_loads() {
     let source =
         b"#!lua name=l\nlocal r = redis\nr.register_function('f', function() r.register_function('g', r.log) end)";
     let library = Library::new(1, source).expect("a library");
-    let watch: Rc<dyn Watch> = Rc::new(CountingWatchdog(Cell::new(1000)));
+    let watch: Rc<dyn Watchdog> = Rc::new(CountingWatchdog(Cell::new(1000)));
     let callable = Callable::Function { library: &library, name: "f", request: &[] };
-    let run = Run { callable, keys: &[], args: &[], seed: 7, watch };
+    let run = ScriptRun { callable, keys: &[], args: &[], seed: 7, watch };
     let ended = engine.run(&run, &mut server, &mut Reply::new(Protocol::Resp2));
     let text =
         "ERR redis.register_function can only be called on FUNCTION LOAD command script: f, on @user_function:3.";
@@ -341,7 +341,8 @@ fn what_others_keep_does_not_count() {
     let mut call = |engine: &mut LuaEngine, name: &str| {
         let mut reply = Reply::new(Protocol::Resp2);
         let callable = Callable::Function { library: &library, name, request: &[] };
-        let run = Run { callable, keys: &[], args: &[], seed: 7, watch: Rc::new(CountingWatchdog(Cell::new(1000))) };
+        let run =
+            ScriptRun { callable, keys: &[], args: &[], seed: 7, watch: Rc::new(CountingWatchdog(Cell::new(1000))) };
         engine.run(&run, &mut server, &mut reply).expect("a reply");
         String::from_utf8_lossy(reply.bytes()).trim_end().to_owned()
     };

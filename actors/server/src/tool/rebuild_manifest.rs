@@ -6,7 +6,7 @@ use crate::check_aof::check_files;
 use anyhow::{Context as _, bail, ensure};
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::seal::{self, Annotation};
-use simurgh_storage::rdb::front::{FRONT_BYTES, Front};
+use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{Read, Write};
@@ -76,7 +76,7 @@ fn choose(folder: &AofFolder, files: Vec<ManifestFile>) -> anyhow::Result<Manife
 
 /// The increment that begins where the base was taken, if the files have positions.
 fn first_after(folder: &AofFolder, base: &ManifestFile, increments: &[ManifestFile]) -> anyhow::Result<Option<usize>> {
-    let Some(position) = Front::read(&front_of(folder, base)?).position else { return Ok(None) };
+    let Some(position) = RdbAuxFields::read(&front_of(folder, base)?).position else { return Ok(None) };
     for (index, file) in increments.iter().enumerate().rev() {
         let front = front_of(folder, file)?;
         let line = front.split_inclusive(|&byte| byte == b'\n').next().unwrap_or_default();

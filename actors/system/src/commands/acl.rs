@@ -9,7 +9,7 @@ use crate::registry::line::line;
 use sha2::{Digest, Sha256};
 use simurgh_kernel::{random, time};
 use simurgh_protocol::command::{Categories, CommandSpec, Lookup, check_arity, top_level};
-use simurgh_protocol::config::{Key, Password};
+use simurgh_protocol::config::{ConfigKey, Password};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -187,7 +187,7 @@ const NO_FILE: CommandError = CommandError::Text(
 );
 
 fn file_refusal(client: &Client) -> CommandError {
-    if client.live().settings.text(Key::AclFile).is_empty() {
+    if client.live().settings.text(ConfigKey::AclFile).is_empty() {
         return NO_FILE;
     }
     CommandError::Text("ERR The ACL file is read at the start only; edit it and restart the server")

@@ -27,12 +27,12 @@ enum Condition {
     Flags(Vec<u8>),
     /// Letters of what it has said that it can do.
     Capabilities(Vec<u8>),
-    Text(Text, Vec<u8>),
+    Text(ComparedText, Vec<u8>),
 }
 
 /// The text that is compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Text {
+enum ComparedText {
     Address,
     LocalAddress,
     Ip,
@@ -41,7 +41,7 @@ enum Text {
     LibraryVersion,
 }
 
-impl Text {
+impl ComparedText {
     fn named(word: &[u8]) -> Option<Self> {
         let texts = [
             ("ADDR", Self::Address),
@@ -93,7 +93,7 @@ impl Condition {
         if let Self::Ids(ids) = self {
             return Some(ids.iter().copied().collect());
         }
-        let Self::Text(Text::Address, text) = self else { return None };
+        let Self::Text(ComparedText::Address, text) = self else { return None };
         let remote: std::net::SocketAddr = str::from_utf8(text).ok()?.parse().ok()?;
         // Clients of a Unix socket have port 0, and are not in the index.
         (remote.port() != 0).then(|| clients.ids_at(remote))
@@ -126,7 +126,7 @@ pub(super) struct Filter {
 impl Filter {
     /// The clients at this address, the caller too.
     pub(super) fn at_address(address: &[u8]) -> Self {
-        let condition = Condition::Text(Text::Address, address.to_vec());
+        let condition = Condition::Text(ComparedText::Address, address.to_vec());
         Self { conditions: vec![(false, condition)], ..Self::default() }
     }
 
@@ -179,7 +179,7 @@ impl Filter {
             self.add(is_negated, Condition::Capabilities(known_capabilities(value, is_negated)?));
         } else if is("FLAGS") {
             self.add(is_negated, Condition::Flags(known_flags(value, is_negated)?));
-        } else if let Some(text) = Text::named(name) {
+        } else if let Some(text) = ComparedText::named(name) {
             self.add(is_negated, Condition::Text(text, value.to_vec()));
         } else {
             self.plain_option(args, index, value)?;

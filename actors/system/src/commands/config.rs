@@ -14,7 +14,7 @@ use crate::shards::hold_all;
 use crate::stream::log::{Life, Mode, mode_of};
 use simurgh_kernel::process;
 use simurgh_protocol::command::replies::help as write_help;
-use simurgh_protocol::config::{Config, ConfigEffect, Key, SetError, rewrite as rewritten};
+use simurgh_protocol::config::{Config, ConfigEffect, ConfigKey, SetError, rewrite as rewritten};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use std::path::Path;
@@ -58,7 +58,7 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
     }
     client.refresh();
     // Other changes could not be taken back with it; with those, a failed start is retried in the background.
-    if changed == [Key::AppendOnly] && config.append_only && may_wait(client) {
+    if changed == [ConfigKey::AppendOnly] && config.append_only && may_wait(client) {
         client.pending.wait = Some(Wait::Aof(AofWait::Opened));
     } else {
         client.reply.ok();
@@ -67,7 +67,7 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
 }
 
 /// The part of an effect that may refuse the change. It runs before the new configuration is in force.
-fn prepare(node: &Node, effect: ConfigEffect, key: Key, config: &Config) -> Result<(), &'static str> {
+fn prepare(node: &Node, effect: ConfigEffect, key: ConfigKey, config: &Config) -> Result<(), &'static str> {
     if effect == ConfigEffect::MoveData {
         return Err("the data folder cannot change while the server runs; restart it");
     }
@@ -75,7 +75,7 @@ fn prepare(node: &Node, effect: ConfigEffect, key: Key, config: &Config) -> Resu
         && let Err(error) = node.listening.listen_at(config)
     {
         tracing::warn!("{error}");
-        return Err(if key == Key::Bind {
+        return Err(if key == ConfigKey::Bind {
             "Failed to bind to specified addresses."
         } else {
             "Unable to listen on this port. Check server logs."
@@ -130,7 +130,7 @@ pub(super) async fn confirm_aof(node: &Node) -> Result<(), SetError> {
     let words: [&[u8]; 2] = [b"appendonly", b"no"];
     node.configuration.replace(node.configuration.current().settings.change(&words, true)?.settings);
     node.store.disable_aof();
-    Err(SetError::failed(Key::AppendOnly, "Unable to turn on AOF. Check server logs."))
+    Err(SetError::failed(ConfigKey::AppendOnly, "Unable to turn on AOF. Check server logs."))
 }
 
 /// CONFIG REWRITE: the file brought up to date, in one step.

@@ -5,7 +5,7 @@
 
 use crate::client::Client;
 use crate::execution::script::run_script;
-use crate::scripting::functions::{Patience, register};
+use crate::scripting::functions::{LoadTimeLimit, register};
 use crate::scripting::replay::{collision, policy};
 use crate::scripting::running::{NotKilled, ScriptKind};
 use simurgh_kernel::rehearsal::{Mistake, has};
@@ -115,7 +115,7 @@ pub fn load(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     let node = client.node.clone();
     let library = node.scripting.libraries().read(&node.scripting, args.at(args.len() - 1), collision);
     let mut library = library.map_err(|error| error.reply())?;
-    library.functions = register(&node.scripting, &library, Patience::Usual).map_err(|error| error.reply())?;
+    library.functions = register(&node.scripting, &library, LoadTimeLimit::Usual).map_err(|error| error.reply())?;
     let name = library.name.clone();
     node.scripting.libraries().add(library, collision).map_err(|error| error.reply())?;
     changed(client, args);
@@ -162,7 +162,7 @@ pub fn restore(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     let policy = policy(args)?;
     let node = client.node.clone();
     let libraries = node.scripting.libraries().clone();
-    let restored = libraries.restored(&node.scripting, args.at(2), policy, Patience::Usual);
+    let restored = libraries.restored(&node.scripting, args.at(2), policy, LoadTimeLimit::Usual);
     *node.scripting.libraries() = restored.map_err(|error| error.reply())?;
     changed(client, args);
     client.reply.ok();

@@ -13,14 +13,14 @@ use simurgh_storage::{Shard, Shards};
 use std::fmt::{Display, Write as _};
 
 /// What a section is written from.
-pub(super) struct Source<'a> {
+pub(super) struct InfoSource<'a> {
     pub node: &'a Node,
     /// All shards, held.
     pub shards: &'a mut dyn Shards,
     pub now_ms: i64,
 }
 
-impl Source<'_> {
+impl InfoSource<'_> {
     /// A sum over all shards.
     fn sum(&mut self, mut of: impl FnMut(&Shard) -> u64) -> u64 {
         (0..self.node.store.layout.shards).map(|index| of(self.shards.shard(index))).sum()
@@ -71,10 +71,10 @@ fn human(bytes: u64) -> String {
 struct Section {
     name: &'static str,
     is_default: bool,
-    write: fn(&mut Source<'_>, &mut Lines),
+    write: fn(&mut InfoSource<'_>, &mut Lines),
 }
 
-const fn section(name: &'static str, is_default: bool, write: fn(&mut Source<'_>, &mut Lines)) -> Section {
+const fn section(name: &'static str, is_default: bool, write: fn(&mut InfoSource<'_>, &mut Lines)) -> Section {
     Section { name, is_default, write }
 }
 
@@ -113,7 +113,7 @@ fn is_wanted(section: &Section, args: &Args<'_>) -> bool {
 /// INFO \[section ...\].
 pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, begin) = (client.node.clone(), client.reply.len());
-    let mut source = Source { node: &node, shards, now_ms: client.batch.now_ms };
+    let mut source = InfoSource { node: &node, shards, now_ms: client.batch.now_ms };
     let mut lines = Lines::default();
     for section in SECTIONS.iter().filter(|section| is_wanted(section, args)) {
         if !lines.0.is_empty() {

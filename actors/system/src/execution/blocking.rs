@@ -20,7 +20,7 @@ use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, DataCommand};
 use simurgh_protocol::{Args, Reply, ShardSet};
-use simurgh_storage::blocking::{Block, ReadyKey, Terms, Waiter, WaiterState};
+use simurgh_storage::blocking::{BlockRequest, ReadyKey, Waiter, WaiterSession, WaiterState};
 use simurgh_storage::{Shard, Shards, execute};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -47,8 +47,14 @@ impl Client {
     }
 
     /// The command that has just run waits; its shards are held.
-    pub(crate) fn begin_wait(&mut self, command: DataCommand, args: &Args<'_>, block: Block, shards: &mut dyn Shards) {
-        let terms = Terms {
+    pub(crate) fn begin_wait(
+        &mut self,
+        command: DataCommand,
+        args: &Args<'_>,
+        block: BlockRequest,
+        shards: &mut dyn Shards,
+    ) {
+        let terms = WaiterSession {
             client: self.shared.id,
             database: self.session.database,
             protocol: self.reply.protocol(),

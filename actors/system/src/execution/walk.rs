@@ -10,7 +10,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, Lookup};
 use simurgh_storage::Shards;
-use simurgh_storage::walk::{Step, Walk};
+use simurgh_storage::walk::{Walk, WalkProgress};
 
 /// Keys that one step sees: a fraction of a millisecond.
 const STEP_KEYS: u64 = 4096;
@@ -45,8 +45,8 @@ impl Client {
         });
         let ended = time::ticks();
         walking.nanos += time::ticks_to_ns(started, ended);
-        walking.is_paused = step == Step::Paused;
-        if step != Step::Done {
+        walking.is_paused = step == WalkProgress::Paused;
+        if step != WalkProgress::Done {
             self.pending.walking = Some(walking);
             return false;
         }

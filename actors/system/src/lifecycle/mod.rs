@@ -23,7 +23,7 @@ use simurgh_kernel::actor::{Actor, ActorCell};
 use simurgh_kernel::core::{self, Core, abort_on_panic};
 use simurgh_kernel::disk::{DirectoryLock, Disk};
 use simurgh_kernel::{random, time};
-use simurgh_protocol::config::{Config, LogLevel, Settings};
+use simurgh_protocol::config::{Config, ConfigValues, LogLevel};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::seal::Sealer;
@@ -34,7 +34,7 @@ use std::sync::atomic::Ordering;
 /// What a node is started with.
 pub struct NodeOptions {
     /// The configuration.
-    pub settings: Settings,
+    pub settings: ConfigValues,
     /// Where CONFIG REWRITE writes, if there is such a file.
     pub config_file: Option<String>,
     /// The data folder.

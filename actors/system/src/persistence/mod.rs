@@ -36,7 +36,7 @@ use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::{rehearsal, time};
 use simurgh_storage::Shards;
 use simurgh_storage::aof::lineage::ReplicationId;
-use simurgh_storage::snapshot::{Format, Hint, Plan};
+use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotFormat, SnapshotPlan};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -66,7 +66,7 @@ pub(crate) type Outcome = Result<(), SnapshotError>;
 /// A snapshot that has begun: the cut is made, nothing is written.
 pub(crate) struct Begun {
     pub active: Arc<Active>,
-    pub hints: Vec<Hint>,
+    pub hints: Vec<DatabaseSizeHint>,
     /// The texts of libraries of functions at the cut; who changes them holds all shards, too.
     pub libraries: Vec<Arc<[u8]>>,
     /// Position of the log at the cut.
@@ -161,13 +161,13 @@ impl Store {
             return None;
         }
         let format = match job {
-            Job::Rewrite if !live.config.aof_use_rdb_preamble => Format::Commands,
-            Job::Rewrite | Job::Save => Format::Rdb,
+            Job::Rewrite if !live.config.aof_use_rdb_preamble => SnapshotFormat::Commands,
+            Job::Rewrite | Job::Save => SnapshotFormat::Rdb,
         };
         let (now_ms, policy) = (time::wall_ms(), live.config.max_memory_policy);
         let keeps_access = policy.is_lfu() || policy.is_lru();
         let access = keeps_access.then_some((live.storage.access, now_ms));
-        let mut plan = Plan::new(format, access, live.config.rdb_compression, &self.layout.hasher);
+        let mut plan = SnapshotPlan::new(format, access, live.config.rdb_compression, &self.layout.hasher);
         if rehearsal::is_on() {
             // Simulated collections are small.
             plan = plan.with_large_bytes(0);
@@ -201,10 +201,10 @@ impl Store {
     }
 
     /// How much there is in each database.
-    fn hints(&self, shards: &mut dyn Shards) -> Vec<Hint> {
+    fn hints(&self, shards: &mut dyn Shards) -> Vec<DatabaseSizeHint> {
         let mut hints = Vec::new();
         for number in 0..self.layout.databases {
-            let mut hint = Hint { database: number as u32, keys: 0, expires: 0, hashes_expiring: 0 };
+            let mut hint = DatabaseSizeHint { database: number as u32, keys: 0, expires: 0, hashes_expiring: 0 };
             for index in 0..self.layout.shards {
                 let database = shards.shard(index).database(number);
                 hint.keys += database.len() as u64;

@@ -10,7 +10,7 @@ use crate::persistence::recovery::Strays;
 use crate::persistence::{Place, Store};
 use simurgh_kernel::core;
 use simurgh_kernel::disk::Disk;
-use simurgh_protocol::config::{Config, Settings};
+use simurgh_protocol::config::{Config, ConfigValues};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::Manifest;
 use std::sync::Arc;
@@ -34,7 +34,7 @@ pub struct Held {
 /// # Errors
 /// [`RecoveryError`].
 pub async fn load_log(
-    settings: Settings,
+    settings: ConfigValues,
     disk: Arc<dyn Disk>,
     folder: &str,
     manifest: &Manifest,
@@ -49,7 +49,7 @@ pub async fn load_log(
 ///
 /// # Errors
 /// [`RecoveryError`].
-pub async fn load_snapshot(settings: Settings, disk: Arc<dyn Disk>, path: &str) -> Result<Held, RecoveryError> {
+pub async fn load_snapshot(settings: ConfigValues, disk: Arc<dyn Disk>, path: &str) -> Result<Held, RecoveryError> {
     let length = disk.length(path).await.map_err(disk_error(path))?;
     let store = idle_store(settings, disk)?;
     let mut loader = Loader::start(&store, Shard::all(&store.layout)).await?;
@@ -72,7 +72,7 @@ pub async fn check_folder(
 }
 
 /// A store that no node serves.
-fn idle_store(settings: Settings, disk: Arc<dyn Disk>) -> Result<Arc<Store>, RecoveryError> {
+fn idle_store(settings: ConfigValues, disk: Arc<dyn Disk>) -> Result<Arc<Store>, RecoveryError> {
     let config = Config { databases: DATABASES.into(), ..settings.config() };
     Store::new(settings, &config, disk, None, core::available_cores()).map(Arc::new).map_err(RecoveryError::Thread)
 }

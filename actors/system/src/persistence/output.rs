@@ -4,9 +4,9 @@ use super::{Begun, Job, SnapshotError};
 use crate::persistence::Store;
 use simurgh_kernel::disk::{LogFile, Sync};
 use simurgh_kernel::time;
-use simurgh_storage::aof::whole::Whole;
-use simurgh_storage::rdb::write::{Origin, Replicated};
-use simurgh_storage::snapshot::{Front, Piece, SnapshotFile};
+use simurgh_storage::aof::whole::FileChecksum;
+use simurgh_storage::rdb::write::{RdbOrigin, Replicated};
+use simurgh_storage::snapshot::{SnapshotFile, SnapshotHeader, SnapshotPiece};
 
 /// A piece is written when it has so many bytes.
 pub(super) const PIECE: usize = 64 << 10;
@@ -18,8 +18,8 @@ pub(super) struct Output {
     path: String,
     file: LogFile,
     frame: SnapshotFile,
-    pub piece: Piece,
-    whole: Whole,
+    pub piece: SnapshotPiece,
+    whole: FileChecksum,
     unsynced: u64,
     syncs_on_the_way: bool,
 }
@@ -30,24 +30,35 @@ impl Output {
         let live = store.configuration.current();
         let file = store.disk.create(&path).await.map_err(|error| failed(&path, error))?;
         let (job, (id, database)) = (begun.active.job, &begun.stream);
-        let origin = Origin {
+        let origin = RdbOrigin {
             version: &live.config.advertised_version,
             created_s: u64::try_from(time::wall_ms() / 1000).unwrap_or(0),
             used_memory_bytes: store.memory.used() as u64,
             is_aof_base: job == Job::Rewrite,
             replicated: begun.position.map(|offset| Replicated { id: id.as_str(), offset, database: *database }),
         };
-        let mut piece = Piece::default();
+        let mut piece = SnapshotPiece::default();
         let format = begun.active.plan.format;
-        let front =
-            Front { origin: &origin, log_position: begun.position, libraries: &begun.libraries, hints: &begun.hints };
+        let front = SnapshotHeader {
+            origin: &origin,
+            log_position: begun.position,
+            libraries: &begun.libraries,
+            hints: &begun.hints,
+        };
         let frame = SnapshotFile::begin(&mut piece.bytes, format, &front);
         let syncs_on_the_way = match job {
             Job::Save => live.config.rdb_incremental_sync,
             Job::Rewrite => live.config.aof_rewrite_incremental_sync,
         };
-        let mut output =
-            Self { path, file, frame, piece: Piece::default(), whole: Whole::default(), unsynced: 0, syncs_on_the_way };
+        let mut output = Self {
+            path,
+            file,
+            frame,
+            piece: SnapshotPiece::default(),
+            whole: FileChecksum::default(),
+            unsynced: 0,
+            syncs_on_the_way,
+        };
         output.append(piece.bytes, Sync::No).await?;
         Ok(output)
     }
@@ -66,7 +77,7 @@ impl Output {
     }
 
     /// Ends the file, with everything on the disk; what all of it is.
-    pub async fn end(mut self, sums: bool) -> Result<Whole, SnapshotError> {
+    pub async fn end(mut self, sums: bool) -> Result<FileChecksum, SnapshotError> {
         self.write().await?;
         let mut bytes = Vec::new();
         let Self { path, mut file, frame, mut whole, .. } = self;

@@ -29,9 +29,9 @@ use simurgh_storage::Shard;
 use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, manifest_name};
 use simurgh_storage::aof::record;
-use simurgh_storage::aof::replay::End;
+use simurgh_storage::aof::replay::AofEnd;
 use simurgh_storage::aof::seal::Sealer;
-use simurgh_storage::aof::whole::Whole;
+use simurgh_storage::aof::whole::FileChecksum;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -53,7 +53,7 @@ struct Found {
     /// Where the log stands by its seals.
     sealer: Option<Sealer>,
     /// What its last file was found to be.
-    end: Option<End>,
+    end: Option<AofEnd>,
     /// Where in somebody's stream of changes the base stands.
     origin: Option<(ReplicationId, u64)>,
 }
@@ -144,7 +144,7 @@ async fn read_manifest(disk: &dyn Disk, place: &Place) -> Result<Manifest, Recov
 }
 
 /// Cuts a torn write or unused room off the last file.
-async fn cut(disk: &dyn Disk, path: &str, end: &End) -> Result<(), RecoveryError> {
+async fn cut(disk: &dyn Disk, path: &str, end: &AofEnd) -> Result<(), RecoveryError> {
     if let Some(cut) = &end.cut {
         reached(Point::TornTail);
         tracing::warn!(
@@ -225,9 +225,9 @@ pub(crate) async fn copy_file(
     (source, from): (&dyn Disk, &str),
     (target, to): (&dyn Disk, &str),
     bytes: std::ops::Range<u64>,
-) -> Result<Whole, RecoveryError> {
+) -> Result<FileChecksum, RecoveryError> {
     let mut file = target.create(to).await.map_err(disk_error(to))?;
-    let mut whole = Whole::default();
+    let mut whole = FileChecksum::default();
     loop {
         let offset = bytes.start + whole.bytes;
         let wanted = (bytes.end - offset).min(PIECE as u64) as usize;
@@ -272,7 +272,7 @@ async fn open(store: &Store, mut manifest: Manifest, place: &Place, found: Found
         let (format, bytes) = empty_base(store);
         let mut base = manifest.next_base(prefix, format);
         let path = place.path(&base.name);
-        base.whole = Some(Whole::of(&bytes));
+        base.whole = Some(FileChecksum::of(&bytes));
         announce_manifest(disk, place).await.map_err(disk_error(folder))?;
         write_new(disk, &path, bytes).await?;
         manifest.replace_base(base, 1).map_err(|_| RecoveryError::Name { path })?;
@@ -320,7 +320,7 @@ async fn go_on_as(
 /// killed before a sync, or have stopped because one failed, after which the kernel takes what it never wrote for written.
 /// So what no seal says was synced is written again and synced, and then a seal says so, if the last does not: or a torn write
 /// behind it could not be told from damage to it. (That last seal is written again, too: nobody vouches for it.)
-async fn settle(disk: &dyn Disk, file: &mut LogFile, path: &str, end: &End) -> Result<(), RecoveryError> {
+async fn settle(disk: &dyn Disk, file: &mut LogFile, path: &str, end: &AofEnd) -> Result<(), RecoveryError> {
     let mut offset = end.synced;
     if offset < end.keep {
         reached(Point::Settled);
@@ -367,13 +367,13 @@ fn empty_base(store: &Store) -> (BaseFormat, Vec<u8>) {
     if !live.config.aof_use_rdb_preamble {
         return (BaseFormat::Aof, bytes);
     }
-    let origin = simurgh_storage::rdb::write::Origin {
+    let origin = simurgh_storage::rdb::write::RdbOrigin {
         version: &live.config.advertised_version,
         created_s: u64::try_from(time::wall_ms() / 1000).unwrap_or(0),
         used_memory_bytes: 0,
         is_aof_base: true,
         replicated: None,
     };
-    simurgh_storage::rdb::write::Writer::begin(&mut bytes, &origin).end(&mut bytes);
+    simurgh_storage::rdb::write::RdbWriter::begin(&mut bytes, &origin).end(&mut bytes);
     (BaseFormat::Rdb, bytes)
 }

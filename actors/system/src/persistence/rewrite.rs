@@ -21,7 +21,7 @@ use crate::persistence::Store;
 use crate::persistence::recovery::RecoveryError;
 use crate::stream::log::{Event, Switched};
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
-use simurgh_storage::snapshot::Format;
+use simurgh_storage::snapshot::SnapshotFormat;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -62,8 +62,8 @@ async fn rebase(store: &Arc<Store>, place: &Place, begun: &mut Begun, created: &
     created.extend(first_increment.as_deref().map(temporary));
     let mut manifest = current_manifest(store, place).await.map_err(|error| failed(&place.folder, error))?;
     let format = match begun.active.plan.format {
-        Format::Rdb => BaseFormat::Rdb,
-        Format::Commands => BaseFormat::Aof,
+        SnapshotFormat::Rdb => BaseFormat::Rdb,
+        SnapshotFormat::Commands => BaseFormat::Aof,
     };
     let mut base = manifest.next_base(&place.prefix, format);
     created.push(temporary(&base.name));

@@ -57,11 +57,11 @@ fn is_rewrite_limited(rewrites: &Record, now_ms: i64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use simurgh_protocol::config::Settings;
+    use simurgh_protocol::config::ConfigValues;
 
     fn config(points: &[(i64, i64)]) -> Config {
         let save_points = points.iter().map(|&(seconds, changes)| SavePoint { seconds, changes }).collect();
-        Config { save_points, ..Settings::default().config() }
+        Config { save_points, ..ConfigValues::default().config() }
     }
 
     #[test]

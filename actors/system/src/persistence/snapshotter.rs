@@ -12,8 +12,8 @@ use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
 use simurgh_storage::aof::manifest::temporary_name;
-use simurgh_storage::aof::whole::Whole;
-use simurgh_storage::snapshot::{Piece, Plan, Step, Stop, Tour};
+use simurgh_storage::aof::whole::FileChecksum;
+use simurgh_storage::snapshot::{SnapshotPiece, SnapshotPlan, StepBudget, Stop, Tour};
 use simurgh_storage::{Discarded, Shard};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -22,7 +22,7 @@ use std::time::Duration;
 /// How often it looks whether something is due.
 const TICK: Duration = Duration::from_millis(100);
 /// What one visit to a shard does at most: a fraction of a millisecond.
-const STEP: Step = Step { bytes: PIECE, entries: 512 };
+const STEP: StepBudget = StepBudget { bytes: PIECE, entries: 512 };
 /// How long it waits for a collection that is on its way to being freed.
 const PAUSE: Duration = Duration::from_millis(1);
 /// What lies handed over in all shards is taken from them when it has so many bytes.
@@ -102,7 +102,7 @@ async fn perform(store: &Arc<Store>, mut begun: Begun, mut held: Option<&mut All
     };
     if outcome.is_err() {
         plan.cancel();
-        let mut nothing = Piece::default();
+        let mut nothing = SnapshotPiece::default();
         let mut visitor = Visitor::new(store, &plan, held);
         while visitor.step(&mut nothing).await {
             core::yield_now().await;
@@ -173,7 +173,7 @@ pub(super) async fn write(
     path: &str,
     begun: &Begun,
     held: Option<&mut AllHeld<'_>>,
-) -> Result<Whole, SnapshotError> {
+) -> Result<FileChecksum, SnapshotError> {
     let sums = store.configuration.current().config.rdb_checksum;
     let plan = &begun.active.plan;
     let mut output = Output::create(store, path.to_owned(), begun).await?;
@@ -196,7 +196,7 @@ pub(super) async fn write(
 }
 
 /// `rdb-key-save-delay`: what the keys that were written since the last time have to take, until the setting changes.
-async fn linger(store: &Store, plan: &Plan, keys: &mut u64) {
+async fn linger(store: &Store, plan: &SnapshotPlan, keys: &mut u64) {
     let new = plan.keys() - std::mem::replace(keys, plan.keys());
     let begin_ns = time::monotonic_ns();
     while !plan.is_cancelled() && !store.shutdown.is_asked() && !store.persistence.hurries.load(Ordering::Relaxed) {
@@ -219,14 +219,14 @@ pub(crate) type AllHeld<'a> = ShardHold<'a>;
 /// A walk through what a snapshot has not seen.
 struct Visitor<'a, 'h> {
     store: &'a Arc<Store>,
-    plan: &'a Plan,
+    plan: &'a SnapshotPlan,
     /// The shards, if whoever walks holds them anyway.
     held: Option<&'a mut AllHeld<'h>>,
     tour: Tour,
 }
 
 impl<'a, 'h> Visitor<'a, 'h> {
-    fn new(store: &'a Arc<Store>, plan: &'a Plan, held: Option<&'a mut AllHeld<'h>>) -> Self {
+    fn new(store: &'a Arc<Store>, plan: &'a SnapshotPlan, held: Option<&'a mut AllHeld<'h>>) -> Self {
         Self { store, plan, held, tour: Tour::new(store.layout.shards) }
     }
 
@@ -242,7 +242,7 @@ impl<'a, 'h> Visitor<'a, 'h> {
     }
 
     /// Takes a step; whether there is more to do.
-    async fn step(&mut self, piece: &mut Piece) -> bool {
+    async fn step(&mut self, piece: &mut SnapshotPiece) -> bool {
         if self.plan.visit_orphans(STEP, piece) {
             return true;
         }

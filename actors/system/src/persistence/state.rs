@@ -2,14 +2,14 @@
 
 use super::{Job, Outcome, SnapshotError};
 use simurgh_storage::aof::manifest::Manifest;
-use simurgh_storage::snapshot::Plan;
+use simurgh_storage::snapshot::SnapshotPlan;
 use std::sync::Arc;
 
 /// The snapshot under way.
 #[derive(Debug)]
 pub(crate) struct Active {
     pub job: Job,
-    pub plan: Arc<Plan>,
+    pub plan: Arc<SnapshotPlan>,
     pub began_ms: i64,
     pub keys_total: u64,
 }

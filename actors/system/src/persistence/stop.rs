@@ -7,7 +7,7 @@ use crate::shards::{HeldShards, hold_all};
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
-use simurgh_protocol::config::Key;
+use simurgh_protocol::config::ConfigKey;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ impl Store {
     /// SHUTDOWN with the options in `shutdown-on-sigterm` or `shutdown-on-sigint`. Returns whether the node stops.
     pub async fn stop_on_signal(&self, signal: Signal) -> bool {
         let live = self.configuration.current();
-        let key = if signal == Signal::Interrupt { Key::ShutdownOnSigint } else { Key::ShutdownOnSigterm };
+        let key = if signal == Signal::Interrupt { ConfigKey::ShutdownOnSigint } else { ConfigKey::ShutdownOnSigterm };
         let says = |flag| live.settings.has_flag(key, flag);
         let saves = says("save") || (!says("nosave") && !live.config.save_points.is_empty());
         let stops = self.prepare_stop(saves, says("force")).await;

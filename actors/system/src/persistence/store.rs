@@ -17,7 +17,7 @@ use simurgh_kernel::disk::Disk;
 use simurgh_kernel::mailbox::Mailboxes;
 use simurgh_kernel::random;
 use simurgh_protocol::SHARDS_MAX;
-use simurgh_protocol::config::{Config, Settings};
+use simurgh_protocol::config::{Config, ConfigValues};
 use simurgh_storage::{Discarded, KeyHasher, Layout, Shard};
 use std::io;
 use std::sync::Arc;
@@ -64,7 +64,7 @@ impl std::fmt::Debug for Store {
 impl Store {
     /// An empty store for `cores` threads, marked as loading. Fails if a thread cannot be started.
     pub(crate) fn new(
-        settings: Settings,
+        settings: ConfigValues,
         config: &Config,
         disk: Arc<dyn Disk>,
         allocator: Option<Allocator>,

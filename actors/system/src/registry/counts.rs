@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 /// Totals over all clients of a node, without those that have been told to close.
 #[derive(Debug, Default)]
-pub(crate) struct Counts {
+pub(crate) struct ClientCounts {
     pub connected: AtomicUsize,
     pub blocked: AtomicUsize,
     pub subscribed: AtomicUsize,
@@ -28,9 +28,9 @@ pub(super) struct States {
 
 /// One client's share of the totals. Empty before the client is registered and after it is closed.
 #[derive(Debug, Default)]
-pub(super) struct Share(Mutex<Option<(Arc<Counts>, States)>>);
+pub(super) struct ClientContribution(Mutex<Option<(Arc<ClientCounts>, States)>>);
 
-impl Counts {
+impl ClientCounts {
     fn change(&self, before: States, after: States) {
         let change = |count: &AtomicUsize, before: bool, after: bool| match (before, after) {
             (false, true) => _ = count.fetch_add(1, Relaxed),
@@ -44,8 +44,8 @@ impl Counts {
     }
 }
 
-impl Share {
-    pub fn of(counts: &Arc<Counts>) -> Self {
+impl ClientContribution {
+    pub fn of(counts: &Arc<ClientCounts>) -> Self {
         Self(Mutex::new(Some((counts.clone(), States::default()))))
     }
 

@@ -6,7 +6,7 @@ use crate::registry::line::line;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::time;
-use simurgh_protocol::config::{Config, OutputLimit, Share};
+use simurgh_protocol::config::{BytesOrPercent, Config, OutputLimit};
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Output that may wait for a client that has not authenticated.
@@ -47,9 +47,9 @@ fn is_exceeded(limit: &OutputLimit, waiting: u64, since: &mut i64, now_ms: i64) 
 /// The limit of all clients together, in bytes; 0 where there is none.
 pub(crate) fn clients_max(config: &Config) -> i64 {
     let bytes = match config.max_memory_clients {
-        Share::Bytes(bytes) => bytes,
-        Share::Percent(0) => 0,
-        Share::Percent(percent) => (u128::from(config.max_memory_bytes) * u128::from(percent) / 100) as u64,
+        BytesOrPercent::Bytes(bytes) => bytes,
+        BytesOrPercent::Percent(0) => 0,
+        BytesOrPercent::Percent(percent) => (u128::from(config.max_memory_bytes) * u128::from(percent) / 100) as u64,
     };
     i64::try_from(bytes).unwrap_or(i64::MAX)
 }
@@ -122,7 +122,7 @@ impl Clients {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use simurgh_protocol::config::Settings;
+    use simurgh_protocol::config::ConfigValues;
 
     const LIMIT: OutputLimit = OutputLimit { hard_bytes: 1000, soft_bytes: 100, soft_seconds: 2 };
 
@@ -140,7 +140,7 @@ mod tests {
 
     #[test]
     fn c2_without_a_password_nobody_has_more_than_a_kibibyte() {
-        let config = Settings::default().config();
+        let config = ConfigValues::default().config();
         let limit = output_limit(&config, false, false, false);
         assert!(!is_exceeded(&limit, 1024, &mut 0, 1));
         assert!(is_exceeded(&limit, 1025, &mut 0, 1));
@@ -149,7 +149,7 @@ mod tests {
 
     #[test]
     fn monitors_and_subscribers_have_a_limit_even_where_clients_have_none() {
-        let config = Settings::default().config();
+        let config = ConfigValues::default().config();
         for (is_monitor, is_subscriber) in [(true, false), (false, true)] {
             let limit = output_limit(&config, is_monitor, is_subscriber, true);
             assert!(is_exceeded(&limit, (32 << 20) + 1, &mut 0, 1));

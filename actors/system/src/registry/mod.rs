@@ -12,7 +12,7 @@ mod counts;
 
 use crate::registry::shared::ClientShared;
 use crate::stats::Stats;
-use counts::{Counts, Share};
+use counts::{ClientContribution, ClientCounts};
 use simurgh_kernel::net::{Address, PeerAddress};
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -27,7 +27,7 @@ pub struct Clients {
     pub(crate) memory: AtomicI64,
     next_id: AtomicU64,
     registry: Mutex<Registry>,
-    pub(crate) counts: Arc<Counts>,
+    pub(crate) counts: Arc<ClientCounts>,
 }
 
 #[derive(Debug, Default)]
@@ -60,8 +60,10 @@ impl Clients {
             return None;
         }
         let id = self.next_id.fetch_add(1, Ordering::Relaxed) + 1;
-        let client =
-            Arc::new(ClientShared { share: Share::of(&self.counts), ..ClientShared::new(id, address, core, now_ms) });
+        let client = Arc::new(ClientShared {
+            share: ClientContribution::of(&self.counts),
+            ..ClientShared::new(id, address, core, now_ms)
+        });
         client.recount();
         if let Address::Tcp(remote) = client.address.remote {
             clients.by_address.insert((remote, id));

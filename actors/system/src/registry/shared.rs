@@ -1,6 +1,6 @@
 //! The part of a client that other threads may read. Its connection refreshes the relaxed atomics after each batch.
 
-use super::counts::{Share, States};
+use super::counts::{ClientContribution, States};
 use crate::registry::inbox::{ConnectionMessage, Inbox, WaitEnd};
 use crate::registry::subscriptions::Subscriptions;
 use crate::registry::tracking_mode::TrackingMode;
@@ -84,7 +84,7 @@ pub struct ClientShared {
     pub tracking: TrackingMode,
     /// The size of the structures that every client has, in bytes.
     pub fixed_memory: AtomicUsize,
-    pub(super) share: Share,
+    pub(super) share: ClientContribution,
 }
 
 impl ClientShared {
@@ -131,7 +131,7 @@ impl ClientShared {
             subscriptions: Subscriptions::default(),
             tracking: TrackingMode::default(),
             fixed_memory: AtomicUsize::new(size_of::<Self>()),
-            share: Share::default(),
+            share: ClientContribution::default(),
         }
     }
 

@@ -10,7 +10,7 @@ use super::{Engines, Scripting, with_engine};
 use crate::scripting::write_script_log;
 use simurgh_kernel::time;
 use simurgh_protocol::{Args, CommandError, Reply};
-use simurgh_scripting::{CallError, Function, HeaderError, Host, Library, LogLevel, ScriptEngine, Watch};
+use simurgh_scripting::{CallError, Function, HeaderError, Host, Library, LogLevel, ScriptEngine, Watchdog};
 use simurgh_storage::rdb::functions::FunctionsError;
 use std::collections::BTreeMap;
 use std::rc::Rc;
@@ -57,7 +57,7 @@ pub(crate) enum Collision {
 
 /// How long a library may take to load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Patience {
+pub(crate) enum LoadTimeLimit {
     /// As FUNCTION LOAD has it.
     Usual,
     /// The same, but until this moment of the monotonic clock at most.
@@ -157,7 +157,7 @@ impl Libraries {
         scripting: &Scripting,
         source: &[u8],
         collision: Collision,
-        patience: Patience,
+        patience: LoadTimeLimit,
     ) -> Result<(), LibraryError> {
         let mut library = self.read(scripting, source, collision)?;
         library.functions = register(scripting, &library, patience)?;
@@ -170,13 +170,13 @@ impl Libraries {
         scripting: &Scripting,
         payload: &[u8],
         policy: Policy,
-        patience: Patience,
+        patience: LoadTimeLimit,
     ) -> Result<Self, LibraryError> {
         let sources = simurgh_storage::rdb::functions::restore(payload)?;
         let mut arriving = Self::default();
         let patience = match patience {
-            Patience::Usual => Patience::Until(time::monotonic_ns().saturating_add(RESTORE_NS_MAX)),
-            Patience::Until(_) | Patience::Endless => patience,
+            LoadTimeLimit::Usual => LoadTimeLimit::Until(time::monotonic_ns().saturating_add(RESTORE_NS_MAX)),
+            LoadTimeLimit::Until(_) | LoadTimeLimit::Endless => patience,
         };
         for source in sources {
             arriving.load(scripting, &source, Collision::Refuse, patience)?;
@@ -220,17 +220,17 @@ impl Scripting {
 pub(crate) fn register(
     scripting: &Scripting,
     library: &Library,
-    patience: Patience,
+    patience: LoadTimeLimit,
 ) -> Result<Vec<Function>, LibraryError> {
     let soon = || time::monotonic_ns().saturating_add(LOAD_NS_MAX);
     let until = match patience {
-        Patience::Usual => soon(),
-        Patience::Until(end) => soon().min(end),
-        Patience::Endless => u64::MAX,
+        LoadTimeLimit::Usual => soon(),
+        LoadTimeLimit::Until(end) => soon().min(end),
+        LoadTimeLimit::Endless => u64::MAX,
     };
     let mut fault = None;
     let registered = with_engine(scripting, Engines::Functions, |engine| {
-        let loaded = engine.load(library, Rc::new(Deadline(until)), &mut Loading);
+        let loaded = engine.load(library, Rc::new(Deadline(until)), &mut LibraryLoadHost);
         scripting.function_engine_bytes.store(engine.memory() as u64, Relaxed);
         Ok(loaded.unwrap_or_else(|text| {
             fault = Some(text);
@@ -247,7 +247,7 @@ pub(crate) fn register(
 /// Ends a library that takes too long to load.
 struct Deadline(u64);
 
-impl Watch for Deadline {
+impl Watchdog for Deadline {
     fn is_killed(&self) -> bool {
         time::monotonic_ns() >= self.0
     }
@@ -258,9 +258,9 @@ impl Watch for Deadline {
 }
 
 /// The server, as a library that is being loaded sees it.
-struct Loading;
+struct LibraryLoadHost;
 
-impl Host for Loading {
+impl Host for LibraryLoadHost {
     fn call(&mut self, _args: &Args<'_>, _reply: &mut Reply) -> Result<(), CallError> {
         Err("ERR no command can be called while a library is loaded".into())
     }

@@ -149,7 +149,7 @@ impl Gauge {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use simurgh_storage::{Encoding, KeyHasher, Layout, Value};
+    use simurgh_storage::{Encoding, KeyHasher, Layout, StringValue};
 
     /// C21: the sum is that of its parts, whatever is published in whatever order.
     #[test]
@@ -166,7 +166,7 @@ mod tests {
                 Some(entry) => entry.remove(),
                 None => {
                     let value = vec![7; round * 13 % 5000];
-                    database.insert(&key, Value::Bytes(&value), Encoding::Raw, None, 0);
+                    database.insert(&key, StringValue::Bytes(&value), Encoding::Raw, None, 0);
                 }
             }
             gauge.publish(shard);

@@ -2,7 +2,7 @@
 
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, ConnectionCommand, ServerCommand};
-use simurgh_protocol::config::Key;
+use simurgh_protocol::config::ConfigKey;
 
 /// What stands in place of a secret.
 pub(crate) const REDACTED: &[u8] = b"(redacted)";
@@ -28,7 +28,9 @@ fn is_secret(command: Command, args: &Args<'_>, index: usize) -> bool {
     }
     if command == Command::Server(ServerCommand::ConfigSet) {
         // CONFIG SET name value [name value ...]
-        return index >= 3 && index % 2 == 1 && Key::named(args.at(index - 1)).is_some_and(|key| key.row().secret);
+        return index >= 3
+            && index % 2 == 1
+            && ConfigKey::named(args.at(index - 1)).is_some_and(|key| key.row().secret);
     }
     false
 }

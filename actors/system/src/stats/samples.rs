@@ -50,17 +50,17 @@ pub struct Peak {
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct SampleState {
     samples: VecDeque<Sample>,
     peak: Peak,
 }
 
 /// The samples of a node.
 #[derive(Debug, Default)]
-pub struct Samples(Mutex<State>);
+pub struct Samples(Mutex<SampleState>);
 
 impl Samples {
-    fn with<R>(&self, with: impl FnOnce(&mut State) -> R) -> R {
+    fn with<R>(&self, with: impl FnOnce(&mut SampleState) -> R) -> R {
         with(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
@@ -112,7 +112,7 @@ impl Samples {
 
     /// CONFIG RESETSTAT: the counters begin anew, and so do rates and the peak.
     pub fn reset(&self) {
-        self.with(|state| *state = State::default());
+        self.with(|state| *state = SampleState::default());
     }
 }
 

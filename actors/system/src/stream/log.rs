@@ -24,7 +24,7 @@ use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_storage::Effects;
 use simurgh_storage::aof::manifest::ManifestFile;
 use simurgh_storage::aof::seal::TIME_UNKNOWN;
-use simurgh_storage::snapshot::Plan;
+use simurgh_storage::snapshot::SnapshotPlan;
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
@@ -55,7 +55,7 @@ pub(crate) struct LogCut {
     /// Told of the new file.
     pub answer: oneshot::Sender<Result<Switched, String>>,
     /// The snapshot of the rewrite that made the cut.
-    plan: Arc<Plan>,
+    plan: Arc<SnapshotPlan>,
 }
 
 impl LogCut {
@@ -279,7 +279,7 @@ impl Log {
     }
 
     /// Everything from here on belongs to a new file; all shards are held. Tells which, once the records before it are on the disk.
-    pub(crate) fn cut(&self, starts: bool, plan: Arc<Plan>) -> oneshot::Receiver<Result<Switched, String>> {
+    pub(crate) fn cut(&self, starts: bool, plan: Arc<SnapshotPlan>) -> oneshot::Receiver<Result<Switched, String>> {
         let (answer, switched) = oneshot::channel();
         let mut stream = self.stream();
         let at = stream.buffer.len();

@@ -5,7 +5,7 @@
 
 use super::{HowMany, LmpopArguments, log_pop, move_one, move_several, pop_first_of, pop_one};
 use crate::context::Context;
-use crate::keyspace::blocking::{Awaits, Block, Null, deadline_of_seconds};
+use crate::keyspace::blocking::{Awaits, BlockRequest, Null, deadline_of_seconds};
 use crate::primitives::key_hash::Key;
 use crate::values::list::ListEnd;
 use simurgh_protocol::{Args, CommandError};
@@ -41,7 +41,7 @@ fn pop(cx: &mut Context<'_>, args: &Args<'_>, end: ListEnd) -> Result<(), Comman
 /// Waits for a list at one of the keys at these arguments.
 fn wait(cx: &mut Context<'_>, args: &Args<'_>, keys: std::ops::Range<usize>, deadline_ms: Option<i64>, null: Null) {
     let keys = keys.map(|index| args.at(index).into()).collect();
-    cx.block(Block { keys, awaits: Awaits::List, deadline_ms, words: None }, null);
+    cx.block(BlockRequest { keys, awaits: Awaits::List, deadline_ms, words: None }, null);
 }
 
 /// `BLMPOP timeout numkeys key [key ...] LEFT | RIGHT [COUNT count]`: LMPOP's answer, or null when the time is over.

@@ -5,7 +5,7 @@
 use super::remove::tell;
 use super::reply_members;
 use crate::context::Context;
-use crate::keyspace::blocking::{Awaits, Block, Null, deadline_of_seconds};
+use crate::keyspace::blocking::{Awaits, BlockRequest, Null, deadline_of_seconds};
 use crate::primitives::key_hash::Key;
 use crate::values::sorted_set::SortedSet;
 use simurgh_protocol::number::parse_i64;
@@ -222,7 +222,7 @@ pub fn bzmpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 
 fn wait(cx: &mut Context<'_>, args: &Args<'_>, keys: Range<usize>, deadline_ms: Option<i64>) {
     let keys = keys.map(|index| args.at(index).into()).collect();
-    cx.block(Block { keys, awaits: Awaits::SortedSet, deadline_ms, words: None }, Null::Array);
+    cx.block(BlockRequest { keys, awaits: Awaits::SortedSet, deadline_ms, words: None }, Null::Array);
 }
 
 /// `BZPOPMIN key [key ...] timeout`: takes the member with the lowest score from the first sorted set that is there, waiting for one.

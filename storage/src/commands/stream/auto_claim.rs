@@ -6,7 +6,7 @@ use super::claim::{
 };
 use super::edit_replying;
 use crate::context::Context;
-use crate::values::stream::group::{ConsumerGroup, Pending};
+use crate::values::stream::group::{ConsumerGroup, PendingEntry};
 use crate::values::stream::id::StreamId;
 use crate::values::stream::{Entries, Stream};
 use simurgh_protocol::number::parse_i64;
@@ -102,7 +102,7 @@ fn claim(
             left -= 1;
         } else if options.min_idle == 0 || now_ms.saturating_sub(before.delivered_ms) >= options.min_idle {
             let deliveries = before.deliveries.saturating_add(u64::from(!options.only_ids));
-            let after = Pending { consumer: member.id, delivered_ms: now_ms, deliveries };
+            let after = PendingEntry { consumer: member.id, delivered_ms: now_ms, deliveries };
             group.assign(id, after);
             group.consumer_mut(member.id).active_ms = Some(now_ms);
             claims.note(group, id, after);

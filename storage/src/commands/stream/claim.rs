@@ -9,7 +9,7 @@ use super::range::write_entry;
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
-use crate::values::stream::group::{ConsumerGroup, ConsumerId, Pending};
+use crate::values::stream::group::{ConsumerGroup, ConsumerId, PendingEntry};
 use crate::values::stream::id::StreamId;
 use crate::values::stream::{Entries, Stream, StreamEntry};
 use simurgh_protocol::number::parse_i64;
@@ -90,12 +90,12 @@ pub(super) fn no_key_or_group(key: &[u8], group: &[u8]) -> CommandError {
 #[derive(Debug, Default)]
 pub(super) struct ClaimRecords {
     /// Entries that now are held so.
-    held: Vec<(StreamId, Pending, Box<[u8]>)>,
+    held: Vec<(StreamId, PendingEntry, Box<[u8]>)>,
 }
 
 impl ClaimRecords {
     /// An entry is held as `pending` says, or was until it went, in which case a replay finds that there is none.
-    pub(super) fn note(&mut self, group: &ConsumerGroup, entry: StreamId, pending: Pending) {
+    pub(super) fn note(&mut self, group: &ConsumerGroup, entry: StreamId, pending: PendingEntry) {
         let same = self.held.last().filter(|(_, last, _)| last.consumer == pending.consumer);
         let name = same.map_or_else(|| group.consumer(pending.consumer).name.clone(), |(_, _, name)| name.clone());
         self.held.push((entry, pending, name));
@@ -236,12 +236,12 @@ fn claim(
             Some(pending) if min_idle > 0 && now_ms.saturating_sub(pending.delivered_ms) < min_idle => continue,
             Some(pending) => pending,
             None if options.is_forced && entry.is_some() => {
-                Pending { consumer: member.id, delivered_ms: now_ms, deliveries: 1 }
+                PendingEntry { consumer: member.id, delivered_ms: now_ms, deliveries: 1 }
             }
             None => continue,
         };
         let one_more = before.deliveries.saturating_add(u64::from(!options.only_ids));
-        let after = Pending {
+        let after = PendingEntry {
             consumer: member.id,
             delivered_ms: options.delivered_ms.unwrap_or(now_ms),
             deliveries: options.deliveries.unwrap_or(one_more),

@@ -3,7 +3,7 @@
 use super::claim::no_key_or_group;
 use crate::context::Context;
 use crate::values::stream::Stream;
-use crate::values::stream::group::{ConsumerGroup, Pending};
+use crate::values::stream::group::{ConsumerGroup, PendingEntry};
 use crate::values::stream::id::StreamId;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -94,12 +94,12 @@ fn reply_entries(group: &ConsumerGroup, query: &XpendingQuery<'_>, now_ms: i64, 
 /// Writes the entries that are idle for long enough: id, consumer, idle time, number of deliveries.
 fn reply_each(
     group: &ConsumerGroup,
-    entries: impl Iterator<Item = (StreamId, Pending)>,
+    entries: impl Iterator<Item = (StreamId, PendingEntry)>,
     query: &XpendingQuery<'_>,
     now_ms: i64,
     reply: &mut Reply,
 ) {
-    let idle = |pending: &Pending| now_ms.saturating_sub(pending.delivered_ms).max(0);
+    let idle = |pending: &PendingEntry| now_ms.saturating_sub(pending.delivered_ms).max(0);
     let entries = entries.filter(|(_, pending)| query.min_idle <= 0 || idle(pending) >= query.min_idle);
     let (mark, mut count) = (reply.open_array(), 0);
     for (id, pending) in entries.take(query.count) {

@@ -6,7 +6,7 @@
 use super::range::write_entries;
 use super::read_group::no_key_or_group;
 use crate::context::Context;
-use crate::keyspace::blocking::{Awaits, Block, Null, deadline_of_milliseconds};
+use crate::keyspace::blocking::{Awaits, BlockRequest, Null, deadline_of_milliseconds};
 use crate::primitives::key_hash::Key;
 use crate::values::collection::View;
 use crate::values::stream::Stream;
@@ -252,7 +252,7 @@ pub(super) fn wait_or_reply(cx: &mut Context<'_>, reading: &StreamRead<'_>) {
     if !reading.waits {
         return cx.reply.null_array();
     }
-    let block = Block {
+    let block = BlockRequest {
         keys: reading.sources.iter().map(|source| source.key.into()).collect(),
         awaits: if reading.membership.is_some() { Awaits::Group } else { Awaits::Stream },
         deadline_ms: reading.deadline_ms,

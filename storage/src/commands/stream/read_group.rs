@@ -10,7 +10,7 @@ use super::range::write_entry;
 use super::read::{Membership, ReadPosition, StreamRead, close_answers, open_answer, wait_or_reply};
 use crate::context::Context;
 use crate::primitives::key_hash::Key;
-use crate::values::stream::group::{ConsumerGroup, ConsumerId, Pending};
+use crate::values::stream::group::{ConsumerGroup, ConsumerId, PendingEntry};
 use crate::values::stream::id::StreamId;
 use crate::values::stream::{Entries, Stream};
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -156,7 +156,7 @@ impl ConsumerDelivery<'_> {
     fn give_again(&mut self, behind: StreamId, reply: &mut Reply) {
         let first = behind.next().unwrap_or(StreamId::MAX);
         let held = self.group.held_in(self.consumer, first..=StreamId::MAX).take(self.count);
-        let held: Vec<(StreamId, Pending)> = held.collect();
+        let held: Vec<(StreamId, PendingEntry)> = held.collect();
         reply.array(held.len());
         for (id, pending) in held {
             if let Some(entry) = self.entries.get(id) {
@@ -172,7 +172,7 @@ impl ConsumerDelivery<'_> {
 
     /// The consumer holds the entry, given to it now.
     fn hold(&mut self, id: StreamId, deliveries: u64) {
-        let pending = Pending { consumer: self.consumer, delivered_ms: self.now_ms, deliveries };
+        let pending = PendingEntry { consumer: self.consumer, delivered_ms: self.now_ms, deliveries };
         self.group.assign(id, pending);
         self.claims.note(self.group, id, pending);
     }

@@ -1,11 +1,11 @@
 //! The conditions that earlier files put on the start of an append-only file.
 
 use super::seal::Sealer;
-use super::verdict::{End, ReplayError};
+use super::verdict::{AofEnd, ReplayError};
 
 /// What comes before a file of records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Before {
+pub enum PrecedingFile {
     /// No increment: a base does not tell where its log goes on.
     #[default]
     Unknown,
@@ -17,7 +17,7 @@ pub enum Before {
     At(Sealer),
 }
 
-impl Before {
+impl PrecedingFile {
     /// Where the log stands, if that is known.
     #[must_use]
     pub fn sealer(self) -> Option<Sealer> {
@@ -30,7 +30,7 @@ impl Before {
     /// What comes before the next file, after an increment that was found to be so. An empty one changes nothing: of a log of ours
     /// it is what is left of a file that began with a start line, and the next does not go on from the one before it.
     #[must_use]
-    pub fn then(self, end: &End) -> Self {
+    pub fn then(self, end: &AofEnd) -> Self {
         match (end.sealer, self) {
             (Some(sealer), _) => Self::At(sealer),
             (None, Self::At(sealer)) if end.keep == 0 => Self::At(sealer),

@@ -1,17 +1,17 @@
 //! The logic of `simurgh check-aof [--fix]`: reads one append-only file as recovery would, and reports how much of it
 //! is valid. An RDB file at the front (a base, or an old single-file log that was rewritten) is read too.
 
-use super::replay::{Before, Options, Reason, Replay, ReplayError, TruncatedTail};
-use super::whole::Whole;
-use crate::formats::rdb::read::{ReadError, Reader, compressor, is_rdb};
-use crate::formats::rdb::value::Loading;
+use super::replay::{DamageReason, PrecedingFile, Replay, ReplayError, ReplayOptions, TruncatedTail};
+use super::whole::FileChecksum;
+use crate::formats::rdb::read::{RdbReader, ReadError, compressor, is_rdb};
+use crate::formats::rdb::value::LoadOptions;
 use crate::primitives::key_hash::KeyHasher;
-use simurgh_protocol::config::{Packing, Settings};
+use simurgh_protocol::config::{ConfigValues, Packing};
 use std::fmt;
 
 /// What is wrong with a file, if anything.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Verdict {
+pub enum AofVerdict {
     /// Every byte counts.
     Sound,
     /// The tail is torn; the server would cut it on its own (with `aof-load-truncated yes`).
@@ -21,7 +21,7 @@ pub enum Verdict {
         /// Where.
         offset: u64,
         /// What.
-        reason: Reason,
+        reason: DamageReason,
     },
     /// It does not go on from where the file before it ends.
     Misplaced(ReplayError),
@@ -31,9 +31,9 @@ pub enum Verdict {
 
 /// What a check found.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Report {
+pub struct AofReport {
     /// What all of it is.
-    pub whole: Whole,
+    pub whole: FileChecksum,
     /// Length of the RDB part at its front.
     pub rdb_bytes: u64,
     /// Up to where it is good: the length to cut it to. 0 if the RDB part is damaged: then no cut helps.
@@ -45,31 +45,31 @@ pub struct Report {
     /// Commands that count.
     pub records: u64,
     /// What comes before the next file, if this is an increment.
-    pub then: Before,
+    pub then: PrecedingFile,
     /// What is wrong.
-    pub verdict: Verdict,
+    pub verdict: AofVerdict,
 }
 
-impl Report {
+impl AofReport {
     /// The length to cut the file to, if that would mend it.
     pub fn cut_to(&self) -> Option<u64> {
         match self.verdict {
-            Verdict::Sound | Verdict::Misplaced(_) | Verdict::Rdb(_) => None,
-            Verdict::Torn(_) | Verdict::Damaged { .. } => Some(self.keep),
+            AofVerdict::Sound | AofVerdict::Misplaced(_) | AofVerdict::Rdb(_) => None,
+            AofVerdict::Torn(_) | AofVerdict::Damaged { .. } => Some(self.keep),
         }
     }
 }
 
 /// A check in progress.
 #[derive(Debug)]
-pub struct Check {
+pub struct AofCheck {
     stage: Stage,
     rdb_bytes: u64,
     records: u64,
     /// What comes before the file.
-    before: Before,
+    before: PrecedingFile,
     /// What was fed.
-    whole: Whole,
+    whole: FileChecksum,
     /// The values of an RDB part are built, to see that they can be.
     packing: Packing,
     hasher: KeyHasher,
@@ -79,7 +79,7 @@ pub struct Check {
 enum Stage {
     /// Too few bytes to tell what the file begins with.
     Front(Vec<u8>),
-    Rdb(Box<Reader>),
+    Rdb(Box<RdbReader>),
     Log(Box<Replay>),
     Failed(ReadError),
 }
@@ -87,24 +87,24 @@ enum Stage {
 /// The longer of the two signatures.
 const SIGNATURE_BYTES: usize = b"VALKEY".len();
 
-impl Default for Check {
+impl Default for AofCheck {
     fn default() -> Self {
         Self {
             stage: Stage::Front(Vec::new()),
             rdb_bytes: 0,
             records: 0,
-            before: Before::Unknown,
-            whole: Whole::default(),
-            packing: Settings::default().config().packing,
+            before: PrecedingFile::Unknown,
+            whole: FileChecksum::default(),
+            packing: ConfigValues::default().config().packing,
             hasher: KeyHasher::new(0),
         }
     }
 }
 
-impl Check {
+impl AofCheck {
     /// A check of a file before which there is this.
     #[must_use]
-    pub fn after(before: Before) -> Self {
+    pub fn after(before: PrecedingFile) -> Self {
         Self { before, ..Self::default() }
     }
 
@@ -131,7 +131,7 @@ impl Check {
     }
 
     /// The file has no more bytes.
-    pub fn finish(mut self) -> Report {
+    pub fn finish(mut self) -> AofReport {
         if matches!(self.stage, Stage::Front(_)) {
             self.leave_front();
         }
@@ -141,14 +141,14 @@ impl Check {
         }
         let failure = match &mut self.stage {
             Stage::Log(replay) => {
-                let mut replay = std::mem::replace(&mut **replay, Replay::new(Options::default()));
+                let mut replay = std::mem::replace(&mut **replay, Replay::new(ReplayOptions::default()));
                 return self.report_log(&mut replay);
             }
             Stage::Failed(error) => *error,
             Stage::Rdb(reader) => ReadError::Truncated(reader.offset()),
             Stage::Front(_) => ReadError::Truncated(0),
         };
-        self.report(0, Verdict::Rdb(failure))
+        self.report(0, AofVerdict::Rdb(failure))
     }
 
     fn leave_front(&mut self) {
@@ -157,7 +157,7 @@ impl Check {
         if let Some(name) = compressor(&front) {
             self.stage = Stage::Failed(ReadError::Compressed(name));
         } else if is_rdb(&front) {
-            let mut reader = Reader::default();
+            let mut reader = RdbReader::default();
             reader.feed(&front);
             self.stage = Stage::Rdb(Box::new(reader));
             self.read_rdb();
@@ -169,7 +169,7 @@ impl Check {
     fn read_rdb(&mut self) {
         let Stage::Rdb(reader) = &mut self.stage else { return };
         let (packing, hasher) = (&self.packing, &self.hasher);
-        let loading = Loading { packing, hasher, string_bytes_max: crate::values::entry::LENGTH_MAX };
+        let loading = LoadOptions { packing, hasher, string_bytes_max: crate::values::entry::LENGTH_MAX };
         loop {
             match reader.next_item(&loading) {
                 Ok(Some(_)) => {}
@@ -189,33 +189,34 @@ impl Check {
     }
 
     fn begin_log(&mut self, bytes: &[u8]) {
-        let mut replay = Replay::new(Options { offset: self.rdb_bytes, before: self.before, ..Options::default() });
+        let mut replay =
+            Replay::new(ReplayOptions { offset: self.rdb_bytes, before: self.before, ..ReplayOptions::default() });
         replay.feed(bytes);
         self.records += drain(&mut replay);
         self.stage = Stage::Log(Box::new(replay));
     }
 
-    fn report_log(mut self, replay: &mut Replay) -> Report {
+    fn report_log(mut self, replay: &mut Replay) -> AofReport {
         match replay.finish() {
             Ok(end) => {
                 self.records = end.records;
-                let verdict = end.cut.map_or(Verdict::Sound, Verdict::Torn);
+                let verdict = end.cut.map_or(AofVerdict::Sound, AofVerdict::Torn);
                 let then = self.before.then(&end);
                 let report = self.report(end.keep, verdict);
-                Report { sealed: end.sealed, seals: end.seals, then, ..report }
+                AofReport { sealed: end.sealed, seals: end.seals, then, ..report }
             }
             Err(ReplayError::Damaged { offset, reason, keep } | ReplayError::Truncated { offset, reason, keep }) => {
                 let (sealed, seals) = replay.sealed();
-                Report { sealed, seals, ..self.report(keep, Verdict::Damaged { offset, reason }) }
+                AofReport { sealed, seals, ..self.report(keep, AofVerdict::Damaged { offset, reason }) }
             }
             Err(error @ (ReplayError::Misplaced { .. } | ReplayError::Orphaned { .. })) => {
-                self.report(0, Verdict::Misplaced(error))
+                self.report(0, AofVerdict::Misplaced(error))
             }
         }
     }
 
-    fn report(&self, keep: u64, verdict: Verdict) -> Report {
-        Report {
+    fn report(&self, keep: u64, verdict: AofVerdict) -> AofReport {
+        AofReport {
             whole: self.whole,
             rdb_bytes: self.rdb_bytes,
             keep,
@@ -237,7 +238,7 @@ fn drain(replay: &mut Replay) -> u64 {
     records
 }
 
-impl fmt::Display for Report {
+impl fmt::Display for AofReport {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(f, "file: {} bytes, {} commands", self.whole.bytes, self.records)?;
         if self.rdb_bytes > 0 {
@@ -249,23 +250,23 @@ impl fmt::Display for Report {
         }
         let lost = self.whole.bytes - self.keep;
         match self.verdict {
-            Verdict::Sound => write!(f, "result: good"),
-            Verdict::Torn(TruncatedTail { offset, reason, .. }) => {
+            AofVerdict::Sound => write!(f, "result: good"),
+            AofVerdict::Torn(TruncatedTail { offset, reason, .. }) => {
                 write!(
                     f,
                     "result: torn tail at byte {offset}: {reason}\ngood up to byte {}, {lost} bytes after it do not count",
                     self.keep
                 )
             }
-            Verdict::Damaged { offset, reason } => {
+            AofVerdict::Damaged { offset, reason } => {
                 write!(
                     f,
                     "result: DAMAGED at byte {offset}: {reason}\ngood up to byte {}, the {lost} bytes after it may hold data",
                     self.keep
                 )
             }
-            Verdict::Misplaced(error) => write!(f, "result: MISPLACED: {error}"),
-            Verdict::Rdb(error) => write!(f, "result: DAMAGED: {error}; cutting the file would not help"),
+            AofVerdict::Misplaced(error) => write!(f, "result: MISPLACED: {error}"),
+            AofVerdict::Rdb(error) => write!(f, "result: DAMAGED: {error}; cutting the file would not help"),
         }
     }
 }
@@ -275,10 +276,10 @@ mod tests {
     use super::super::record::encode;
     use super::super::seal::Sealer;
     use super::*;
-    use crate::formats::rdb::write::{Origin, Writer};
+    use crate::formats::rdb::write::{RdbOrigin, RdbWriter};
 
-    fn check(bytes: &[u8]) -> Report {
-        let mut check = Check::default();
+    fn check(bytes: &[u8]) -> AofReport {
+        let mut check = AofCheck::default();
         bytes.chunks(5).for_each(|chunk| check.feed(chunk));
         check.finish()
     }
@@ -300,8 +301,8 @@ mod tests {
     fn rdb() -> Vec<u8> {
         let mut bytes = Vec::new();
         let origin =
-            Origin { version: "8.2.3", created_s: 1, used_memory_bytes: 1, is_aof_base: true, replicated: None };
-        Writer::begin(&mut bytes, &origin).end(&mut bytes);
+            RdbOrigin { version: "8.2.3", created_s: 1, used_memory_bytes: 1, is_aof_base: true, replicated: None };
+        RdbWriter::begin(&mut bytes, &origin).end(&mut bytes);
         bytes
     }
 
@@ -310,7 +311,7 @@ mod tests {
         for (bytes, records, seals) in [(vec![], 0, 0), (log(), 2, 2), (rdb(), 0, 0), ([rdb(), log()].concat(), 2, 2)] {
             let report = check(&bytes);
             let length = bytes.len() as u64;
-            assert_eq!((report.verdict, report.cut_to()), (Verdict::Sound, None));
+            assert_eq!((report.verdict, report.cut_to()), (AofVerdict::Sound, None));
             assert_eq!(
                 (report.whole.bytes, report.keep, report.records, report.seals),
                 (length, length, records, seals)
@@ -331,7 +332,7 @@ mod tests {
             let start_end = rdb().len() + log().iter().position(|&byte| byte == b'\n').expect("a start line");
             assert!(bit / 8 <= start_end || cut_to as usize <= bit / 8 + 1, "bit {bit}");
             assert!(report.to_string().contains("good up to byte"));
-            assert_eq!(check(&flipped[..cut_to as usize]).verdict, Verdict::Sound, "bit {bit}");
+            assert_eq!(check(&flipped[..cut_to as usize]).verdict, AofVerdict::Sound, "bit {bit}");
         }
     }
 
@@ -342,9 +343,9 @@ mod tests {
             let mut flipped = bytes.clone();
             flipped[bit / 8] ^= 1 << (bit % 8);
             let report = check(&flipped);
-            assert!(bit < 48 || matches!(report.verdict, Verdict::Rdb(_)), "bit {bit}");
-            assert_ne!(report.verdict, Verdict::Sound);
+            assert!(bit < 48 || matches!(report.verdict, AofVerdict::Rdb(_)), "bit {bit}");
+            assert_ne!(report.verdict, AofVerdict::Sound);
         }
-        assert_eq!(check(&rdb()[..20]).verdict, Verdict::Rdb(ReadError::Truncated(9)));
+        assert_eq!(check(&rdb()[..20]).verdict, AofVerdict::Rdb(ReadError::Truncated(9)));
     }
 }

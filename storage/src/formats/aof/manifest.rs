@@ -18,7 +18,7 @@
 //! matter.
 
 use super::lineage::{Lineage, ReplicationId};
-use super::whole::Whole;
+use super::whole::FileChecksum;
 use crate::codec::crc64::crc64;
 use simurgh_protocol::quoted::{quote, split_quoted};
 
@@ -68,7 +68,7 @@ pub struct ManifestFile {
     /// Replication offset at its end.
     pub end_offset: Option<u64>,
     /// What it must be, if it was written once and by us.
-    pub whole: Option<Whole>,
+    pub whole: Option<FileChecksum>,
 }
 
 impl ManifestFile {
@@ -364,7 +364,7 @@ fn parse_line(line: &[u8], claims: &mut ManifestClaims) -> Result<ManifestFile, 
             ID => set_once(&mut claims.id, ReplicationId::parse(value).ok_or(LineFault::Format)?)?,
             BEFORE => set_once(&mut claims.before, Lineage::parse_before(value).ok_or(LineFault::Format)?)?,
             SUM => set_once(&mut claims.sum, take_sum(value).ok_or(LineFault::Format)?)?,
-            WHOLE => set_once(&mut whole, Whole::parse(value).ok_or(LineFault::Format)?)?,
+            WHOLE => set_once(&mut whole, FileChecksum::parse(value).ok_or(LineFault::Format)?)?,
             _ => {}
         }
     }

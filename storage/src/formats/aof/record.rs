@@ -14,14 +14,14 @@ use simurgh_protocol::resp::{Range, encode_command};
 
 /// What a record may claim before it counts as damaged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
+pub struct RecordLimits {
     /// Most arguments of one record.
     pub arguments_max: usize,
     /// Most bytes of one argument. Independent of `proto-max-bulk-len`, which may have been lowered since.
     pub argument_bytes_max: usize,
 }
 
-impl Default for Limits {
+impl Default for RecordLimits {
     fn default() -> Self {
         Self { arguments_max: i32::MAX as usize, argument_bytes_max: crate::values::entry::LENGTH_MAX }
     }
@@ -96,7 +96,7 @@ where
 }
 
 /// Reads the record at the front of `bytes` and appends where its arguments lie to `ranges`.
-pub fn parse(bytes: &[u8], limits: &Limits, ranges: &mut Vec<Range>) -> Parsed {
+pub fn parse(bytes: &[u8], limits: &RecordLimits, ranges: &mut Vec<Range>) -> Parsed {
     let ranges_before = ranges.len();
     match parse_arguments(bytes, limits, ranges) {
         Ok(length) => Parsed::Complete { length },
@@ -116,7 +116,7 @@ enum RecordStop {
     Fault { offset: usize, fault: RecordFault },
 }
 
-fn parse_arguments(bytes: &[u8], limits: &Limits, ranges: &mut Vec<Range>) -> Result<usize, RecordStop> {
+fn parse_arguments(bytes: &[u8], limits: &RecordLimits, ranges: &mut Vec<Range>) -> Result<usize, RecordStop> {
     let (count, mut at) = take_length(bytes, 0, b'*', RecordFault::NoArray)?;
     if count == 0 || count > limits.arguments_max {
         return Err(RecordStop::Fault { offset: 0, fault: RecordFault::ArgumentCount });
@@ -191,7 +191,7 @@ mod tests {
     use simurgh_protocol::resp::Args;
 
     fn parsed(bytes: &[u8]) -> Parsed {
-        parse(bytes, &Limits::default(), &mut Vec::new())
+        parse(bytes, &RecordLimits::default(), &mut Vec::new())
     }
 
     #[test]
@@ -223,7 +223,7 @@ mod tests {
             let mut out = Vec::new();
             encode(&mut out, words.iter().map(Vec::as_slice));
             let mut ranges = Vec::new();
-            prop_assert_eq!(parse(&out, &Limits::default(), &mut ranges), Parsed::Complete { length: out.len() });
+            prop_assert_eq!(parse(&out, &RecordLimits::default(), &mut ranges), Parsed::Complete { length: out.len() });
             let back: Vec<Vec<u8>> = Args::new(&out, &ranges).from(0).map(<[u8]>::to_vec).collect();
             prop_assert_eq!(back, words);
             for cut in 0..out.len() {
@@ -235,7 +235,7 @@ mod tests {
         #[test]
         fn any_bytes_are_safe(bytes in prop::collection::vec(prop_oneof![Just(b'*'), Just(b'$'), Just(b'1'), Just(b'\r'), Just(b'\n'), any::<u8>()], 0..60)) {
             let mut ranges = Vec::new();
-            if let Parsed::Complete { length } = parse(&bytes, &Limits::default(), &mut ranges) {
+            if let Parsed::Complete { length } = parse(&bytes, &RecordLimits::default(), &mut ranges) {
                 let mut again = Vec::new();
                 encode(&mut again, Args::new(&bytes, &ranges).from(0));
                 prop_assert_eq!(&again[..], &bytes[..length]);

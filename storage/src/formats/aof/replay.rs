@@ -31,14 +31,14 @@
 //! appended to our file are a tail without seals (rule 2); once such a tail is longer than any group of ours it is
 //! handed out as it is read.
 
-pub use super::before::Before;
+pub use super::before::PrecedingFile;
 use super::mark::{MarkTracker, SealedMark};
-use super::record::{self, Limits, Parsed};
+use super::record::{self, Parsed, RecordLimits};
 use super::role::RecordRole;
 use super::room::RoomLine;
 use super::seal::{self, Annotation, AnnotationLine, Seal, Sealer};
 use super::tail::SealSearch;
-pub use super::verdict::{End, Reason, ReplayError, TruncatedTail};
+pub use super::verdict::{AofEnd, DamageReason, ReplayError, TruncatedTail};
 use simurgh_protocol::resp::{Args, Range};
 
 mod judge;
@@ -49,28 +49,28 @@ pub const GROUP_BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// How a file is to be read.
 #[derive(Debug, Clone)]
-pub struct Options {
+pub struct ReplayOptions {
     /// What a record may claim.
-    pub limits: Limits,
+    pub limits: RecordLimits,
     /// `aof-load-truncated`: whether a torn tail is cut, or refused.
     pub load_truncated: bool,
     /// Offset in the file of the first byte that is fed: 0, or what an RDB preamble takes.
     pub offset: u64,
     /// What comes before the file; a start line at its front must go on from there.
-    pub before: Before,
+    pub before: PrecedingFile,
     /// Largest group that is held back until its seal is there.
     pub group_bytes_max: usize,
     /// How many of the change stream's last bytes to recover.
     pub backlog_bytes: usize,
 }
 
-impl Default for Options {
+impl Default for ReplayOptions {
     fn default() -> Self {
         Self {
-            limits: Limits::default(),
+            limits: RecordLimits::default(),
             load_truncated: true,
             offset: 0,
-            before: Before::Unknown,
+            before: PrecedingFile::Unknown,
             group_bytes_max: GROUP_BYTES_MAX,
             backlog_bytes: 0,
         }
@@ -79,7 +79,7 @@ impl Default for Options {
 
 /// A command to replay. SELECT, MULTI and EXEC are not handed out; they are in these fields.
 #[derive(Debug, Clone, Copy)]
-pub struct Record<'a> {
+pub struct AofRecord<'a> {
     /// The command and its arguments.
     pub arguments: Args<'a>,
     /// The database it runs in.
@@ -93,7 +93,7 @@ pub struct Record<'a> {
 /// The reader of one file. A clone goes on from where the original stands.
 #[derive(Debug, Clone)]
 pub struct Replay {
-    options: Options,
+    options: ReplayOptions,
     buffer: Vec<u8>,
     /// File offset of the buffer's first byte.
     buffer_offset: u64,
@@ -169,7 +169,7 @@ struct RecordBoundary {
 #[derive(Debug, Clone)]
 struct AofDamage {
     offset: u64,
-    reason: Reason,
+    reason: DamageReason,
     /// So far nothing but zeros was seen from `offset` on.
     zeros_only: bool,
     search: Option<SealSearch>,
@@ -184,7 +184,7 @@ enum ReplayProgress {
 
 impl Replay {
     /// A reader at the front of a file.
-    pub fn new(options: Options) -> Self {
+    pub fn new(options: ReplayOptions) -> Self {
         let offset = options.offset;
         Self {
             stream: MarkTracker::new(options.backlog_bytes),
@@ -225,7 +225,7 @@ impl Replay {
     }
 
     /// The next record that counts; none when more bytes are needed (or, after [`Replay::finish`], at the end).
-    pub fn next_record(&mut self) -> Result<Option<Record<'_>>, ReplayError> {
+    pub fn next_record(&mut self) -> Result<Option<AofRecord<'_>>, ReplayError> {
         while self.held.next == self.held.ready && self.step() == ReplayProgress::Advanced {}
         if let Some(error) = self.misplaced {
             return Err(error);
@@ -239,7 +239,7 @@ impl Replay {
         let start = (held.offset - self.buffer_offset) as usize;
         let arguments = Args::new(&self.buffer[start..], &self.held.ranges[held.ranges.clone()]);
         let HeldRecord { offset, database, in_transaction, .. } = *held;
-        Ok(Some(Record { arguments, database, in_transaction, offset }))
+        Ok(Some(AofRecord { arguments, database, in_transaction, offset }))
     }
 
     /// Up to where seals vouch for the file so far, and how many there were.
@@ -280,7 +280,7 @@ impl Replay {
                 return ReplayProgress::Starved;
             }
             Parsed::Malformed { offset, fault } => {
-                self.damage_at(self.scan + offset, Reason::Format(fault));
+                self.damage_at(self.scan + offset, DamageReason::Format(fault));
                 return ReplayProgress::Advanced;
             }
             Parsed::Complete { length } if self.leave_room() => self.take_record(ranges_before, length),
@@ -296,9 +296,9 @@ impl Replay {
         let wrong = match role {
             // Old versions of Redis nested the MULTI of a script in that of its client. Redis ignores the surplus ones.
             RecordRole::Multi | RecordRole::Exec if self.seals.is_none() => None,
-            RecordRole::Multi if self.transaction.is_some() => Some(Reason::NestedMulti),
-            RecordRole::Exec if self.transaction.is_none() => Some(Reason::ExecWithoutMulti),
-            RecordRole::Select(None) => Some(Reason::Select),
+            RecordRole::Multi if self.transaction.is_some() => Some(DamageReason::NestedMulti),
+            RecordRole::Exec if self.transaction.is_none() => Some(DamageReason::ExecWithoutMulti),
+            RecordRole::Select(None) => Some(DamageReason::Select),
             RecordRole::Multi | RecordRole::Exec | RecordRole::Select(Some(_)) | RecordRole::Command => None,
         };
         if let Some(reason) = wrong {
@@ -344,7 +344,7 @@ impl Replay {
             AnnotationLine::Whole(line) => line,
             AnnotationLine::Unfinished => return ReplayProgress::Starved,
             AnnotationLine::Endless { damaged_at } => {
-                self.damage_at(self.scan + damaged_at, Reason::LongLine);
+                self.damage_at(self.scan + damaged_at, DamageReason::LongLine);
                 return ReplayProgress::Advanced;
             }
         };
@@ -361,7 +361,7 @@ impl Replay {
         match annotation {
             Annotation::Start(start) => self.take_start(start, end),
             Annotation::Seal(seal) => self.take_seal(seal, end),
-            Annotation::Damaged => self.damage_at(self.scan, Reason::DamagedLine),
+            Annotation::Damaged => self.damage_at(self.scan, DamageReason::DamagedLine),
             Annotation::Mark(mark, is_same) => {
                 self.stream.mark(mark, is_same, self.offset_of(end));
                 self.scan = end;
@@ -381,11 +381,11 @@ impl Replay {
 
     fn take_start(&mut self, start: Sealer, end: usize) {
         if self.transaction.is_some() {
-            return self.damage_at(self.scan, Reason::SealInTransaction);
+            return self.damage_at(self.scan, DamageReason::SealInTransaction);
         }
         let offset = self.offset_of(self.scan);
         if self.seals.as_ref().is_some_and(|sealed| sealed.end != offset || sealed.last != start) {
-            return self.damage_at(self.scan, Reason::StartMismatch);
+            return self.damage_at(self.scan, DamageReason::StartMismatch);
         }
         if self.seals.is_none() && offset == self.options.offset {
             self.misplaced = self.options.before.misplaces(&start);
@@ -402,16 +402,16 @@ impl Replay {
     fn take_seal(&mut self, seal: Seal, end: usize) {
         let line = self.scan;
         let end_offset = self.offset_of(end);
-        let Some(sealed) = &self.seals else { return self.damage_at(line, Reason::NoStart) };
+        let Some(sealed) = &self.seals else { return self.damage_at(line, DamageReason::NoStart) };
         if self.transaction.is_some() {
-            return self.damage_at(line, Reason::SealInTransaction);
+            return self.damage_at(line, DamageReason::SealInTransaction);
         }
         let summed = (sealed.summed - self.buffer_offset) as usize;
         let group = sealed.tail().saturating_sub(self.buffer_offset) as usize;
         let mut running = sealed.running;
         running.absorb(&self.buffer[summed..line]);
         if (running.position(), running.chain()) != (seal.position, seal.chain) {
-            return self.damage_at(group, Reason::Sum);
+            return self.damage_at(group, DamageReason::Sum);
         }
         self.scan = end;
         self.seal_count += 1;
@@ -444,7 +444,7 @@ impl Replay {
         self.held.ready = self.held.records.len();
     }
 
-    fn damage_at(&mut self, at: usize, reason: Reason) {
+    fn damage_at(&mut self, at: usize, reason: DamageReason) {
         let search = self.seals.as_ref().map(|sealed| {
             let mut search = SealSearch::new(sealed.last.position());
             let from = sealed.tail().saturating_sub(self.buffer_offset) as usize;

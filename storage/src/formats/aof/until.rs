@@ -3,7 +3,7 @@
 //! A moment is a second, from the annotations of `aof-timestamp-enabled`, or a position, from the seals. A cut is
 //! always between records and outside a transaction.
 
-use super::record::{self, Limits, Parsed, RecordFault};
+use super::record::{self, Parsed, RecordFault, RecordLimits};
 use super::role::RecordRole;
 use super::seal::{self, Annotation, AnnotationLine, Sealer, TIME_UNKNOWN};
 use simurgh_protocol::resp::{Args, Range};
@@ -35,7 +35,7 @@ pub enum UntilError {
 
 /// Where to cut a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Place {
+pub struct CutPoint {
     /// The length to keep.
     pub keep: u64,
     /// Where the log stands at `from`, the last start line or seal before it, in a file that has them.
@@ -44,7 +44,7 @@ pub struct Place {
     pub from: u64,
 }
 
-impl Place {
+impl CutPoint {
     /// The position of the log at the cut, if the file tells.
     #[must_use]
     pub fn position(&self) -> Option<u64> {
@@ -54,7 +54,7 @@ impl Place {
 
 /// The search through one file of records, piece by piece.
 #[derive(Debug)]
-pub struct Finder {
+pub struct CutPointFinder {
     until: Until,
     buffer: Vec<u8>,
     /// File offset of the buffer's first byte.
@@ -62,7 +62,7 @@ pub struct Finder {
     scan: usize,
     in_transaction: bool,
     /// The end of the last whole record or transaction.
-    place: Place,
+    place: CutPoint,
     /// Whether the records that come next belong to the last timestamp.
     is_timed: bool,
     /// Whether no record has come since the last timestamp.
@@ -74,7 +74,7 @@ pub struct Finder {
     is_found: bool,
 }
 
-impl Finder {
+impl CutPointFinder {
     /// A search from byte `offset` of a file on.
     #[must_use]
     pub fn new(until: Until, offset: u64) -> Self {
@@ -84,7 +84,7 @@ impl Finder {
             buffer_offset: offset,
             scan: 0,
             in_transaction: false,
-            place: Place { keep: offset, sealer: None, from: offset },
+            place: CutPoint { keep: offset, sealer: None, from: offset },
             is_timed: false,
             follows_timestamp: false,
             may_be_later: false,
@@ -94,7 +94,7 @@ impl Finder {
         }
     }
 
-    /// The same search, after files of which [`Finder::may_be_later`] says this.
+    /// The same search, after files of which [`CutPointFinder::may_be_later`] says this.
     #[must_use]
     pub fn after(self, may_be_later: bool) -> Self {
         Self { may_be_later, ..self }
@@ -109,12 +109,12 @@ impl Finder {
 
     /// The end of the last whole record or transaction so far; after the last piece, of the file.
     #[must_use]
-    pub fn place(&self) -> Place {
+    pub fn place(&self) -> CutPoint {
         self.place
     }
 
     /// Takes the file's next bytes; the place, if the moment lies before their end.
-    pub fn feed(&mut self, bytes: &[u8]) -> Result<Option<Place>, UntilError> {
+    pub fn feed(&mut self, bytes: &[u8]) -> Result<Option<CutPoint>, UntilError> {
         self.buffer.drain(..self.scan);
         self.buffer_offset += self.scan as u64;
         self.scan = 0;
@@ -140,7 +140,7 @@ impl Finder {
             Some(_) => {}
         }
         self.ranges.clear();
-        match record::parse(rest, &Limits::default(), &mut self.ranges) {
+        match record::parse(rest, &RecordLimits::default(), &mut self.ranges) {
             Parsed::Incomplete { .. } => Ok(false),
             Parsed::Malformed { offset: at, fault } => Err(UntilError::Damaged { offset: offset + at as u64, fault }),
             Parsed::Complete { length } => {
@@ -192,12 +192,12 @@ impl Finder {
     fn stand_at(&mut self, sealer: Sealer, length: usize) {
         self.scan += length;
         let end = self.buffer_offset + self.scan as u64;
-        self.place = Place { keep: end, sealer: Some(sealer), from: end };
+        self.place = CutPoint { keep: end, sealer: Some(sealer), from: end };
     }
 
     fn advance(&mut self, length: usize) {
         let end = self.buffer_offset + (self.scan + length) as u64;
-        let next = Place { keep: end, ..self.place };
+        let next = CutPoint { keep: end, ..self.place };
         match (self.until, next.position()) {
             // A transaction goes beyond it as a whole: its beginning is the place.
             (Until::Position(until), Some(position)) if position > until => self.is_found = true,
@@ -233,8 +233,8 @@ mod tests {
         (file, ends)
     }
 
-    fn find(file: &[u8], until: Until, piece: usize) -> (bool, Place) {
-        let mut finder = Finder::new(until, 0);
+    fn find(file: &[u8], until: Until, piece: usize) -> (bool, CutPoint) {
+        let mut finder = CutPointFinder::new(until, 0);
         for piece in file.chunks(piece) {
             if let Some(place) = finder.feed(piece).unwrap() {
                 return (true, place);
@@ -278,15 +278,15 @@ mod tests {
     #[test]
     fn damage_is_told_and_a_log_of_others_has_no_position() {
         assert_eq!(
-            Finder::new(Until::Position(5), 3).feed(b"*1\r\n$4\r\nPING\r\nx"),
+            CutPointFinder::new(Until::Position(5), 3).feed(b"*1\r\n$4\r\nPING\r\nx"),
             Err(UntilError::Damaged { offset: 17, fault: RecordFault::NoArray })
         );
-        let mut finder = Finder::new(Until::Position(0), 0);
+        let mut finder = CutPointFinder::new(Until::Position(0), 0);
         assert_eq!(finder.feed(b"*1\r\n$4\r\nPING\r\n"), Ok(None));
         assert_eq!((finder.place().position(), finder.may_be_later()), (None, true));
-        assert_eq!(Finder::new(Until::Second(5), 0).feed(&[b'#'; 1023]), Err(UntilError::Line(0)));
+        assert_eq!(CutPointFinder::new(Until::Second(5), 0).feed(&[b'#'; 1023]), Err(UntilError::Line(0)));
         // However much comes at once.
         let long = [&[b'#'; 1023][..], b"\n"].concat();
-        assert_eq!(Finder::new(Until::Second(5), 0).feed(&long), Err(UntilError::Line(0)));
+        assert_eq!(CutPointFinder::new(Until::Second(5), 0).feed(&long), Err(UntilError::Line(0)));
     }
 }

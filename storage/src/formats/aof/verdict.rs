@@ -5,7 +5,7 @@ use super::seal::Sealer;
 
 /// What is wrong at some byte of a log.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum Reason {
+pub enum DamageReason {
     /// The file ends within a record, a line or a transaction.
     #[error("the file ends within a record or transaction")]
     EndsEarly,
@@ -62,7 +62,7 @@ pub enum ReplayError {
         /// Where.
         offset: u64,
         /// What.
-        reason: Reason,
+        reason: DamageReason,
         /// Up to where the file is good.
         keep: u64,
     },
@@ -75,7 +75,7 @@ pub enum ReplayError {
         /// Where.
         offset: u64,
         /// What.
-        reason: Reason,
+        reason: DamageReason,
         /// Up to where the file is good.
         keep: u64,
     },
@@ -121,14 +121,14 @@ pub struct TruncatedTail {
     /// Where the damage was noticed.
     pub offset: u64,
     /// What it was.
-    pub reason: Reason,
+    pub reason: DamageReason,
     /// Bytes from `keep` to the end of the file.
     pub dropped: u64,
 }
 
 /// What a file was found to be.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct End {
+pub struct AofEnd {
     /// The file's good bytes: it must be cut to this length before anything is appended.
     pub keep: u64,
     /// Up to where the bytes are covered by seals that fit; 0 without any.

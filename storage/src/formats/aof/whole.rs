@@ -8,14 +8,14 @@ use crc_fast::{CrcAlgorithm, Digest};
 
 /// Length and CRC-64 (NVMe's) of all bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Whole {
+pub struct FileChecksum {
     /// Bytes.
     pub bytes: u64,
     /// Their sum.
     pub sum: u64,
 }
 
-impl Whole {
+impl FileChecksum {
     /// Of these bytes.
     pub fn of(bytes: &[u8]) -> Self {
         let mut whole = Self::default();
@@ -52,16 +52,16 @@ mod tests {
     #[test]
     fn d18_files_of_one_length_that_end_in_their_own_sum_are_told_apart() {
         let snapshot = |content: &[u8]| [content, &crate::codec::crc64::crc64(0, content).to_le_bytes()].concat();
-        assert_ne!(Whole::of(&snapshot(b"REDIS0010 100")), Whole::of(&snapshot(b"REDIS0010 050")));
+        assert_ne!(FileChecksum::of(&snapshot(b"REDIS0010 100")), FileChecksum::of(&snapshot(b"REDIS0010 050")));
     }
 
     #[test]
     fn a_word_and_back() {
-        let mut pieces = Whole::of(b"12345");
+        let mut pieces = FileChecksum::of(b"12345");
         pieces.absorb(b"6789");
-        assert_eq!(pieces, Whole::of(b"123456789"));
+        assert_eq!(pieces, FileChecksum::of(b"123456789"));
         assert_eq!(pieces.word(), "9:ae8b14860a799888");
-        assert_eq!(Whole::parse(pieces.word().as_bytes()), Some(pieces));
+        assert_eq!(FileChecksum::parse(pieces.word().as_bytes()), Some(pieces));
         for wrong in [
             "",
             "9",
@@ -71,7 +71,7 @@ mod tests {
             "9:ae8b14860a799888g",
             "99999999999999999999:ae8b14860a799888",
         ] {
-            assert_eq!(Whole::parse(wrong.as_bytes()), None, "{wrong}");
+            assert_eq!(FileChecksum::parse(wrong.as_bytes()), None, "{wrong}");
         }
     }
 }

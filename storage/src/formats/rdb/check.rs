@@ -2,10 +2,10 @@
 //! and faults.
 
 use super::kind::type_name;
-use super::read::{Item, RawItem, ReadError, Reader};
-use super::value::{Loading, kind};
+use super::read::{RawItem, RdbItem, RdbReader, ReadError};
+use super::value::{LoadOptions, kind};
 use crate::primitives::key_hash::KeyHasher;
-use simurgh_protocol::config::{Packing, Settings};
+use simurgh_protocol::config::{ConfigValues, Packing};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
@@ -54,21 +54,21 @@ impl RdbReport {
 
 /// A check in progress.
 #[derive(Debug)]
-pub struct Check {
-    reader: Reader,
+pub struct RdbCheck {
+    reader: RdbReader,
     packing: Packing,
     hasher: KeyHasher,
     now_ms: i64,
     report: RdbReport,
 }
 
-impl Check {
+impl RdbCheck {
     /// A check at the time `now_ms`.
     #[must_use]
     pub fn new(now_ms: i64) -> Self {
         Self {
-            reader: Reader::new(),
-            packing: Settings::default().config().packing,
+            reader: RdbReader::new(),
+            packing: ConfigValues::default().config().packing,
             hasher: KeyHasher::new(0),
             now_ms,
             report: RdbReport {
@@ -117,7 +117,7 @@ impl Check {
     }
 
     fn drain(&mut self) {
-        let loading = Loading {
+        let loading = LoadOptions {
             packing: &self.packing,
             hasher: &self.hasher,
             string_bytes_max: crate::values::entry::LENGTH_MAX,
@@ -141,7 +141,7 @@ impl Check {
 }
 
 impl RdbReport {
-    fn note(&mut self, item: RawItem<'_>, loading: &Loading<'_>, now_ms: i64) -> Result<(), ReadError> {
+    fn note(&mut self, item: RawItem<'_>, loading: &LoadOptions<'_>, now_ms: i64) -> Result<(), ReadError> {
         match item {
             RawItem::Key(raw) => {
                 self.last_key = Some((shown(&raw.key), raw.offset));
@@ -156,12 +156,12 @@ impl RdbReport {
                 self.expires += u64::from(expire_at_ms.is_some());
                 self.expired += u64::from(expire_at_ms.is_some_and(|at| at <= now_ms));
             }
-            RawItem::Other(Item::Aux { name, value }) => self.aux.push((shown(&name), shown(&value))),
-            RawItem::Other(Item::Library { .. }) => self.functions += 1,
-            RawItem::Other(Item::ModuleAux { module }) => {
+            RawItem::Other(RdbItem::Aux { name, value }) => self.aux.push((shown(&name), shown(&value))),
+            RawItem::Other(RdbItem::Library { .. }) => self.functions += 1,
+            RawItem::Other(RdbItem::ModuleAux { module }) => {
                 self.modules.insert(module.to_string());
             }
-            RawItem::Other(Item::Resize { .. } | Item::Key { .. } | Item::End) => {}
+            RawItem::Other(RdbItem::Resize { .. } | RdbItem::Key { .. } | RdbItem::End) => {}
         }
         Ok(())
     }
@@ -210,14 +210,14 @@ impl fmt::Display for RdbReport {
 #[cfg(test)]
 mod tests {
     use super::super::value::LoadedValue;
-    use super::super::write::{Access, Origin, Writer};
+    use super::super::write::{Access, RdbOrigin, RdbWriter};
     use super::*;
 
     fn file() -> Vec<u8> {
         let mut out = Vec::new();
         let origin =
-            Origin { version: "8.2.3", created_s: 1, used_memory_bytes: 1, is_aof_base: false, replicated: None };
-        let mut writer = Writer::begin(&mut out, &origin);
+            RdbOrigin { version: "8.2.3", created_s: 1, used_memory_bytes: 1, is_aof_base: false, replicated: None };
+        let mut writer = RdbWriter::begin(&mut out, &origin);
         writer.database(&mut out, 3, 2, 1);
         for (key, expire_at_ms) in [("a", None), ("b", Some(5)), ("c", Some(50))] {
             writer.value(&mut out, key.as_bytes(), LoadedValue::String(b"v"[..].into()), expire_at_ms, Access::Unknown);
@@ -227,7 +227,7 @@ mod tests {
     }
 
     fn check(bytes: &[u8]) -> RdbReport {
-        let mut check = Check::new(10);
+        let mut check = RdbCheck::new(10);
         bytes.chunks(11).for_each(|chunk| check.feed(chunk));
         check.finish()
     }

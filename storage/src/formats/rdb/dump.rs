@@ -10,7 +10,7 @@
 //! there.
 
 use super::value::{
-    LoadedValue, Loading, ValueRefusal, kind_in, kind_of, read_value, refusal_of, version_of, write_value,
+    LoadOptions, LoadedValue, ValueRefusal, kind_in, kind_of, read_value, refusal_of, version_of, write_value,
 };
 use super::{REDIS_VERSION_MAX, VALKEY_VERSIONS};
 use crate::codec::crc64::crc64;
@@ -78,7 +78,7 @@ fn verify_trusting(payload: &[u8], trust: Trust) -> Result<(&[u8], u16), DumpErr
 }
 
 /// Checks a payload and reads its value.
-pub fn restore<'a>(payload: &'a [u8], loading: &Loading<'_>) -> Result<LoadedValue<'a>, DumpError> {
+pub fn restore<'a>(payload: &'a [u8], loading: &LoadOptions<'_>) -> Result<LoadedValue<'a>, DumpError> {
     restore_trusting(payload, Trust::default(), loading)
 }
 
@@ -86,7 +86,7 @@ pub fn restore<'a>(payload: &'a [u8], loading: &Loading<'_>) -> Result<LoadedVal
 pub fn restore_trusting<'a>(
     payload: &'a [u8],
     trust: Trust,
-    loading: &Loading<'_>,
+    loading: &LoadOptions<'_>,
 ) -> Result<LoadedValue<'a>, DumpError> {
     let (body, version) = verify_trusting(payload, trust)?;
     let mut cursor = Cursor::new(body);

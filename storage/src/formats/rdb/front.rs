@@ -1,6 +1,6 @@
 //! Reads the auxiliary fields from the first bytes of a snapshot.
 
-use super::read::{Item, RawItem, Reader};
+use super::read::{RawItem, RdbItem, RdbReader};
 use crate::formats::aof::lineage::ReplicationId;
 
 /// Bytes that hold the auxiliary fields of any known server.
@@ -8,7 +8,7 @@ pub const FRONT_BYTES: usize = 4096;
 
 /// The auxiliary fields of a snapshot. A file that is no snapshot has none.
 #[derive(Debug, Default, Clone)]
-pub struct Front {
+pub struct RdbAuxFields {
     /// When it was written, in seconds since 1970.
     pub created_s: Option<u64>,
     /// The stream of changes that it was taken from.
@@ -21,12 +21,12 @@ pub struct Front {
     pub is_empty: bool,
 }
 
-impl Front {
+impl RdbAuxFields {
     /// Reads the first [`FRONT_BYTES`] of a file.
     pub fn read(bytes: &[u8]) -> Self {
-        let (mut reader, mut front) = (Reader::new(), Self::default());
+        let (mut reader, mut front) = (RdbReader::new(), Self::default());
         reader.feed(bytes);
-        while let Ok(Some(RawItem::Other(Item::Aux { name, value }))) = reader.next_raw(bytes.len()) {
+        while let Ok(Some(RawItem::Other(RdbItem::Aux { name, value }))) = reader.next_raw(bytes.len()) {
             let number = std::str::from_utf8(&value).ok().and_then(|digits| digits.parse().ok());
             match &*name {
                 b"ctime" => front.created_s = number,

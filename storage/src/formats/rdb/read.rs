@@ -2,15 +2,15 @@
 //! unsupported type is refused by name and offset, never skipped: that would be silent data loss. Function libraries
 //! are returned with their source, and module data with the module's name.
 //!
-//! [`Reader::next_raw`] finds an entry without building its value ([`RawKey::build`] does, wherever that is wanted);
-//! [`Reader::next_item`] does both.
+//! [`RdbReader::next_raw`] finds an entry without building its value ([`RawKey::build`] does, wherever that is wanted);
+//! [`RdbReader::next_item`] does both.
 //!
 //! Memory is bounded by the largest single entry, and nothing is allocated for a length before its bytes are there.
-//! Items are provisional until [`Item::End`], when the checksum has been verified.
+//! Items are provisional until [`RdbItem::End`], when the checksum has been verified.
 
 use super::module::{self, ModuleType};
 use super::skip::skip_value;
-use super::value::{LoadedValue, Loading, ValueRefusal, kind, kind_in, read_value, refusal_of};
+use super::value::{LoadOptions, LoadedValue, ValueRefusal, kind, kind_in, read_value, refusal_of};
 use super::write::Access;
 use super::{REDIS_VERSION_MAX, VALKEY_VERSIONS};
 use crate::codec::crc64::crc64;
@@ -45,7 +45,7 @@ pub fn compressor(front: &[u8]) -> Option<&'static str> {
 
 /// One entry of a file.
 #[derive(Debug, Clone)]
-pub enum Item<'a> {
+pub enum RdbItem<'a> {
     /// An auxiliary field.
     Aux {
         /// Its name.
@@ -95,7 +95,7 @@ pub enum RawItem<'a> {
     /// A key.
     Key(RawKey<'a>),
     /// Anything else.
-    Other(Item<'a>),
+    Other(RdbItem<'a>),
 }
 
 /// A key whose value is still as it stands in the file.
@@ -117,12 +117,12 @@ pub struct RawKey<'a> {
     pub offset: u64,
 }
 
-/// Builds the value that [`Reader::next_raw`] found: `bytes` behind the type byte `kind`, of the entry at `offset`.
+/// Builds the value that [`RdbReader::next_raw`] found: `bytes` behind the type byte `kind`, of the entry at `offset`.
 pub fn build_value<'a>(
     kind: u8,
     bytes: &'a [u8],
     offset: u64,
-    loading: &Loading<'_>,
+    loading: &LoadOptions<'_>,
 ) -> Result<LoadedValue<'a>, ReadError> {
     let mut cursor = Cursor::new(bytes);
     match read_value(kind, &mut cursor, loading) {
@@ -137,10 +137,10 @@ pub fn build_value<'a>(
 
 impl<'a> RawKey<'a> {
     /// Builds the value.
-    pub fn build(self, loading: &Loading<'_>) -> Result<Item<'a>, ReadError> {
+    pub fn build(self, loading: &LoadOptions<'_>) -> Result<RdbItem<'a>, ReadError> {
         let value = build_value(self.kind, self.value, self.offset, loading)?;
         let Self { database, key, expire_at_ms, access, .. } = self;
-        Ok(Item::Key { database, key, value, expire_at_ms, access })
+        Ok(RdbItem::Key { database, key, value, expire_at_ms, access })
     }
 }
 
@@ -210,7 +210,7 @@ impl ReadError {
 
 /// The reader of one file.
 #[derive(Debug, Default)]
-pub struct Reader {
+pub struct RdbReader {
     buffer: Vec<u8>,
     state: RdbReaderState,
 }
@@ -242,7 +242,7 @@ enum RdbProgress<'a> {
     Starved,
 }
 
-impl Reader {
+impl RdbReader {
     /// At the front of a file.
     pub fn new() -> Self {
         Self::default()
@@ -253,7 +253,7 @@ impl Reader {
         self.state.any_version = true;
     }
 
-    /// Takes the file's next bytes. Call [`Reader::next_item`] until it has no more before feeding again.
+    /// Takes the file's next bytes. Call [`RdbReader::next_item`] until it has no more before feeding again.
     pub fn feed(&mut self, bytes: &[u8]) {
         self.state.sum_up(&self.buffer);
         let RdbReaderState { buffer_offset, scan, look_again, summed, .. } = &mut self.state;
@@ -266,8 +266,8 @@ impl Reader {
         self.buffer.extend_from_slice(bytes);
     }
 
-    /// The next entry, its value built as `loading` says; none when more bytes are needed, and after [`Item::End`].
-    pub fn next_item(&mut self, loading: &Loading<'_>) -> Result<Option<Item<'_>>, ReadError> {
+    /// The next entry, its value built as `loading` says; none when more bytes are needed, and after [`RdbItem::End`].
+    pub fn next_item(&mut self, loading: &LoadOptions<'_>) -> Result<Option<RdbItem<'_>>, ReadError> {
         match self.next_raw(loading.string_bytes_max)? {
             Some(RawItem::Key(raw)) => raw.build(loading).map(Some),
             Some(RawItem::Other(item)) => Ok(Some(item)),
@@ -275,7 +275,7 @@ impl Reader {
         }
     }
 
-    /// The next entry, with strings of at most `string_bytes_max`; none when more bytes are needed, and after [`Item::End`].
+    /// The next entry, with strings of at most `string_bytes_max`; none when more bytes are needed, and after [`RdbItem::End`].
     pub fn next_raw(&mut self, string_bytes_max: usize) -> Result<Option<RawItem<'_>>, ReadError> {
         let Self { buffer, state } = self;
         if buffer.len() < state.look_again {
@@ -290,22 +290,22 @@ impl Reader {
         }
     }
 
-    /// The file has no more bytes: entries that were waiting for more can be read with [`Reader::next_item`] now.
+    /// The file has no more bytes: entries that were waiting for more can be read with [`RdbReader::next_item`] now.
     pub fn finish(&mut self) {
         self.state.look_again = 0;
     }
 
-    /// Whether [`Item::End`] came. If the file is at its end and this is false, it is truncated.
+    /// Whether [`RdbItem::End`] came. If the file is at its end and this is false, it is truncated.
     pub fn is_ended(&self) -> bool {
         self.state.ended
     }
 
-    /// How much of the file was read. After [`Item::End`], the length of the RDB file.
+    /// How much of the file was read. After [`RdbItem::End`], the length of the RDB file.
     pub fn offset(&self) -> u64 {
         self.state.offset()
     }
 
-    /// Bytes that were fed but not read: after [`Item::End`], the records of an AOF file that begins with an RDB file.
+    /// Bytes that were fed but not read: after [`RdbItem::End`], the records of an AOF file that begins with an RDB file.
     pub fn rest(&self) -> &[u8] {
         &self.buffer[self.state.scan..]
     }
@@ -377,28 +377,28 @@ impl RdbReaderState {
             }
             opcode::RESIZE => {
                 let (keys, expires) = (read_length(cursor)?, read_length(cursor)?);
-                return Ok(other(Item::Resize { database: self.database, keys, expires }));
+                return Ok(other(RdbItem::Resize { database: self.database, keys, expires }));
             }
             opcode::AUX => {
                 let name = read_string(cursor, string_bytes_max)?;
                 let value = read_string(cursor, string_bytes_max)?;
-                return Ok(other(Item::Aux { name, value }));
+                return Ok(other(RdbItem::Aux { name, value }));
             }
             opcode::END => {
                 if version >= FIRST_VERSION_WITH_SUM {
                     cursor.array::<SUM_BYTES>()?;
                 }
                 self.ended = true;
-                return Ok(other(Item::End));
+                return Ok(other(RdbItem::End));
             }
             opcode::FUNCTION => {
-                return Ok(other(Item::Library { source: read_string(cursor, string_bytes_max)? }));
+                return Ok(other(RdbItem::Library { source: read_string(cursor, string_bytes_max)? }));
             }
             opcode::FUNCTION_EARLY => {
                 return Err(ValueRefusal::Unsupported("function library of a release candidate of Redis 7.0"));
             }
             opcode::MODULE_AUX => {
-                return Ok(other(Item::ModuleAux { module: module::skip_aux(cursor, string_bytes_max)? }));
+                return Ok(other(RdbItem::ModuleAux { module: module::skip_aux(cursor, string_bytes_max)? }));
             }
             opcode::SLOT_IMPORT => return Err(ValueRefusal::Unsupported("slot migration under way")),
             kind => return self.read_key(kind, cursor, string_bytes_max),
@@ -449,7 +449,7 @@ impl RdbReaderState {
     }
 }
 
-fn other(item: Item<'_>) -> RdbProgress<'_> {
+fn other(item: RdbItem<'_>) -> RdbProgress<'_> {
     RdbProgress::Item(RawItem::Other(item))
 }
 

@@ -24,7 +24,7 @@ pub enum Access {
 
 /// What stands in the auxiliary fields at a file's front.
 #[derive(Debug, Clone, Copy)]
-pub struct Origin<'a> {
+pub struct RdbOrigin<'a> {
     /// Version of the server.
     pub version: &'a str,
     /// When it was written, in seconds since 1970.
@@ -50,18 +50,18 @@ pub struct Replicated<'a> {
 
 /// Sums what it appends, so the buffer may be written and emptied between any two calls.
 #[derive(Debug)]
-pub struct Writer {
+pub struct RdbWriter {
     sum: u64,
 }
 
-impl Writer {
+impl RdbWriter {
     /// Begins a file.
-    pub fn begin(out: &mut Vec<u8>, origin: &Origin<'_>) -> Self {
+    pub fn begin(out: &mut Vec<u8>, origin: &RdbOrigin<'_>) -> Self {
         Self::begin_as(out, origin, VERSION_WRITTEN)
     }
 
     /// Begins a file of another version.
-    pub fn begin_as(out: &mut Vec<u8>, origin: &Origin<'_>, version: u16) -> Self {
+    pub fn begin_as(out: &mut Vec<u8>, origin: &RdbOrigin<'_>, version: u16) -> Self {
         let mut writer = Self { sum: 0 };
         let magic = if VALKEY_VERSIONS.contains(&version) {
             format!("VALKEY{version:03}")
@@ -220,7 +220,7 @@ mod tests {
     #[test]
     fn an_empty_base_byte_for_byte_as_redis_7() {
         let redis: &[u8] = b"REDIS0010\xfa\tredis-ver\x067.0.15\xfa\nredis-bits\xc0@\xfa\x05ctime\xc2\x9ct\rk\xfa\x08used-mem\xc2\x90`\r\x00\xfa\x08aof-base\xc0\x01\xffB\xa3gu\x85B\xb9Y";
-        let origin = Origin {
+        let origin = RdbOrigin {
             version: "7.0.15",
             created_s: u64::from(u32::from_le_bytes(*b"\x9ct\rk")),
             used_memory_bytes: u64::from(u32::from_le_bytes(*b"\x90`\r\x00")),
@@ -228,7 +228,7 @@ mod tests {
             replicated: None,
         };
         let mut out = Vec::new();
-        Writer::begin(&mut out, &origin).end(&mut out);
+        RdbWriter::begin(&mut out, &origin).end(&mut out);
         assert_eq!(out, redis);
     }
 }

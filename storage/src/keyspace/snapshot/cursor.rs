@@ -6,7 +6,7 @@
 use super::Visited;
 use crate::keyspace::database::Database;
 use crate::keyspace::shard::Shard;
-use crate::values::handover::{Piece, Plan, Step};
+use crate::values::handover::{SnapshotPiece, SnapshotPlan, StepBudget};
 
 /// So many bytes of elements that were handed over early make the visitor see to the collections that they belong to first.
 const EARLY_BYTES_MAX: u64 = 1 << 20;
@@ -50,8 +50,8 @@ impl Tour {
         self.at
     }
 
-    /// Where the next step is to be taken, when nothing is to be done without a shard ([`Plan::visit_orphans`]).
-    pub fn next(&mut self, plan: &Plan, piece: &Piece) -> Stop {
+    /// Where the next step is to be taken, when nothing is to be done without a shard ([`SnapshotPlan::visit_orphans`]).
+    pub fn next(&mut self, plan: &SnapshotPlan, piece: &SnapshotPiece) -> Stop {
         self.is_looking = piece.is_open() || (plan.early_bytes() > EARLY_BYTES_MAX && self.missed < self.shards);
         if self.is_looking {
             if self.missed == self.shards {
@@ -73,7 +73,7 @@ impl Tour {
     }
 
     /// Takes a step in the shard that was named. What comes back is to be freed.
-    pub fn step(&mut self, shard: &mut Shard, step: Step, piece: &mut Piece) -> Option<Database> {
+    pub fn step(&mut self, shard: &mut Shard, step: StepBudget, piece: &mut SnapshotPiece) -> Option<Database> {
         if self.is_looking {
             if shard.visit_open(step, piece) {
                 self.missed = 0;

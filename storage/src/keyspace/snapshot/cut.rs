@@ -5,13 +5,13 @@ use crate::keyspace::database::Database;
 use crate::primitives::key_hash::Key;
 use crate::values::entry::{Entry, EntryRef};
 use crate::values::handover::is_writing;
-use crate::values::handover::{Piece, Plan, Step};
+use crate::values::handover::{SnapshotPiece, SnapshotPlan, StepBudget};
 use std::collections::VecDeque;
 use std::sync::Arc;
 
 /// A database's part in a snapshot.
 pub(crate) struct DatabaseCut {
-    plan: Arc<Plan>,
+    plan: Arc<SnapshotPlan>,
     /// The number that the database had at the cut.
     database: u32,
     /// Entries that have not been seen.
@@ -28,7 +28,7 @@ pub(crate) struct DatabaseCut {
 }
 
 impl DatabaseCut {
-    fn new(plan: &Arc<Plan>, database: u32, left: usize, slot: usize) -> Self {
+    fn new(plan: &Arc<SnapshotPlan>, database: u32, left: usize, slot: usize) -> Self {
         Self {
             plan: plan.clone(),
             database,
@@ -78,7 +78,7 @@ impl DatabaseCut {
 
 impl Database {
     /// Everything that is here now is part of a snapshot.
-    pub(super) fn begin_cut(&mut self, plan: &Arc<Plan>, database: u32) {
+    pub(super) fn begin_cut(&mut self, plan: &Arc<SnapshotPlan>, database: u32) {
         if self.is_empty() {
             return;
         }
@@ -87,7 +87,7 @@ impl Database {
     }
 
     /// The plan of a snapshot that still has something to see here.
-    pub(super) fn unseen_plan(&mut self) -> Option<Arc<Plan>> {
+    pub(super) fn unseen_plan(&mut self) -> Option<Arc<SnapshotPlan>> {
         let bytes = self.bytes();
         self.cut.as_mut().map(|cut| {
             cut.detached_bytes = bytes;
@@ -95,7 +95,7 @@ impl Database {
         })
     }
 
-    pub(super) fn take_handed_over(&mut self, piece: &mut Piece) {
+    pub(super) fn take_handed_over(&mut self, piece: &mut SnapshotPiece) {
         let Some(cut) = &mut self.cut else { return };
         let handed = std::mem::take(&mut cut.handed);
         cut.plan.take(handed.len());
@@ -106,7 +106,7 @@ impl Database {
     }
 
     /// Takes a step; whether everything has been seen.
-    pub(super) fn visit(&mut self, step: Step, piece: &mut Piece) -> bool {
+    pub(super) fn visit(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
         self.take_handed_over(piece);
         let Some(mut cut) = self.cut.take() else { return true };
         if !self.step_in_open(&mut cut, step, piece) {
@@ -116,7 +116,7 @@ impl Database {
     }
 
     /// Takes a step with a large collection that has been begun, if there is one here that may be written now. Whether there was.
-    pub(super) fn visit_open(&mut self, step: Step, piece: &mut Piece) -> bool {
+    pub(super) fn visit_open(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
         let Some(mut cut) = self.cut.take() else { return false };
         let found = self.step_in_open(&mut cut, step, piece);
         self.end_cut(cut);
@@ -134,7 +134,7 @@ impl Database {
     }
 
     /// Goes on with the entries, until there is a large one among them.
-    fn walk(&mut self, cut: &mut DatabaseCut, step: Step, piece: &mut Piece) {
+    fn walk(&mut self, cut: &mut DatabaseCut, step: StepBudget, piece: &mut SnapshotPiece) {
         let (snapshot_mark, mut looked, mut looked_bytes) = (self.snapshot_mark, 0, 0);
         if cut.left > 0 && !cut.plan.is_cancelled() {
             piece.choose(cut.plan.format, cut.database);
@@ -171,7 +171,7 @@ impl Database {
         }
     }
 
-    fn step_in_open(&mut self, cut: &mut DatabaseCut, step: Step, piece: &mut Piece) -> bool {
+    fn step_in_open(&mut self, cut: &mut DatabaseCut, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
         while let Some(bytes) = cut.open.pop_front() {
             let Some(mut entry) = self.occupied(&cut.plan.hasher.key(&bytes)) else { continue };
             let Some(mut collection) = entry.borrow_collection() else { continue };

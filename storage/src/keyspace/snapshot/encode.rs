@@ -4,27 +4,27 @@ use crate::formats::rdb::dump::dump;
 use crate::formats::rdb::write::{Access, write_front, write_key, write_valkey_hash};
 use crate::values::access::{AccessPolicy, idle_seconds};
 use crate::values::entry::EntryRef;
-use crate::values::handover::{Format, Plan};
+use crate::values::handover::{SnapshotFormat, SnapshotPlan};
 use simurgh_protocol::resp::encode_command;
 
 /// Appends a key with its value.
-pub(super) fn entry(out: &mut Vec<u8>, plan: &Plan, entry: EntryRef<'_>) {
+pub(super) fn entry(out: &mut Vec<u8>, plan: &SnapshotPlan, entry: EntryRef<'_>) {
     match plan.format {
-        Format::Rdb if plan.is_for_valkey && write_valkey_hash(out, entry, access_of(plan, entry), true) => {}
-        Format::Rdb => write_key(out, entry, access_of(plan, entry), plan.compresses),
-        Format::Commands => command(out, entry),
+        SnapshotFormat::Rdb if plan.is_for_valkey && write_valkey_hash(out, entry, access_of(plan, entry), true) => {}
+        SnapshotFormat::Rdb => write_key(out, entry, access_of(plan, entry), plan.compresses),
+        SnapshotFormat::Commands => command(out, entry),
     }
 }
 
 /// What stands before the elements of a collection that are written by themselves, the key with it, and what stands behind them.
-pub(super) fn around(plan: &Plan, entry: EntryRef<'_>) -> (Vec<u8>, Vec<u8>) {
+pub(super) fn around(plan: &SnapshotPlan, entry: EntryRef<'_>) -> (Vec<u8>, Vec<u8>) {
     let (mut front, mut tail) = (Vec::new(), Vec::new());
     match (plan.format, entry.expires_at()) {
-        (Format::Rdb, _)
+        (SnapshotFormat::Rdb, _)
             if plan.is_for_valkey && write_valkey_hash(&mut front, entry, access_of(plan, entry), false) => {}
-        (Format::Rdb, _) => write_front(&mut front, entry, access_of(plan, entry)),
-        (Format::Commands, None) => {}
-        (Format::Commands, Some(at)) => {
+        (SnapshotFormat::Rdb, _) => write_front(&mut front, entry, access_of(plan, entry)),
+        (SnapshotFormat::Commands, None) => {}
+        (SnapshotFormat::Commands, Some(at)) => {
             let at = at.to_string();
             encode_command(&mut tail, [&b"PEXPIREAT"[..], entry.key(), at.as_bytes()].into_iter());
         }
@@ -32,7 +32,7 @@ pub(super) fn around(plan: &Plan, entry: EntryRef<'_>) -> (Vec<u8>, Vec<u8>) {
     (front, tail)
 }
 
-fn access_of(plan: &Plan, entry: EntryRef<'_>) -> Access {
+fn access_of(plan: &SnapshotPlan, entry: EntryRef<'_>) -> Access {
     match plan.access {
         None => Access::Unknown,
         Some((AccessPolicy::Lru, now_ms)) => Access::IdleSeconds(idle_seconds(entry.access(), now_ms).into()),

@@ -2,14 +2,14 @@
 
 use crate::formats::rdb::VERSION_WRITTEN;
 use crate::formats::rdb::value::VERSION_OF_FIELD_EXPIRY;
-use crate::formats::rdb::write::{Origin, Writer};
-use crate::values::handover::Format;
+use crate::formats::rdb::write::{RdbOrigin, RdbWriter};
+use crate::values::handover::SnapshotFormat;
 use simurgh_protocol::resp::encode_command;
 use std::sync::Arc;
 
 /// How much of a database there is at the cut: a hint for whoever loads it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Hint {
+pub struct DatabaseSizeHint {
     /// Its number.
     pub database: u32,
     /// Keys.
@@ -22,21 +22,21 @@ pub struct Hint {
 
 /// What stands before the keys.
 #[derive(Clone, Copy, Debug)]
-pub struct Front<'a> {
+pub struct SnapshotHeader<'a> {
     /// Who writes, and when.
-    pub origin: &'a Origin<'a>,
+    pub origin: &'a RdbOrigin<'a>,
     /// Position of the log at the cut.
     pub log_position: Option<u64>,
     /// The texts of libraries of functions.
     pub libraries: &'a [Arc<[u8]>],
     /// How much there is in each database.
-    pub hints: &'a [Hint],
+    pub hints: &'a [DatabaseSizeHint],
 }
 
 /// A snapshot's file, written front to back.
 #[derive(Debug)]
 pub struct SnapshotFile {
-    writer: Option<Writer>,
+    writer: Option<RdbWriter>,
 }
 
 impl SnapshotFile {
@@ -44,8 +44,8 @@ impl SnapshotFile {
     ///
     /// The version is what every server from Redis 7.0 on reads, Valkey too, unless a hash has expiring fields: those need one
     /// that Valkey refuses, whose own form of them Redis refuses.
-    pub fn begin(out: &mut Vec<u8>, format: Format, front: &Front<'_>) -> Self {
-        if format == Format::Commands {
+    pub fn begin(out: &mut Vec<u8>, format: SnapshotFormat, front: &SnapshotHeader<'_>) -> Self {
+        if format == SnapshotFormat::Commands {
             for source in front.libraries {
                 encode_command(out, [&b"FUNCTION"[..], b"LOAD", source].into_iter());
             }
@@ -53,7 +53,7 @@ impl SnapshotFile {
         }
         let expires_fields = front.hints.iter().any(|hint| hint.hashes_expiring > 0);
         let version = if expires_fields { VERSION_OF_FIELD_EXPIRY } else { VERSION_WRITTEN };
-        let mut writer = Writer::begin_as(out, front.origin, version);
+        let mut writer = RdbWriter::begin_as(out, front.origin, version);
         if let Some(position) = front.log_position {
             writer.aux(out, b"simurgh-log-position", position.to_string().as_bytes());
         }

@@ -3,15 +3,15 @@
 use super::encode;
 use crate::values::collection::Collection;
 use crate::values::entry::EntryRef;
-use crate::values::handover::{Format, Handover, Plan};
+use crate::values::handover::{Handover, SnapshotFormat, SnapshotPlan};
 use std::sync::Arc;
 
 /// Whether a snapshot sees an entry in steps.
-pub(super) fn is_large(entry: EntryRef<'_>, plan: &Plan) -> bool {
+pub(super) fn is_large(entry: EntryRef<'_>, plan: &SnapshotPlan) -> bool {
     match entry.collection() {
         Some(collection) => {
             // No commands make a stream with all that is to be known of it.
-            let is_possible = plan.format == Format::Rdb || !matches!(&*collection, Collection::Stream(_));
+            let is_possible = plan.format == SnapshotFormat::Rdb || !matches!(&*collection, Collection::Stream(_));
             is_possible && collection.is_stepwise(plan.large_bytes())
         }
         None => false,
@@ -19,12 +19,12 @@ pub(super) fn is_large(entry: EntryRef<'_>, plan: &Plan) -> bool {
 }
 
 /// A snapshot begins with an entry's collection, which is large.
-pub(super) fn begin(entry: &mut crate::values::entry::Entry, plan: &Arc<Plan>, database: u32) {
+pub(super) fn begin(entry: &mut crate::values::entry::Entry, plan: &Arc<SnapshotPlan>, database: u32) {
     if plan.is_cancelled() {
         return;
     }
     let (front, tail) = encode::around(plan, entry.view());
-    let key = (plan.format == Format::Commands).then(|| entry.view().key().into());
+    let key = (plan.format == SnapshotFormat::Commands).then(|| entry.view().key().into());
     let Some(mut collection) = entry.take_collection() else { return };
     let mut record = Handover::new(plan, database, front, collection.len());
     record.form.key = key;

@@ -3,7 +3,7 @@
 
 use super::tests::{KeyspaceContent, RunningSnapshot, content, load, pass, run};
 use crate::fixture::Fixture;
-use crate::values::handover::{Format, Step};
+use crate::values::handover::{SnapshotFormat, StepBudget};
 use proptest::prelude::*;
 
 /// What happens to collections: K is a key, N is an element out of some dozens, P an entry of a stream.
@@ -170,7 +170,7 @@ fn fill(fixture: &mut Fixture) {
 }
 
 fn taken(fixture: &mut Fixture, taking: RunningSnapshot) -> KeyspaceContent {
-    content(&load(Format::Rdb, &taking.finish(fixture)))
+    content(&load(SnapshotFormat::Rdb, &taking.finish(fixture)))
 }
 
 proptest! {
@@ -183,7 +183,7 @@ proptest! {
         gives_up: bool,
         as_commands: bool,
     ) {
-        let format = if as_commands { Format::Commands } else { Format::Rdb };
+        let format = if as_commands { SnapshotFormat::Commands } else { SnapshotFormat::Rdb };
         let mut fixture = fixture();
         fill(&mut fixture);
         before.iter().for_each(|action| perform(&mut fixture, action, None));
@@ -204,7 +204,7 @@ proptest! {
         prop_assert_eq!(content(&load(format, &taking.finish(&mut fixture))), expected);
         // Nothing of it is left for the next one.
         let expected = content(&fixture);
-        let taking = RunningSnapshot::begin_with(&mut fixture, Format::Rdb, 0);
+        let taking = RunningSnapshot::begin_with(&mut fixture, SnapshotFormat::Rdb, 0);
         prop_assert_eq!(taken(&mut fixture, taking), expected);
     }
 }
@@ -242,7 +242,7 @@ fn tables_that_split_and_shrink_are_seen_as_they_were() {
         for grows in [true, false] {
             let mut fixture = large(kind, 4000);
             let expected = content(&fixture);
-            let mut taking = RunningSnapshot::begin_with(&mut fixture, Format::Rdb, 1 << 16);
+            let mut taking = RunningSnapshot::begin_with(&mut fixture, SnapshotFormat::Rdb, 1 << 16);
             for number in 0..4000usize {
                 let at = if grows { 2000 + number * 2 } else { number * 7 % 4000 };
                 run(&mut fixture, &if grows { add } else { remove }.replace('#', &at.to_string()));
@@ -260,8 +260,8 @@ fn tables_that_split_and_shrink_are_seen_as_they_were() {
 fn a_step_and_a_change_are_bounded_whatever_the_size() {
     for (kind, change) in KINDS_AND_CHANGES {
         let mut fixture = large(kind, 20_000);
-        let mut taking = RunningSnapshot::begin_with(&mut fixture, Format::Rdb, 1 << 16);
-        taking.step = Step { bytes: 2000, entries: 64 };
+        let mut taking = RunningSnapshot::begin_with(&mut fixture, SnapshotFormat::Rdb, 1 << 16);
+        taking.step = StepBudget { bytes: 2000, entries: 64 };
         let mut before = 0;
         for number in 0..300 {
             run(&mut fixture, &change.replace('#', &(number * 61 + 5).to_string()));

@@ -12,7 +12,7 @@
 //! visits every entry, without writing.
 //!
 //! A snapshot's extra memory is the entries handed over since the last visit, plus flushed databases not yet written.
-//! [`Plan::held_bytes`] counts it.
+//! [`SnapshotPlan::held_bytes`] counts it.
 
 mod cursor;
 mod cut;
@@ -24,10 +24,10 @@ mod large_tests;
 #[cfg(test)]
 mod tests;
 
-pub use crate::values::handover::{Format, Piece, Plan, Step};
+pub use crate::values::handover::{SnapshotFormat, SnapshotPiece, SnapshotPlan, StepBudget};
 pub use cursor::{Stop, Tour};
 pub(crate) use cut::DatabaseCut;
-pub use file::{Front, Hint, SnapshotFile};
+pub use file::{DatabaseSizeHint, SnapshotFile, SnapshotHeader};
 
 use crate::keyspace::database::Database;
 use crate::keyspace::shard::Shard;
@@ -50,7 +50,7 @@ impl Shard {
     ///
     /// # Panics
     /// While another is being made.
-    pub fn begin_snapshot(&mut self, plan: &Arc<Plan>) {
+    pub fn begin_snapshot(&mut self, plan: &Arc<SnapshotPlan>) {
         assert!(!self.is_in_snapshot(), "one snapshot at a time");
         let used: Vec<usize> = self.used_databases().map(|(number, _)| number).collect();
         for number in used {
@@ -82,7 +82,7 @@ impl Shard {
     }
 
     /// Takes a step of the snapshot in this shard, while no large collection is being written.
-    pub fn visit(&mut self, step: Step, piece: &mut Piece) -> Visited {
+    pub fn visit(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> Visited {
         if let Some(detached) = self.detached.last_mut() {
             if !detached.visit(step, piece) {
                 return Visited::Paused;
@@ -95,13 +95,13 @@ impl Shard {
 
     /// Takes a step with a large collection that has been begun, if there is one here that may be written now; while one is being
     /// written, that is this one alone. Whether there was.
-    pub fn visit_open(&mut self, step: Step, piece: &mut Piece) -> bool {
+    pub fn visit_open(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
         self.any_cut(|database| database.visit_open(step, piece))
             || self.detached.iter_mut().any(|database| database.visit_open(step, piece))
     }
 
     /// Takes whole keys that were handed over, and nothing else, while no large collection is being written.
-    pub fn take_handed_over(&mut self, piece: &mut Piece) {
+    pub fn take_handed_over(&mut self, piece: &mut SnapshotPiece) {
         debug_assert!(!piece.is_open());
         self.any_cut(|database| {
             database.take_handed_over(piece);

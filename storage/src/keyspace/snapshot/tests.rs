@@ -1,14 +1,14 @@
 //! Tests that a snapshot holds the data of its cut, whatever commands run before it ends.
 
-use super::{Front, Hint, SnapshotFile, Stop, Tour};
+use super::{DatabaseSizeHint, SnapshotFile, SnapshotHeader, Stop, Tour};
 use crate::commands::execute::execute;
 use crate::fixture::Fixture;
-use crate::formats::rdb::read::{Item, Reader};
+use crate::formats::rdb::read::{RdbItem, RdbReader};
 use crate::formats::rdb::value::write_value;
-use crate::formats::rdb::write::Origin;
+use crate::formats::rdb::write::RdbOrigin;
 use crate::values::collection::Collection;
 use crate::values::entry::EntryRef;
-use crate::values::handover::{Format, Piece, Plan, Step};
+use crate::values::handover::{SnapshotFormat, SnapshotPiece, SnapshotPlan, StepBudget};
 use proptest::prelude::*;
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, Lookup, lookup};
@@ -66,22 +66,22 @@ pub(super) fn run(fixture: &mut Fixture, line: &str) {
 }
 
 /// Loads a file of either format into an empty keyspace.
-pub(super) fn load(format: Format, bytes: &[u8]) -> Fixture {
+pub(super) fn load(format: SnapshotFormat, bytes: &[u8]) -> Fixture {
     let mut loaded = Fixture::new();
     match format {
-        Format::Rdb => load_rdb(&mut loaded, bytes),
-        Format::Commands => load_commands(&mut loaded, bytes),
+        SnapshotFormat::Rdb => load_rdb(&mut loaded, bytes),
+        SnapshotFormat::Commands => load_commands(&mut loaded, bytes),
     }
     loaded
 }
 
 fn load_rdb(loaded: &mut Fixture, bytes: &[u8]) {
-    let mut reader = Reader::new();
+    let mut reader = RdbReader::new();
     reader.feed(bytes);
     reader.finish();
     let source = Fixture::new();
     while let Some(item) = reader.next_item(&source.loading()).expect("the file is whole") {
-        let Item::Key { database, key, value, expire_at_ms, .. } = item else { continue };
+        let RdbItem::Key { database, key, value, expire_at_ms, .. } = item else { continue };
         let key = source.layout.hasher.key(&key);
         let shard = source.layout.shard_of(&key);
         let database = loaded.shards[shard].database_mut(database as usize);
@@ -92,9 +92,9 @@ fn load_rdb(loaded: &mut Fixture, bytes: &[u8]) {
 }
 
 fn load_commands(loaded: &mut Fixture, bytes: &[u8]) {
-    use crate::formats::aof::replay::{Options, Replay};
+    use crate::formats::aof::replay::{Replay, ReplayOptions};
     loaded.replaying = true;
-    let mut replay = Replay::new(Options::default());
+    let mut replay = Replay::new(ReplayOptions::default());
     replay.feed(bytes);
     let mut apply = |replay: &mut Replay| {
         while let Some(record) = replay.next_record().expect("the file is whole") {
@@ -114,37 +114,37 @@ fn load_commands(loaded: &mut Fixture, bytes: &[u8]) {
     apply(&mut replay);
 }
 
-const STEP: Step = Step { bytes: 200, entries: 3 };
+const STEP: StepBudget = StepBudget { bytes: 200, entries: 3 };
 
 /// A snapshot under way, and its file so far.
 pub(super) struct RunningSnapshot {
-    pub plan: Arc<Plan>,
+    pub plan: Arc<SnapshotPlan>,
     file: Option<SnapshotFile>,
-    piece: Piece,
+    piece: SnapshotPiece,
     bytes: Vec<u8>,
     cursor: Tour,
-    pub step: Step,
+    pub step: StepBudget,
     /// Bytes that the last step wrote.
     pub written: usize,
 }
 
 impl RunningSnapshot {
-    pub fn begin(fixture: &mut Fixture, format: Format) -> Self {
+    pub fn begin(fixture: &mut Fixture, format: SnapshotFormat) -> Self {
         Self::begin_with(fixture, format, usize::MAX)
     }
 
     /// Begins one for which collections of at least so many bytes are large.
-    pub fn begin_with(fixture: &mut Fixture, format: Format, large_bytes: usize) -> Self {
-        let plan = Plan::new(format, None, true, &fixture.layout.hasher).with_large_bytes(large_bytes);
+    pub fn begin_with(fixture: &mut Fixture, format: SnapshotFormat, large_bytes: usize) -> Self {
+        let plan = SnapshotPlan::new(format, None, true, &fixture.layout.hasher).with_large_bytes(large_bytes);
         let plan = Arc::new(plan);
         let origin =
-            Origin { version: "8.2.3", created_s: 0, used_memory_bytes: 0, is_aof_base: false, replicated: None };
+            RdbOrigin { version: "8.2.3", created_s: 0, used_memory_bytes: 0, is_aof_base: false, replicated: None };
         let mut hints = Vec::new();
         for database in 0..fixture.layout.databases {
             let sum = |of: &dyn Fn(&crate::keyspace::database::Database) -> usize| {
                 fixture.shards.iter().map(|shard| of(shard.database(database)) as u64).sum()
             };
-            hints.push(Hint {
+            hints.push(DatabaseSizeHint {
                 database: database as u32,
                 keys: sum(&|database| database.len()),
                 expires: sum(&|database| database.expiring()),
@@ -153,12 +153,12 @@ impl RunningSnapshot {
         }
         fixture.shards.iter_mut().for_each(|shard| shard.begin_snapshot(&plan));
         let mut bytes = Vec::new();
-        let front = Front { origin: &origin, log_position: Some(1), libraries: &[], hints: &hints };
+        let front = SnapshotHeader { origin: &origin, log_position: Some(1), libraries: &[], hints: &hints };
         let file = SnapshotFile::begin(&mut bytes, format, &front);
         Self {
             plan,
             file: Some(file),
-            piece: Piece::default(),
+            piece: SnapshotPiece::default(),
             bytes,
             cursor: Tour::new(fixture.layout.shards),
             step: STEP,
@@ -176,7 +176,7 @@ impl RunningSnapshot {
     pub fn step(&mut self, fixture: &mut Fixture) -> bool {
         if self.plan.is_cancelled() {
             // Whatever the file stands in the midst of, nobody goes on with it.
-            self.piece = Piece::default();
+            self.piece = SnapshotPiece::default();
         }
         if !self.plan.visit_orphans(self.step, &mut self.piece) {
             match self.cursor.next(&self.plan, &self.piece) {
@@ -327,7 +327,7 @@ proptest! {
     ) {
         let mut fixture = Fixture::new();
         let large_bytes = if in_steps { 0 } else { usize::MAX };
-        let format = if as_commands { Format::Commands } else { Format::Rdb };
+        let format = if as_commands { SnapshotFormat::Commands } else { SnapshotFormat::Rdb };
         before.iter().for_each(|action| perform(&mut fixture, action, None));
         if gives_up {
             // One that is given up leaves nothing behind that could disturb the next.
@@ -348,8 +348,8 @@ proptest! {
         prop_assert_eq!(content(&load(format, &written)), expected);
         // Nothing of it is left for the next one.
         let expected = content(&fixture);
-        let written = RunningSnapshot::begin(&mut fixture, Format::Rdb).finish(&mut fixture);
-        prop_assert_eq!(content(&load(Format::Rdb, &written)), expected);
+        let written = RunningSnapshot::begin(&mut fixture, SnapshotFormat::Rdb).finish(&mut fixture);
+        prop_assert_eq!(content(&load(SnapshotFormat::Rdb, &written)), expected);
     }
 }
 
@@ -367,7 +367,7 @@ fn noise(seed: u32) -> String {
 fn what_is_handed_over_is_counted_until_it_is_taken() {
     let mut fixture = Fixture::with_shards(1);
     (0..100).for_each(|index| run(&mut fixture, &format!("SET key:{index} {}", noise(index))));
-    let taking = RunningSnapshot::begin(&mut fixture, Format::Rdb);
+    let taking = RunningSnapshot::begin(&mut fixture, SnapshotFormat::Rdb);
     (0..50).for_each(|index| run(&mut fixture, &format!("SET key:{index} w")));
     (0..50).for_each(|index| run(&mut fixture, &format!("GET key:{index}")));
     let held = taking.plan.held_bytes();
@@ -378,7 +378,7 @@ fn what_is_handed_over_is_counted_until_it_is_taken() {
     let plan = taking.plan.clone();
     let written = taking.finish(&mut fixture);
     assert_eq!((plan.held_bytes(), plan.keys()), (0, 100));
-    assert_eq!(content(&load(Format::Rdb, &written)).len(), 100);
+    assert_eq!(content(&load(SnapshotFormat::Rdb, &written)).len(), 100);
 }
 
 /// The mark of one snapshot is no mark for the next, and what comes to be in between belongs to neither.
@@ -388,10 +388,10 @@ fn snapshots_follow_each_other() {
     for round in 0..5 {
         run(&mut fixture, &format!("SET before:{round} x"));
         let expected = content(&fixture);
-        let taking = RunningSnapshot::begin(&mut fixture, Format::Rdb);
+        let taking = RunningSnapshot::begin(&mut fixture, SnapshotFormat::Rdb);
         run(&mut fixture, &format!("SET during:{round} x"));
         run(&mut fixture, &format!("RENAME before:{round} moved:{round}"));
         let written = taking.finish(&mut fixture);
-        assert_eq!(content(&load(Format::Rdb, &written)), expected);
+        assert_eq!(content(&load(SnapshotFormat::Rdb, &written)), expected);
     }
 }

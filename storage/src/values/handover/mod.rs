@@ -7,8 +7,8 @@ mod plan;
 mod record;
 
 pub(crate) use piece::write_command;
-pub use piece::{Format, Piece, Step};
-pub use plan::Plan;
+pub use piece::{SnapshotFormat, SnapshotPiece, StepBudget};
 pub(crate) use plan::SnapshotMemory;
+pub use plan::SnapshotPlan;
 pub use record::{ElementFormat, SnapshotElement};
 pub(crate) use record::{Handover, HandoverSlot, Stepwise, is_writing, save_all};

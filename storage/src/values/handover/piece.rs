@@ -5,7 +5,7 @@ use simurgh_protocol::resp::encode_command;
 
 /// What a snapshot is written as.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Format {
+pub enum SnapshotFormat {
     /// An RDB file.
     Rdb,
     /// Commands, as in an append-only file.
@@ -14,7 +14,7 @@ pub enum Format {
 
 /// What a visit writes to: the bytes, and the database that they have left chosen.
 #[derive(Debug, Default)]
-pub struct Piece {
+pub struct SnapshotPiece {
     /// Bytes of the file, to be taken away when they have been written.
     pub bytes: Vec<u8>,
     database: Option<u32>,
@@ -22,14 +22,14 @@ pub struct Piece {
     pub(super) is_open: bool,
 }
 
-impl Piece {
+impl SnapshotPiece {
     /// Whether the file stands in the midst of a large collection, so that nothing else can be written.
     #[must_use]
     pub fn is_open(&self) -> bool {
         self.is_open
     }
 
-    pub(crate) fn choose(&mut self, format: Format, database: u32) {
+    pub(crate) fn choose(&mut self, format: SnapshotFormat, database: u32) {
         if self.database != Some(database) {
             choose_database(&mut self.bytes, format, database);
             self.database = Some(database);
@@ -39,7 +39,7 @@ impl Piece {
 
 /// How much a visit does at most.
 #[derive(Clone, Copy, Debug)]
-pub struct Step {
+pub struct StepBudget {
     /// Bytes of entries, and bytes in the piece, from which it ends.
     pub bytes: usize,
     /// Entries that it looks at, about.
@@ -47,10 +47,10 @@ pub struct Step {
 }
 
 /// Appends the choice of a database.
-fn choose_database(out: &mut Vec<u8>, format: Format, database: u32) {
+fn choose_database(out: &mut Vec<u8>, format: SnapshotFormat, database: u32) {
     match format {
-        Format::Rdb => write_database(out, database),
-        Format::Commands => {
+        SnapshotFormat::Rdb => write_database(out, database),
+        SnapshotFormat::Commands => {
             let number = database.to_string();
             let words: [&[u8]; 2] = [b"SELECT", number.as_bytes()];
             encode_command(out, words.into_iter());

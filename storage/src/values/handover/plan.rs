@@ -1,7 +1,7 @@
 //! The state that all shards share during one snapshot: its format, its memory counters, and large collections that
 //! were deleted before they were written.
 
-use super::{Format, Piece, Step};
+use super::{SnapshotFormat, SnapshotPiece, StepBudget};
 use super::{Stepwise, is_writing};
 use crate::primitives::key_hash::KeyHasher;
 use crate::values::access::AccessPolicy;
@@ -12,9 +12,9 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 const LARGE_BYTES: usize = 64 << 10;
 
 /// What one snapshot is made by, shared by all shards.
-pub struct Plan {
+pub struct SnapshotPlan {
     /// What is written.
-    pub format: Format,
+    pub format: SnapshotFormat,
     /// How uses of keys are written, if they are: with the time of the cut.
     pub access: Option<(AccessPolicy, i64)>,
     /// Strings are compressed.
@@ -43,16 +43,21 @@ struct Orphan {
     bytes: usize,
 }
 
-impl std::fmt::Debug for Plan {
+impl std::fmt::Debug for SnapshotPlan {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.debug_struct("Plan").field("format", &self.format).field("open", &self.open()).finish_non_exhaustive()
     }
 }
 
-impl Plan {
+impl SnapshotPlan {
     /// A plan for a snapshot that is about to begin.
     #[must_use]
-    pub fn new(format: Format, access: Option<(AccessPolicy, i64)>, compresses: bool, hasher: &KeyHasher) -> Self {
+    pub fn new(
+        format: SnapshotFormat,
+        access: Option<(AccessPolicy, i64)>,
+        compresses: bool,
+        hasher: &KeyHasher,
+    ) -> Self {
         Self {
             format,
             access,
@@ -199,7 +204,7 @@ impl Plan {
     }
 
     /// Takes a step with what was removed from the keyspace, for which no shard is needed. Whether there was something to do.
-    pub fn visit_orphans(&self, step: Step, piece: &mut Piece) -> bool {
+    pub fn visit_orphans(&self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
         let found = {
             let mut orphans = self.orphans();
             let chosen = match piece.is_open() {
@@ -221,13 +226,13 @@ impl Plan {
 /// Memory that is held for a snapshot elsewhere, until it is written: it counts for as long as this lives.
 #[derive(Debug)]
 pub(crate) struct SnapshotMemory {
-    plan: Arc<Plan>,
+    plan: Arc<SnapshotPlan>,
     bytes: usize,
 }
 
 impl SnapshotMemory {
     /// So many bytes are held.
-    pub fn new(plan: &Arc<Plan>, bytes: usize) -> Self {
+    pub fn new(plan: &Arc<SnapshotPlan>, bytes: usize) -> Self {
         plan.hand_over_early(bytes);
         Self { plan: plan.clone(), bytes }
     }
@@ -250,7 +255,7 @@ impl SnapshotMemory {
     }
 
     /// Writes what is held, and holds it no more.
-    pub fn write(&mut self, bytes: &mut Vec<u8>, piece: &mut Piece) {
+    pub fn write(&mut self, bytes: &mut Vec<u8>, piece: &mut SnapshotPiece) {
         self.release(bytes.len());
         piece.bytes.append(bytes);
     }

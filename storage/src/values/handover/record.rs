@@ -9,13 +9,13 @@
 //! ```
 //!
 //! A [`Handover`] is stored inside the collection, so no change can bypass it. It follows the collection through RENAME
-//! and MOVE. A structure that is dropped with it is not freed but given to the [`Plan`], which has it visited to its
+//! and MOVE. A structure that is dropped with it is not freed but given to the [`SnapshotPlan`], which has it visited to its
 //! end. An RDB file has the elements of a collection in one piece: while one is being written, nothing else is.
 
 use super::piece::{write_command, write_field_expiry};
 use crate::codec::string::Sink;
 use crate::values::collection::Collection;
-use crate::values::handover::{Piece, Plan, Step};
+use crate::values::handover::{SnapshotPiece, SnapshotPlan, StepBudget};
 use crate::values::tables::element::Element;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
@@ -71,10 +71,10 @@ pub(crate) trait Stepwise: Send + Sync {
     fn record(&self) -> Option<&Handover>;
 
     /// Takes a step; whether everything has been seen.
-    fn visit(&mut self, step: Step, piece: &mut Piece) -> bool;
+    fn visit(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool;
 
     /// The snapshot that has not seen everything of it and still wants to: who frees it keeps it for that.
-    fn wanted_by(&self) -> Option<Arc<Plan>> {
+    fn wanted_by(&self) -> Option<Arc<SnapshotPlan>> {
         self.record().filter(|record| !record.is_cancelled()).map(|record| record.plan().clone())
     }
 }
@@ -139,7 +139,7 @@ pub(crate) fn save_all<E: SnapshotElement>(elements: &[E::View<'_>], form: &Elem
 /// What a snapshot keeps of a large collection from its beginning to its end.
 #[derive(Debug)]
 pub(crate) struct Handover {
-    plan: Arc<Plan>,
+    plan: Arc<SnapshotPlan>,
     database: u32,
     /// What stands before the elements, until it is written.
     front: Vec<u8>,
@@ -157,7 +157,7 @@ pub(crate) struct Handover {
 }
 
 impl Handover {
-    pub(crate) fn new(plan: &Arc<Plan>, database: u32, front: Vec<u8>, left: usize) -> Self {
+    pub(crate) fn new(plan: &Arc<SnapshotPlan>, database: u32, front: Vec<u8>, left: usize) -> Self {
         plan.begin_large();
         plan.hand_over_early(front.len());
         let (early, tail, form) = (Vec::new(), Vec::new(), ElementFormat::default());
@@ -165,7 +165,7 @@ impl Handover {
         Self { plan, database, front, early, tail, kept: 0, form, left, is_writing: false }
     }
 
-    pub fn plan(&self) -> &Arc<Plan> {
+    pub fn plan(&self) -> &Arc<SnapshotPlan> {
         &self.plan
     }
 
@@ -207,7 +207,7 @@ impl Handover {
     }
 
     /// Begins to write, or goes on: front and elements that were handed over come first.
-    pub fn resume(&mut self, piece: &mut Piece) {
+    pub fn resume(&mut self, piece: &mut SnapshotPiece) {
         if !self.is_writing {
             piece.choose(self.plan.format, self.database);
             self.plan.take_early(self.front.len());
@@ -220,12 +220,12 @@ impl Handover {
     }
 
     /// Writes elements by `write`, which tells how many those are.
-    pub fn write(&mut self, piece: &mut Piece, write: impl FnOnce(&ElementFormat, &mut Sink<'_>) -> u64) {
+    pub fn write(&mut self, piece: &mut SnapshotPiece, write: impl FnOnce(&ElementFormat, &mut Sink<'_>) -> u64) {
         self.left -= write(&self.form, &mut Sink::new(&mut piece.bytes, self.plan.compresses));
     }
 
     /// All of it is written.
-    pub fn end(mut self, piece: &mut Piece) {
+    pub fn end(mut self, piece: &mut SnapshotPiece) {
         debug_assert!(self.left == 0 && self.early.is_empty(), "{} elements of the cut were not seen", self.left);
         if self.left != 0 {
             // Better no file than one whose counts are wrong.

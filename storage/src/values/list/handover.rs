@@ -6,7 +6,7 @@
 
 use super::node::{ListNode, NodeIter, NodeRef};
 use super::quicklist::Quicklist;
-use crate::values::handover::{Handover, HandoverSlot, Piece, Step, Stepwise, write_command};
+use crate::values::handover::{Handover, HandoverSlot, SnapshotPiece, StepBudget, Stepwise, write_command};
 use crate::values::list::encode::{count_in_file, write_node};
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -84,7 +84,7 @@ impl Stepwise for Quicklist {
         self.unsaved.as_ref().map(|unsaved| &unsaved.record)
     }
 
-    fn visit(&mut self, step: Step, piece: &mut Piece) -> bool {
+    fn visit(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
         let Some(mut unsaved) = self.unsaved.take() else { return true };
         if unsaved.record.is_cancelled() {
             return true;
@@ -115,7 +115,7 @@ impl Stepwise for Quicklist {
 
 impl ListHandover {
     /// Writes the next node; its bytes in memory.
-    fn write(&mut self, node: NodeRef<'_>, piece: &mut Piece) -> usize {
+    fn write(&mut self, node: NodeRef<'_>, piece: &mut SnapshotPiece) -> usize {
         self.next += 1;
         self.record.write(piece, |form, out| {
             match &form.key {

@@ -1,6 +1,6 @@
 //! The parts of a stream in RDB form. `formats/rdb/value/stream.rs` describes the layout.
 
-use super::{ConsumerGroup, Entries, Groups, Pending, StreamConsumer, StreamId};
+use super::{ConsumerGroup, Entries, Groups, PendingEntry, StreamConsumer, StreamId};
 use crate::codec::length::write_length;
 use crate::codec::string::Sink;
 use crate::values::packed::listpack::Listpack;
@@ -41,7 +41,7 @@ pub(crate) fn write_group_head(out: &mut Sink<'_>, name: &[u8], group: &Consumer
     write_length(out, group.pending().len() as u64);
 }
 
-pub(crate) fn write_pending(out: &mut Sink<'_>, id: StreamId, pending: &Pending) {
+pub(crate) fn write_pending(out: &mut Sink<'_>, id: StreamId, pending: &PendingEntry) {
     out.extend_from_slice(&id.to_bytes());
     out.extend_from_slice(&pending.delivered_ms.to_le_bytes());
     write_length(out, pending.deliveries);

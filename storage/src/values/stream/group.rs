@@ -6,7 +6,7 @@
 use super::group_handover::PendingHandover;
 use super::handover::StepProgress;
 use super::id::StreamId;
-use crate::values::handover::{Handover, HandoverSlot, Piece};
+use crate::values::handover::{Handover, HandoverSlot, SnapshotPiece};
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
@@ -16,7 +16,7 @@ pub struct ConsumerId(u32);
 
 /// An entry that was delivered and not acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Pending {
+pub struct PendingEntry {
     /// Who holds it.
     pub consumer: ConsumerId,
     /// When it was last delivered, in milliseconds of Unix time.
@@ -46,7 +46,7 @@ impl StreamConsumer {
 }
 
 /// What an entry costs that is pending: places in two B-trees.
-const PENDING_BYTES: usize = (2 * size_of::<StreamId>() + size_of::<Pending>()) * 3 / 2;
+const PENDING_BYTES: usize = (2 * size_of::<StreamId>() + size_of::<PendingEntry>()) * 3 / 2;
 /// What a consumer costs beside its name.
 const CONSUMER_BYTES: usize =
     (size_of::<StreamConsumer>() + 2 * size_of::<ConsumerId>() + size_of::<Box<[u8]>>()) * 3 / 2;
@@ -58,7 +58,7 @@ pub struct ConsumerGroup {
     pub last_id: StreamId,
     /// How many entries it was given, those deleted counted too; not always known.
     pub entries_read: Option<u64>,
-    pending: BTreeMap<StreamId, Pending>,
+    pending: BTreeMap<StreamId, PendingEntry>,
     consumers: BTreeMap<ConsumerId, StreamConsumer>,
     names: BTreeMap<Box<[u8]>, ConsumerId>,
     names_length: usize,
@@ -85,7 +85,7 @@ impl ConsumerGroup {
 
     /// The entries that are pending, by id.
     #[must_use]
-    pub fn pending(&self) -> &BTreeMap<StreamId, Pending> {
+    pub fn pending(&self) -> &BTreeMap<StreamId, PendingEntry> {
         &self.pending
     }
 
@@ -112,7 +112,7 @@ impl ConsumerGroup {
     }
 
     /// Takes a step of a snapshot; whether all of it is written.
-    pub(super) fn visit(&mut self, record: &mut Handover, pace: &mut StepProgress, piece: &mut Piece) -> bool {
+    pub(super) fn visit(&mut self, record: &mut Handover, pace: &mut StepProgress, piece: &mut SnapshotPiece) -> bool {
         let Some(mut unsaved) = self.unsaved.take() else { return true };
         let is_done = unsaved.visit(self, record, pace, piece);
         if !is_done {
@@ -166,7 +166,7 @@ impl ConsumerGroup {
     }
 
     /// Gives an entry to a consumer, whoever held it before.
-    pub fn assign(&mut self, entry: StreamId, pending: Pending) {
+    pub fn assign(&mut self, entry: StreamId, pending: PendingEntry) {
         self.hand_over(entry);
         let before = self.pending.insert(entry, pending);
         if let Some(before) = before
@@ -188,7 +188,7 @@ impl ConsumerGroup {
     }
 
     /// The entries in an interval that are pending, with who holds them.
-    pub fn pending_in(&self, interval: RangeInclusive<StreamId>) -> impl Iterator<Item = (StreamId, Pending)> {
+    pub fn pending_in(&self, interval: RangeInclusive<StreamId>) -> impl Iterator<Item = (StreamId, PendingEntry)> {
         // An interval that ends before it starts is no range to a B-tree.
         let interval = (!interval.is_empty()).then_some(interval);
         interval.into_iter().flat_map(|interval| self.pending.range(interval)).map(|(id, pending)| (*id, *pending))
@@ -199,7 +199,7 @@ impl ConsumerGroup {
         &self,
         consumer: ConsumerId,
         interval: RangeInclusive<StreamId>,
-    ) -> impl Iterator<Item = (StreamId, Pending)> {
+    ) -> impl Iterator<Item = (StreamId, PendingEntry)> {
         let interval = (!interval.is_empty()).then_some(interval);
         let held = &self.consumer(consumer).pending;
         interval
@@ -224,7 +224,7 @@ mod tests {
         let other = group.create_consumer(b"other", 6).unwrap();
         assert_eq!(group.create_consumer(b"one", 7), None);
         for (entry, consumer) in [(1, one), (2, one), (3, other), (2, other)] {
-            group.assign(id(entry), Pending { consumer, delivered_ms: 1, deliveries: 1 });
+            group.assign(id(entry), PendingEntry { consumer, delivered_ms: 1, deliveries: 1 });
         }
         assert_eq!(group.consumer(one).pending().len(), 1);
         assert_eq!(group.held_in(other, id(0)..=id(9)).map(|(id, _)| id.ms).collect::<Vec<_>>(), [2, 3]);
@@ -240,7 +240,7 @@ mod tests {
         let mut group = ConsumerGroup::default();
         let before = group.bytes();
         let consumer = group.create_consumer(b"name", 0).unwrap();
-        group.assign(id(1), Pending { consumer, delivered_ms: 1, deliveries: 1 });
+        group.assign(id(1), PendingEntry { consumer, delivered_ms: 1, deliveries: 1 });
         assert!(group.bytes() > before + PENDING_BYTES);
         group.remove_consumer(b"name");
         assert_eq!(group.bytes(), before);

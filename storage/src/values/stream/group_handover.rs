@@ -4,20 +4,21 @@
 //! Before a pending entry changes, its state at the cut (or its absence) is kept; all others are unchanged. A removed
 //! group is kept whole.
 
-use super::group::{ConsumerGroup, ConsumerId, Pending, StreamConsumer};
+use super::group::{ConsumerGroup, ConsumerId, PendingEntry, StreamConsumer};
 use super::groups::Groups;
 use super::handover::StepProgress;
 use super::id::StreamId;
 use crate::codec::length::write_length;
 use crate::codec::string::Sink;
-use crate::values::handover::{Handover, HandoverSlot, Piece, Plan, SnapshotMemory};
+use crate::values::handover::{Handover, HandoverSlot, SnapshotMemory, SnapshotPiece, SnapshotPlan};
 use crate::values::stream::encode::{consumers_have_active, write_consumer_head, write_group_head, write_pending};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
 /// What is kept of an id costs: places in two B-trees.
-const KEPT_BYTES: usize = (2 * size_of::<StreamId>() + size_of::<Option<Pending>>() + size_of::<ConsumerId>()) * 3 / 2;
+const KEPT_BYTES: usize =
+    (2 * size_of::<StreamId>() + size_of::<Option<PendingEntry>>() + size_of::<ConsumerId>()) * 3 / 2;
 
 /// The groups of a stream that a snapshot has not seen.
 #[derive(Debug)]
@@ -39,7 +40,7 @@ pub(super) struct PendingHandover {
     /// The consumers at the cut that are not written, in the order of their names, each with what stands before what it holds.
     consumers: VecDeque<(ConsumerId, Vec<u8>)>,
     /// What was pending under ids that have changed since, if anything was.
-    kept: BTreeMap<StreamId, Option<Pending>>,
+    kept: BTreeMap<StreamId, Option<PendingEntry>>,
     /// Of those, who held what.
     kept_by: BTreeSet<(ConsumerId, StreamId)>,
     /// The greatest id at the cut.
@@ -57,7 +58,7 @@ fn after(passed: Option<StreamId>) -> Bound<StreamId> {
 }
 
 impl PendingHandover {
-    fn of(group: &ConsumerGroup, name: &[u8], has_active: bool, plan: &Arc<Plan>) -> Self {
+    fn of(group: &ConsumerGroup, name: &[u8], has_active: bool, plan: &Arc<SnapshotPlan>) -> Self {
         let (mut head, mut consumers, mut bytes) = (Vec::new(), VecDeque::new(), 0);
         write_group_head(&mut Sink::new(&mut head, plan.compresses), name, group);
         for (id, consumer) in group.numbered_consumers() {
@@ -73,7 +74,7 @@ impl PendingHandover {
     }
 
     /// What is pending under an id is about to change, or to be there.
-    pub fn keep(&mut self, id: StreamId, pending: Option<Pending>) {
+    pub fn keep(&mut self, id: StreamId, pending: Option<PendingEntry>) {
         if id > self.last || self.held.is_cancelled() || self.kept.contains_key(&id) {
             return;
         }
@@ -90,7 +91,7 @@ impl PendingHandover {
         group: &ConsumerGroup,
         record: &mut Handover,
         pace: &mut StepProgress,
-        piece: &mut Piece,
+        piece: &mut SnapshotPiece,
     ) -> bool {
         if !self.is_listed {
             self.held.write(&mut self.head, piece);
@@ -123,7 +124,7 @@ impl PendingHandover {
         group: &ConsumerGroup,
         record: &mut Handover,
         pace: &mut StepProgress,
-        piece: &mut Piece,
+        piece: &mut SnapshotPiece,
     ) -> bool {
         let Some((id, front)) = self.consumers.front_mut() else { return true };
         let id = *id;
@@ -172,8 +173,8 @@ fn write_list<T>(
     mut list: impl Iterator<Item = (StreamId, Option<T>)>,
     passed: &mut Option<StreamId>,
     pace: &mut StepProgress,
-    piece: &mut Piece,
-    mut write: impl FnMut(StreamId, T, &mut Piece),
+    piece: &mut SnapshotPiece,
+    mut write: impl FnMut(StreamId, T, &mut SnapshotPiece),
 ) -> bool {
     loop {
         if pace.is_over(piece) {
@@ -184,13 +185,13 @@ fn write_list<T>(
             write(id, there, piece);
         }
         *passed = Some(id);
-        pace.look(size_of::<Pending>());
+        pace.look(size_of::<PendingEntry>());
     }
 }
 
 impl Groups {
     /// A snapshot begins with them; `front` stands before them.
-    pub(super) fn begin_handover(&mut self, plan: &Arc<Plan>, mut front: Vec<u8>) {
+    pub(super) fn begin_handover(&mut self, plan: &Arc<SnapshotPlan>, mut front: Vec<u8>) {
         let has_active = consumers_have_active(self);
         write_length(&mut front, self.len() as u64);
         let mut left = VecDeque::with_capacity(self.len());
@@ -220,7 +221,7 @@ impl Groups {
     }
 
     /// Writes them; whether all of them are written.
-    pub(super) fn visit(&mut self, record: &mut Handover, pace: &mut StepProgress, piece: &mut Piece) -> bool {
+    pub(super) fn visit(&mut self, record: &mut Handover, pace: &mut StepProgress, piece: &mut SnapshotPiece) -> bool {
         let Some(unsaved) = &mut *self.unsaved else { return true };
         let GroupsHandover { front, left, gone, held } = &mut **unsaved;
         held.write(front, piece);

@@ -162,11 +162,11 @@ fn held_among(group: &ConsumerGroup, mut ids: &[StreamId]) -> Vec<StreamId> {
 mod tests {
     use super::*;
     use crate::primitives::random::Random;
-    use crate::values::stream::Pending;
+    use crate::values::stream::PendingEntry;
 
     fn hold(group: &mut ConsumerGroup, id: StreamId) {
         let consumer = group.create_consumer(b"c", 0).or(group.consumer_named(b"c")).unwrap();
-        group.assign(id, Pending { consumer, delivered_ms: 0, deliveries: 1 });
+        group.assign(id, PendingEntry { consumer, delivered_ms: 0, deliveries: 1 });
     }
 
     #[test]

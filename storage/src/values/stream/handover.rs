@@ -5,7 +5,7 @@
 
 use super::{Entries, Stream, StreamId};
 use crate::codec::string::Sink;
-use crate::values::handover::{Handover, HandoverSlot, Piece, Step, Stepwise};
+use crate::values::handover::{Handover, HandoverSlot, SnapshotPiece, StepBudget, Stepwise};
 use crate::values::packed::listpack::Listpack;
 use crate::values::stream::encode::{write_counters, write_node};
 use std::collections::BTreeMap;
@@ -27,13 +27,13 @@ pub(super) struct EntriesHandover {
 
 /// How much a step has done.
 pub(super) struct StepProgress {
-    step: Step,
+    step: StepBudget,
     looked: usize,
     looked_bytes: usize,
 }
 
 impl StepProgress {
-    fn new(step: Step) -> Self {
+    fn new(step: StepBudget) -> Self {
         Self { step, looked: 0, looked_bytes: 0 }
     }
 
@@ -44,7 +44,7 @@ impl StepProgress {
     }
 
     /// Whether the step is to end.
-    pub fn is_over(&self, piece: &Piece) -> bool {
+    pub fn is_over(&self, piece: &SnapshotPiece) -> bool {
         self.looked >= self.step.entries || piece.bytes.len().max(self.looked_bytes) >= self.step.bytes
     }
 }
@@ -61,7 +61,12 @@ impl EntriesHandover {
     }
 
     /// Writes nodes, of those that are there or were kept; whether all of them are written.
-    fn visit(&mut self, nodes: &BTreeMap<StreamId, Listpack>, pace: &mut StepProgress, piece: &mut Piece) -> bool {
+    fn visit(
+        &mut self,
+        nodes: &BTreeMap<StreamId, Listpack>,
+        pace: &mut StepProgress,
+        piece: &mut SnapshotPiece,
+    ) -> bool {
         while self.left > 0 && !pace.is_over(piece) {
             let from = self.passed.map_or(Bound::Unbounded, Bound::Excluded);
             let here = nodes.range((from, Bound::Included(self.last))).next();
@@ -131,7 +136,7 @@ impl Stepwise for Stream {
         self.entries.unsaved.as_ref().map(|unsaved| &unsaved.record)
     }
 
-    fn visit(&mut self, step: Step, piece: &mut Piece) -> bool {
+    fn visit(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
         let Some(mut unsaved) = self.entries.unsaved.take() else { return true };
         if unsaved.record.is_cancelled() {
             self.groups.end_handover();

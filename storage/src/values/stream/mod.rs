@@ -18,7 +18,7 @@ pub(crate) mod node;
 mod radix;
 
 pub use entries::{Entries, EntryRange, NodeLimits};
-pub use group::{ConsumerGroup, ConsumerId, Pending, StreamConsumer};
+pub use group::{ConsumerGroup, ConsumerId, PendingEntry, StreamConsumer};
 pub use groups::Groups;
 pub use id::{NewId, StreamId};
 pub use node::StreamEntry;

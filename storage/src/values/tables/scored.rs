@@ -15,7 +15,7 @@
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
 use crate::values::entry::LENGTH_MAX;
-use crate::values::handover::{Handover, Piece, Step, Stepwise, save_all};
+use crate::values::handover::{Handover, SnapshotPiece, StepBudget, Stepwise, save_all};
 use crate::values::tables::dict::Dict;
 use crate::values::tables::dict::handover::DictHandover;
 use crate::values::tables::ranked::{Ranked, Ranking};
@@ -332,7 +332,7 @@ impl ScoredDict {
     }
 
     /// Writes unseen members from where the visit was to where it comes to, if that is not the end.
-    fn write_some(&self, unsaved: &mut DictHandover, step: Step, piece: &mut Piece) {
+    fn write_some(&self, unsaved: &mut DictHandover, step: StepBudget, piece: &mut SnapshotPiece) {
         let passed = unsaved.record.form.passed.take();
         let end = passed.map_or(self.len(), |(score, member)| self.place(score, &member));
         let (mut looked, mut unseen) = (0, Vec::with_capacity(TOGETHER));
@@ -366,7 +366,7 @@ impl Stepwise for ScoredDict {
         self.dict.record()
     }
 
-    fn visit(&mut self, step: Step, piece: &mut Piece) -> bool {
+    fn visit(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
         let Some(mut unsaved) = self.dict.unsaved.take() else { return true };
         if unsaved.record.is_cancelled() {
             return true;

@@ -26,7 +26,7 @@ mod write;
 
 use super::EngineShared;
 use super::raise::OF_COMMAND;
-use crate::{MEMORY_MAX, Run};
+use crate::{MEMORY_MAX, ScriptRun};
 use mlua::ffi::{
     LUA_OK, LUA_REGISTRYINDEX, LUA_TFUNCTION, LUA_TTABLE, lua_State, lua_call, lua_createtable, lua_error, lua_gettop,
     lua_pcall, lua_pushboolean, lua_pushcclosure, lua_pushlightuserdata, lua_pushlstring_, lua_pushnumber,
@@ -97,7 +97,7 @@ pub(super) enum CallTarget<'a> {
 /// What [`enter`] is given.
 struct CallFrame<'a> {
     called: CallTarget<'a>,
-    run: &'a Run<'a>,
+    run: &'a ScriptRun<'a>,
     shared: &'a EngineShared,
     reply: *mut Reply,
 }
@@ -145,7 +145,7 @@ impl NativeCaller {
         &self,
         shared: &EngineShared,
         called: CallTarget<'_>,
-        run: &Run<'_>,
+        run: &ScriptRun<'_>,
         reply: &mut Reply,
     ) -> Result<(), Value> {
         shared.reply_max.set(reply.len().saturating_add(MEMORY_MAX));

@@ -1,7 +1,7 @@
 //! Tests of the engine's unsafe code with unexpected arguments, errors and limits. They also run under valgrind.
 
 use super::super::tests::CountingWatchdog;
-use crate::{CallError, Callable, Host, LogLevel, LuaEngine, Run, Script, ScriptEngine, sha1_hex};
+use crate::{CallError, Callable, Host, LogLevel, LuaEngine, Script, ScriptEngine, ScriptRun, sha1_hex};
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, Reply};
 use std::cell::{Cell, RefCell};
@@ -51,7 +51,7 @@ fn run_in(engine: &mut LuaEngine, source: &str, protocol: Protocol) -> String {
     let digest = sha1_hex(source.as_bytes());
     let mut reply = Reply::new(protocol);
     reply.integer(7);
-    let run = Run {
+    let run = ScriptRun {
         callable: Callable::Script { digest: &digest, script: &script },
         keys: &[b"k", b""],
         args: &[b"a\0b"],
@@ -327,7 +327,7 @@ fn an_error_that_ends_a_script_says_whose_it_is() {
         ("x = 1", false),
     ] {
         let script = Script::new(source.as_bytes()).expect("a script");
-        let run = Run {
+        let run = ScriptRun {
             callable: Callable::Script { digest: &sha1_hex(source.as_bytes()), script: &script },
             keys: &[],
             args: &[],

@@ -6,7 +6,7 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::list::{List, NodeRef};
 use simurgh_storage::rdb::value::write_value;
 use simurgh_storage::rdb::write::string_length;
-use simurgh_storage::{Collection, EntryRef, Expiry, Shards, Value, access};
+use simurgh_storage::{Collection, EntryRef, Expiry, Shards, StringValue, access};
 
 /// Bytes of the largest value that POPULATE makes.
 const POPULATE_SIZE_MAX: i64 = 512 << 20;
@@ -146,7 +146,7 @@ pub(super) fn populate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Sh
             }
             let key = cx.key(&name);
             if cx.peek(&key).is_none() {
-                cx.store(&key, Value::from_bytes(&value), Expiry::Clear);
+                cx.store(&key, StringValue::from_bytes(&value), Expiry::Clear);
                 cx.log_instead(&[b"SET", &name, &value]);
             }
         }

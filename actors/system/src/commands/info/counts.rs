@@ -1,9 +1,9 @@
 //! INFO stats, commandstats, errorstats, latencystats.
 
-use super::{Lines, Source};
+use super::{InfoSource, Lines};
 use crate::registry::subscriptions::SubscriptionKind;
 
-pub(super) fn stats(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn stats(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, rates) = (source.node, source.node.stats.samples.rates());
     let stats = &node.stats;
     lines.field("total_connections_received", stats.total_connections_received.get());
@@ -57,7 +57,7 @@ pub(super) fn stats(source: &mut Source<'_>, lines: &mut Lines) {
 }
 
 /// What Redis tells of its event loop, over the loops of all cores: a cycle is a turn, from waking to sleeping.
-fn event_loop(source: &Source<'_>, lines: &mut Lines) {
+fn event_loop(source: &InfoSource<'_>, lines: &mut Lines) {
     let (turns, rates) = (source.node.stats.turns_so_far(), source.node.stats.samples.rates());
     let nanos: u64 = source.node.stats.commands.commands().iter().map(|(_, count)| count.nanos).sum();
     lines.field("eventloop_cycles", turns.turns);
@@ -68,7 +68,7 @@ fn event_loop(source: &Source<'_>, lines: &mut Lines) {
 }
 
 /// INFO debug, which only who names it is told. The log is written beside the loops: its time is the writer's.
-pub(super) fn debug(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn debug(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (stats, turns) = (&source.node.stats, source.node.stats.turns_so_far());
     lines.field("eventloop_duration_aof_sum", stats.log_ns.get() / 1000);
     lines.field("eventloop_duration_cron_sum", stats.cron_ns.get() / 1000);
@@ -76,7 +76,7 @@ pub(super) fn debug(source: &mut Source<'_>, lines: &mut Lines) {
     lines.field("eventloop_cmd_per_cycle_max", turns.most_work);
 }
 
-pub(super) fn commandstats(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn commandstats(source: &mut InfoSource<'_>, lines: &mut Lines) {
     for (spec, count) in source.node.stats.commands.commands() {
         let usec = count.nanos / 1000;
         let per_call = if count.calls == 0 { 0.0 } else { count.nanos as f64 / 1000.0 / count.calls as f64 };
@@ -90,13 +90,13 @@ pub(super) fn commandstats(source: &mut Source<'_>, lines: &mut Lines) {
     }
 }
 
-pub(super) fn errorstats(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn errorstats(source: &mut InfoSource<'_>, lines: &mut Lines) {
     for (code, count) in source.node.stats.commands.errors() {
         lines.field(&format!("errorstat_{code}"), format_args!("count={count}"));
     }
 }
 
-pub(super) fn latencystats(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn latencystats(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let live = source.node.configuration.current();
     if !live.config.latency_tracking {
         return;

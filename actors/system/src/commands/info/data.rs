@@ -1,7 +1,7 @@
 //! INFO persistence, keyspace, keysizes.
 
 use super::memory::percent;
-use super::{Lines, Source};
+use super::{InfoSource, Lines};
 use crate::persistence::Job;
 use simurgh_storage::{Database, KeySizes};
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
@@ -15,7 +15,7 @@ fn eta_seconds(elapsed_s: u64, read: u64, total: u64) -> u64 {
     if elapsed_s == 0 || read == 0 { 1 } else { left.saturating_mul(elapsed_s) / read }
 }
 
-pub(super) fn persistence(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
     let is_loading = node.store.loading.is_loading.load(Acquire);
     lines.field("loading", u8::from(is_loading));
@@ -86,7 +86,7 @@ pub(super) fn persistence(source: &mut Source<'_>, lines: &mut Lines) {
     }
 }
 
-pub(super) fn keyspace(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn keyspace(source: &mut InfoSource<'_>, lines: &mut Lines) {
     for database in 0..source.node.store.layout.databases {
         let keys = source.sum(|shard| shard.database(database).len() as u64);
         if keys == 0 {
@@ -109,7 +109,7 @@ pub(super) fn keyspace(source: &mut Source<'_>, lines: &mut Lines) {
     }
 }
 
-pub(super) fn keysizes(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn keysizes(source: &mut InfoSource<'_>, lines: &mut Lines) {
     for database in 0..source.node.store.layout.databases {
         let mut sum = KeySizes::default();
         for index in 0..source.node.store.layout.shards {

@@ -1,13 +1,13 @@
 //! INFO memory: what is in use, what the allocator holds for it, and what the system has given to the process.
 
 use super::server::about;
-use super::{Lines, Source};
+use super::{InfoSource, Lines};
 use crate::registry::shared::ClientShared;
 use crate::stats::allocator::AllocatorFigures;
 use simurgh_kernel::process;
 use std::sync::atomic::Ordering::Relaxed;
 
-pub(super) fn memory(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
     let used = source.used_memory();
     let startup = node.store.memory.startup.load(Relaxed) as u64;

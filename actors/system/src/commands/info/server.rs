@@ -1,6 +1,6 @@
 //! INFO server, clients, replication, cpu, cluster.
 
-use super::{Lines, Source};
+use super::{InfoSource, Lines};
 use simurgh_kernel::{process, time};
 use simurgh_protocol::config::Supervised;
 use std::sync::LazyLock;
@@ -12,7 +12,7 @@ pub(super) fn about() -> &'static process::About {
     &ABOUT
 }
 
-pub(super) fn server(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
     let config = &live.config;
     let uptime_s = (source.now_ms - node.process.started_ms).max(0) / 1000;
@@ -48,7 +48,7 @@ pub(super) fn server(source: &mut Source<'_>, lines: &mut Lines) {
     }
 }
 
-pub(super) fn clients(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn clients(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let counts = &source.node.clients.counts;
     lines.field("connected_clients", counts.connected.load(Relaxed));
     lines.field("cluster_connections", 0);
@@ -66,7 +66,7 @@ pub(super) fn clients(source: &mut Source<'_>, lines: &mut Lines) {
 }
 
 /// The cores, with the connections that each serves.
-pub(super) fn threads(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn threads(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let clients = source.node.clients.all();
     for core in 0..source.node.process.cores {
         let served = clients.iter().filter(|client| client.core == core).count();
@@ -74,7 +74,7 @@ pub(super) fn threads(source: &mut Source<'_>, lines: &mut Lines) {
     }
 }
 
-pub(super) fn replication(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("role", "master");
     lines.field("connected_slaves", 0);
     lines.field("master_failover_state", "no-failover");
@@ -100,7 +100,7 @@ pub(super) fn replication(source: &mut Source<'_>, lines: &mut Lines) {
     ]);
 }
 
-pub(super) fn cpu(source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn cpu(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let times = process::cpu_times();
     lines.field("used_cpu_sys", format_args!("{:.6}", times.system));
     lines.field("used_cpu_user", format_args!("{:.6}", times.user));
@@ -126,6 +126,6 @@ pub(super) fn cpu(source: &mut Source<'_>, lines: &mut Lines) {
     }
 }
 
-pub(super) fn cluster(_source: &mut Source<'_>, lines: &mut Lines) {
+pub(super) fn cluster(_source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("cluster_enabled", 0);
 }

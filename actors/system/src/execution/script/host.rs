@@ -12,7 +12,7 @@ use simurgh_protocol::command::{
     Command, CommandFlags, CommandTraits, Lookup, Naming, Origin, check_arity, lookup, with_name,
 };
 use simurgh_protocol::{Args, Reply};
-use simurgh_scripting::{CallError, Host, LogLevel, Watch};
+use simurgh_scripting::{CallError, Host, LogLevel, Watchdog};
 use simurgh_storage::Shards;
 use std::borrow::Cow;
 use std::rc::Rc;

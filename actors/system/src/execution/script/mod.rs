@@ -14,7 +14,7 @@ use crate::scripting::running::FunctionCall;
 use crate::scripting::{Engines, with_engine};
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_protocol::CommandError;
-use simurgh_scripting::{Callable, Host, Run, ScriptEngine};
+use simurgh_scripting::{Callable, Host, ScriptEngine, ScriptRun};
 use simurgh_storage::Shards;
 use std::rc::Rc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -37,7 +37,7 @@ pub(crate) fn run_script(
     };
     let watcher = Rc::new(ScriptWatchdog::new(client, call, shards.held()));
     let seed = client.with_context(shards, None, |cx| cx.random.next_u64()) as u32;
-    let run = Run { callable, keys, args, seed, watch: watcher.clone() };
+    let run = ScriptRun { callable, keys, args, seed, watch: watcher.clone() };
     // The script's reply goes where the client's stand; its commands have the engine's buffer.
     let mut reply = std::mem::take(&mut client.reply);
     let (executing, database) = (client.batch.executing, client.session.database);

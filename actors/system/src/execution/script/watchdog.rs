@@ -6,7 +6,7 @@ use crate::scripting::running::{FunctionCall, LongScript, ScriptFate};
 use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
 use simurgh_kernel::{fiber, time};
 use simurgh_protocol::ShardSet;
-use simurgh_scripting::Watch;
+use simurgh_scripting::Watchdog;
 use std::cell::{Cell, OnceCell};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
@@ -89,7 +89,7 @@ impl Drop for ScriptWatchdog {
     }
 }
 
-impl Watch for ScriptWatchdog {
+impl Watchdog for ScriptWatchdog {
     fn is_killed(&self) -> bool {
         let script = self.take_turns();
         // A node that stops waits for no script. One that has changed data is left suspended instead (`turns.rs`).

@@ -29,11 +29,11 @@ impl Changed {
     }
 }
 
-type Clients = BTreeMap<u64, Arc<ClientShared>>;
+type PrefixClients = BTreeMap<u64, Arc<ClientShared>>;
 
 #[derive(Debug, Default)]
 pub(super) struct Prefixes {
-    registry: Mutex<Registry>,
+    registry: Mutex<PrefixRegistry>,
     count: AtomicUsize,
 }
 
@@ -44,15 +44,15 @@ pub(super) struct Told<'a> {
 }
 
 #[derive(Debug, Default)]
-struct Registry {
-    by_prefix: BTreeMap<Arc<[u8]>, Clients>,
+struct PrefixRegistry {
+    by_prefix: BTreeMap<Arc<[u8]>, PrefixClients>,
     by_client: BTreeMap<u64, BTreeSet<Arc<[u8]>>>,
 }
 
-impl Registry {
+impl PrefixRegistry {
     /// The registered prefixes of `key`, longest first. Each step looks at the nearest prefix that sorts before what is
     /// left of the key, so unrelated prefixes cost nothing.
-    fn prefixes_of<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = (&'a Arc<[u8]>, &'a Clients)> {
+    fn prefixes_of<'a>(&'a self, key: &'a [u8]) -> impl Iterator<Item = (&'a Arc<[u8]>, &'a PrefixClients)> {
         let mut end = Bound::Included(key);
         std::iter::from_fn(move || {
             loop {
@@ -69,7 +69,7 @@ impl Registry {
 }
 
 impl Prefixes {
-    fn lock(&self) -> MutexGuard<'_, Registry> {
+    fn lock(&self) -> MutexGuard<'_, PrefixRegistry> {
         self.registry.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

@@ -1,8 +1,8 @@
 //! Why data does not load. Each text names the file, the cause and the next step.
 
 use simurgh_storage::aof::manifest::ManifestError;
-use simurgh_storage::aof::replay::{Reason, ReplayError};
-use simurgh_storage::aof::whole::Whole;
+use simurgh_storage::aof::replay::{DamageReason, ReplayError};
+use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::rdb::read::ReadError;
 use std::io;
 
@@ -32,7 +32,7 @@ pub enum RecoveryError {
     #[error("{path}: {error}")]
     Log { path: String, error: ReplayError },
     #[error("{path} is incomplete at byte {offset}: {reason}. Later files build on it: restore it from a backup")]
-    Incomplete { path: String, offset: u64, reason: Reason },
+    Incomplete { path: String, offset: u64, reason: DamageReason },
     #[error("{path}: {error}{}", snapshot_advice(error))]
     Base { path: String, error: ReadError },
     #[error(
@@ -61,7 +61,7 @@ pub enum RecoveryError {
          the manifest). Put a good copy of it there",
         found.bytes, found.sum, written.bytes, written.sum
     )]
-    NotWhole { path: String, found: Whole, written: Whole },
+    NotWhole { path: String, found: FileChecksum, written: FileChecksum },
     #[error(
         "{path}: the key at byte {offset} is in a database beyond the {databases} that there are. Raise `databases`"
     )]

@@ -3,7 +3,7 @@
 use super::scripts::Scripts;
 use super::{Crew, Ground, RecoveryError, disk_error};
 use crate::persistence::Store;
-use crate::scripting::functions::{Collision, Libraries, Patience};
+use crate::scripting::functions::{Collision, Libraries, LoadTimeLimit};
 use crate::scripting::replay::replay_function;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::command::{Command, Lookup, check_arity};
@@ -11,10 +11,10 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
-use simurgh_storage::aof::replay::{Before, End, Options, Record, Replay, ReplayError};
+use simurgh_storage::aof::replay::{AofEnd, AofRecord, PrecedingFile, Replay, ReplayError, ReplayOptions};
 use simurgh_storage::aof::seal::Sealer;
-use simurgh_storage::aof::whole::Whole;
-use simurgh_storage::rdb::read::{Item, RawItem, ReadError, Reader, compressor, is_rdb};
+use simurgh_storage::aof::whole::FileChecksum;
+use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compressor, is_rdb};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -60,7 +60,7 @@ impl Functions {
     }
 
     fn take(&mut self, source: &[u8], path: &str) -> Result<(), RecoveryError> {
-        let loaded = self.libraries.load(&self.store.scripting, source, self.collision, Patience::Endless);
+        let loaded = self.libraries.load(&self.store.scripting, source, self.collision, LoadTimeLimit::Endless);
         loaded.map_err(|error| RecoveryError::Library { path: path.to_owned(), error: error.to_string() })
     }
 }
@@ -71,12 +71,12 @@ pub(crate) struct Loaded {
     /// Where the log stands.
     pub sealer: Option<Sealer>,
     /// What its last file was found to be.
-    pub end: Option<End>,
+    pub end: Option<AofEnd>,
     pub functions: Functions,
     /// Where in somebody's stream of changes a snapshot stands.
     pub origin: Option<(ReplicationId, u64)>,
     /// Length and sum of the last file.
-    pub whole: Whole,
+    pub whole: FileChecksum,
     /// What was skipped, as it was logged.
     pub warnings: Vec<String>,
 }
@@ -93,11 +93,11 @@ pub(crate) struct Loader<'a> {
     /// Keys of a snapshot whose time had come by then are left out; in a log's base they stay, for the log goes on from all of it.
     pub expired_before_ms: Option<i64>,
     /// What comes before the next file.
-    before: Before,
+    before: PrecedingFile,
     /// What was read of the file that is loaded.
-    read: Whole,
+    read: FileChecksum,
     /// What the last file of records was found to be.
-    end: Option<End>,
+    end: Option<AofEnd>,
     /// What a snapshot says of the stream of changes: its id, and the offset there.
     stream: (Option<ReplicationId>, Option<u64>),
     /// What becomes of libraries of functions.
@@ -131,8 +131,8 @@ impl<'a> Loader<'a> {
             done_bytes: 0,
             told_ns: time::monotonic_ns(),
             expired_before_ms: None,
-            before: Before::Unknown,
-            read: Whole::default(),
+            before: PrecedingFile::Unknown,
+            read: FileChecksum::default(),
             end: None,
             stream: (None, None),
             functions: Functions::of(store),
@@ -170,7 +170,7 @@ impl<'a> Loader<'a> {
         }
         match manifest.missing_bytes(self.before.sealer().map(|sealer| sealer.position())) {
             // Another program's records in place of ours: the position says nothing about them.
-            Some(_) if self.before == Before::Foreign => {
+            Some(_) if self.before == PrecedingFile::Foreign => {
                 tracing::warn!(
                     "{} was replaced or cut since the last stop: it lacks what this server wrote (endoffset in the manifest). \
                      If that was not intended, stop the server and put the whole file back",
@@ -192,7 +192,7 @@ impl<'a> Loader<'a> {
             Err(error) => return Err(disk_error(&path)(error)),
         };
         tracing::info!(file = %path, bytes = length, "reading");
-        self.read = Whole::default();
+        self.read = FileChecksum::default();
         let front = disk.read_range(&path, 0, 16).await.map_err(disk_error(&path))?;
         let mut offset = 0;
         // What is neither a snapshot nor records gets its error from the snapshot's reader.
@@ -214,7 +214,7 @@ impl<'a> Loader<'a> {
     /// Loads an RDB file of `length` bytes, or the part of a log file that is one; returns where it ends.
     pub async fn load_rdb(&mut self, path: &str, length: u64) -> Result<u64, RecoveryError> {
         self.crew.resume().await?;
-        let mut reader = Reader::new();
+        let mut reader = RdbReader::new();
         if self.ground.live.config.rdb_any_version {
             reader.take_any_version();
         }
@@ -256,26 +256,26 @@ impl<'a> Loader<'a> {
     }
 
     /// What stands beside the keys.
-    async fn take(&mut self, item: &Item<'_>, path: &str, length: u64) -> Result<(), RecoveryError> {
+    async fn take(&mut self, item: &RdbItem<'_>, path: &str, length: u64) -> Result<(), RecoveryError> {
         match item {
-            Item::Resize { database, keys, .. } => {
+            RdbItem::Resize { database, keys, .. } => {
                 let (database, keys) = (*database as usize, (*keys).min(length / KEY_BYTES_MIN));
                 if database < self.ground.layout.databases {
                     self.crew.expect(database, keys as usize).await?;
                 }
             }
-            Item::Library { source } => self.functions.take(source, path)?,
-            Item::ModuleAux { module } => {
+            RdbItem::Library { source } => self.functions.take(source, path)?,
+            RdbItem::ModuleAux { module } => {
                 tracing::warn!(file = path, %module, "what a module keeps beside the keys was skipped");
             }
-            Item::Aux { name, value } => match name.as_ref() {
+            RdbItem::Aux { name, value } => match name.as_ref() {
                 // A script that does not load is reported by the EVALSHA that needs it.
                 b"lua" => drop(self.scripts.load(value)),
                 b"repl-id" => self.stream.0 = ReplicationId::parse(value),
                 b"repl-offset" => self.stream.1 = parse_i64(value).and_then(|offset| u64::try_from(offset).ok()),
                 _ => {}
             },
-            Item::Key { .. } | Item::End => {}
+            RdbItem::Key { .. } | RdbItem::End => {}
         }
         Ok(())
     }
@@ -288,11 +288,11 @@ impl<'a> Loader<'a> {
         is_last: bool,
     ) -> Result<(), RecoveryError> {
         let (offset, length) = (bytes.start, bytes.end);
-        let mut replay = Replay::new(Options {
+        let mut replay = Replay::new(ReplayOptions {
             load_truncated: self.ground.live.config.aof_load_truncated && is_last,
             offset,
             before: self.before,
-            ..Options::default()
+            ..ReplayOptions::default()
         });
         let shared: Arc<str> = path.into();
         let failed = |error| {
@@ -330,7 +330,7 @@ impl<'a> Loader<'a> {
         self.progress(read).await
     }
 
-    async fn run(&mut self, record: &Record<'_>, path: &Arc<str>) -> Result<(), RecoveryError> {
+    async fn run(&mut self, record: &AofRecord<'_>, path: &Arc<str>) -> Result<(), RecoveryError> {
         let (args, offset) = (&record.arguments, record.offset);
         // Cluster nodes and replicas write these two.
         if args.is(0, "REPLCONF") {
@@ -363,7 +363,7 @@ impl<'a> Loader<'a> {
     async fn run_here(
         &mut self,
         command: Command,
-        record: &Record<'_>,
+        record: &AofRecord<'_>,
         path: &str,
     ) -> Result<Option<String>, RecoveryError> {
         let (store, args) = (self.store, &record.arguments);
@@ -434,7 +434,7 @@ impl<'a> Loader<'a> {
     }
 }
 
-fn unknown(record: &Record<'_>, path: &str) -> RecoveryError {
+fn unknown(record: &AofRecord<'_>, path: &str) -> RecoveryError {
     let name = record.arguments.at(0);
     let name = name[..name.len().min(128)].escape_ascii().to_string();
     RecoveryError::UnknownCommand { path: path.to_owned(), name, offset: record.offset }

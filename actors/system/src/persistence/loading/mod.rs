@@ -55,7 +55,7 @@ pub(crate) struct Ground {
     /// Where random numbers begin.
     pub seed: u64,
     /// What handlers read, without the limits on clients: those may have been lowered since a write was acknowledged.
-    storage: simurgh_storage::Settings,
+    storage: simurgh_storage::HandlerSettings,
     skipped: skipped::Skipped,
 }
 
@@ -64,7 +64,7 @@ impl Ground {
     pub fn of(store: &crate::persistence::Store) -> Arc<Self> {
         let live = store.configuration.current();
         let storage =
-            simurgh_storage::Settings { bulk_max: simurgh_storage::LENGTH_MAX as u64, ..live.storage.clone() };
+            simurgh_storage::HandlerSettings { bulk_max: simurgh_storage::LENGTH_MAX as u64, ..live.storage.clone() };
         Arc::new(Self { layout: store.layout.clone(), live, seed: store.seed, storage, skipped: Default::default() })
     }
 }

@@ -10,8 +10,8 @@ use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, Lookup, check_arity};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, Reply};
-use simurgh_scripting::{CallError, Callable, Host, LogLevel, Run, Script, ScriptEngine, Watch, sha1_hex};
-use simurgh_storage::aof::record::{self, Limits, Parsed};
+use simurgh_scripting::{CallError, Callable, Host, LogLevel, Script, ScriptEngine, ScriptRun, Watchdog, sha1_hex};
+use simurgh_storage::aof::record::{self, Parsed, RecordLimits};
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -56,7 +56,7 @@ impl Scripts {
         let split = parse_i64(args.at(2)).and_then(|keys| words.split_at_checked(usize::try_from(keys).ok()?));
         let (keys, args) = split.ok_or("ERR invalid number of keys")?;
         let (callable, watch) = (Callable::Script { digest: &digest, script }, Rc::new(UntilShutdown(store.clone())));
-        let run = Run { callable, keys, args, seed: 0, watch };
+        let run = ScriptRun { callable, keys, args, seed: 0, watch };
         let mut host = ReplayHost { worker, database, databases: store.layout.databases };
         let ended = with_engine(&store.scripting, Engines::Scripts, |engine| {
             Ok(engine.run(&run, &mut host, &mut Reply::default()))
@@ -123,7 +123,7 @@ impl ReplayHost<'_> {
 /// Sorts the reply at `start` if it is an array of strings, which has the form of a record.
 fn sort(reply: &mut Reply, start: usize) {
     let (bytes, mut ranges) = (reply.bytes()[start..].to_vec(), Vec::new());
-    if let Parsed::Complete { .. } = record::parse(&bytes, &Limits::default(), &mut ranges) {
+    if let Parsed::Complete { .. } = record::parse(&bytes, &RecordLimits::default(), &mut ranges) {
         let mut words: Vec<&[u8]> = Args::new(&bytes, &ranges).from(0).collect();
         words.sort_unstable();
         reply.truncate(start);
@@ -134,7 +134,7 @@ fn sort(reply: &mut Reply, start: usize) {
 /// Lets SHUTDOWN end a script that does not end.
 struct UntilShutdown(Arc<Store>);
 
-impl Watch for UntilShutdown {
+impl Watchdog for UntilShutdown {
     fn is_killed(&self) -> bool {
         self.0.shutdown.is_asked()
     }

@@ -8,7 +8,7 @@ use simurgh_protocol::command::{DataCommand, Origin};
 use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, Reply};
 use simurgh_storage::rdb::read::build_value;
-use simurgh_storage::rdb::value::Loading;
+use simurgh_storage::rdb::value::LoadOptions;
 use simurgh_storage::{Context, Effects, Key, Random, Shard, Shards};
 use std::sync::{Arc, PoisonError};
 
@@ -160,7 +160,7 @@ impl Worker {
 
     fn insert(&mut self, entry: &Entry, bytes: &[u8], path: &str) -> Result<(), RecoveryError> {
         let (key, rest) = bytes[entry.start..].split_at(entry.key);
-        let loading = Loading {
+        let loading = LoadOptions {
             packing: &self.ground.live.storage.packing,
             hasher: &self.ground.layout.hasher,
             string_bytes_max: simurgh_storage::LENGTH_MAX,

@@ -7,11 +7,11 @@ use crate::persistence::recovery::{append_all, copy_file};
 use jiff::Timestamp;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::rehearsal::{Mistake, has};
-use simurgh_storage::aof::check::{Check, Report, Verdict};
+use simurgh_storage::aof::check::{AofCheck, AofReport, AofVerdict};
 use simurgh_storage::aof::manifest::{LineFault, Manifest, ManifestFile};
-use simurgh_storage::aof::replay::Before;
-use simurgh_storage::aof::until::{Finder, Place, Until};
-use simurgh_storage::rdb::front::{FRONT_BYTES, Front};
+use simurgh_storage::aof::replay::PrecedingFile;
+use simurgh_storage::aof::until::{CutPoint, CutPointFinder, Until};
+use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 
 /// A folder on a disk.
 type Folder<'a> = (&'a dyn Disk, &'a str);
@@ -104,19 +104,19 @@ struct Plan {
     /// Bytes of each increment, up to the one in which the moment lies.
     lengths: Vec<u64>,
     /// The moment's place in the last of them.
-    cut: Option<Place>,
+    cut: Option<CutPoint>,
     position: Option<u64>,
-    /// See [`Finder::may_be_later`].
+    /// See [`CutPointFinder::may_be_later`].
     may_be_later: bool,
 }
 
 impl Plan {
     async fn make(source: Folder<'_>, manifest: &Manifest, until: Option<Until>) -> Result<Self, CopyError> {
-        let (mut plan, mut before) = (Self::default(), Before::Unknown);
+        let (mut plan, mut before) = (Self::default(), PrecedingFile::Unknown);
         if let Some(base) = manifest.base() {
             let path = path(source, base);
             let front = source.0.read_range(&path, 0, FRONT_BYTES).await.map_err(disk_error(&path))?;
-            plan.base_s = Front::read(&front).created_s;
+            plan.base_s = RdbAuxFields::read(&front).created_s;
             // In the single file of an old server, records without times follow the snapshot.
             plan.may_be_later = plan.base_s.is_none() || !base.name.ends_with(".rdb");
         }
@@ -136,7 +136,7 @@ impl Plan {
         }
         plan.position = before.sealer().map(|sealer| sealer.position());
         match (manifest.missing_bytes(plan.position), manifest.increments().last()) {
-            (Some(bytes), Some(last)) if before != Before::Foreign => {
+            (Some(bytes), Some(last)) if before != PrecedingFile::Foreign => {
                 Err(RecoveryError::Short { path: path(source, last), bytes }.into())
             }
             _ => Ok(plan),
@@ -145,7 +145,7 @@ impl Plan {
 
     /// Looks for the moment in the first `length` bytes of an increment.
     async fn search(&mut self, disk: &dyn Disk, path: &str, length: u64, until: Until) -> Result<(), CopyError> {
-        let mut finder = Finder::new(until, 0).after(self.may_be_later);
+        let mut finder = CutPointFinder::new(until, 0).after(self.may_be_later);
         for offset in (0..length).step_by(PIECE) {
             let wanted = (length - offset).min(PIECE as u64) as usize;
             let found = finder.feed(&disk.read_range(path, offset, wanted).await.map_err(disk_error(path))?);
@@ -176,14 +176,15 @@ impl Plan {
 }
 
 /// How much of an increment is whole. The last one may be in the middle of a write.
-fn usable_length(report: &Report, is_last: bool) -> Option<u64> {
-    (report.verdict == Verdict::Sound || is_last && matches!(report.verdict, Verdict::Torn(_))).then_some(report.keep)
+fn usable_length(report: &AofReport, is_last: bool) -> Option<u64> {
+    (report.verdict == AofVerdict::Sound || is_last && matches!(report.verdict, AofVerdict::Torn(_)))
+        .then_some(report.keep)
 }
 
-async fn read(disk: &dyn Disk, path: &str, before: Before) -> Result<Report, RecoveryError> {
+async fn read(disk: &dyn Disk, path: &str, before: PrecedingFile) -> Result<AofReport, RecoveryError> {
     // Only as far as the file reaches now: a busy server may write faster than this reads.
     let length = disk.length(path).await.map_err(disk_error(path))?;
-    let mut check = Check::after(before);
+    let mut check = AofCheck::after(before);
     for offset in (0..length).step_by(PIECE) {
         let piece = disk.read_range(path, offset, PIECE).await.map_err(disk_error(path))?;
         check.feed(&piece);
@@ -195,7 +196,7 @@ async fn read(disk: &dyn Disk, path: &str, before: Before) -> Result<Report, Rec
 }
 
 /// Seals what was kept of the last group, so that the copy is as sound as its source.
-async fn seal(disk: &dyn Disk, path: &str, place: &Place) -> Result<(), RecoveryError> {
+async fn seal(disk: &dyn Disk, path: &str, place: &CutPoint) -> Result<(), RecoveryError> {
     let Some(mut sealer) = place.sealer else { return Ok(()) };
     for offset in (place.from..place.keep).step_by(PIECE) {
         sealer.absorb(&disk.read_range(path, offset, PIECE).await.map_err(disk_error(path))?);

@@ -5,7 +5,7 @@ use super::{RecoveryError, copy_file, disk_error, length_of};
 use crate::persistence::{Installed, Place, announce_manifest, install_manifest};
 use simurgh_kernel::disk::Disk;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
-use simurgh_storage::aof::whole::Whole;
+use simurgh_storage::aof::whole::FileChecksum;
 
 /// Where the base lies.
 pub(super) enum Source {
@@ -58,7 +58,7 @@ impl Source {
         disk: &dyn Disk,
         place: &Place,
         manifest: &mut Manifest,
-        loaded: Whole,
+        loaded: FileChecksum,
     ) -> Result<(), RecoveryError> {
         match self {
             Self::Folder => {}
@@ -79,7 +79,7 @@ async fn copy_snapshot(
     disk: &dyn Disk,
     place: &Place,
     name: &str,
-    loaded: Whole,
+    loaded: FileChecksum,
 ) -> Result<ManifestFile, RecoveryError> {
     let base = Manifest::default().next_base(&place.prefix, BaseFormat::Rdb);
     let (path, temporary) = (place.path(&base.name), place.path(&temporary_name(&base.name)));

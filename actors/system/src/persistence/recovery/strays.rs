@@ -11,7 +11,7 @@ use simurgh_kernel::disk::Disk;
 use simurgh_kernel::time;
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile, manifest_name, temporary_name};
 use simurgh_storage::aof::seal::{self, Annotation};
-use simurgh_storage::rdb::front::{FRONT_BYTES, Front};
+use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 use std::io;
 
 /// A file that the manifest does not name.
@@ -44,7 +44,7 @@ impl Strays {
             let is_start_line = matches!(seal::parse(&front), Annotation::Start(_));
             files.push(Stray {
                 file,
-                may_hold_data: !(front.is_empty() || is_start_line || Front::read(&front).is_empty),
+                may_hold_data: !(front.is_empty() || is_start_line || RdbAuxFields::read(&front).is_empty),
             });
         }
         let has_partial_base = names.iter().any(|name| name.starts_with("temp-") && name.contains(".base."));

@@ -10,8 +10,8 @@ use simurgh_kernel::disk::Disk;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
-use simurgh_storage::aof::whole::Whole;
-use simurgh_storage::rdb::front::{FRONT_BYTES, Front};
+use simurgh_storage::aof::whole::FileChecksum;
+use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 use std::io;
 
 /// With `appendonly no`: warns of append-only files. `loaded` is the snapshot, if there is one.
@@ -90,15 +90,15 @@ async fn uncontained(
     snapshot: &str,
     manifest: &Manifest,
     position: Option<u64>,
-) -> io::Result<Option<Whole>> {
-    let front = Front::read(&disk.read_range(snapshot, 0, FRONT_BYTES).await?);
+) -> io::Result<Option<FileChecksum>> {
+    let front = RdbAuxFields::read(&disk.read_range(snapshot, 0, FRONT_BYTES).await?);
     if let (Some(id), Some(taken_at), Some(lineage)) = (&front.stream, front.position, &manifest.lineage)
         && lineage.contains(id, taken_at)
         && Some(taken_at) <= position
     {
         return Ok(None);
     }
-    let mut whole = Whole::default();
+    let mut whole = FileChecksum::default();
     loop {
         let piece = disk.read_range(snapshot, whole.bytes, PIECE).await?;
         if piece.is_empty() {
@@ -109,7 +109,7 @@ async fn uncontained(
 }
 
 /// Returns the name of the copy. It is made of the sum, so that each snapshot is copied once, however often the server starts.
-async fn keep(disk: &dyn Disk, snapshot: &str, whole: Whole) -> Result<String, RecoveryError> {
+async fn keep(disk: &dyn Disk, snapshot: &str, whole: FileChecksum) -> Result<String, RecoveryError> {
     let (kept, temporary) = (format!("{snapshot}.kept-{:016x}", whole.sum), temporary_name(snapshot));
     if length_of(disk, &kept).await?.is_none() {
         // Without space for a copy, the snapshot itself gets the name.

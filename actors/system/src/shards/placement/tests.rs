@@ -7,7 +7,7 @@ use simurgh_protocol::command::{self, Argument, DataCommand, Lookup, Origin, che
 use simurgh_protocol::resp::decode::{Value, decode};
 use simurgh_protocol::resp::{Protocol, Range};
 use simurgh_storage::access::AccessPolicy;
-use simurgh_storage::{Class, Context, Effects, KeyHasher, Random, Settings, Shard, execute};
+use simurgh_storage::{Class, Context, Effects, HandlerSettings, KeyHasher, Random, Shard, execute};
 
 /// Requests of each command.
 const REQUESTS: usize = 2500;
@@ -92,23 +92,23 @@ impl simurgh_storage::Shards for Watched {
     }
 }
 
-struct Machine {
+struct PlacementFixture {
     layout: Layout,
     watched: Watched,
-    settings: Settings,
+    settings: HandlerSettings,
     random: Random,
     now_ms: i64,
 }
 
-impl Machine {
+impl PlacementFixture {
     fn new(seed: u64) -> Self {
         let layout = Layout { shards: 100, databases: 3, hasher: KeyHasher::new(seed) };
         let watched = Watched { shards: Shard::all(&layout), allowed: ShardSet::EMPTY, request: String::new() };
-        let settings = Settings {
+        let settings = HandlerSettings {
             access: AccessPolicy::Lru,
             bulk_max: BULK_MAX,
             lazy_flush: false,
-            packing: simurgh_protocol::config::Settings::default().config().packing,
+            packing: simurgh_protocol::config::ConfigValues::default().config().packing,
             events: Class::NONE,
             trust: simurgh_storage::rdb::dump::Trust::default(),
         };
@@ -250,7 +250,7 @@ fn data_commands() -> Vec<DataCommand> {
 
 #[test]
 fn c11_c12_c14_c15_every_data_command_with_numbers_at_every_boundary() {
-    let mut machine = Machine::new(11);
+    let mut machine = PlacementFixture::new(11);
     let commands = data_commands();
     assert!(commands.len() > 50, "{} data commands", commands.len());
     for command in commands {
@@ -272,7 +272,7 @@ fn c11_c12_c14_c15_every_data_command_with_numbers_at_every_boundary() {
 /// CVE-2023-28425: the same key twice. CVE-2023-28856: what is not a number.
 #[test]
 fn c14_keys_twice_and_what_is_not_a_number() {
-    let mut machine = Machine::new(14);
+    let mut machine = PlacementFixture::new(14);
     let mut reply = |request: &[&str]| {
         let reply = machine.run(data(request[0]), &words(request)).expect("the right number of words");
         String::from_utf8(reply).expect("text")
@@ -293,7 +293,7 @@ fn c14_keys_twice_and_what_is_not_a_number() {
 /// C5, C15: every request is answered once and on one line if it is refused, whatever bytes it is made of.
 #[test]
 fn c5_c15_words_of_any_bytes() {
-    let mut machine = Machine::new(15);
+    let mut machine = PlacementFixture::new(15);
     let commands = data_commands();
     for _ in 0..50_000 {
         let command = commands[machine.random.below(commands.len())];

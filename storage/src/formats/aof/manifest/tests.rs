@@ -32,7 +32,7 @@ fn accepted_as_redis_does() {
     assert_eq!(Manifest::parse(b"# only\n").unwrap(), Manifest::default());
     let whole = format!("{}{INCR}", BASE.replace('\n', " simurgh-whole 9:ae8b14860a799888\n"));
     let manifest = Manifest::parse(whole.as_bytes()).unwrap();
-    assert_eq!(manifest.base().unwrap().whole, Some(Whole::of(b"123456789")));
+    assert_eq!(manifest.base().unwrap().whole, Some(FileChecksum::of(b"123456789")));
     assert_eq!(manifest.lines(), whole.as_bytes());
     let gap = format!("{INCR}file b seq 9 type i startoffset 5 endoffset 7\nfile h seq 2 type h\n");
     assert_eq!(Manifest::parse(gap.as_bytes()).unwrap().increments()[1].end_offset, Some(7));
@@ -99,7 +99,7 @@ fn a_rewrite_step_by_step() {
 fn d2_a_flipped_bit_changes_no_meaning() {
     let mut manifest = Manifest::default();
     let base = manifest.next_base("a", BaseFormat::Rdb);
-    manifest.replace_base(ManifestFile { whole: Some(Whole::of(b"123456789")), ..base }, 0).unwrap();
+    manifest.replace_base(ManifestFile { whole: Some(FileChecksum::of(b"123456789")), ..base }, 0).unwrap();
     manifest.push_increment(manifest.next_increment("a", None)).unwrap();
     manifest.push_increment(manifest.next_increment("a", Some(7))).unwrap();
     manifest.set_end(Some(9));

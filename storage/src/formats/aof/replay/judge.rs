@@ -2,7 +2,7 @@
 
 use super::{AofDamage, Replay, ReplayProgress, Sealed};
 use crate::formats::aof::tail::{SealSearch, missing_sector};
-use crate::formats::aof::verdict::{End, Reason, ReplayError, TruncatedTail};
+use crate::formats::aof::verdict::{AofEnd, DamageReason, ReplayError, TruncatedTail};
 use crate::formats::aof::{mark, room, seal};
 
 /// Whether the tail of a file is what another server appended to ours, and no group that lost sectors: it begins with SELECT, as Redis does
@@ -16,7 +16,7 @@ fn is_appended(tail: &[u8], sealed: &Sealed) -> bool {
 
 impl Replay {
     /// The file has no more bytes: decides about its tail. Records of it that count come from [`Replay::next_record`] then.
-    pub fn finish(&mut self) -> Result<End, ReplayError> {
+    pub fn finish(&mut self) -> Result<AofEnd, ReplayError> {
         self.look_again = 0;
         while self.step() == ReplayProgress::Advanced {}
         self.finished = true;
@@ -32,7 +32,7 @@ impl Replay {
                     self.fed = begin;
                 }
                 self.accept_units(self.fed);
-                (self.accepted, Reason::EndsEarly)
+                (self.accepted, DamageReason::EndsEarly)
             }
             Some(damage) => self.judge(damage)?,
         };
@@ -74,11 +74,11 @@ impl Replay {
         let mut search = SealSearch::new(sealed.last.position());
         search.feed(&self.buffer[from..]);
         let reason = if search.found {
-            Reason::SwallowedSeal
+            DamageReason::SwallowedSeal
         } else if sealed.unknown_annotation.is_some() {
-            Reason::UnknownAnnotation
+            DamageReason::UnknownAnnotation
         } else if !self.cut_line_fits(sealed) {
-            Reason::DamagedLine
+            DamageReason::DamagedLine
         } else {
             return;
         };
@@ -104,7 +104,7 @@ impl Replay {
     }
 
     /// Damage and the end of the file are known: cut, or refuse. Returns where and what was wrong.
-    fn judge(&mut self, damage: AofDamage) -> Result<(u64, Reason), ReplayError> {
+    fn judge(&mut self, damage: AofDamage) -> Result<(u64, DamageReason), ReplayError> {
         let AofDamage { offset, reason, zeros_only, search } = damage;
         let torn = match (&self.seals, &search) {
             (Some(sealed), Some(search)) => !search.synced_past && !sealed.streaming,
@@ -115,12 +115,12 @@ impl Replay {
         }
         if zeros_only && !search.is_some_and(|search| search.found) && !self.is_strange() {
             self.accept_units(offset);
-            return Ok((offset, Reason::EndsEarly));
+            return Ok((offset, DamageReason::EndsEarly));
         }
         Ok((offset, reason))
     }
 
-    fn end(&mut self, (offset, reason): (u64, Reason)) -> Result<End, ReplayError> {
+    fn end(&mut self, (offset, reason): (u64, DamageReason)) -> Result<AofEnd, ReplayError> {
         let keep = self.accepted;
         let dropped = self.fed - keep;
         if dropped > 0 && !self.options.load_truncated {
@@ -128,7 +128,7 @@ impl Replay {
         }
         let waiting = (self.held.ready - self.held.next) as u64;
         let sealed = self.sealed().0;
-        Ok(End {
+        Ok(AofEnd {
             keep,
             sealed,
             vouched: self.is_vouched && sealed == keep,

@@ -1,7 +1,7 @@
 //! Reads preallocated room (`aof/room.rs`). Room at the end of a file is ignored; it becomes content once another
 //! server has appended after it.
 
-use super::{Reason, Replay, Sealed};
+use super::{DamageReason, Replay, Sealed};
 use crate::formats::aof::room::{self, RoomLine};
 
 impl Sealed {
@@ -15,7 +15,7 @@ impl Replay {
     /// Reads on over a line of it, up to `end`. Nothing of it counts yet.
     pub(super) fn take_room(&mut self, kind: RoomLine, end: usize) {
         if self.transaction.is_some() {
-            return self.damage_at(self.scan, Reason::Hole);
+            return self.damage_at(self.scan, DamageReason::Hole);
         }
         if self.seals.is_none() {
             self.scan = end;
@@ -43,7 +43,7 @@ impl Replay {
             }
             self.accepted = end;
         } else {
-            self.damage_at((begin - self.buffer_offset) as usize, Reason::Hole);
+            self.damage_at((begin - self.buffer_offset) as usize, DamageReason::Hole);
         }
         is_passed
     }

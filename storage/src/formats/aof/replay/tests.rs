@@ -10,7 +10,7 @@ mod room;
 /// Records as they are compared: database, in a transaction, words.
 type ReplayedRecords = Vec<(u32, bool, Vec<Vec<u8>>)>;
 
-fn read_with(options: Options, bytes: &[u8], chunk: usize) -> (ReplayedRecords, Result<End, ReplayError>) {
+fn read_with(options: ReplayOptions, bytes: &[u8], chunk: usize) -> (ReplayedRecords, Result<AofEnd, ReplayError>) {
     let mut seen = ReplayedRecords::new();
     let mut replay = Replay::new(options);
     let mut drain = |replay: &mut Replay| -> Result<(), ReplayError> {
@@ -31,8 +31,8 @@ fn read_with(options: Options, bytes: &[u8], chunk: usize) -> (ReplayedRecords, 
     (seen, end.and_then(|end| drained.map(|()| end)))
 }
 
-fn read(bytes: &[u8]) -> (ReplayedRecords, Result<End, ReplayError>) {
-    read_with(Options::default(), bytes, 61)
+fn read(bytes: &[u8]) -> (ReplayedRecords, Result<AofEnd, ReplayError>) {
+    read_with(ReplayOptions::default(), bytes, 61)
 }
 
 /// A log of a few groups, and where everything in it ends.
@@ -103,7 +103,7 @@ fn a_whole_log_in_chunks_of_any_size() {
     for lag in [None, Some(1), Some(3)] {
         let sample = sample(lag);
         for chunk in 1..sample.bytes.len() + 1 {
-            let (seen, end) = read_with(Options::default(), &sample.bytes, chunk);
+            let (seen, end) = read_with(ReplayOptions::default(), &sample.bytes, chunk);
             assert_eq!(seen, sample.records, "chunk {chunk}");
             let end = end.unwrap();
             assert_eq!((end.keep, end.cut), (sample.bytes.len() as u64, None));
@@ -152,7 +152,7 @@ fn d1_every_cut_keeps_the_longest_prefix_of_whole_units() {
             // What is kept reads as the same records again, without a cut.
             let (again, kept) = read(&sample.bytes[..end.keep as usize]);
             assert_eq!((again, kept.unwrap().cut), (seen, None), "cut {cut}");
-            let strict = Options { load_truncated: false, ..Options::default() };
+            let strict = ReplayOptions { load_truncated: false, ..ReplayOptions::default() };
             let (_, refused) = read_with(strict, &sample.bytes[..cut], 61);
             assert_eq!(refused.is_err(), end.cut.is_some(), "cut {cut}");
         }
@@ -278,7 +278,10 @@ fn a_missing_sector_ends_a_tail_without_seal() {
 #[test]
 fn d15_a_file_out_of_place_is_found() {
     let sample = sample(Some(1));
-    let wanted = |position, chain| Options { before: Before::At(Sealer::new(position, chain)), ..Options::default() };
+    let wanted = |position, chain| ReplayOptions {
+        before: PrecedingFile::At(Sealer::new(position, chain)),
+        ..ReplayOptions::default()
+    };
     let right = read_with(wanted(77, 0x0123_4567_89ab_cdef), &sample.bytes, 50);
     assert_eq!(right.0, sample.records);
     for options in [wanted(78, 0x0123_4567_89ab_cdef), wanted(77, 1)] {
@@ -295,22 +298,22 @@ fn d15_a_file_that_went_missing_between_others_is_found() {
     let (before, after) = (Sealer::new(77, 0x0123_4567_89ab_cdef), Sealer::new(99, 1));
     // Behind a base; behind one that the disk has emptied, another that is ours, or what Redis has written.
     for (ends, wanted, is_right) in [
-        (vec![], Before::Unknown, true),
-        (vec![nothing], Before::Empty, false),
-        (vec![foreign, nothing], Before::Empty, false),
-        (vec![foreign], Before::Foreign, true),
-        (vec![End { sealer: Some(before), ..foreign }, nothing], Before::At(before), true),
-        (vec![End { sealer: Some(after), ..foreign }, nothing], Before::At(after), false),
-        (vec![End { sealer: Some(before), ..foreign }, foreign], Before::Foreign, true),
+        (vec![], PrecedingFile::Unknown, true),
+        (vec![nothing], PrecedingFile::Empty, false),
+        (vec![foreign, nothing], PrecedingFile::Empty, false),
+        (vec![foreign], PrecedingFile::Foreign, true),
+        (vec![AofEnd { sealer: Some(before), ..foreign }, nothing], PrecedingFile::At(before), true),
+        (vec![AofEnd { sealer: Some(after), ..foreign }, nothing], PrecedingFile::At(after), false),
+        (vec![AofEnd { sealer: Some(before), ..foreign }, foreign], PrecedingFile::Foreign, true),
     ] {
-        let told = ends.iter().fold(Before::Unknown, |before, end| before.then(end));
+        let told = ends.iter().fold(PrecedingFile::Unknown, |before, end| before.then(end));
         assert_eq!(told, wanted);
-        let (seen, end) = read_with(Options { before: told, ..Options::default() }, &sample.bytes, 50);
+        let (seen, end) = read_with(ReplayOptions { before: told, ..ReplayOptions::default() }, &sample.bytes, 50);
         assert_eq!((seen.is_empty(), end.is_ok()), (!is_right, is_right), "{told:?}");
     }
     let mut begun = Vec::new();
     Sealer::new(0, 5).write_start(&mut begun);
-    let behind_foreign = Options { before: Before::Empty, ..Options::default() };
+    let behind_foreign = ReplayOptions { before: PrecedingFile::Empty, ..ReplayOptions::default() };
     assert!(read_with(behind_foreign, &begun, 50).1.is_ok(), "a log that began behind another server's file");
 }
 
@@ -323,7 +326,7 @@ fn d15_lost_swapped_and_repeated_groups_are_found() {
     for order in [vec![0, 2, 3, 4], vec![0, 2, 1, 3, 4], vec![0, 1, 1, 2, 3], vec![1, 2, 3]] {
         let mut bytes = sample.bytes[..sample.start_end].to_vec();
         order.iter().for_each(|&index| bytes.extend_from_slice(group(index)));
-        assert!(matches!(read(&bytes).1, Err(ReplayError::Damaged { reason: Reason::Sum, .. })), "{order:?}");
+        assert!(matches!(read(&bytes).1, Err(ReplayError::Damaged { reason: DamageReason::Sum, .. })), "{order:?}");
     }
 }
 
@@ -334,7 +337,7 @@ fn another_server_may_append_to_our_file_and_we_to_its() {
     sample.bytes.extend_from_slice(b"#TS:1700000000\r\n");
     let (seen, end) = read(&sample.bytes);
     assert_eq!((seen.len(), end.unwrap().cut), (sample.records.len() + 1, None));
-    let small = Options { group_bytes_max: 10, ..Options::default() };
+    let small = ReplayOptions { group_bytes_max: 10, ..ReplayOptions::default() };
     assert_eq!(read_with(small, &sample.bytes, 7).0, seen);
 
     let mut foreign = self::sample(None).bytes;
@@ -364,7 +367,7 @@ fn what_another_server_appended_may_hold_nothing_but_zeros() {
 #[test]
 fn groups_larger_than_the_limit_are_still_verified() {
     let sample = sample(Some(1));
-    let small = || Options { group_bytes_max: 1, ..Options::default() };
+    let small = || ReplayOptions { group_bytes_max: 1, ..ReplayOptions::default() };
     let (seen, end) = read_with(small(), &sample.bytes, 9);
     assert_eq!((seen, end.unwrap().sealer), (sample.records.clone(), Some(sample.sealer)));
     let mut bytes = sample.bytes.clone();
@@ -388,13 +391,13 @@ fn structure_faults_are_named() {
             other => panic!("{other:?}"),
         }
     };
-    assert_eq!(reason(&["EXEC"]), Reason::ExecWithoutMulti);
-    assert_eq!(reason(&["MULTI", "multi"]), Reason::NestedMulti);
-    assert_eq!(reason(&["SELECT x"]), Reason::Select);
-    assert_eq!(reason(&["SELECT 4294967296"]), Reason::Select);
+    assert_eq!(reason(&["EXEC"]), DamageReason::ExecWithoutMulti);
+    assert_eq!(reason(&["MULTI", "multi"]), DamageReason::NestedMulti);
+    assert_eq!(reason(&["SELECT x"]), DamageReason::Select);
+    assert_eq!(reason(&["SELECT 4294967296"]), DamageReason::Select);
     let mut seal_only = Vec::new();
     Sealer::new(0, 0).write_seal(&mut seal_only, 0);
-    assert!(matches!(read(&seal_only).1, Err(ReplayError::Damaged { reason: Reason::NoStart, .. })));
+    assert!(matches!(read(&seal_only).1, Err(ReplayError::Damaged { reason: DamageReason::NoStart, .. })));
 }
 
 #[test]
@@ -402,7 +405,7 @@ fn a_huge_record_does_not_cost_its_square() {
     let mut bytes = Vec::new();
     let words = vec![&b"word"[..]; 300_000];
     encode(&mut bytes, words.iter().copied());
-    let (seen, _) = read_with(Options::default(), &bytes, 512);
+    let (seen, _) = read_with(ReplayOptions::default(), &bytes, 512);
     assert_eq!(seen[0].2.len(), words.len());
 }
 
@@ -421,7 +424,7 @@ proptest! {
         // The end stays: a damaged tail that also lost its seal cannot be told from an undamaged one.
         let cut = cut.index(sample.groups.len());
         bytes.truncate(sample.groups[cut]);
-        let (seen, end) = read_with(Options::default(), &bytes, chunk);
+        let (seen, end) = read_with(ReplayOptions::default(), &bytes, chunk);
         prop_assert!(sample.records.starts_with(&seen));
         if let Ok(end) = end {
             prop_assert!(end.keep <= bytes.len() as u64);
@@ -437,7 +440,7 @@ proptest! {
         ], 0..20),
         chunk in 1usize..50, load_truncated: bool, group_bytes_max in 0usize..100,
     ) {
-        let options = Options { load_truncated, group_bytes_max, ..Options::default() };
+        let options = ReplayOptions { load_truncated, group_bytes_max, ..ReplayOptions::default() };
         let bytes = bytes.concat();
         if let (_, Ok(end)) = read_with(options, &bytes, chunk) {
             prop_assert!(end.keep <= bytes.len() as u64);

@@ -1,6 +1,6 @@
 //! Files of real servers, every cut and every flipped bit (RELIABILITY D10).
 
-use super::super::write::{Origin, Writer};
+use super::super::write::{RdbOrigin, RdbWriter};
 use super::*;
 use crate::fixture::Fixture;
 use proptest::prelude::*;
@@ -9,11 +9,11 @@ type LoadedKeys = Vec<(u32, Vec<u8>, Vec<u8>, Option<i64>, Access)>;
 
 fn read(bytes: &[u8], chunk: usize) -> Result<(LoadedKeys, u64), ReadError> {
     let fixture = Fixture::new();
-    let mut reader = Reader::default();
+    let mut reader = RdbReader::default();
     let mut keys = LoadedKeys::new();
-    let mut drain = |reader: &mut Reader| -> Result<(), ReadError> {
+    let mut drain = |reader: &mut RdbReader| -> Result<(), ReadError> {
         while let Some(item) = reader.next_item(&fixture.loading())? {
-            if let Item::Key { database, key, value: LoadedValue::String(value), expire_at_ms, access } = item {
+            if let RdbItem::Key { database, key, value: LoadedValue::String(value), expire_at_ms, access } = item {
                 keys.push((database, key.into_owned(), value.into_owned(), expire_at_ms, access));
             }
         }
@@ -28,8 +28,8 @@ fn read(bytes: &[u8], chunk: usize) -> Result<(LoadedKeys, u64), ReadError> {
     if reader.is_ended() { Ok((keys, reader.offset())) } else { Err(ReadError::Truncated(reader.offset())) }
 }
 
-const ORIGIN: Origin<'static> =
-    Origin { version: "8.2.3", created_s: 1_700_000_000, used_memory_bytes: 5, is_aof_base: true, replicated: None };
+const ORIGIN: RdbOrigin<'static> =
+    RdbOrigin { version: "8.2.3", created_s: 1_700_000_000, used_memory_bytes: 5, is_aof_base: true, replicated: None };
 
 fn sample() -> (Vec<u8>, LoadedKeys) {
     let keys: LoadedKeys = vec![
@@ -38,7 +38,7 @@ fn sample() -> (Vec<u8>, LoadedKeys) {
         (3, b"".into(), b"".into(), Some(-5), Access::Frequency(200)),
     ];
     let mut out = Vec::new();
-    let mut writer = Writer::begin(&mut out, &ORIGIN);
+    let mut writer = RdbWriter::begin(&mut out, &ORIGIN);
     let mut database = None;
     for (of, key, value, expire_at_ms, access) in &keys {
         if database.replace(*of) != Some(*of) {
@@ -65,7 +65,7 @@ fn empty_bases_of_real_servers() {
     for bytes in [redis_8, valkey_9] {
         assert_eq!(read(bytes, 7), Ok((vec![], bytes.len() as u64)));
     }
-    let (fixture, mut reader) = (Fixture::new(), Reader::default());
+    let (fixture, mut reader) = (Fixture::new(), RdbReader::default());
     reader.feed(redis_8);
     reader.feed(b"*1\r\n$4\r\nPING\r\n");
     while reader.next_item(&fixture.loading()).unwrap().is_some() {}
@@ -101,19 +101,20 @@ fn old_files_and_switched_off_sums() {
 /// A library is one entry, whatever pieces it comes in.
 #[test]
 fn libraries_are_read_back() {
-    let origin = Origin { version: "8.2.3", created_s: 0, used_memory_bytes: 0, is_aof_base: false, replicated: None };
+    let origin =
+        RdbOrigin { version: "8.2.3", created_s: 0, used_memory_bytes: 0, is_aof_base: false, replicated: None };
     let mut bytes = Vec::new();
-    let mut writer = Writer::begin(&mut bytes, &origin);
+    let mut writer = RdbWriter::begin(&mut bytes, &origin);
     writer.library(&mut bytes, b"#!lua name=a\n");
     writer.end(&mut bytes);
-    let (fixture, mut reader, mut found) = (Fixture::new(), Reader::default(), Vec::new());
+    let (fixture, mut reader, mut found) = (Fixture::new(), RdbReader::default(), Vec::new());
     for piece in bytes.chunks(1).chain([&[][..]]) {
         reader.feed(piece);
         if piece.is_empty() {
             reader.finish();
         }
         while let Some(item) = reader.next_item(&fixture.loading()).unwrap() {
-            if let Item::Library { source } = item {
+            if let RdbItem::Library { source } = item {
                 found.push(source.into_owned());
             }
         }
@@ -162,7 +163,7 @@ fn functions_and_module_data_are_handed_out_beside_the_keys() {
     let sum = crc64(0, &file);
     file.extend_from_slice(&sum.to_le_bytes());
     for chunk in 1..file.len() {
-        let (fixture, mut reader, mut seen) = (Fixture::new(), Reader::new(), Vec::new());
+        let (fixture, mut reader, mut seen) = (Fixture::new(), RdbReader::new(), Vec::new());
         for chunk in file.chunks(chunk).chain([&b""[..]]) {
             match chunk {
                 b"" => reader.finish(),
@@ -170,10 +171,10 @@ fn functions_and_module_data_are_handed_out_beside_the_keys() {
             }
             while let Some(item) = reader.next_item(&fixture.loading()).unwrap() {
                 seen.push(match item {
-                    Item::Library { source } => String::from_utf8(source.into_owned()).unwrap(),
-                    Item::ModuleAux { module } => module.to_string(),
-                    Item::Key { key, .. } => String::from_utf8(key.into_owned()).unwrap(),
-                    other @ (Item::Aux { .. } | Item::Resize { .. } | Item::End) => format!("{other:?}"),
+                    RdbItem::Library { source } => String::from_utf8(source.into_owned()).unwrap(),
+                    RdbItem::ModuleAux { module } => module.to_string(),
+                    RdbItem::Key { key, .. } => String::from_utf8(key.into_owned()).unwrap(),
+                    other @ (RdbItem::Aux { .. } | RdbItem::Resize { .. } | RdbItem::End) => format!("{other:?}"),
                 });
             }
         }
@@ -184,10 +185,10 @@ fn functions_and_module_data_are_handed_out_beside_the_keys() {
 #[test]
 fn a_version_that_nobody_knows_is_read_where_that_is_asked_for() {
     let mut file = Vec::new();
-    Writer::begin(&mut file, &ORIGIN).end_without_sum(&mut file);
+    RdbWriter::begin(&mut file, &ORIGIN).end_without_sum(&mut file);
     file[5..9].copy_from_slice(b"0987");
     for takes in [false, true] {
-        let mut reader = Reader::new();
+        let mut reader = RdbReader::new();
         if takes {
             reader.take_any_version();
         }

@@ -2,7 +2,7 @@
 //!
 //! Redis stores the earliest expiry first and each field's as an offset from it. Valkey stores absolute times.
 
-use super::{Loading, RESERVE_AFTER, kind, plausible_count, read_listpack, read_ziplist};
+use super::{LoadOptions, RESERVE_AFTER, kind, plausible_count, read_listpack, read_ziplist};
 use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
@@ -46,7 +46,7 @@ impl HashBuilder<'_> {
     }
 }
 
-pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Hash, RdbFault> {
+pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Hash, RdbFault> {
     let mut builder = HashBuilder { hash: Hash::default(), limits: HashLimits::new(loading.packing, loading.hasher) };
     match kind {
         kind::HASH_LISTPACK => builder.add_rows(&read_listpack(cursor, loading)?, 2)?,
@@ -71,7 +71,7 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> 
 fn read_fields(
     kind: u8,
     cursor: &mut Cursor<'_>,
-    loading: &Loading<'_>,
+    loading: &LoadOptions<'_>,
     builder: &mut HashBuilder<'_>,
 ) -> Result<(), RdbFault> {
     // The early form has absolute times, which is the same as counting from one.

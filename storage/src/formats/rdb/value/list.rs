@@ -1,6 +1,6 @@
 //! Lists, in the form of Redis's quicklist nodes.
 
-use super::{Loading, kind, read_listpack, read_ziplist};
+use super::{LoadOptions, kind, read_listpack, read_ziplist};
 use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
@@ -8,7 +8,7 @@ use crate::values::list::encode::{PACKED, PLAIN, write_node};
 use crate::values::list::{List, ListLimit, OwnedNode};
 use crate::values::packed::listpack::Item;
 
-pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<List, RdbFault> {
+pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<List, RdbFault> {
     let limit = ListLimit::new(loading.packing);
     if kind == kind::LIST_ZIPLIST {
         return Ok(List::of_listpack(read_ziplist(cursor, loading)?, limit));
@@ -30,7 +30,7 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> 
     Ok(List::of_nodes(nodes, limit))
 }
 
-fn read_node(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<OwnedNode, RdbFault> {
+fn read_node(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<OwnedNode, RdbFault> {
     if kind == kind::LIST_QUICKLIST {
         return read_ziplist(cursor, loading).map(OwnedNode::Packed);
     }

@@ -69,7 +69,7 @@ const VERSION_OF_ACTIVE_TIME: u16 = 11;
 
 /// What is needed to build values.
 #[derive(Clone, Copy, Debug)]
-pub struct Loading<'a> {
+pub struct LoadOptions<'a> {
     /// Up to which size collections are packed.
     pub packing: &'a Packing,
     /// How members are hashed.
@@ -150,7 +150,7 @@ pub(crate) fn kind_in(byte: u8, version: u16) -> u8 {
 pub fn read_value<'a>(
     kind: u8,
     cursor: &mut Cursor<'a>,
-    loading: &Loading<'_>,
+    loading: &LoadOptions<'_>,
 ) -> Result<LoadedValue<'a>, ValueRefusal> {
     let collection = match kind {
         TYPE_STRING => return Ok(LoadedValue::String(read_string(cursor, loading.string_bytes_max)?)),
@@ -236,7 +236,7 @@ pub(crate) fn write_front(out: &mut Vec<u8>, collection: &Collection) {
 }
 
 /// Reads a string that is a listpack, and checks all of it.
-fn read_listpack(cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Listpack, RdbFault> {
+fn read_listpack(cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Listpack, RdbFault> {
     Ok(Listpack::from_bytes(&read_string(cursor, loading.string_bytes_max)?)?)
 }
 
@@ -249,7 +249,7 @@ fn plausible_count(claimed: u64, cursor: &Cursor<'_>) -> usize {
 }
 
 /// Reads a string that is a ziplist, checks all of it, and repacks it.
-fn read_ziplist(cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Listpack, RdbFault> {
+fn read_ziplist(cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Listpack, RdbFault> {
     let bytes = read_string(cursor, loading.string_bytes_max)?;
     Ziplist::read(&bytes)?.to_listpack().ok_or(RdbFault::TooLong)
 }

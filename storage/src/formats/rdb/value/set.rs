@@ -1,6 +1,6 @@
 //! Sets. A packed one is written member by member: listpacks of sets are younger than Redis 7.0.
 
-use super::{Loading, RESERVE_AFTER, kind, plausible_count, read_listpack};
+use super::{LoadOptions, RESERVE_AFTER, kind, plausible_count, read_listpack};
 use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
@@ -10,7 +10,7 @@ use crate::values::packed::listpack::Item;
 use crate::values::set::{Set, SetLimits, SetShape};
 use crate::values::tables::member::Member;
 
-pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Set, RdbFault> {
+pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Set, RdbFault> {
     let limits = SetLimits::new(loading.packing, loading.hasher);
     let mut set = Set::default();
     let add = |set: &mut Set, item: Item<'_>| set.insert(item, &limits).then_some(()).ok_or(RdbFault::Repeated);

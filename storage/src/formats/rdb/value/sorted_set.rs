@@ -1,6 +1,6 @@
 //! Sorted sets: a listpack of members and scores, or members with their scores as eight bytes.
 
-use super::{Loading, RESERVE_AFTER, kind, plausible_count, read_listpack, read_ziplist};
+use super::{LoadOptions, RESERVE_AFTER, kind, plausible_count, read_listpack, read_ziplist};
 use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
@@ -15,7 +15,7 @@ const NOT_A_NUMBER: u8 = 253;
 const INFINITE: u8 = 254;
 const MINUS_INFINITE: u8 = 255;
 
-pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<SortedSet, RdbFault> {
+pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<SortedSet, RdbFault> {
     let limits = SortedSetLimits::new(loading.packing, loading.hasher);
     match kind {
         kind::ZSET_LISTPACK => of_listpack(read_listpack(cursor, loading)?, &limits),

@@ -12,7 +12,7 @@
 //! producers: two limits; count, then for each its name and what it added; two counters   in Redis 8.10's form only
 //! ```
 
-use super::{Loading, ValueRefusal, kind, read_listpack};
+use super::{LoadOptions, ValueRefusal, kind, read_listpack};
 use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
@@ -21,7 +21,7 @@ use crate::values::stream::encode::{
     UNKNOWN, consumers_have_active, write_consumer_head, write_counters, write_group_head, write_id, write_node,
     write_pending,
 };
-use crate::values::stream::{ConsumerGroup, ConsumerId, Entries, Pending, Stream, StreamId};
+use crate::values::stream::{ConsumerGroup, ConsumerId, Entries, PendingEntry, Stream, StreamId};
 use std::collections::BTreeMap;
 
 /// The form that holds when consumers were active is needed only where that is not when they were seen.
@@ -79,7 +79,7 @@ fn read_moment(cursor: &mut Cursor<'_>) -> Result<i64, RdbFault> {
 
 /// Entries that nobody holds (XNACK) there are none here: such a stream is refused. What producers added is skipped; it serves to
 /// know repeated requests within some seconds.
-pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &Loading<'_>) -> Result<Stream, ValueRefusal> {
+pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Stream, ValueRefusal> {
     let mut stream = Stream::default();
     let entries = &mut stream.entries;
     for _ in 0..read_length(cursor)? {
@@ -118,7 +118,7 @@ type Unowned = BTreeMap<StreamId, (i64, u64)>;
 fn read_group(
     kind: u8,
     cursor: &mut Cursor<'_>,
-    loading: &Loading<'_>,
+    loading: &LoadOptions<'_>,
     entries: &Entries,
 ) -> Result<ConsumerGroup, ValueRefusal> {
     let last_id = read_id(cursor)?;
@@ -161,7 +161,7 @@ fn read_held(
     for _ in 0..read_length(cursor)? {
         let id = StreamId::from_bytes(cursor.array()?);
         let (delivered_ms, deliveries) = unowned.remove(&id).ok_or(RdbFault::Packed)?;
-        group.assign(id, Pending { consumer, delivered_ms, deliveries });
+        group.assign(id, PendingEntry { consumer, delivered_ms, deliveries });
     }
     Ok(())
 }

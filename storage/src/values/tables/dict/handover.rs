@@ -6,7 +6,7 @@
 //! are split by the highest bits of the hash.
 
 use crate::values::handover::{
-    ElementFormat, Handover, HandoverSlot, Piece, SnapshotElement, Step, Stepwise, save_all,
+    ElementFormat, Handover, HandoverSlot, SnapshotElement, SnapshotPiece, StepBudget, Stepwise, save_all,
 };
 use crate::values::tables::dict::Dict;
 use crate::values::tables::slot_table::{GROUPS, SlotTable, group_of};
@@ -91,7 +91,7 @@ impl<E: SnapshotElement + 'static> Stepwise for Dict<E> {
         self.unsaved.as_ref().map(|unsaved| &unsaved.record)
     }
 
-    fn visit(&mut self, step: Step, piece: &mut Piece) -> bool {
+    fn visit(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
         let Some(mut unsaved) = self.unsaved.take() else { return true };
         if unsaved.record.is_cancelled() {
             return true;

@@ -2,7 +2,7 @@
 
 use crate::formats::aof::lineage::ReplicationId;
 use crate::formats::aof::mark::{SealedMark, StreamMark};
-use crate::formats::aof::replay::{Options, Replay};
+use crate::formats::aof::replay::{Replay, ReplayOptions};
 use crate::formats::aof::seal::Sealer;
 
 const RECORD: &[u8] = b"*2\r\n$4\r\nINCR\r\n$1\r\nn\r\n";
@@ -24,7 +24,7 @@ fn file(groups: &[bool]) -> (Vec<u8>, Vec<(usize, StreamMark)>) {
 }
 
 fn read(bytes: &[u8]) -> (u64, Option<SealedMark>) {
-    let mut replay = Replay::new(Options { backlog_bytes: 1000, ..Options::default() });
+    let mut replay = Replay::new(ReplayOptions { backlog_bytes: 1000, ..ReplayOptions::default() });
     replay.feed(bytes);
     (replay.finish().unwrap().records, replay.into_mark())
 }

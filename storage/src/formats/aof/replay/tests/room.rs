@@ -11,7 +11,7 @@ fn room_at_the_end_is_no_part_of_the_log() {
     assert_eq!(room, sample.bytes.len() - length);
     for chunk in [1, 7, 64, 100_000] {
         for load_truncated in [true, false] {
-            let options = Options { load_truncated, ..Options::default() };
+            let options = ReplayOptions { load_truncated, ..ReplayOptions::default() };
             let (seen, end) = read_with(options, &sample.bytes, chunk);
             let end = end.unwrap();
             assert_eq!((seen, end.keep, end.cut), (sample.records.clone(), length as u64, None));
