@@ -48,3 +48,4 @@ pub use values::collection::{Collection, CollectionKind, CollectionRef, View};
 pub use values::entry::{Encoding, EntryRef, Expiry, LENGTH_MAX};
 pub use values::packed::block::Malformed;
 pub use values::string::StringValue;
+pub use values::tables::slot_table::BucketHint;

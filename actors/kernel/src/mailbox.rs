@@ -140,6 +140,13 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         held.try_extend(wanted).then_some(held)
     }
 
+    /// Takes actor `index` if it is idle.
+    #[must_use]
+    #[inline]
+    pub fn try_hold_one(&self, index: usize) -> Option<Held<'_, S, J>> {
+        self.boxes[index].lane.hold().then(|| Held::new(self, ShardSet::one(index)))
+    }
+
     /// What [`Held::detach`] had taken, held again.
     ///
     /// # Panics
@@ -225,27 +232,28 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         })
     }
 
-    /// Lets go of `set`, running what waits.
-    fn release(&self, set: ShardSet) {
-        let mut to_release = set;
-        while let Some(index) = to_release.pop_first() {
-            let Some(mut parked) = self.lane(index).release() else { continue };
-            assert_eq!(members(parked.wanted - parked.held).next(), Some(index), "a job gets its actors in order");
-            parked.held.insert(index);
-            // It was accepted once: no capacity stops it now.
-            match self.acquire(parked, usize::MAX) {
-                Acquired::All(parked) => {
-                    let mut held = Held::new(self, parked.wanted);
-                    parked.job.run(&mut held);
-                    // A job can swap its hold for one of other mailboxes, which then releases itself.
-                    if held.owner.id == self.id {
-                        to_release |= held.end();
-                    }
-                }
-                Acquired::Waiting => {}
-                Acquired::Full(_) => unreachable!("without a capacity nothing is full"),
+    /// Releases `set`, and runs the jobs that wait for it.
+    #[inline]
+    fn release(&self, mut set: ShardSet) {
+        while let Some(index) = set.pop_first() {
+            if !self.lane(index).release_if_unwanted() {
+                set |= self.hand_over(index);
             }
         }
+    }
+
+    /// Gives actor `index` to the first job in its queue. If that job can run now, returns what is left to release after it.
+    #[cold]
+    fn hand_over(&self, index: usize) -> ShardSet {
+        let Some(mut parked) = self.lane(index).release_queued() else { return ShardSet::EMPTY };
+        assert_eq!(members(parked.wanted - parked.held).next(), Some(index), "a job gets its actors in order");
+        parked.held.insert(index);
+        // The job was accepted once, so no capacity stops it now.
+        let Acquired::All(parked) = self.acquire(parked, usize::MAX) else { return ShardSet::EMPTY };
+        let mut held = Held::new(self, parked.wanted);
+        parked.job.run(&mut held);
+        // A job can swap its hold for one of other mailboxes, which then releases itself.
+        if held.owner.id == self.id { held.end() } else { ShardSet::EMPTY }
     }
 }
 
@@ -322,13 +330,16 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
     /// middle of this one.
     #[inline]
     pub fn try_extend(&mut self, wanted: ShardSet) -> bool {
-        for index in members(wanted - self.set) {
-            if !self.owner.lane(index).hold() {
-                return false;
-            }
+        members(wanted - self.set).all(|index| self.try_take(index))
+    }
+
+    #[inline]
+    fn try_take(&mut self, index: usize) -> bool {
+        let is_taken = self.owner.lane(index).hold();
+        if is_taken {
             self.set.insert(index);
         }
-        true
+        is_taken
     }
 
     /// Borrows what is held by jobs that cannot move before this hold ends, and takes of the rest what is idle. Whether all that
@@ -375,6 +386,17 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
             self.set = self.set - std::mem::take(&mut self.borrowed);
         }
         std::mem::take(&mut self.set)
+    }
+
+    /// Lets several states be read at once. The function returns `None` for an actor that is not held.
+    #[inline]
+    pub fn states<'s>(&'s mut self) -> impl Fn(usize) -> Option<&'s S>
+    where
+        S: Sync,
+    {
+        let (set, boxes) = (&self.set, &self.owner.boxes[..]);
+        // SAFETY: as in `get`. The hold stays borrowed for `'s`, so `get` makes no other reference meanwhile.
+        move |index| boxes.get(index).filter(|_| set.has(index)).map(|mailbox| unsafe { &*mailbox.content.get() })
     }
 
     /// The state of actor `index`.

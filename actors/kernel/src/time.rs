@@ -90,18 +90,27 @@ mod source {
 
     use std::sync::LazyLock;
     use std::time::Duration;
-    use std::time::{Instant, SystemTime, UNIX_EPOCH};
+    use std::time::Instant;
 
     static START: LazyLock<Instant> = LazyLock::new(Instant::now);
-    static COUNTER: LazyLock<quanta::Clock> = LazyLock::new(quanta::Clock::new);
+    static COUNTER: LazyLock<CycleCounter> = LazyLock::new(|| {
+        let clock = quanta::Clock::new();
+        CycleCounter { tick_ns: clock.delta_as_nanos(0, 1 << 32), clock }
+    });
+
+    struct CycleCounter {
+        clock: quanta::Clock,
+        /// Nanoseconds of one tick, with 32 bits behind the point.
+        tick_ns: u64,
+    }
 
     pub fn monotonic_ns() -> u64 {
         u64::try_from(START.elapsed().as_nanos()).expect("a process lives less than 584 years")
     }
 
     pub fn wall_us() -> i64 {
-        let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
-        i64::try_from(since_epoch.as_micros()).unwrap_or(i64::MAX)
+        let now = rustix::time::clock_gettime(rustix::time::ClockId::Realtime);
+        now.tv_sec.saturating_mul(1_000_000).saturating_add(now.tv_nsec / 1000).max(0)
     }
 
     pub fn stand_still(duration: Duration) -> bool {
@@ -111,12 +120,12 @@ mod source {
 
     #[inline]
     pub fn ticks() -> u64 {
-        COUNTER.raw()
+        COUNTER.clock.raw()
     }
 
     #[inline]
     pub fn ticks_to_ns(start: u64, end: u64) -> u64 {
-        COUNTER.delta_as_nanos(start, end)
+        ((u128::from(end.saturating_sub(start)) * u128::from(COUNTER.tick_ns)) >> 32) as u64
     }
 }
 

@@ -10,4 +10,4 @@ mod request;
 
 pub use args::{Args, Range};
 pub use reply::{Protocol, Reply, encode_command};
-pub use request::{ARGUMENT_MAX, Limits, Progress, ProtocolError, Request, RequestParser};
+pub use request::{ARGUMENT_MAX, Limits, Progress, ProtocolError, Request, RequestParser, small_request};

@@ -129,6 +129,16 @@ impl RequestParser {
         Self { args_left: 0, bulk: None, offset: 0, partial: Vec::new(), canonical: false }
     }
 
+    /// Whether [`small_request`] may read from `buffer`: no request is half read, and no limit could refuse a small one.
+    #[must_use]
+    #[inline]
+    pub fn allows_small(&self, buffer: &[u8], limits: Limits) -> bool {
+        self.args_left == 0
+            && !limits.unauthenticated
+            && limits.bulk_max >= SMALL_BULK_MAX
+            && buffer.len() <= OFFSET_MAX
+    }
+
     /// Reads the next request of `buffer` from `start` on, appending its arguments to `ranges`.
     ///
     /// After `Incomplete` call again with the same request at `start` (which may have moved: the parser keeps offsets relative
@@ -143,8 +153,8 @@ impl RequestParser {
         ranges: &mut Vec<Range>,
         limits: Limits,
     ) -> Result<Progress, ProtocolError> {
-        if self.args_left == 0
-            && let Some(request) = whole(buffer, start, ranges, limits)
+        if self.allows_small(buffer, limits)
+            && let Some(request) = small_request(buffer, start, ranges)
         {
             return Ok(Progress::Request(request));
         }
@@ -289,71 +299,62 @@ impl RequestParser {
     }
 }
 
-/// The most arguments, and the longest one, of a request that is read in one go.
-const WHOLE_ARGS_MAX: usize = 99;
-const WHOLE_BULK_MAX: i64 = 999;
+/// The longest argument of a small request.
+const SMALL_BULK_MAX: i64 = 999;
 
-/// Reads a small request that is all there and has the encoder's form: nearly every one. `None` leaves it to the parser that
-/// expects anything, as if nobody had looked.
-#[inline]
-fn whole(buffer: &[u8], start: usize, ranges: &mut Vec<Range>, limits: Limits) -> Option<Request> {
-    if limits.unauthenticated || limits.bulk_max < WHOLE_BULK_MAX || buffer.get(start) != Some(&b'*') {
-        return None;
-    }
-    let (args_count, mut at) = small_number(buffer, start + 1)?;
-    if args_count == 0 || args_count > WHOLE_ARGS_MAX || u32::try_from(buffer.len()).is_err() {
-        return None;
-    }
+/// Reads a complete request in the encoder's form with up to 99 arguments of up to 999 bytes, which nearly all are. For any
+/// other it returns `None` and leaves `ranges` unchanged. Ask [`RequestParser::allows_small`] first.
+#[inline(always)]
+pub fn small_request(buffer: &[u8], start: usize, ranges: &mut Vec<Range>) -> Option<Request> {
+    let (args_count, mut rest) = match buffer.get(start..)? {
+        [b'*', tens @ b'1'..=b'9', ones @ b'0'..=b'9', rest @ ..] => ((tens & 15) * 10 + (ones & 15), rest),
+        [b'*', ones @ b'1'..=b'9', rest @ ..] => (ones & 15, rest),
+        _ => return None,
+    };
     let args_from = ranges.len();
-    for _ in 0..args_count {
-        match whole_bulk(buffer, at) {
-            Some(range) => {
-                at = (range.start + range.length) as usize + 2;
-                ranges.push(range);
-            }
-            None => {
-                ranges.truncate(args_from);
-                return None;
-            }
+    let offset_of = |rest: &[u8]| buffer.len().wrapping_sub(rest.len());
+    'complete: {
+        for _ in 0..args_count {
+            let Some((length, argument)) = small_header(rest) else { break 'complete };
+            let Some(behind) = argument.get(length..) else { break 'complete };
+            ranges.push(Range { start: offset_of(argument) as u32, length: length as u32 });
+            rest = behind;
+        }
+        if let Some(rest) = rest.strip_prefix(b"\r\n") {
+            return Some(Request {
+                start,
+                end: offset_of(rest),
+                args_from,
+                args_count: args_count.into(),
+                canonical: true,
+            });
         }
     }
-    Some(Request { start, end: at, args_from, args_count, canonical: true })
+    ranges.truncate(args_from);
+    None
 }
 
-/// Reads `$<length>\r\n<bytes>\r\n`.
-#[inline]
-fn whole_bulk(buffer: &[u8], at: usize) -> Option<Range> {
-    if buffer.get(at) != Some(&b'$') {
+/// Reads `\r\n$<one to three digits>\r\n`: the end of one line and the header of the next argument. Returns the length and
+/// the bytes behind the header. Even an empty argument fills eight bytes with its line end.
+#[inline(always)]
+fn small_header(bytes: &[u8]) -> Option<(usize, &[u8])> {
+    let line: &[u8; 8] = bytes.first_chunk()?;
+    // One subtraction checks the three fixed bytes and yields the first digit.
+    let first =
+        u32::from_le_bytes(*line.first_chunk()?).wrapping_sub(u32::from_le_bytes(*b"\r\n$0")).rotate_left(8) as usize;
+    let digit = |index: usize| Some(usize::from(line[index].wrapping_sub(b'0'))).filter(|digit| *digit < 10);
+    let ends_at = |index: usize| line[index..index + 2] == *b"\r\n";
+    if ends_at(4) {
+        return (first < 10).then(|| (first, &bytes[6..]));
+    }
+    if !(1..10).contains(&first) {
         return None;
     }
-    let (length, start) = small_number(buffer, at + 1)?;
-    let end = start + length;
-    (buffer.get(end..end + 2)? == b"\r\n").then_some(Range { start: start as u32, length: length as u32 })
-}
-
-/// Reads one to three digits, without a zero in front, and the line's end: the number and the offset behind it.
-#[inline]
-fn small_number(buffer: &[u8], at: usize) -> Option<(usize, usize)> {
-    // Behind the shortest line there are three bytes more, or it is not all there.
-    let line: &[u8; 5] = buffer.get(at..at + 5)?.first_chunk()?;
-    let digit = |index: usize| {
-        let digit = line[index].wrapping_sub(b'0');
-        (digit < 10).then_some(usize::from(digit))
-    };
-    let is_end = |index: usize| line[index] == b'\r' && line[index + 1] == b'\n';
-    let first = digit(0)?;
-    if is_end(1) {
-        return Some((first, at + 3));
+    let two = first * 10 + digit(4)?;
+    if ends_at(5) {
+        return Some((two, &bytes[7..]));
     }
-    if first == 0 {
-        return None;
-    }
-    let second = first * 10 + digit(1)?;
-    if is_end(2) {
-        return Some((second, at + 4));
-    }
-    let third = second * 10 + digit(2)?;
-    is_end(3).then_some((third, at + 5))
+    ends_at(6).then_some((two * 10 + digit(5)?, &bytes[8..]))
 }
 
 /// `*0` and `*-1`: a request without arguments, which gets no reply (and must leave no state behind: CVE-2026-27623).

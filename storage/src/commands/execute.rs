@@ -5,6 +5,7 @@ use simurgh_protocol::command::{Command, CommandFlags, DataCommand};
 use simurgh_protocol::{Args, CommandError};
 
 /// Calls the command's handler, nothing else.
+#[inline(never)]
 fn dispatch(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     simurgh_protocol::dispatch_data!(command, crate::commands, (cx, args))
 }
@@ -12,17 +13,18 @@ fn dispatch(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>) -> Resu
 /// Runs a data command: reply and effects are in the context afterwards. Whether it succeeded.
 ///
 /// `raw` are the request's own bytes when they may go to the log as they are.
-#[inline]
+#[inline(always)]
 pub fn execute(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>, raw: Option<&[u8]>) -> bool {
     let mark = cx.reply.len();
     cx.effects.begin();
     let result = if cx.effects.is_importing { importing(command, cx, args) } else { dispatch(command, cx, args) };
     let succeeded = result.is_ok();
     if let Err(error) = result {
-        cx.reply.truncate(mark);
-        error.reply(cx.reply);
+        reply_error(cx, mark, error);
     }
-    cx.effects.finish(cx.database, raw, args.from(0));
+    if cx.effects.recording {
+        cx.effects.finish(cx.database, raw, args.from(0));
+    }
     succeeded
 }
 
@@ -34,4 +36,11 @@ fn importing(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>) -> Res
     let result = dispatch(command, cx, args);
     cx.effects.keeps_expired = keeps;
     result
+}
+
+/// Replaces the reply that begins at `mark` with an error.
+#[cold]
+fn reply_error(cx: &mut Context<'_>, mark: usize, error: CommandError) {
+    cx.reply.truncate(mark);
+    error.reply(cx.reply);
 }

@@ -36,8 +36,15 @@ impl Context<'_> {
 }
 
 /// Tells those who watch a key of this shard, or wait for it, that it has changed.
-#[inline]
+#[inline(always)]
 pub(super) fn invalidate_watches_in(shard: &mut Shard, effects: &mut Effects, database: usize, key: &Key<'_>) {
+    if effects.watching || shard.is_observed() {
+        tell_observers(shard, effects, database, key);
+    }
+}
+
+#[inline(never)]
+fn tell_observers(shard: &mut Shard, effects: &mut Effects, database: usize, key: &Key<'_>) {
     effects.touch(key.bytes);
     if shard.is_observed() {
         shard.key_changed(database, key.bytes);

@@ -141,6 +141,12 @@ impl<'a> Context<'a> {
     /// [`Context::read`], with the reply at hand: for handlers that write what they found.
     #[inline]
     pub fn lookup(&mut self, key: &Key<'_>) -> (Option<EntryRef<'_>>, &mut Reply) {
+        self.lookup_inline(key)
+    }
+
+    /// [`Context::lookup`] without a call. For GET alone: a copy in every handler would crowd the instruction cache.
+    #[inline(always)]
+    pub(crate) fn lookup_inline(&mut self, key: &Key<'_>) -> (Option<EntryRef<'_>>, &mut Reply) {
         let (entry, reply) = self.find(key, Traces::READ);
         (entry.map(Occupied::into_view), reply)
     }
@@ -288,6 +294,18 @@ impl<'a> Context<'a> {
     /// Stores what a command has worked out from what was there: to subscribers the value is updated, not overwritten. The type
     /// of what was there.
     pub fn store_update(
+        &mut self,
+        key: &Key<'_>,
+        value: StringValue<'_>,
+        encoding: Encoding,
+        expiry: Expiry,
+    ) -> Option<&'static str> {
+        self.store_inline(key, value, encoding, expiry)
+    }
+
+    /// [`Context::store_update`] without a call, for SET without options.
+    #[inline(always)]
+    pub(crate) fn store_inline(
         &mut self,
         key: &Key<'_>,
         value: StringValue<'_>,

@@ -6,9 +6,16 @@ use crate::primitives::key_hash::Key;
 
 impl Context<'_> {
     /// Tells of an event, if anybody may want to hear of it.
-    #[inline]
+    #[inline(always)]
     pub fn notify(&mut self, class: Class, name: &'static str, key: &Key<'_>) {
-        if self.settings.events.meets(class) && !self.is_replaying() {
+        if self.settings.events.meets(class) {
+            self.note_event(class, name, key);
+        }
+    }
+
+    #[cold]
+    fn note_event(&mut self, class: Class, name: &'static str, key: &Key<'_>) {
+        if !self.is_replaying() {
             let event = KeyspaceEvent { class, name, database: self.database, key: key.bytes.into() };
             self.effects.events.push(event);
         }
@@ -23,7 +30,7 @@ impl Context<'_> {
     }
 
     /// Tells that a command has put its own value in place of another, before it tells of itself.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn notify_overwritten(&mut self, key: &Key<'_>, old_type: Option<&'static str>, new_type: &str) {
         if self.settings.events.meets(Class::OVERWRITTEN | Class::TYPE_CHANGED)
             && let Some(old_type) = old_type

@@ -10,11 +10,10 @@ use crate::keyspace::key_sizes::{Bin, KeySizes, bin_of};
 use crate::keyspace::snapshot::DatabaseCut;
 use crate::keyspace::tables::Tables;
 use crate::primitives::key_hash::{Key, slot_of};
-use crate::primitives::prefetch::{CACHE_LINE, prefetch};
 use crate::values::collection::Collection;
 use crate::values::entry::{Encoding, Entry, EntryRef};
 use crate::values::string::StringValue;
-use crate::values::tables::slot_table::{BucketPosition, SlotTable};
+use crate::values::tables::slot_table::{BucketHint, BucketPosition, SlotTable};
 use std::collections::BTreeSet;
 use std::ops::Range;
 
@@ -356,22 +355,11 @@ impl Database {
         Some(index + self.slots.start)
     }
 
-    /// Begins to load the bucket that the key is in: the first pass over a batch.
+    /// Begins to load the bucket of the key with this hash.
     #[inline]
-    pub fn prefetch_bucket(&self, hash: u64) {
-        if let Some(table) = self.tables.get_dense(slot_of(hash).wrapping_sub(self.slots.start)) {
-            prefetch(table.bucket_address(hash));
-        }
-    }
-
-    /// Begins to load the key's entry, by all that its bucket tells: the second pass.
-    #[inline]
-    pub fn prefetch_entry(&self, hash: u64) {
-        if let Some(table) = self.tables.get_dense(slot_of(hash).wrapping_sub(self.slots.start)) {
-            let entry = table.likely_entry(hash);
-            prefetch(entry);
-            prefetch(entry.wrapping_add(CACHE_LINE));
-        }
+    pub fn prefetch_bucket(&self, hash: u64) -> BucketHint<'_> {
+        let table = self.tables.get_dense(slot_of(hash).wrapping_sub(self.slots.start));
+        table.map(|table| table.prefetch_bucket(hash)).unwrap_or_default()
     }
 }
 

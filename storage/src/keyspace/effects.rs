@@ -159,6 +159,13 @@ impl Effects {
         !self.events.is_empty() || !self.touched.is_empty()
     }
 
+    /// Whether a command has left more than records: news, a ready key, or the wish to wait.
+    #[must_use]
+    #[inline]
+    pub fn concern_others(&self) -> bool {
+        self.events.len() | self.touched.len() | self.ready.len() != 0 || self.block.is_some()
+    }
+
     /// Notes that a key has changed, for those who have it in their caches.
     #[inline]
     pub(crate) fn touch(&mut self, key: &[u8]) {

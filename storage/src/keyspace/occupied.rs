@@ -108,7 +108,7 @@ impl<'a> Occupied<'a> {
     }
 
     /// Puts a string in place of what is there, with its expiry and access field. A collection that was there comes back.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn store(
         &mut self,
         value: StringValue<'_>,
@@ -123,6 +123,17 @@ impl<'a> Occupied<'a> {
             self.change_uncounted(|entry| entry.overwrite(bytes, encoding, access));
             return None;
         }
+        self.store_resized(value, encoding, expires_at, access)
+    }
+
+    #[inline(never)]
+    fn store_resized(
+        &mut self,
+        value: StringValue<'_>,
+        encoding: Encoding,
+        expires_at: Option<i64>,
+        access: u32,
+    ) -> Option<Collection> {
         let is_collection = self.view().encoding() == Encoding::Collection;
         let collection = if is_collection { self.take_collection() } else { None };
         self.replace(value, encoding, expires_at);

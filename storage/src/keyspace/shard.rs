@@ -30,7 +30,7 @@ impl Layout {
     #[must_use]
     #[inline]
     pub fn shard_of_slot(&self, slot: usize) -> usize {
-        slot * self.shards / SLOTS
+        slot.wrapping_mul(self.shards) / SLOTS
     }
 
     /// The shard that owns a key.

@@ -84,7 +84,7 @@ pub fn lfu_of_frequency(frequency: u8, now_ms: i64) -> u32 {
 }
 
 fn lru_clock(now_ms: i64) -> u32 {
-    (now_ms / 1000) as u32 & MASK
+    (now_ms as u64 / 1000) as u32 & MASK
 }
 
 fn minutes(now_ms: i64) -> u32 {

@@ -72,17 +72,14 @@ impl<J: ?Sized> Lane<J> {
         Acquired::Waiting
     }
 
-    /// Lets go, unless a job waits: then the mailbox stays held, for that job.
+    /// Releases the actor. Returns false if a job waits; [`Lane::release_queued`] must follow then.
     #[inline]
-    pub fn release(&self) -> Option<Parked<J>> {
-        if self.state.compare_exchange(HELD, IDLE, Ordering::Release, Ordering::Relaxed).is_ok() {
-            return None;
-        }
-        self.release_queued()
+    pub fn release_if_unwanted(&self) -> bool {
+        self.state.compare_exchange(HELD, IDLE, Ordering::Release, Ordering::Relaxed).is_ok()
     }
 
-    #[cold]
-    fn release_queued(&self) -> Option<Parked<J>> {
+    /// Takes the first waiting job, for which the actor stays held.
+    pub fn release_queued(&self) -> Option<Parked<J>> {
         let mut queue = self.queue();
         let Some(parked) = queue.pop_front() else {
             // The last waiting job was turned away since the state was read.

@@ -3,9 +3,9 @@
 //! A batch is parsed as a whole before any of it runs, so that keys can be hashed and their memory fetched ahead. Inline
 //! requests are rewritten as multibulk ones into a buffer beside, so that everything behind sees one form.
 
-use crate::shards::placement::{Placement, place_key, place_request, takes_one_key};
-use simurgh_protocol::command::{Command, CommandTraits, Lookup, lookup};
-use simurgh_protocol::resp::{Limits, Progress, ProtocolError, Range, Request, RequestParser};
+use crate::shards::placement::{Placement, place_key, place_request};
+use simurgh_protocol::command::{Command, CommandTraits, DataCommand, Lookup, check_arity, lookup};
+use simurgh_protocol::resp::{Limits, Progress, ProtocolError, Range, Request, RequestParser, small_request};
 use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::Layout;
 use std::ops::{Deref, DerefMut};
@@ -26,55 +26,25 @@ pub(crate) struct Prepared {
     /// It runs a script.
     pub is_script: bool,
     pub found: Lookup,
+    /// The command, if it can take the short path: a data command with the right number of arguments that is no walk.
+    pub plain: Option<DataCommand>,
     pub placement: Placement,
 }
 
-/// The command that was looked up last: the next request is often of the same.
-#[derive(Debug, Default)]
-struct LastCommand {
-    name: Name,
-    command: Option<Command>,
-    /// All that it needs is the shard of argument 1.
-    takes_one_key: bool,
+/// A request's name and number of arguments, for names of up to eight bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+struct Signature {
+    name: u64,
+    name_length: u32,
+    args_count: usize,
 }
 
-/// A name of three to six bytes as a number, and its length.
-type Name = (u64, usize);
-
-#[inline]
-fn name_of(word: &[u8]) -> Option<Name> {
-    let bytes = match *word {
-        [a, b, c] => [a, b, c, 0, 0, 0, 0, 0],
-        [a, b, c, d] => [a, b, c, d, 0, 0, 0, 0],
-        [a, b, c, d, e] => [a, b, c, d, e, 0, 0, 0],
-        [a, b, c, d, e, f] => [a, b, c, d, e, f, 0, 0],
-        _ => return None,
-    };
-    Some((u64::from_le_bytes(bytes), word.len()))
-}
-
-impl LastCommand {
-    #[inline]
-    fn find(&mut self, args: &Args<'_>) -> (Lookup, bool) {
-        let word = args.at(0);
-        let name = name_of(word);
-        if let (Some(name), Some(command)) = (name, self.command)
-            && name == self.name
-        {
-            return (Lookup::Found(command), self.takes_one_key);
-        }
-        (self.find_anew(name, word, args), false)
-    }
-
-    fn find_anew(&mut self, name: Option<Name>, word: &[u8], args: &Args<'_>) -> Lookup {
-        let found = lookup(word, args.get(1));
-        // A subcommand's name is two words.
-        if let (Some(name), Lookup::Found(command)) = (name, found)
-            && !command.spec().name.contains('|')
-        {
-            *self = Self { name, command: Some(command), takes_one_key: takes_one_key(command.spec()) };
-        }
-        found
+impl Signature {
+    #[inline(always)]
+    fn of(buffer: &[u8], name: Range, args_count: usize) -> Option<Self> {
+        let word = u64::from_le_bytes(*buffer.get(name.start as usize..)?.first_chunk()?);
+        let unused_bytes = 8u32.wrapping_sub(name.length);
+        (unused_bytes < 8).then(|| Self { name: word << (unused_bytes * 8), name_length: name.length, args_count })
     }
 }
 
@@ -93,8 +63,8 @@ pub(crate) struct Incoming {
     ahead: Vec<u64>,
     /// The next request to be executed.
     next: usize,
-    /// The last command looked up.
-    last: LastCommand,
+    /// The latest plain command with one key. The next request often has the same signature, and then needs no lookup.
+    last: Option<(Signature, DataCommand)>,
     /// What ended the stream, to be reported once everything before it has been executed.
     pub error: Option<ProtocolError>,
 }
@@ -125,7 +95,7 @@ impl Deref for LentIncoming {
             requests: Vec::new(),
             ahead: Vec::new(),
             next: 0,
-            last: LastCommand { name: (0, 0), command: None, takes_one_key: false },
+            last: None,
             error: None,
         };
         self.0.as_deref().unwrap_or(&NONE)
@@ -188,6 +158,12 @@ impl Incoming {
     #[inline]
     pub fn advance(&mut self) {
         self.next += 1;
+    }
+
+    /// Moves on behind `count` requests.
+    #[inline]
+    pub fn advance_by(&mut self, count: usize) {
+        self.next += count;
     }
 
     /// A request's arguments.
@@ -263,6 +239,12 @@ impl Incoming {
     pub fn parse(&mut self, layout: &Layout, limits: Limits) {
         let most = if limits.unauthenticated { BATCH_UNAUTHENTICATED } else { BATCH_MAX };
         while self.requests.len() < most && self.error.is_none() {
+            if self.parser.allows_small(&self.buffer, limits) {
+                self.parse_small(layout);
+            }
+            if self.start == self.buffer.len() || self.requests.len() >= most {
+                return;
+            }
             match self.parser.next(&self.buffer, self.start, &mut self.ranges, limits) {
                 Ok(Progress::Incomplete) => return,
                 Ok(Progress::Request(request)) => {
@@ -283,30 +265,57 @@ impl Incoming {
         }
     }
 
+    /// Parses small requests until the batch is full or another kind comes.
+    #[inline]
+    fn parse_small(&mut self, layout: &Layout) {
+        while self.requests.len() < BATCH_MAX
+            && let Some(request) = small_request(&self.buffer, self.start, &mut self.ranges)
+        {
+            self.start = request.end;
+            if let Some(&[name, key, ..]) = self.ranges.get(request.args_from..)
+                && let Some((signature, command)) = self.last
+                && Signature::of(&self.buffer, name, request.args_count) == Some(signature)
+            {
+                let key = &self.buffer[key.start as usize..key.start as usize + key.length as usize];
+                let placement = Placement::Key(place_key(key, layout, &mut |hash| self.ahead.push(hash)));
+                let (found, plain) = (Lookup::Found(Command::Data(command)), Some(command));
+                self.requests.push(Prepared { request, is_inline: false, is_script: false, found, plain, placement });
+            } else {
+                self.push(request, false, layout);
+            }
+        }
+    }
+
+    /// Looks up a request's command, places its keys, and adds it to the batch.
+    #[inline(never)]
     fn push(&mut self, request: Request, is_inline: bool, layout: &Layout) {
         if request.args_count == 0 {
             return;
         }
         let source = if is_inline { &self.inline } else { &self.buffer };
         let args = request.args(source, &self.ranges);
-        let (found, takes_one_key) = self.last.find(&args);
-        let mut note = |hash| {
-            if self.ahead.len() < AHEAD_MAX {
-                self.ahead.push(hash);
+        let found = lookup(args.at(0), args.get(1));
+        let mut prepared =
+            Prepared { request, is_inline, is_script: false, found, plain: None, placement: Placement::NOWHERE };
+        if let Lookup::Found(command) = found {
+            prepared.is_script = command.has(CommandTraits::RUNS_SCRIPT);
+            prepared.placement = place_request(command, &args, layout, &mut |hash| {
+                if self.ahead.len() < AHEAD_MAX {
+                    self.ahead.push(hash);
+                }
+            });
+            if let Command::Data(data) = command
+                && !command.has(CommandTraits::WALKS_KEYSPACE)
+                && check_arity(command.spec(), args.len()).is_ok()
+            {
+                prepared.plain = Some(data);
+                // Argument 1 is a key, so it is no subcommand, and the first word alone names the command.
+                if let Placement::Key(_) = prepared.placement {
+                    self.last = Signature::of(source, self.ranges[request.args_from], args.len()).zip(prepared.plain);
+                }
             }
-        };
-        let (placement, is_script) = match found {
-            Lookup::Found(_) if takes_one_key && args.len() > 1 => {
-                (Placement::Key(place_key(args.at(1), layout, &mut note)), false)
-            }
-            Lookup::Found(command) => {
-                (place_request(command, &args, layout, &mut note), command.has(CommandTraits::RUNS_SCRIPT))
-            }
-            Lookup::UnknownCommand | Lookup::UnknownSubcommand(_) | Lookup::MissingSubcommand(_) => {
-                (Placement::NOWHERE, false)
-            }
-        };
-        self.requests.push(Prepared { request, is_inline, is_script, found, placement });
+        }
+        self.requests.push(prepared);
     }
 }
 

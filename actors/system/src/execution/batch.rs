@@ -40,8 +40,11 @@ pub(crate) fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
             elsewhere @ (Ran::Away | Ran::Busy(_)) => return elsewhere,
         };
     }
-    if client.run_ahead(node) && client.is_walk_paused() {
-        return Ran::Busy(client);
+    if client.pending.walking.is_none() {
+        client.run_ahead(node);
+        if client.is_walk_paused() {
+            return Ran::Busy(client);
+        }
     }
     while client.may_continue() {
         let Some(next) = client.incoming.peek().filter(|next| !client.is_held_back(&client.incoming, next)) else {
@@ -182,6 +185,10 @@ impl Client {
             self.prefetch(incoming, held);
         }
         while let Some(next) = incoming.peek().filter(|next| self.may_run_held(incoming, next, set)) {
+            if next.plain.is_some() && self.run_plain(incoming, held) {
+                continue;
+            }
+            let next = &incoming.waiting()[0];
             if !self.run_request(incoming, next, &mut HeldShards(held)) {
                 if self.script.wants_all {
                     incoming.widen_next(&self.node.store.layout);

@@ -52,6 +52,12 @@ impl Node {
         Some(position)
     }
 
+    /// Updates the memory gauge with the sizes of the `changed` shards.
+    #[inline(never)]
+    pub(super) fn commit_memory(&self, shards: &mut dyn Shards, changed: ShardSet) {
+        changed.iter().for_each(|index| self.store.memory.publish(shards.shard(index)));
+    }
+
     /// Makes and commits a change of [`Origin::Timer`] to the held shard `index`.
     pub(crate) fn change_in_background<R>(
         &self,
@@ -128,7 +134,7 @@ impl Client {
             // Only a data command is known to change nothing but the shards of its own keys.
             let is_confined = !has_served && matches!(request.found, Lookup::Found(Command::Data(_)));
             let changed = if is_confined { request.placement.shards() & held.set() } else { held.set() };
-            changed.iter().for_each(|index| self.node.store.memory.publish(held.get(index)));
+            self.node.commit_memory(&mut HeldShards(held), changed);
         }
     }
 

@@ -9,7 +9,6 @@ use crate::configuration::Live;
 use crate::node::Node;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::time;
-use simurgh_protocol::ShardSet;
 use simurgh_storage::Random;
 use simurgh_storage::eviction::{Eviction, EvictionPolicy};
 use std::sync::atomic::Ordering::{self, Relaxed};
@@ -110,7 +109,7 @@ enum Asked {
 fn evict_from_next(node: &Node, live: &Live, terms: &Eviction<'_>, random: &mut Random) -> Asked {
     let gauge = &node.store.memory;
     let index = gauge.next_shard.fetch_add(1, Relaxed) % node.store.layout.shards;
-    let Some(mut held) = node.store.shards.try_hold(ShardSet::one(index)) else { return Asked::Busy };
+    let Some(mut held) = node.store.shards.try_hold_one(index) else { return Asked::Busy };
     let _guard = AbortOnUnwind::new();
     let freed = node.change_in_background(live, &mut held, index, |shard, effects| {
         let began_ns = time::monotonic_ns();

@@ -5,6 +5,7 @@ use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::Room;
 use crate::client::transaction::end_watch;
 use crate::execution::accounting::Sizes;
+use crate::node::Node;
 use crate::scripting::intent::{declares_writes, may_write};
 use crate::shards::placement::Placement;
 use simurgh_kernel::time;
@@ -16,6 +17,7 @@ use std::sync::atomic::Ordering::Relaxed;
 impl Client {
     /// Admits and executes the next request. Returns false if it is not done: a walk takes several steps, and a script may
     /// have to run again.
+    #[inline(never)]
     pub(super) fn run_request(&mut self, incoming: &Incoming, next: &Prepared, shards: &mut dyn Shards) -> bool {
         let args = incoming.args(next);
         if self.pending.walking.is_none() {
@@ -158,6 +160,17 @@ impl Client {
         first_hash: Option<u64>,
         with: impl FnOnce(&mut Context<'_>) -> R,
     ) -> R {
+        self.with_context_and_node(shards, first_hash, |cx, _| with(cx))
+    }
+
+    /// The same, with the node at hand.
+    #[inline(always)]
+    pub(super) fn with_context_and_node<R>(
+        &mut self,
+        shards: &mut dyn Shards,
+        first_hash: Option<u64>,
+        with: impl FnOnce(&mut Context<'_>, &Node) -> R,
+    ) -> R {
         let mut cx = Context {
             origin: self.origin(),
             reply: &mut self.reply,
@@ -172,7 +185,7 @@ impl Client {
             discarded: &mut self.outbox.discarded,
             shards,
         };
-        let result = with(&mut cx);
+        let result = with(&mut cx, &self.node);
         if !self.outbox.discarded.is_empty() {
             self.node.store.discard(std::mem::take(&mut self.outbox.discarded));
         }

@@ -7,7 +7,8 @@
 //! timer, eviction ──────────────┘
 //! ```
 //!
-//! `batch` takes the shards for a client's requests and drives them along this way.
+//! `batch` takes the shards for a client's requests and drives them along this way. `plain` is the same way for runs of
+//! ordinary data commands, with the checks made once for the run.
 
 pub mod admit;
 pub mod batch;
@@ -19,6 +20,7 @@ mod accounting;
 mod blocking;
 mod commit;
 mod execute;
+mod plain;
 mod prefetch;
 mod refusal;
 mod walk;

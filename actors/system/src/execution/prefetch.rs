@@ -1,70 +1,82 @@
-//! What is done for a batch as a whole before its requests are executed one by one: its shards are held, and the memory that it will
-//! touch is asked for, so that the loads overlap.
+//! Work for a batch as a whole: its shards are held together, and the memory that it will touch is prefetched.
 //!
-//! With several shards nearly every request of a pipeline needs another one than the request before it, and to take a shard and let it go
-//! costs as much as to find a key. So a batch takes all of its shards at once, as long as nobody else wants any: cores that get in each
-//! other's way hold what one request needs.
+//! With several shards nearly every request of a pipeline needs another shard than the one before it, and taking a shard costs
+//! as much as finding a key. So a batch takes all of its shards at once, unless cores compete for them.
 
 use crate::client::Client;
 use crate::client::incoming::Incoming;
 use crate::node::Node;
 use crate::shards::ShardHold;
+use crate::shards::placement::Placement;
 use crate::stream::log::Promise;
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_protocol::ShardSet;
+use simurgh_storage::BucketHint;
 
-/// Fewer requests are no batch worth the trouble.
+/// Smaller batches take their shards request by request.
 const REQUESTS_LEAST: usize = 4;
+/// Keys whose loads overlap; more than a processor has under way at once.
+const PREFETCHED_TOGETHER: usize = 64;
 
 impl Client {
-    /// The first pass over a batch when there are several shards. All that it needs are held at once, unless one is busy: for the whole
-    /// batch where nobody else wants them, else for as long as it takes to ask for the memory. Whether requests were executed.
-    pub(crate) fn run_ahead(&mut self, node: &Node) -> bool {
-        let is_whole = self.incoming.waiting().len() >= REQUESTS_LEAST && self.pending.walking.is_none();
-        if node.store.shards.count() == 1 || !is_whole || !self.may_continue() {
-            return false;
+    /// Runs as much of the batch as possible in one hold of idle shards. Never waits, and leaves scripts for later.
+    #[inline]
+    pub(super) fn run_ahead(&mut self, node: &Node) {
+        let (waiting, shards) = (self.incoming.waiting(), &node.store.shards);
+        if !self.may_continue() || node.scripting.running.is_busy() {
+            return;
         }
-        let wanted = self.incoming.waiting().iter().fold(ShardSet::EMPTY, |set, next| set | next.placement.shards())
-            - ShardSet::GATE;
-        if wanted.is_empty() {
-            return false;
+        if waiting.len() >= REQUESTS_LEAST && shards.count() > 1 {
+            self.run_with_all_its_shards(node);
+        } else if let Some(Placement::Key(key)) = waiting.first().map(|next| &next.placement)
+            && self.session.transaction.is_none()
+            && let Some(held) = &mut shards.try_hold_one(key.shard())
+        {
+            let _guard = AbortOnUnwind::new();
+            self.run_held(held);
+        }
+    }
+
+    fn run_with_all_its_shards(&mut self, node: &Node) {
+        let mut wanted = ShardSet::EMPTY;
+        for next in self.incoming.waiting() {
+            match &next.placement {
+                Placement::Key(key) => wanted.insert(key.shard()),
+                Placement::Shards(set) => wanted |= *set - ShardSet::GATE,
+            }
         }
         let collisions = node.store.shards.collisions();
-        // Scripts have to come through their gate, and are left for later.
-        let Some(mut held) = node.store.shards.try_hold(wanted) else { return false };
-        // Where replies may wait long for the disk, a read would wait for the changes of every shard that is held with its own.
+        let Some(held) = &mut node.store.shards.try_hold(wanted).filter(|_| !wanted.is_empty()) else { return };
+        // Where replies wait long for the disk, a read must not wait for the changes of every shard that the batch holds.
         if self.promise().is_some_and(|promise| promise != Promise::Attempted)
             || node.contention.is_recent(collisions, self.batch.ticks)
         {
-            self.prefetch(&self.incoming, &mut held);
-            return false;
+            return self.prefetch(&self.incoming, held);
         }
         let _guard = AbortOnUnwind::new();
         self.batch.alone_since = Some(collisions);
-        self.run_held(&mut held);
+        self.run_held(held);
         self.batch.alone_since = None;
-        true
     }
 
-    /// Whether it holds more than its next request needs, and somebody else wants some of it.
+    /// Whether the client holds the shards of its whole batch, and another job has found a shard busy since.
     #[inline]
-    pub(crate) fn is_in_the_way(&self) -> bool {
+    pub(super) fn is_in_the_way(&self) -> bool {
         self.batch.alone_since.is_some_and(|collisions| collisions != self.node.store.shards.collisions())
     }
 
-    /// Asks for the memory that a batch will touch: buckets, then entries, each for all of its keys before the next, so that the loads
-    /// overlap.
-    pub(crate) fn prefetch(&self, incoming: &Incoming, held: &mut ShardHold<'_>) {
-        let (set, layout) = (held.set(), &self.node.store.layout);
-        let keys = || {
-            let placed = incoming.ahead().iter().map(|hash| (layout.shard_of_hash(*hash), *hash));
-            placed.filter(|(shard, _)| set.has(*shard))
-        };
-        for (shard, hash) in keys() {
-            held.get(shard).database(self.session.database).prefetch_bucket(hash);
-        }
-        for (shard, hash) in keys() {
-            held.get(shard).database(self.session.database).prefetch_entry(hash);
+    /// Prefetches the buckets of the batch's keys and then their entries, so that the loads overlap.
+    #[inline(never)]
+    pub(super) fn prefetch(&self, incoming: &Incoming, held: &mut ShardHold<'_>) {
+        let (shard, layout, database) = (held.states(), &self.node.store.layout, self.session.database);
+        for hashes in incoming.ahead().chunks(PREFETCHED_TOGETHER) {
+            let mut hints = [BucketHint::default(); PREFETCHED_TOGETHER];
+            for (hint, &hash) in hints.iter_mut().zip(hashes) {
+                if let Some(shard) = shard(layout.shard_of_hash(hash)) {
+                    *hint = shard.database(database).prefetch_bucket(hash);
+                }
+            }
+            hints.iter().zip(hashes).for_each(|(hint, &hash)| hint.prefetch_entry(hash));
         }
     }
 }

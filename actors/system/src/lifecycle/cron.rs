@@ -8,7 +8,6 @@ use crate::stats::samples::Sample;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
-use simurgh_protocol::ShardSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -30,6 +29,8 @@ pub(crate) enum CronMessage {
 pub(crate) struct CronState {
     node: Arc<Node>,
     rounds: u64,
+    /// The estimate of memory when the allocator was last asked.
+    sampled_memory: usize,
 }
 
 impl Actor for Cron {
@@ -39,7 +40,7 @@ impl Actor for Cron {
 
     async fn pre_start(&self, myself: ActorRef<CronMessage>, node: Arc<Node>) -> Result<CronState, ActorProcessingErr> {
         myself.cast(CronMessage::Tick)?;
-        Ok(CronState { node, rounds: 0 })
+        Ok(CronState { node, rounds: 0, sampled_memory: 0 })
     }
 
     async fn handle(
@@ -55,6 +56,7 @@ impl Actor for Cron {
         state.rounds += 1;
         if !node.store.shutdown.is_asked() && !node.debug.cron_paused.load(Relaxed) {
             sample(node);
+            sample_memory(node, state.rounds.is_multiple_of(hz), &mut state.sampled_memory);
             expire(node).await;
             keep_room(node).await;
             node.clients.enforce_limits(&node.configuration.current());
@@ -81,8 +83,17 @@ fn sample(node: &Node) {
         turns: turns.turns,
         busy_ns: turns.busy_ns,
     });
-    if let Some(bytes) = node.store.memory.allocated_bytes() {
+}
+
+/// Notes the peak of memory. Asking the allocator costs as much as a hundred requests, so it happens once a second, and in
+/// between only while the keyspace grows.
+fn sample_memory(node: &Node, is_due: bool, last_estimate: &mut usize) {
+    let (gauge, estimate) = (&node.store.memory, node.store.memory.used());
+    if (is_due || estimate > *last_estimate + *last_estimate / 32)
+        && let Some(bytes) = gauge.allocated_bytes()
+    {
         node.stats.samples.note_memory(bytes, time::wall_ms() / 1000);
+        *last_estimate = estimate;
     }
 }
 
@@ -97,7 +108,7 @@ async fn expire(node: &Arc<Node>) {
     for index in 0..node.store.layout.shards {
         for _ in 0..EXPIRE_STEPS * effort {
             let began_ns = time::monotonic_ns();
-            let is_more_due = match node.store.shards.try_hold(ShardSet::one(index)) {
+            let is_more_due = match node.store.shards.try_hold_one(index) {
                 Some(mut held) => expire_step(node, &mut held, index),
                 None => true,
             };

@@ -393,7 +393,9 @@ impl Connection {
             }
             if !retries && client.incoming.is_lent() && client.incoming.peek().is_none() {
                 client.incoming.release();
-                client.parse();
+                if !client.incoming.buffer.is_empty() {
+                    client.parse();
+                }
             }
             if !retries && client.incoming.peek().is_none() {
                 return self.rest(client);

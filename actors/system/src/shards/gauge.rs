@@ -16,7 +16,6 @@ use crate::shards::ShardMailboxes;
 use crate::stats::allocator::Allocator;
 use crate::stream::log::Log;
 use simurgh_kernel::time;
-use simurgh_protocol::ShardSet;
 use simurgh_storage::Shard;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
@@ -126,7 +125,7 @@ impl Gauge {
         if !self.is_primed() {
             let mut all = true;
             for index in 0..shards.count() {
-                match shards.try_hold(ShardSet::one(index)) {
+                match shards.try_hold_one(index) {
                     Some(mut held) => self.publish(held.get(index)),
                     None => all = false,
                 }

@@ -45,6 +45,15 @@ impl Placement {
         }
     }
 
+    /// Whether `held` has all shards of the request.
+    #[inline]
+    pub fn is_within(&self, held: &ShardSet) -> bool {
+        match self {
+            Self::Key(key) => held.has(key.shard()),
+            Self::Shards(set) => held.covers(*set),
+        }
+    }
+
     /// The hash of argument 1, if that is the only key.
     #[inline]
     pub fn first_hash(&self) -> Option<u64> {
@@ -98,7 +107,7 @@ fn place_by_row(spec: &CommandSpec, args: &Args<'_>, layout: &Layout, note: &mut
 
 /// Whether argument 1 is the command's only key, whatever the other arguments are.
 #[inline]
-pub(crate) fn takes_one_key(spec: &CommandSpec) -> bool {
+fn takes_one_key(spec: &CommandSpec) -> bool {
     spec.shards == Shards::Keys && spec.has_key_range() && matches!(spec.key_range, KeyRange { first: 1, last: 1, .. })
 }
 

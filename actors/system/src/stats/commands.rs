@@ -28,10 +28,7 @@ const NO_LONGER_TOLD_APART: &str = "ERRORSTATS_DISABLED";
 /// The bucket of a time.
 const fn bucket_of(nanos: u64) -> usize {
     let nanos = if nanos > NANOS_MAX { NANOS_MAX } else { nanos };
-    if nanos < 2 * STEPS {
-        return nanos as usize;
-    }
-    let shift = nanos.ilog2() - STEPS.ilog2();
+    let shift = ((nanos / STEPS) | 1).ilog2();
     (shift as u64 * STEPS + (nanos >> shift)) as usize
 }
 
@@ -130,6 +127,35 @@ impl CommandLane<'_> {
     }
 }
 
+/// Consecutive calls of one command. Their number and total time reach the shared counters when this is dropped.
+pub struct CallTally<'a> {
+    lane: CommandLane<'a>,
+    /// The histogram; empty without `latency-tracking`.
+    times: &'a [AtomicU64],
+    calls: u64,
+    nanos: u64,
+}
+
+impl CallTally<'_> {
+    /// Counts a call that took `nanos`.
+    #[inline(always)]
+    pub fn add(&mut self, nanos: u64) {
+        self.calls = self.calls.wrapping_add(1);
+        self.nanos = self.nanos.wrapping_add(nanos);
+        if let Some(bucket) = self.times.get(bucket_of(nanos)) {
+            self.lane.add(bucket, 1);
+        }
+    }
+}
+
+impl Drop for CallTally<'_> {
+    #[inline(always)]
+    fn drop(&mut self) {
+        self.lane.add(&self.lane.counters.calls, self.calls);
+        self.lane.add(&self.lane.counters.nanos, self.nanos);
+    }
+}
+
 /// What one lane knows of one command.
 #[derive(Debug, Default)]
 struct Counters {
@@ -216,19 +242,22 @@ impl CommandStats {
         CommandLane { counters: &self.lanes[number.min(shared)][command.index()], is_own: number < shared }
     }
 
-    /// A command has run.
+    /// Counts one call of a command.
     #[inline(always)]
     pub fn called(&self, command: Command, nanos: u64, succeeded: bool, tracking: bool) {
-        let lane = self.lane(command);
-        lane.add(&lane.counters.calls, 1);
-        lane.add(&lane.counters.nanos, nanos);
+        self.tally(command, tracking).add(nanos);
         if !succeeded {
-            lane.add(&lane.counters.failed, 1);
+            self.failed(command);
         }
-        if tracking {
-            let times = lane.counters.times.get_or_init(|| (0..BUCKETS).map(|_| AtomicU64::new(0)).collect());
-            lane.add(&times[bucket_of(nanos)], 1);
-        }
+    }
+
+    /// Begins to count consecutive calls of a command. `tracking` is `latency-tracking`.
+    #[inline(always)]
+    pub fn tally(&self, command: Command, tracking: bool) -> CallTally<'_> {
+        let lane = self.lane(command);
+        let new = || (0..BUCKETS).map(|_| AtomicU64::new(0)).collect();
+        let times = if tracking { &lane.counters.times.get_or_init(new)[..] } else { &[] };
+        CallTally { lane, times, calls: 0, nanos: 0 }
     }
 
     /// A command that had been counted has failed after all.

@@ -6,10 +6,10 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
 /// `GET key`: the value, or null.
-#[inline]
+#[inline(never)]
 pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
-    match cx.lookup(&key) {
+    match cx.lookup_inline(&key) {
         (Some(entry), reply) => reply_value(reply, entry.string()?),
         (None, reply) => reply.null(),
     }

@@ -59,11 +59,13 @@ impl<'a> SetOptions<'a> {
 
 /// `SET key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [EX seconds | PX milliseconds |
 /// EXAT seconds | PXAT milliseconds | KEEPTTL]`: OK or null, or with GET what was there before.
-#[inline]
+#[inline(never)]
 pub fn set(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     if args.len() == 3 {
         let key = cx.first_key(args);
-        cx.store(&key, StringValue::from_bytes(args.at(2)), Expiry::Clear);
+        let value = StringValue::from_bytes(args.at(2));
+        let old_type = cx.store_inline(&key, value, value.encoding(), Expiry::Clear);
+        cx.notify_overwritten(&key, old_type, "string");
         cx.notify(Class::STRING, "set", &key);
         cx.reply.ok();
         return Ok(());
@@ -71,6 +73,7 @@ pub fn set(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     set_with_options(cx, args)
 }
 
+#[inline(never)]
 fn set_with_options(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let options = SetOptions::read(args)?;
     let expiry = match options.lifetime {

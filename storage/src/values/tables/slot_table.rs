@@ -73,7 +73,8 @@ impl Bucket {
     /// The ways that hold elements, as bits.
     #[inline]
     fn used(&self) -> u8 {
-        self.state() & if self.is_chained() { 0x3f } else { 0x7f }
+        // The way that holds the link is marked unused when the chain grows.
+        self.state() & !CHAINED
     }
 
     #[inline]
@@ -94,6 +95,23 @@ impl Bucket {
         let zeros = differences.wrapping_sub(LOW) & !differences & HIGH;
         let found = ((zeros >> 7).wrapping_mul(GATHER) >> 56) as u8;
         found & self.used()
+    }
+}
+
+/// A bucket that is on its way into the cache.
+#[derive(Clone, Copy, Default)]
+pub struct BucketHint<'a>(Option<&'a Bucket>);
+
+impl BucketHint<'_> {
+    /// Begins to load the first element whose tag agrees with `hash`. This reads the bucket, so it should come a little later.
+    #[inline]
+    pub fn prefetch_entry(self, hash: u64) {
+        let Some(bucket) = self.0 else { return };
+        if let Some(word) = bucket.words.get(bucket.matches(tag_of(hash)).trailing_zeros() as usize) {
+            let entry = (word & ADDRESS) as *const u8;
+            prefetch(entry);
+            prefetch(entry.wrapping_add(CACHE_LINE));
+        }
     }
 }
 
@@ -241,24 +259,16 @@ impl<E: Element> SlotTable<E> {
         self.buckets.wrapping_add(usize::from(hash as u16 & self.mask))
     }
 
-    /// The address of the bucket that `hash` leads to, to be prefetched.
+    /// Begins to load the bucket that `hash` leads to.
     #[inline]
-    pub fn bucket_address(&self, hash: u64) -> *const u8 {
-        if self.buckets.is_null() { std::ptr::null() } else { self.first_bucket(hash) as *const u8 }
-    }
-
-    /// The address of the first element whose tag and hash bits agree, to be prefetched. Touches no element.
-    #[inline]
-    pub fn likely_entry(&self, hash: u64) -> *const u8 {
+    pub fn prefetch_bucket(&self, hash: u64) -> BucketHint<'_> {
         if self.buckets.is_null() {
-            return std::ptr::null();
+            return BucketHint::default();
         }
+        let bucket = self.first_bucket(hash);
+        prefetch(bucket.cast_const().cast());
         // SAFETY: the array is there (checked above), and by the bucket rule the mask keeps the index inside.
-        let bucket = unsafe { &*self.first_bucket(hash) };
-        match bucket.matches(tag_of(hash)) {
-            0 => std::ptr::null(),
-            matches => (bucket.words[matches.trailing_zeros() as usize] & ADDRESS) as *const u8,
-        }
+        BucketHint(Some(unsafe { &*bucket }))
     }
 
     /// Finds the element of a key.

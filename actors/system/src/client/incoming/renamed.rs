@@ -19,8 +19,13 @@ impl Incoming {
                 Naming::Removed => None,
                 Naming::Renamed(original) => self.restore_name(&prepared, original, layout),
             };
-            let unknown =
-                Prepared { found: Lookup::UnknownCommand, is_script: false, placement: Placement::NOWHERE, ..prepared };
+            let unknown = Prepared {
+                found: Lookup::UnknownCommand,
+                is_script: false,
+                plain: None,
+                placement: Placement::NOWHERE,
+                ..prepared
+            };
             self.requests[at] = restored.unwrap_or(unknown);
         }
     }

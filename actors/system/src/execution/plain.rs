@@ -1,0 +1,153 @@
+//! The short path: a run of ordinary data commands, admitted and counted together.
+//!
+//! No data command changes a [`SpecialCases`] flag, so one look at the flags admits the whole run. Each request then costs its
+//! handler and one reading of the cycle counter. A request with any unusual outcome, such as an error or a woken client,
+//! ends the run, and the general path concludes it.
+
+use super::cases::SpecialCases;
+use crate::client::Client;
+use crate::client::incoming::{Incoming, Prepared};
+use crate::client::state::Room;
+use crate::node::Node;
+use crate::shards::{HeldShards, ShardHold};
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_protocol::command::{Command, Origin};
+use simurgh_storage::Context;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// Cases that matter to `admit` alone. With these, each request is admitted by itself and still takes the short path.
+const ADMISSION_ONLY: SpecialCases = SpecialCases::DISK_FAILING.union(SpecialCases::SUBSCRIBED);
+
+/// The latency monitor counts in milliseconds, so it ignores any quicker command.
+const UNNOTICED_NS: u64 = 1_000_000;
+
+/// A run: its bounds, and how far it has come.
+struct PlainRun {
+    held: ShardSet,
+    /// The run ends when the count of collisions differs from this, because another core wants a shard.
+    collisions: Option<u32>,
+    /// From these values on, a request may belong in a command log, or output is due.
+    slow_ns: u64,
+    large_request: u64,
+    reply_end: usize,
+    /// `maxmemory`; 0 for none.
+    memory_max: usize,
+    tracks_latency: bool,
+    /// Requests that have run and are counted.
+    done: usize,
+    /// The cycle counter behind the last of them.
+    ticks: u64,
+}
+
+impl Client {
+    /// Runs the next request and its successors on the short path. The caller has checked that the first may run in this
+    /// hold. Returns false if that request needs the general path.
+    #[inline]
+    pub(super) fn run_plain(&mut self, incoming: &mut Incoming, held: &mut ShardHold<'_>) -> bool {
+        let requests = self.admit_plain(incoming, held);
+        let mut run = self.begin_run(held);
+        let unusual = self
+            .with_context_and_node(&mut HeldShards(held), None, |cx, node| run.execute(cx, node, incoming, requests));
+        let count = run.done + usize::from(unusual.is_some());
+        let Some(last @ Prepared { plain: Some(command), .. }) = requests[..count].last() else { return false };
+        let command = Command::Data(*command);
+        self.shared.last_command.store(command.index() as u32 + 1, Relaxed);
+        self.batch.commands += count as u64;
+        (self.batch.ticks, self.batch.room) = (run.ticks, Room::Unknown);
+        if let Some(outcome) = unusual {
+            self.conclude(command, &incoming.args(last), incoming.raw(last), outcome, &mut HeldShards(held));
+            self.follow_up();
+            self.commit_request(held, last);
+        }
+        incoming.advance_by(count);
+        true
+    }
+
+    /// The next requests, as far as the plain ones among them are admitted.
+    #[inline]
+    fn admit_plain<'a>(&self, incoming: &'a Incoming, held: &ShardHold<'_>) -> &'a [Prepared] {
+        let cases = self.special_cases();
+        if cases.is_empty() {
+            incoming.waiting()
+        } else if ADMISSION_ONLY.contains(cases) {
+            self.admit_each(incoming, held.set())
+        } else {
+            &[]
+        }
+    }
+
+    #[inline(never)]
+    fn admit_each<'a>(&self, incoming: &'a Incoming, held: ShardSet) -> &'a [Prepared] {
+        let is_admitted = |next: &&Prepared| {
+            let command = next.plain.filter(|_| next.placement.is_within(&held)).map(Command::Data);
+            command.is_some_and(|command| self.admit(Origin::Client, command, &incoming.args(next)).is_ok())
+        };
+        let waiting = incoming.waiting();
+        &waiting[..waiting.iter().take_while(is_admitted).count()]
+    }
+
+    #[inline]
+    fn begin_run(&self, held: &ShardHold<'_>) -> PlainRun {
+        let config = &self.live.config;
+        PlainRun {
+            held: held.set_with_gate(),
+            collisions: self.batch.alone_since,
+            slow_ns: config.slowlog_microseconds_least.unwrap_or(u64::MAX).min(UNNOTICED_NS / 1000) * 1000,
+            large_request: config.large_request_bytes_least,
+            reply_end: self.output.end.min(self.reply.len().saturating_add(config.large_reply_bytes_least as usize)),
+            memory_max: config.max_memory_bytes as usize,
+            tracks_latency: config.latency_tracking,
+            done: 0,
+            ticks: self.batch.ticks,
+        }
+    }
+}
+
+impl PlainRun {
+    /// Executes requests while they are plain. If the last one had an unusual outcome, it is not counted, and the result is
+    /// the start of its reply and whether it succeeded.
+    #[inline(always)]
+    fn execute(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: &Node,
+        incoming: &Incoming,
+        requests: &[Prepared],
+    ) -> Option<(usize, bool)> {
+        let mut requests = requests.iter();
+        let mut next = requests.next()?;
+        loop {
+            let command = next.plain?;
+            let mut tally = node.stats.commands.tally(Command::Data(command), self.tracks_latency);
+            while next.plain == Some(command) {
+                let (mark, raw) = (cx.reply.len(), incoming.raw(next));
+                cx.first_hash = next.placement.first_hash();
+                let succeeded = simurgh_storage::execute(command, cx, &incoming.args(next), raw);
+                let ticks = time::ticks();
+                let nanos = time::ticks_to_ns(self.ticks, ticks);
+                let is_small =
+                    raw.is_some_and(|raw| (raw.len() as u64) < self.large_request) && cx.reply.len() < self.reply_end;
+                if !succeeded || !is_small || nanos >= self.slow_ns || cx.effects.concern_others() {
+                    return Some((mark, succeeded));
+                }
+                tally.add(nanos);
+                (self.ticks, self.done) = (ticks, self.done.wrapping_add(1));
+                if self.memory_max > 0 && self.fills_memory(cx, node, next) {
+                    return None;
+                }
+                next = requests.next().filter(|next| next.placement.is_within(&self.held))?;
+                if self.collisions.is_some_and(|before| before != node.store.shards.collisions()) {
+                    return None;
+                }
+            }
+        }
+    }
+
+    /// Whether the request that has just run leaves more than `maxmemory` in use.
+    #[inline]
+    fn fills_memory(&self, cx: &mut Context<'_>, node: &Node, request: &Prepared) -> bool {
+        node.commit_memory(cx.shards, request.placement.shards());
+        node.store.memory.used() > self.memory_max
+    }
+}
