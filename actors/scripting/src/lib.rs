@@ -144,6 +144,9 @@ pub trait ScriptEngine {
     /// Forgets the libraries that are not among these.
     fn keep_libraries(&mut self, ids: &BTreeSet<u64>);
 
+    /// The number of loaded libraries.
+    fn library_count(&self) -> usize;
+
     /// Runs a script or a function and writes its reply.
     ///
     /// # Errors

@@ -4,6 +4,7 @@
 mod commands;
 mod data_folder;
 mod files;
+mod indexes;
 mod limits;
 mod listening;
 mod memory_limits;

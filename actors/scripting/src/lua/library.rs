@@ -102,6 +102,10 @@ impl LoadedLibraries {
         &self.functions
     }
 
+    pub fn count(&self) -> usize {
+        self.loaded.len()
+    }
+
     /// Forgets those that are not among `ids`.
     pub fn keep(&mut self, ids: &BTreeSet<u64>) {
         let functions = &self.functions;

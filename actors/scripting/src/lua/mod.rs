@@ -280,6 +280,10 @@ impl ScriptEngine for LuaEngine {
         self.load_library(library, watch, host)
     }
 
+    fn library_count(&self) -> usize {
+        self.libraries.count()
+    }
+
     fn keep_libraries(&mut self, ids: &BTreeSet<u64>) {
         self.libraries.keep(ids);
     }

@@ -5,6 +5,7 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits};
 use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::{Shards, WatchFlag};
+use std::collections::BTreeSet;
 
 /// What has been queued since MULTI.
 #[derive(Debug, Default)]
@@ -111,7 +112,7 @@ impl Transaction {
 #[derive(Debug, Default)]
 pub struct WatchedKeys {
     pub flag: WatchFlag,
-    pub keys: Vec<(usize, Vec<u8>)>,
+    pub keys: BTreeSet<(usize, Vec<u8>)>,
     /// Bytes of the keys' names.
     pub names: usize,
     pub shards: ShardSet,

@@ -93,10 +93,10 @@ impl Condition {
         if let Self::Ids(ids) = self {
             return Some(ids.iter().copied().collect());
         }
-        let Self::Text(ComparedText::Address, text) = self else { return None };
-        let remote: std::net::SocketAddr = str::from_utf8(text).ok()?.parse().ok()?;
+        let Self::Text(ComparedText::Address | ComparedText::LocalAddress, text) = self else { return None };
+        let address: std::net::SocketAddr = str::from_utf8(text).ok()?.parse().ok()?;
         // Clients of a Unix socket have port 0, and are not in the index.
-        (remote.port() != 0).then(|| clients.ids_at(remote))
+        (address.port() != 0).then(|| clients.ids_at(address))
     }
 
     fn is_same_kind(&self, other: &Self) -> bool {

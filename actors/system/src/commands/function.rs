@@ -226,7 +226,7 @@ fn write_function(function: &Function, reply: &mut Reply) {
 
 /// FUNCTION STATS.
 pub fn stats(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let libraries = client.node.scripting.libraries().clone();
+    let figures = client.node.scripting.figures();
     let call = client.node.scripting.running.function_call()?;
     let reply = &mut client.reply;
     reply.map(2);
@@ -249,9 +249,9 @@ pub fn stats(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) ->
     reply.bulk(b"LUA");
     reply.map(2);
     reply.bulk(b"libraries_count");
-    reply.count(libraries.all().len());
+    reply.count(figures.library_count);
     reply.bulk(b"functions_count");
-    reply.count(libraries.function_count());
+    reply.count(figures.function_count);
     Ok(())
 }
 

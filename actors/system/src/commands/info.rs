@@ -42,8 +42,11 @@ pub(super) struct Lines(String);
 impl Lines {
     /// A field.
     fn field(&mut self, name: &str, value: impl Display) {
+        self.0.push_str(name);
+        self.0.push(':');
         // Writing to a string cannot fail.
-        let _ = write!(self.0, "{name}:{value}\r\n");
+        let _ = write!(self.0, "{value}");
+        self.0.push_str("\r\n");
     }
 
     /// Fields that count what does not exist here.
@@ -54,7 +57,8 @@ impl Lines {
     /// A number of bytes, and the same for people.
     fn bytes(&mut self, name: &str, bytes: u64) {
         self.field(name, bytes);
-        self.field(&format!("{name}_human"), human(bytes));
+        self.0.push_str(name);
+        self.field("_human", human(bytes));
     }
 }
 

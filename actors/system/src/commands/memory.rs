@@ -6,6 +6,7 @@ use simurgh_kernel::process;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
+use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 
 const HELP: [&str; 14] = [
@@ -105,18 +106,18 @@ impl Picture {
 
 fn look(client: &Client, shards: &mut dyn Shards) -> Picture {
     let node = &client.node;
-    let mut databases = vec![0usize; node.store.layout.databases];
+    let mut databases = BTreeMap::<usize, usize>::new();
     let mut entries = 0;
     for index in 0..node.store.layout.shards {
         let shard = shards.shard(index);
         entries += shard.bytes();
-        for (number, keys) in databases.iter_mut().enumerate() {
-            *keys += shard.database(number).len();
+        for (number, database) in shard.used_databases() {
+            *databases.entry(number).or_default() += database.len();
         }
     }
-    let keys: usize = databases.iter().sum();
-    let used = node.store.memory.allocated_bytes().unwrap_or(entries);
-    let figures = node.store.memory.allocator.map_or(AllocatorFigures::default(), |allocator| (allocator.figures)());
+    let keys: usize = databases.values().sum();
+    let figures = node.store.memory.allocator.map(|allocator| (allocator.figures)());
+    let used = figures.map_or(entries, |figures| figures.allocated);
     Picture {
         used,
         peak: node.store.memory.peak(used),
@@ -126,8 +127,8 @@ fn look(client: &Client, shards: &mut dyn Shards) -> Picture {
         log: node.store.log.memory(),
         tables: keys * TABLE_BYTES_PER_KEY,
         keys,
-        databases: databases.into_iter().enumerate().filter(|(_, keys)| *keys > 0).collect(),
-        allocator: figures,
+        databases: databases.into_iter().collect(),
+        allocator: figures.unwrap_or_default(),
     }
 }
 

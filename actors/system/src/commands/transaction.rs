@@ -37,7 +37,7 @@ pub fn watch(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
     }
     let database = client.session.database;
     for bytes in args.from(1) {
-        if client.session.watch.keys.iter().any(|(at, key)| *at == database && key == bytes) {
+        if !client.session.watch.keys.insert((database, bytes.to_vec())) {
             continue;
         }
         let key = client.node.store.layout.hasher.key(bytes);
@@ -45,7 +45,6 @@ pub fn watch(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         // A key whose time has come is gone before it is watched, so that its removal is no change.
         client.with_context(shards, None, |cx| cx.peek(&key).is_some());
         shards.shard(index).watch(database, &key, &client.session.watch.flag);
-        client.session.watch.keys.push((database, bytes.to_vec()));
         client.session.watch.names += bytes.len();
         client.session.watch.shards.insert(index);
     }

@@ -21,7 +21,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, DataCommand};
 use simurgh_protocol::{Args, Reply, ShardSet};
 use simurgh_storage::blocking::{BlockRequest, ReadyKey, Waiter, WaiterSession, WaiterState};
-use simurgh_storage::{Shard, Shards, execute};
+use simurgh_storage::{Shard, Shards, WaitCursor, execute};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -114,15 +114,12 @@ impl Client {
         while let Some(ready) = self.effects.ready.pop_front() {
             let key = self.node.store.layout.hasher.key(&ready.key);
             let index = self.node.store.layout.shard_of(&key);
-            let mut waiters = held.get(index).waiters(ready.database, &ready.key);
-            if has(Mistake::Overtaking) {
-                waiters.make_contiguous().reverse();
-            }
-            for waiter in waiters {
-                let found = held.get(index).database(ready.database).get(&key);
-                if !waiter.awaits.may_be_served_by(found.map(|entry| entry.type_name())) {
-                    continue;
-                }
+            let mut cursor = WaitCursor::default();
+            let mut overtaking = has(Mistake::Overtaking).then(|| held.get(index).waiters(ready.database, &ready.key));
+            while let Some(waiter) = match &mut overtaking {
+                None => held.get(index).next_waiter(ready.database, &ready.key, &mut cursor),
+                Some(waiters) => waiters.pop_back(),
+            } {
                 let has_shards = held.try_extend(waiter.terms.shards);
                 self.notice_trackers();
                 if !has_shards {
@@ -272,9 +269,7 @@ impl Node {
 
     /// Asks the client of the first command that this key could serve to run it again. That client serves the rest.
     pub(crate) fn retry_first_waiter(&self, shard: &mut Shard, database: usize, key: &[u8]) {
-        let type_name = shard.database(database).get(&self.store.layout.hasher.key(key)).map(|entry| entry.type_name());
-        let first = shard.waiters(database, key).into_iter().find(|waiter| waiter.awaits.may_be_served_by(type_name));
-        if let Some(first) = first {
+        if let Some(first) = shard.next_waiter(database, key, &mut WaitCursor::default()) {
             first.ask_back();
             if let Some(shared) = self.clients.get(first.terms.client) {
                 shared.inbox.send(ConnectionMessage::Retry);

@@ -15,6 +15,8 @@ pub(crate) struct ClientCounts {
     pub input_max: AtomicU64,
     /// The same for output.
     pub output_max: AtomicU64,
+    /// The buffers of all clients at the timer's last tick, in bytes.
+    pub buffer_bytes: AtomicU64,
 }
 
 /// The totals in which one client counts.

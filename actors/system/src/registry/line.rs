@@ -15,6 +15,32 @@ use std::sync::atomic::Ordering::Relaxed;
 /// What Redis keeps of a reply in the client itself; the rest is its output list.
 const OUTPUT_OWN: u64 = 16 * 1024;
 
+/// The value of a field. With `Display`, formatting takes most of the time of CLIENT LIST.
+trait FieldText {
+    fn append_to(&self, out: &mut Vec<u8>);
+}
+
+macro_rules! field_text {
+    ($($type:ty),+ => |$value:ident| $text:expr) => {$(
+        impl FieldText for $type {
+            fn append_to(&self, out: &mut Vec<u8>) {
+                let $value = self;
+                out.extend_from_slice($text.as_bytes());
+            }
+        }
+    )+};
+}
+
+field_text!(i32, i64, u32, u64, usize => |number| itoa::Buffer::new().format(*number));
+field_text!(&str, String, std::borrow::Cow<'_, str> => |text| text);
+
+impl FieldText for Address {
+    fn append_to(&self, out: &mut Vec<u8>) {
+        // Writing into memory does not fail.
+        let _ = write!(out, "{self}");
+    }
+}
+
 fn last_command(client: &ClientShared) -> &'static str {
     let index = (client.last_command.load(Relaxed) as usize).checked_sub(1);
     index.and_then(Command::spec_at).map_or("NULL", |spec| spec.name)
@@ -61,9 +87,11 @@ pub(crate) fn write_line(out: &mut Vec<u8>, client: &ClientShared, argument_byte
     let multi_memory = client.multi_memory.load(Relaxed);
     let own = client.memory_beside() + argument_bytes;
     let total = own as u64 + input + input_free + multi_memory + capacity + pushed;
-    let mut field = |name: &str, value: &dyn std::fmt::Display| {
-        // Writing into memory does not fail.
-        let _ = write!(out, "{name}={value} ");
+    let mut field = |name: &str, value: &dyn FieldText| {
+        out.extend_from_slice(name.as_bytes());
+        out.push(b'=');
+        value.append_to(out);
+        out.push(b' ');
     };
     field("id", &client.id);
     field("addr", &client.address.remote);

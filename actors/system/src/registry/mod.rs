@@ -33,8 +33,10 @@ pub struct Clients {
 #[derive(Debug, Default)]
 struct Registry {
     by_id: BTreeMap<u64, Arc<ClientShared>>,
-    /// Remote addresses and ids of TCP clients. One remote address can be connected to several local ones.
+    /// The ids of TCP clients, each under both its remote and its local address.
     by_address: BTreeSet<(SocketAddr, u64)>,
+    /// The number of clients on each core.
+    by_core: BTreeMap<usize, usize>,
 }
 
 impl Clients {
@@ -65,9 +67,8 @@ impl Clients {
             ..ClientShared::new(id, address, core, now_ms)
         });
         client.recount();
-        if let Address::Tcp(remote) = client.address.remote {
-            clients.by_address.insert((remote, id));
-        }
+        clients.by_address.extend(tcp_addresses(&client).map(|address| (address, id)));
+        *clients.by_core.entry(core).or_default() += 1;
         clients.by_id.insert(id, client.clone());
         Some(client)
     }
@@ -77,9 +78,10 @@ impl Clients {
         let mut clients = self.lock();
         let Some(client) = clients.by_id.remove(&id) else { return };
         client.share.end();
-        if let Address::Tcp(remote) = client.address.remote {
-            clients.by_address.remove(&(remote, id));
+        for address in tcp_addresses(&client) {
+            clients.by_address.remove(&(address, id));
         }
+        clients.by_core.entry(client.core).and_modify(|count| *count -= 1);
     }
 
     /// How many are connected.
@@ -101,9 +103,14 @@ impl Clients {
         self.lock().by_id.values().filter(stays).cloned().collect()
     }
 
-    /// The ids of the clients that are connected from `remote`.
-    pub(crate) fn ids_at(&self, remote: SocketAddr) -> BTreeSet<u64> {
-        self.lock().by_address.range((remote, 0)..=(remote, u64::MAX)).map(|(_, id)| *id).collect()
+    /// The ids of the clients that are connected from or to `address`.
+    pub(crate) fn ids_at(&self, address: SocketAddr) -> BTreeSet<u64> {
+        self.lock().by_address.range((address, 0)..=(address, u64::MAX)).map(|(_, id)| *id).collect()
+    }
+
+    /// The number of clients that a core serves.
+    pub(crate) fn count_on(&self, core: usize) -> usize {
+        self.lock().by_core.get(&core).copied().unwrap_or(0)
     }
 
     /// One of them.
@@ -111,4 +118,11 @@ impl Clients {
     pub fn get(&self, id: u64) -> Option<Arc<ClientShared>> {
         self.lock().by_id.get(&id).cloned()
     }
+}
+
+fn tcp_addresses(client: &ClientShared) -> impl Iterator<Item = SocketAddr> {
+    [&client.address.remote, &client.address.local].into_iter().filter_map(|address| match address {
+        Address::Tcp(address) => Some(*address),
+        Address::Unix(_) => None,
+    })
 }

@@ -74,6 +74,8 @@ pub(crate) struct Libraries {
     functions: BTreeMap<Box<str>, (Arc<Library>, usize)>,
     /// Grows whenever a library goes, so that engines know when to forget some.
     pub generation: u64,
+    /// The sum of [`Library::memory`].
+    bytes: usize,
 }
 
 impl Libraries {
@@ -98,7 +100,7 @@ impl Libraries {
 
     /// Bytes of texts and names.
     pub fn memory(&self) -> usize {
-        self.all().map(|library| library.memory()).sum()
+        self.bytes
     }
 
     /// Adds a library whose functions are known.
@@ -113,6 +115,7 @@ impl Libraries {
             }
         }
         self.take(&library.name);
+        self.bytes += library.memory();
         let library = Arc::new(library);
         for (index, function) in library.functions.iter().enumerate() {
             self.functions.insert(function.name.to_ascii_lowercase().into(), (library.clone(), index));
@@ -126,6 +129,7 @@ impl Libraries {
         for function in &taken.functions {
             self.functions.remove(function.name.to_ascii_lowercase().as_str());
         }
+        self.bytes -= taken.memory();
         self.generation += 1;
         Some(taken)
     }
@@ -300,5 +304,6 @@ mod tests {
         assert_eq!((all.delete(b"b"), all.delete(b"a")), (Err(LibraryError::NotFound), Ok(())));
         assert_eq!((all.function_count(), all.all().len()), (1, 1));
         assert!(all.generation > generation);
+        assert_eq!(all.memory(), library(5, "c", &["four"]).memory());
     }
 }

@@ -113,6 +113,8 @@ thread_local! {
 
 /// How many of them a core keeps.
 const IDLE_MAX: usize = 4;
+/// An engine may keep one deleted library for this many live ones.
+const LIBRARIES_PER_STALE: usize = 16;
 
 impl Owned {
     /// Whether the engine can go on, knowing what is known now. Scripts are forgotten with their engine; libraries one by one,
@@ -127,6 +129,13 @@ impl Owned {
         match which {
             Engines::Scripts => false,
             Engines::Functions => {
+                // A sweep visits every library, so it waits for a share of them to be deleted. Ids are never reused, so a
+                // deleted library cannot be called meanwhile.
+                let live = scripting.libraries().all().len();
+                let slack = live / LIBRARIES_PER_STALE;
+                if as_of.abs_diff(self.as_of) <= slack as u64 && self.engine.library_count() <= live + slack {
+                    return true;
+                }
                 let ids: BTreeSet<u64> = scripting.libraries().all().map(|library| library.id).collect();
                 self.engine.keep_libraries(&ids);
                 self.as_of = as_of;

@@ -4,10 +4,11 @@ use super::memory::percent;
 use super::{InfoSource, Lines};
 use crate::persistence::Job;
 use simurgh_storage::{Database, KeySizes};
+use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 
-/// Keys with an expiry that are looked at in each shard for `avg_ttl`.
-const TTL_SAMPLES: usize = 16;
+/// Keys with an expiry that are sampled in a database for `avg_ttl`. Each shard that has any gives at least one.
+const TTL_SAMPLES: usize = 32;
 
 /// How long loading will take if it goes on as it did; 1 before that can be told.
 fn eta_seconds(elapsed_s: u64, read: u64, total: u64) -> u64 {
@@ -86,16 +87,23 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     }
 }
 
+/// The numbers of the databases that have keys.
+fn used_databases(source: &mut InfoSource<'_>) -> BTreeSet<usize> {
+    let mut used = BTreeSet::new();
+    for index in 0..source.node.store.layout.shards {
+        used.extend(source.shards.shard(index).used_databases().map(|(number, _)| number));
+    }
+    used
+}
+
 pub(super) fn keyspace(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    for database in 0..source.node.store.layout.databases {
+    for database in used_databases(source) {
         let keys = source.sum(|shard| shard.database(database).len() as u64);
-        if keys == 0 {
-            continue;
-        }
         let expires = source.sum(|shard| shard.database(database).expiring() as u64);
         let (mut total_ms, mut samples) = (0i64, 0i64);
+        let step = (expires as usize).div_ceil(TTL_SAMPLES).max(1);
         for index in 0..source.node.store.layout.shards {
-            for at_ms in sampled_expiries(source.shards.shard(index).database(database)) {
+            for at_ms in sampled_expiries(source.shards.shard(index).database(database), step) {
                 total_ms = total_ms.saturating_add((at_ms - source.now_ms).max(0));
                 samples += 1;
             }
@@ -110,7 +118,7 @@ pub(super) fn keyspace(source: &mut InfoSource<'_>, lines: &mut Lines) {
 }
 
 pub(super) fn keysizes(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    for database in 0..source.node.store.layout.databases {
+    for database in used_databases(source) {
         let mut sum = KeySizes::default();
         for index in 0..source.node.store.layout.shards {
             source.shards.shard(index).database(database).sizes().into_iter().for_each(|sizes| sum.merge(sizes));
@@ -122,8 +130,6 @@ pub(super) fn keysizes(source: &mut InfoSource<'_>, lines: &mut Lines) {
 }
 
 /// The expiries of keys that are spread over those that have one.
-fn sampled_expiries(database: &Database) -> impl Iterator<Item = i64> + '_ {
-    let count = database.expiring();
-    let step = count.div_ceil(TTL_SAMPLES).max(1);
-    (0..count).step_by(step).filter_map(|rank| database.nth_expiring(rank)?.expires_at())
+fn sampled_expiries(database: &Database, step: usize) -> impl Iterator<Item = i64> + '_ {
+    (0..database.expiring()).step_by(step).filter_map(|rank| database.nth_expiring(rank)?.expires_at())
 }

@@ -2,14 +2,13 @@
 
 use super::server::about;
 use super::{InfoSource, Lines};
-use crate::registry::shared::ClientShared;
-use crate::stats::allocator::AllocatorFigures;
 use simurgh_kernel::process;
 use std::sync::atomic::Ordering::Relaxed;
 
 pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
-    let used = source.used_memory();
+    let figures = node.store.memory.allocator.map(|allocator| (allocator.figures)());
+    let used = figures.map_or_else(|| source.used_memory(), |figures| figures.allocated as u64);
     let startup = node.store.memory.startup.load(Relaxed) as u64;
     let dataset = source.sum(|shard| shard.bytes() as u64).min(used);
     let resident = process::resident_bytes();
@@ -23,7 +22,7 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("used_memory_startup", startup);
     lines.field("used_memory_dataset", dataset);
     lines.field("used_memory_dataset_perc", percent(dataset, used.saturating_sub(startup)));
-    let figures = node.store.memory.allocator.map_or(AllocatorFigures::default(), |allocator| (allocator.figures)());
+    let figures = figures.unwrap_or_default();
     lines.field("allocator_allocated", used);
     lines.field("allocator_active", figures.active);
     lines.field("allocator_resident", figures.resident);
@@ -39,15 +38,7 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     excess(lines, ["mem_fragmentation_ratio", "mem_fragmentation_bytes"], resident, used);
     lines.zeros(&["mem_not_counted_for_evict", "mem_replication_backlog", "mem_total_replication_buffers"]);
     lines.zeros(&["mem_replica_full_sync_buffer", "mem_clients_slaves"]);
-    let clients = node.clients.all();
-    let of_client = |client: &ClientShared| {
-        [&client.query_buffer, &client.query_buffer_free, &client.multi_memory, &client.output_capacity]
-            .map(|part| part.load(Relaxed))
-            .iter()
-            .sum::<u64>()
-    };
-    let of_clients: u64 = clients.iter().map(|client| of_client(client)).sum();
-    lines.field("mem_clients_normal", of_clients);
+    lines.field("mem_clients_normal", node.clients.counts.buffer_bytes.load(Relaxed));
     lines.field("mem_cluster_links", 0);
     lines.field("mem_aof_buffer", node.store.log.backlog());
     lines.field("mem_allocator", node.store.memory.allocator_name());

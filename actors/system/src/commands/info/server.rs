@@ -67,9 +67,8 @@ pub(super) fn clients(source: &mut InfoSource<'_>, lines: &mut Lines) {
 
 /// The cores, with the connections that each serves.
 pub(super) fn threads(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    let clients = source.node.clients.all();
     for core in 0..source.node.process.cores {
-        let served = clients.iter().filter(|client| client.core == core).count();
+        let served = source.node.clients.count_on(core);
         lines.field(&format!("io_thread_{core}"), format_args!("clients={served}"));
     }
 }
