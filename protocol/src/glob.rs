@@ -111,6 +111,12 @@ impl Glob {
         last.starts(end) && self.middle.iter().all(|piece| piece.find(rest).map(|end| rest = &rest[end..]).is_some())
     }
 
+    /// Whether a text that fits still fits with anything appended.
+    #[must_use]
+    pub fn ends_with_star(&self) -> bool {
+        self.last.as_ref().is_some_and(|last| last.tokens.is_empty())
+    }
+
     /// Whether any text at all fits, so that nothing needs comparing.
     #[must_use]
     pub fn matches_everything(&self) -> bool {

@@ -9,9 +9,11 @@
 //! | [`fiber`] | synchronous code that can be left in the middle |
 //! | [`time`] | monotonic and wall clocks, sleeping, a cycle counter |
 //! | [`random`] | entropy |
-//! | [`net`] | listeners and streams, TCP and Unix |
+//! | [`net`] | listeners and streams, TCP, TLS and Unix |
 //! | [`process`] | what the operating system knows of this process; the configuration file |
 //! | `service` | going to the background, the limit of open files, syslog |
+//! | `secrecy` | hiding the command line, and memory from core dumps |
+//! | [`rotating_file`] | a file of lines that moves aside when it is full |
 //! | [`signal`] | requests to end, from outside |
 //! | [`disk`] | directories, whole files, and the log's append-only file |
 //! | [`actor`] | supervised actors (ractor) |
@@ -26,6 +28,9 @@ pub mod net;
 pub mod process;
 pub mod random;
 pub mod rehearsal;
+pub mod rotating_file;
+#[cfg(not(madsim))]
+pub mod secrecy;
 #[cfg(not(madsim))]
 pub mod service;
 pub mod signal;

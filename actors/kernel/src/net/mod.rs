@@ -1,4 +1,4 @@
-//! Listeners and streams. A [`Stream`] is TCP or a Unix socket in production and a simulated TCP connection under madsim;
+//! Listeners and streams. A [`Stream`] is TCP, TLS or a Unix socket in production and a simulated TCP connection under madsim;
 //! it reads and writes through tokio's traits, and [`Stream::poll_read_into`] reads straight into a vector's spare room.
 //!
 //! An accepted connection arrives as [`Incoming`], not yet tied to an event loop, because the core that accepts is not the
@@ -15,6 +15,7 @@ pub mod faults;
 mod real;
 #[cfg(madsim)]
 mod simulated;
+pub mod tls;
 #[cfg(madsim)]
 pub mod wires;
 

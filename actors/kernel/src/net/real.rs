@@ -13,6 +13,7 @@ use socket2::{Domain, SockAddr, SockRef, Socket, TcpKeepalive, Type};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 
+use super::tls::stream::TlsStream;
 use super::{Address, PeerAddress};
 
 /// A listening socket. It belongs to the event loop of the core that first accepts from it.
@@ -153,6 +154,8 @@ pub enum Stream {
     Tcp(TcpStream),
     /// Over a Unix socket, with its path.
     Unix(UnixStream, String),
+    /// Encrypted, over the internet protocols. A write that was left pending must be continued with the same bytes.
+    Tls(Box<TlsStream>),
 }
 
 /// Connects to an internet address.
@@ -170,16 +173,18 @@ impl Stream {
     pub fn set_nodelay(&self, on: bool) -> io::Result<()> {
         match self {
             Stream::Tcp(stream) => stream.set_nodelay(on),
+            Stream::Tls(stream) => stream.socket().set_nodelay(on),
             Stream::Unix(..) => Ok(()),
         }
     }
 
     /// Probes a silent peer after `seconds`, then three times at a third of that; 0 switches probing off.
     pub fn set_keepalive(&self, seconds: u32) -> io::Result<()> {
-        let Stream::Tcp(stream) = self else {
-            return Ok(());
+        let socket = match self {
+            Stream::Tcp(stream) => SockRef::from(stream),
+            Stream::Tls(stream) => SockRef::from(stream.socket()),
+            Stream::Unix(..) => return Ok(()),
         };
-        let socket = SockRef::from(stream);
         socket.set_keepalive(seconds > 0)?;
         if seconds == 0 {
             return Ok(());
@@ -195,6 +200,7 @@ impl Stream {
     pub fn remote_address(&self) -> io::Result<Address> {
         match self {
             Stream::Tcp(stream) => Ok(Address::Tcp(stream.peer_addr()?)),
+            Stream::Tls(stream) => Ok(Address::Tcp(stream.socket().peer_addr()?)),
             Stream::Unix(_, path) => Ok(Address::Unix(path.clone())),
         }
     }
@@ -203,6 +209,7 @@ impl Stream {
     pub fn local_address(&self) -> io::Result<Address> {
         match self {
             Stream::Tcp(stream) => Ok(Address::Tcp(stream.local_addr()?)),
+            Stream::Tls(stream) => Ok(Address::Tcp(stream.socket().local_addr()?)),
             Stream::Unix(_, path) => Ok(Address::Unix(path.clone())),
         }
     }
@@ -216,6 +223,7 @@ impl Stream {
         let written = match self {
             Stream::Tcp(stream) => stream.try_write(bytes),
             Stream::Unix(stream, _) => stream.try_write(bytes),
+            Stream::Tls(stream) => return stream.poll_write(cx, bytes),
         };
         match written {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Pin::new(self).poll_write(cx, bytes),
@@ -230,6 +238,7 @@ impl AsyncRead for Stream {
         match self.get_mut() {
             Stream::Tcp(stream) => Pin::new(stream).poll_read(cx, into),
             Stream::Unix(stream, _) => Pin::new(stream).poll_read(cx, into),
+            Stream::Tls(stream) => stream.poll_read(cx, into),
         }
     }
 }
@@ -240,6 +249,7 @@ impl AsyncWrite for Stream {
         match self.get_mut() {
             Stream::Tcp(stream) => Pin::new(stream).poll_write(cx, bytes),
             Stream::Unix(stream, _) => Pin::new(stream).poll_write(cx, bytes),
+            Stream::Tls(stream) => stream.poll_write(cx, bytes),
         }
     }
 
@@ -251,11 +261,14 @@ impl AsyncWrite for Stream {
         match self.get_mut() {
             Stream::Tcp(stream) => Pin::new(stream).poll_write_vectored(cx, slices),
             Stream::Unix(stream, _) => Pin::new(stream).poll_write_vectored(cx, slices),
+            Stream::Tls(stream) => {
+                stream.poll_write(cx, slices.iter().find(|slice| !slice.is_empty()).map_or(&[], |slice| slice))
+            }
         }
     }
 
     fn is_write_vectored(&self) -> bool {
-        true
+        !matches!(self, Stream::Tls(_))
     }
 
     fn poll_flush(self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -266,6 +279,7 @@ impl AsyncWrite for Stream {
         match self.get_mut() {
             Stream::Tcp(stream) => Pin::new(stream).poll_shutdown(cx),
             Stream::Unix(stream, _) => Pin::new(stream).poll_shutdown(cx),
+            Stream::Tls(stream) => stream.poll_shutdown(cx),
         }
     }
 }

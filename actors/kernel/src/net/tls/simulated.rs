@@ -1,0 +1,32 @@
+//! A simulated node has no TLS: handshakes draw entropy and read the clock outside the seed's control.
+
+use super::{CertificateFacts, LoadedCertificates, TlsError, TlsSettings};
+use crate::net::Stream;
+use std::io;
+
+/// No value of this type exists in the simulation.
+#[derive(Debug)]
+pub enum TlsContext {}
+
+#[expect(missing_docs, reason = "the real context documents these")]
+impl TlsContext {
+    pub fn load(_settings: &TlsSettings) -> Result<Self, TlsError> {
+        Err(TlsError("TLS is not simulated".to_owned()))
+    }
+
+    pub fn reload(&self, _settings: &TlsSettings) -> Result<Option<Self>, TlsError> {
+        match *self {}
+    }
+
+    pub fn certificates(&self) -> &LoadedCertificates {
+        match *self {}
+    }
+
+    pub async fn accept(&self, _stream: Stream) -> io::Result<(Stream, Option<CertificateFacts>)> {
+        match *self {}
+    }
+
+    pub async fn connect(&self, _stream: Stream, _host: &str) -> io::Result<Stream> {
+        match *self {}
+    }
+}

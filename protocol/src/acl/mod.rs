@@ -1,0 +1,31 @@
+//! Access control lists: users, the rules that define them, and the check of a request against them.
+//!
+//! ```text
+//! user app on #9f86d0... ~app:* &news:* db=0 -@all +@read (%W~inbox:* +lpush)
+//!          `- sign-in -' `------- first selector -------' `- next selector -'
+//! ```
+//!
+//! A request is allowed if one selector allows all of it: its database, command, keys and channels.
+
+mod commands;
+mod denial;
+mod file;
+mod limits;
+mod password;
+mod pattern;
+mod request;
+mod rule;
+mod selector;
+mod user;
+mod users;
+
+#[cfg(test)]
+mod tests;
+
+pub use denial::{Denial, DenialReason};
+pub use limits::{UserLimits, UserSeat};
+pub use request::AclRequest;
+pub use rule::{AclError, RuleFault, without_password};
+pub use selector::ChannelDefault;
+pub use user::AclUser;
+pub use users::{AclUsers, DEFAULT_USER};
