@@ -14,6 +14,7 @@ pub use library::{Function, HeaderError, Library, is_name};
 pub use lua::LuaEngine;
 pub use script::{Script, ScriptFlags, ShebangError};
 
+use simurgh_protocol::command::Command;
 use simurgh_protocol::{Args, Reply};
 use std::collections::BTreeSet;
 use std::rc::Rc;
@@ -54,6 +55,11 @@ pub trait Host {
     /// # Errors
     /// [`CallError`]; whatever stands in `reply` then is nothing.
     fn call(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError>;
+
+    /// `redis.acl_check_cmd`: whether the script's user may run this request. A host without users allows all.
+    fn is_permitted(&self, _command: Command, _args: &Args<'_>) -> bool {
+        true
+    }
 
     /// An error stands in the reply of the script that has just ended: its line, with the `-`, and whether it is one that a command of
     /// the script has failed with, which was counted then.

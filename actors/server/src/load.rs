@@ -4,9 +4,7 @@
 use std::io::Read;
 use std::path::{Path, PathBuf};
 
-use simurgh_protocol::config::{
-    Applied, ConfigKey, ConfigLine, ConfigReader, ConfigSource, ConfigValues, LineError, read_lines,
-};
+use simurgh_protocol::config::{Applied, ConfigKey, ConfigLine, ConfigReader, ConfigSource, ConfigValues, LineError};
 use simurgh_protocol::glob;
 
 use crate::arguments::{Sources, path_of, shown};
@@ -70,6 +68,7 @@ pub fn load_all(sources: &Sources) -> (LoadedConfig, Vec<LineError>) {
     }
     sources.options.iter().cloned().for_each(|line| reader.option(line));
     reader.take_lines().into_iter().for_each(|line| loading.line(line));
+    std::mem::take(&mut loading.user_lines).into_iter().for_each(|line| loading.apply(Ok(line)));
     loading.acl_file();
     loading.errors.extend(loading.settings.refusals());
     loading.finish(sources.file.as_deref())
@@ -79,11 +78,19 @@ pub fn load_all(sources: &Sources) -> (LoadedConfig, Vec<LineError>) {
 struct ConfigLoader {
     settings: ConfigValues,
     errors: Vec<LineError>,
+    user_lines: Vec<ConfigLine>,
     without_meaning: Vec<WithoutMeaning>,
 }
 
 impl ConfigLoader {
     fn line(&mut self, line: Result<ConfigLine, LineError>) {
+        match line {
+            Ok(line) if line.declares_user() => self.user_lines.push(line),
+            line => self.apply(line),
+        }
+    }
+
+    fn apply(&mut self, line: Result<ConfigLine, LineError>) {
         let applied = line.and_then(|line| self.settings.apply(&line).map(|applied| (line, applied)));
         match applied {
             Ok((_, Applied::Done)) => {}
@@ -98,27 +105,18 @@ impl ConfigLoader {
 
     /// Applies the `user` lines of `aclfile`.
     fn acl_file(&mut self) {
-        const ONLY_USERS: &str =
-            "every line of an ACL file begins with 'user'; move this one to the configuration file";
         let name = self.settings.text(ConfigKey::AclFile);
         if name.is_empty() {
             return;
         }
         let path = path_of(&self.settings.text(ConfigKey::Dir)).join(path_of(&name));
-        let text = match read_file(&path) {
-            Ok(text) => text,
-            Err(reason) => return self.errors.push(self.settings.error_at(ConfigKey::AclFile, &reason)),
-        };
-        for line in read_lines(&shown(&path), &text, &mut |_| Err(ONLY_USERS.to_owned())) {
-            self.line(line.and_then(|line| match line.words.first() {
-                Some(name) if name == b"user" => Ok(line),
-                _ => Err(LineError { origin: line.origin, text: line.text, reason: ONLY_USERS.to_owned() }),
-            }));
+        if let Err(reason) = read_file(&path).and_then(|text| self.settings.load_users(&text)) {
+            self.errors.push(self.settings.error_at(ConfigKey::AclFile, &reason));
         }
     }
 
     fn finish(self, file: Option<&Path>) -> (LoadedConfig, Vec<LineError>) {
-        let ConfigLoader { settings, errors, mut without_meaning } = self;
+        let ConfigLoader { settings, errors, mut without_meaning, .. } = self;
         let of_key = |(key, reason): (ConfigKey, &'static str)| WithoutMeaning {
             origin: settings.origin(key).clone(),
             name: key.row().name.to_owned(),

@@ -14,6 +14,7 @@ mod logging;
 mod open_files;
 mod other_server;
 mod print_config;
+mod secrets;
 mod serve;
 mod supervision;
 mod tool;

@@ -32,6 +32,7 @@ pub fn serve(sources: &Sources) -> anyhow::Result<()> {
     })?;
     loaded.settings.resolve_dir(folder.as_os_str().as_encoded_bytes());
     logging::start(&config)?;
+    crate::secrets::hide(&loaded.settings);
     other_server::check(&folder, &config)?;
     if supervision::is_daemon(&config) {
         service::daemonize().context("cannot go to the background; set daemonize no")?;

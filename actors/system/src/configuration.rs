@@ -99,6 +99,7 @@ impl Configuration {
 
     /// Sets what DEBUG sets.
     pub(crate) fn debug(&self, set: impl FnOnce(&mut Debugged)) {
+        let _alone = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         set(&mut self.debugged.lock().unwrap_or_else(PoisonError::into_inner));
         self.replace(self.current().settings.clone());
     }

@@ -1,4 +1,4 @@
-//! The sockets that a node listens on: `bind`, `port`, `unixsocket`, and their change while it runs.
+//! The sockets that a node listens on: `bind`, `port`, `tls-port`, `unixsocket`, and their change while it runs.
 //!
 //! Where an address stays, so does its socket: a change interrupts nobody who is about to connect there. The others are given up
 //! before new ones are bound, since `*` takes every address of its port; if one cannot be bound, the old ones come back.
@@ -21,6 +21,8 @@ pub enum BindError {
     UnixSocket { path: String, error: io::Error },
     #[error("Configured to not listen anywhere; set port and bind, or unixsocket")]
     NoAddress,
+    #[error("port and tls-port are the same; set port to 0 to serve TLS only")]
+    SamePort,
 }
 
 /// Messages of the supervisor.
@@ -156,15 +158,19 @@ pub(crate) fn advice(error: &io::Error) -> &'static str {
     }
 }
 
-/// The addresses that `bind` and `port` name.
+/// The addresses that `bind`, `port` and `tls-port` name.
 fn addresses(config: &Config) -> Result<Vec<Wanted>, BindError> {
+    if config.port != 0 && config.port == config.tls_port {
+        return Err(BindError::SamePort);
+    }
     let mut addresses = Vec::new();
-    for name in config.bind.iter().filter(|_| config.port != 0) {
+    let ports = [config.port, config.tls_port].into_iter().filter(|&port| port != 0);
+    for (name, port) in ports.flat_map(|port| config.bind.iter().map(move |name| (name, port))) {
         let (is_optional, host) = name.strip_prefix('-').map_or((false, name.as_str()), |host| (true, host));
-        match resolve(host, config.port) {
+        match resolve(host, port) {
             Ok(address) => addresses.push(Wanted { address, is_optional }),
             Err(_) if is_optional => {}
-            Err(error) => return Err(BindError::Tcp { address: format!("{host}:{}", config.port), error }),
+            Err(error) => return Err(BindError::Tcp { address: format!("{host}:{port}"), error }),
         }
     }
     Ok(addresses)

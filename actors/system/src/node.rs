@@ -1,6 +1,8 @@
 //! The state that all connections of a node share. `lifecycle` builds and starts it.
 
+use crate::access::audit::AuditTrail;
 use crate::access::log::AclLog;
+use crate::access::tls::NodeTls;
 use crate::configuration::Configuration;
 use crate::control::debug::DebugSwitches;
 use crate::listening::Listening;
@@ -28,6 +30,8 @@ pub struct Node {
     pub(crate) process: NodeProcess,
     pub(crate) contention: Contention,
     pub(crate) debug: DebugSwitches,
+    pub(crate) tls: NodeTls,
+    pub(crate) audit: Option<Arc<AuditTrail>>,
     acl_log: Mutex<AclLog>,
 }
 
@@ -53,7 +57,7 @@ impl std::fmt::Debug for Node {
 
 impl Node {
     /// A node without clients or sockets.
-    pub(crate) fn new(store: Store, process: NodeProcess) -> Self {
+    pub(crate) fn new(store: Store, process: NodeProcess, audit: Option<Arc<AuditTrail>>) -> Self {
         let clients = Arc::new(Clients::new(store.stats.clone()));
         Self {
             observers: Observers::new(clients.clone(), store.layout.hasher.clone()),
@@ -65,6 +69,8 @@ impl Node {
             process,
             contention: Contention::default(),
             debug: DebugSwitches::default(),
+            tls: NodeTls::default(),
+            audit,
             acl_log: Mutex::default(),
             store: Arc::new(store),
         }

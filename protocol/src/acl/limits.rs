@@ -124,12 +124,12 @@ impl UserLimits {
         taken.map(|_| UserSeat(self.usage.clone())).map_err(|_| self.refuse(UserLimit::Connections))
     }
 
-    /// Refuses a request while a rate is used up.
+    /// Refuses a request while a rate is used up. Counts nothing.
     pub fn check_rates(&self, now_ns: u64) -> Result<(), CommandError> {
         let meters = [(UserLimit::Operations, &self.usage.operations), (UserLimit::Bandwidth, &self.usage.bytes)];
         let exhausted =
             meters.into_iter().find(|(limit, meter)| meter.is_exhausted(self.values[*limit as usize], now_ns));
-        exhausted.map_or(Ok(()), |(limit, _)| Err(self.refuse(limit)))
+        exhausted.map_or(Ok(()), |(limit, _)| Err(self.error(limit)))
     }
 
     /// Counts a command that has run, with the bytes of its request and reply.
@@ -144,8 +144,17 @@ impl UserLimits {
         if most > 0 && bytes > most { Err(self.refuse(UserLimit::Reply)) } else { Ok(()) }
     }
 
+    /// Counts a refused request, if a limit was the reason.
+    pub fn count_refusal(&self, error: &str) {
+        self.usage.refusals.fetch_add(error.starts_with("USERLIMIT").into(), Relaxed);
+    }
+
     fn refuse(&self, limit: UserLimit) -> CommandError {
         self.usage.refusals.fetch_add(1, Relaxed);
+        self.error(limit)
+    }
+
+    fn error(&self, limit: UserLimit) -> CommandError {
         CommandError::Owned(format!("USERLIMIT {}={} is exceeded", NAMES[limit as usize], self.values[limit as usize]))
     }
 }

@@ -11,7 +11,7 @@ use crate::number::parse_i64;
 use crate::resp::Args;
 use std::ops::Range;
 
-/// A request that has as many words as its command takes.
+/// A request to be checked. One from `redis.acl_check_cmd` may lack arguments.
 #[derive(Clone, Copy, Debug)]
 pub struct AclRequest<'a> {
     /// What it runs.
@@ -37,7 +37,7 @@ pub(super) fn reaches_further(command: Command) -> bool {
 pub(super) fn channel_words(command: Command, count: usize) -> Range<usize> {
     use ConnectionCommand::{Psubscribe, Publish, Spublish, Ssubscribe, Subscribe};
     match command {
-        Connection(Publish | Spublish) => 1..2,
+        Connection(Publish | Spublish) => 1..count.min(2),
         Connection(Subscribe | Ssubscribe | Psubscribe) => 1..count,
         _ => 0..0,
     }
@@ -50,7 +50,7 @@ impl AclRequest<'_> {
         let key = |index, key_spec: usize| KeyPosition { index, flags: spec.keys[key_spec].flags };
         match self.command {
             Data(DataCommand::Xread | DataCommand::Xreadgroup) => self.streams()?.map(|at| key(at, 0)).find(is_wanted),
-            Data(DataCommand::Georadius | DataCommand::Georadiusbymember) => {
+            Data(DataCommand::Georadius | DataCommand::Georadiusbymember) if self.args.len() > 1 => {
                 std::iter::once(key(1, 0)).chain(self.radius_destination().map(|at| key(at, 1))).find(is_wanted)
             }
             _ => {
@@ -85,7 +85,7 @@ impl AclRequest<'_> {
     }
 
     /// `BY` or `GET`, if this is a SORT whose option reads keys that only the data names.
-    pub(super) fn sort_lookup(&self) -> Option<&'static str> {
+    pub fn sort_lookup(&self) -> Option<&'static str> {
         if !matches!(self.command, Data(DataCommand::Sort | DataCommand::SortRo)) {
             return None;
         }
@@ -120,7 +120,7 @@ impl AclRequest<'_> {
         };
         let uses_data =
             spec.has_keys() || spec.categories.intersects(Categories::KEYSPACE | Categories::READ | Categories::WRITE);
-        if uses_data && !is_allowed(self.database) { Some(0) } else { self.denied_among(&named, is_allowed) }
+        self.denied_among(&named, &is_allowed).or((uses_data && !is_allowed(self.database)).then_some(0))
     }
 
     /// If one of the words is no database, the handler refuses the request with a better text.
@@ -133,9 +133,9 @@ impl AclRequest<'_> {
         usize::try_from(parse_i64(self.args.get(at)?)?).ok().filter(|&database| database < self.databases)
     }
 
-    /// The database that is selected after this request has run.
-    pub fn database_after(&self) -> usize {
+    /// The database that this request selects, if it is a valid SELECT.
+    pub fn selected_database(&self) -> Option<usize> {
         let selects = self.command == Connection(ConnectionCommand::Select);
-        selects.then(|| self.database_at(1)).flatten().unwrap_or(self.database)
+        selects.then(|| self.database_at(1)).flatten()
     }
 }

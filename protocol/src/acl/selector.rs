@@ -32,7 +32,7 @@ pub(super) enum RemainingCheck {
 /// In each list, `None` stands for all.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) struct AclSelector {
-    commands: CommandRights,
+    pub commands: CommandRights,
     keys: Option<Vec<(KeyRights, NamePattern)>>,
     channels: Option<Vec<NamePattern>>,
     databases: Option<BTreeSet<usize>>,

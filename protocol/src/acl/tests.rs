@@ -25,7 +25,7 @@ fn allows(user: &AclUser, line: &str) -> bool {
 }
 
 #[test]
-fn c15_a_repeated_keyword_hides_no_key() {
+fn c15_an_unusual_request_hides_no_key() {
     let user = user("+@all ~ok* ~STORE ~STREAMS ~NOACK").unwrap();
     for line in [
         "GEORADIUS ok 0 0 1 km STORE ok STORE KEY",
@@ -33,6 +33,7 @@ fn c15_a_repeated_keyword_hides_no_key() {
         "GEORADIUS KEY 0 0 1 km STOREDIST STORE",
         "GEORADIUSBYMEMBER ok STORE 1 km STORE ok STOREDIST KEY",
         "XREADGROUP NOACK GROUP g STREAMS NOACK NOACK STREAMS KEY >",
+        "PFMERGE KEY",
         "SORT ok STORE ok STORE KEY",
         "SORT ok STORE STORE STORE KEY",
     ] {
@@ -55,6 +56,14 @@ fn c15_the_quick_test_allows_nothing_that_the_check_denies() {
         }
     }
     assert!(AclUsers::new(b"password").default_user().is_unrestricted());
+}
+
+#[test]
+fn a_request_without_its_arguments_can_be_checked() {
+    let (user, args) = (user("+@all db=0").unwrap(), Args::new(b"x", &[Range { start: 0, length: 1 }]));
+    for command in (0..).map_while(Command::spec_at).filter_map(|spec| spec.command) {
+        assert_eq!(user.check(&AclRequest { command, args, database: 0, databases: 1 }), Ok(()));
+    }
 }
 
 #[test]

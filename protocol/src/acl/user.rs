@@ -49,6 +49,11 @@ impl AclUser {
         }
     }
 
+    /// What remains of a deleted user until its connection has closed.
+    pub fn without_permissions(&self) -> Self {
+        Self::blank(self.name.clone(), ChannelDefault::None)
+    }
+
     /// This user after the rules in `words`.
     pub fn with_rules(mut self, words: &[&[u8]], channels: ChannelDefault) -> Result<Self, AclError> {
         for rule in rules_of(words)? {
@@ -160,6 +165,11 @@ impl AclUser {
             ))),
             None => Ok(()),
         }
+    }
+
+    /// Whether a command without arguments, such as MONITOR, is allowed.
+    pub fn allows_command(&self, command: Command) -> bool {
+        self.selectors().any(|selector| selector.commands.allows(command, None))
     }
 
     /// Whether a subscription to this channel or pattern may go on.

@@ -39,5 +39,4 @@ pub use row::{Bounds, ConfigEffect, ConfigKind, ConfigRow, ConfigSupport, Mutabi
 pub use settings::{ConfigChange, ConfigSource, ConfigValues, Given, SetError};
 pub use table::{ConfigKey, DIRECTIVES, Directive, TABLE};
 pub use typed::{AppendFsync, Config, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};
-pub use user::Password;
 pub use value::{BytesOrPercent, ConfigValue, OutputLimit, OutputLimits, SavePoint, ValueError};

@@ -18,7 +18,6 @@ use super::encoding::plain_text;
 use super::row::ConfigSupport;
 use super::settings::{ConfigSource, ConfigValues, Given, default_value};
 use super::table::{ConfigKey, Directive};
-use super::user::DefaultUser;
 use crate::quoted::split_quoted;
 
 /// How deep files may include each other: a file that includes itself ends with an error.
@@ -40,6 +39,13 @@ pub struct ConfigLine {
     pub text: Vec<u8>,
     /// Its words, unquoted.
     pub words: Vec<Vec<u8>>,
+}
+
+impl ConfigLine {
+    /// Whether it is a `user` line. Those are applied last, because `acl-pubsub-default` holds wherever it stands.
+    pub fn declares_user(&self) -> bool {
+        self.words.first().is_some_and(|name| name.eq_ignore_ascii_case(b"user"))
+    }
 }
 
 /// A line that stops the start.
@@ -164,7 +170,19 @@ impl<'a, 'b> ConfigReader<'a, 'b> {
 }
 
 fn error(origin: ConfigSource, text: &[u8], reason: &str) -> LineError {
-    LineError { origin, text: text.to_vec(), reason: reason.to_owned() }
+    LineError { origin, text: without_secret(text), reason: reason.to_owned() }
+}
+
+/// A line or variable as an error may repeat it. A misspelt name such as `requirepas` is followed by a secret too.
+fn without_secret(text: &[u8]) -> Vec<u8> {
+    let name = text.split(|byte| byte.is_ascii_whitespace() || *byte == b'=').next().unwrap_or_default();
+    let lower = String::from_utf8_lossy(name).to_ascii_lowercase();
+    let looks_secret = lower == "user" || lower.contains("pas") || lower.ends_with("auth");
+    if ConfigKey::named(name).map_or(looks_secret, |key| key.row().secret) {
+        [name, b" (redacted)"].concat()
+    } else {
+        text.to_vec()
+    }
 }
 
 /// Splits one line; a line of blanks or a NUL has no words.
@@ -194,22 +212,21 @@ impl ConfigValues {
             let put = self.put(key, Given::Words(values), line.origin.clone());
             return put.map(|()| Applied::Done).map_err(|reason| fail(&reason.to_string()));
         }
+        if let [user, rules @ ..] = values
+            && line.declares_user()
+        {
+            return self
+                .declare_user(user, rules, &line.origin)
+                .map(|()| Applied::Done)
+                .map_err(|reason| fail(&reason));
+        }
         let directive = Directive::named(name).filter(|directive| values.len() >= directive.least_words);
-        self.follow(directive.ok_or_else(|| fail(BAD_DIRECTIVE))?, values, &line.origin).map_err(fail)
+        self.follow(directive.ok_or_else(|| fail(BAD_DIRECTIVE))?, values).map_err(fail)
     }
 
-    fn follow(
-        &mut self,
-        directive: &Directive,
-        values: &[Vec<u8>],
-        origin: &ConfigSource,
-    ) -> Result<Applied, &'static str> {
+    fn follow(&mut self, directive: &Directive, values: &[Vec<u8>]) -> Result<Applied, &'static str> {
         match (directive.name, values, directive.state) {
             ("rename-command", [from, to], _) => self.renames.rename(from, to).map(|()| Applied::Done),
-            ("user", [name, rules @ ..], _) => {
-                self.user = Some(DefaultUser::parse(name, rules, origin.clone())?);
-                Ok(Applied::Done)
-            }
             ("loadmodule", [path, ..], _) if is_bundled_module(path) => Ok(Applied::WithoutMeaning(
                 "modules are not supported, so the commands of this one are unknown; remove the line if clients do not use them",
             )),
@@ -303,7 +320,7 @@ mod tests {
         let settings = load(text).unwrap();
         let config = settings.config();
         assert_eq!(config.port, 7000);
-        assert_eq!(config.require_pass, Some(vec![crate::config::Password::Plain(b"a A".to_vec())]));
+        assert!(settings.users.authenticate(b"default", b"a A").is_some());
         assert_eq!(config.bind, ["127.0.0.1", "::1"]);
         assert_eq!(config.client_output_buffer_limits.normal.soft_seconds, 3);
         assert_eq!(settings.text(ConfigKey::Save), b"60 1 300 10 900 1");

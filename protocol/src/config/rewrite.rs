@@ -33,17 +33,16 @@ pub fn rewrite(old: &[u8], settings: &ConfigValues) -> Vec<u8> {
 
     let mut new = Vec::with_capacity(old.len());
     let mut signed = false;
-    let user = new_user_line(settings);
     for (line, name) in old_lines.iter().zip(&named) {
         signed |= line.trim_ascii() == SIGNATURE;
         match name {
             Some(LineName::Key(key)) => new.extend(wanted[*key as usize].next_line()),
-            Some(LineName::User) if user.is_some() => {}
+            Some(LineName::User) => {}
             None if old.is_empty() => {}
-            Some(LineName::Include | LineName::User) | None => push_line(&mut new, line),
+            Some(LineName::Include) | None => push_line(&mut new, line),
         }
     }
-    for line in wanted.into_iter().flat_map(WantedLines::unplaced).chain(user) {
+    for line in wanted.into_iter().flat_map(WantedLines::unplaced).chain(settings.user_lines(includes)) {
         if !signed {
             signed = true;
             if !new.is_empty() {
@@ -54,12 +53,6 @@ pub fn rewrite(old: &[u8], settings: &ConfigValues) -> Vec<u8> {
         new.extend(line);
     }
     new
-}
-
-/// The `user default` line, if the files lack the current one. A stale line would bring an old password back.
-fn new_user_line(settings: &ConfigValues) -> Option<Vec<u8>> {
-    let user = settings.user.as_ref().filter(|user| !matches!(user.origin, ConfigSource::File { .. }))?;
-    settings.filled(ConfigKey::AclFile).is_none().then(|| user.line())
 }
 
 fn push_line(text: &mut Vec<u8>, line: &[u8]) {
@@ -85,7 +78,7 @@ fn line_name(line: &[u8]) -> Option<LineName> {
     if name.eq_ignore_ascii_case(b"include") {
         return Some(LineName::Include);
     }
-    if name.eq_ignore_ascii_case(b"user") && words.get(1).is_some_and(|user| user == b"default") {
+    if name.eq_ignore_ascii_case(b"user") {
         return Some(LineName::User);
     }
     ConfigKey::named(name).map(LineName::Key)

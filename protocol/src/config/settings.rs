@@ -1,12 +1,13 @@
 //! The values of all keys with where each came from, and the rules of `CONFIG GET` and `CONFIG SET`.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
 use super::row::{ConfigKind, ConfigSupport, Mutability};
 use super::table::ConfigKey;
-use super::user::{DefaultUser, Password};
 use super::value::{ConfigValue, ValueError, parse, split_single};
+use crate::acl::AclUsers;
 use crate::command::Renames;
 use crate::glob;
 
@@ -16,7 +17,10 @@ pub struct ConfigValues {
     /// Indexed by [`ConfigKey`].
     entries: Vec<ConfigEntry>,
     pub(super) renames: Renames,
-    pub(super) user: Option<DefaultUser>,
+    /// The users in force.
+    pub users: AclUsers,
+    /// The users of `user` lines, each with its file; `None` for the command line.
+    pub(super) declared_users: Arc<BTreeMap<Vec<u8>, Option<Arc<str>>>>,
     /// The largest `maxclients` that the limit of open files allows.
     clients_max: u32,
 }
@@ -144,7 +148,13 @@ impl Default for ConfigValues {
     fn default() -> Self {
         let entries =
             ConfigKey::ALL.iter().map(|&key| ConfigEntry { value: default_value(key), origin: ConfigSource::Default });
-        ConfigValues { entries: entries.collect(), renames: Renames::default(), user: None, clients_max: u32::MAX }
+        ConfigValues {
+            entries: entries.collect(),
+            renames: Renames::default(),
+            users: AclUsers::new(b""),
+            declared_users: Arc::default(),
+            clients_max: u32::MAX,
+        }
     }
 }
 
@@ -191,7 +201,11 @@ impl ConfigValues {
         {
             new.splice(0..0, old.iter().copied());
         }
+        let changes_password = key == ConfigKey::RequirePass && value != current.value;
         self.entries[key as usize] = ConfigEntry { value, origin };
+        if changes_password {
+            self.apply_password();
+        }
         Ok(())
     }
 
@@ -210,14 +224,6 @@ impl ConfigValues {
     /// The result of all `rename-command` lines.
     pub fn renames(&self) -> &Renames {
         &self.renames
-    }
-
-    /// The passwords in force: those of the `user` line if there is one, else `requirepass`.
-    pub(super) fn passwords(&self) -> Vec<Password> {
-        match &self.user {
-            Some(user) => user.passwords.clone(),
-            None => self.filled(ConfigKey::RequirePass).map(Password::Plain).into_iter().collect(),
-        }
     }
 
     /// Whether `name` is among the flags of `key`, as `nosave` in `shutdown-on-sigterm nosave now`.
@@ -280,9 +286,6 @@ impl ConfigValues {
             let reason = "The operating system is not able to handle the specified number of clients, try with";
             return Err(SetError::failed(ConfigKey::MaxClients, format!("{reason} {}", self.clients_max)));
         }
-        if changed.contains(&ConfigKey::RequirePass) && settings.user.take().is_some() {
-            settings.user = Some(DefaultUser { passwords: settings.passwords(), origin: ConfigSource::Client });
-        }
         Ok(ConfigChange { settings, changed })
     }
 
@@ -306,7 +309,7 @@ impl ConfigValues {
             {
                 Some((key, reason))
             }
-            ConfigSupport::Works if key == ConfigKey::RequirePass && self.filled(key).is_some() && self.passwords().is_empty() => {
+            ConfigSupport::Works if key == ConfigKey::RequirePass && self.filled(key).is_some() && self.users.is_open() => {
                 Some((key, "'user default ... nopass' overrides it, as in Redis, so NO password is asked for; remove that line"))
             }
             ConfigSupport::NoMeaning(_) | ConfigSupport::Works | ConfigSupport::Refused(_) => None,

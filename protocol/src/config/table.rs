@@ -26,9 +26,7 @@ const THRESHOLD: Bounds = Bounds::new(-1, i64::MAX);
 
 const NO_CLUSTER: &str = "cluster mode is not built yet";
 const NO_REPLICATION: &str = "replication is not built yet";
-const NO_TLS: &str = "TLS is not built yet";
 const NO_TYPE: &str = "this data type is not built yet";
-const NO_ACL: &str = "access control lists are not built yet; requirepass is";
 const NO_DEFRAG: &str = "memory is not defragmented";
 const NO_RDMA: &str = "RDMA is not supported";
 const NO_MPTCP: &str = "connections use ordinary TCP";
@@ -118,7 +116,7 @@ rows! {
     /// How many connections one turn of the event loop accepts.
     MaxNewConnectionsPerCycle => integer("max-new-connections-per-cycle", "10", Bounds::unsigned(1, 1000)).no_meaning("connections are accepted beside the handling of commands");
     /// How many TLS connections one turn of the event loop accepts.
-    MaxNewTlsConnectionsPerCycle => integer("max-new-tls-connections-per-cycle", "1", Bounds::unsigned(1, 1000)).no_meaning(NO_TLS);
+    MaxNewTlsConnectionsPerCycle => integer("max-new-tls-connections-per-cycle", "1", Bounds::unsigned(1, 1000)).no_meaning("handshakes take turns with requests on all threads");
     /// The longest argument of a command.
     ProtoMaxBulkLen => memory("proto-max-bulk-len", "512mb", Bounds::new(1 << 20, i64::MAX));
     /// How much of an unfinished request a client may have outstanding.
@@ -242,12 +240,22 @@ rows! {
     EnableProtectedConfigs => choice("enable-protected-configs", "no", PERMISSIONS).start_only();
     /// Who may load modules.
     EnableModuleCommand => choice("enable-module-command", "no", PERMISSIONS).start_only().no_meaning("there are no modules");
-    /// A file of `user` lines, relative to `dir`, read at the start. It may declare `default` only.
+    /// A file of `user` lines, relative to `dir`, read at the start and by ACL LOAD, written by ACL SAVE.
     AclFile => text("aclfile", "").start_only();
-    /// How many refused passwords ACL LOG keeps.
+    /// How many refusals ACL LOG keeps.
     AclLogMaxLen => integer("acllog-max-len", "128", LONG);
     /// The channels that a new user may use.
-    AclPubsubDefault => choice("acl-pubsub-default", "resetchannels", &["allchannels", "resetchannels"]).no_meaning(NO_ACL);
+    AclPubsubDefault => choice("acl-pubsub-default", "resetchannels", &["allchannels", "resetchannels"]);
+    /// The file of the [audit trail](security.md#audit-trail), relative to `dir`; empty keeps none.
+    AuditFile => text("audit-file", "").own_start_only();
+    /// Record the command and keys of every write in the audit trail.
+    AuditWrites => switch("audit-writes", "no").own_start_only();
+    /// The size at which the audit file is rotated; 0 leaves that to another program.
+    AuditFileSize => memory("audit-file-size", "100mb", SIZE).own_start_only();
+    /// How many rotated audit files are kept.
+    AuditFilesKept => integer("audit-files-kept", "10", Bounds::new(1, 1000)).own_start_only();
+    /// Include heap and stacks in core dumps, and with them data, passwords and private keys.
+    CoreDumpMemory => switch("core-dump-memory", "no").own_start_only();
     /// Keep user data out of the log.
     HideUserDataFromLog => switch("hide-user-data-from-log", "no").no_meaning("user data never goes to the log");
     /// How carefully DUMP payloads are checked.
@@ -556,49 +564,49 @@ rows! {
     // TLS.
 
     /// The TLS port; 0 listens on none.
-    TlsPort => integer("tls-port", "0", PORT).refused("TLS is not built yet; set it to 0 and put a TLS proxy such as stunnel in front of port");
+    TlsPort => integer("tls-port", "0", PORT).effect(ConfigEffect::Listen);
     /// The server's certificate.
-    TlsCertFile => text("tls-cert-file", "").no_meaning(NO_TLS);
+    TlsCertFile => text("tls-cert-file", "");
     /// The server's key.
-    TlsKeyFile => text("tls-key-file", "").no_meaning(NO_TLS);
+    TlsKeyFile => text("tls-key-file", "");
     /// The password of the server's key.
-    TlsKeyFilePass => text("tls-key-file-pass", "").secret().no_meaning(NO_TLS);
+    TlsKeyFilePass => text("tls-key-file-pass", "").secret();
     /// The certificate for outgoing connections.
-    TlsClientCertFile => text("tls-client-cert-file", "").no_meaning(NO_TLS);
+    TlsClientCertFile => text("tls-client-cert-file", "");
     /// The key for outgoing connections.
-    TlsClientKeyFile => text("tls-client-key-file", "").no_meaning(NO_TLS);
+    TlsClientKeyFile => text("tls-client-key-file", "");
     /// The password of that key.
-    TlsClientKeyFilePass => text("tls-client-key-file-pass", "").secret().no_meaning(NO_TLS);
+    TlsClientKeyFilePass => text("tls-client-key-file-pass", "").secret();
     /// The Diffie-Hellman parameters.
-    TlsDhParamsFile => text("tls-dh-params-file", "").no_meaning(NO_TLS);
+    TlsDhParamsFile => text("tls-dh-params-file", "").no_meaning("keys are exchanged on elliptic curves, which need no parameters");
     /// The certificates that are trusted.
-    TlsCaCertFile => text("tls-ca-cert-file", "").no_meaning(NO_TLS);
-    /// A folder of certificates that are trusted.
-    TlsCaCertDir => text("tls-ca-cert-dir", "").no_meaning(NO_TLS);
+    TlsCaCertFile => text("tls-ca-cert-file", "");
+    /// A folder of trusted certificates, prepared by `openssl rehash`.
+    TlsCaCertDir => text("tls-ca-cert-dir", "");
     /// Ask clients for a certificate.
-    TlsAuthClients => choice("tls-auth-clients", "yes", &["no", "yes", "optional"]).no_meaning(NO_TLS);
+    TlsAuthClients => choice("tls-auth-clients", "yes", &["no", "yes", "optional"]);
     /// Take the user from the client's certificate.
-    TlsAuthClientsUser => choice("tls-auth-clients-user", "off", &["CN", "URI", "off"]).no_meaning(NO_TLS);
-    /// Reload certificates after this many seconds.
-    TlsAutoReloadInterval => integer("tls-auto-reload-interval", "0", COUNT).no_meaning(NO_TLS);
+    TlsAuthClientsUser => choice("tls-auth-clients-user", "off", &["CN", "URI", "off"]);
+    /// Look for changed certificate files every so many seconds; 0 never looks.
+    TlsAutoReloadInterval => integer("tls-auto-reload-interval", "5", COUNT);
     /// Use TLS to the master.
-    TlsReplication => switch("tls-replication", "no").no_meaning(NO_TLS);
+    TlsReplication => switch("tls-replication", "no");
     /// Use TLS on the cluster's bus.
-    TlsCluster => switch("tls-cluster", "no").no_meaning(NO_TLS);
-    /// The versions of TLS.
-    TlsProtocols => text("tls-protocols", "").no_meaning(NO_TLS);
-    /// The ciphers up to TLS 1.2.
-    TlsCiphers => text("tls-ciphers", "").no_meaning(NO_TLS);
+    TlsCluster => switch("tls-cluster", "no").no_meaning(NO_CLUSTER);
+    /// `TLSv1.2`, `TLSv1.3`, or both if empty.
+    TlsProtocols => text("tls-protocols", "");
+    /// The ciphers of TLS 1.2, as an OpenSSL cipher list.
+    TlsCiphers => text("tls-ciphers", "");
     /// The ciphers of TLS 1.3.
-    TlsCiphersuites => text("tls-ciphersuites", "").no_meaning(NO_TLS);
+    TlsCiphersuites => text("tls-ciphersuites", "");
     /// Prefer the server's ciphers.
-    TlsPreferServerCiphers => switch("tls-prefer-server-ciphers", "no").no_meaning(NO_TLS);
+    TlsPreferServerCiphers => switch("tls-prefer-server-ciphers", "no");
     /// Resume sessions.
-    TlsSessionCaching => switch("tls-session-caching", "yes").no_meaning(NO_TLS);
-    /// How many sessions are kept.
-    TlsSessionCacheSize => integer("tls-session-cache-size", "20480", COUNT).no_meaning(NO_TLS);
+    TlsSessionCaching => switch("tls-session-caching", "yes");
+    /// How many sessions are kept, at most 262144; 0 keeps that many.
+    TlsSessionCacheSize => integer("tls-session-cache-size", "20480", COUNT);
     /// For how many seconds a session is kept.
-    TlsSessionCacheTimeout => integer("tls-session-cache-timeout", "300", COUNT).no_meaning(NO_TLS);
+    TlsSessionCacheTimeout => integer("tls-session-cache-timeout", "300", COUNT);
 }
 
 /// A line of redis.conf that is not a key: it cannot be read or set by `CONFIG`.

@@ -76,7 +76,6 @@ fn typed_defaults() {
     assert_eq!(config.slowlog_microseconds_least, Some(10000));
     assert_eq!(config.latency_monitor_milliseconds_least, None);
     assert_eq!(config.client_output_buffer_limits.pubsub.hard_bytes, 32 << 20);
-    assert_eq!(config.require_pass, None);
     assert_eq!(config.max_memory_clients, BytesOrPercent::Bytes(0));
     assert!(config.append_only);
     for (at, name) in table::POLICIES.iter().enumerate() {
@@ -173,7 +172,6 @@ fn bad_values_get_the_texts_of_redis() {
         ("cluster-announce-hostname", "a b", "Hostnames may only contain alphanumeric characters, hyphens or dots"),
         ("daemonize", "yes", "can't set immutable config"),
         ("dir", "/tmp", "can't set protected config"),
-        ("tls-port", "1", "TLS is not built yet; set it to 0 and put a TLS proxy such as stunnel in front of port"),
         ("min-replicas-to-write", "1", "replication is not built yet, so no write would ever be accepted; set it to 0"),
         ("nope", "1", "ERR Unknown option or number of arguments for CONFIG SET - 'nope'"),
         ("tim*", "1", "ERR Unknown option or number of arguments for CONFIG SET - 'tim*'"),

@@ -4,7 +4,6 @@
 use super::packing::Packing;
 use super::settings::ConfigValues;
 use super::table::{ConfigKey, FSYNC_MODES, LOG_FORMATS, LOG_LEVELS, PERMISSIONS, POLICIES, SUPERVISORS};
-use super::user::Password;
 use super::value::{BytesOrPercent, ConfigValue, OutputLimits, SavePoint};
 
 /// The configuration of a node.
@@ -12,6 +11,8 @@ use super::value::{BytesOrPercent, ConfigValue, OutputLimits, SavePoint};
 pub struct Config {
     /// The TCP port; 0 listens on none.
     pub port: u16,
+    /// The TLS port; 0 for none.
+    pub tls_port: u16,
     /// The addresses to listen on, each perhaps after a `-`, which lets it be missing.
     pub bind: Vec<String>,
     /// The path of a Unix socket.
@@ -66,8 +67,6 @@ pub struct Config {
     pub hz: u32,
     /// The version of Redis that INFO and HELLO name.
     pub advertised_version: String,
-    /// The passwords of the default user; `None` asks for none.
-    pub require_pass: Option<Vec<Password>>,
     /// Who may use DEBUG.
     pub enable_debug_command: Permission,
     /// Who may set protected keys.
@@ -161,6 +160,7 @@ impl ConfigValues {
     pub fn config(&self) -> Config {
         Config {
             port: self.number(ConfigKey::Port),
+            tls_port: self.number(ConfigKey::TlsPort),
             bind: self.words(ConfigKey::Bind),
             unix_socket: self.filled(ConfigKey::UnixSocket),
             unix_socket_mode: Some(self.number(ConfigKey::UnixSocketPerm)).filter(|&mode: &u32| mode != 0),
@@ -188,7 +188,6 @@ impl ConfigValues {
             log_format: self.chosen(ConfigKey::LogFormat, &LogFormat::BY_NAME),
             hz: self.number(ConfigKey::Hz),
             advertised_version: self.string(ConfigKey::AdvertisedVersion),
-            require_pass: Some(self.passwords()).filter(|passwords| !passwords.is_empty()),
             enable_debug_command: self.chosen(ConfigKey::EnableDebugCommand, &Permission::BY_NAME),
             enable_protected_configs: self.chosen(ConfigKey::EnableProtectedConfigs, &Permission::BY_NAME),
             max_memory_bytes: self.number(ConfigKey::MaxMemory),
@@ -237,7 +236,8 @@ impl ConfigValues {
         }
     }
 
-    fn on(&self, key: ConfigKey) -> bool {
+    /// The value of a key that is `yes` or `no`.
+    pub fn on(&self, key: ConfigKey) -> bool {
         let ConfigValue::Bool(on) = self.value(key) else { other_kind(key) };
         *on
     }
@@ -248,7 +248,7 @@ impl ConfigValues {
     }
 
     /// A number whose bounds in the table fit the field's type.
-    pub(super) fn number<T: TryFrom<i64>>(&self, key: ConfigKey) -> T {
+    pub fn number<T: TryFrom<i64>>(&self, key: ConfigKey) -> T {
         T::try_from(self.integer(key)).ok().expect("the bounds in the table fit the field; a test checks both ends")
     }
 
@@ -257,11 +257,13 @@ impl ConfigValues {
         text.clone()
     }
 
-    fn string(&self, key: ConfigKey) -> String {
+    /// The value of a key that is a text.
+    pub fn string(&self, key: ConfigKey) -> String {
         String::from_utf8_lossy(&self.bytes(key)).into_owned()
     }
 
-    pub(super) fn filled(&self, key: ConfigKey) -> Option<Vec<u8>> {
+    /// The value of a key that is a text, unless it is empty.
+    pub fn filled(&self, key: ConfigKey) -> Option<Vec<u8>> {
         Some(self.bytes(key)).filter(|text| !text.is_empty())
     }
 

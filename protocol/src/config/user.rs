@@ -1,80 +1,80 @@
-//! The `user default ...` line, which `CONFIG REWRITE` of Redis 6 and later leaves in every file.
-//!
-//! ```text
-//! user default on nopass sanitize-payload ~* &* +@all
-//! ```
-//!
-//! Its passwords replace `requirepass`, as in Redis. A line that withholds a right is refused: rights are not checked yet.
+//! Where users come from: `requirepass`, `user` lines and the ACL file. A declared `default` user wins over `requirepass`.
 
-use super::settings::ConfigSource;
+use super::encoding::plain_text;
+use super::settings::{ConfigSource, ConfigValues};
+use super::table::ConfigKey;
+use crate::acl::{AclUsers, ChannelDefault, DEFAULT_USER};
 use crate::quoted::quote;
+use std::sync::Arc;
 
-const OTHER_USER: &str =
-    "only the user 'default' is supported; remove this line and give clients the password of requirepass";
-const RESTRICTED: &str = "the rights of a user cannot be restricted yet; write 'user default on >PASSWORD ~* &* +@all', \
-                          and disable single commands with rename-command";
-const NO_PASSWORD: &str = "no client could log in; add >PASSWORD or nopass";
-const BAD_HASH: &str = "a password hash is 64 lowercase hexadecimal digits, as printed by sha256sum";
+const DUPLICATE: &str = "Duplicate user found. A user can only be defined once in config files";
+const BOTH: &str = "users cannot be declared both here and in aclfile; move this line to the ACL file";
 
-/// A password that AUTH accepts.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Password {
-    /// The password itself.
-    Plain(Vec<u8>),
-    /// Its SHA-256 in lowercase hexadecimal digits.
-    Sha256(String),
-}
-
-/// The default user, as declared by a `user` line.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct DefaultUser {
-    /// Empty for `nopass`.
-    pub passwords: Vec<Password>,
-    pub origin: ConfigSource,
-}
-
-impl DefaultUser {
-    /// Reads the words after `user`. `&*` may be missing: Redis 6.0 has no rules for channels.
-    pub fn parse(name: &[u8], rules: &[Vec<u8>], origin: ConfigSource) -> Result<Self, &'static str> {
-        if name != b"default" {
-            return Err(OTHER_USER);
+impl ConfigValues {
+    /// The channels that a new user has.
+    pub fn channel_default(&self) -> ChannelDefault {
+        if self.text(ConfigKey::AclPubsubDefault) == b"allchannels" {
+            ChannelDefault::All
+        } else {
+            ChannelDefault::None
         }
-        let (mut is_on, mut has_keys, mut has_commands, mut has_channels) = (false, false, false, true);
-        let mut passwords: Option<Vec<Password>> = None;
-        for rule in rules {
-            match rule.to_ascii_lowercase().as_slice() {
-                b"on" => is_on = true,
-                b"~*" | b"%rw~*" | b"allkeys" => has_keys = true,
-                b"+@all" | b"allcommands" => has_commands = true,
-                b"&*" | b"allchannels" => has_channels = true,
-                b"resetchannels" => has_channels = false,
-                b"sanitize-payload" | b"skip-sanitize-payload" | b"alldbs" => {}
-                b"nopass" => passwords = Some(Vec::new()),
-                b"resetpass" => passwords = None,
-                [b'>', ..] => passwords.get_or_insert_default().push(Password::Plain(rule[1..].to_vec())),
-                [b'#', ..] => passwords.get_or_insert_default().push(hash(&rule[1..])?),
-                _ => return Err(RESTRICTED),
-            }
-        }
-        if !(is_on && has_keys && has_commands && has_channels) {
-            return Err(RESTRICTED);
-        }
-        Ok(Self { passwords: passwords.ok_or(NO_PASSWORD)?, origin })
     }
 
-    /// The line that declares this user.
-    pub fn line(&self) -> Vec<u8> {
-        let rule = |password: &Password| match password {
-            Password::Plain(text) => quote(&[b">", &text[..]].concat()),
-            Password::Sha256(digits) => format!("#{digits}").into_bytes(),
-        };
-        let rules: Vec<Vec<u8>> = self.passwords.iter().map(rule).collect();
-        let rules = if rules.is_empty() { b"nopass".to_vec() } else { rules.join(&b' ') };
-        [b"user default on ", &rules[..], b" ~* &* +@all\n"].concat()
+    /// Applies a `user` line. It replaces a declaration from another file, such as an included one.
+    pub(super) fn declare_user(&mut self, name: &[u8], rules: &[Vec<u8>], origin: &ConfigSource) -> Result<(), String> {
+        if self.filled(ConfigKey::AclFile).is_some() {
+            return Err(BOTH.to_owned());
+        }
+        let file = if let ConfigSource::File { file, .. } = origin { Some(file.clone()) } else { None };
+        if Arc::make_mut(&mut self.declared_users).insert(name.to_vec(), file.clone()) == Some(file) {
+            return Err(DUPLICATE.to_owned());
+        }
+        let rules: Vec<&[u8]> = rules.iter().map(Vec::as_slice).collect();
+        let declared = self.users.declare(name, &rules, self.channel_default());
+        declared.map_err(|error| format!("Error in user declaration: {}", error.in_file()))
+    }
+
+    /// Follows a change of `requirepass`.
+    pub(super) fn apply_password(&mut self) {
+        if *self.origin(ConfigKey::RequirePass) == ConfigSource::Client
+            || !self.declared_users.contains_key(DEFAULT_USER)
+        {
+            self.users.set_default_password(&self.text(ConfigKey::RequirePass));
+        }
+    }
+
+    /// Replaces the users by those in the text of the ACL file. If it lacks `default`, `requirepass` stays in force.
+    pub fn load_users(&mut self, text: &[u8]) -> Result<(), String> {
+        let path = String::from_utf8_lossy(&self.text(ConfigKey::AclFile)).into_owned();
+        let loaded = self.implied_users().with_file(&path, &plain_text(text), self.channel_default())?;
+        self.users.replace(&loaded);
+        Ok(())
+    }
+
+    fn implied_users(&self) -> AclUsers {
+        AclUsers::new(&self.text(ConfigKey::RequirePass))
+    }
+
+    /// The `user` lines for CONFIG REWRITE. `default` gets none while `requirepass` says all about it, so that an edit
+    /// of `requirepass` keeps working. In a file with includes, deleted users are switched off: they might come back from there.
+    pub(super) fn user_lines(&self, has_includes: bool) -> Vec<Vec<u8>> {
+        if self.filled(ConfigKey::AclFile).is_some() {
+            return Vec::new();
+        }
+        let implied = self.implied_users();
+        let needed = self
+            .users
+            .iter()
+            .filter(|user| *user != implied.default_user() || self.declared_users.contains_key(DEFAULT_USER));
+        let deleted = self.declared_users.keys().filter(|name| has_includes && self.users.get(name).is_none());
+        let lines = needed.map(|user| user.line()).chain(deleted.map(|name| [b"user ", &name[..], b" off"].concat()));
+        lines.map(|line| config_line(&line)).collect()
     }
 }
 
-fn hash(digits: &[u8]) -> Result<Password, &'static str> {
-    let is_hash = digits.len() == 64 && digits.iter().all(|digit| matches!(digit, b'0'..=b'9' | b'a'..=b'f'));
-    is_hash.then(|| Password::Sha256(String::from_utf8_lossy(digits).into_owned())).ok_or(BAD_HASH)
+/// A line of an ACL file in the quoting of redis.conf.
+fn config_line(line: &[u8]) -> Vec<u8> {
+    let is_plain = |word: &[u8]| !word.is_empty() && !word.contains(&b'"') && !word.contains(&b'\'');
+    let words = line.split(|&byte| byte == b' ').map(|word| if is_plain(word) { word.to_vec() } else { quote(word) });
+    [&words.collect::<Vec<_>>().join(&b' ')[..], b"\n"].concat()
 }

@@ -42,17 +42,3 @@ fn the_user_line_overrides_requirepass() {
     assert_eq!(ask(&mut site.start("--user default on nopass ~* +@all --requirepass pw"), "PING"), "PONG");
     assert_has(&site.read("output"), "requirepass has no effect");
 }
-
-#[test]
-fn rights_that_cannot_be_enforced_are_refused_with_advice() {
-    let mut site = Site::new("ours");
-    for (user, advice) in [
-        ("alice on >pw ~* &* +@all", "requirepass"),
-        ("default on nopass ~* &* +@all -flushall", "rename-command"),
-        ("default on nopass ~cache:* &* +@all", "rename-command"),
-        ("default off nopass ~* &* +@all", "user default on"),
-        ("default on ~* &* +@all", "add >PASSWORD or nopass"),
-    ] {
-        assert_has(&site.refusal(&format!("--user {user}")), advice);
-    }
-}

@@ -8,7 +8,7 @@ use super::raise::{command_error, error_table};
 use crate::{LogLevel, sha1_hex};
 use mlua::{Lua, MultiValue, Table, Value};
 use simurgh_protocol::command::{Lookup, lookup};
-use simurgh_protocol::resp::Protocol;
+use simurgh_protocol::resp::{Args, Protocol, Range};
 use std::rc::Rc;
 
 /// The version of the contract that scripts are shown.
@@ -44,7 +44,8 @@ pub(super) fn table(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Table>
     table.raw_set("error_reply", lua.create_function(|lua, args: MultiValue| error_reply(lua, &args))?)?;
     table.raw_set("status_reply", lua.create_function(|lua, args: MultiValue| status_reply(lua, &args))?)?;
     table.raw_set("set_repl", lua.create_function(|lua, args: MultiValue| set_repl(lua, &args))?)?;
-    table.raw_set("acl_check_cmd", lua.create_function(|_, args: MultiValue| acl_check_cmd(&args))?)?;
+    let state = shared.clone();
+    table.raw_set("acl_check_cmd", lua.create_function(move |_, args: MultiValue| acl_check_cmd(&state, &args))?)?;
     table.raw_set("replicate_commands", lua.create_function(|_, ()| Ok(true))?)?;
     // Outside of the debugger, which there is not, Redis's own do nothing either.
     table.raw_set("breakpoint", lua.create_function(|_, _: MultiValue| Ok(false))?)?;
@@ -140,13 +141,26 @@ fn log(lua: &Lua, shared: &EngineShared, args: &MultiValue) -> mlua::Result<()> 
     Ok(())
 }
 
-/// There are no users yet who may less than all.
-fn acl_check_cmd(args: &MultiValue) -> mlua::Result<bool> {
-    let Some(name) = args.front() else { return Err(command_error(NO_ARGUMENT)) };
-    let name = text_of(name).ok_or_else(|| command_error(NOT_WORDS))?;
-    let second = args.get(1).and_then(text_of);
-    match lookup(&name, second.as_deref()) {
-        Lookup::Found(_) | Lookup::MissingSubcommand(_) => Ok(true),
+/// The most bytes that the arguments of `redis.acl_check_cmd` may have together: they are copied out of the engine's memory.
+const CHECKED_BYTES_MAX: usize = 512 << 20;
+
+fn acl_check_cmd(shared: &EngineShared, values: &MultiValue) -> mlua::Result<bool> {
+    let (mut bytes, mut ranges) = (Vec::new(), Vec::new());
+    for value in values {
+        let word = text_of(value).ok_or_else(|| command_error(NOT_WORDS))?;
+        if bytes.len() + word.len() > CHECKED_BYTES_MAX {
+            return Err(command_error("ERR The arguments of redis.acl_check_cmd() are too long"));
+        }
+        ranges.push(Range { start: bytes.len() as u32, length: word.len() as u32 });
+        bytes.extend(word);
+    }
+    let args = Args::new(&bytes, &ranges);
+    let is_permitted = |command| shared.host.with(|host| host.is_permitted(command, &args)).unwrap_or(false);
+    match lookup(args.get(0).ok_or_else(|| command_error(NO_ARGUMENT))?, args.get(1)) {
+        Lookup::Found(command) => Ok(is_permitted(command)),
+        Lookup::MissingSubcommand(container) => {
+            Ok(container.subcommands.iter().filter_map(|spec| spec.command).all(is_permitted))
+        }
         Lookup::UnknownCommand | Lookup::UnknownSubcommand(_) => {
             Err(command_error("ERR Invalid command passed to redis.acl_check_cmd()"))
         }

@@ -1,5 +1,4 @@
-//! What ACL LOG shows: the passwords that were refused, newest first. Attempts alike within a minute are one entry with their count, so
-//! that who guesses passwords does not push out everybody else.
+//! ACL LOG: refusals, newest first. Equal ones within a minute share an entry, so repeated guesses do not push others out.
 
 use simurgh_protocol::Reply;
 use std::collections::VecDeque;
@@ -12,9 +11,11 @@ const ALIKE_ENTRIES: usize = 10;
 /// What tells attempts apart.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Attempt {
-    /// `toplevel` or `multi`.
+    /// Such as `auth`, `command` or `key`.
+    pub reason: &'static str,
+    /// `toplevel`, `multi` or `lua`.
     pub context: &'static str,
-    /// The command, as it was sent.
+    /// The command, key, channel or database.
     pub object: Vec<u8>,
     pub username: Vec<u8>,
 }
@@ -39,6 +40,9 @@ pub struct AclLog {
 
 impl AclLog {
     pub(crate) fn add(&mut self, attempt: Attempt, client: String, now_ms: i64, len_max: u64) {
+        if len_max == 0 {
+            return self.clear();
+        }
         let is_alike = |entry: &AclLogEntry| entry.attempt == attempt && now_ms - entry.updated_ms <= ALIKE_MS;
         if let Some(index) = self.entries.iter().take(ALIKE_ENTRIES).position(is_alike)
             && let Some(mut entry) = self.entries.remove(index)
@@ -72,7 +76,7 @@ fn write_entry(entry: &AclLogEntry, now_ms: i64, reply: &mut Reply) {
     reply.bulk(b"count");
     reply.integer(entry.count);
     let texts: [(&str, &[u8]); 4] = [
-        ("reason", b"auth"),
+        ("reason", attempt.reason.as_bytes()),
         ("context", attempt.context.as_bytes()),
         ("object", &attempt.object),
         ("username", &attempt.username),
@@ -98,7 +102,8 @@ mod tests {
     use super::*;
 
     fn add(log: &mut AclLog, username: &str, now_ms: i64) {
-        let attempt = Attempt { context: "toplevel", object: b"AUTH".to_vec(), username: username.into() };
+        let attempt =
+            Attempt { reason: "auth", context: "toplevel", object: b"AUTH".to_vec(), username: username.into() };
         log.add(attempt, String::new(), now_ms, 3);
     }
 

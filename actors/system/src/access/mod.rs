@@ -1,3 +1,8 @@
-//! Access control: the record of refused attempts.
+//! What a node keeps for access control: refused attempts, the audit trail and TLS certificates.
+//!
+//! Users are part of the configuration, so connections learn of a change as they do of CONFIG SET.
 
+pub mod audit;
+pub mod audit_line;
 pub mod log;
+pub mod tls;

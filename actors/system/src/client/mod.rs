@@ -23,6 +23,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 pub mod caching;
 pub mod durability;
+pub mod identity;
 pub mod incoming;
 pub mod output;
 pub mod reply_mode;
@@ -72,7 +73,7 @@ impl Client {
         let (generation, live) = (node.configuration.generation(), node.configuration.current());
         shared.fixed_memory.fetch_add(size_of::<Self>(), Relaxed);
         Self {
-            session: SessionState { authenticated: live.config.require_pass.is_none(), ..SessionState::default() },
+            session: SessionState { authenticated: live.settings.users.is_open(), ..SessionState::default() },
             incoming: LentIncoming::default(),
             batch: BatchState { now_ms: time::wall_ms(), now_us: time::wall_us(), ..BatchState::default() },
             script: ScriptState::default(),
@@ -139,6 +140,7 @@ impl Client {
         if generation != self.generation {
             self.live = self.node.configuration.current();
             self.generation = generation;
+            self.follow_user();
         }
     }
 

@@ -2,6 +2,7 @@
 
 use crate::client::caching::CachingState;
 use crate::client::durability::Durability;
+use crate::client::identity::ClientIdentity;
 use crate::client::transaction::{Transaction, WatchedKeys};
 use crate::observers::tracking::Changed;
 use simurgh_storage::Discarded;
@@ -13,6 +14,7 @@ pub(crate) struct SessionState {
     pub database: usize,
     /// The client may do more than authenticate.
     pub authenticated: bool,
+    pub identity: ClientIdentity,
     /// CLIENT NO-TOUCH.
     pub no_touch: bool,
     pub is_monitor: bool,

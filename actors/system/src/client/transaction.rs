@@ -17,6 +17,8 @@ pub struct Transaction {
     may_write: bool,
     writes: bool,
     pub is_aborted: bool,
+    /// The database of the last queued SELECT.
+    pub database: Option<usize>,
     needs_memory: bool,
     has_script: bool,
 }

@@ -1,20 +1,18 @@
-//! ACL: access control, of which there is one user, `default`, who may do everything and whose password is `requirepass`.
-//!
-//! What describes users and commands answers as Redis does of such a user. What would make another says that there is none.
-//! Nothing is ever refused for want of a right, so the log of refusals has passwords only.
+//! ACL: shows and changes users. Their rules are in `simurgh_protocol::acl`.
 
-use crate::access::log::Attempt;
 use crate::client::Client;
-use crate::registry::line::line;
-use sha2::{Digest, Sha256};
-use simurgh_kernel::{random, time};
+use simurgh_kernel::{process, random};
+use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::command::{Categories, CommandSpec, Lookup, check_arity, top_level};
-use simurgh_protocol::config::{ConfigKey, Password};
+use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
+use std::ffi::OsString;
+use std::os::unix::ffi::OsStringExt;
+use std::path::PathBuf;
+use std::sync::PoisonError;
 
-const DEFAULT: &str = "default";
 /// How many entries ACL LOG answers when nobody says.
 const LOG_ANSWERED: usize = 10;
 /// Bits of the longest password that ACL GENPASS makes up.
@@ -24,14 +22,16 @@ const PASSWORD_BITS: i64 = 256;
 
 /// ACL WHOAMI.
 pub fn whoami(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.reply.bulk(DEFAULT.as_bytes());
+    let name = client.user_name().to_vec();
+    client.reply.bulk(&name);
     Ok(())
 }
 
 /// ACL USERS.
 pub fn users(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.reply.array(1);
-    client.reply.bulk(DEFAULT.as_bytes());
+    let users = client.live.settings.users.iter();
+    client.reply.array(users.len());
+    users.for_each(|user| client.reply.bulk(user.name()));
     Ok(())
 }
 
@@ -55,58 +55,24 @@ fn commands() -> impl Iterator<Item = &'static CommandSpec> {
     top_level().iter().flat_map(|spec| std::iter::once(spec).chain(spec.subcommands)).copied()
 }
 
-/// The SHA-256 of each password.
-fn password_hashes(client: &Client) -> Vec<String> {
-    let hash = |password: &Password| match password {
-        Password::Plain(text) => sha256(text),
-        Password::Sha256(digits) => digits.clone(),
-    };
-    client.live().config.require_pass.iter().flatten().map(hash).collect()
-}
-
-/// In hexadecimal digits.
-pub(super) fn sha256(password: &[u8]) -> String {
-    hexadecimal(&Sha256::digest(password))
-}
-
 fn hexadecimal(bytes: &[u8]) -> String {
     bytes.iter().map(|byte| format!("{byte:02x}")).collect()
 }
 
 /// ACL LIST.
 pub fn list(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let line = match password_hashes(client).join(" #").as_str() {
-        "" => format!("user {DEFAULT} on nopass sanitize-payload ~* &* +@all"),
-        hashes => format!("user {DEFAULT} on sanitize-payload #{hashes} ~* &* +@all"),
-    };
-    client.reply.array(1);
-    client.reply.bulk(line.as_bytes());
+    let users = client.live.settings.users.iter();
+    client.reply.array(users.len());
+    users.for_each(|user| client.reply.bulk(&user.line()));
     Ok(())
 }
 
 /// ACL GETUSER username.
 pub fn getuser(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if args.at(2) != DEFAULT.as_bytes() {
-        client.reply.null();
-        return Ok(());
+    match client.live.settings.users.get(args.at(2)) {
+        Some(user) => user.describe(&mut client.reply),
+        None => client.reply.null(),
     }
-    let hashes = password_hashes(client);
-    let flags: &[&str] =
-        if hashes.is_empty() { &["on", "nopass", "sanitize-payload"] } else { &["on", "sanitize-payload"] };
-    let reply = &mut client.reply;
-    reply.map(6);
-    reply.bulk(b"flags");
-    reply.set(flags.len());
-    flags.iter().for_each(|flag| reply.bulk(flag.as_bytes()));
-    reply.bulk(b"passwords");
-    reply.array(hashes.len());
-    hashes.iter().for_each(|hash| reply.bulk(hash.as_bytes()));
-    for (name, rule) in [("commands", "+@all"), ("keys", "~*"), ("channels", "&*")] {
-        reply.bulk(name.as_bytes());
-        reply.bulk(rule.as_bytes());
-    }
-    reply.bulk(b"selectors");
-    reply.array(0);
     Ok(())
 }
 
@@ -127,17 +93,20 @@ pub fn genpass(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     Ok(())
 }
 
-/// ACL DRYRUN username command \[arg ...\]: `default` may do everything that is a command with so many arguments.
+/// ACL DRYRUN username command \[arg ...\].
 pub fn dryrun(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if args.at(2) != DEFAULT.as_bytes() {
-        return Err(CommandError::repeats("ERR User '", args.at(2), "' not found"));
-    }
+    let user = client.live.settings.users.get(args.at(2));
+    let user = user.ok_or_else(|| CommandError::repeats("ERR User '", args.at(2), "' not found"))?;
     let request = args.skip(3);
     match client.node.configuration.renames.lookup(request.at(0), request.get(1)) {
         Lookup::Found(command) => {
             let spec = command.spec();
             check_arity(spec, request.len()).map_err(|_| CommandError::WrongArity(spec.name))?;
-            client.reply.ok();
+            let request = client.acl_request(command, &request);
+            match user.check(&request) {
+                Ok(()) => client.reply.ok(),
+                Err(denial) => client.reply.bulk(&denial.detailed(user.name(), &request)),
+            }
             Ok(())
         }
         Lookup::MissingSubcommand(spec) => Err(CommandError::WrongArity(spec.name)),
@@ -167,47 +136,65 @@ pub fn log(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Re
 }
 
 /// ACL SETUSER username \[rule ...\].
-pub fn setuser(_client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    Err(CommandError::Text(
-        "ERR users cannot be made or changed yet: there is only 'default', whose password CONFIG SET requirepass changes",
-    ))
-}
-
-/// ACL DELUSER username \[username ...\]: nobody else is there to be deleted.
-pub fn deluser(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if args.from(2).any(|name| name == DEFAULT.as_bytes()) {
-        return Err(CommandError::Text("ERR The 'default' user cannot be removed"));
-    }
-    client.reply.integer(0);
+pub fn setuser(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let rules: Vec<&[u8]> = args.from(3).collect();
+    client.change_users(|settings| {
+        let changed = settings.users.change(args.at(2), &rules, settings.channel_default());
+        changed.map_err(|error| CommandError::Owned(format!("ERR {error}")))
+    })?;
+    client.reply.ok();
     Ok(())
 }
 
-const NO_FILE: CommandError = CommandError::Text(
-    "ERR This server is not configured to use an ACL file: there is only the user 'default', whose password is requirepass",
-);
-
-fn file_refusal(client: &Client) -> CommandError {
-    if client.live().settings.text(ConfigKey::AclFile).is_empty() {
-        return NO_FILE;
+/// ACL DELUSER username \[username ...\].
+pub fn deluser(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if args.from(2).any(|name| name == DEFAULT_USER) {
+        return Err(CommandError::Text("ERR The 'default' user cannot be removed"));
     }
-    CommandError::Text("ERR The ACL file is read at the start only; edit it and restart the server")
+    let removed =
+        client.change_users(|settings| Ok(args.from(2).filter(|name| settings.users.remove(name)).count()))?;
+    client.reply.count(removed);
+    Ok(())
 }
 
-/// ACL LOAD.
+fn acl_file(client: &Client) -> Result<PathBuf, CommandError> {
+    const NO_FILE: &str = "ERR This Redis instance is not configured to use an ACL file. Set aclfile and restart, or \
+                           store the users in the configuration file with CONFIG REWRITE";
+    let name = client.live.settings.filled(ConfigKey::AclFile).ok_or(CommandError::Text(NO_FILE))?;
+    Ok(OsString::from_vec(name).into())
+}
+
+/// ACL LOAD: all users of the file, or no change.
 pub fn load(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    Err(file_refusal(client))
+    const UNCHANGED: &str = "WARNING: ACL errors detected, no change to the previously active ACL rules was performed";
+    let path = acl_file(client)?;
+    let text = process::read_file(&path).map_err(|error| {
+        CommandError::Owned(format!("ERR Error loading ACLs, opening file '{}': {error}", path.display()))
+    })?;
+    client.change_users(|settings| {
+        settings.load_users(&text).map_err(|errors| CommandError::Owned(format!("ERR {errors} {UNCHANGED}")))
+    })?;
+    client.reply.ok();
+    Ok(())
 }
 
-/// ACL SAVE.
+/// ACL SAVE: replaces the file in one step.
 pub fn save(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    Err(file_refusal(client))
+    let (path, configuration) = (acl_file(client)?, &client.node.configuration);
+    let _alone = configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+    process::replace_file(&path, &configuration.current().settings.users.to_file()).map_err(|error| {
+        tracing::warn!("ACL SAVE failed: {}: {error}. The file and its folder must be writable", path.display());
+        CommandError::Owned(format!("ERR There was an error trying to save the ACLs: {error}"))
+    })?;
+    client.reply.ok();
+    Ok(())
 }
 
 const HELP: &[&str] = &[
     "CAT [<category>]",
     "    List the commands of a category, or the categories.",
     "DELUSER <username> [<username> ...]",
-    "    Delete users. There is none but 'default', who stays.",
+    "    Delete users and close their connections.",
     "DRYRUN <username> <command> [<arg> ...]",
     "    Tell whether a user may run a command, without running it.",
     "GENPASS [<bits>]",
@@ -216,8 +203,14 @@ const HELP: &[&str] = &[
     "    Describe a user.",
     "LIST",
     "    List the users as a configuration file would have them.",
+    "LOAD",
+    "    Replace all users by those of the ACL file.",
     "LOG [<count> | RESET]",
     "    List what was refused lately, or forget it.",
+    "SAVE",
+    "    Write all users to the ACL file.",
+    "SETUSER <username> [<rule> ...]",
+    "    Create a user, or change one.",
     "USERS",
     "    List the names of the users.",
     "WHOAMI",
@@ -228,16 +221,4 @@ const HELP: &[&str] = &[
 pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     simurgh_protocol::command::replies::help("ACL", HELP, &mut client.reply);
     Ok(())
-}
-
-/// A client has named a user that there is not, or a wrong password, with `object`.
-#[cold]
-pub(super) fn refused(client: &mut Client, object: &[u8], username: &[u8]) {
-    client.node.stats.acl_access_denied_auth.add(1);
-    client.publish();
-    let context = if client.batch.executing.is_some() { "multi" } else { "toplevel" };
-    let attempt = Attempt { context, object: object.to_vec(), username: username.to_vec() };
-    let line = line(&client.shared);
-    let len_max = client.live().config.acl_log_len_max;
-    client.node.acl_log().add(attempt, line, time::wall_ms(), len_max);
 }

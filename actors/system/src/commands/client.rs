@@ -20,10 +20,15 @@ fn is_word(text: &[u8]) -> bool {
 
 /// The name that ends up with this client; an empty one takes it away.
 pub(crate) fn set_name(client: &Client, name: &[u8]) -> Result<(), CommandError> {
+    check_name(name)?;
+    client.shared.texts().name = name.to_vec();
+    Ok(())
+}
+
+pub(super) fn check_name(name: &[u8]) -> Result<(), CommandError> {
     if !is_word(name) {
         return Err(CommandError::Text("ERR Client names cannot contain spaces, newlines or special characters."));
     }
-    client.shared.texts().name = name.to_vec();
     Ok(())
 }
 

@@ -7,6 +7,7 @@ use crate::registry::Clients;
 use crate::registry::line::flags;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::net::Address;
+use simurgh_protocol::acl::AclUsers;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use std::collections::BTreeSet;
@@ -36,6 +37,7 @@ enum ComparedText {
     Address,
     LocalAddress,
     Ip,
+    User,
     Name,
     LibraryName,
     LibraryVersion,
@@ -47,6 +49,7 @@ impl ComparedText {
             ("ADDR", Self::Address),
             ("LADDR", Self::LocalAddress),
             ("IP", Self::Ip),
+            ("USER", Self::User),
             ("NAME", Self::Name),
             ("LIB-NAME", Self::LibraryName),
             ("LIB-VER", Self::LibraryVersion),
@@ -64,6 +67,7 @@ impl ComparedText {
                 Address::Tcp(address) => address.ip().to_string().as_bytes() == wanted,
                 Address::Unix(path) => path.as_bytes() == wanted,
             },
+            Self::User => client.user_name() == wanted,
             Self::Name => is_set_to(&client.texts().name),
             Self::LibraryName => is_set_to(&client.texts().lib_name),
             Self::LibraryVersion => is_set_to(&client.texts().lib_ver),
@@ -140,6 +144,18 @@ impl Filter {
         Self { keeps_caller: true, ..Self::default() }.parse(args, databases)
     }
 
+    /// Refuses a filter that names an unknown user.
+    pub(super) fn among(self, users: &AclUsers) -> Result<Self, CommandError> {
+        for (_, condition) in &self.conditions {
+            if let Condition::Text(ComparedText::User, name) = condition
+                && users.get(name).is_none()
+            {
+                return Err(CommandError::repeats("ERR No such user '", name, "'"));
+            }
+        }
+        Ok(self)
+    }
+
     /// Reads the options from the third word on.
     fn parse(mut self, args: &Args<'_>, databases: usize) -> Result<Self, CommandError> {
         let mut index = 2;
@@ -162,15 +178,7 @@ impl Filter {
             self.add(is_negated, Condition::Ids(ids));
             return Ok(next);
         }
-        if is("USER") {
-            // There is one user: the filter leaves out nobody, or everybody.
-            if value != b"default" {
-                return Err(CommandError::repeats("ERR No such user '", value, "'"));
-            }
-            if is_negated {
-                self.add(false, Condition::Ids(Vec::new()));
-            }
-        } else if is("TYPE") {
+        if is("TYPE") {
             let wanted = ClientType::parse(value).ok_or_else(|| unknown_type(value))?;
             self.add(is_negated, Condition::Type(wanted));
         } else if is("DB") {
@@ -302,7 +310,9 @@ mod tests {
                 range
             })
             .collect();
-        Filter::of_kill(&Args::new(request.as_bytes(), &ranges), 16).map_err(|error| error.to_string())
+        Filter::of_kill(&Args::new(request.as_bytes(), &ranges), 16)
+            .and_then(|filter| filter.among(&AclUsers::new(b"")))
+            .map_err(|error| error.to_string())
     }
 
     /// Client 7 from 127.0.0.1:50000, in database 2, named `me`, connected for ten seconds and idle for five.

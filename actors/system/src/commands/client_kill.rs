@@ -17,7 +17,7 @@ pub fn kill(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     let filter = if args.len() == 3 {
         Filter::at_address(args.at(2))
     } else {
-        Filter::of_kill(args, client.node.store.layout.databases)?
+        Filter::of_kill(args, client.node.store.layout.databases)?.among(&client.live.settings.users)?
     };
     client.publish();
     let (mut killed, mut kills_itself) = (0, false);

@@ -5,6 +5,7 @@
 
 use super::durability::may_wait;
 use super::persistence::begin;
+use crate::access::tls::LoadedTls;
 use crate::client::Client;
 use crate::client::durability::AofWait;
 use crate::client::wait::Wait;
@@ -14,7 +15,7 @@ use crate::shards::hold_all;
 use crate::stream::log::{Life, Mode, mode_of};
 use simurgh_kernel::process;
 use simurgh_protocol::command::replies::help as write_help;
-use simurgh_protocol::config::{Config, ConfigEffect, ConfigKey, SetError, rewrite as rewritten};
+use simurgh_protocol::config::{Config, ConfigEffect, ConfigKey, ConfigValues, SetError, rewrite as rewritten};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use std::path::Path;
@@ -45,12 +46,16 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
         SetError::Syntax | SetError::Failed { .. } => CommandError::Owned(error.to_string()),
     };
     let change = node.configuration.current().settings.change(&words, is_local).map_err(owned)?;
+    let tls = reload_tls(&words, &change.settings).map_err(owned)?;
     let (changed, config) = (change.changed, change.settings.config());
     let mut effects: Vec<_> = changed.iter().filter_map(|key| Some((key.row().effect?, *key))).collect();
     effects.sort_by_key(|(effect, _)| *effect);
     effects.dedup_by_key(|(effect, _)| *effect);
     for (effect, key) in &effects {
         prepare(&node, *effect, *key, &config).map_err(|reason| owned(SetError::failed(*key, reason)))?;
+    }
+    if let Some(tls) = tls {
+        node.tls.replace(tls);
     }
     node.configuration.replace(change.settings);
     for (effect, _) in effects {
@@ -64,6 +69,15 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
         client.reply.ok();
     }
     Ok(())
+}
+
+/// The next TLS context, if a `tls-` key is named. Unlike an effect, this also happens when a path keeps its value.
+fn reload_tls(words: &[&[u8]], settings: &ConfigValues) -> Result<Option<Option<LoadedTls>>, SetError> {
+    let mut keys = words.iter().step_by(2).filter_map(|name| ConfigKey::named(name));
+    let Some(key) = keys.find(|key| key.row().name.starts_with("tls-")) else { return Ok(None) };
+    LoadedTls::load(settings)
+        .map(Some)
+        .map_err(|error| SetError::failed(key, format!("Unable to update TLS configuration: {error}")))
 }
 
 /// The part of an effect that may refuse the change. It runs before the new configuration is in force.

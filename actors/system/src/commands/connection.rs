@@ -3,15 +3,12 @@
 use crate::client::Client;
 use crate::client::transaction::end_watch;
 use crate::client::wait::Close;
-use simurgh_protocol::config::Password;
+use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use std::sync::atomic::Ordering::Relaxed;
-
-const WRONG_PASSWORD: CommandError =
-    CommandError::Text("WRONGPASS invalid username-password pair or user is disabled.");
 
 /// PING \[message\].
 pub fn ping(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -80,56 +77,25 @@ pub fn reset(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
     client.shared.texts().name = Vec::new();
     client.reply.set_protocol(Protocol::Resp2);
     client.shared.resp.store(2, Relaxed);
-    client.session.authenticated = client.live().config.require_pass.is_none();
+    client.sign_out();
     client.reply.simple("RESET");
     Ok(())
-}
-
-/// Compares in a time that does not depend on where the first difference is.
-fn is_equal_in_constant_time(one: &[u8], other: &[u8]) -> bool {
-    let mut difference = one.len() ^ other.len();
-    for index in 0..one.len().max(other.len()) {
-        let left = one.get(index).copied().unwrap_or(0);
-        let right = other.get(index).copied().unwrap_or(0);
-        difference |= usize::from(left ^ right);
-    }
-    std::hint::black_box(difference) == 0
-}
-
-/// Whether user and password, which came with `command`, are those of somebody; there is one user, `default`.
-fn is_known(client: &mut Client, command: &[u8], user: &[u8], password: &[u8]) -> bool {
-    let is_right = match &client.live().config.require_pass {
-        Some(passwords) => passwords.iter().any(|expected| match expected {
-            Password::Plain(text) => is_equal_in_constant_time(password, text),
-            Password::Sha256(digits) => {
-                is_equal_in_constant_time(super::acl::sha256(password).as_bytes(), digits.as_bytes())
-            }
-        }),
-        None => true,
-    };
-    if !(is_right && user == b"default") {
-        super::acl::refused(client, command, user);
-    }
-    is_right && user == b"default"
 }
 
 /// AUTH \[username\] password.
 pub fn auth(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (user, password) = match args.len() {
-        2 if client.live().config.require_pass.is_none() => {
+        2 if client.live.settings.users.default_user().takes_any_password() => {
             return Err(CommandError::Text(
                 "ERR AUTH <password> called without any password configured for the default user. Are you sure your \
                  configuration is correct?",
             ));
         }
-        2 => (&b"default"[..], args.at(1)),
+        2 => (DEFAULT_USER, args.at(1)),
         3 => (args.at(1), args.at(2)),
         _ => return Err(CommandError::Syntax),
     };
-    if !is_known(client, args.at(0), user, password) {
-        return Err(WRONG_PASSWORD);
-    }
-    client.session.authenticated = true;
+    client.authenticate(args.at(0), user, password)?;
     client.reply.ok();
     Ok(())
 }
@@ -155,11 +121,9 @@ pub fn hello(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
             return Err(CommandError::repeats("ERR Syntax error in HELLO option '", args.at(index), "'"));
         }
     }
+    name.map(super::client::check_name).transpose()?;
     if let Some((user, password)) = credentials {
-        if !is_known(client, args.at(0), user, password) {
-            return Err(WRONG_PASSWORD);
-        }
-        client.session.authenticated = true;
+        client.authenticate(args.at(0), user, password)?;
     }
     if !client.session.authenticated {
         return Err(CommandError::Text(
@@ -197,17 +161,4 @@ fn greet(client: &mut Client) {
     reply.bulk(b"master");
     reply.bulk(b"modules");
     reply.array(0);
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn passwords_are_compared_whole() {
-        assert!(is_equal_in_constant_time(b"secret", b"secret"));
-        assert!(!is_equal_in_constant_time(b"secret", b"secre"));
-        assert!(!is_equal_in_constant_time(b"secret", b"secret\0"));
-        assert!(!is_equal_in_constant_time(b"", b"x"));
-    }
 }

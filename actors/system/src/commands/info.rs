@@ -1,6 +1,7 @@
 //! INFO: what the server is and does, as lines for people and tools. Only fields that mean something here are given; one that
 //! counts what does not exist yet is 0 where Redis's clients expect it.
 
+mod access;
 mod counts;
 mod data;
 mod memory;
@@ -99,6 +100,8 @@ const SECTIONS: &[Section] = &[
     section("Cluster", true, server::cluster),
     section("Keyspace", true, data::keyspace),
     section("Keysizes", true, data::keysizes),
+    section("TLS", false, access::tls),
+    section("Users", false, access::users),
     section("Debug", false, counts::debug),
 ];
 

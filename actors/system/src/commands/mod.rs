@@ -25,6 +25,7 @@ pub mod module;
 pub mod monitor;
 pub mod persistence;
 pub mod pubsub;
+mod revocation;
 pub mod role;
 pub mod script;
 pub mod scripting;

@@ -94,7 +94,10 @@ pub fn exec(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> R
     for (command, args) in transaction.commands() {
         match client.admit(Origin::Transaction, command, &args) {
             Ok(()) => client.execute(command, &args, None, None, shards),
-            Err(error) => client.refuse(Lookup::Found(command), &error.into()),
+            Err(error) => {
+                client.note_refusal(Lookup::Found(command), &args, &error);
+                client.refuse(Lookup::Found(command), &error.into());
+            }
         }
     }
     client.effects.end_transaction();

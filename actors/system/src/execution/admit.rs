@@ -51,7 +51,7 @@ impl Client {
     }
 
     /// Whether a command with the right number of arguments may run now, or be queued by MULTI.
-    pub(crate) fn admit(&self, origin: Origin, command: Command, _args: &Args<'_>) -> Admission {
+    pub(crate) fn admit(&self, origin: Origin, command: Command, args: &Args<'_>) -> Admission {
         let (cases, flags) = (self.special_cases(), command.spec().flags);
         if origin == Origin::Script {
             self.check_script_call(command)?;
@@ -68,7 +68,13 @@ impl Client {
             for_request(SpecialCases::QUEUING) && flags.contains(CommandFlags::NO_MULTI),
             "ERR Command not allowed inside a transaction",
         )?;
-        // Access rules belong here, and behind them the ownership of slots.
+        if cases.contains(SpecialCases::RESTRICTED) {
+            self.check_permission(origin, command, args)?;
+        }
+        if for_request(SpecialCases::METERED) {
+            self.check_rates(command)?;
+        }
+        // The ownership of slots belongs here.
         refuse_if(cases.contains(SpecialCases::OUT_OF_MEMORY) && self.needs_memory(origin, command), OUT_OF_MEMORY)?;
         if cases.contains(SpecialCases::DISK_FAILING) && self.begins_to_write(origin, command) {
             self.check_disk()?;

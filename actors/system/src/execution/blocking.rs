@@ -229,11 +229,13 @@ impl Client {
         if ending == WaitEnd::Error {
             self.node.stats.failed_after_wait(wait.waiter.command, format!("-{UNBLOCKED}").as_bytes());
         }
-        if !wait.is_silent {
-            match ending {
-                WaitEnd::Timeout => self.reply.null_array(),
-                WaitEnd::Error => self.reply.error(UNBLOCKED),
-            }
+        match ending {
+            WaitEnd::Denied(denial) => self.refuse_waiter(&wait.waiter, denial),
+            WaitEnd::Timeout => self.reply.null_array(),
+            WaitEnd::Error => self.reply.error(UNBLOCKED),
+        }
+        if wait.is_silent {
+            self.reply.truncate(mark);
         }
         self.note_in_logs(&wait.waiter, 0, (self.reply.len() - mark) as u64);
         Some(wait.waiter)

@@ -24,6 +24,10 @@ bitflags::bitflags! {
         const SILENT = 1 << 8;
         /// The client's reads are tracked for its cache.
         const CACHING = 1 << 9;
+        /// The user lacks some permission.
+        const RESTRICTED = 1 << 20;
+        /// The user has limits, or the node keeps an audit trail.
+        const METERED = 1 << 21;
     }
 }
 
@@ -34,6 +38,8 @@ impl Client {
         let (session, store) = (&self.session, &self.node.store);
         let mut cases = SpecialCases::empty();
         cases.set(SpecialCases::UNAUTHENTICATED, !session.authenticated);
+        cases.set(SpecialCases::RESTRICTED, session.identity.is_restricted);
+        cases.set(SpecialCases::METERED, session.identity.is_metered);
         cases.set(SpecialCases::QUEUING, session.transaction.is_some());
         cases.set(SpecialCases::OUT_OF_MEMORY, self.batch.room == Room::None);
         cases.set(SpecialCases::DISK_FAILING, store.log.refuses() || store.persistence.save_failed());

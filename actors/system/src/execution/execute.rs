@@ -30,6 +30,7 @@ impl Client {
                     if command.has(CommandTraits::WALKS_KEYSPACE) && self.begins_walk(command, &args, shards) => {}
                 Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),
                 Err(refusal) => {
+                    self.note_refusal(next.found, &args, &refusal);
                     self.refuse(next.found, &refusal);
                     if matches!(next.found, Lookup::Found(Command::EXEC)) {
                         end_watch(self, shards);
@@ -60,7 +61,9 @@ impl Client {
 
     #[inline(never)]
     fn queue(&mut self, command: Command, args: &Args<'_>, placement: &Placement) {
+        let selected = self.acl_request(command, args).selected_database();
         let (Some(transaction), node) = (&mut self.session.transaction, &self.node) else { return };
+        transaction.database = selected.or(transaction.database);
         // Within a transaction, a script or a walk could neither wait for more shards nor begin again.
         let needs_all = command.spec().traits.intersects(CommandTraits::RUNS_SCRIPT | CommandTraits::WALKS_KEYSPACE);
         let shards = if needs_all { node.store.shards.all() } else { placement.shards() };
@@ -90,6 +93,8 @@ impl Client {
         if self.script.restarts {
             self.batch.commands -= 1;
         } else {
+            let succeeded =
+                if self.session.identity.is_metered { self.meter(command, args, mark, succeeded) } else { succeeded };
             self.conclude(command, args, raw, (mark, succeeded), shards);
         }
     }

@@ -20,6 +20,7 @@ mod accounting;
 mod blocking;
 mod commit;
 mod execute;
+mod permission;
 mod plain;
 mod prefetch;
 mod refusal;

@@ -79,6 +79,7 @@ impl Client {
             Ok(_) => self.node.scripting.running.busy_error(wanted).into(),
         };
         self.output.mode.begin(&self.reply);
+        self.note_refusal(next.found, &self.incoming.args(&next), &refusal);
         self.refuse(next.found, &refusal);
         self.output.mode.end(&mut self.reply);
         self.incoming.advance();

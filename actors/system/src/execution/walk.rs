@@ -52,19 +52,23 @@ impl Client {
         }
         let mark = self.reply.len();
         walking.walk.finish(&mut self.reply);
-        let reply = (self.reply.len() - mark) as u64;
         self.wait_for_position(walking.seen_position);
         if let Lookup::Found(command) = found {
-            self.walked(command, args, reply, walking.nanos);
+            self.walked(command, args, mark, walking.nanos);
         }
         true
     }
 
-    /// A walk has ended, which took so long in all and has a reply of so many bytes.
-    fn walked(&mut self, command: Command, args: &Args<'_>, reply: u64, nanos: u64) {
+    /// A walk has ended, which took so long in all and whose reply begins at `mark`.
+    fn walked(&mut self, command: Command, args: &Args<'_>, mark: usize, nanos: u64) {
+        let succeeded = !self.session.identity.is_metered || self.meter(command, args, mark, true);
+        if !succeeded {
+            self.node.stats.count_error(&self.reply.bytes()[mark..]);
+        }
+        let reply = (self.reply.len() - mark) as u64;
         self.batch.commands += 1;
         self.batch.ticks = time::ticks();
         let sizes = Sizes { request: self.request_bytes(args), reply };
-        self.called(command, args, sizes, nanos, true);
+        self.called(command, args, sizes, nanos, succeeded);
     }
 }

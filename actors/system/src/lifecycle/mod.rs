@@ -6,6 +6,8 @@ mod cron;
 mod stop;
 mod supervisor;
 
+use crate::access::audit::AuditTrail;
+use crate::access::tls::LoadedTls;
 use crate::lifecycle::stop::Running;
 use crate::lifecycle::supervisor::supervise;
 use crate::listening::{BindError, bind};
@@ -22,6 +24,7 @@ use crate::stream::log::mode_of;
 use simurgh_kernel::actor::{Actor, ActorCell};
 use simurgh_kernel::core::{self, Core, abort_on_panic};
 use simurgh_kernel::disk::{DirectoryLock, Disk};
+use simurgh_kernel::net::tls::TlsError;
 use simurgh_kernel::{random, time};
 use simurgh_protocol::config::{Config, ConfigValues, LogLevel};
 use simurgh_storage::Shard;
@@ -59,6 +62,10 @@ pub enum StartError {
     Thread(io::Error),
     #[error("internal error, please report it: the listeners did not start: {0}")]
     Actor(String),
+    #[error("Failed to configure TLS: {0}")]
+    Tls(TlsError),
+    #[error("cannot write the audit file {0}. Set audit-file to a name in a folder that this user may write")]
+    Audit(io::Error),
     #[error(transparent)]
     Bind(#[from] BindError),
     #[error(transparent)]
@@ -80,11 +87,14 @@ impl Node {
         let config = options.settings.config();
         let core_count = if config.threads == 0 { core::available_cores() } else { config.threads as usize };
         let NodeOptions { settings, config_file, disk, set_log_level, allocator } = options;
+        let tls = LoadedTls::load(&settings).map_err(StartError::Tls)?;
+        let audit = AuditTrail::start(&settings).map_err(StartError::Audit)?;
         let store = Store::new(settings, &config, disk, allocator, core_count).map_err(StartError::Thread)?;
         let (run_id, started_ms) = (fresh_id().as_str().to_owned(), time::wall_ms());
         let node = Arc::new(Self::new(
             store,
             NodeProcess { run_id, started_ms, cores: core_count, config_file, set_log_level },
+            audit,
         ));
         node.store.memory.startup.store(node.store.memory.allocated_bytes().unwrap_or(0), Ordering::Relaxed);
         let cores: Result<Vec<Core>, _> = (0..core_count).map(|index| Core::start("core", index)).collect();
@@ -97,6 +107,9 @@ impl Node {
         let listeners = Core::start("listen", 0).map_err(StartError::Thread)?;
         // Nobody has set it before.
         let _ = node.stats.turns.set(cores.iter().chain([&listeners]).map(Core::turns).collect());
+        node.tls.replace(tls);
+        let watched = node.clone();
+        listeners.spawn(async move { watched.tls.watch_files(&watched.configuration).await });
         let supervisor = supervise(&node, bind(&config)?, &cores, &listeners).await?;
         on_listening();
         node.store.persistence.state().last_save_s = node.process.started_ms / 1000;

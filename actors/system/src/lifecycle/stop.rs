@@ -50,6 +50,9 @@ impl Running {
         self.node.store.log.writer.notify_one();
         self.node.store.persistence.log_closed.notified().await;
         let is_kept = self.report() || has(Mistake::StopWithoutBase);
+        if let Some(trail) = &self.node.audit {
+            trail.close().await;
+        }
         self.listeners.stop();
         for core in self.cores.iter() {
             core.stop();

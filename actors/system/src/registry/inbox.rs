@@ -2,6 +2,7 @@
 
 use crate::registry::push::Push;
 use crate::shards::ShardJob;
+use simurgh_protocol::acl::Denial;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
@@ -13,6 +14,8 @@ pub enum WaitEnd {
     Timeout,
     /// CLIENT UNBLOCK with ERROR.
     Error,
+    /// Its user has lost the permission for the command.
+    Denied(Denial),
 }
 
 /// What is sent to a connection.
@@ -22,6 +25,8 @@ pub enum ConnectionMessage {
     Back(Box<dyn ShardJob>),
     /// Close. What is waiting to be sent is dropped.
     Kill,
+    /// The permissions of its user have changed.
+    UserChanged,
     /// Something that it may wait for has changed: look again.
     Look,
     /// The reply of the command that it waited in; to be sent once the log is safe up to `position`.

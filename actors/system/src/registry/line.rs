@@ -123,7 +123,7 @@ pub(crate) fn write_line(out: &mut Vec<u8>, client: &ClientShared, argument_byte
     field("tot-mem", &total);
     field("events", if waiting > 0 { &"rw" } else { &"r" });
     field("cmd", &last_command(client));
-    field("user", &"default");
+    field("user", &String::from_utf8_lossy(&client.user_name()));
     field("redir", &client.tracking.redirect_told());
     field("resp", &client.resp.load(Relaxed));
     field("lib-name", &String::from_utf8_lossy(&texts.lib_name));

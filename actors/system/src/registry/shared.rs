@@ -5,6 +5,7 @@ use crate::registry::inbox::{ConnectionMessage, Inbox, WaitEnd};
 use crate::registry::subscriptions::Subscriptions;
 use crate::registry::tracking_mode::TrackingMode;
 use simurgh_kernel::net::PeerAddress;
+use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
 use simurgh_storage::WatchFlag;
 use simurgh_storage::blocking::Waiter;
 use std::sync::atomic::Ordering::{self, Relaxed};
@@ -35,6 +36,7 @@ pub struct ClientShared {
     pub connected_ms: i64,
     pub inbox: Inbox,
     pub texts: Mutex<ClientTexts>,
+    pub(super) user: Mutex<Option<Arc<AclUser>>>,
     pub watched: Mutex<Option<WatchFlag>>,
     /// When the client last sent a command, in milliseconds of Unix time.
     pub last_interaction_ms: AtomicI64,
@@ -98,6 +100,7 @@ impl ClientShared {
             connected_ms: now_ms,
             inbox: Inbox::default(),
             texts: Mutex::default(),
+            user: Mutex::default(),
             watched: Mutex::default(),
             last_interaction_ms: AtomicI64::new(now_ms),
             last_command: AtomicU32::new(0),
@@ -180,6 +183,15 @@ impl ClientShared {
     /// The texts that the client has set.
     pub fn texts(&self) -> MutexGuard<'_, ClientTexts> {
         self.texts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The user as it was when the client signed in.
+    pub(crate) fn user(&self) -> MutexGuard<'_, Option<Arc<AclUser>>> {
+        self.user.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn user_name(&self) -> Vec<u8> {
+        self.user().as_deref().map_or(DEFAULT_USER, AclUser::name).to_vec()
     }
 
     /// How the command logs name the client.

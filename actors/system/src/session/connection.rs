@@ -16,6 +16,7 @@ use crate::registry::shared::ClientShared;
 use crate::session::buffers::{lend_buffers, read_room, take_buffers_back};
 use crate::shards::{HeldShards, hold_set};
 use simurgh_kernel::net::Stream;
+use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{core, time};
 use simurgh_storage::blocking::Waiter;
@@ -53,13 +54,19 @@ impl Drop for Registered {
 }
 
 /// Serves one connection until it ends.
-pub(crate) async fn serve(node: Arc<Node>, shared: Arc<ClientShared>, stream: Stream) {
-    let client = Some(Box::new(Client::new(node.clone(), shared.clone(), crate::commands::dispatch)));
+pub(crate) async fn serve(
+    node: Arc<Node>,
+    shared: Arc<ClientShared>,
+    stream: Stream,
+    certificate: Option<CertificateFacts>,
+) {
+    let mut client = Box::new(Client::new(node.clone(), shared.clone(), crate::commands::dispatch));
+    client.identify(certificate);
     let mut connection = Connection {
         node,
         shared,
         stream,
-        client,
+        client: Some(client),
         at_end: false,
         out_total: 0,
         is_killed: false,
@@ -219,6 +226,7 @@ impl Connection {
             (ConnectionMessage::Look, _) => self.timeout = None,
             (message, None) => self.early.push(message),
             (ConnectionMessage::Served { reply, position }, Some(client)) => client.accept_served(&reply, position),
+            (ConnectionMessage::UserChanged, Some(client)) => client.recheck_user(),
             (ConnectionMessage::Retry, Some(client)) => {
                 if let Some(wait) = &mut client.pending.blocked {
                     wait.retries = true;

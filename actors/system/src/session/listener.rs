@@ -3,12 +3,15 @@
 //! An error of `accept` never stops the others (CVE-2025-48367): a connection that was gone before it was accepted is skipped,
 //! and when the process is out of descriptors the listener waits a little and goes on.
 
+use crate::access::audit_line::AuditLine;
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use crate::session::connection::serve;
+use crate::session::handshake::{handshake, needs_tls};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::Core;
-use simurgh_kernel::net::{Incoming, Listener, PeerAddress, WriteExt};
+use simurgh_kernel::net::tls::CertificateFacts;
+use simurgh_kernel::net::{Address, Incoming, Listener, PeerAddress, Stream, WriteExt};
 use simurgh_kernel::time;
 use std::io;
 use std::ops::ControlFlow;
@@ -87,8 +90,9 @@ impl ListenerState {
     async fn admit(&mut self, incoming: Incoming, address: PeerAddress) {
         let node = &self.node;
         let live = node.configuration.current();
-        if live.config.protected_mode && live.config.require_pass.is_none() && !address.remote.is_local() {
-            return turn_away(node, incoming, PROTECTED).await;
+        let (remote, is_tls) = (address.remote.clone(), needs_tls(&address.local, &live.config));
+        if !is_tls && is_protected_from(node, &remote) {
+            return turn_away(node, &remote, incoming.open().ok(), PROTECTED).await;
         }
         let core = self.next % self.cores.len();
         match node.clients.add(address, core, time::wall_ms(), live.config.max_clients as usize) {
@@ -96,9 +100,10 @@ impl ListenerState {
             Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
             Some(shared) => {
                 self.next = self.next.wrapping_add(1);
-                self.cores[core].spawn(welcome(node.clone(), shared, incoming));
+                self.cores[core].spawn(welcome(node.clone(), shared, incoming, is_tls));
             }
-            None => turn_away(node, incoming, b"-ERR max number of clients reached\r\n").await,
+            // A TLS client cannot be told without a handshake.
+            None => turn_away(node, &remote, incoming.open().ok().filter(|_| !is_tls), FULL).await,
         }
     }
 }
@@ -109,16 +114,34 @@ fn is_exhausted(error: &io::Error) -> bool {
 }
 
 /// Serves a connection on its core.
-async fn welcome(node: Arc<Node>, shared: Arc<ClientShared>, incoming: Incoming) {
+async fn welcome(node: Arc<Node>, shared: Arc<ClientShared>, incoming: Incoming, is_tls: bool) {
     let Ok(stream) = incoming.open() else { return node.clients.remove(shared.id) };
     let _ = stream.set_nodelay(true);
     let _ = stream.set_keepalive(node.configuration.current().config.tcp_keepalive_seconds);
+    let opened = if is_tls { Box::pin(secure(&node, &shared, stream)).await } else { Some((stream, None)) };
+    let Some((stream, certificate)) = opened else { return node.clients.remove(shared.id) };
     node.stats.total_connections_received.add(1);
     let deadline_ns = time::monotonic_ns() + LOADING_WAIT_NS;
     while is_loading_briefly(&node) && time::monotonic_ns() < deadline_ns {
         time::sleep(Duration::from_millis(1)).await;
     }
-    serve(node, shared, stream).await;
+    serve(node, shared, stream, certificate).await;
+}
+
+/// Performs the TLS handshake. Protected mode is applied after it, so that the client can read the reason.
+async fn secure(node: &Node, shared: &ClientShared, stream: Stream) -> Option<(Stream, Option<CertificateFacts>)> {
+    let remote = &shared.address.remote;
+    match handshake(node, shared, stream).await {
+        Ok((stream, _)) if is_protected_from(node, remote) => turn_away(node, remote, Some(stream), PROTECTED).await,
+        Ok(secured) => return Some(secured),
+        Err(error) => record_rejection(node, remote, &format!("TLS handshake failed: {error}")),
+    }
+    None
+}
+
+fn is_protected_from(node: &Node, remote: &Address) -> bool {
+    let live = node.configuration.current();
+    live.config.protected_mode && live.settings.users.is_open() && !remote.is_local()
 }
 
 /// Whether data is loading and will be there in a moment. Test suites use a server as soon as its port is open.
@@ -128,13 +151,23 @@ fn is_loading_briefly(node: &Node) -> bool {
         && node.configuration.current().config.key_load_delay == 0
 }
 
-const PROTECTED: &[u8] = b"-DENIED This server is in protected mode: it has no password, so it answers clients of this \
-machine alone. Set a password (requirepass), bind it to addresses that are safe and switch protected-mode off, or connect \
-over the loopback interface.\r\n";
+const FULL: &str = "ERR max number of clients reached";
 
-async fn turn_away(node: &Node, incoming: Incoming, reason: &[u8]) {
+const PROTECTED: &str = "DENIED This server is in protected mode: it has no password, so it answers clients of this \
+machine alone. Set a password (requirepass), bind it to addresses that are safe and switch protected-mode off, or connect \
+over the loopback interface.";
+
+fn record_rejection(node: &Node, remote: &Address, reason: &str) {
+    tracing::debug!("closed the connection from {remote}: {reason}");
+    if let Some(trail) = &node.audit {
+        trail.record(AuditLine::rejected(remote, reason));
+    }
+}
+
+async fn turn_away(node: &Node, remote: &Address, stream: Option<Stream>, reason: &str) {
     node.stats.rejected_connections.add(1);
-    let Ok(mut stream) = incoming.open() else { return };
-    let _ = stream.write_all(reason).await;
+    record_rejection(node, remote, reason);
+    let Some(mut stream) = stream else { return };
+    let _ = stream.write_all(format!("-{reason}\r\n").as_bytes()).await;
     let _ = stream.flush().await;
 }

@@ -2,5 +2,6 @@
 
 mod buffers;
 mod connection;
+mod handshake;
 mod limits;
 pub mod listener;

@@ -104,6 +104,16 @@ pub struct Stats {
     pub total_error_replies: Counter,
     pub evicted_clients: Counter,
     pub acl_access_denied_auth: Counter,
+    /// Commands that a user was refused.
+    pub acl_access_denied_cmd: Counter,
+    /// Keys that a user was refused.
+    pub acl_access_denied_key: Counter,
+    /// Channels that a user was refused.
+    pub acl_access_denied_channel: Counter,
+    /// Databases that a user was refused.
+    pub acl_access_denied_db: Counter,
+    /// Client certificates that named no enabled user.
+    pub acl_access_denied_tls_cert: Counter,
     pub client_query_buffer_limit_disconnections: Counter,
     pub client_output_buffer_limit_disconnections: Counter,
     pub unexpected_error_replies: Counter,
@@ -153,6 +163,11 @@ impl Stats {
             &self.total_error_replies,
             &self.evicted_clients,
             &self.acl_access_denied_auth,
+            &self.acl_access_denied_cmd,
+            &self.acl_access_denied_key,
+            &self.acl_access_denied_channel,
+            &self.acl_access_denied_db,
+            &self.acl_access_denied_tls_cert,
             &self.client_query_buffer_limit_disconnections,
             &self.client_output_buffer_limit_disconnections,
             &self.unexpected_error_replies,

@@ -27,12 +27,10 @@ fn is_secret(command: Command, args: &Args<'_>, index: usize) -> bool {
         return index > 1;
     }
     if command == Command::Server(ServerCommand::ConfigSet) {
-        // CONFIG SET name value [name value ...]
-        return index >= 3
-            && index % 2 == 1
-            && ConfigKey::named(args.at(index - 1)).is_some_and(|key| key.row().secret);
+        // A name may be misspelt, or stand in the place of a value.
+        return index >= 3 && ConfigKey::named(args.at(index - 1)).map_or(index % 2 == 1, |key| key.row().secret);
     }
-    false
+    command == Command::Server(ServerCommand::AclDryrun) && index > 3
 }
 
 #[cfg(test)]

@@ -44,7 +44,10 @@ impl TlsContext {
         (files != self.files).then(|| Self::new(settings, files)).transpose()
     }
 
-    #[allow(deprecated, reason = "ring lacks post-quantum key exchange, but builds in seconds where aws-lc takes minutes")]
+    #[allow(
+        deprecated,
+        reason = "ring lacks post-quantum key exchange, but builds in seconds where aws-lc takes minutes"
+    )]
     fn new(settings: &TlsSettings, files: CertificateFiles) -> Result<Self, TlsError> {
         let provider =
             Arc::new(CryptoProvider { cipher_suites: ciphers::choose(settings)?, ..crypto::ring::default_provider() });

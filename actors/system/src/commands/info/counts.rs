@@ -52,8 +52,7 @@ pub(super) fn stats(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("client_output_buffer_limit_disconnections", by_output.get());
     lines.zeros(&["reply_buffer_shrinks", "reply_buffer_expands"]);
     event_loop(source, lines);
-    lines.field("acl_access_denied_auth", stats.acl_access_denied_auth.get());
-    lines.zeros(&["acl_access_denied_cmd", "acl_access_denied_key", "acl_access_denied_channel"]);
+    super::access::refusals(source.node, lines);
 }
 
 /// What Redis tells of its event loop, over the loops of all cores: a cycle is a turn, from waking to sleeping.

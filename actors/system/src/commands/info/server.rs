@@ -28,7 +28,7 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines
         .field("process_supervised", if config.supervised == Supervised::No { "no" } else { config.supervised.name() });
     lines.field("run_id", &node.process.run_id);
-    lines.field("tcp_port", config.port);
+    lines.field("tcp_port", if config.port == 0 { config.tls_port } else { config.port });
     lines.field("server_time_usec", time::wall_us());
     lines.field("uptime_in_seconds", uptime_s);
     lines.field("uptime_in_days", uptime_s / 86_400);
@@ -40,11 +40,12 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("threads", node.process.cores);
     lines.field("shards", node.store.layout.shards);
     lines.field("io_threads_active", 0);
-    if config.port != 0 {
+    let listeners = [("listener0", "tcp", config.port), ("listener2", "tls", config.tls_port)];
+    for (field, name, port) in listeners.into_iter().filter(|(.., port)| *port != 0) {
         let any = ["*".to_owned(), "-::*".to_owned()];
         let bound = if config.bind.is_empty() { &any[..] } else { &config.bind[..] };
         let bound: String = bound.iter().map(|address| format!("bind={address},")).collect();
-        lines.field("listener0", format_args!("name=tcp,{bound}port={}", config.port));
+        lines.field(field, format_args!("name={name},{bound}port={port}"));
     }
 }
 

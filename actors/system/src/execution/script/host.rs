@@ -59,7 +59,10 @@ impl<'a> ScriptHost<'a> {
         check_arity(command.spec(), args.len()).map_err(|_| self.refuse(Some(command), WRONG_ARITY.into()))?;
         match self.client.admit(Origin::Script, command, args) {
             Ok(()) => Ok(command),
-            Err(error) => Err(self.refuse(Some(command), error.to_string().into())),
+            Err(error) => {
+                self.client.note_refusal(Lookup::Found(command), args, &error);
+                Err(self.refuse(Some(command), error.to_string().into()))
+            }
         }
     }
 
@@ -119,6 +122,11 @@ impl Host for ScriptHost<'_> {
         } else {
             self.call_renamed(args, reply)
         }
+    }
+
+    fn is_permitted(&self, command: Command, args: &Args<'_>) -> bool {
+        let request = self.client.acl_request(command, args);
+        self.client.session.identity.user.as_ref().is_none_or(|user| user.check(&request).is_ok())
     }
 
     fn note_error(&mut self, line: &[u8], of_command: bool) {

@@ -3,6 +3,7 @@
 
 use super::*;
 use simurgh_protocol::Reply;
+use simurgh_protocol::acl::AclRequest;
 use simurgh_protocol::command::{self, Argument, DataCommand, Lookup, Origin, check_arity, keys, lookup};
 use simurgh_protocol::resp::decode::{Value, decode};
 use simurgh_protocol::resp::{Protocol, Range};
@@ -129,7 +130,7 @@ impl PlacementFixture {
         }
         let placement = place(Command::Data(command), &args, &self.layout);
         self.watched.request = words.iter().map(|word| String::from_utf8_lossy(word) + " ").collect();
-        self.watched.allowed = self.allowed(spec, &args, placement.shards());
+        self.watched.allowed = self.allowed(spec, &args, placement.shards()) & self.checked(command, args);
         let (mut reply, mut effects) = (Reply::new(Protocol::Resp2), Effects::new(true));
         let mut cx = Context {
             reply: &mut reply,
@@ -167,6 +168,21 @@ impl PlacementFixture {
         let extracted = keys.iter().map(shard).collect();
         assert!(held.covers(extracted), "{}: not all of its keys are held", self.watched.request);
         extracted
+    }
+
+    /// The shards of the keys that access control checks. Only commands without keys, and SORT with patterns, may go beyond.
+    fn checked(&self, command: DataCommand, args: Args<'_>) -> ShardSet {
+        let request =
+            AclRequest { command: Command::Data(command), args, database: 0, databases: self.layout.databases };
+        if !command.spec().has_keys() || request.sort_lookup().is_some() {
+            return ShardSet::below(self.layout.shards);
+        }
+        let mut checked = ShardSet::EMPTY;
+        request.find_key(|key| {
+            checked |= ShardSet::one(self.layout.shard_of(&self.layout.hasher.key(args.at(key.index))));
+            false
+        });
+        checked
     }
 
     fn fill(&mut self) {
@@ -223,9 +239,10 @@ impl PlacementFixture {
         spec.docs.arguments.iter().for_each(|argument| self.argument(argument, &mut out));
         if out.len() > name && self.random.below(4) == 0 {
             let at = name + self.random.below(out.len() - name);
-            match self.random.below(3) {
+            match self.random.below(4) {
                 0 => out[at] = self.one_of(&NUMBERS).as_bytes().to_vec(),
                 1 => out.insert(at, out[at].clone()),
+                2 => out.extend([out[at].clone(), self.one_of(&KEYS).into()]),
                 _ => drop(out.remove(at)),
             }
         }

@@ -1,0 +1,40 @@
+//! The TLS handshake of an accepted connection. It counts towards `maxclients` meanwhile, so it has a deadline.
+
+use crate::node::Node;
+use crate::registry::shared::ClientShared;
+use simurgh_kernel::net::tls::CertificateFacts;
+use simurgh_kernel::net::{Address, Stream};
+use simurgh_kernel::time;
+use simurgh_protocol::config::Config;
+use std::io;
+use std::pin::pin;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+const DEADLINE: Duration = Duration::from_secs(10);
+/// How often a waiting handshake looks whether its client was killed.
+const LOOKS: u32 = 40;
+
+/// Whether a connection to this address must speak TLS. Only `port` is exempt, so a port that CONFIG SET is just
+/// opening or closing never serves plain text by mistake.
+pub(super) fn needs_tls(local: &Address, config: &Config) -> bool {
+    matches!(local, Address::Tcp(address) if address.port() != config.port)
+}
+
+/// The encrypted stream, and the client's certificate if it has sent one.
+pub(super) async fn handshake(
+    node: &Node,
+    client: &ClientShared,
+    stream: Stream,
+) -> io::Result<(Stream, Option<CertificateFacts>)> {
+    let tls = node.tls.current()?;
+    let mut accepting = pin!(tls.context.accept(stream));
+    for _ in 0..LOOKS {
+        match time::timeout(DEADLINE / LOOKS, &mut accepting).await {
+            Ok(outcome) => return outcome,
+            Err(_) if client.close_asap.load(Relaxed) => return Err(io::ErrorKind::ConnectionAborted.into()),
+            Err(_) => {}
+        }
+    }
+    Err(io::ErrorKind::TimedOut.into())
+}

@@ -1,0 +1,29 @@
+//! Users, their limits, secrets and the audit trail, on the real binary. `tests/tls` covers TLS.
+
+mod audit;
+mod bad_input;
+mod comparison;
+mod files;
+mod limits;
+mod revocation;
+mod secrets;
+#[path = "../service/site.rs"]
+#[allow(dead_code, reason = "shared with the tests of the service")]
+mod site;
+
+use simurgh_tests::client::Client;
+use simurgh_tests::kit::ask;
+use site::Site;
+
+/// A new connection, signed in as a `nopass` user.
+#[track_caller]
+fn sign_in(site: &Site, user: &str) -> Client {
+    let mut client = Client::connect(site.address).unwrap();
+    ok(&mut client, &format!("AUTH {user} any"));
+    client
+}
+
+#[track_caller]
+fn ok(client: &mut Client, request: &str) {
+    assert_eq!(ask(client, request), "OK", "{request}");
+}
