@@ -71,7 +71,7 @@ impl Fixture {
         }
     }
 
-    /// What values are built with.
+    /// The options for loading values.
     pub fn loading(&self) -> LoadOptions<'_> {
         LoadOptions {
             packing: &self.settings.packing,

@@ -11,7 +11,7 @@ use simurgh_storage::aof::seal::Sealer;
 /// How much of the log's end is damaged.
 const TAIL_BYTES: usize = 64 * 1024;
 
-/// What the log is at least long, so that much of it lies before the tail.
+/// The file's minimum length, so that much of it precedes the tail.
 const LOG_BYTES: usize = 160 * 1024;
 
 /// A record as it is compared: its words.
@@ -114,7 +114,7 @@ impl KnownAof {
         (count, fed.and(end).and_then(|end| drained.map(|()| end)))
     }
 
-    /// Flips every bit of `bytes` and looks at what is made of it.
+    /// Flips every bit of `bytes` and checks the outcome.
     fn flip_every_bit(&self, bytes: std::ops::Range<usize>) -> Flipped {
         let mut flipped = Flipped::default();
         let mut rest = Vec::new();
@@ -154,7 +154,7 @@ impl KnownAof {
     }
 }
 
-/// What became of the flips.
+/// The outcomes of the flips.
 #[derive(Debug, Default)]
 struct Flipped {
     refused: usize,

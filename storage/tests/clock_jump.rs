@@ -82,7 +82,7 @@ impl ClockedKeyspace {
     }
 }
 
-/// A log of keys and fields that live for so many milliseconds, and of one whose end it has already seen.
+/// A file with expiring keys and fields, and one key whose expiry is already recorded.
 fn log() -> Vec<u8> {
     let mut node = ClockedKeyspace::new();
     let mut log = Vec::new();
@@ -92,7 +92,7 @@ fn log() -> Vec<u8> {
         (&["SET", "ended", "v", "PX", "5"], THEN_MS),
         (&["HSET", "hash", "stays", "1", "brief", "2"], THEN_MS),
         (&["HPEXPIRE", "hash", "60000", "FIELDS", "1", "brief"], THEN_MS),
-        // Whoever meets an expired key removes it, and that is in the log.
+        // A lookup removes an expired key and records the removal.
         (&["GET", "ended"], THEN_MS + 10),
     ] {
         log.extend(node.ask(words, now_ms).1);

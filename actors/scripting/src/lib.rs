@@ -48,7 +48,7 @@ impl From<&str> for CallError {
     }
 }
 
-/// What a script may ask of the server while it runs.
+/// The server's services to a running script.
 pub trait Host {
     /// Runs a command and appends its reply, an error too.
     ///
@@ -71,14 +71,14 @@ pub trait Host {
 
 /// Looked at while a script runs.
 pub trait Watchdog {
-    /// Called every so many instructions; whether the script is to end now.
+    /// Whether the script must stop. Polled at a fixed interval of instructions.
     fn is_killed(&self) -> bool;
 
     /// Seconds for `os.clock`.
     fn clock_seconds(&self) -> f64;
 }
 
-/// What is to run.
+/// A script or function to run.
 #[derive(Clone, Copy, Debug)]
 pub enum Callable<'a> {
     /// A script, as EVAL and EVALSHA run it.
@@ -94,7 +94,7 @@ pub enum Callable<'a> {
         library: &'a Library,
         /// Its name, as its library has it.
         name: &'a str,
-        /// The words of the request, for whoever asks what runs.
+        /// The request's arguments, for FUNCTION STATS.
         request: &'a [&'a [u8]],
     },
 }
@@ -116,7 +116,7 @@ impl From<Vec<u8>> for ScriptError {
 
 /// A script's run.
 pub struct ScriptRun<'a> {
-    /// What runs.
+    /// The script or function.
     pub callable: Callable<'a>,
     /// The names of keys.
     pub keys: &'a [&'a [u8]],

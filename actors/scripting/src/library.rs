@@ -29,11 +29,11 @@ pub enum HeaderError {
 /// A function, as its library has registered it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Function {
-    /// Its name, as it was written; letters of either size are the same.
+    /// The name as written. Lookups ignore case.
     pub name: Box<str>,
-    /// What it is said to do.
+    /// The description given at registration.
     pub description: Option<Box<[u8]>>,
-    /// What it promises, and what it may do.
+    /// The declared flags, such as `no-writes`.
     pub flags: ScriptFlags,
 }
 
@@ -88,7 +88,7 @@ impl Library {
         Ok(Self { id, name: text(name).into(), source: source.into(), functions: Vec::new(), body })
     }
 
-    /// What the language reads: all behind the first line, whose end stays so that lines keep their numbers.
+    /// The source after the header. The header's newline stays, to keep line numbers.
     #[must_use]
     pub fn body(&self) -> &[u8] {
         &self.source[self.body..]
@@ -109,7 +109,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_line_names_it() {
+    fn the_header_line_names_the_library() {
         for source in ["#!lua name=my_lib\nx", "#!LUA   NAME=my_lib \r\nx", "#!lua name=\"my_lib\"\nx"] {
             let library = Library::new(1, source.as_bytes()).expect("a library");
             assert_eq!((&*library.name, library.body(), &*library.source), ("my_lib", &b"\nx"[..], source.as_bytes()));
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_are_as_redis_words_them() {
+    fn error_texts_match_redis() {
         for (source, text) in [
             ("return 1", "ERR Missing library metadata"),
             ("#!lua name=a", "ERR Invalid library metadata"),

@@ -1,24 +1,24 @@
 //! A script's source and its header line, such as `#!lua flags=no-writes,allow-oom`.
 
-/// What the first line allows and promises.
+/// The flags of a script's header line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ScriptFlags {
     /// There is such a line, so that the rules for scripts with flags hold.
     pub are_given: bool,
-    /// It changes no data.
+    /// The script changes no data.
     pub no_writes: bool,
-    /// It may run when memory is full.
+    /// The script may run when memory is full.
     pub allow_oom: bool,
-    /// It may run on a replica without its primary.
+    /// The script may run on a replica without its primary.
     pub allow_stale: bool,
-    /// It is not for clusters.
+    /// The script must not run in a cluster.
     pub no_cluster: bool,
-    /// Its keys may be of several slots.
+    /// The script's keys may be in different slots.
     pub allow_cross_slot_keys: bool,
 }
 
 impl ScriptFlags {
-    /// What the first line of a script says.
+    /// Parses a script's header line.
     ///
     /// # Errors
     /// [`ShebangError`].
@@ -72,7 +72,7 @@ pub enum ShebangError {
 pub struct Script {
     /// The text as it was sent.
     pub source: Box<[u8]>,
-    /// What its first line says.
+    /// The flags of the header line.
     pub flags: ScriptFlags,
     body: usize,
 }
@@ -87,14 +87,14 @@ impl Script {
         Ok(Self { source: source.into(), flags, body })
     }
 
-    /// What the language reads: all behind the first line, whose end stays so that lines keep their numbers.
+    /// The source after the header. The header's newline stays, to keep line numbers.
     #[must_use]
     pub fn body(&self) -> &[u8] {
         &self.source[self.body..]
     }
 }
 
-/// What the first line of a script says, and where the line ends.
+/// Parses the header line, and returns its flags and its end.
 fn read_first_line(source: &[u8]) -> Result<(ScriptFlags, usize), ShebangError> {
     if !source.starts_with(b"#!") {
         return Ok((ScriptFlags::default(), 0));
@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn faults_are_as_redis_words_them() {
+    fn error_texts_match_redis() {
         for (source, text) in [
             ("#!lua", "ERR Invalid script shebang"),
             ("#!lux\n", "ERR Unexpected engine in script shebang: #!lux"),

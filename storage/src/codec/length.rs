@@ -10,7 +10,7 @@
 
 use super::cursor::{Cursor, RdbFault};
 
-/// What stands where a length may stand.
+/// A length, or a special encoding in its place.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Length {
     /// A length or number.

@@ -8,10 +8,10 @@
 
 use super::cursor::{Cursor, RdbFault};
 
-/// Three bytes can stand for at most so many.
+/// The longest output of one three-byte back reference.
 const COPY_BYTES_MAX: usize = 264;
 
-/// What a copy can reach back to, and the longest one.
+/// The greatest distance of a back reference.
 const BACK_MAX: usize = 1 << 13;
 const RUN_MAX: usize = 32;
 /// The shortest copy that pays.
@@ -110,7 +110,7 @@ mod tests {
     use super::*;
     use proptest::prelude::*;
 
-    /// What Redis 8.2.3 makes of `a` twenty-one and a hundred times.
+    /// Redis 8.2.3's output for `a` repeated 21 and 100 times.
     #[test]
     fn unpacks_what_redis_packs() {
         assert_eq!(decompress(b"\x01aa\xe0\n\x00", 21), Ok(vec![b'a'; 21]));
@@ -149,7 +149,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn what_is_packed_is_unpacked(words in prop::collection::vec(0u8..4, 0..3000), wide in 1u8..60) {
+        fn compression_round_trips(words in prop::collection::vec(0u8..4, 0..3000), wide in 1u8..60) {
             let bytes: Vec<u8> = words.iter().map(|word| word.wrapping_mul(wide)).collect();
             if let Some(packed) = compress(&bytes) {
                 prop_assert!(packed.len() + SAVED_BYTES_LEAST <= bytes.len());

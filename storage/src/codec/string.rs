@@ -17,7 +17,7 @@ pub const STRING_BYTES_MAX: usize = 512 * 1024 * 1024;
 /// The longest decimal form of a number of 32 bits.
 const INTEGER_BYTES_MAX: usize = 11;
 
-/// What stands instead of a length where a string is not written as it is.
+/// The special encodings that replace a string's length.
 pub(crate) mod encoding {
     pub const INTEGER_8: u8 = 0;
     pub const INTEGER_16: u8 = 1;
@@ -72,7 +72,7 @@ pub struct Sink<'a> {
 
 /// Shorter strings are not compressed.
 const COMPRESSED_LEAST: usize = 21;
-/// Longer strings are not compressed: who waits for the shard would wait for that, too.
+/// Longer strings are not compressed, because that would hold the shard for too long.
 const COMPRESSED_MAX: usize = 64 << 10;
 
 impl<'a> Sink<'a> {
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sink_compresses_what_it_is_told_to() {
+    fn a_sink_compresses_only_when_enabled() {
         for (value, compresses, is_shorter) in [
             (vec![b'a'; 100], true, true),
             (vec![b'a'; 100], false, false),

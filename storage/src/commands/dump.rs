@@ -90,7 +90,7 @@ impl RestoreOptions {
 enum RestoreDeadline {
     Never,
     At(i64),
-    /// It has passed: the key does not even come to be.
+    /// The time has passed, so the key is not created.
     Passed,
 }
 
@@ -148,7 +148,7 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     Ok(())
 }
 
-/// Records what is under a key now: a string as SET, anything else as RESTORE with a payload of ours.
+/// Records a key's present value: a string as SET, anything else as RESTORE with a payload of ours.
 fn log_restored(cx: &mut Context<'_>, key: &Key<'_>, received: &[u8]) {
     // Not by a lookup: of an import it may have expired.
     let Some(entry) = cx.database_of(key).get(key) else { return };
@@ -193,7 +193,7 @@ mod tests {
 
     /// Redis 8.2.3 answered so, case for case.
     #[test]
-    fn errors_come_in_redis_s_order() {
+    fn error_precedence_matches_redis() {
         let mut fixture = Fixture::new();
         fixture.reply(string::setnx, &["SETNX", "d", "v"]);
         let busy = "-BUSYKEY Target key name already exists.";
@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn a_restore_is_recorded_as_what_came_of_it() {
+    fn a_restore_is_recorded_by_its_outcome() {
         let mut fixture = Fixture::new();
         let mut check = |key: &str, ttl: &str, options: &str, log: &[&str]| {
             let expected = ("+OK".into(), log.iter().map(ToString::to_string).collect());
@@ -256,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_dumped_is_restored() {
+    fn dump_and_restore_round_trip() {
         let mut fixture = Fixture::new();
         assert_eq!(fixture.reply(dump, &["DUMP", "nokey"]), "$-1 ");
         for (name, value) in [("n", "12"), ("s", "text"), ("l", "0123456789".repeat(50).as_str())] {

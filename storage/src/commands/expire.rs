@@ -15,7 +15,7 @@ enum TimeUnit {
     Milliseconds,
 }
 
-/// What the times of a command count from.
+/// The origin of a command's times.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum TimeBase {
     Now,
@@ -94,7 +94,7 @@ fn absolute(time: i64, unit: TimeUnit, origin: TimeBase, now_ms: i64) -> Option<
     }
 }
 
-/// What the four commands have in common.
+/// The implementation of all four EXPIRE forms.
 fn set(
     cx: &mut Context<'_>,
     args: &Args<'_>,
@@ -176,7 +176,7 @@ fn tell(cx: &mut Context<'_>, args: &Args<'_>, of: impl FnOnce(i64) -> i64) -> R
     Ok(())
 }
 
-/// Milliseconds left, none once the time has come.
+/// Milliseconds left; 0 once expired.
 fn left(at: i64, now_ms: i64) -> i64 {
     at.saturating_sub(now_ms).max(0)
 }
@@ -211,7 +211,7 @@ mod tests {
 
     /// Redis 8.2.3 answered so.
     #[test]
-    fn errors_come_in_redis_s_order() {
+    fn error_precedence_matches_redis() {
         let incompatible = "-ERR NX and XX, GT or LT options at the same time are not compatible";
         check(
             &mut with_k(),
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replay_sets_what_has_passed_and_removes_nothing() {
+    fn a_replay_stores_past_expiries_and_removes_nothing() {
         let mut fixture = with_k();
         fixture.replaying = true;
         check(

@@ -278,7 +278,7 @@ mod tests {
     }
 
     #[test]
-    fn watchers_of_both_keys_are_told() {
+    fn watches_of_both_keys_are_invalidated() {
         let mut fixture = with_k();
         let flags = [b"k", b"j"].map(|name| {
             let (key, flag) = (fixture.layout.hasher.key(name), WatchFlag::default());

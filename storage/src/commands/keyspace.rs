@@ -10,7 +10,7 @@ use simurgh_protocol::glob::Glob;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
-/// `DBSIZE`: the number of keys, those included whose time has come and that nobody has met since.
+/// `DBSIZE`: the number of keys, including expired ones that are not yet removed.
 pub fn dbsize(cx: &mut Context<'_>, _args: &Args<'_>) -> Result<(), CommandError> {
     let count = key_count(cx);
     cx.reply.integer(count as i64);
@@ -101,7 +101,7 @@ pub fn flushdb(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     Ok(())
 }
 
-/// Whether a flush frees off the path, by its option or else by the setting.
+/// Whether a flush frees in the background, by its option or else by the setting.
 fn is_lazy(cx: &Context<'_>, args: &Args<'_>) -> Result<bool, CommandError> {
     match args.len() {
         1 => Ok(cx.settings.lazy_flush),
@@ -150,8 +150,8 @@ pub fn swapdb(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     Ok(())
 }
 
-/// Removes from `arriving` what has expired of the keys that are watched in `database`: to their watchers those keys are
-/// not there, so bringing them is no change, and neither is their removal later on.
+/// Removes from `arriving` the expired keys that are watched in `database`. They count as missing, so neither the swap
+/// nor their later removal may fail a transaction.
 fn drop_expired_watched(cx: &mut Context<'_>, database: usize, arriving: usize) {
     let mut watched = Vec::new();
     cx.each_shard(|shard| watched.append(&mut shard.watched_in(database)));
@@ -211,7 +211,7 @@ mod tests {
         found.sort();
         assert_eq!(found, ["", "$2", "$2", "*2", "a2", "a4"]);
         assert_eq!(fixture.reply(keys, &["KEYS", "x*"]), "*0 ");
-        // It looked, and left no trace.
+        // The command changed nothing.
         assert_eq!(fixture.run(dbsize, &["DBSIZE"]), (":10 ".into(), vec![]));
     }
 
@@ -237,7 +237,7 @@ mod tests {
         assert_eq!(fixture.run(randomkey, &["RANDOMKEY"]), ("$-1 ".into(), vec!["DEL a9".into()]));
     }
 
-    /// Redis 8.2.3 logs a flush of what is empty, too.
+    /// Redis 8.2.3 also records the flush of an empty database.
     #[test]
     fn flushes_empty_and_are_always_recorded() {
         let mut fixture = filled();
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn a_swap_that_brings_an_expired_key_is_no_change_to_who_watches_its_name() {
+    fn swapping_in_an_expired_key_keeps_its_watches_valid() {
         let mut fixture = filled();
         fixture.reply(expire::pexpire, &["PEXPIRE", "a1", "5"]);
         let flags = [watch(&mut fixture, 1, "a1"), watch(&mut fixture, 1, "a2")];

@@ -32,7 +32,7 @@ pub fn help(cx: &mut Context<'_>, _args: &Args<'_>) -> Result<(), CommandError> 
     Ok(())
 }
 
-/// What `of` says of the entry that argument 2 names.
+/// Applies `of` to the entry named by argument 2.
 fn describe<T>(cx: &mut Context<'_>, args: &Args<'_>, of: impl FnOnce(EntryRef<'_>) -> T) -> Option<T> {
     let key = cx.key(args.at(2));
     cx.inspect_untold(&key).map(of)
@@ -97,7 +97,7 @@ mod tests {
     use crate::fixture::Fixture;
 
     #[test]
-    fn what_is_known_of_a_value() {
+    fn object_describes_a_value() {
         let mut fixture = Fixture::new();
         let long = "x".repeat(41);
         for (name, value, encoding_name) in

@@ -24,7 +24,7 @@ use simurgh_protocol::{Args, CommandError, Reply};
 /// Bits of the cursor that hold the slot.
 const SLOT_BITS: u32 = SLOTS.trailing_zeros();
 
-/// What a call asks for.
+/// The options of SCAN.
 #[derive(Debug)]
 struct KeyScanOptions {
     common: ScanOptions,
@@ -101,7 +101,7 @@ impl ScanCall {
         self.slot
     }
 
-    /// Walks on, through one shard at the most, until so many more keys were seen.
+    /// Continues within one shard until `limit` more keys were seen.
     pub fn step(&mut self, cx: &mut Context<'_>, limit: u64) -> WalkProgress {
         let (now_ms, mut expired) = (cx.expiry_clock(), Vec::new());
         let until = self.options.common.count.min(self.seen.saturating_add(limit));

@@ -46,7 +46,7 @@ pub(crate) fn with_collections<'k, R>(
     let collections: Vec<Option<&Collection>> = keys.map(|bytes| place(bytes).map(|at: usize| &taken[at].1)).collect();
     let result = with(cx, &collections);
     for (key, collection) in taken {
-        let mut entry = cx.database_of(&key).occupied(&key).expect("nobody removed it meanwhile");
+        let mut entry = cx.database_of(&key).occupied(&key).expect("the shard stayed held");
         entry.put_collection(collection);
     }
     result

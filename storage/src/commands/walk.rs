@@ -13,7 +13,7 @@ use simurgh_protocol::glob::Glob;
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, Reply};
 
-/// Up to so many keys KEYS answers from one moment, with every shard held: about a millisecond.
+/// Up to this many keys, KEYS runs atomically with every shard held, in about a millisecond.
 pub const KEYS_AT_ONCE: usize = 8192;
 
 /// How far a step has come.
@@ -44,7 +44,7 @@ impl Walk {
         Some(layout.shard_of_slot(slot))
     }
 
-    /// The walk of a request, if that is what it asks for and it is large enough. What is wrong with a request its handler says.
+    /// Begins a walk if the request needs one. An invalid request gets none, and its handler reports the error.
     pub fn begin(
         command: DataCommand,
         args: &Args<'_>,
@@ -71,7 +71,7 @@ impl Walk {
         })
     }
 
-    /// Walks on, through one shard at the most, until so many more keys were seen.
+    /// Continues within one shard until `limit` more keys were seen.
     pub fn step(&mut self, cx: &mut Context<'_>, limit: u64) -> WalkProgress {
         match self {
             Self::Keys(keys) => keys.step(cx, limit),
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[test]
-    fn in_steps_of_any_size_keys_answers_what_it_does_at_once() {
+    fn keys_gives_the_same_reply_at_any_step_size() {
         let mut fixture = filled(3000);
         for limit in [1, 7, 1000, u64::MAX] {
             let mut found = walk(&mut fixture, "k*7", limit, |_| {});

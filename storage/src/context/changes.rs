@@ -13,7 +13,7 @@ impl Context<'_> {
         self.invalidate_watches(key);
     }
 
-    /// The same of a change that brings nothing to those who wait: elements are fewer, or the expiry is another.
+    /// Like `changed`, for a change that cannot serve a blocked command: fewer elements, or another expiry.
     pub fn changed_unawaited(&mut self, key: &Key<'_>) {
         self.effects.change();
         self.effects.touch(key.bytes);
@@ -21,21 +21,21 @@ impl Context<'_> {
         self.shard_of(key).key_changed(database, key.bytes);
     }
 
-    /// Tells those who watch a key, or wait for it, that it has changed.
+    /// Reports a changed key to caches, watches and blocked commands.
     #[inline]
     pub fn invalidate_watches(&mut self, key: &Key<'_>) {
         let shard = self.shards.shard(self.layout.shard_of(key));
         invalidate_watches_in(shard, self.effects, self.database, key);
     }
 
-    /// Those who wait for a key are to look at it again.
+    /// Marks a key as ready, so that commands blocked on it run again.
     pub fn signal_ready(&mut self, key: &Key<'_>) {
         let shard = self.shards.shard(self.layout.shard_of(key));
         signal_ready_in(shard, self.effects, self.database, key);
     }
 }
 
-/// Tells those who watch a key of this shard, or wait for it, that it has changed.
+/// As [`Context::invalidate_watches`], with the key's shard at hand.
 #[inline(always)]
 pub(super) fn invalidate_watches_in(shard: &mut Shard, effects: &mut Effects, database: usize, key: &Key<'_>) {
     if effects.watching || shard.is_observed() {
@@ -52,7 +52,7 @@ fn tell_observers(shard: &mut Shard, effects: &mut Effects, database: usize, key
     }
 }
 
-/// Tells those who wait for it.
+/// As [`Context::signal_ready`], with the key's shard at hand.
 fn signal_ready_in(shard: &Shard, effects: &mut Effects, database: usize, key: &Key<'_>) {
     if shard.is_awaited(database, key.bytes) {
         effects.wake(database, key.bytes);

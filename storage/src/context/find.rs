@@ -10,7 +10,7 @@ use crate::primitives::key_hash::Key;
 use simurgh_protocol::Reply;
 use simurgh_protocol::command::Origin;
 
-/// What a lookup leaves behind.
+/// The side effects of a lookup.
 #[derive(Clone, Copy)]
 pub(super) struct Traces {
     /// The access field notes the use.

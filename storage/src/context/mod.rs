@@ -41,21 +41,21 @@ use simurgh_protocol::resp::{Args, Reply};
 /// The settings that handlers read.
 #[derive(Clone, Debug)]
 pub struct HandlerSettings {
-    /// What the access field holds, by `maxmemory-policy`.
+    /// The meaning of the access field, by `maxmemory-policy`.
     pub access: AccessPolicy,
     /// `proto-max-bulk-len`: the longest string, in bytes.
     pub bulk_max: u64,
-    /// `lazyfree-lazy-user-flush`: FLUSHALL and FLUSHDB without an option free off the path.
+    /// `lazyfree-lazy-user-flush`: FLUSHALL and FLUSHDB without an option free in the background.
     pub lazy_flush: bool,
-    /// Up to which size collections are packed.
+    /// The size limits of packed collections.
     pub packing: Packing,
-    /// `notify-keyspace-events`: the events that somebody may hear of, and where.
+    /// `notify-keyspace-events`: the enabled classes and channels.
     pub events: Class,
-    /// What RESTORE takes on trust.
+    /// The checks that RESTORE skips.
     pub trust: crate::formats::rdb::dump::Trust,
 }
 
-/// A collection that takes more allocations than this is freed off the path, as Redis's lazy freeing has it.
+/// A collection that takes more allocations than this is freed in the background, as with Redis's lazy freeing.
 const FREED_IN_PLACE_MAX: usize = 64;
 
 /// Everything a handler may use.
@@ -80,7 +80,7 @@ pub struct Context<'a> {
     pub no_touch: bool,
     /// Where the command comes from.
     pub origin: Origin,
-    /// What is to be freed off the path.
+    /// Values to be freed in the background.
     pub discarded: &'a mut Vec<Discarded>,
     /// The shards that are held.
     pub shards: &'a mut dyn Shards,
@@ -233,12 +233,12 @@ impl<'a> Context<'a> {
         true
     }
 
-    /// Takes the key's entry out of the table, unless its time has come. Telling of the change is the caller's.
+    /// Takes the key's entry out of the table unless it has expired. The caller reports the change.
     pub(crate) fn take(&mut self, key: &Key<'_>) -> Option<Entry> {
         self.find(key, Traces::NONE).0.map(Occupied::take)
     }
 
-    /// Frees an entry, a large collection off the path.
+    /// Frees an entry, a large collection in the background.
     pub(crate) fn free(&mut self, mut entry: Entry) {
         if let Some(collection) = entry.take_collection() {
             self.discard(collection);
@@ -246,7 +246,7 @@ impl<'a> Context<'a> {
         entry.free();
     }
 
-    /// Frees a collection, a large one off the path.
+    /// Frees a collection, a large one in the background.
     pub fn discard(&mut self, collection: Collection) {
         if collection.free_effort() > FREED_IN_PLACE_MAX {
             self.discarded.push(Discarded::Collection(collection));
@@ -258,13 +258,13 @@ impl<'a> Context<'a> {
         self.write(key).is_some()
     }
 
-    /// Whether what has expired is there for the command as if it had not.
+    /// Whether the command sees expired keys as live.
     #[inline]
     pub(crate) fn shows_expired(&self) -> bool {
         self.is_replaying() || self.effects.shows_expired
     }
 
-    /// The time by which keys and fields are live: where what has expired is shown, before all of them.
+    /// The time that expiries are compared with. If expired keys are shown, it is earlier than all of them.
     #[inline]
     pub(crate) fn expiry_clock(&self) -> i64 {
         if self.shows_expired() { i64::MIN } else { self.now_ms }
@@ -291,8 +291,7 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Stores what a command has worked out from what was there: to subscribers the value is updated, not overwritten. The type
-    /// of what was there.
+    /// Stores a value derived from the old one, so no `overwritten` event is emitted. Returns the old type.
     pub fn store_update(
         &mut self,
         key: &Key<'_>,
@@ -345,7 +344,7 @@ impl<'a> Context<'a> {
         Some(old_type)
     }
 
-    /// Stores another form of the same value: logged, but no change to those who have read the key or watch it.
+    /// Stores another form of the same value: it is recorded, but invalidates neither caches nor watches.
     pub fn recast(&mut self, key: &Key<'_>, value: StringValue<'_>, encoding: Encoding) {
         if let Some(mut entry) = self.database_of(key).occupied(key) {
             entry.set_value(value, encoding);
@@ -353,8 +352,8 @@ impl<'a> Context<'a> {
         }
     }
 
-    /// Puts a whole entry under its key, in place of what was there. Watchers are told; counting the change is the caller's, who
-    /// may have counted it where the entry came from. The type of what was there.
+    /// Stores an entry and returns the type of the value that it replaces. Watches are invalidated. The caller counts
+    /// the change, since it may have done so at the entry's source.
     pub(crate) fn put(&mut self, key: &Key<'_>, entry: Entry) -> Option<&'static str> {
         let old = self.database_of(key).occupied(key).map(Occupied::take);
         let old_type = old.as_ref().map(|old| old.view().type_name());

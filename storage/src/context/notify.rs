@@ -5,7 +5,7 @@ use crate::keyspace::notify::{Class, KeyspaceEvent};
 use crate::primitives::key_hash::Key;
 
 impl Context<'_> {
-    /// Tells of an event, if anybody may want to hear of it.
+    /// Emits an event if its class is enabled.
     #[inline(always)]
     pub fn notify(&mut self, class: Class, name: &'static str, key: &Key<'_>) {
         if self.settings.events.meets(class) {
@@ -29,7 +29,7 @@ impl Context<'_> {
         }
     }
 
-    /// Tells that a command has put its own value in place of another, before it tells of itself.
+    /// Emits `overwritten` and `type_changed`. They precede the command's own event.
     #[inline(always)]
     pub(crate) fn notify_overwritten(&mut self, key: &Key<'_>, old_type: Option<&'static str>, new_type: &str) {
         if self.settings.events.meets(Class::OVERWRITTEN | Class::TYPE_CHANGED)
@@ -42,7 +42,7 @@ impl Context<'_> {
         }
     }
 
-    /// The same, or that the key is new.
+    /// Like `notify_overwritten`, or emits `new` if there was no value.
     pub(crate) fn notify_stored(&mut self, key: &Key<'_>, old_type: Option<&'static str>, new_type: &str) {
         match old_type {
             Some(_) => self.notify_overwritten(key, old_type, new_type),

@@ -15,7 +15,7 @@ use simurgh_protocol::resp::{Protocol, Range};
 use simurgh_protocol::{Args, CommandError};
 use std::sync::atomic::{AtomicBool, AtomicU8, Ordering};
 
-/// What a command waits for at its keys.
+/// The kind of value that a blocked command needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Awaits {
     /// A list that is there.
@@ -24,7 +24,7 @@ pub enum Awaits {
     SortedSet,
     /// A stream's new entry.
     Stream,
-    /// The same for a consumer group, which may also vanish: any change of the key is looked at.
+    /// A new entry for a consumer group. The group may also vanish, so any change of the key counts.
     Group,
 }
 
@@ -50,12 +50,12 @@ pub enum Null {
     Bulk,
 }
 
-/// A command's wish to wait.
+/// A command's request to block.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct BlockRequest {
     /// The keys that it waits for.
     pub keys: Vec<Box<[u8]>>,
-    /// What for.
+    /// The kind of value needed.
     pub awaits: Awaits,
     /// When it gives up, in milliseconds of Unix time; never if there is none.
     pub deadline_ms: Option<i64>,
@@ -97,11 +97,11 @@ fn deadline(milliseconds: i64, now_ms: i64) -> Result<Option<i64>, CommandError>
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
 pub enum WaiterState {
-    /// It waits.
+    /// The command is queued.
     Waiting = 0,
-    /// Somebody runs its command, and then either answers or lets it wait on.
+    /// The command is running; it will then be answered or wait again.
     Served = 1,
-    /// It was answered, its time is over, its client has gone, or somebody else ended its wait.
+    /// The command was answered, timed out or unblocked, or its client has gone.
     Ended = 2,
 }
 
@@ -129,7 +129,7 @@ pub struct Waiter {
     pub command: DataCommand,
     bytes: Vec<u8>,
     ranges: Vec<Range>,
-    /// What it waits for.
+    /// The kind of value needed.
     pub awaits: Awaits,
     /// The keys that it waits for.
     pub keys: Vec<Box<[u8]>>,
@@ -193,8 +193,8 @@ impl Waiter {
         }
     }
 
-    /// Ends the wait from outside; whether there was one to end. Who runs its command at this moment decides first, and may find that
-    /// it has to wait on: then it is ended all the same. That takes as long as one command.
+    /// Ends the wait and returns whether there was one. If the command is running on another thread, this spins until
+    /// that run is over, and ends the wait unless the run answered it.
     pub fn end(&self) -> bool {
         loop {
             if self.turn(WaiterState::Waiting, WaiterState::Ended) {
@@ -252,7 +252,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wait_that_goes_on_after_a_try_is_ended_by_who_came_meanwhile() {
+    fn an_unblock_during_a_failed_retry_ends_the_wait() {
         assert!(ended_while_served(WaiterState::Waiting));
         assert!(!ended_while_served(WaiterState::Ended));
     }

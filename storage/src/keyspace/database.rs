@@ -21,7 +21,7 @@ use std::ops::Range;
 pub(crate) const GROUP: usize = 128;
 /// A sparse database gets a table for every slot when it outgrows this many keys.
 const SPARSE_KEYS_MAX: usize = 128;
-/// What an expiry costs in the index: two words, and the share of a B-tree's slack.
+/// The bytes of an expiry in the index: two words, and the share of a B-tree's slack.
 const INDEX_BYTES: usize = 24;
 
 /// Where an entry is, until something changes.
@@ -157,7 +157,7 @@ impl Database {
         self.insert_entry(key, value.into_entry(key.bytes, expires_at, access));
     }
 
-    /// Makes room for so many keys, if there are none yet: tables that are as large as they will be are not made anew as they fill.
+    /// Sizes an empty database's tables for `keys` keys, so that loading does not resize them.
     pub fn reserve(&mut self, keys: usize) {
         let each = keys / self.slots.len().max(1);
         if each == 0 || !self.groups.is_empty() {
@@ -253,14 +253,14 @@ impl Database {
         keys
     }
 
-    /// Whether any hash has a field whose time has come.
+    /// Whether any hash has an expired field.
     #[must_use]
     #[inline]
     pub fn has_field_due(&self, now_ms: i64) -> bool {
         self.field_expiries.first().is_some_and(|(at, _)| *at <= now_ms)
     }
 
-    /// The key of a hash with a field whose time has come.
+    /// The key of a hash with an expired field.
     #[must_use]
     pub fn field_due(&self, now_ms: i64) -> Option<Vec<u8>> {
         let (at, hash) = *self.field_expiries.first()?;
@@ -368,7 +368,7 @@ fn expiring_in(table: &SlotTable) -> usize {
     table.iter().filter(|entry| entry.expires_at().is_some()).count()
 }
 
-/// What was taken out of a database and is freed off the path.
+/// Removed data that is freed in the background.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "few exist, and only on their way to being freed")]
 pub enum Discarded {

@@ -15,7 +15,7 @@ const DENSE: usize = 16;
 pub(crate) struct Databases {
     open: Box<Database>,
     open_number: usize,
-    /// What the indexes say of the open database. It is out of date, and is skipped there.
+    /// The open database's items in the indexes. They are stale, so searches skip them.
     open_indexed: Expiries,
     /// By number; `None` for the open database and for those that were never opened.
     parked: Vec<Option<Box<Database>>>,

@@ -22,19 +22,19 @@ pub struct RecordRun {
 /// The effects gathered since they were last taken.
 #[derive(Debug, Default)]
 pub struct Effects {
-    /// Whether anybody reads the records. Without a log and without replicas nothing is encoded.
+    /// Whether records are encoded. They are needed only by the append-only file and replicas.
     pub recording: bool,
-    /// The keyspace stands still (CLIENT PAUSE): a key whose time has come is not seen, but stays until the pause is over.
+    /// During CLIENT PAUSE, expired keys are hidden but not removed.
     pub keeps_expired: bool,
-    /// Data is imported (`import-mode`): an expiry in the past is set all the same, and only writes remove what has expired.
+    /// In `import-mode`, an expiry in the past is stored, and only writes remove expired keys.
     pub is_importing: bool,
-    /// The client is the source of the import: what has expired is there for it as if it had not.
+    /// The client is the import's source, and sees expired keys as live.
     pub shows_expired: bool,
-    /// Keyspace events in the order in which they happened; whoever delivers them takes them away.
+    /// Keyspace events in the order in which they happened; delivery drains them.
     pub events: Vec<KeyspaceEvent>,
-    /// Whether anybody wants to know which keys change (client-side caching).
+    /// Whether changed keys are collected, for client-side caching.
     pub watching: bool,
-    /// What has changed, if so; whoever tells of it takes it away.
+    /// The collected keys. Sending invalidations drains them.
     pub touched: Vec<Touched>,
     /// Keys that commands wait for and that have changed, in the order in which they did.
     pub ready: VecDeque<ReadyKey>,
@@ -57,7 +57,7 @@ pub struct Effects {
     flushed_all: bool,
 }
 
-/// What a command has changed.
+/// A change that client-side caches must learn of.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Touched {
     /// A key, in whatever database.
@@ -79,7 +79,7 @@ const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
 const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
 
 impl Effects {
-    /// No effects yet; `recording` says whether anybody reads the records.
+    /// No effects yet; `recording` says whether records are encoded.
     #[must_use]
     pub fn new(recording: bool) -> Self {
         Self { recording, ..Self::default() }
@@ -114,7 +114,7 @@ impl Effects {
         self.in_transaction && self.group.is_some_and(|group| self.records > group.records)
     }
 
-    /// Bytes that what has not been taken yet needs, roughly.
+    /// Approximate memory of the pending effects, in bytes.
     #[must_use]
     pub fn memory(&self) -> usize {
         let told = self.events.len() * size_of::<KeyspaceEvent>() + self.touched.len() * size_of::<Touched>();
@@ -166,7 +166,7 @@ impl Effects {
         self.events.len() | self.touched.len() | self.ready.len() != 0 || self.block.is_some()
     }
 
-    /// Notes that a key has changed, for those who have it in their caches.
+    /// Notes a changed key for client-side caching.
     #[inline]
     pub(crate) fn touch(&mut self, key: &[u8]) {
         if self.watching {
@@ -174,7 +174,7 @@ impl Effects {
         }
     }
 
-    /// The same, by no client's doing.
+    /// Notes a key removed by expiry or eviction, for client-side caching.
     pub(crate) fn lose(&mut self, key: &[u8]) {
         if self.watching {
             self.touched.push(Touched::Lost(key.into()));
@@ -215,7 +215,7 @@ impl Effects {
         self.changes_total += count;
     }
 
-    /// The command is to be recorded even if it changed nothing (a flush of what is empty already).
+    /// Records the command even if it changed nothing, such as a flush of an empty database.
     pub fn force(&mut self) {
         self.forced = true;
     }

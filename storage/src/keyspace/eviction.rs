@@ -77,7 +77,7 @@ impl EvictionPolicy {
         Self::ALL.into_iter().find(|policy| policy.name().eq_ignore_ascii_case(name))
     }
 
-    /// What the access field of entries holds under this policy.
+    /// The meaning of the access field under this policy.
     #[must_use]
     pub fn access(self, log_factor: u32, decay_minutes: u32) -> AccessPolicy {
         match self.order() {
@@ -143,13 +143,13 @@ pub struct Eviction<'a> {
     pub policy: EvictionPolicy,
     /// `maxmemory-samples`: keys drawn for each that goes.
     pub samples: usize,
-    /// What the access field holds.
+    /// The meaning of the access field.
     pub access: AccessPolicy,
     /// The time, in milliseconds of Unix time.
     pub now_ms: i64,
     /// The hash of this process.
     pub hasher: &'a KeyHasher,
-    /// `notify-keyspace-events`: the classes that somebody may hear of.
+    /// `notify-keyspace-events`: the enabled classes.
     pub events: Class,
 }
 
@@ -182,7 +182,7 @@ impl Eviction<'_> {
         self.fill(&mut pool, shard, random);
         let mut chosen = self.take_best(&mut pool, shard);
         if chosen.is_none() {
-            // All were stale, and may have kept fresh ones out. What is drawn now is fresh.
+            // All candidates were stale and may have displaced valid ones, so draw again.
             self.fill(&mut pool, shard, random);
             chosen = self.take_best(&mut pool, shard);
         }

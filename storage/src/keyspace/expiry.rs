@@ -10,8 +10,8 @@ use crate::keyspace::shard::Shard;
 /// Keys removed from one database before the databases are compared again.
 const STEP: usize = 16;
 
-/// Removes at most `limit` keys that are due, recording each and telling its watchers; `events` are the classes that somebody
-/// may hear of. Returns whether more are due.
+/// Removes at most `limit` keys that are due, recording each and invalidating its watches; `events` are the enabled
+/// classes. Returns whether more are due.
 pub fn expire_cycle(shard: &mut Shard, now_ms: i64, limit: usize, events: Class, effects: &mut Effects) -> bool {
     let (mut left, mut gone) = (limit, Vec::new());
     while let Some(database) = most_overdue(shard, now_ms) {
@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_due_goes_from_every_database_and_is_recorded() {
+    fn expiry_covers_every_database_and_is_recorded() {
         let mut fixture = Fixture::new();
         for database in [0, 3] {
             fixture.database = database;

@@ -107,7 +107,7 @@ impl<'a> Occupied<'a> {
         }
     }
 
-    /// Puts a string in place of what is there, with its expiry and access field. A collection that was there comes back.
+    /// Replaces the value, expiry and access field. Returns the old value if it was a collection.
     #[inline(always)]
     pub(crate) fn store(
         &mut self,
@@ -178,7 +178,8 @@ impl<'a> Occupied<'a> {
         self.borrow_collection()
     }
 
-    /// Takes the collection out to be read, if there is one; it goes back as it was before anybody else sees the entry.
+    /// Takes the collection out to be read, if there is one; the caller must put it back unchanged before the entry is
+    /// used again.
     pub(crate) fn borrow_collection(&mut self) -> Option<Collection> {
         let collection = self.exchange(Entry::take_collection)?;
         if let Some(at) = collection.next_field_expiry() {

@@ -74,14 +74,14 @@ pub struct ShardStats {
 pub struct Shard {
     index: usize,
     pub(crate) databases: Databases,
-    /// What was flushed before a snapshot had seen it.
+    /// Flushed databases that a snapshot has yet to write.
     pub(crate) detached: Vec<Database>,
     pub(super) watched: KeyMap<WatchedKey>,
     /// Commands that wait for a key, in the order in which they came.
     pub(super) waiting: WaitQueues,
     /// The keys that are the first to go when memory is short.
     pub(crate) eviction_pool: Pool,
-    /// What `INFO` reads.
+    /// Counters for `INFO`.
     pub stats: ShardStats,
     /// Position in the log of the last record that changed this shard: what a read that saw it must wait for.
     pub log_position: u64,
@@ -163,8 +163,8 @@ impl Shard {
         }
     }
 
-    /// Takes a database's content away, leaving it empty. Dropping what comes back is the caller's, off the path if it is large;
-    /// what a snapshot has not seen stays with the shard until then.
+    /// Empties a database and returns its content for the caller to free. Content that a snapshot has yet to write
+    /// stays with the shard instead.
     pub fn flush_database(&mut self, database: usize) -> Option<Database> {
         let taken = self.take_database(database);
         self.detach(taken)
@@ -200,13 +200,13 @@ impl Shard {
         }
     }
 
-    /// Takes a database out of a shard that nobody else sees.
+    /// Takes a database out of a shard that is not shared.
     pub fn take_database(&mut self, database: usize) -> Database {
         self.invalidate_watches_of(database, None);
         self.databases.take(database)
     }
 
-    /// Whether anybody watches a key or waits for one.
+    /// Whether any key is watched or awaited.
     #[inline]
     pub(crate) fn is_observed(&self) -> bool {
         !self.watched.is_empty() || !self.waiting.is_empty()
@@ -228,18 +228,18 @@ pub trait Shards {
     /// Shard `index`, which must be among those held.
     fn shard(&mut self, index: usize) -> &mut Shard;
 
-    /// Those that are held, one bit each.
+    /// The held shards.
     fn held(&self) -> ShardSet {
         ShardSet::below(SHARDS_MAX)
     }
 
-    /// Those of them that belong to jobs which wait.
+    /// The held shards that are borrowed from waiting jobs.
     fn borrowed(&self) -> ShardSet {
         ShardSet::EMPTY
     }
 
-    /// Takes further ones, if nobody who could move holds them; whether they are held now. `may_borrow`: also those of jobs that wait
-    /// for what is held already.
+    /// Tries to take more shards without waiting, and returns whether they are held. `may_borrow` also allows shards of
+    /// jobs that are waiting for this hold.
     fn try_take(&mut self, _wanted: ShardSet, _may_borrow: bool) -> bool {
         false
     }

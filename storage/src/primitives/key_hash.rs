@@ -66,7 +66,7 @@ impl std::fmt::Debug for KeyHasher {
 }
 
 impl KeyHasher {
-    /// A hash function that only those who know `seed` can predict.
+    /// A hash function that cannot be predicted without `seed`.
     #[must_use]
     pub fn new(seed: u64) -> Self {
         let cipher = WordCipher::new(seed);

@@ -166,7 +166,7 @@ impl<T: CollectionKind> Deref for View<'_, T> {
     type Target = T;
 
     fn deref(&self) -> &T {
-        T::of(&self.collection).expect("seen to when the view was made")
+        T::of(&self.collection).expect("checked when the view was made")
     }
 }
 

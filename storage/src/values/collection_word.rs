@@ -49,7 +49,8 @@ impl Type {
 /// A value that is nothing but a pointer.
 ///
 /// # Safety
-/// It has the size and layout of a `NonNull<u8>`: a transparent wrapper of one, or a box of something that has a size.
+/// The type has the size and layout of a `NonNull<u8>`: a transparent wrapper of one, or a box of something that has a
+/// size.
 unsafe trait Pointer: Sized {
     fn into_word(self) -> NonNull<u8> {
         const { assert!(size_of::<Self>() == size_of::<NonNull<u8>>()) };

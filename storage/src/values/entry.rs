@@ -3,7 +3,7 @@
 //! ```text
 //! 0         4             8               12        12+key        12+key+value
 //! [ meta u32 ][ key_length u32 ][ value_length u32 ][ key bytes ][ value bytes ][ expiry i64, if bit 31 of key_length ]
-//! meta: bits 0..4 encoding, 4 parity (whether a snapshot has seen it), 8..32 access (LRU clock or LFU counter, as Redis keeps them)
+//! meta: bits 0..4 encoding, 4 snapshot mark, 8..32 access (LRU clock or LFU counter, as Redis keeps them)
 //! encoding: 0..3 of a string, 3..8 a collection's type
 //! ```
 //!
@@ -39,14 +39,14 @@ const SNAPSHOT_MARK: u32 = 1 << 4;
 pub const LENGTH_MAX: usize = (1 << 31) - 1;
 const _: () = assert!(simurgh_protocol::resp::ARGUMENT_MAX <= LENGTH_MAX, "every argument fits an entry");
 
-/// What becomes of a key's expiry when its value is replaced.
+/// How a write changes the expiry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Expiry {
-    /// It stays.
+    /// Keeps the expiry.
     Keep,
-    /// It goes.
+    /// Removes the expiry.
     Clear,
-    /// It is set, in milliseconds of Unix time.
+    /// Sets the expiry, in milliseconds of Unix time.
     At(i64),
 }
 
@@ -75,7 +75,7 @@ impl Encoding {
     }
 }
 
-/// The bits of the encoding; the one above it is the parity, and three are free.
+/// The bits of the encoding; the one above it is the snapshot mark, and three are free.
 const ENCODING: u32 = 0xf;
 /// A collection's encoding is this and its type.
 const FIRST_TYPE: u32 = Encoding::Collection as u32;
@@ -133,7 +133,7 @@ impl Entry {
         }
     }
 
-    /// The same under another key.
+    /// Renames the entry.
     #[must_use]
     pub fn under(mut self, key: &[u8]) -> Self {
         let (collection, view) = (self.take_collection(), self.view());
@@ -286,7 +286,7 @@ impl Entry {
         }
     }
 
-    /// Puts bytes in place of as many, where there is no expiry: nothing of what is counted changes.
+    /// Overwrites a value of equal length without an expiry. No counter changes.
     #[inline]
     pub(crate) fn overwrite(&mut self, bytes: &[u8], encoding: Encoding, access: u32) {
         assert!(self.view().is_plain(bytes.len()), "only as many bytes fit");
@@ -311,7 +311,7 @@ impl Entry {
         }
     }
 
-    /// Grows a value that is bytes to `length`, zeros behind what was there, and marks it `raw`.
+    /// Pads a byte string with zeros to `length`, and marks it `raw`.
     pub fn grow_value(&mut self, length: usize) {
         assert!(length <= LENGTH_MAX, "a value is below 2 GiB");
         let (old, expires_at) = (self.view().value_length(), self.view().expires_at());

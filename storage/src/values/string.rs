@@ -87,7 +87,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn values_are_integers_only_in_their_only_spelling() {
+    fn only_canonical_numbers_are_stored_as_integers() {
         assert_eq!(StringValue::from_bytes(b"-12"), StringValue::Int(-12));
         for text in ["012", "+1", "1 ", "", "-0", "9223372036854775808"] {
             assert_eq!(StringValue::from_bytes(text.as_bytes()), StringValue::Bytes(text.as_bytes()));

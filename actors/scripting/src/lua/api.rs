@@ -17,7 +17,7 @@ const VERSION_NUMBER: i64 = 0x0008_0203;
 
 const BAD_REPLICATION: &str = "ERR Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.";
 
-/// What a library may use while it is loaded, but for what registers functions.
+/// The API available while a library loads, apart from `register_function`.
 pub(super) fn load_table(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Table> {
     let table = lua.create_table()?;
     table.raw_set("REDIS_VERSION", VERSION)?;

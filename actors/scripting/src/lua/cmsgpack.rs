@@ -151,7 +151,7 @@ fn write_table(table: TableRef<'_>, depth: usize, out: &mut Vec<u8>) -> Result<(
     })
 }
 
-/// Reads values: all there are, or with a `limit` so many, and then the offset behind them comes first.
+/// Decodes all values, or at most `limit`. With a limit, the next offset is returned first.
 fn read(lua: &Lua, args: &MultiValue, function: &str, limit: Option<i64>, offset: i64) -> mlua::Result<MultiValue> {
     let value = args.front();
     let text = match value {

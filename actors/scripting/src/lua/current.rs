@@ -7,11 +7,11 @@ use crate::Host;
 use std::cell::Cell;
 use std::ptr::NonNull;
 
-/// Where the host of the run is, while there is one and nobody uses it.
+/// The current run's host. Empty outside a run and while the host is borrowed.
 #[derive(Default)]
 pub(super) struct CurrentHost(Cell<Option<NonNull<dyn Host>>>);
 
-/// Puts back what was there before.
+/// Restores the previous host on drop.
 struct Restore<'a>(&'a Cell<Option<NonNull<dyn Host>>>, Option<NonNull<dyn Host>>);
 
 impl Drop for Restore<'_> {
@@ -34,8 +34,8 @@ impl CurrentHost {
     pub fn with<R>(&self, with: impl FnOnce(&mut dyn Host) -> R) -> Option<R> {
         let mut pointer = self.0.take()?;
         let _restore = Restore(&self.0, Some(pointer));
-        // SAFETY: `enter` is under way and has the only reference, which it does not use meanwhile; while this one lives, the place
-        // is empty, so nobody makes another.
+        // SAFETY: `enter` is under way and has the only reference, which it does not use meanwhile; while this one
+        // lives, the place is empty, so no second reference can be made.
         Some(with(unsafe { pointer.as_mut() }))
     }
 }

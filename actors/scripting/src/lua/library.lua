@@ -1,4 +1,4 @@
--- What libraries see: while one is loaded, `redis.register_function` and little else; when its functions run, what scripts see.
+-- The environment of libraries: while one is loaded, `redis.register_function` and little else; when its functions run, what scripts see.
 --
 -- A library's chunk has an environment of its own, an empty table whose reads fall through to either. Functions inherit it, so
 -- the switch is one assignment. What a library has kept of the first (local r = redis) stays what it was.

@@ -37,15 +37,15 @@ const BAD_NAME: &str = "ERR Library names can only contain letters, numbers, or 
 const EXISTS: &str = "ERR Function already exists in the library";
 const NO_MEMORY: &str = "ERR not enough memory";
 const TOO_MANY: &str = "ERR too many functions in one library";
-/// So many functions one library may have: a loop at load time must not fill the memory with names.
+/// The most functions in one library, so that a loop at load time cannot fill memory with names.
 const FUNCTIONS_MAX: usize = 100_000;
 
-/// So much the collector does after each load.
+/// The size of the collector's step after each load.
 const COLLECTED_PER_LOAD_KIB: c_int = 16;
 
 const NOT_NOW: &str = "ERR redis.register_function can only be called on FUNCTION LOAD command";
 
-/// What a library has registered so far.
+/// The functions that the loading library has registered so far.
 struct Registering {
     infos: Vec<Registered>,
     /// The names in small letters.
@@ -109,13 +109,13 @@ impl LoadedLibraries {
     /// Forgets those that are not among `ids`.
     pub fn keep(&mut self, ids: &BTreeSet<u64>) {
         let functions = &self.functions;
-        // What cannot be set free goes with the state.
+        // A library that cannot be released here is freed with the state.
         self.loaded.retain(|id| ids.contains(id) || functions.raw_set(*id, Value::Nil).is_err());
     }
 }
 
 impl LuaEngine {
-    /// Loads a library if it is not yet, and sees to it that its functions see what they are to see.
+    /// Loads a library if needed, and restores the functions' environment after an aborted load.
     pub(super) fn know(
         &mut self,
         library: &Library,

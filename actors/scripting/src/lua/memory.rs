@@ -43,12 +43,12 @@ impl Budget {
     /// A run begins.
     pub fn begin(&self, lua: &Lua) {
         let used = lua.used_memory();
-        // It fails for states with another allocator than ours has.
+        // This fails only for a state with a foreign allocator.
         let _ = lua.set_memory_limit(used.saturating_add(MEMORY_MAX));
         self.collect_at.set(used.saturating_add(MEMORY_MAX / 2));
     }
 
-    /// The run has ended; what is made of its end has no limit.
+    /// Removes the limit after a run, so that handling its result cannot fail for memory.
     pub fn lift(lua: &Lua) {
         let _ = lua.set_memory_limit(0);
     }
@@ -79,7 +79,7 @@ impl Budget {
         self.is_spent = kept > KEPT_MAX;
     }
 
-    /// What the state keeps is more than it may.
+    /// Whether the state retains more memory than its limit.
     pub fn is_spent(&self) -> bool {
         self.is_spent
     }

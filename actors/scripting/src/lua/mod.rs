@@ -48,14 +48,14 @@ struct FinalError {
     of_command: bool,
 }
 
-/// What the state's functions share.
+/// Data shared by the state's Rust functions.
 pub(super) struct EngineShared {
     watch: RefCell<Option<Rc<dyn Watchdog>>>,
     /// The server, for the run under way.
     host: current::CurrentHost,
     /// The command that is called; its memory is used again by the next.
     request: RefCell<native::call::Request>,
-    /// What it is answered: the reply, or the text of an error.
+    /// The command's reply, or an error text.
     answer: RefCell<Reply>,
     is_killed: Cell<bool>,
     /// The script has changed how the collector works.
@@ -67,7 +67,7 @@ pub(super) struct EngineShared {
     /// The protocol of the replies that the script sees.
     pub protocol: Cell<Protocol>,
     pub random: Cell<u64>,
-    /// The length that the run's reply, with what stands before it, must not exceed.
+    /// The limit on the reply buffer's length, including earlier replies.
     pub reply_max: Cell<usize>,
     budget: RefCell<Budget>,
 }
@@ -76,7 +76,7 @@ pub(super) struct EngineShared {
 pub struct LuaEngine {
     lua: Lua,
     shared: Rc<EngineShared>,
-    /// What scripts see as `redis`, from behind.
+    /// The writable table behind the scripts' read-only `redis`.
     redis: Table,
     caller: native::NativeCaller,
     /// The settings of `cjson`.
@@ -160,7 +160,7 @@ impl LuaEngine {
         Ok(engine)
     }
 
-    /// The same engine with another number of instructions between two looks at the watch.
+    /// Sets the number of instructions between two polls of the watchdog.
     ///
     /// # Errors
     /// When Lua refuses the hook.
@@ -179,7 +179,7 @@ impl LuaEngine {
         })
     }
 
-    /// The place of a script in the registry; it is read if it is not there yet.
+    /// A script's index in the registry. The script is compiled on first use.
     fn script(&mut self, digest: &str, script: &Script) -> Result<c_int, Vec<u8>> {
         if let Some(known) = self.compiled.get(digest) {
             return Ok(known.id());
@@ -241,7 +241,7 @@ impl LuaEngine {
         self.settle();
     }
 
-    /// Sees to it that what scripts have left behind is no more than it may be.
+    /// Keeps the memory left by earlier scripts within its limit.
     fn settle(&mut self) {
         let (lua, compiled) = (&self.lua, &mut self.compiled);
         self.shared.budget.borrow_mut().settle(lua, || {
@@ -255,8 +255,8 @@ impl LuaEngine {
         self.shared.error.borrow_mut().take().map_or_else(fault, |ended| ended.text)
     }
 
-    /// The line that tells of the error that ended a script: its text, the script, the place. Where nothing could be noted
-    /// (no memory), `fault` is all there is.
+    /// Builds a script's error line from the error's text, the script's name and the location. `fault` is the fallback
+    /// if memory ran out before they were noted.
     fn describe(&self, digest: &str, fault: impl FnOnce() -> Vec<u8>) -> ScriptError {
         let nothing_noted = || FinalError { text: fault(), place: None, of_command: false };
         let FinalError { text, place, of_command } =
@@ -337,7 +337,7 @@ fn locate(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Function> {
     let shared = shared.clone();
     lua.create_function(move |lua, fault: Value| {
         let place = raise::place_of_error(lua);
-        // What ended a script that is to end may have been raised by anything, also by what handles errors.
+        // A killed script reports the kill, even if an error handler raised something else.
         let text = if shared.is_killed.get() {
             raise::KILLED.to_vec()
         } else {
@@ -348,7 +348,7 @@ fn locate(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<Function> {
     })
 }
 
-/// What a script sees of an error that it has caught. `as_table`: errors of commands are tables, as `xpcall` shows them.
+/// Converts a caught error to a Lua value. `as_table`: errors of commands are tables, as `xpcall` shows them.
 fn repair(lua: &Lua, shared: &Rc<EngineShared>, as_table: bool) -> mlua::Result<Function> {
     let shared = shared.clone();
     lua.create_function(move |lua, fault: Value| {

@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn the_short_way_prints_what_the_long_way_prints() {
+    fn fast_and_general_formatting_agree() {
         for digits in [0.0, -0.0, 1.0, -15.0, 999.0, 12_345_678.0, 99_999_999_999_999.0, 1.0 / 3.0] {
             for (power, precision) in (-20..20).flat_map(|power| (1..=14).map(move |precision| (power, precision))) {
                 let (value, mut out) = (digits / 10_f64.powi(power), Vec::new());

@@ -5,13 +5,13 @@ use mlua::{Error, Lua, Table, Value};
 /// An error on its way through Lua.
 #[derive(Clone, Debug, thiserror::Error)]
 pub(super) enum RaisedError {
-    /// Of a library: a string for who catches it.
+    /// A library's error. `pcall` returns it as a string.
     #[error("{}", String::from_utf8_lossy(.0))]
     Text(Vec<u8>),
     /// Of a command: a table with the field `err`.
     #[error("{}", String::from_utf8_lossy(.0))]
     Command(Vec<u8>),
-    /// SCRIPT KILL: nobody catches it.
+    /// SCRIPT KILL. A script cannot catch it.
     #[error("ERR Error running script: Script killed by user with SCRIPT KILL.")]
     Killed,
 }
@@ -57,7 +57,7 @@ pub(super) fn bad_argument(lua: &Lua, index: usize, function: &str, what: &str) 
     fault(lua, &format!("bad argument #{index} to '{function}' ({what})"))
 }
 
-/// The same, of another type than was expected.
+/// The error for an argument of the wrong type.
 pub(super) fn bad_type(lua: &Lua, index: usize, function: &str, expected: &str, found: Option<&Value>) -> Error {
     let found = found.map_or("no value", type_name);
     bad_argument(lua, index, function, &format!("{expected} expected, got {found}"))
@@ -72,7 +72,7 @@ pub(super) fn type_name(value: &Value) -> &'static str {
     }
 }
 
-/// An error of a command, as a table for who catches it.
+/// A command's error, which is a table when caught.
 pub(super) fn command_error(text: impl Into<Vec<u8>>) -> Error {
     Error::external(RaisedError::Command(text.into()))
 }
@@ -84,7 +84,7 @@ fn raised(error: &Error) -> Option<&RaisedError> {
     }
 }
 
-/// The first line of an error that is none of ours: what follows is for who debugs the server.
+/// The first line of an error from `mlua`, without the debugging details after it.
 pub(super) fn first_line(error: &Error) -> String {
     let text = match error {
         Error::CallbackError { cause, .. } => return first_line(cause),

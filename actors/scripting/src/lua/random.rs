@@ -5,7 +5,7 @@ use super::raise::{bad_argument, bad_type, fault};
 use mlua::{Lua, MultiValue, Table};
 use std::rc::Rc;
 
-/// The state of `lrand48` before anybody seeds it.
+/// The initial state of `lrand48`.
 pub(super) const FIRST: u64 = 0x1234_ABCD_330E;
 const MASK: u64 = (1 << 48) - 1;
 

@@ -30,7 +30,7 @@ for _, name in ipairs { 'assert', 'error', 'gcinfo', 'ipairs', 'rawequal', 'sele
   globals[name] = _G[name]
 end
 
--- Who changes how the collector works changes it for one run.
+-- Collector settings last for one run.
 function globals.collectgarbage(option, argument)
   if option ~= nil and option ~= 'collect' and option ~= 'count' and option ~= 'step' then
     collector_set()
@@ -71,7 +71,7 @@ function globals.setmetatable(of, metatable)
   return setmetatable(of, metatable)
 end
 
--- What the server's functions raise is no Lua value until it is caught.
+-- An error of the server's functions becomes a Lua value when it is caught.
 local function settle(succeeded, ...)
   if succeeded then
     return true, ...

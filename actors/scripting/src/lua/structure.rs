@@ -118,7 +118,7 @@ impl<'a> StructFormat<'a> {
                 }
                 self.align = align;
             }
-            // Nobody asks what an unknown letter would take.
+            // `struct.size` ignores unknown letters.
             _ if self.function == "size" => {}
             _ => {
                 let text = format!("invalid format option '{}'", char::from(letter));
@@ -209,7 +209,7 @@ fn unpack(lua: &Lua, args: &MultiValue) -> mlua::Result<MultiValue> {
     }
     let (text, data) = (text.as_bytes(), data.as_bytes());
     let mut format = StructFormat::new(lua, "unpack", &text);
-    // What is below wraps round in C, far behind the end.
+    // A negative position wraps in C, to far beyond the end.
     let mut at = if start < 0.0 { usize::MAX } else { start as usize - 1 };
     let (mut values, mut held): (Vec<Value>, usize) = (Vec::new(), 0);
     let short = || bad_argument(lua, 2, "unpack", "data string too short");

@@ -32,7 +32,7 @@ impl Host for EchoHost {
     }
 }
 
-/// Kills after so many looks.
+/// Kills the script after this many polls.
 pub(super) struct CountingWatchdog(pub Cell<u32>);
 
 impl Watchdog for CountingWatchdog {
@@ -50,7 +50,7 @@ fn run_on(engine: &mut LuaEngine, server: &mut EchoHost, source: &str, protocol:
     run_for(30, engine, server, source, protocol)
 }
 
-/// The same, killed only after so many looks.
+/// Runs a script that is killed after `looks` polls.
 fn run_for(looks: u32, engine: &mut LuaEngine, server: &mut EchoHost, source: &str, protocol: Protocol) -> String {
     let script = Script::new(source.as_bytes()).expect("a script");
     let digest = sha1_hex(source.as_bytes());
@@ -230,7 +230,7 @@ fn descriptions_do_not_fill_the_memory() {
 
 /// As Redis words it; a library that has kept `redis` from its loading has no other way to get there.
 #[test]
-fn nothing_is_registered_but_while_a_library_loads() {
+fn functions_register_only_during_a_load() {
     let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), EchoHost::default());
     let source =
         b"#!lua name=l\nlocal r = redis\nr.register_function('f', function() r.register_function('g', r.log) end)";
@@ -255,7 +255,7 @@ fn the_globals_are_those_of_redis() {
 
 /// On a stack as the server's threads and fibers have it, since that of a test is small for code that is not optimized.
 #[test]
-fn what_goes_too_far_is_ended() {
+fn scripts_beyond_a_limit_are_stopped() {
     let thread = std::thread::Builder::new().stack_size(8 << 20).spawn(go_too_far).expect("a thread");
     thread.join().expect("nothing breaks");
 }
@@ -286,7 +286,7 @@ fn go_too_far() {
 
 /// On a stack as the server's threads have it.
 #[test]
-fn no_run_takes_more_memory_than_its_due_whatever_it_builds() {
+fn no_run_exceeds_its_memory_limit() {
     let thread = std::thread::Builder::new().stack_size(8 << 20).spawn(build_without_end).expect("a thread");
     thread.join().expect("nothing breaks");
 }
@@ -323,16 +323,16 @@ fn build_without_end() {
 
 /// Lua 5.1 does not collect when memory runs out.
 #[test]
-fn what_a_run_no_longer_needs_does_not_count() {
+fn garbage_does_not_count_towards_the_memory_limit() {
     let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     let source = "local t = {} for i = 1, 140 do t[i] = ('x'):rep(2^17 - 10) .. i end \
                   for i = 1, 400 do local s = ('y'):rep(2^17 - 10) .. i for j = 1, 2000 do end end return #t";
     assert_eq!(run_on(&mut engine, &mut server, source, Protocol::Resp2), ":140");
 }
 
-/// What libraries keep is not counted against who runs next, until it is too much for the engine.
+/// Memory kept by libraries does not count against the next run, up to the engine's own limit.
 #[test]
-fn what_others_keep_does_not_count() {
+fn library_memory_does_not_count_against_a_run() {
     let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), EchoHost::default());
     let source = b"#!lua name=l\nlocal kept = {}\n\
                    redis.register_function('keep', function() for i = 1, 100 do kept[#kept + 1] = ('x'):rep(2^17) .. #kept end return #kept end)\n\
@@ -352,7 +352,7 @@ fn what_others_keep_does_not_count() {
 }
 
 #[test]
-fn scripts_that_are_kept_compiled_give_way() {
+fn compiled_scripts_are_dropped_when_memory_is_short() {
     let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());
     for number in 0..40 {
         let source =
@@ -364,7 +364,7 @@ fn scripts_that_are_kept_compiled_give_way() {
 
 /// The places for references to values are fewer than what a script can give or ask for.
 #[test]
-fn more_values_than_there_are_places_for_are_refused() {
+fn too_many_values_are_refused() {
     let many = "local t = {} for i = 1, 7990 do t[i] = 'x' .. i end ";
     let too_many = "ERR user_script:1: stack overflow (too many arguments) script: SHA, on @user_script:1.";
     let (mut engine, mut server) = (LuaEngine::new().expect("an engine"), EchoHost::default());

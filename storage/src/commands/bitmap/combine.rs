@@ -58,9 +58,9 @@ impl BitOperation {
 struct BitopAccumulator {
     operation: BitOperation,
     keys: usize,
-    /// AND, OR, XOR of all; for DIFF, DIFF1 and ANDOR the first key, for ONE what is in exactly one.
+    /// AND, OR, XOR of all; for DIFF, DIFF1 and ANDOR the first key, for ONE the bits set in exactly one.
     bits: Vec<u8>,
-    /// DIFF, DIFF1, ANDOR: what is in any but the first key. ONE: what is in any key.
+    /// DIFF, DIFF1, ANDOR: the union of all keys but the first. ONE: the union of all keys.
     others: Vec<u8>,
 }
 

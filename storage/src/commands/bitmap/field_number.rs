@@ -14,12 +14,12 @@ pub struct FieldType {
     pub bits: u32,
 }
 
-/// What becomes of a number that does not fit.
+/// How an overflow is handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Overflow {
     /// Only its lowest bits are kept.
     Wrap,
-    /// It becomes the nearest that fits.
+    /// The result is clamped to the range.
     Saturate,
     /// Nothing is written.
     Fail,

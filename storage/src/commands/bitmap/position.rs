@@ -5,7 +5,7 @@ use crate::context::Context;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
-/// What is sought, and where.
+/// The bit to find and the range to search.
 struct BitposRequest {
     bit: bool,
     start: i64,
@@ -44,7 +44,7 @@ pub fn bitpos(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     let (entry, reply) = cx.lookup(&key);
     let found = match entry {
         Some(entry) => entry.string()?.with_text(|text| request.find(text)),
-        // What is not there is all zeros.
+        // A missing key reads as zeros.
         None => (!request.bit).then_some(0),
     };
     match found {

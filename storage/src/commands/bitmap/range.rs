@@ -5,7 +5,7 @@
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
-/// What the offsets of a request count.
+/// The unit of a request's offsets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum OffsetUnit {
     /// Bytes, unless the request says otherwise.

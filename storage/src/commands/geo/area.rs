@@ -11,7 +11,7 @@ const RADIUS_METRES: f64 = 6_372_797.560_856;
 /// Half of the earth's circumference in the Mercator projection, in metres.
 const MERCATOR_MAX: f64 = 20_037_726.37;
 
-/// What is searched, in metres around a place.
+/// The search area, in metres around the centre.
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum SearchShape {
     Circle { radius: f64 },

@@ -68,7 +68,7 @@ fn spread(value: u32) -> u64 {
     ROUNDS.iter().fold(u64::from(value), |bits, (shift, mask)| (bits | bits << shift) & mask)
 }
 
-/// What [`spread`] has made of them.
+/// The inverse of [`spread`].
 fn gather(bits: u64) -> u32 {
     const ROUNDS: [(u32, u64); 5] = [
         (1, 0x3333_3333_3333_3333),
@@ -129,7 +129,7 @@ impl Coordinates {
     }
 }
 
-/// A score as the bits that x86 makes of it: what is below zero wraps, what is too large becomes zero.
+/// Converts a score to bits as x86 does: negative values wrap, and too large ones become zero.
 fn to_bits(score: f64) -> u64 {
     const HALF: f64 = (1_u64 << 63) as f64;
     let signed = |value: f64| if (-HALF..HALF).contains(&value) { value as i64 as u64 } else { 1 << 63 };
@@ -154,7 +154,7 @@ impl GeoHash {
         Area { latitudes: span(gather(self.bits), LATITUDES), longitudes: span(gather(self.bits >> 1), LONGITUDES) }
     }
 
-    /// The box so many boxes (-1, 0 or 1) to the east and to the north; past the edge the world begins again.
+    /// The neighbouring box at offsets of -1, 0 or 1 to the east and north, wrapping at the edges.
     pub fn beside(self, east: i8, north: i8) -> Self {
         let used = u64::MAX >> (64 - 2 * u32::from(self.steps));
         // A place on the eastern or northern edge lies in a box past the last, whose bits stay until they are moved.

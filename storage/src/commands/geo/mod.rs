@@ -1,13 +1,13 @@
 //! Geospatial indexes: sorted sets whose scores are geohashes.
 //!
-//! | file | what |
+//! | file | holds |
 //! | --- | --- |
 //! | `hash` | a place as a number, and back |
 //! | `area` | distances, and the boxes that cover an area |
-//! | `polygon` | what lies in a polygon |
+//! | `polygon` | containment in a polygon |
 //! | `add` | GEOADD |
 //! | `read` | GEOPOS GEODIST GEOHASH |
-//! | `query`, `search` | GEOSEARCH, GEOSEARCHSTORE, GEORADIUS, GEORADIUSBYMEMBER, what they ask for and what they find |
+//! | `query`, `search` | GEOSEARCH, GEOSEARCHSTORE, GEORADIUS, GEORADIUSBYMEMBER: parsing and searching |
 //!
 //! Commands: <https://redis.io/docs/latest/commands/?group=geo>.
 

@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn what_edges_enclose_an_odd_number_of_times_is_inside() {
+    fn containment_follows_the_even_odd_rule() {
         let corner = polygon(&[(0.0, 0.0), (0.0, 10.0), (10.0, 10.0), (10.0, 5.0), (5.0, 5.0), (5.0, 0.0)]);
         assert!(contains(&corner, 2.0, 2.0) && contains(&corner, 8.0, 8.0) && !contains(&corner, 8.0, 2.0));
         assert_eq!(corner.bounds.0, DegreeSpan { min: 0.0, max: 10.0 });

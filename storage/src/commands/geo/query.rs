@@ -35,7 +35,7 @@ pub(super) enum DistanceOrder {
     Falling,
 }
 
-/// What a command asks for.
+/// A parsed search.
 #[derive(Debug)]
 pub(super) struct GeoQuery {
     /// Around which place; none if it was a member of a set that is not there.
@@ -147,7 +147,7 @@ impl GeoQuery {
         Ok(2)
     }
 
-    /// What only GEOSEARCH and GEOSEARCHSTORE have.
+    /// Parses the options specific to GEOSEARCH and GEOSEARCHSTORE.
     fn read_search(
         &mut self,
         args: &Args<'_>,

@@ -45,7 +45,7 @@ fn a_polygon_of_the_whole_world_holds_everything() {
 
 /// Redis 8.2 does not know it.
 #[test]
-fn what_a_polygon_has_found_is_logged_by_its_outcome() {
+fn a_polygon_search_is_recorded_by_its_outcome() {
     let mut fixture = sicily();
     let words: Vec<&str> = "GEOSEARCHSTORE d S BYPOLYGON 3 14 36 14 40 18 36".split(' ').collect();
     let logged = vec!["DEL d".to_owned(), "ZADD d 3479447370796909 Catania".to_owned()];

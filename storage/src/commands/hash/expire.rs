@@ -11,7 +11,7 @@ use crate::primitives::key_hash::Key;
 use crate::values::hash::Hash;
 use simurgh_protocol::{Args, CommandError};
 
-/// What a field is answered with: there is none.
+/// The reply for a missing field.
 pub(super) const NO_FIELD: i64 = -2;
 /// The field has no expiry.
 pub(super) const NO_EXPIRY: i64 = -1;
@@ -116,14 +116,14 @@ fn reply_each(cx: &mut Context<'_>, answers: impl ExactSizeIterator<Item = i64>)
     answers.for_each(|answer| cx.reply.integer(answer));
 }
 
-/// What a command does to the expiry of fields.
+/// A change to the expiry of fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum FieldExpiryChange {
-    /// It removes it.
+    /// Removes the expiry.
     Persist,
-    /// It sets it.
+    /// Sets the expiry.
     Expire(i64),
-    /// It sets it to a time that has passed, so the fields go.
+    /// The new time has passed, so the fields are deleted.
     Delete,
 }
 
@@ -150,7 +150,7 @@ impl FieldExpiryChange {
         DONE
     }
 
-    /// Logs that it was made to `fields`, and tells of it.
+    /// Records the change of `fields` and emits its event.
     pub fn tell(self, cx: &mut Context<'_>, key: &Key<'_>, fields: &[&[u8]]) {
         if fields.is_empty() {
             return;

@@ -11,15 +11,16 @@ use crate::values::hash::Hash;
 /// Fields that one command removes at most when it names none.
 const FORGOTTEN_MAX: usize = 64;
 
-/// Removes those of `fields` whose time has come, logs it and tells of it. A handler that is about to look at or change fields calls
-/// this first; where nothing is due in the whole database, that costs one comparison.
+/// Removes the expired ones among `fields`, with a record and an event. A handler that is about to look at or change
+/// fields calls this first; where nothing is due in the whole database, that costs one comparison.
 pub(super) fn forget_expired<'f>(cx: &mut Context<'_>, key: &Key<'_>, fields: impl Iterator<Item = &'f [u8]>) {
     if forget_before_set(cx, key, fields) {
         cx.notify_if_gone(key);
     }
 }
 
-/// The same without telling that the key has gone, which it may be back from at once. Whether there were any.
+/// Like `forget_expired`, without an event for an emptied key, which may be recreated at once. Returns whether any
+/// field expired.
 pub(super) fn forget_before_set<'f>(
     cx: &mut Context<'_>,
     key: &Key<'_>,
@@ -41,7 +42,7 @@ pub(crate) fn forget_read<'f>(cx: &mut Context<'_>, key: &Key<'_>, fields: impl 
     }
 }
 
-/// As [`forget_read`], for a command that names no fields: of those whose time has come, the first.
+/// As [`forget_read`], for a command that names no fields: removes the earliest expired ones.
 pub(super) fn forget_some_expired(cx: &mut Context<'_>, key: &Key<'_>) {
     let now_ms = cx.now_ms;
     if cx.effects.keeps_expired {
@@ -77,8 +78,8 @@ fn report_expired_fields(cx: &mut Context<'_>, key: &Key<'_>, gone: &[&[u8]]) {
     cx.notify(Class::HASH, "hexpired", key);
 }
 
-/// Removes at most `limit` fields that are due, recording them and telling of them; `events` are the classes that somebody wants to hear
-/// of. Returns whether more are due.
+/// Removes at most `limit` fields that are due, with records and events; `events` are the enabled classes. Returns
+/// whether more are due.
 pub fn expire_fields(
     shard: &mut Shard,
     hasher: &KeyHasher,

@@ -10,15 +10,15 @@ use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError, Reply};
 use std::collections::BTreeSet;
 
-/// How often a pick may fall on a field whose time has come before the live ones are counted out.
+/// How many picks may hit expired fields before the live ones are enumerated.
 const TRIES: usize = 64;
-/// A call for more than one in so many of the fields strikes some out instead of picking.
+/// Above 1/DENSE of the fields, a call eliminates fields instead of picking them.
 const DENSE: usize = 3;
 
 /// `HRANDFIELD key [count [WITHVALUES]]`: a field or null, or an array of some; a negative count allows repetition.
 pub fn hrandfield(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (key, now_ms) = (cx.first_key(args), field_clock(cx));
-    // Whatever was drawn for the answer, the source is at hand without the context.
+    // A generator of its own, so that picking does not borrow the context.
     let mut random = Random::new(cx.random.next_u64());
     if args.len() == 2 {
         forget_some_expired(cx, &key);

@@ -73,7 +73,7 @@ fn list(cx: &mut Context<'_>, args: &Args<'_>, write: impl Fn(HashRow<'_>, &mut 
     Ok(())
 }
 
-/// `HLEN key`: the number of fields, those included whose time has come but that are still there.
+/// `HLEN key`: the number of fields, including expired ones that are not yet removed.
 pub fn hlen(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     let (hash, reply) = cx.look::<Hash>(&key)?;

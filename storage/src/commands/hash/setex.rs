@@ -21,7 +21,7 @@ enum HsetexCondition {
     AllThere,
 }
 
-/// What a call asks for, and where its fields begin.
+/// The options of HSETEX, and the index of its first field.
 struct HsetexOptions {
     condition: Option<HsetexCondition>,
     expiry: Option<Expiry>,

@@ -53,7 +53,7 @@ fn answer_and_change(
     let mut reply = std::mem::take(cx.reply);
     let mut touched = Vec::new();
     reply.array(fields.len());
-    // Its type has been seen to.
+    // The type was checked above.
     let mut hash = cx.edit::<Hash>(key).ok().flatten();
     for field in fields.iter() {
         let row = hash.as_deref().and_then(|hash| hash.find(field));

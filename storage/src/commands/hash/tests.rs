@@ -31,7 +31,7 @@ fn events(fixture: &mut Fixture, handler: Handler, line: &str) -> Vec<&'static s
 }
 
 #[test]
-fn what_is_relative_or_conditional_is_logged_by_its_outcome() {
+fn relative_and_conditional_expiries_are_recorded_by_outcome() {
     check(
         &mut with_hash("HSET h f1 a f2 b f3 c f4 d n 5"),
         &[
@@ -76,7 +76,7 @@ fn times_at_the_boundaries() {
     );
 }
 
-/// A field is invisible from its millisecond on to every command; whoever names it logs that it is gone.
+/// A field is invisible from its millisecond on to every command; a command that names it records its removal.
 #[test]
 fn expired_fields_are_not_seen() {
     let mut fixture = with_hash("HSET h a 1 b 2 c 3 d 4 e 5 g 6 i 7 j 8 keep 6");
@@ -121,7 +121,7 @@ fn a_replay_lets_no_field_expire() {
 }
 
 #[test]
-fn while_the_keyspace_stands_still_expired_fields_are_not_seen_but_stay() {
+fn a_pause_hides_expired_fields_without_removing_them() {
     let mut fixture = with_hash("HSET h a 1 b 2");
     fixture.reply(hpexpire, &["HPEXPIRE", "h", "1", "FIELDS", "1", "a"]);
     fixture.now_ms += 1;
@@ -159,7 +159,7 @@ fn events_are_those_of_redis() {
     fixture.now_ms += 1;
     fixture.events.clear();
     assert_eq!(events(&mut fixture, hget, "HGET h f"), ["hexpired", "del"]);
-    // What comes back at once has not gone; Redis 8.2.3 tells the same.
+    // A key that is recreated at once gets no `del` event, as in Redis 8.2.3.
     events(&mut fixture, hsetex, "HSETEX h PX 5 FIELDS 1 f v");
     fixture.now_ms += 5;
     assert_eq!(events(&mut fixture, hsetex, "HSETEX h FNX FIELDS 1 f v"), ["hexpired", "hset"]);
@@ -177,7 +177,7 @@ fn cycle(fixture: &mut Fixture, limit: usize) -> (bool, Vec<String>, Vec<&'stati
 }
 
 #[test]
-fn the_cron_removes_what_is_due_in_bounded_steps() {
+fn the_timer_removes_expired_fields_in_bounded_steps() {
     let mut fixture = Fixture::with_shards(1);
     fixture.settings.packing.hash_entries = 20;
     for (key, fields) in [("small", 5), ("large", 100)] {

@@ -45,7 +45,7 @@ fn tell(cx: &mut Context<'_>, args: &Args<'_>, of: impl Fn(i64) -> i64) -> Resul
     Ok(())
 }
 
-/// The milliseconds left, 0 of what has expired and is seen all the same.
+/// Milliseconds left; 0 for an expired field that is still visible.
 fn left(at: i64, now_ms: i64) -> i64 {
     at.saturating_sub(now_ms).max(0)
 }

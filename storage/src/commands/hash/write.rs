@@ -56,7 +56,7 @@ pub fn hsetnx(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     Ok(())
 }
 
-/// `HDEL key field ...`: how many fields there were, those included whose time has come but that were still there, as in Redis.
+/// `HDEL key field ...`: how many fields there were, including expired ones that were not yet removed, as in Redis.
 pub fn hdel(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     let removed = match cx.edit::<Hash>(&key)? {

@@ -18,7 +18,7 @@ pub(super) fn longest(cx: &Context<'_>) -> usize {
     usize::try_from(cx.settings.packing.hyperloglog_sparse_bytes).unwrap_or(usize::MAX)
 }
 
-/// Stores a sketch in place of the one that was there, and tells of it.
+/// Replaces the key's sketch and emits the event.
 fn store(cx: &mut Context<'_>, key: &Key<'_>, bytes: &[u8]) {
     cx.store_as(key, StringValue::Bytes(bytes), entry::Encoding::Raw, Expiry::Keep);
     cx.notify(Class::STRING, CHANGED, key);
@@ -82,7 +82,7 @@ pub fn pfcount(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     Ok(())
 }
 
-/// A cached count is whatever somebody has written there.
+/// A client can write any cached count, so the cast may wrap.
 fn reply_count(cx: &mut Context<'_>, count: u64) {
     cx.reply.integer(count as i64);
 }

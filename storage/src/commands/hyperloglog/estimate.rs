@@ -22,7 +22,7 @@ pub fn estimate(histogram: &[u32; VALUES]) -> u64 {
     }
     sum += all * sigma(f64::from(histogram[0]) / all);
     let estimate = (ALPHA * all * all / sum).round();
-    // Only registers that no elements lead to ask for so many; this is what C makes of them.
+    // Only forged registers give such an estimate. The result matches C's conversion.
     if estimate < BEYOND { estimate as u64 } else { 1 << 63 }
 }
 

@@ -1,6 +1,6 @@
 //! HyperLogLog: strings that estimate how many distinct elements they were given.
 //!
-//! | file | what |
+//! | file | holds |
 //! | --- | --- |
 //! | `commands` | PFADD PFCOUNT PFMERGE |
 //! | `inspect` | PFDEBUG PFSELFTEST |

@@ -56,7 +56,7 @@ impl<'a> Sketch<'a> {
         if self.0[ENCODING] == 0 { SketchEncoding::Dense } else { SketchEncoding::Sparse }
     }
 
-    /// What comes behind the header.
+    /// The bytes after the header.
     pub fn body(&self) -> &'a [u8] {
         &self.0[HEADER..]
     }

@@ -15,7 +15,7 @@ use simurgh_protocol::CommandError;
 const VALUE_MAX: u8 = 32;
 const VALUE_RUN_MAX: usize = 4;
 const SHORT_RUN_MAX: usize = 64;
-/// After a change, so many runs are looked at for two to merge.
+/// How many runs are checked for merging after a change.
 const MERGE_LOOKS: usize = 5;
 
 /// Registers of the same value.
@@ -79,12 +79,12 @@ pub fn merge_into_dense(bytes: &[u8], packed: &mut [u8]) -> Result<(), CommandEr
     if index == REGISTERS { Ok(()) } else { Err(CORRUPT) }
 }
 
-/// What came of a register to be raised.
+/// The outcome of raising a register.
 #[derive(Debug, PartialEq, Eq)]
 pub enum RaiseOutcome {
-    /// It was as high already.
+    /// The register was as high already.
     No,
-    /// It is higher now.
+    /// The register was raised.
     Yes,
     /// The sparse representation cannot say it, or not in so few bytes.
     TooLarge,

@@ -40,7 +40,7 @@ fn a_sketch_has_the_bytes_that_redis_gives_it() {
 }
 
 #[test]
-fn what_changes_a_sketch_is_recorded_and_nothing_else() {
+fn only_changes_of_a_sketch_are_recorded() {
     let mut fixture = Fixture::new();
     assert_eq!(fixture.run(pfadd, &["PFADD", "h"]).1, ["PFADD h"]);
     assert!(fixture.run(pfadd, &["PFADD", "h"]).1.is_empty());
@@ -83,8 +83,7 @@ fn the_self_test_passes() {
     assert_eq!(Fixture::new().reply(pfselftest, &["PFSELFTEST"]), "+OK ");
 }
 
-/// What a client may have written with SET. Runs that say more than there are registers would write beyond the registers of
-/// whoever believes them.
+/// A client can SET any bytes. Unchecked, runs longer than the register array would write out of bounds.
 #[test]
 fn hostile_strings_are_refused() {
     let no_sketch: [&[u8]; 6] = [
@@ -155,7 +154,7 @@ proptest! {
         prop_assert_eq!(dense::registers(&dense::bytes(&plain)), plain);
     }
 
-    /// Any bytes behind a good header: an answer or an error, and what is counted fits what is stored.
+    /// Any body after a valid header gives a reply or an error, and the count matches the stored registers.
     #[test]
     fn any_runs_are_read_safely(mut runs in prop::collection::vec(prop_oneof![Just(0x7f), Just(0xff), any::<u8>()], 0..80), index in 0..REGISTERS, value in 1..60u8) {
         if let Ok(registers) = sparse::registers(&runs) {
@@ -182,7 +181,7 @@ proptest! {
 }
 
 #[test]
-fn the_estimate_is_zero_for_nothing_and_ends_for_everything() {
+fn the_estimate_handles_empty_and_full_registers() {
     assert_eq!(count(&[0; REGISTERS]), 0);
     assert_eq!(count(&[51; REGISTERS]), 1 << 63);
     assert_eq!(count(&[63; REGISTERS]), 1 << 63);

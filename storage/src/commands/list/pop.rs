@@ -39,7 +39,7 @@ fn pop(cx: &mut Context<'_>, args: &Args<'_>, end: ListEnd, name: &'static str) 
     Ok(())
 }
 
-/// Takes the element at one end of a list, answers with it and tells of it; false, and no answer, if there is no list.
+/// Pops one element, replies with it and emits events. Returns false, without a reply, if the list is missing.
 pub fn pop_one(cx: &mut Context<'_>, key: &Key<'_>, end: ListEnd) -> Result<bool, CommandError> {
     let limit = ListLimit::new(&cx.settings.packing);
     let (Some(mut list), reply) = cx.edit_with_reply::<List>(key)? else { return Ok(false) };
@@ -50,8 +50,8 @@ pub fn pop_one(cx: &mut Context<'_>, key: &Key<'_>, end: ListEnd) -> Result<bool
     Ok(true)
 }
 
-/// Takes up to `count` elements from one end of a list, answers with an array of them and tells of it; how many there were, or
-/// nothing, and no answer, if there is no list.
+/// Pops up to `count` elements, replies with an array and emits events. Returns their number, or `None` without a reply
+/// if the list is missing.
 pub fn pop_several(
     cx: &mut Context<'_>,
     key: &Key<'_>,
@@ -94,7 +94,7 @@ pub fn log_pop(cx: &mut Context<'_>, key: &Key<'_>, end: ListEnd, count: Option<
     }
 }
 
-/// What follows the number of keys in LMPOP and BLMPOP.
+/// The arguments after `numkeys` in LMPOP and BLMPOP.
 pub struct LmpopArguments {
     /// The index behind the last key.
     pub end_of_keys: usize,

@@ -10,7 +10,7 @@ use simurgh_protocol::{Args, CommandError};
 const RANK_ZERO: &str = "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to \
      start from the end of the list";
 
-/// What a call asks for.
+/// The options of LPOS.
 struct LposOptions {
     /// The match to begin with, 1 being the first.
     rank: u64,

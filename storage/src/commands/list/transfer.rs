@@ -48,7 +48,7 @@ impl MovedElement {
         }
     }
 
-    /// What a list that may outgrow its packed form counts: integers not at all, as Redis.
+    /// The length that counts towards the packed form's limit. As in Redis, integers count as 0.
     pub fn counted_length(&self) -> usize {
         match self {
             Self::Int(_) => 0,
@@ -64,7 +64,7 @@ pub(super) fn length(cx: &mut Context<'_>, key: &Key<'_>) -> Result<Option<usize
     List::of(&collection).map(|list| Some(list.len())).ok_or(CommandError::WrongType)
 }
 
-/// Moves an element, answers with it and tells of it; false, and no answer, if there is no source.
+/// Moves an element, replies with it and emits events. Returns false, without a reply, if the source is missing.
 pub fn move_one(
     cx: &mut Context<'_>,
     source: &Key<'_>,

@@ -14,7 +14,7 @@ use simurgh_protocol::{Args, CommandError};
 /// How many elements, and in which order.
 #[derive(Clone, Copy, Debug)]
 pub struct HowMany {
-    /// At most so many.
+    /// The most elements to move.
     pub count: usize,
     /// No fewer either.
     pub is_exact: bool,
@@ -52,8 +52,8 @@ pub fn lmovem(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     Ok(())
 }
 
-/// Moves elements from the first key's list to the second's, answers with an array of them and tells of it; false, and no answer, if
-/// there are none or too few.
+/// Moves elements from the first key's list to the second's, replies with them and emits events. Returns false, without
+/// a reply, if there are none or too few.
 pub fn move_several(
     cx: &mut Context<'_>,
     [source, destination]: [&Key<'_>; 2],

@@ -105,7 +105,7 @@ mod tests {
 
     /// Redis 8.2.3 answers so, and has such records in its log.
     #[test]
-    fn what_is_there_is_taken_at_once_and_recorded_as_what_it_was() {
+    fn available_elements_are_popped_at_once_and_recorded_without_blocking() {
         let mut fixture = Fixture::new();
         fixture.reply(rpush, &["RPUSH", "k", "a", "b", "c", "d", "e"]);
         let mut check = |handler, line: &str, reply: &str, log: &str| {
@@ -120,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_there_is_waited_for() {
+    fn a_missing_list_blocks_the_command() {
         let mut fixture = Fixture::new();
         assert_eq!(fixture.run(blpop, &["BLPOP", "k", "0"]), (String::new(), vec![]));
         let block = fixture.block.take().unwrap();

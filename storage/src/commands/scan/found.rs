@@ -8,7 +8,7 @@ use simurgh_protocol::resp::Protocol;
 /// Steps through a table that a call takes at most for each element it is asked for: many may find none.
 const STEPS_PER_ELEMENT: u64 = 10;
 
-/// What has been found so far. The next cursor stands before it in the answer and is known after it.
+/// The results so far. They are buffered because the next cursor precedes them in the reply.
 pub(crate) struct ScanResults {
     reply: Reply,
     items: usize,
@@ -41,7 +41,7 @@ impl ScanResults {
         cursor
     }
 
-    /// Answers with the next cursor and what was found.
+    /// Replies with the next cursor and the results.
     pub fn answer(&self, cursor: u64, reply: &mut Reply) {
         reply.array(2);
         reply.bulk(itoa::Buffer::new().format(cursor).as_bytes());

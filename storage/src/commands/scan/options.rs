@@ -7,12 +7,12 @@ use simurgh_protocol::{Args, CommandError};
 /// Elements visited by a call that does not say how many.
 const COUNT: u64 = 10;
 
-/// What a call asks for.
+/// The options common to all scans.
 #[derive(Debug)]
 pub(crate) struct ScanOptions {
     /// How many elements to visit, about.
     pub count: u64,
-    /// What the names must match.
+    /// The MATCH pattern.
     pub pattern: Option<Glob>,
 }
 

@@ -118,7 +118,7 @@ proptest! {
 
     /// Keys that are there throughout are returned, whatever comes and goes between the calls; keys that were never there are not.
     #[test]
-    fn what_stays_is_returned(
+    fn keys_present_throughout_are_returned(
         staying in 1usize..60,
         is_crowded: bool,
         count in 1usize..40,

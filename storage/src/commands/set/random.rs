@@ -16,9 +16,9 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
 use std::collections::BTreeSet;
 
-/// From one in so many on, picks are made while walking through all members; below, by drawing until enough differ.
+/// From 1/DRAWN_SHARE of the members on, picks are made in one pass over all; below that, by repeated draws.
 const DRAWN_SHARE: usize = 3;
-/// SPOP that leaves less than one in so many takes out what stays, and gives away the rest whole.
+/// An SPOP that leaves at most one member for this many popped extracts the remaining ones instead.
 const LEFT_SHARE: usize = 5;
 /// Members that one logged SREM names at most.
 const LOGGED_AT_ONCE: usize = 1024;

@@ -17,7 +17,7 @@ use simurgh_protocol::{Args, CommandError};
 
 type Build = fn(&[Option<&Set>], &SetLimits<'_>) -> Set;
 
-/// Stores what `build` makes of the sets, and tells of it under `event`.
+/// Stores the result of `build` and emits `event`.
 fn store(cx: &mut Context<'_>, args: &Args<'_>, build: Build, event: &'static str) -> Result<(), CommandError> {
     let (to, limits) = (cx.first_key(args), limits_of(cx));
     let set = with_sets(cx, args.from(2), |_, sets| build(sets, &limits))?;

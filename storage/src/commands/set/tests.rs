@@ -29,7 +29,7 @@ fn encoding(fixture: &mut Fixture, key: &str) -> String {
 }
 
 #[test]
-fn a_set_that_comes_and_goes_leaves_no_byte() {
+fn a_deleted_set_frees_all_its_memory() {
     let mut fixture = Fixture::with_shards(1);
     fixture.reply(sadd, &["SADD", "k", "x"]);
     fixture.reply(srem, &["SREM", "k", "x"]);
@@ -74,9 +74,9 @@ fn a_pop_is_logged_by_its_outcome_and_replays_to_the_same() {
     }
 }
 
-/// What Redis 8.2.3 leaves of a set of 600 members: `OBJECT ENCODING` after SPOP with a count.
+/// The encodings that Redis 8.2.3 reports after SPOP with a count on a set of 600 members.
 #[test]
-fn what_a_pop_leaves_is_in_redis_s_encoding() {
+fn the_encoding_after_spop_matches_redis() {
     for (members, popped, left) in [
         (numbered("", 600), 590, "listpack"),
         (numbered("", 600), 100, "hashtable"),
@@ -95,7 +95,7 @@ fn what_a_pop_leaves_is_in_redis_s_encoding() {
 }
 
 #[test]
-fn what_replays_the_same_is_logged_as_sent() {
+fn deterministic_commands_are_recorded_as_sent() {
     let mut fixture = Fixture::new();
     let told: &[(Handler, &[&str], &[&str])] = &[
         (sadd, &["SADD", "a", "1", "2", "x"], &["SADD a 1 2 x"]),
@@ -228,7 +228,7 @@ fn combine(fixture: &mut Fixture, model: &mut SetModel, keys: &[usize], what: us
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn sets_do_what_trees_do(
+    fn sets_match_a_btree_model(
         limits in (0_u64..8, 0_u64..8),
         steps in prop::collection::vec((0..9_usize, prop::collection::vec(member(), 1..12), prop::collection::vec(0..4_usize, 1..12)), 1..40),
     ) {

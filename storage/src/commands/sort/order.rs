@@ -18,7 +18,7 @@ pub(super) fn sort(
         (true, Some(pattern)) => {
             let weight = |element: &[u8]| pattern.look_up(cx, element).map(Cow::into_owned);
             let weighed = weighed(elements, weight);
-            // What has no text comes before what has one.
+            // Missing weights sort first.
             Ok(ordered(weighed, options.is_descending, Option::cmp))
         }
         (false, by) => {
@@ -34,7 +34,7 @@ pub(super) fn sort(
             if !is_number {
                 return Err(CommandError::Text("ERR One or more scores can't be converted into double"));
             }
-            // Zero and minus zero are equal, and what is no number did not come this far.
+            // Zero equals minus zero, and NaN was refused earlier.
             Ok(ordered(weighed, options.is_descending, |one, other| one.partial_cmp(other).unwrap_or(Ordering::Equal)))
         }
     }
@@ -53,8 +53,8 @@ pub(super) fn by_text(mut elements: Vec<Vec<u8>>, is_descending: bool) -> Vec<Ve
     elements
 }
 
-/// Sorts by the elements' own texts as `strcoll` compares them for Redis, where nothing is stored: up to a zero byte. What is equal so
-/// far stays as it came.
+/// Sorts by the elements' own texts as `strcoll` compares them for Redis, where nothing is stored: up to a zero byte.
+/// Ties keep their order.
 fn collated(mut elements: Vec<Vec<u8>>, is_descending: bool) -> Vec<Vec<u8>> {
     let compare = |one: &Vec<u8>, other: &Vec<u8>| until_zero(one).cmp(until_zero(other));
     elements.sort_by(|one, other| if is_descending { compare(other, one) } else { compare(one, other) });
@@ -92,7 +92,7 @@ fn number(text: &[u8]) -> Option<f64> {
 mod tests {
     use super::*;
 
-    /// What `SORT` of Redis 8.2.3 takes for a number.
+    /// The numbers that SORT accepts in Redis 8.2.3.
     #[test]
     fn numbers_are_read_as_redis_reads_them() {
         for (text, expected) in [

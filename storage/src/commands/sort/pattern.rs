@@ -41,7 +41,7 @@ impl<'a> SortPattern<'a> {
         matches!(self, Self::Key { field: Some(_), .. })
     }
 
-    /// What it stands for with this element.
+    /// The pattern's value for this element.
     pub fn look_up<'e>(&self, cx: &mut Context<'_>, element: &'e [u8]) -> Option<Cow<'e, [u8]>> {
         let (before, after, field) = match self {
             Self::Element => return Some(Cow::Borrowed(element)),
@@ -71,7 +71,7 @@ impl<'a> SortPattern<'a> {
 mod tests {
     use super::*;
 
-    /// What stands before and after the element, and the field.
+    /// The prefix, suffix and field of a pattern.
     fn parts(text: &'static str) -> Option<(&'static str, &'static str, Option<&'static str>)> {
         let text_of = |bytes| std::str::from_utf8(bytes).unwrap();
         match SortPattern::new(text.as_bytes()) {

@@ -63,7 +63,7 @@ fn elements_come_in_order() {
 }
 
 #[test]
-fn what_is_stored_is_logged_so_that_it_replays() {
+fn a_stored_result_replays_identically() {
     let mut fixture = with_list();
     let mut run = |line: &str| {
         let (reply, log) = fixture.run(sort, &line.split(' ').collect::<Vec<_>>());

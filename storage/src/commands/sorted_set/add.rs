@@ -58,15 +58,15 @@ impl ZaddOptions {
     }
 }
 
-/// What became of a member.
+/// The outcome for one member.
 enum ZaddOutcome {
-    /// It was left as it was, or out.
+    /// A condition prevented the change.
     Untouched,
-    /// It came to be with this score.
+    /// The member was added with this score.
     Added(f64),
-    /// It has this score now.
+    /// The score changed to this.
     Changed(f64),
-    /// It had this score already.
+    /// The member already had this score.
     Same(f64),
 }
 

@@ -73,7 +73,7 @@ fn text<'a>(member: Item<'a>) -> Cow<'a, [u8]> {
     }
 }
 
-/// What is made of the sources.
+/// The operation on the sources.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum CombineOperation {
     Union,

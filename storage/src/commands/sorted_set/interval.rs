@@ -17,7 +17,7 @@ pub(crate) enum Interval<'a> {
     Members(MemberBound<'a>, MemberBound<'a>),
 }
 
-/// What an interval is measured by.
+/// The kind of an interval's bounds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Measure {
     /// Ranks.
@@ -49,8 +49,8 @@ pub(crate) enum MemberBound<'a> {
 }
 
 impl ScoreBound {
-    /// `1.5`, `(1.5`, `-inf`. Redis asks its reader of numbers only what stopped it: so nothing is 0, a zero byte ends the text, and
-    /// what is too large is infinite.
+    /// `1.5`, `(1.5`, `-inf`. Redis only checks where `strtod` stopped, so an empty text is 0, a zero byte ends the
+    /// text, and overflow is infinite.
     pub fn parse(text: &[u8]) -> Result<Self, CommandError> {
         const ERROR: CommandError = CommandError::Text("ERR min or max is not a float");
         let text = text.split(|byte| *byte == 0).next().unwrap_or(text);

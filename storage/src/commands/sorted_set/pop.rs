@@ -159,7 +159,7 @@ fn pop(cx: &mut Context<'_>, args: &Args<'_>, end: ScoreEnd) -> Result<(), Comma
     Ok(())
 }
 
-/// What ZMPOP and BZMPOP have in common: `numkeys key [key ...] <MIN | MAX> [COUNT count]`.
+/// The common arguments of ZMPOP and BZMPOP: `numkeys key [key ...] <MIN | MAX> [COUNT count]`.
 struct ZmpopArguments {
     keys: Range<usize>,
     end: ScoreEnd,

@@ -25,7 +25,7 @@ impl Aggregate {
         if weighted.is_nan() { 0.0 } else { weighted }
     }
 
-    /// The same from a further source of an intersection, where Redis lets an infinite score of no weight spoil a sum.
+    /// Weighs a score from a later source of an intersection. As in Redis, infinity times zero then spoils a sum.
     pub fn weigh_further(self, score: f64, weight: f64) -> f64 {
         if self == Self::Count { weight } else { score * weight }
     }
@@ -89,7 +89,7 @@ pub(super) fn keys(args: &Args<'_>, index: usize, name: &str) -> Result<Range<us
 }
 
 impl CombineOptions {
-    /// What follows `count` keys, from `index` on.
+    /// Parses the options after `count` keys, from `index` on.
     pub fn parse(
         args: &Args<'_>,
         mut index: usize,

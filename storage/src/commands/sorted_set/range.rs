@@ -12,10 +12,10 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use std::ops::Range;
 
-/// What a command's name leaves to be said.
+/// The options that a command's name implies or leaves open.
 #[derive(Clone, Copy)]
 struct ZrangeForm {
-    /// What it measures by, unless an option says it.
+    /// The kind of bounds, or `None` if an option chooses it.
     measure: Option<Measure>,
     /// Whether it begins with the highest score, unless an option says it.
     reverse: Option<bool>,
@@ -29,7 +29,7 @@ const fn form(measure: Measure, reverse: bool) -> ZrangeForm {
     ZrangeForm { measure: Some(measure), reverse: Some(reverse), source: 1, is_stored: false }
 }
 
-/// What a command asks for.
+/// A parsed range request.
 struct ZrangeQuery<'a> {
     interval: Interval<'a>,
     reverse: bool,

@@ -19,7 +19,7 @@ pub fn zrem(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Tells of removed members, if there were any.
+/// Reports the change if members were removed.
 pub(super) fn tell(cx: &mut Context<'_>, key: &Key<'_>, removed: usize, event: &'static str) {
     if removed > 0 {
         cx.changed(key);

@@ -13,7 +13,7 @@ use crate::values::sorted_set::SortedSet;
 use simurgh_protocol::number::{format_f64, format_f64_17};
 use simurgh_protocol::{Args, CommandError};
 
-/// What a call asks for.
+/// The options of ZSCAN.
 struct ZscanOptions {
     common: ScanOptions,
     has_scores: bool,

@@ -54,7 +54,7 @@ pub fn xackdel(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
         let outcome = match if was_pending { outcomes.next() } else { None } {
             None => DeleteOutcome::Absent,
             Some(DeleteOutcome::Spared) => DeleteOutcome::Spared,
-            // What is acknowledged counts as deleted even if the entry was gone before.
+            // An acknowledged entry counts as deleted even if it was already gone.
             Some(DeleteOutcome::Deleted | DeleteOutcome::Absent) => DeleteOutcome::Deleted,
         };
         cx.reply.integer(outcome.code());

@@ -47,14 +47,15 @@ impl XautoclaimOptions {
     }
 }
 
-/// What XAUTOCLAIM did.
+/// The outcome of XAUTOCLAIM.
 struct XautoclaimResult {
     member: FoundConsumer,
     claims: ClaimRecords,
     position: Position,
 }
 
-/// `XAUTOCLAIM key group consumer min-idle-time start [COUNT count] [JUSTID]`: where to go on, what was claimed, what is gone.
+/// `XAUTOCLAIM key group consumer min-idle-time start [COUNT count] [JUSTID]`: the next cursor, the claimed entries and
+/// the deleted ids.
 pub fn xautoclaim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let options = XautoclaimOptions::read(args)?;
     let (key, group, name, now_ms) = (cx.first_key(args), args.at(2), args.at(3), cx.now_ms);

@@ -24,7 +24,7 @@ struct XclaimOptions {
     delivered_ms: Option<i64>,
     /// `RETRYCOUNT`.
     deliveries: Option<u64>,
-    /// `FORCE`: take what nobody holds.
+    /// `FORCE`: also claim entries that are not pending.
     is_forced: bool,
     /// `JUSTID`: answer ids only, and do not count this as a delivery.
     only_ids: bool,
@@ -76,7 +76,7 @@ fn unknown(word: &[u8]) -> CommandError {
     CommandError::repeats("ERR Unrecognized XCLAIM option '", word, "'")
 }
 
-/// Reads the least idle time of XCLAIM and XAUTOCLAIM; what is negative counts as 0.
+/// Reads the least idle time of XCLAIM and XAUTOCLAIM; a negative one counts as 0.
 pub(super) fn read_min_idle(text: &[u8], error: &'static str) -> Result<i64, CommandError> {
     parse_i64(text).map(|idle| idle.max(0)).ok_or(CommandError::Text(error))
 }
@@ -162,7 +162,7 @@ pub(super) fn log_position(cx: &mut Context<'_>, key: &Key<'_>, group: &[u8], po
     cx.log_instead(&[b"XGROUP", b"SETID", key.bytes, group, &id, b"ENTRIESREAD", read.as_bytes()]);
 }
 
-/// Up to where a group was given entries.
+/// A group's delivery position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Position {
     pub last_id: StreamId,
@@ -175,7 +175,7 @@ impl ConsumerGroup {
     }
 }
 
-/// What XCLAIM did.
+/// The outcome of XCLAIM.
 struct XclaimResult {
     member: FoundConsumer,
     has_moved: bool,
@@ -192,7 +192,7 @@ pub fn xclaim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     }
     let min_idle = read_min_idle(args.at(4), "ERR Invalid min-idle-time argument for XCLAIM")?;
     let mut options = XclaimOptions::read(args, now_ms)?;
-    // What a replay says is what was; live, nothing was delivered before time began or after now.
+    // A replay keeps the recorded time. A client's time must be between 0 and now.
     options.delivered_ms = options.delivered_ms.filter(|at| cx.is_replaying() || (0..=now_ms).contains(at));
     let done = edit_replying(cx, &key, |stream, reply| {
         let Stream { entries, groups } = stream;

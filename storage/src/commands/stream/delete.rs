@@ -34,7 +34,7 @@ pub fn xdel(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
 
 /// The part `[KEEPREF|DELREF|ACKED] IDS numids id [id ...]` of XDELEX and XACKDEL.
 pub(super) struct Selection {
-    /// What becomes of references.
+    /// How groups' references are handled.
     pub references: References,
     /// Where the ids are.
     from: usize,
@@ -81,12 +81,12 @@ impl Selection {
     }
 }
 
-/// What became of one id.
+/// The outcome for one id.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum DeleteOutcome {
-    /// It was not there.
+    /// The entry did not exist.
     Absent,
-    /// It was deleted (or acknowledged and deleted).
+    /// The entry was deleted (or acknowledged and deleted).
     Deleted,
     /// A group refers to it, so it stays.
     Spared,

@@ -11,7 +11,7 @@ use simurgh_protocol::command::replies::help;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
 
-/// How many entries XINFO STREAM FULL tells of without `COUNT`.
+/// How many entries XINFO STREAM FULL lists without `COUNT`.
 const COUNT_DEFAULT: usize = 10;
 
 /// `XINFO STREAM key [FULL [COUNT count]]`.
@@ -57,7 +57,7 @@ fn reply_id(reply: &mut Reply, name: &str, id: StreamId) {
     id.write_to(reply);
 }
 
-/// What both forms of XINFO STREAM begin with: seven pairs.
+/// The seven pairs that begin both forms of XINFO STREAM.
 fn reply_counters(stream: &Stream, reply: &mut Reply) {
     let entries = &stream.entries;
     reply_count(reply, "length", entries.len());

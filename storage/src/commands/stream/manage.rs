@@ -116,7 +116,7 @@ pub fn xgroup_create(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Comman
     cx.reply.ok();
     cx.notify(Class::STREAM, "xgroup-create", &key);
     log_entries_read(cx, args, options.entries_read, entries_read);
-    // A group more is no other stream to those who have read it, or watch it.
+    // A new group invalidates neither client-side caches nor watches.
     match last {
         Some(_) => cx.effects.change(),
         None => cx.changed(&key),
@@ -159,7 +159,7 @@ pub fn xgroup_destroy(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Comma
     if was_there {
         cx.notify(Class::STREAM, "xgroup-destroy", &key);
         cx.effects.change();
-        // Who waits as its member waits in vain.
+        // Commands blocked on this group must end with an error.
         cx.signal_ready(&key);
     }
     Ok(())

@@ -55,7 +55,7 @@ fn range(cx: &mut Context<'_>, args: &Args<'_>, order: RangeOrder) -> Result<(),
     Ok(())
 }
 
-/// The last `COUNT count`; what is negative counts as nothing.
+/// The last `COUNT count`; a negative count is 0.
 fn read_count(args: &Args<'_>) -> Result<Option<usize>, CommandError> {
     let (mut count, mut index) = (None, 4);
     while index < args.len() {

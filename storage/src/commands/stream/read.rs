@@ -41,9 +41,9 @@ pub struct StreamSource<'a> {
 pub struct Membership<'a> {
     /// The group.
     pub group: &'a [u8],
-    /// The consumer, who comes to be by reading.
+    /// The consumer, which the read creates if needed.
     pub consumer: &'a [u8],
-    /// `NOACK`: what is read need not be acknowledged.
+    /// `NOACK`: delivered entries do not become pending.
     pub is_unacknowledged: bool,
 }
 
@@ -54,11 +54,11 @@ pub struct StreamRead<'a> {
     pub sources: Vec<StreamSource<'a>>,
     /// Most entries of each stream.
     pub count: usize,
-    /// It waits when there is nothing.
+    /// Whether the command blocks when there is no entry.
     pub waits: bool,
     /// Until when it waits, in milliseconds of Unix time; without end if there is none.
     pub deadline_ms: Option<i64>,
-    /// As whom it is read, with XREADGROUP.
+    /// The group and consumer of XREADGROUP.
     pub membership: Option<Membership<'a>>,
 }
 
@@ -273,7 +273,7 @@ pub(super) fn serve(cx: &mut Context<'_>, reading: &StreamRead<'_>) -> Result<bo
     Ok(answered > 0)
 }
 
-/// Writes a stream's key and what is new in it, if anything is.
+/// Writes a stream's key and new entries, if it has any.
 fn serve_source(cx: &mut Context<'_>, key: &Key<'_>, from: ReadPosition, count: usize) -> Result<bool, CommandError> {
     let (stream, reply) = cx.look::<Stream>(key)?;
     let Some(stream) = stream.filter(|stream| !stream.is_empty()) else { return Ok(false) };

@@ -32,7 +32,7 @@ pub fn xreadgroup(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandEr
 /// Answers a reading of a group if there is anything to answer it with. Whether there was. The consumer has come to be either way.
 pub fn serve(cx: &mut Context<'_>, reading: &StreamRead<'_>) -> Result<bool, CommandError> {
     let Some(membership) = &reading.membership else { return super::read::serve(cx, reading) };
-    // What is read is logged by its outcome, and a reading that moves nothing on is no change.
+    // The outcome is recorded instead of the request, and a read that delivers nothing is no change.
     cx.effects.suppress();
     let mark = cx.reply.len();
     let mut answered = 0;
@@ -46,12 +46,12 @@ pub fn serve(cx: &mut Context<'_>, reading: &StreamRead<'_>) -> Result<bool, Com
     Ok(answered > 0)
 }
 
-/// What a reading did with one stream.
+/// The outcome of reading one stream.
 struct GroupReadResult {
     is_answered: bool,
     member: FoundConsumer,
     claims: ClaimRecords,
-    /// Up to where the group was given entries, if that has changed.
+    /// The group's new position, if it moved.
     moved_to: Option<Position>,
     last_id: StreamId,
 }
@@ -99,13 +99,13 @@ fn record(cx: &mut Context<'_>, key: &Key<'_>, membership: &Membership<'_>, done
     if let Some(position) = done.moved_to {
         log_position(cx, key, membership.group, position);
     }
-    // What is given again is recorded, but counts as no change, as in Redis.
+    // A redelivery is recorded, but counts as no change, as in Redis.
     if done.moved_to.is_some() {
         cx.effects.change();
     }
 }
 
-/// What one consumer is given of one stream.
+/// A delivery from one stream to one consumer.
 struct ConsumerDelivery<'a> {
     entries: &'a Entries,
     group: &'a mut ConsumerGroup,
@@ -116,7 +116,7 @@ struct ConsumerDelivery<'a> {
 }
 
 impl ConsumerDelivery<'_> {
-    /// Answers what there is; of what is held already also that it is nothing.
+    /// Replies with the entries. A read of pending entries replies even if there are none.
     fn serve(&mut self, key: &[u8], from: ReadPosition, is_acknowledged: bool, reply: &mut Reply) -> bool {
         match from {
             // The greatest id stands for `>`, as in Redis.

@@ -109,7 +109,7 @@ fn an_approximate_trimming_is_recorded_as_an_exact_one() {
 }
 
 #[test]
-fn what_a_group_is_given_is_recorded_by_its_outcome() {
+fn group_deliveries_are_recorded_by_outcome() {
     let mut fixture = Fixture::new();
     for number in 1..=5 {
         reply(&mut fixture, &format!("XADD k 2-{number} a {number}"));
@@ -153,7 +153,7 @@ fn what_a_group_is_given_is_recorded_by_its_outcome() {
 }
 
 #[test]
-fn only_what_no_group_needs_is_deleted_if_so_asked() {
+fn acked_deletes_only_unreferenced_entries() {
     let mut fixture = Fixture::new();
     for number in 1..=5 {
         reply(&mut fixture, &format!("XADD k 1-{number} a 1"));
@@ -165,7 +165,7 @@ fn only_what_no_group_needs_is_deleted_if_so_asked() {
     assert_eq!(reply(&mut fixture, "XACK k g 1-1"), ":1");
     assert_eq!(reply(&mut fixture, "XDELEX k ACKED IDS 5 1-1 1-2 1-3 1-4 9-9"), "*5 :1 :2 :2 :2 :2");
     assert_eq!(reply(&mut fixture, "XDELEX k IDS 2 1-2 1-1"), "*2 :1 :-1");
-    // What a group holds of an entry that is gone goes too, and must go in a replay.
+    // The reference to a deleted entry is removed too, also in a replay.
     let record = vec!["XDELEX k DELREF IDS 1 1-2".to_owned()];
     assert_eq!(run(&mut fixture, "XDELEX k DELREF IDS 1 1-2"), ("*1 :-1".into(), record));
     assert_eq!(reply(&mut fixture, "XACKDEL k g ACKED IDS 2 1-3 1-4"), "*2 :2 :-1");

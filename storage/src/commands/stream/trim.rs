@@ -9,7 +9,7 @@ use crate::values::stream::node::{self, NodeEntries};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
-/// What happens to what groups hold of entries that are removed.
+/// How groups' references to removed entries are handled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum References {
     /// `KEEPREF`: it stays.
@@ -37,7 +37,7 @@ impl References {
     }
 }
 
-/// Up to where a stream is trimmed.
+/// The threshold of a trim.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum TrimBound {
     /// `MAXLEN`: until it has no more entries than that.
@@ -49,15 +49,15 @@ pub enum TrimBound {
 /// A trimming that was asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Trim {
-    /// Up to where.
+    /// The threshold.
     pub bound: TrimBound,
     /// `~`: only nodes are removed, whole.
     pub is_approximate: bool,
     /// `LIMIT`: no more entries than this are removed; 0 means any number.
     pub limit: u64,
-    /// What becomes of references.
+    /// How groups' references are handled.
     pub references: References,
-    /// It is replayed: what remains does not depend on nodes.
+    /// In a replay, the result must not depend on node boundaries.
     pub is_replayed: bool,
 }
 
@@ -155,7 +155,7 @@ impl TrimOptions {
     /// The trimming that the options ask for.
     pub(super) fn trim(&self, cx: &Context<'_>) -> Result<Option<Trim>, CommandError> {
         let limit = if cx.is_replaying() {
-            // What is replayed was within its limit when it ran.
+            // A replayed trim was within its limit when it first ran.
             0
         } else if self.is_approximate {
             self.limit.unwrap_or_else(|| default_limit(cx.settings.packing.stream_node_entries))

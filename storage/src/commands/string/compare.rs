@@ -9,7 +9,7 @@ use crate::values::string::StringValue;
 use simurgh_protocol::{Args, CommandError};
 use xxhash_rust::xxh3::xxh3_64;
 
-/// A condition on what is stored.
+/// A condition on the stored value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum ValueCondition<'a> {
     /// None.

@@ -56,7 +56,7 @@ impl<'a> Expiration<'a> {
     }
 }
 
-/// What a writing command was told about the expiry.
+/// The expiry option of a write.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Lifetime<'a> {
     /// Nothing: a new value lives for good.

@@ -118,7 +118,7 @@ impl BoundName {
     }
 }
 
-/// What INCREX does to the expiry.
+/// INCREX's change to the expiry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum IncrexExpiry<'a> {
     Persist,
@@ -199,7 +199,7 @@ fn increment_float(text: &[u8]) -> Result<Number, CommandError> {
     Ok(Number::Float(number))
 }
 
-/// What is to be added, and within which bounds.
+/// The increment and its bounds.
 #[derive(Clone, Copy, Debug)]
 struct BoundedIncrement {
     increment: Number,
@@ -224,7 +224,7 @@ impl BoundedIncrement {
         Ok(Self { increment, lower, upper, saturates: typed.saturates.is_some() })
     }
 
-    /// The number afterwards and what was really added; none if the bounds forbid the step.
+    /// The number afterwards and the effective increment; none if the bounds forbid the step.
     fn apply(&self, before: Number) -> Result<Option<(Number, Number)>, CommandError> {
         let Some(after) = self.sum_within(before) else { return Ok(None) };
         let added = match (before, after) {
@@ -266,8 +266,9 @@ impl BoundedIncrement {
     }
 }
 
-/// `INCREX key [BYINT increment | BYFLOAT increment] [LBOUND bound] [UBOUND bound] [SATURATE] [EX seconds | PX milliseconds |
-/// EXAT seconds | PXAT milliseconds | PERSIST] [ENX]`: the number afterwards, and what was really added.
+/// `INCREX key [BYINT increment | BYFLOAT increment] [LBOUND bound] [UBOUND bound] [SATURATE] [EX seconds | PX
+/// milliseconds | EXAT seconds | PXAT milliseconds | PERSIST] [ENX]`: the number afterwards, and the effective
+/// increment.
 pub fn increx(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let typed = IncrexArguments::read(args)?;
     let step = BoundedIncrement::new(&typed)?;

@@ -12,7 +12,7 @@ use crate::context::Context;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, Reply};
 
-/// What is to be answered.
+/// The reply options of LCS.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct LcsOptions {
     length: bool,

@@ -57,8 +57,8 @@ impl<'a> SetOptions<'a> {
     }
 }
 
-/// `SET key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [EX seconds | PX milliseconds |
-/// EXAT seconds | PXAT milliseconds | KEEPTTL]`: OK or null, or with GET what was there before.
+/// `SET key value [NX | XX | IFEQ value | IFNE value | IFDEQ digest | IFDNE digest] [GET] [EX seconds | PX milliseconds
+/// | EXAT seconds | PXAT milliseconds | KEEPTTL]`: OK or null, or with GET the old value.
 #[inline(never)]
 pub fn set(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     if args.len() == 3 {
@@ -120,7 +120,7 @@ fn answer(cx: &mut Context<'_>, key: &Key<'_>, options: &SetOptions<'_>) -> Resu
     Ok(holds)
 }
 
-/// Tells of a SET.
+/// Emits the events of a SET.
 fn notify_set(cx: &mut Context<'_>, key: &Key<'_>, expiry: Expiry) {
     cx.notify(Class::STRING, "set", key);
     if matches!(expiry, Expiry::At(_)) {

@@ -41,7 +41,7 @@ pub fn getset(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     Ok(())
 }
 
-/// What GETEX does to the expiry.
+/// GETEX's change to the expiry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum GetexExpiry<'a> {
     Nothing,

@@ -149,7 +149,7 @@ fn short_strings_are_embedded() {
     }
 }
 
-/// What LCS and the string limits say when `proto-max-bulk-len` is small; observed on Redis 8.2.3 with 1 MiB.
+/// The errors of LCS and the string limits when `proto-max-bulk-len` is small; observed on Redis 8.2.3 with 1 MiB.
 #[test]
 fn c12_strings_stay_below_the_longest_bulk() {
     let mut fixture = Fixture::new();
@@ -179,7 +179,7 @@ fn c12_strings_stay_below_the_longest_bulk() {
 
 /// An expired key is no key, even to commands that keep expiries.
 #[test]
-fn what_has_expired_is_gone_before_it_is_seen() {
+fn expired_keys_are_removed_on_lookup() {
     for (command, expected) in [
         ("GET k", "$-1 | DEL k"),
         ("SET k w KEEPTTL", "+OK | DEL k | SET k w KEEPTTL"),
@@ -282,7 +282,7 @@ proptest! {
 
 /// Redis 8.2.3 answered so.
 #[test]
-fn what_is_of_another_type_is_there_all_the_same() {
+fn a_key_of_another_type_counts_as_existing() {
     let mut fixture = Fixture::new();
     fixture.reply(crate::commands::list::rpush, &["RPUSH", "l", "a"]);
     let wrong_type = "-WRONGTYPE Operation against a key holding the wrong kind of value ";

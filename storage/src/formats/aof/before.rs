@@ -3,7 +3,7 @@
 use super::seal::Sealer;
 use super::verdict::{AofEnd, ReplayError};
 
-/// What comes before a file of records.
+/// The predecessor of a file of records.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub enum PrecedingFile {
     /// No increment: a base does not tell where its log goes on.
@@ -27,8 +27,8 @@ impl PrecedingFile {
         }
     }
 
-    /// What comes before the next file, after an increment that was found to be so. An empty one changes nothing: of a log of ours
-    /// it is what is left of a file that began with a start line, and the next does not go on from the one before it.
+    /// The next file's predecessor, given how this increment ended. An empty increment changes nothing: if it was ours,
+    /// it has lost its start line, and the next file will not continue the previous one.
     #[must_use]
     pub fn then(self, end: &AofEnd) -> Self {
         match (end.sealer, self) {
@@ -39,7 +39,7 @@ impl PrecedingFile {
         }
     }
 
-    /// What is wrong with a file that begins so.
+    /// The error, if a file with this start line cannot follow.
     pub(super) fn misplaces(self, start: &Sealer) -> Option<ReplayError> {
         match self {
             Self::Empty if start.position() > 0 => Some(ReplayError::Orphaned { found: start.position() }),

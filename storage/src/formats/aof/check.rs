@@ -9,7 +9,7 @@ use crate::primitives::key_hash::KeyHasher;
 use simurgh_protocol::config::{ConfigValues, Packing};
 use std::fmt;
 
-/// What is wrong with a file, if anything.
+/// The verdict on a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum AofVerdict {
     /// Every byte counts.
@@ -20,33 +20,33 @@ pub enum AofVerdict {
     Damaged {
         /// Where.
         offset: u64,
-        /// What.
+        /// The kind of damage.
         reason: DamageReason,
     },
-    /// It does not go on from where the file before it ends.
+    /// The file does not continue its predecessor.
     Misplaced(ReplayError),
     /// The RDB part is damaged; nothing here can mend that.
     Rdb(ReadError),
 }
 
-/// What a check found.
+/// The result of a check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AofReport {
-    /// What all of it is.
+    /// The file's length and checksum.
     pub whole: FileChecksum,
     /// Length of the RDB part at its front.
     pub rdb_bytes: u64,
-    /// Up to where it is good: the length to cut it to. 0 if the RDB part is damaged: then no cut helps.
+    /// The length of the valid prefix. It is 0 if the RDB part is damaged, which truncation cannot repair.
     pub keep: u64,
-    /// Up to where seals vouch for it.
+    /// The length covered by valid seals.
     pub sealed: u64,
     /// Seals that fit.
     pub seals: u64,
     /// Commands that count.
     pub records: u64,
-    /// What comes before the next file, if this is an increment.
+    /// The next file's predecessor, if this is an increment.
     pub then: PrecedingFile,
-    /// What is wrong.
+    /// The verdict.
     pub verdict: AofVerdict,
 }
 
@@ -66,9 +66,9 @@ pub struct AofCheck {
     stage: Stage,
     rdb_bytes: u64,
     records: u64,
-    /// What comes before the file.
+    /// The file's predecessor.
     before: PrecedingFile,
-    /// What was fed.
+    /// The length and checksum of the input so far.
     whole: FileChecksum,
     /// The values of an RDB part are built, to see that they can be.
     packing: Packing,
@@ -229,7 +229,7 @@ impl AofCheck {
     }
 }
 
-/// Reads on without looking at the records; what is wrong comes out at the end.
+/// Skips the available records. Damage is reported at the end.
 fn drain(replay: &mut Replay) -> u64 {
     let mut records = 0;
     while let Ok(Some(_)) = replay.next_record() {

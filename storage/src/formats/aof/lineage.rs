@@ -66,7 +66,8 @@ impl Lineage {
         Self { id, before: Some((other, offset.saturating_add(1))) }
     }
 
-    /// What a log goes on as that was found to end at `position`: as what it was, if it `ended` there in order, else under a `fresh` id.
+    /// The lineage after a restart at `position`: unchanged if the file `ended` there cleanly, otherwise under the
+    /// `fresh` id.
     #[must_use]
     pub fn resumed(self, ended: Option<u64>, position: u64, fresh: ReplicationId) -> Self {
         match ended {
@@ -124,7 +125,7 @@ mod tests {
     fn a_stream_keeps_its_name_only_where_it_ended_in_order() {
         let found = Lineage::after(id(1), id(0), 5);
         assert_eq!(found.resumed(Some(90), 90, id(2)), found);
-        // Cut short, gone on by somebody else, or never ended.
+        // Truncated, continued by another server, or not ended cleanly.
         assert_eq!(found.resumed(Some(90), 80, id(2)).before, Some((id(1), 81)));
         assert_eq!(found.resumed(Some(90), 99, id(2)).before, Some((id(1), 91)));
         assert_eq!(found.resumed(None, 90, id(2)), Lineage { id: id(2), before: Some((id(1), 91)) });

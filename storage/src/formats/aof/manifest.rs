@@ -33,7 +33,7 @@ const BEFORE: &[u8] = b"simurgh-replid2";
 /// The key of what all lines sum to.
 const SUM: &[u8] = b"simurgh-manifest";
 
-/// What a file is to the data set.
+/// A file's role in the data set.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum FileKind {
     /// A snapshot that the increments build on.
@@ -61,13 +61,13 @@ pub struct ManifestFile {
     pub name: String,
     /// Its number among files of its kind; history keeps the number it had.
     pub sequence: u64,
-    /// What it is.
+    /// The file's role.
     pub kind: FileKind,
     /// Replication offset at its start (Redis 8 writes it for increments).
     pub start_offset: Option<u64>,
     /// Replication offset at its end.
     pub end_offset: Option<u64>,
-    /// What it must be, if it was written once and by us.
+    /// The expected length and checksum, for a file that we wrote once.
     pub whole: Option<FileChecksum>,
 }
 
@@ -95,7 +95,7 @@ pub struct Manifest {
     base: Option<ManifestFile>,
     history: Vec<ManifestFile>,
     increments: Vec<ManifestFile>,
-    /// What the stream of changes is called, if the offsets are its own.
+    /// The change stream's ids, if the offsets belong to it.
     pub lineage: Option<Lineage>,
 }
 
@@ -117,9 +117,9 @@ pub enum ManifestError {
          (without the word simurgh-manifest and what follows it, it is taken as it is)"
     )]
     Sum {
-        /// What it says.
+        /// The stated checksum.
         expected: u64,
-        /// What its lines sum to.
+        /// The computed checksum.
         found: u64,
     },
     /// A line that cannot be taken.
@@ -127,14 +127,14 @@ pub enum ManifestError {
     Line {
         /// Line, from 1.
         line: usize,
-        /// What is wrong with it.
+        /// The line's fault.
         fault: LineFault,
         /// The line, unprintable bytes replaced.
         text: String,
     },
 }
 
-/// What is wrong with a line of a manifest.
+/// A fault in a line of a manifest.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum LineFault {
     /// Not `file NAME seq NUMBER type LETTER`, or no such number.
@@ -331,18 +331,18 @@ fn add_to_first_line(lines: &mut Vec<u8>, words: String) {
     }
 }
 
-/// What lines say that is not about their files.
+/// The fields that describe the whole manifest.
 #[derive(Default)]
 struct ManifestClaims {
     id: Option<ReplicationId>,
     before: Option<(ReplicationId, u64)>,
-    /// What all lines sum to.
+    /// The checksum of all lines.
     sum: Option<u64>,
 }
 
 /// A file; what else the line says goes to `claims`.
 fn parse_line(line: &[u8], claims: &mut ManifestClaims) -> Result<ManifestFile, LineFault> {
-    // A zero byte would end the line early, and is in none that anybody has written.
+    // A zero byte would end the line early, and no server writes one.
     if line.contains(&0) {
         return Err(LineFault::Format);
     }

@@ -12,7 +12,7 @@
 
 use simurgh_protocol::resp::{Range, encode_command};
 
-/// What a record may claim before it counts as damaged.
+/// The largest sizes that a record may declare. Beyond them it counts as damaged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct RecordLimits {
     /// Most arguments of one record.
@@ -58,7 +58,7 @@ pub enum RecordFault {
     LineEnd,
 }
 
-/// What the front of a slice holds.
+/// The result of parsing the front of a slice.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Parsed {
     /// A whole record of this many bytes; its arguments were appended to `ranges`.
@@ -75,7 +75,7 @@ pub enum Parsed {
     Malformed {
         /// First byte that does not fit, counted from the start of the slice.
         offset: usize,
-        /// What is wrong there.
+        /// The fault at that offset.
         fault: RecordFault,
     },
 }

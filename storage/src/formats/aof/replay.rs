@@ -10,7 +10,7 @@
 //! 1. *Sealed*: records are handed out only once the seal behind them fits. Nothing damaged is replayed.
 //! 2. *The file simply ends* (cut short, or nothing but zeros from some byte on, within a group that has no seal): the
 //!    longest prefix of whole records and transactions counts, up to the first missing sector; the rest is cut. The
-//!    write of this group did not finish, so nobody was told that it is safe; what did arrive is kept.
+//!    write of this group did not finish, so it was never acknowledged; the records that arrived are kept.
 //! 3. *A group does not fit its seal, or does not read as records*: none of it counts, for it cannot be known which
 //!    bytes are wrong. Whether the rest may be cut depends on what later seals (each believed by its own check) say
 //!    was synced when they were written:
@@ -50,13 +50,13 @@ pub const GROUP_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// How a file is to be read.
 #[derive(Debug, Clone)]
 pub struct ReplayOptions {
-    /// What a record may claim.
+    /// The limits on a record's sizes.
     pub limits: RecordLimits,
     /// `aof-load-truncated`: whether a torn tail is cut, or refused.
     pub load_truncated: bool,
     /// Offset in the file of the first byte that is fed: 0, or what an RDB preamble takes.
     pub offset: u64,
-    /// What comes before the file; a start line at its front must go on from there.
+    /// The file's predecessor, which a leading start line must continue.
     pub before: PrecedingFile,
     /// Largest group that is held back until its seal is there.
     pub group_bytes_max: usize,
@@ -242,7 +242,7 @@ impl Replay {
         Ok(Some(AofRecord { arguments, database, in_transaction, offset }))
     }
 
-    /// Up to where seals vouch for the file so far, and how many there were.
+    /// The length covered by valid seals so far, and their number.
     pub fn sealed(&self) -> (u64, u64) {
         let end = self.seals.as_ref().filter(|_| self.seal_count > 0).map_or(0, |sealed| sealed.end);
         (end, self.seal_count)
@@ -394,7 +394,7 @@ impl Replay {
             }
         }
         self.scan = end;
-        // Until a seal behind it says so, nobody knows whether the line itself was synced.
+        // Only a later seal shows that this line was synced.
         (self.marks, self.is_vouched) = (vec![(start.position(), offset)], false);
         self.begin_group(start, self.offset_of(end));
     }
@@ -472,7 +472,7 @@ impl Replay {
         }
     }
 
-    /// Drops what is not needed any more from the front of the buffer, when that is the larger part of it.
+    /// Drops the consumed front of the buffer once it is more than half.
     fn forget_done(&mut self) {
         let mut needed = self.offset_of(self.scan);
         if let Some(sealed) = &self.seals {

@@ -2,7 +2,7 @@
 
 use simurgh_protocol::resp::Args;
 
-/// What a record is to the structure of the log.
+/// A record's structural role.
 pub(super) enum RecordRole {
     Multi,
     Exec,

@@ -14,16 +14,16 @@
 
 /// Length of its lines. They end where the file's offset is a multiple of it.
 const LINE: u64 = 64;
-/// Its last line, before it is filled up.
+/// The room's last line, before padding.
 const LAST_LINE: &[u8] = b"#ROOM";
-/// What is laid out at once: an eighth of the log so far, or what many such groups will take, but not less and not more than this.
+/// The bounds on one preallocation, which is an eighth of the file or enough for many groups.
 const BYTES_MIN: u64 = 16 * 1024;
 const BYTES_MAX: u64 = 512 * 1024;
 const GROUPS: u64 = 16;
 
-/// Appends to a group what has to be written behind it into a file that is `length` bytes long and reaches, with its room, to `extent`.
-/// New room is laid out if `wanted`, once the old is used up, and if it would serve a few such groups. Returns how many bytes of the group are
-/// room then.
+/// Appends to a group the filler that must follow it in a file that is `length` bytes long and reaches, with its room,
+/// to `extent`. New room is laid out if `wanted`, once the old is used up, and if it would serve a few such groups.
+/// Returns how many bytes of the group are room then.
 pub fn lay_out(group: &mut Vec<u8>, length: u64, extent: u64, wanted: bool) -> usize {
     let counted = group.len();
     let end = length + counted as u64;
@@ -50,7 +50,7 @@ pub fn lay_out(group: &mut Vec<u8>, length: u64, extent: u64, wanted: bool) -> u
     group.len() - counted
 }
 
-/// What a line of room is.
+/// The kinds of lines in room.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RoomLine {
     /// One of many.
@@ -80,7 +80,7 @@ pub(super) fn is_untouched(bytes: &[u8], offset: u64) -> bool {
     bytes.iter().enumerate().all(|(at, &byte)| byte == b'#' || byte == b'\n' && feeds(at))
 }
 
-/// Where the room at the end of a file begins, given the bytes of the file: for who looks at it from outside.
+/// The offset of the room at the end of a file's bytes, for tools and tests.
 #[must_use]
 pub fn begins(bytes: &[u8]) -> usize {
     let Some(before) = bytes.strip_suffix(b"\n").filter(|_| (bytes.len() as u64).is_multiple_of(LINE)) else {
@@ -112,7 +112,7 @@ mod tests {
         bytes
     }
 
-    /// The lines that a reader sees who begins behind the log's last one, as Redis reads them: 127 bytes at most.
+    /// The lines of the room as Redis reads them, at most 127 bytes each.
     fn lines(mut room: &[u8]) -> Vec<&[u8]> {
         let mut lines = Vec::new();
         while !room.is_empty() {
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn groups_go_over_it_until_it_is_used_up() {
+    fn groups_overwrite_room_until_it_is_used_up() {
         for size in [1, 63, 64, 65, 1000, 5000] {
             let mut bytes = file(100);
             let (mut length, extent) = (100, bytes.len());
@@ -164,7 +164,7 @@ mod tests {
     }
 
     #[test]
-    fn it_grows_with_the_log() {
+    fn room_grows_with_the_file() {
         let mut group = Vec::new();
         assert!(lay_out(&mut group, 100, 100, true) as u64 <= BYTES_MIN + 3 * LINE);
         group.clear();

@@ -121,7 +121,7 @@ fn line_check(text: &[u8]) -> u64 {
     crc64(0, text) & 0xffff_ffff
 }
 
-/// What a seal says.
+/// The contents of a seal.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Seal {
     /// Position of the log at the seal.

@@ -13,7 +13,7 @@ use simurgh_protocol::resp::{Args, Range};
 pub enum Until {
     /// Everything up to the end of this second since 1970.
     Second(u64),
-    /// At most so many bytes of the log.
+    /// Up to this position.
     Position(u64),
 }
 
@@ -25,7 +25,7 @@ pub enum UntilError {
     Damaged {
         /// Where.
         offset: u64,
-        /// What.
+        /// The fault.
         fault: RecordFault,
     },
     /// A line that does not end.
@@ -94,7 +94,7 @@ impl CutPointFinder {
         }
     }
 
-    /// The same search, after files of which [`CutPointFinder::may_be_later`] says this.
+    /// Continues a search from earlier files, given their [`CutPointFinder::may_be_later`].
     #[must_use]
     pub fn after(self, may_be_later: bool) -> Self {
         Self { may_be_later, ..self }
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_told_and_a_log_of_others_has_no_position() {
+    fn damage_is_reported_and_a_foreign_file_has_no_position() {
         assert_eq!(
             CutPointFinder::new(Until::Position(5), 3).feed(b"*1\r\n$4\r\nPING\r\nx"),
             Err(UntilError::Damaged { offset: 17, fault: RecordFault::NoArray })

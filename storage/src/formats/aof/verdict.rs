@@ -3,7 +3,7 @@
 use super::record::RecordFault;
 use super::seal::Sealer;
 
-/// What is wrong at some byte of a log.
+/// The kind of damage at an offset.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum DamageReason {
     /// The file ends within a record, a line or a transaction.
@@ -30,7 +30,7 @@ pub enum DamageReason {
     /// A seal without a start.
     #[error("a seal, but no start line before it")]
     NoStart,
-    /// A start line amid a group, or one that does not continue what stands before it.
+    /// A start line amid a group, or one that does not continue the preceding bytes.
     #[error("a start line that does not continue the log")]
     StartMismatch,
     /// An annotation that is not ours, where our seal is to be expected.
@@ -61,9 +61,9 @@ pub enum ReplayError {
     Damaged {
         /// Where.
         offset: u64,
-        /// What.
+        /// The kind of damage.
         reason: DamageReason,
-        /// Up to where the file is good.
+        /// The length of the valid prefix.
         keep: u64,
     },
     /// A torn tail, with `aof-load-truncated no`.
@@ -74,9 +74,9 @@ pub enum ReplayError {
     Truncated {
         /// Where.
         offset: u64,
-        /// What.
+        /// The kind of damage.
         reason: DamageReason,
-        /// Up to where the file is good.
+        /// The length of the valid prefix.
         keep: u64,
     },
     /// A file that does not follow the one before it.
@@ -115,31 +115,30 @@ impl ReplayError {
     }
 }
 
-/// What was cut from the end of a file.
+/// The tail that was cut from a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct TruncatedTail {
     /// Where the damage was noticed.
     pub offset: u64,
-    /// What it was.
+    /// Why it was cut.
     pub reason: DamageReason,
     /// Bytes from `keep` to the end of the file.
     pub dropped: u64,
 }
 
-/// What a file was found to be.
+/// The result of reading a file to its end.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct AofEnd {
     /// The file's good bytes: it must be cut to this length before anything is appended.
     pub keep: u64,
-    /// Up to where the bytes are covered by seals that fit; 0 without any.
+    /// The length covered by valid seals; 0 without any.
     pub sealed: u64,
-    /// Up to where the file's own seals say that it was synced. What follows may be in the kernel's cache alone, and after
-    /// a failed sync the kernel may believe that it is not: to be safe it must be written again, then synced. `keep`
-    /// where no seal tells.
+    /// The length that the file's seals declare synced, or `keep` if none does. Later bytes may be only in the page
+    /// cache, and marked clean after a failed sync, so they must be rewritten and synced.
     pub synced: u64,
     /// The last seal says so of everything before it: what follows `synced` is that seal.
     pub vouched: bool,
-    /// What was cut, if anything.
+    /// The truncated tail, if any.
     pub cut: Option<TruncatedTail>,
     /// Where the log stands after the good bytes; none if the file has no start line (another server's, or empty).
     pub sealer: Option<Sealer>,

@@ -56,7 +56,7 @@ mod tests {
     }
 
     #[test]
-    fn a_word_and_back() {
+    fn the_text_form_round_trips() {
         let mut pieces = FileChecksum::of(b"12345");
         pieces.absorb(b"6789");
         assert_eq!(pieces, FileChecksum::of(b"123456789"));

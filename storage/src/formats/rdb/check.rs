@@ -9,7 +9,7 @@ use simurgh_protocol::config::{ConfigValues, Packing};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// What a check found.
+/// The result of a check.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RdbReport {
     /// Length of the file.
@@ -24,7 +24,7 @@ pub struct RdbReport {
     pub databases: BTreeMap<u32, u64>,
     /// Keys that expire.
     pub expires: u64,
-    /// Those of them whose time had come at the time of the check.
+    /// Keys that had expired at the time of the check.
     pub expired: u64,
     /// Libraries of functions.
     pub functions: u64,
@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn damage_is_told_with_its_byte_and_the_key_before_it() {
+    fn damage_is_reported_with_its_offset_and_the_previous_key() {
         let mut bytes = file();
         let at = bytes.windows(3).position(|window| window == b"\0\x01b").expect("the second key");
         bytes[at] = 0x63;

@@ -31,12 +31,12 @@ pub enum DumpError {
     Unsupported(&'static str),
 }
 
-/// What is asked of a payload before its value is read.
+/// The checks on a payload that may be skipped.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Trust {
-    /// Its sum may be wrong (DEBUG SET-SKIP-CHECKSUM-VALIDATION).
+    /// Accepts a wrong checksum (DEBUG SET-SKIP-CHECKSUM-VALIDATION).
     pub any_sum: bool,
-    /// Its version may be one that nobody knows yet (`rdb-version-check relaxed`): the value has to be of a kind that is known.
+    /// Accepts future versions (`rdb-version-check relaxed`). The value's type must still be known.
     pub any_version: bool,
 }
 
@@ -82,7 +82,7 @@ pub fn restore<'a>(payload: &'a [u8], loading: &LoadOptions<'_>) -> Result<Loade
     restore_trusting(payload, Trust::default(), loading)
 }
 
-/// The same, without all checks.
+/// Like [`restore`], but skips the checks that `trust` names.
 pub fn restore_trusting<'a>(
     payload: &'a [u8],
     trust: Trust,
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_trusted_is_read_all_the_same() {
+    fn relaxed_checks_accept_the_payload() {
         let (fixture, newer) = (Fixture::new(), payload(b"\0\x03bar", 222));
         let read = |payload: &[u8], trust| restore_trusting(payload, trust, &fixture.loading()).is_ok();
         let (any_sum, any_version) =

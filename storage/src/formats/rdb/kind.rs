@@ -1,6 +1,6 @@
 //! The names of RDB type bytes, for error messages.
 
-/// What type byte `byte` stands for, for people; none if no server writes it.
+/// The readable name of a type byte, or `None` if no server writes it.
 pub fn type_name(byte: u8) -> Option<&'static str> {
     Some(match byte {
         0 => "string",

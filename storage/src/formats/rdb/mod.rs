@@ -1,7 +1,7 @@
 //! The snapshot format (RDB) and the related payload of DUMP and RESTORE. No I/O: bytes in, values out.
 //!
 //! ```text
-//! "REDIS0010" | "VALKEY080"                       9 bytes: who, and which version
+//! "REDIS0010" | "VALKEY080"                       9 bytes: server and version
 //! FA name value                                   auxiliary fields (string.rs)
 //! F5 text                                         a library of functions (functions.rs)
 //! FE database   FB keys expires                   start of a database (length.rs)

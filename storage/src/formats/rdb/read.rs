@@ -77,7 +77,7 @@ pub enum RdbItem<'a> {
         value: LoadedValue<'a>,
         /// When it expires, in ms since 1970; may have passed.
         expire_at_ms: Option<i64>,
-        /// What is known of its use.
+        /// The key's idle time or frequency.
         access: Access,
     },
     /// Data that a module keeps beside the keys; without the module it has no meaning.
@@ -111,7 +111,7 @@ pub struct RawKey<'a> {
     pub value: &'a [u8],
     /// When it expires, in ms since 1970; may have passed.
     pub expire_at_ms: Option<i64>,
-    /// What is known of its use.
+    /// The key's idle time or frequency.
     pub access: Access,
     /// Where the entry begins in the file.
     pub offset: u64,
@@ -127,7 +127,7 @@ pub fn build_value<'a>(
     let mut cursor = Cursor::new(bytes);
     match read_value(kind, &mut cursor, loading) {
         Ok(value) if cursor.consumed() == bytes.len() => Ok(value),
-        // It does not reach as far as its lengths say, or further.
+        // The value does not end where its lengths say.
         Ok(_) | Err(ValueRefusal::Fault(RdbFault::Short)) => {
             Err(ReadError::Damaged { offset, fault: RdbFault::Packed })
         }
@@ -191,9 +191,9 @@ pub enum ReadError {
     /// The sum of the file does not fit.
     #[error("wrong RDB checksum: expected {expected:016x}, found {found:016x}")]
     Checksum {
-        /// What the bytes sum to.
+        /// The computed checksum.
         expected: u64,
-        /// What the file says.
+        /// The checksum in the file.
         found: u64,
     },
     /// The file ends before its end marker.
@@ -235,7 +235,7 @@ struct RdbReaderState {
     ended: bool,
 }
 
-/// What one step came to.
+/// The result of one step.
 enum RdbProgress<'a> {
     Item(RawItem<'a>),
     Advanced,
@@ -316,7 +316,7 @@ impl RdbReaderState {
         self.buffer_offset + self.scan as u64
     }
 
-    /// Sums what is read and not yet summed.
+    /// Adds the newly consumed bytes to the checksum.
     fn sum_up(&mut self, buffer: &[u8]) {
         self.sum = crc64(self.sum, &buffer[self.summed..self.scan]);
         self.summed = self.scan;

@@ -7,7 +7,7 @@ use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{Length, read_length, read_length_or_encoding};
 use crate::codec::string::{bounded, encoding};
 
-/// Texts of scores from this length on are none: they stand for what is no finite number.
+/// Length bytes above this stand for NaN and the infinities.
 const SCORE_TEXT_MAX: u8 = 252;
 
 /// Skips a string of at most `bytes_max` bytes.
@@ -68,7 +68,7 @@ pub(super) fn skip_value(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) ->
     }
 }
 
-/// A count, and so many of something.
+/// Reads a count and skips that many items.
 fn repeat<'a>(
     cursor: &mut Cursor<'a>,
     mut skip: impl FnMut(&mut Cursor<'a>) -> Result<(), RdbFault>,
@@ -110,7 +110,7 @@ fn skip_stream(kind: u8, cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<()
     if kind == kind::STREAM_LISTPACKS_5 { skip_producers(cursor, bytes_max) } else { Ok(()) }
 }
 
-/// What a stream remembers of its producers: how long, how many, and for each the names and ids of what it added.
+/// Skips a stream's producer records: two limits, then each producer's names and entry ids.
 pub(super) fn skip_producers(cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(), RdbFault> {
     skip_lengths(cursor, 2)?;
     repeat(cursor, |cursor| {

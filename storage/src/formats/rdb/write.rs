@@ -22,7 +22,7 @@ pub enum Access {
     Frequency(u8),
 }
 
-/// What stands in the auxiliary fields at a file's front.
+/// The auxiliary fields at the start of a file.
 #[derive(Debug, Clone, Copy)]
 pub struct RdbOrigin<'a> {
     /// Version of the server.
@@ -96,7 +96,7 @@ impl RdbWriter {
         self.append(out, |out| super::functions::write_library(out, source));
     }
 
-    /// The keys that follow are of this database, about so many, so many of them expiring.
+    /// Starts a database, with estimates of its keys and of those with an expiry.
     pub fn database(&mut self, out: &mut Vec<u8>, database: u32, keys: u64, expires: u64) {
         self.append(out, |out| {
             out.push(opcode::DATABASE);
@@ -148,7 +148,7 @@ impl RdbWriter {
         out.extend_from_slice(&0u64.to_le_bytes());
     }
 
-    /// Sums bytes that were written elsewhere and follow what was written so far.
+    /// Adds bytes that were written elsewhere to the running checksum.
     pub fn absorb(&mut self, bytes: &[u8]) {
         self.sum = crc64(self.sum, bytes);
     }
@@ -165,7 +165,7 @@ pub fn write_key(out: &mut Vec<u8>, entry: EntryRef<'_>, access: Access, compres
     write_value_to(&mut write_head(out, entry, kind_of(entry), access, compresses), entry);
 }
 
-/// Appends a key with what stands before the elements of its collection, which are written by themselves.
+/// Appends a key and its collection's header. The elements are written separately.
 pub(crate) fn write_front(out: &mut Vec<u8>, entry: EntryRef<'_>, access: Access) {
     let mut out = write_head(out, entry, kind_of(entry), access, false);
     if let Some(collection) = entry.collection() {

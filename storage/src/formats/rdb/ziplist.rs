@@ -16,7 +16,7 @@ use crate::values::packed::listpack::{Item, Listpack};
 
 const HEADER: usize = 10;
 const END: u8 = 0xff;
-/// What stands before a length of four bytes.
+/// The marker of a four-byte length.
 const LONG: u8 = 0xfe;
 const COUNT_UNKNOWN: u16 = u16::MAX;
 
@@ -110,7 +110,7 @@ impl<'a> ZiplistEntry<'a> {
     }
 }
 
-/// The element at the front of `bytes`, and what is behind it.
+/// The element at the front of `bytes`, and the remaining bytes.
 fn read_item(bytes: &[u8]) -> Option<(Item<'_>, &[u8])> {
     match *bytes {
         [length @ 0..=0x3f, ref rest @ ..] => text(rest, length.into()),

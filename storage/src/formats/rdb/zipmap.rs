@@ -9,7 +9,7 @@
 use crate::values::packed::block::Malformed;
 
 const END: u8 = 0xff;
-/// What stands before a length of four bytes; as a count: unknown.
+/// The marker of a four-byte length. As a count it means "unknown".
 const LONG: u8 = 0xfe;
 
 /// A zipmap of which every byte was checked. (That no field comes twice was not.)
@@ -60,7 +60,7 @@ impl<'a> Zipmap<'a> {
 
 type Pair<'a> = (&'a [u8], &'a [u8]);
 
-/// The pair at the front of `bytes`, and what is behind it.
+/// The pair at the front of `bytes`, and the remaining bytes.
 fn read_pair(bytes: &[u8]) -> Option<(Pair<'_>, &[u8])> {
     let (length, rest) = read_length(bytes)?;
     let (field, rest) = rest.split_at_checked(length)?;

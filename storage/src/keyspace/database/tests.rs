@@ -5,7 +5,7 @@ use crate::primitives::key_hash::{KeyHasher, SLOTS};
 use crate::primitives::size_class::size_class;
 
 #[test]
-fn what_is_due_goes_in_order_of_time_and_within_the_limit() {
+fn keys_expire_in_time_order_and_within_the_limit() {
     let hasher = KeyHasher::new(1);
     let mut database = Database::new(0..SLOTS);
     for at in 0..100i64 {

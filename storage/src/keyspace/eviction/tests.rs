@@ -55,7 +55,7 @@ fn number(name: &str) -> usize {
 }
 
 #[test]
-fn names_are_redis_s() {
+fn names_match_redis() {
     for policy in EvictionPolicy::ALL {
         assert_eq!(EvictionPolicy::parse(&policy.name().to_uppercase()), Some(policy));
     }

@@ -8,7 +8,7 @@ use crate::keyspace::database::Database;
 use crate::keyspace::shard::Shard;
 use crate::values::handover::{SnapshotPiece, SnapshotPlan, StepBudget};
 
-/// So many bytes of elements that were handed over early make the visitor see to the collections that they belong to first.
+/// Beyond this many bytes of handed-over elements, their collections are written first.
 const EARLY_BYTES_MAX: u64 = 1 << 20;
 
 /// Where the next step is to be taken.
@@ -16,7 +16,7 @@ const EARLY_BYTES_MAX: u64 = 1 << 20;
 pub enum Stop {
     /// In this shard.
     Shard(usize),
-    /// Nowhere yet: what is to be seen next is on its way from one place to another.
+    /// No target yet: the next collection is being moved.
     Wait,
     /// Everything has been seen.
     Done,
@@ -33,18 +33,18 @@ pub struct Tour {
     /// In how many shards it was not.
     missed: usize,
     is_looking: bool,
-    /// What was said of moves when the round began.
+    /// The plan's move counter at the start of the round.
     moves: u64,
 }
 
 impl Tour {
-    /// The way through so many shards.
+    /// A cursor over `shards` shards.
     #[must_use]
     pub fn new(shards: usize) -> Self {
         Self { shards, at: 0, open_at: 0, missed: 0, is_looking: false, moves: 0 }
     }
 
-    /// Shards below this one have nothing left, but for what has come to them since.
+    /// Shards below this one are finished, except for collections moved into them since.
     #[must_use]
     pub fn seen(&self) -> usize {
         self.at

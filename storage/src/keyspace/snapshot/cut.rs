@@ -16,14 +16,14 @@ pub(crate) struct DatabaseCut {
     database: u32,
     /// Entries that have not been seen.
     left: usize,
-    /// What was handed over.
+    /// The encoded entries that were handed over.
     handed: Vec<u8>,
     /// The slot that the visit is in, and its position there.
     slot: usize,
     position: u64,
     /// Keys whose large collections are seen in steps, the one being written first; some may have gone elsewhere.
     open: VecDeque<Box<[u8]>>,
-    /// What a detached database counts for.
+    /// The memory counted for a detached database.
     detached_bytes: usize,
 }
 
@@ -49,7 +49,7 @@ impl DatabaseCut {
         }
     }
 
-    /// Takes an entry that is about to change, unless it has the database's `parity` already.
+    /// Writes an entry that is about to change, unless it already has the database's snapshot mark.
     pub(crate) fn hand_over(&mut self, entry: &mut Entry, snapshot_mark: bool) {
         if entry.view().snapshot_mark() == snapshot_mark {
             return;

@@ -16,7 +16,7 @@ pub(super) fn entry(out: &mut Vec<u8>, plan: &SnapshotPlan, entry: EntryRef<'_>)
     }
 }
 
-/// What stands before the elements of a collection that are written by themselves, the key with it, and what stands behind them.
+/// The bytes before and after the elements of a collection that is written in steps. The key is in the former.
 pub(super) fn around(plan: &SnapshotPlan, entry: EntryRef<'_>) -> (Vec<u8>, Vec<u8>) {
     let (mut front, mut tail) = (Vec::new(), Vec::new());
     match (plan.format, entry.expires_at()) {

@@ -6,7 +6,7 @@ use crate::fixture::Fixture;
 use crate::values::handover::{SnapshotFormat, StepBudget};
 use proptest::prelude::*;
 
-/// What happens to collections: K is a key, N is an element out of some dozens, P an entry of a stream.
+/// Command templates: K is a key, N is an element out of some dozens, P an entry of a stream.
 const COMMANDS: &[&str] = &[
     "HSET K N N",
     "HSET K N N N N N N N N N N",
@@ -88,7 +88,7 @@ const COMMANDS: &[&str] = &[
     "FLUSHDB",
 ];
 
-/// What happens in a test.
+/// One step of a test.
 #[derive(Debug, Clone)]
 enum CollectionAction {
     Command { line: String, database: usize, is_freed: bool },
@@ -209,7 +209,7 @@ proptest! {
     }
 }
 
-/// One collection of so many elements under the key `k`.
+/// One collection of `count` elements under the key `k`.
 fn large(kind: &str, count: usize) -> Fixture {
     let mut fixture = Fixture::with_shards(1);
     for number in 0..count {
@@ -223,7 +223,7 @@ fn large(kind: &str, count: usize) -> Fixture {
         run(&mut fixture, &line);
     }
     if kind == "groups" {
-        // The entries are gone, and what was delivered of them is pending.
+        // The entries are deleted, and the delivered ones stay pending.
         for line in ["XGROUP CREATE k g 0", "XREADGROUP GROUP g c STREAMS k >", "XTRIM k MAXLEN 1"] {
             run(&mut fixture, line);
         }

@@ -3,7 +3,7 @@
 //! ```text
 //! cut        every shard is held for an instant: each database turns its mark over, and so no entry has it any more
 //! visit      an entry without the mark is written and gets it, a bounded number of entries at a time
-//! hand over  whoever is about to change or remove an entry without the mark writes it first, into the database's buffer
+//! hand over  before an entry without the mark is changed or removed, it is written into the database's buffer
 //! end        no entry is without the mark, and every buffer has been taken
 //! ```
 //!
@@ -33,7 +33,7 @@ use crate::keyspace::database::Database;
 use crate::keyspace::shard::Shard;
 use std::sync::Arc;
 
-/// What a visit has left.
+/// The outcome of a visit.
 #[derive(Debug)]
 #[expect(clippy::large_enum_variant, reason = "returned once per step, never stored")]
 pub enum Visited {
@@ -110,7 +110,7 @@ impl Shard {
         self.detached.iter_mut().for_each(|database| database.take_handed_over(piece));
     }
 
-    /// What a flush took away: to be freed by the caller, unless a snapshot still has to see it.
+    /// Returns a flushed database to be freed, or keeps it if a snapshot has yet to write it.
     pub(crate) fn detach(&mut self, mut database: Database) -> Option<Database> {
         match database.unseen_plan() {
             Some(plan) => {

@@ -364,7 +364,7 @@ fn noise(seed: u32) -> String {
 }
 
 #[test]
-fn what_is_handed_over_is_counted_until_it_is_taken() {
+fn handed_over_entries_are_counted_until_written() {
     let mut fixture = Fixture::with_shards(1);
     (0..100).for_each(|index| run(&mut fixture, &format!("SET key:{index} {}", noise(index))));
     let taking = RunningSnapshot::begin(&mut fixture, SnapshotFormat::Rdb);

@@ -140,7 +140,7 @@ impl<'a> EntryRef<'a> {
         Some(i64::from_ne_bytes(bytes.try_into().expect("an expiry takes eight bytes")))
     }
 
-    /// Whether the value is so many bytes and the key has no expiry.
+    /// Whether the value is `length` bytes and the key has no expiry.
     #[inline]
     pub(crate) fn is_plain(&self, length: usize) -> bool {
         let is_bytes = matches!(self.encoding(), Encoding::Raw | Encoding::Embstr);

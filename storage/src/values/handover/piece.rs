@@ -3,7 +3,7 @@
 use crate::codec::opcode::write_database;
 use simurgh_protocol::resp::encode_command;
 
-/// What a snapshot is written as.
+/// The output format of a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SnapshotFormat {
     /// An RDB file.
@@ -12,7 +12,7 @@ pub enum SnapshotFormat {
     Commands,
 }
 
-/// What a visit writes to: the bytes, and the database that they have left chosen.
+/// A visit's output: the bytes, and the database selected at their end.
 #[derive(Debug, Default)]
 pub struct SnapshotPiece {
     /// Bytes of the file, to be taken away when they have been written.

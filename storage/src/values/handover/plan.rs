@@ -8,12 +8,12 @@ use crate::values::access::AccessPolicy;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// A collection of at least so many bytes is seen in steps.
+/// A collection of at least this many bytes is written in steps.
 const LARGE_BYTES: usize = 64 << 10;
 
-/// What one snapshot is made by, shared by all shards.
+/// The settings and counters of one snapshot, shared by all shards.
 pub struct SnapshotPlan {
-    /// What is written.
+    /// The output format.
     pub format: SnapshotFormat,
     /// How uses of keys are written, if they are: with the time of the cut.
     pub access: Option<(AccessPolicy, i64)>,
@@ -23,7 +23,7 @@ pub struct SnapshotPlan {
     pub is_for_valkey: bool,
     /// How keys are hashed.
     pub(crate) hasher: KeyHasher,
-    /// A collection of at least so many bytes is seen in steps.
+    /// A collection of at least this many bytes is written in steps.
     large_bytes: usize,
     is_cancelled: AtomicBool,
     handed: AtomicU64,
@@ -36,10 +36,10 @@ pub struct SnapshotPlan {
     orphans: Mutex<Vec<Orphan>>,
 }
 
-/// A large collection that belongs to nobody else any more.
+/// A large collection that was deleted before the snapshot wrote it.
 struct Orphan {
     collection: Box<dyn Stepwise>,
-    /// What it counts for.
+    /// The memory counted for it.
     bytes: usize,
 }
 
@@ -77,7 +77,7 @@ impl SnapshotPlan {
         }
     }
 
-    /// The same, with another size from which on a collection is seen in steps.
+    /// Sets the size from which a collection is written in steps.
     #[must_use]
     pub fn with_large_bytes(self, large_bytes: usize) -> Self {
         Self { large_bytes, ..self }
@@ -117,7 +117,7 @@ impl SnapshotPlan {
         self.early.load(Ordering::Relaxed)
     }
 
-    /// Bytes that the snapshot holds besides the keyspace now: what was handed over, and what was flushed or removed.
+    /// The snapshot's extra memory: data that was handed over, flushed or deleted.
     #[must_use]
     pub fn held_bytes(&self) -> u64 {
         self.handed_bytes() + self.detached.load(Ordering::Relaxed)
@@ -203,7 +203,7 @@ impl SnapshotPlan {
         self.orphans().push(Orphan { collection, bytes });
     }
 
-    /// Takes a step with what was removed from the keyspace, for which no shard is needed. Whether there was something to do.
+    /// Writes one step of a deleted collection, which needs no shard. Returns whether there was one.
     pub fn visit_orphans(&self, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
         let found = {
             let mut orphans = self.orphans();
@@ -231,7 +231,7 @@ pub(crate) struct SnapshotMemory {
 }
 
 impl SnapshotMemory {
-    /// So many bytes are held.
+    /// Starts counting with `bytes`.
     pub fn new(plan: &Arc<SnapshotPlan>, bytes: usize) -> Self {
         plan.hand_over_early(bytes);
         Self { plan: plan.clone(), bytes }
@@ -242,19 +242,19 @@ impl SnapshotMemory {
         self.plan.is_cancelled()
     }
 
-    /// So many bytes more are held.
+    /// Adds `bytes` to the count.
     pub fn keep(&mut self, bytes: usize) {
         self.bytes += bytes;
         self.plan.hand_over_early(bytes);
     }
 
-    /// So many bytes are held no more.
+    /// Subtracts `bytes` from the count.
     pub fn release(&mut self, bytes: usize) {
         self.bytes -= bytes;
         self.plan.take_early(bytes);
     }
 
-    /// Writes what is held, and holds it no more.
+    /// Moves `bytes` to the output and subtracts them from the count.
     pub fn write(&mut self, bytes: &mut Vec<u8>, piece: &mut SnapshotPiece) {
         self.release(bytes.len());
         piece.bytes.append(bytes);

@@ -4,7 +4,7 @@
 //! begin      the visit comes to it, or a command is about to change it: what stands before its elements is written down, with their
 //!            number at the cut
 //! visit      a bounded number of elements that were not seen; what was handed over comes first
-//! hand over  whoever is about to change or remove elements that were not seen writes those first, and no others
+//! hand over  unwritten elements are written just before they are changed or removed
 //! end        no element is unseen
 //! ```
 //!
@@ -20,7 +20,7 @@ use crate::values::tables::element::Element;
 use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
 
-/// What a structure owes to a snapshot, while it does. A copy of the structure owes nothing.
+/// A structure's snapshot state, present while it has unwritten parts. Cloning gives an empty slot.
 #[derive(Debug)]
 pub(crate) struct HandoverSlot<T>(Option<Box<T>>);
 
@@ -37,7 +37,7 @@ impl<T> Clone for HandoverSlot<T> {
 }
 
 impl<T> HandoverSlot<T> {
-    /// From here on it owes this.
+    /// A slot that holds this state.
     pub fn of(unsaved: T) -> Self {
         Self(Some(Box::new(unsaved)))
     }
@@ -67,13 +67,13 @@ impl<T> DerefMut for HandoverSlot<T> {
 
 /// A structure that is seen in steps.
 pub(crate) trait Stepwise: Send + Sync {
-    /// What the snapshot keeps of it, until it has been seen.
+    /// The snapshot state, until the structure is completely written.
     fn record(&self) -> Option<&Handover>;
 
     /// Takes a step; whether everything has been seen.
     fn visit(&mut self, step: StepBudget, piece: &mut SnapshotPiece) -> bool;
 
-    /// The snapshot that has not seen everything of it and still wants to: who frees it keeps it for that.
+    /// The running snapshot that still needs this structure. On drop, the structure is given to it.
     fn wanted_by(&self) -> Option<Arc<SnapshotPlan>> {
         self.record().filter(|record| !record.is_cancelled()).map(|record| record.plan().clone())
     }
@@ -106,7 +106,7 @@ pub trait SnapshotElement: Element {
     }
 }
 
-/// What the form of elements depends on.
+/// The parameters for encoding elements.
 #[derive(Debug, Default)]
 pub struct ElementFormat {
     /// The key, if elements are written as commands.
@@ -136,20 +136,20 @@ pub(crate) fn save_all<E: SnapshotElement>(elements: &[E::View<'_>], form: &Elem
     elements.len() as u64
 }
 
-/// What a snapshot keeps of a large collection from its beginning to its end.
+/// The snapshot state of one large collection.
 #[derive(Debug)]
 pub(crate) struct Handover {
     plan: Arc<SnapshotPlan>,
     database: u32,
-    /// What stands before the elements, until it is written.
+    /// The bytes before the elements, until they are written.
     front: Vec<u8>,
     /// Elements that were handed over, and are not written yet.
     early: Vec<u8>,
-    /// What is to stand behind them.
+    /// The bytes after the elements.
     tail: Vec<u8>,
     /// Bytes that the structure keeps for the visit in places of its own.
     kept: usize,
-    /// What the form of the elements depends on.
+    /// The parameters for encoding the elements.
     pub form: ElementFormat,
     /// Elements or nodes, of those at the cut, that are in neither place yet.
     pub left: u64,
@@ -188,19 +188,19 @@ impl Handover {
         self.plan.hand_over_early(self.early.len() - before);
     }
 
-    /// What is kept for the visit counts for so many bytes more.
+    /// Counts `bytes` that the structure keeps for the snapshot.
     pub fn keep(&mut self, bytes: usize) {
         self.kept += bytes;
         self.plan.hand_over_early(bytes);
     }
 
-    /// What was kept for the visit is written.
+    /// Stops counting kept bytes once they are written.
     pub fn release(&mut self, bytes: usize) {
         self.kept -= bytes;
         self.plan.take_early(bytes);
     }
 
-    /// What is to stand behind the elements.
+    /// Encodes the bytes that follow the elements.
     pub fn end_with(&mut self, write: impl FnOnce(&mut Sink<'_>)) {
         write(&mut Sink::new(&mut self.tail, self.plan.compresses));
         self.plan.hand_over_early(self.tail.len());
@@ -246,7 +246,7 @@ impl Drop for Handover {
 }
 
 impl Collection {
-    /// Whether it is a structure of elements, of at least so many bytes, that a snapshot sees in steps.
+    /// Whether a snapshot writes the collection in steps: it is not packed and has at least `bytes_min` bytes.
     pub(crate) fn is_stepwise(&self, bytes_min: usize) -> bool {
         let is_structure = match self {
             Self::Hash(hash) => hash.as_packed().is_none(),
@@ -268,7 +268,7 @@ impl Collection {
         }
     }
 
-    /// What is seen in steps, if a snapshot has begun with it and not come to its end.
+    /// The structure to write in steps, while a snapshot has not finished it.
     pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         match self {
             Self::Hash(hash) => hash.as_stepwise(),

@@ -28,7 +28,7 @@ use table::FieldTable;
 #[repr(transparent)]
 pub struct Hash(PackedOr<Listpack, BoxedHash>);
 
-/// What is not a packed list of pairs.
+/// The representations other than a listpack of pairs.
 #[derive(Clone, Debug)]
 enum BoxedHash {
     Expiring(Listpack),
@@ -60,7 +60,7 @@ impl HashRow<'_> {
     }
 }
 
-/// Up to which size a hash is packed, and how its fields are hashed when it is not.
+/// The size limits of a packed hash, and the hasher for a larger one.
 #[derive(Clone, Copy)]
 pub(crate) struct HashLimits<'a> {
     entries: u64,
@@ -69,7 +69,7 @@ pub(crate) struct HashLimits<'a> {
 }
 
 impl<'a> HashLimits<'a> {
-    /// Those of `packing`.
+    /// The limits that `packing` sets.
     pub fn new(packing: &Packing, hasher: &'a KeyHasher) -> Self {
         Self { entries: packing.hash_entries, value: packing.hash_value, hasher }
     }
@@ -174,7 +174,7 @@ impl Hash {
         }
     }
 
-    /// Whether a field's time has come.
+    /// Whether any field has expired.
     pub(crate) fn is_due(&self, now_ms: i64) -> bool {
         self.next_field_expiry().is_some_and(|at| at <= now_ms)
     }
@@ -196,7 +196,7 @@ impl Hash {
         });
     }
 
-    /// Number of live fields: at once, unless some field's time has come.
+    /// Number of live fields. O(1) unless some field has expired.
     #[must_use]
     pub fn live_len(&self, now_ms: i64) -> usize {
         if !self.is_due(now_ms) {
@@ -273,7 +273,7 @@ impl Hash {
 
     /// Whether a packed list has room for another field, be it small.
     fn fits(&self, field: &[u8], value: &[u8]) -> bool {
-        /// What head and tail of two items and an expiry take at most.
+        /// The most bytes for the framing of two items and an expiry.
         const FRAMES: usize = 64;
         match self.shape() {
             HashShape::Packed(list, _) => list.fits(field.len().saturating_add(value.len()).saturating_add(FRAMES)),
@@ -302,7 +302,7 @@ impl Hash {
         }
     }
 
-    /// Takes out the field that expires first, if its time has come.
+    /// Takes out the field that expires first, if it has expired.
     pub(crate) fn take_due(&mut self, now_ms: i64) -> Option<Vec<u8>> {
         let due = match self.shape() {
             HashShape::Packed(list, stride) => {
@@ -321,7 +321,7 @@ impl Hash {
         }
     }
 
-    /// Makes it a table if that is what it will be when so many fields are written, all of them new or not.
+    /// Converts to a table if `count` fields would exceed the limit, whether or not they are new.
     pub(crate) fn prepare(&mut self, count: usize, limits: &HashLimits<'_>) {
         if count as u64 > limits.entries {
             self.make_table(limits.hasher);
@@ -343,7 +343,7 @@ impl Hash {
         }
     }
 
-    /// A snapshot begins with it; it is a table.
+    /// Starts the stepwise snapshot. The collection must not be packed.
     pub(crate) fn begin_handover(&mut self, record: Handover) {
         if let PackedForm::Large(BoxedHash::Table(table)) = self.0.get_mut() {
             table.begin_handover(record);

@@ -12,7 +12,7 @@ use crate::values::tables::dict::Dict;
 use crate::values::tables::member::{Field, FieldRef};
 use std::collections::BTreeSet;
 
-/// What an expiry costs in the index: two words, and the share of a B-tree's slack.
+/// The bytes of an expiry in the index: two words, and the share of a B-tree's slack.
 const INDEX_BYTES: usize = 24;
 
 /// A large hash.
@@ -131,7 +131,7 @@ impl FieldTable {
         }
     }
 
-    /// A snapshot begins with it.
+    /// Starts the stepwise snapshot.
     pub fn begin_handover(&mut self, mut record: Handover) {
         record.form.soonest = self.next_expiry();
         self.fields.begin_handover(record);
@@ -142,7 +142,8 @@ impl FieldTable {
         self.fields.as_stepwise()
     }
 
-    /// The field that expires first, if its time has come. (Two that share hash and moment share their place in the index.)
+    /// The field that expires first, if it has expired. (Two that share hash and moment share their place in the
+    /// index.)
     pub fn due(&self, now_ms: i64) -> Option<Vec<u8>> {
         let (at, hash) = *self.expiries.first()?;
         if at > now_ms {

@@ -32,7 +32,7 @@ fn content(hash: &Hash) -> Vec<(Vec<u8>, Vec<u8>, Option<i64>)> {
 }
 
 proptest! {
-    /// Whatever happens to it, a hash is what a map with expiries would be, in each of its representations.
+    /// In each representation, a hash behaves like a map with expiries.
     #[test]
     fn a_hash_is_a_map(steps in prop::collection::vec(step(), 1..200), entries in 0..40u64) {
         let hasher = KeyHasher::new(3);

@@ -57,7 +57,7 @@ impl Quicklist {
         }
     }
 
-    /// A snapshot begins with it.
+    /// Starts the stepwise snapshot.
     pub fn begin_handover(&mut self, mut record: Handover) {
         for (node, number) in self.nodes.iter_mut().zip(1..) {
             node.number = number;
@@ -66,14 +66,14 @@ impl Quicklist {
         self.unsaved = HandoverSlot::of(ListHandover { record, kept: BTreeMap::new(), next: 1, at: 0 });
     }
 
-    /// It, if a snapshot has begun with it and not come to its end.
+    /// The structure to write in steps, while a snapshot has not finished it.
     pub fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         if self.unsaved.is_some() { Some(self) } else { None }
     }
 
     /// How many nodes it has in a file. Only a packed node beyond a certain size may have to be written as several.
     pub fn nodes_in_file(&self) -> usize {
-        /// What the allocator spends on the longest list of which nothing is in dispute.
+        /// A listpack in an allocation of up to this size has no element whose encoding differs between servers.
         const SURE_MAX: usize = 16 << 10;
         if self.packed_max <= SURE_MAX { self.nodes.len() } else { self.nodes().map(count_in_file).sum() }
     }

@@ -9,9 +9,9 @@ use simurgh_protocol::config::Packing;
 const BYTES_MAX: usize = 8192;
 /// The limits that -1 to -5 stand for.
 const BYTES: [usize; 5] = [4096, 8192, 16384, 32768, 65536];
-/// What the head and the backlen of an element are taken to be before it is packed.
+/// The estimated bytes of an element's header and backlen.
 const ELEMENT_OVERHEAD: usize = 8;
-/// What a listpack has beside its elements.
+/// The bytes of a listpack's header and end marker.
 const LISTPACK_OVERHEAD: usize = 7;
 
 /// The limit of a node.

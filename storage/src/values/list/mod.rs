@@ -260,14 +260,14 @@ impl List {
         }
     }
 
-    /// A snapshot begins with it; it is large.
+    /// Starts the stepwise snapshot. The collection must not be packed.
     pub(crate) fn begin_handover(&mut self, record: Handover) {
         if let PackedForm::Large(list) = self.0.get_mut() {
             list.begin_handover(record);
         }
     }
 
-    /// What is seen in steps, if a snapshot has begun with it and not come to its end.
+    /// The structure to write in steps, while a snapshot has not finished it.
     pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         match self.0.get_mut() {
             PackedForm::Large(list) => list.as_stepwise(),

@@ -71,7 +71,7 @@ impl ListNode {
         self.count as usize
     }
 
-    /// What the allocator spends on it.
+    /// Allocated bytes.
     pub fn bytes(&self) -> usize {
         match &self.body {
             Body::Packed(list) => list.bytes(),
@@ -79,7 +79,7 @@ impl ListNode {
         }
     }
 
-    /// What the allocator spends on a packed one.
+    /// Allocated bytes of a packed node.
     #[inline]
     pub fn packed_bytes(&self) -> usize {
         match &self.body {
@@ -163,7 +163,7 @@ impl<'a> NodeIter<'a> {
         }
     }
 
-    /// Those from the one with the number `offset` on, which must be there, towards one end.
+    /// Iterates from element `offset`, which must exist, towards one end.
     pub fn from(node: NodeRef<'a>, offset: usize, is_forward: bool) -> Self {
         match node {
             NodeRef::Packed(list) if is_forward => Self::Forward(list.iter_from(position(list, offset))),

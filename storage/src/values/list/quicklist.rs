@@ -36,7 +36,7 @@ pub(super) struct Quicklist {
     bytes: usize,
     /// No packed node has, or has had, more bytes than this.
     pub packed_max: usize,
-    /// What a snapshot has not seen.
+    /// The state of a snapshot that has not finished this structure.
     pub unsaved: HandoverSlot<ListHandover>,
 }
 
@@ -56,7 +56,7 @@ impl Quicklist {
         self.nodes.len()
     }
 
-    /// What the allocator spends on everything.
+    /// Allocated bytes.
     pub fn bytes(&self) -> usize {
         let ring = self.nodes.capacity() * size_of::<ListNode>();
         self.bytes + size_class(size_of::<Self>()) + if ring == 0 { 0 } else { size_class(ring) }
@@ -133,7 +133,7 @@ impl Quicklist {
         self.take_node(index)
     }
 
-    /// Removes a node that nobody wants but a snapshot.
+    /// Removes a node, keeping it only if a snapshot needs it.
     fn drop_node(&mut self, index: usize) {
         let node = self.take_node(index);
         if let (Some(unsaved), Some(node)) = (&mut *self.unsaved, node) {

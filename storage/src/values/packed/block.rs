@@ -21,7 +21,7 @@ use std::ptr::NonNull;
 #[error("malformed packed data")]
 pub struct Malformed;
 
-/// What a packed value begins with.
+/// The header of a packed value.
 ///
 /// # Safety
 /// `read` must give back what `write` wrote, `write` must fill `BYTES` bytes, and `size` must depend on nothing but the header and
@@ -146,14 +146,14 @@ impl<H: Header> PackedBlock<H> {
         unsafe { std::slice::from_raw_parts(self.base.as_ptr(), self.header().size()) }
     }
 
-    /// What is behind the header.
+    /// The bytes after the header.
     pub(crate) fn body_mut(&mut self) -> &mut [u8] {
         let length = self.header().size() - H::BYTES;
         // SAFETY: `new` and `splice` initialise the body, the header stays out of reach, and `&mut self` is exclusive.
         unsafe { std::slice::from_raw_parts_mut(self.base.as_ptr().add(H::BYTES), length) }
     }
 
-    /// What the allocator spends on the block.
+    /// Allocated bytes of the block.
     #[inline]
     pub(crate) fn bytes(&self) -> usize {
         size_class(self.header().size())
@@ -172,8 +172,8 @@ impl<H: Header> PackedBlock<H> {
         self.base = base;
     }
 
-    /// Puts `length` bytes in the place of those in `range` (counted from the front of the block), moving what is behind them once,
-    /// and returns the place for the caller to fill. `header` is the one of the block as it then is.
+    /// Puts `length` bytes in the place of those in `range` (counted from the front of the block), moving the following
+    /// bytes once, and returns the place for the caller to fill. `header` is the one of the block as it then is.
     pub(crate) fn splice(&mut self, range: Range<usize>, length: usize, header: H) -> &mut [u8] {
         let old = self.header().size();
         assert!(H::BYTES <= range.start && range.start <= range.end && range.end <= old, "a range of the body");
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn it_is_a_thin_pointer() {
+    fn a_block_is_a_thin_pointer() {
         assert_eq!(size_of::<Option<PackedBlock<ListpackHeader>>>(), 8);
     }
 
@@ -251,7 +251,7 @@ mod tests {
 
     #[test]
     #[should_panic(expected = "the header tells the block's length")]
-    fn a_header_that_lies_is_refused() {
+    fn a_header_with_a_wrong_size_is_refused() {
         block(&[1; 4]).splice(4..4, 1, ListpackHeader(8));
     }
 

@@ -76,7 +76,7 @@ impl Intset {
         self.0.as_slice()
     }
 
-    /// What the allocator spends on the set, the pointer not counted.
+    /// Allocated bytes of the set, the pointer not counted.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.0.bytes()
@@ -180,7 +180,7 @@ impl Intset {
         self.0.splice(end..end, (wide - width) as usize * count as usize, IntsetHeader { width: wide, count });
         let (narrow, wide) = (width as usize, wide as usize);
         let body = self.0.body_mut();
-        // From the back, so that what is written lies behind what is still to be read.
+        // Back to front, so that no unread member is overwritten.
         for index in (0..count as usize).rev() {
             let value = read(&body[index * narrow..(index + 1) * narrow]);
             write(value, &mut body[index * wide..(index + 1) * wide]);
@@ -219,7 +219,7 @@ mod tests {
 
     /// `SADD` and `DUMP` without the frame, by Redis 8.2.3.
     #[test]
-    fn bytes_are_redis_s() {
+    fn bytes_match_redis() {
         let cases: [(&[i64], &[u8]); 3] = [
             (&[5, -6], b"\x02\x00\x00\x00\x02\x00\x00\x00\xfa\xff\x05\x00"),
             (

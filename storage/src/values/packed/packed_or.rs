@@ -17,7 +17,8 @@ use std::ptr::NonNull;
 /// A value that is nothing but a pointer to a block.
 ///
 /// # Safety
-/// It has the size and layout of a `NonNull<u8>` (`repr(transparent)`), and the pointer in it is aligned to at least two bytes.
+/// The type has the size and layout of a `NonNull<u8>` (`repr(transparent)`), and the pointer in it is aligned to at
+/// least two bytes.
 pub(crate) unsafe trait Thin {}
 
 // SAFETY: a transparent wrapper of a `Block`, which is one of a pointer to an allocation aligned to four bytes.
@@ -153,7 +154,7 @@ mod tests {
     type Either = PackedOr<Listpack, Rc<u32>>;
 
     #[test]
-    fn it_is_one_word_and_gives_back_what_was_put_in() {
+    fn both_forms_round_trip_through_one_word() {
         assert_eq!(size_of::<Option<Either>>(), 8);
         let counted = Rc::new(7);
         let mut either = Either::large(Box::new(counted.clone()));

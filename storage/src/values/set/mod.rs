@@ -44,7 +44,7 @@ pub(crate) enum SetShapeMut<'a> {
     Table(&'a mut Dict<Member>),
 }
 
-/// Up to which size a set is packed, and how its members are hashed when it is not.
+/// The size limits of a packed set, and the hasher for a larger one.
 #[derive(Clone, Copy)]
 pub struct SetLimits<'a> {
     /// Integers of an intset.
@@ -60,7 +60,7 @@ pub struct SetLimits<'a> {
 const INTEGERS_MAX: u64 = 1 << 30;
 
 impl<'a> SetLimits<'a> {
-    /// Those of `packing`.
+    /// The limits that `packing` sets.
     #[must_use]
     pub fn new(packing: &Packing, hasher: &'a KeyHasher) -> Self {
         let integers = packing.set_integers.min(INTEGERS_MAX);
@@ -217,7 +217,7 @@ impl Set {
                 if item.with_text(|text| list.find(text, 1)).is_some() {
                     return false;
                 }
-                // What comes from a table is text even if it spells an integer.
+                // A member from a table is text even if it spells an integer.
                 let item = if let Item::Bytes(text) = item { Item::from(text) } else { item };
                 let is_short = item.text_length() as u64 <= limits.value && list.fits(item.packed_length());
                 if is_short && (list.len() as u64) < limits.entries {
@@ -302,7 +302,7 @@ impl Set {
         *self = Self::of_ints(ints);
     }
 
-    /// A snapshot begins with it; it is a table.
+    /// Starts the stepwise snapshot. The collection must not be packed.
     pub(crate) fn begin_handover(&mut self, record: Handover) {
         if let SetShapeMut::Table(table) = self.shape_mut() {
             table.begin_handover(record);

@@ -126,7 +126,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_is_known_at_every_size_and_width() {
+    fn the_form_is_recognised_at_every_size_and_width() {
         let mut ints = PackedSet::default();
         for (bits, count) in (0..63).flat_map(|bits| [(bits, 2 * bits), (bits, 2 * bits + 1)]) {
             let PackedSetForm::Ints(set) = ints.get_mut() else { panic!("an intset stays one") };

@@ -3,7 +3,7 @@
 use super::{Set, SetShape};
 use crate::values::packed::listpack::Item;
 
-/// A member, and what is known of it.
+/// A member with its cached integer value and hash.
 pub(crate) struct Probe<'a> {
     /// As it came: as an integer from a packed set, as text from a table.
     item: Item<'a>,

@@ -29,7 +29,7 @@ use std::ops::Range;
 #[repr(transparent)]
 pub struct SortedSet(pub(crate) PackedOr<Listpack, ScoredDict>);
 
-/// Up to which size a sorted set is packed, and how its members are hashed when it is not.
+/// The size limits of a packed sorted set, and the hasher for a larger one.
 #[derive(Clone, Copy)]
 pub struct SortedSetLimits<'a> {
     /// `zset-max-listpack-entries`.
@@ -40,13 +40,13 @@ pub struct SortedSetLimits<'a> {
 }
 
 impl<'a> SortedSetLimits<'a> {
-    /// Those of `packing`.
+    /// The limits that `packing` sets.
     #[must_use]
     pub fn new(packing: &Packing, hasher: &'a KeyHasher) -> Self {
         Self { entries: packing.sorted_set_entries, value: packing.sorted_set_value, hasher }
     }
 
-    /// Whether a set of so many members, the longest of this length, is packed.
+    /// Whether a set of `count` members, the longest of `longest` bytes, is packed.
     pub(crate) fn allow(&self, count: usize, longest: usize) -> bool {
         count as u64 <= self.entries && longest as u64 <= self.value
     }
@@ -292,22 +292,22 @@ impl SortedSet {
         }
     }
 
-    /// Makes it large, if it is not, when `count` members, one of `longest` bytes, are about to be added and would not fit by themselves
-    /// (whoever names one twice has it so, in Redis too).
+    /// Converts to the large form if `count` new members, the longest of `longest` bytes, would exceed the limits by
+    /// themselves. Duplicates count, as in Redis.
     pub(crate) fn make_room(&mut self, count: usize, longest: usize, limits: &SortedSetLimits<'_>) {
         if self.as_listpack().is_some() && !limits.allow(count, longest) {
             self.become_ranked(limits);
         }
     }
 
-    /// A snapshot begins with it; it is large.
+    /// Starts the stepwise snapshot. The collection must not be packed.
     pub(crate) fn begin_handover(&mut self, record: Handover) {
         if let PackedForm::Large(ranked) = self.0.get_mut() {
             ranked.begin_handover(record);
         }
     }
 
-    /// What is seen in steps, if a snapshot has begun with it and not come to its end.
+    /// The structure to write in steps, while a snapshot has not finished it.
     pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         match self.0.get_mut() {
             PackedForm::Large(ranked) => ranked.as_stepwise(),

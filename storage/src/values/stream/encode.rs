@@ -24,7 +24,7 @@ pub(crate) fn write_node(out: &mut Sink<'_>, id: StreamId, node: &Listpack) {
     out.string(node.as_bytes());
 }
 
-/// What stands behind the nodes, before the groups.
+/// Writes the counters between the nodes and the groups.
 pub(crate) fn write_counters(out: &mut Sink<'_>, entries: &Entries) {
     write_length(out, entries.len());
     write_id(out, entries.last_id);
@@ -33,7 +33,7 @@ pub(crate) fn write_counters(out: &mut Sink<'_>, entries: &Entries) {
     write_length(out, entries.added);
 }
 
-/// What stands before that which is pending in a group.
+/// Writes a group's fields before its pending entries.
 pub(crate) fn write_group_head(out: &mut Sink<'_>, name: &[u8], group: &ConsumerGroup) {
     out.string(name);
     write_id(out, group.last_id);
@@ -47,7 +47,7 @@ pub(crate) fn write_pending(out: &mut Sink<'_>, id: StreamId, pending: &PendingE
     write_length(out, pending.deliveries);
 }
 
-/// What stands before the ids that a consumer holds.
+/// Writes a consumer's fields before its pending ids.
 pub(crate) fn write_consumer_head(out: &mut Sink<'_>, consumer: &StreamConsumer, has_active: bool) {
     out.string(&consumer.name);
     out.extend_from_slice(&consumer.seen_ms.to_le_bytes());

@@ -15,13 +15,13 @@ use std::collections::{BTreeMap, btree_map};
 
 /// The most bytes that an entry or a node may have, whatever the settings say.
 const NODE_BYTES_MAX: usize = 1 << 30;
-/// What a node costs beside its listpack: a place in a B-tree that is filled in ascending order.
+/// A node's bytes beside its listpack: a place in a B-tree that is filled in ascending order.
 const NODE_OVERHEAD: usize = (size_of::<StreamId>() + size_of::<Listpack>()) * 2;
 
 /// The most bytes that an entry takes beside its names and values, and the node's counts more than before.
 const HEADS_MAX: usize = 64;
 
-/// Up to which size a node takes further entries; 0 means any.
+/// The size limits of a node; 0 means unlimited.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NodeLimits {
     /// `stream-node-max-bytes`.
@@ -37,7 +37,7 @@ impl NodeLimits {
         Self { bytes: packing.stream_node_bytes, entries: packing.stream_node_entries }
     }
 
-    /// Whether a node of so many bytes and entries takes another entry whose texts have so many bytes.
+    /// Whether a node has room for another entry with `text` bytes of fields and values.
     fn has_room(self, node: &Listpack, text: usize) -> bool {
         let bytes_max = match usize::try_from(self.bytes) {
             Ok(bytes) if (1..=NODE_BYTES_MAX).contains(&bytes) => bytes,
@@ -54,7 +54,7 @@ fn packed_length<'a>(texts: impl Iterator<Item = &'a [u8]>) -> usize {
     texts.map(|text| Item::from(text).packed_length()).fold(0, usize::saturating_add)
 }
 
-/// The entries of a stream, and what is known of those that are gone.
+/// A stream's entries, and the counters that outlive deleted ones.
 #[derive(Clone, Debug, Default)]
 pub struct Entries {
     pub(super) nodes: BTreeMap<StreamId, Listpack>,
@@ -68,9 +68,9 @@ pub struct Entries {
     pub added: u64,
     /// Nodes of Redis's radix tree, without the one that an empty tree has.
     radix_nodes: u64,
-    /// What the allocator spends on the nodes.
+    /// Allocated bytes of the nodes.
     bytes: usize,
-    /// What a snapshot has not seen.
+    /// The state of a snapshot that has not finished this structure.
     pub(super) unsaved: HandoverSlot<EntriesHandover>,
 }
 
@@ -93,7 +93,7 @@ impl Entries {
         self.first_id
     }
 
-    /// What the allocator spends on the entries, about.
+    /// Approximate allocated bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes + self.nodes.len() * NODE_OVERHEAD

@@ -17,7 +17,7 @@ pub struct ConsumerId(u32);
 /// An entry that was delivered and not acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PendingEntry {
-    /// Who holds it.
+    /// The consumer that it was delivered to.
     pub consumer: ConsumerId,
     /// When it was last delivered, in milliseconds of Unix time.
     pub delivered_ms: i64,
@@ -25,7 +25,7 @@ pub struct PendingEntry {
     pub deliveries: u64,
 }
 
-/// One who reads for a group.
+/// A consumer of a group.
 #[derive(Clone, Debug)]
 pub struct StreamConsumer {
     /// The name.
@@ -45,9 +45,9 @@ impl StreamConsumer {
     }
 }
 
-/// What an entry costs that is pending: places in two B-trees.
+/// The bytes of a pending entry in two B-trees.
 const PENDING_BYTES: usize = (2 * size_of::<StreamId>() + size_of::<PendingEntry>()) * 3 / 2;
-/// What a consumer costs beside its name.
+/// A consumer's bytes besides its name.
 const CONSUMER_BYTES: usize =
     (size_of::<StreamConsumer>() + 2 * size_of::<ConsumerId>() + size_of::<Box<[u8]>>()) * 3 / 2;
 
@@ -63,7 +63,7 @@ pub struct ConsumerGroup {
     names: BTreeMap<Box<[u8]>, ConsumerId>,
     names_length: usize,
     next: u32,
-    /// What a snapshot has not seen.
+    /// The state of a snapshot that has not finished this structure.
     pub(super) unsaved: HandoverSlot<PendingHandover>,
 }
 
@@ -74,7 +74,7 @@ impl ConsumerGroup {
         Self { last_id, entries_read, ..Self::default() }
     }
 
-    /// What the allocator spends on it, about.
+    /// Approximate allocated bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         size_of::<Self>()
@@ -94,7 +94,7 @@ impl ConsumerGroup {
         self.names.values().map(|id| self.consumer(*id))
     }
 
-    /// The same with their numbers.
+    /// The consumers with their ids.
     pub(super) fn numbered_consumers(&self) -> impl Iterator<Item = (ConsumerId, &StreamConsumer)> {
         self.names.values().map(|id| (*id, self.consumer(*id)))
     }
@@ -104,7 +104,7 @@ impl ConsumerGroup {
         self.consumers.get(&id)
     }
 
-    /// What is pending under an id is about to change.
+    /// Keeps a pending entry for the snapshot before it changes.
     fn hand_over(&mut self, entry: StreamId) {
         if let Some(unsaved) = &mut *self.unsaved {
             unsaved.keep(entry, self.pending.get(&entry).copied());
@@ -165,7 +165,7 @@ impl ConsumerGroup {
         Some(consumer.pending.len())
     }
 
-    /// Gives an entry to a consumer, whoever held it before.
+    /// Assigns an entry to a consumer, taking it from its previous one.
     pub fn assign(&mut self, entry: StreamId, pending: PendingEntry) {
         self.hand_over(entry);
         let before = self.pending.insert(entry, pending);
@@ -187,7 +187,7 @@ impl ConsumerGroup {
         true
     }
 
-    /// The entries in an interval that are pending, with who holds them.
+    /// The pending entries in an interval, with their consumers.
     pub fn pending_in(&self, interval: RangeInclusive<StreamId>) -> impl Iterator<Item = (StreamId, PendingEntry)> {
         // An interval that ends before it starts is no range to a B-tree.
         let interval = (!interval.is_empty()).then_some(interval);
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_pending_is_held_by_one_consumer() {
+    fn a_pending_entry_has_one_consumer() {
         let mut group = ConsumerGroup::new(StreamId::MIN, Some(0));
         let one = group.create_consumer(b"one", 5).unwrap();
         let other = group.create_consumer(b"other", 6).unwrap();
@@ -236,7 +236,7 @@ mod tests {
     }
 
     #[test]
-    fn bytes_come_and_go() {
+    fn the_memory_count_follows_changes() {
         let mut group = ConsumerGroup::default();
         let before = group.bytes();
         let consumer = group.create_consumer(b"name", 0).unwrap();

@@ -16,43 +16,43 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
 use std::sync::Arc;
 
-/// What is kept of an id costs: places in two B-trees.
+/// The bytes of a kept entry in two B-trees.
 const KEPT_BYTES: usize =
     (2 * size_of::<StreamId>() + size_of::<Option<PendingEntry>>() + size_of::<ConsumerId>()) * 3 / 2;
 
 /// The groups of a stream that a snapshot has not seen.
 #[derive(Debug)]
 pub(super) struct GroupsHandover {
-    /// What stands before the groups.
+    /// The bytes before the groups.
     front: Vec<u8>,
     /// The names of the groups at the cut that are not written, in order.
     left: VecDeque<Box<[u8]>>,
-    /// Those of them that were removed.
+    /// Unwritten groups that were removed.
     gone: BTreeMap<Box<[u8]>, ConsumerGroup>,
     held: SnapshotMemory,
 }
 
-/// What is pending in a group at the cut.
+/// The snapshot state of one group's pending entries.
 #[derive(Debug)]
 pub(super) struct PendingHandover {
-    /// What stands before it, until it is written.
+    /// The group's header, until it is written.
     head: Vec<u8>,
-    /// The consumers at the cut that are not written, in the order of their names, each with what stands before what it holds.
+    /// The unwritten consumers of the cut, ordered by name, each with its encoded header.
     consumers: VecDeque<(ConsumerId, Vec<u8>)>,
-    /// What was pending under ids that have changed since, if anything was.
+    /// The state at the cut of each id that has changed since; `None` if it was not pending.
     kept: BTreeMap<StreamId, Option<PendingEntry>>,
-    /// Of those, who held what.
+    /// The kept entries, indexed by consumer.
     kept_by: BTreeSet<(ConsumerId, StreamId)>,
     /// The greatest id at the cut.
     last: StreamId,
     /// The id that was come to last, in the list that is being written.
     passed: Option<StreamId>,
-    /// What is pending is written by id.
+    /// Whether the list by id has been written.
     is_listed: bool,
     held: SnapshotMemory,
 }
 
-/// What follows an id that was passed.
+/// The lower bound just after the last written id.
 fn after(passed: Option<StreamId>) -> Bound<StreamId> {
     passed.map_or(Bound::Unbounded, Bound::Excluded)
 }
@@ -73,7 +73,7 @@ impl PendingHandover {
         Self { head, consumers, kept, kept_by, last, passed: None, is_listed: false, held }
     }
 
-    /// What is pending under an id is about to change, or to be there.
+    /// Keeps an id's state before its entry is changed or created.
     pub fn keep(&mut self, id: StreamId, pending: Option<PendingEntry>) {
         if id > self.last || self.held.is_cancelled() || self.kept.contains_key(&id) {
             return;
@@ -85,7 +85,7 @@ impl PendingHandover {
         self.held.keep(KEPT_BYTES);
     }
 
-    /// Writes what was pending; whether all of it is written.
+    /// Writes pending entries of the cut. Returns whether all are written.
     pub fn visit(
         &mut self,
         group: &ConsumerGroup,
@@ -151,7 +151,7 @@ impl PendingHandover {
     }
 }
 
-/// Both in the order of their ids; under an id that is in both, what was kept.
+/// Merges both by id. The kept entry wins if an id is in both.
 fn merge<T>(
     here: impl Iterator<Item = (StreamId, T)>,
     kept: impl Iterator<Item = (StreamId, T)>,

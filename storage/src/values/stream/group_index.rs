@@ -6,7 +6,7 @@ use super::group::ConsumerGroup;
 use super::id::StreamId;
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What the index knows of one group.
+/// The indexed ids of one group.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Marks {
     last_id: Option<StreamId>,
@@ -60,7 +60,7 @@ impl GroupIndex {
         self.first_pending.iter().take_while(move |(first, _)| *first <= id).map(|(_, name)| &**name)
     }
 
-    /// What the allocator spends on the index, about.
+    /// Approximate allocated bytes.
     pub fn bytes(&self) -> usize {
         const ITEM_BYTES: usize = 64;
         (self.last_ids.len() + self.first_pending.len()) * ITEM_BYTES

@@ -16,12 +16,12 @@ const LOOKUP_COST: usize = 8;
 #[derive(Clone, Debug, Default)]
 pub struct Groups {
     pub(super) by_name: BTreeMap<Box<[u8]>, ConsumerGroup>,
-    /// What they take, kept up to date by all that changes one.
+    /// The groups' memory, updated by every change.
     bytes: usize,
     /// How many entries are pending in all of them.
     pending: usize,
     index: Option<Box<GroupIndex>>,
-    /// What a snapshot has not seen.
+    /// The state of a snapshot that has not finished this structure.
     pub(super) unsaved: HandoverSlot<GroupsHandover>,
 }
 
@@ -38,7 +38,7 @@ impl Groups {
         self.by_name.is_empty()
     }
 
-    /// What the allocator spends on them, about.
+    /// Approximate allocated bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         self.bytes + self.index.as_ref().map_or(0, |index| index.bytes())

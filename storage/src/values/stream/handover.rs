@@ -37,7 +37,7 @@ impl StepProgress {
         Self { step, looked: 0, looked_bytes: 0 }
     }
 
-    /// Something of so many bytes was looked at.
+    /// Counts one visited item of `bytes` bytes.
     pub fn look(&mut self, bytes: usize) {
         self.looked += 1;
         self.looked_bytes += bytes;
@@ -82,7 +82,7 @@ impl EntriesHandover {
                     (id, node.bytes())
                 }),
             };
-            // What should be there and is not is found when the record ends.
+            // A missing node is detected by `Handover::end`.
             let Some((id, bytes)) = written else { return true };
             self.passed = Some(id);
             self.left -= 1;
@@ -113,7 +113,7 @@ impl Entries {
 }
 
 impl Stream {
-    /// A snapshot begins with it.
+    /// Starts the stepwise snapshot.
     pub(crate) fn begin_handover(&mut self, mut record: Handover) {
         let (mut counters, compresses) = (Vec::new(), record.plan().compresses);
         write_counters(&mut Sink::new(&mut counters, compresses), &self.entries);
@@ -125,7 +125,7 @@ impl Stream {
             HandoverSlot::of(EntriesHandover { record, left: nodes, kept: BTreeMap::new(), passed: None, last });
     }
 
-    /// It, if a snapshot has begun with it and not come to its end.
+    /// The structure to write in steps, while a snapshot has not finished it.
     pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         if self.entries.unsaved.is_some() { Some(self) } else { None }
     }

@@ -200,8 +200,7 @@ fn read(text: &[u8]) -> Option<IdArgument> {
     Some(IdArgument { ms: read_number(&text[..dash])?, seq })
 }
 
-/// Reads a number as generously as Redis does: what is not in its only spelling is read as C's `strtoull` reads it, blanks and
-/// sign before it included.
+/// Parses a number as Redis does: non-canonical text goes by C's `strtoull`, which allows leading blanks and a sign.
 fn read_number(text: &[u8]) -> Option<u64> {
     if let Some(number) = parse_i64(text) {
         return u64::try_from(number).ok();

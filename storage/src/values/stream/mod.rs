@@ -1,9 +1,9 @@
 //! Streams: append-only entries of fields and values, and the consumer groups that read them.
 //!
-//! | file | what |
+//! | file | holds |
 //! | --- | --- |
 //! | `id`, `node`, `entries` | ids, the packed nodes, the entries as a whole |
-//! | `group`, `groups`, `group_index`, `lag` | consumer groups, what they await, how far they are behind |
+//! | `group`, `groups`, `group_index`, `lag` | consumer groups, their pending entries and their lag |
 
 pub(crate) mod encode;
 pub(crate) mod entries;
@@ -45,7 +45,7 @@ impl Stream {
         self.entries.is_empty()
     }
 
-    /// What the allocator spends on it, about.
+    /// Approximate allocated bytes.
     #[must_use]
     pub fn bytes(&self) -> usize {
         size_of::<Self>() + self.entries.bytes() + self.groups.bytes()

@@ -25,9 +25,9 @@ const FIXED: usize = 3;
 /// How many entries a node has.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct EntryCounts {
-    /// Those that are there.
+    /// Live entries.
     pub valid: u64,
-    /// Those that are deleted and still take their place.
+    /// Deleted entries that still take space.
     pub deleted: u64,
 }
 
@@ -179,7 +179,7 @@ impl<'a> NodeEntries<'a> {
         Self { node, master, names: head.names, fields: head.fields, front: head.first, back: node.end() }
     }
 
-    /// The entry at `at` and what is behind it.
+    /// The entry at `at`, and the offset after it.
     fn read(&self, at: usize) -> (StreamEntry<'a>, usize) {
         let mut iter = self.node.iter_from(at);
         let (flags, ms, seq) = (integer(&mut iter), integer(&mut iter), integer(&mut iter));
@@ -234,8 +234,8 @@ impl<'a> DoubleEndedIterator for NodeEntries<'a> {
     }
 }
 
-/// Checks a node that comes from elsewhere, so that nobody need check it again: its parts fit together, its counts are those of
-/// its entries, and their ids rise from the node's own on.
+/// Validates an untrusted node, so that later reads need no checks: its parts fit together, its counts are those of its
+/// entries, and their ids rise from the node's own on.
 pub(super) fn check(master: StreamId, node: &Listpack) -> Result<EntryCounts, Malformed> {
     let mut iter = node.iter();
     // Numbers are kept as such, not as texts: they are changed where they lie.

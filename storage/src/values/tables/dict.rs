@@ -29,8 +29,8 @@ use crate::values::tables::slot_table::{Elements, SlotTable};
 const TABLE_MAX: usize = 1280;
 /// Bits of the hash that a directory may use at most: those that a cursor keeps.
 const DEPTH_MAX: u32 = 32;
-/// The directory stays below this many places for each table. Hashes that agree in so many bits that this matters could only be
-/// chosen by somebody who knows the seed; their table grows instead.
+/// The directory stays below this many places for each table. Reaching the limit takes knowledge of the seed; the table
+/// then grows instead of splitting.
 const PLACES_PER_TABLE: usize = 32;
 /// Bits of a cursor that belong to the table.
 const POSITION_BITS: u32 = 16;
@@ -63,7 +63,7 @@ pub struct Dict<E: SnapshotElement + 'static> {
     len: usize,
     /// Bytes of elements and buckets.
     bytes: usize,
-    /// What a snapshot has not seen.
+    /// The state of a snapshot that has not finished this structure.
     pub(crate) unsaved: HandoverSlot<DictHandover>,
 }
 
@@ -310,8 +310,9 @@ impl<E: SnapshotElement> Dict<E> {
         DictIter { parts: self.parts.iter(), elements: None, left: self.len }
     }
 
-    /// One step of a scan: calls `with` for some elements and returns the next cursor, 0 at the end; the first is 0 too. What is
-    /// there from the first call to the last is returned at least once. Any cursor will do, and all are below 2^48.
+    /// One step of a scan: calls `with` for some elements and returns the next cursor, 0 at the end; the first is 0
+    /// too. An element present from the first call to the last is returned at least once. Any cursor will do, and all
+    /// are below 2^48.
     pub fn scan(&self, cursor: u64, mut with: impl FnMut(E::View<'_>)) -> u64 {
         // Bits above the forty-eight are none of ours.
         let mut prefix = (cursor >> POSITION_BITS) as u32;

@@ -18,7 +18,7 @@ pub unsafe trait Element: Sized {
     /// buckets, the less the last doubling has left empty; fewer saves a second cache line on a lookup.
     const LOAD: usize;
 
-    /// Whether what is asked for lies behind the key, so that the line behind the first is wanted too.
+    /// Whether lookups read past the key, so that the second cache line is worth prefetching.
     const IS_LONG: bool;
 
     /// Gives the element away.
@@ -42,7 +42,7 @@ pub unsafe trait Element: Sized {
     /// The element's key.
     fn key(view: Self::View<'_>) -> &[u8];
 
-    /// What the allocator spends on the element.
+    /// Allocated bytes of the element.
     fn bytes(view: Self::View<'_>) -> usize;
 
     /// Frees the element.

@@ -24,7 +24,7 @@ const ROOM_MIN: usize = LEAF / 8;
 
 /// An item of the tree.
 pub trait Ranking: Copy {
-    /// What it is ordered by first; never NaN, and the same as long as it is in the tree.
+    /// The primary sort key. It is never NaN and does not change while the item is in the tree.
     fn score(self) -> f64;
 }
 

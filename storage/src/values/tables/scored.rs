@@ -326,7 +326,7 @@ impl Clone for ScoredDict {
 }
 
 impl ScoredDict {
-    /// A snapshot begins with it.
+    /// Starts the stepwise snapshot.
     pub(crate) fn begin_handover(&mut self, record: Handover) {
         self.dict.begin_handover(record);
     }
@@ -354,13 +354,13 @@ impl ScoredDict {
         }
     }
 
-    /// It, if a snapshot has begun with it and not come to its end.
+    /// The structure to write in steps, while a snapshot has not finished it.
     pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
         if self.dict.unsaved.is_some() { Some(self) } else { None }
     }
 }
 
-/// The visit goes from the greatest member on: whoever loads the file has the least to do so.
+/// Members are written from the greatest down, the order that loads fastest.
 impl Stepwise for ScoredDict {
     fn record(&self) -> Option<&Handover> {
         self.dict.record()

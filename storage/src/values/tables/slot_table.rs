@@ -38,7 +38,7 @@ const ADDRESS: u64 = (1 << 48) - 1;
 /// Words keep sixteen bits of hash, so a table has at most this many buckets and chains beyond.
 const BUCKETS_MAX: usize = 1 << 16;
 
-/// Elements are in so many groups, by the lowest bits of their hash: those of one group are in few buckets, whatever the size.
+/// The number of groups, chosen by the lowest hash bits. A group spans few buckets at any table size.
 pub(crate) const GROUPS: u32 = 64;
 
 /// The group of an element with this hash.
@@ -179,7 +179,7 @@ pub(crate) struct SlotTable<E: Element = Entry> {
     len: u32,
     /// Number of buckets less one; meaningless while `buckets` is null.
     mask: u16,
-    /// Number of chained buckets (65,535 stands for more, which only hashes that nobody can choose could bring about).
+    /// Number of chained buckets. It saturates at 65,535, which only chosen hashes could reach.
     chained: u16,
     elements: PhantomData<E>,
 }

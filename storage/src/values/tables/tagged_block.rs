@@ -41,7 +41,7 @@ impl TaggedBlock {
     /// Frees the block.
     ///
     /// # Safety
-    /// It was allocated for `size` bytes (or others of the same class), and is not used afterwards.
+    /// The block was allocated for `size` bytes (or others of the same class), and is not used afterwards.
     pub unsafe fn free(self, size: usize) {
         // SAFETY: the caller passes a size of the allocation's class, which gives the same layout.
         unsafe { dealloc(self.base(), layout(size)) }
@@ -75,7 +75,7 @@ impl TaggedBlock {
     /// Bytes of the block.
     ///
     /// # Safety
-    /// The range lies inside what was written, and the block is neither freed nor changed during `'a`.
+    /// The range lies inside the initialised bytes, and the block is neither freed nor changed during `'a`.
     #[inline]
     pub unsafe fn bytes<'a>(self, offset: usize, length: usize) -> &'a [u8] {
         // SAFETY: the caller keeps the range initialised, alive and unchanged for `'a`.
@@ -85,7 +85,7 @@ impl TaggedBlock {
     /// Writes into the block and returns the offset behind.
     ///
     /// # Safety
-    /// The range lies inside the allocation, and nobody reads the block meanwhile.
+    /// The range lies inside the allocation, and the block is not read meanwhile.
     pub unsafe fn write(self, offset: usize, bytes: &[u8]) -> usize {
         // SAFETY: the caller keeps the range inside the block and the block unread, so `bytes` cannot overlap it.
         unsafe { std::ptr::copy_nonoverlapping(bytes.as_ptr(), self.base().add(offset), bytes.len()) }
@@ -135,8 +135,8 @@ pub(crate) fn length_width(length: usize) -> usize {
 /// An element that is a tagged block.
 ///
 /// # Safety
-/// It is a block and nothing else, which it owns; `view_block` reads back what was written into it, the key stays the same for the
-/// element's life, and `size_of` is the size that the block was allocated for, or another of its class.
+/// The type consists of one block, which it owns; `view_block` reads back what was written into it, the key stays the
+/// same for the element's life, and `size_of` is the size that the block was allocated for, or another of its class.
 pub unsafe trait BlockElement: Sized {
     /// A borrowed element.
     type View<'a>: Copy;

@@ -282,7 +282,7 @@ impl JsonReader<'_> {
     }
 }
 
-/// What `strtod` reads but JSON does not allow: hexadecimal, leading zeros, infinities, NaN.
+/// Numbers that `strtod` reads but JSON does not allow: hexadecimal, leading zeros, infinities, NaN.
 fn is_invalid_number(text: &[u8]) -> bool {
     if text.starts_with(b"+") {
         return true;

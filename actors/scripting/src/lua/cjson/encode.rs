@@ -20,7 +20,7 @@ struct JsonWriter<'a> {
     out: Vec<u8>,
 }
 
-/// What a table is written as.
+/// The JSON form of a table.
 enum JsonShape {
     Array(i32),
     Object,

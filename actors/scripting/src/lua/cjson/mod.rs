@@ -9,7 +9,7 @@ use mlua::{Lua, MultiValue, Table, Value};
 use std::cell::Cell;
 use std::rc::Rc;
 
-/// What is done with numbers that JSON does not have.
+/// How NaN and infinities are handled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Invalid {
     Refused,
@@ -18,7 +18,7 @@ enum Invalid {
     Null,
 }
 
-/// The settings, as `cjson.encode_max_depth` and its kin change them.
+/// The settings, as `cjson.encode_max_depth` and similar functions change them.
 #[derive(Clone, Copy, Debug)]
 struct JsonSettings {
     sparse_convert: bool,
@@ -102,7 +102,7 @@ pub(super) fn table(lua: &Lua, settings: &SharedJsonSettings) -> mlua::Result<Ta
     Ok(table)
 }
 
-/// An integer option: the argument if there is one, else what is set.
+/// An integer option: the argument if there is one, else the current setting.
 fn integer(
     lua: &Lua,
     args: &MultiValue,

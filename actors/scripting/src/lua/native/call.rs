@@ -40,7 +40,7 @@ impl Request {
     unsafe fn fill(&mut self, state: *mut lua_State) -> Result<Args<'_>, &'static str> {
         self.buffer.clear();
         self.ranges.clear();
-        // SAFETY: these only look at what stands on the stack.
+        // SAFETY: these only read the stack.
         let count = unsafe { lua_gettop(state) };
         if count == 0 {
             return Err(NO_ARGUMENT);
@@ -51,8 +51,8 @@ impl Request {
             match unsafe { lua_type(state, index) } {
                 LUA_TSTRING => {
                     let mut length = 0;
-                    // SAFETY: what is a string already is not converted, so that nothing is allocated; it stands on the stack as long
-                    // as its bytes are looked at.
+                    // SAFETY: a string is not converted, so nothing is allocated. It stays on the stack while its bytes
+                    // are read.
                     let text =
                         unsafe { slice::from_raw_parts(lua_tolstring(state, index, &mut length).cast(), length) };
                     if self.buffer.len() + text.len() > MEMORY_MAX {
@@ -84,7 +84,7 @@ pub(in super::super) fn tidy_up(shared: &EngineShared) {
     }
 }
 
-/// What has become of a call.
+/// The outcome of `redis.call`.
 #[derive(Clone, Copy)]
 #[repr(C)]
 enum CallOutcome {

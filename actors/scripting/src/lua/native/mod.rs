@@ -39,7 +39,7 @@ use std::ffi::{c_int, c_void};
 use std::ptr;
 use std::rc::Rc;
 
-/// What [`enter`] has as upvalues: the tables first, then the names that values are looked up by.
+/// The upvalues of [`enter`]: tables first, then lookup keys.
 #[derive(Clone, Copy)]
 #[repr(i32)]
 enum Upvalue {
@@ -80,7 +80,7 @@ impl Upvalue {
     }
 }
 
-/// What is to run.
+/// The script or function to call.
 #[derive(Clone, Copy)]
 pub(super) enum CallTarget<'a> {
     /// A script, by its place in the registry.
@@ -94,7 +94,7 @@ pub(super) enum CallTarget<'a> {
     },
 }
 
-/// What [`enter`] is given.
+/// The arguments of [`enter`].
 struct CallFrame<'a> {
     called: CallTarget<'a>,
     run: &'a ScriptRun<'a>,
@@ -102,7 +102,7 @@ struct CallFrame<'a> {
     reply: *mut Reply,
 }
 
-/// The door to a state.
+/// Calls scripts and functions in a state.
 pub(super) struct NativeCaller {
     /// The state's main thread, on whose stack nothing stands between two runs.
     state: *mut lua_State,
@@ -113,7 +113,8 @@ pub(super) struct NativeCaller {
 }
 
 impl NativeCaller {
-    /// Of a state whose sandbox stands: what scripts see as `_G`, from behind, the functions of libraries, and what is told of errors.
+    /// Takes the parts of a sandboxed state: the writable table behind `_G`, the libraries' functions, and the error
+    /// handler.
     pub fn new(lua: &Lua, globals: &Table, functions: &Table, locate: Function) -> mlua::Result<Self> {
         let mut upvalues = vec![Value::Table(globals.clone()), Value::Table(functions.clone())];
         for name in NAMES {
@@ -137,7 +138,7 @@ impl NativeCaller {
         Ok(Self { state: main, lua: lua.clone(), enter, locate })
     }
 
-    /// Runs what is called and writes its reply.
+    /// Runs the target and writes its reply.
     ///
     /// # Errors
     /// The value that was raised; what the handler made of it has been noted.
@@ -168,8 +169,8 @@ impl NativeCaller {
 
 /// A run: its one argument is an [`CallFrame`]. Raises.
 unsafe extern "C-unwind" fn enter(state: *mut lua_State) -> c_int {
-    // SAFETY: by the contract; `NativeCaller::run` is the only one that calls this, with an entry of its own that nobody else touches. The
-    // stack has five values at most before the call.
+    // SAFETY: by the contract; `NativeCaller::run` is the only one that calls this, with a frame that nothing else
+    // refers to. The stack has five values at most before the call.
     unsafe {
         let entry = &*lua_touserdata(state, 1).cast::<CallFrame<'_>>();
         lua_settop(state, 0);

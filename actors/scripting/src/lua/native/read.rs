@@ -13,13 +13,13 @@ use std::ffi::c_int;
 /// How deep replies nest at most.
 const DEPTH_MAX: usize = 64;
 
-/// What a reply is.
+/// The outcome of converting a reply.
 pub(super) enum ReplyRead<'a> {
     /// A value, which has been pushed.
     Value,
     /// An error, of which nothing has been pushed.
     Error(&'a [u8]),
-    /// No reply, or one that nests too deep. What has been pushed of it is nothing to go by.
+    /// No reply, or one that nests too deep. Values pushed so far must be discarded.
     Nothing,
 }
 
@@ -107,7 +107,7 @@ impl<'a> ReplyReader<'a> {
         }
     }
 
-    /// Pushes what is none.
+    /// Pushes the value of a null reply.
     unsafe fn push_null(&self, state: *mut lua_State) {
         // SAFETY: `push` has reserved the place.
         unsafe {
@@ -182,7 +182,7 @@ impl<'a> ReplyReader<'a> {
         let count = self.count()?.unwrap_or(0);
         // SAFETY: `push` keeps the contract and has reserved the places. Each inner `push` leaves one value above the table.
         unsafe {
-            // It grows as it does in Redis: the order of `pairs` follows from that.
+            // The table grows as it does in Redis: the order of `pairs` follows from that.
             lua_createtable(state, 0, 0);
             for _ in 0..count {
                 self.push(state, depth + 1)?;

@@ -42,7 +42,7 @@ impl Host for ScriptedHost {
 }
 
 thread_local! {
-    /// What the server of this thread was told of errors in replies.
+    /// The errors reported to this thread's host.
     static NOTED: RefCell<Vec<(String, bool)>> = const { RefCell::new(Vec::new()) };
 }
 
@@ -139,7 +139,7 @@ fn errors_leave_nothing_behind_wherever_they_are_raised() {
 }
 
 #[test]
-fn a_script_that_is_to_end_ends_whatever_it_does() {
+fn a_killed_script_cannot_keep_running() {
     let killed = "ERR Script killed by user with SCRIPT KILL...";
     check_in(
         Protocol::Resp2,
@@ -155,7 +155,7 @@ fn a_script_that_is_to_end_ends_whatever_it_does() {
 }
 
 #[test]
-fn replies_of_every_kind_are_values_and_what_is_no_reply_is_an_error() {
+fn replies_convert_to_values_and_malformed_ones_fail() {
     let unreadable = "-ERR the command's reply cannot be read";
     check_in(
         Protocol::Resp2,
@@ -211,7 +211,7 @@ fn values_of_every_kind_are_replies() {
 }
 
 #[test]
-fn the_guard_of_table_insert_is_in_nobodys_way() {
+fn the_guard_of_table_insert_allows_ordinary_use() {
     let refused = "ERR Attempt to modify a readonly table";
     check_in(
         Protocol::Resp2,
@@ -294,7 +294,7 @@ fn the_collector_works_again_after_a_script_that_stopped_it() {
 
 /// Errors of commands were counted when they failed; a script says which of its errors those are, however they are handed on.
 #[test]
-fn each_error_in_a_reply_is_noted_once_and_whose_it_is() {
+fn each_error_in_a_reply_is_reported_once_with_its_origin() {
     let mut engine = LuaEngine::new().expect("an engine");
     for (source, expected) in [
         ("return redis.error_reply('A b')", &[("-A b", false)][..]),
@@ -314,7 +314,7 @@ fn each_error_in_a_reply_is_noted_once_and_whose_it_is() {
 }
 
 #[test]
-fn an_error_that_ends_a_script_says_whose_it_is() {
+fn a_fatal_error_reports_its_origin() {
     let mut engine = LuaEngine::new().expect("an engine");
     for (source, expected) in [
         ("redis.call('nosuch')", true),

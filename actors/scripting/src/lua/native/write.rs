@@ -79,7 +79,7 @@ pub(super) unsafe fn text<'a>(state: *mut lua_State, index: c_int) -> &'a [u8] {
     unsafe { slice::from_raw_parts(lua_tolstring(state, index, &mut length).cast(), length) }
 }
 
-/// The same as C sees it: up to the first zero byte.
+/// A string as C sees it, up to the first zero byte.
 unsafe fn line<'a>(state: *mut lua_State, index: c_int) -> &'a [u8] {
     // SAFETY: the caller has checked that it is a string, and keeps it on the stack.
     unsafe { text(state, index) }.split(|byte| *byte == 0).next().unwrap_or_default()

@@ -94,7 +94,8 @@ fn a_rewrite_step_by_step() {
     assert_eq!((manifest_name("a"), temporary_name("b")), ("a.manifest".into(), "temp-b".into()));
 }
 
-/// What a flipped bit makes of a manifest is refused, or it means the same (the case of a key, a key of ours that is no longer one).
+/// A manifest with a flipped bit is refused or means the same, as when a key changes case or one of our keys becomes
+/// unknown.
 #[test]
 fn d2_a_flipped_bit_changes_no_meaning() {
     let mut manifest = Manifest::default();

@@ -8,7 +8,7 @@ use crate::formats::aof::{mark, room, seal};
 /// Whether the tail of a file is what another server appended to ours, and no group that lost sectors: it begins with SELECT, as Redis does
 /// after each start, and its last record is whole, where a group of ours would have its seal. What it holds counts, zeros or not.
 fn is_appended(tail: &[u8], sealed: &Sealed) -> bool {
-    // It may tell the time first.
+    // A timestamp may come first.
     let first = if tail.starts_with(b"#") { memchr::memchr(b'\n', tail).map_or(0, |feed| feed + 1) } else { 0 };
     tail[first..].starts_with(b"*2\r\n$6\r\nSELECT\r\n")
         && sealed.units.last().is_some_and(|unit| unit.end == sealed.summed + tail.len() as u64)
@@ -59,12 +59,12 @@ impl Replay {
         }
     }
 
-    /// Whether something stands behind the last seal that nobody writes there.
+    /// Whether the bytes after the last seal are something that no server writes there.
     pub(super) fn is_strange(&self) -> bool {
         self.seals.as_ref().is_some_and(|sealed| !sealed.streaming && sealed.unknown_annotation.is_some())
     }
 
-    /// The file ends and nothing looked wrong: looks at what stands after the last seal once more.
+    /// Checks the bytes after the last seal again, at the end of a file that showed no damage.
     fn examine_tail(&mut self) {
         let Some(sealed) = &self.seals else { return };
         if sealed.streaming {
@@ -103,7 +103,7 @@ impl Replay {
         self.transaction.is_none() && seal::agrees_with(line, running.position(), running.chain())
     }
 
-    /// Damage and the end of the file are known: cut, or refuse. Returns where and what was wrong.
+    /// Decides, at the end of a damaged file, whether to truncate or refuse. Returns the damage's offset and reason.
     fn judge(&mut self, damage: AofDamage) -> Result<(u64, DamageReason), ReplayError> {
         let AofDamage { offset, reason, zeros_only, search } = damage;
         let torn = match (&self.seals, &search) {

@@ -5,7 +5,7 @@ use super::{DamageReason, Replay, Sealed};
 use crate::formats::aof::room::{self, RoomLine};
 
 impl Sealed {
-    /// Where what nobody has settled yet begins: behind the last seal, or behind room that another server has passed.
+    /// Where the unverified tail begins: after the last seal, or after room that another server has appended to.
     pub(super) fn tail(&self) -> u64 {
         if self.streaming { self.end } else { self.summed }
     }
@@ -26,8 +26,8 @@ impl Replay {
         self.scan = end;
     }
 
-    /// Something stands behind what was read as room, if anything was. Another server may have gone on behind all of it, which makes it a part of
-    /// the log; otherwise something is missing there.
+    /// Handles bytes that follow room. After complete room, another server has appended, and the room becomes content.
+    /// Otherwise data is missing.
     pub(super) fn leave_room(&mut self) -> bool {
         let Some((begin, kind)) = self.room.take() else { return true };
         if kind == RoomLine::Last && !self.is_strange() {

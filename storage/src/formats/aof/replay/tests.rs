@@ -149,7 +149,7 @@ fn d1_every_cut_keeps_the_longest_prefix_of_whole_units() {
             let end = end.unwrap();
             assert_eq!(seen, sample.records_to(cut), "cut {cut}");
             assert_eq!(end.keep + end.cut.map_or(0, |cut| cut.dropped), cut as u64);
-            // What is kept reads as the same records again, without a cut.
+            // The kept part reads as the same records again, without a cut.
             let (again, kept) = read(&sample.bytes[..end.keep as usize]);
             assert_eq!((again, kept.unwrap().cut), (seen, None), "cut {cut}");
             let strict = ReplayOptions { load_truncated: false, ..ReplayOptions::default() };

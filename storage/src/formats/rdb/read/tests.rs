@@ -183,7 +183,7 @@ fn functions_and_module_data_are_handed_out_beside_the_keys() {
 }
 
 #[test]
-fn a_version_that_nobody_knows_is_read_where_that_is_asked_for() {
+fn an_unknown_version_is_read_on_request() {
     let mut file = Vec::new();
     RdbWriter::begin(&mut file, &ORIGIN).end_without_sum(&mut file);
     file[5..9].copy_from_slice(b"0987");

@@ -133,7 +133,7 @@ pub(super) fn write_rows(out: &mut Sink<'_>, hash: &Hash) {
     hash.each_row(|row| write_row(out, row, soonest));
 }
 
-/// What stands before the rows of a hash that is written row by row.
+/// Writes the header of a hash that is written row by row.
 pub(super) fn write_front(out: &mut Vec<u8>, hash: &Hash) {
     if let Some(soonest) = hash.next_field_expiry() {
         out.extend_from_slice(&soonest.to_le_bytes());

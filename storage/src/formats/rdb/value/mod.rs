@@ -57,7 +57,7 @@ pub(crate) mod kind {
     pub const HASH_LISTPACK_EX_EARLY: u8 = 23;
     pub const HASH_METADATA: u8 = 24;
     pub const HASH_LISTPACK_EX: u8 = 25;
-    /// Redis 8.10's stream: with entries that nobody holds any more, and with what producers added.
+    /// Redis 8.10's stream, with pending entries that have no consumer, and with producers' records.
     pub const STREAM_LISTPACKS_5: u8 = 27;
 }
 
@@ -67,10 +67,10 @@ pub(crate) const VERSION_OF_FIELD_EXPIRY: u16 = 12;
 /// The version that knows when a stream's consumers were active: Redis 7.2's.
 const VERSION_OF_ACTIVE_TIME: u16 = 11;
 
-/// What is needed to build values.
+/// The settings for building values.
 #[derive(Clone, Copy, Debug)]
 pub struct LoadOptions<'a> {
-    /// Up to which size collections are packed.
+    /// The size limits of packed collections.
     pub packing: &'a Packing,
     /// How members are hashed.
     pub hasher: &'a KeyHasher,
@@ -103,7 +103,7 @@ impl LoadedValue<'_> {
 /// Why a value was not taken.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ValueRefusal {
-    /// It cannot be read.
+    /// The value is malformed.
     Fault(RdbFault),
     /// Its type is not built.
     Unsupported(&'static str),
@@ -205,12 +205,12 @@ pub fn version_of(kind: u8) -> u16 {
     }
 }
 
-/// Appends what stands behind the type byte, nothing of it compressed.
+/// Appends a value without its type byte, uncompressed.
 pub fn write_value(out: &mut Vec<u8>, entry: EntryRef<'_>) {
     write_value_to(&mut Sink::new(out, false), entry);
 }
 
-/// Writes what stands behind the type byte.
+/// Writes a value without its type byte.
 pub fn write_value_to(out: &mut Sink<'_>, entry: EntryRef<'_>) {
     if let Ok(value) = entry.string() {
         value.with_text(|text| out.string(text));
@@ -225,7 +225,8 @@ pub fn write_value_to(out: &mut Sink<'_>, entry: EntryRef<'_>) {
     }
 }
 
-/// Writes what stands between the key and the elements of a collection that is written element by element (`snapshot/large.rs`).
+/// Writes the header between the key and the elements of a collection that is written element by element
+/// (`snapshot/large.rs`).
 pub(crate) fn write_front(out: &mut Vec<u8>, collection: &Collection) {
     match collection {
         Collection::Hash(hash) => hash::write_front(out, hash),

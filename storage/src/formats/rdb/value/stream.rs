@@ -77,8 +77,8 @@ fn read_moment(cursor: &mut Cursor<'_>) -> Result<i64, RdbFault> {
     Ok(i64::from_le_bytes(cursor.array()?))
 }
 
-/// Entries that nobody holds (XNACK) there are none here: such a stream is refused. What producers added is skipped; it serves to
-/// know repeated requests within some seconds.
+/// A stream with pending entries that have no consumer (XNACK) is refused. Producers' records are skipped: they only
+/// detect requests repeated within seconds.
 pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Stream, ValueRefusal> {
     let mut stream = Stream::default();
     let entries = &mut stream.entries;
@@ -112,7 +112,7 @@ pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>)
     Ok(stream)
 }
 
-/// What is pending in a group, before its consumers are known.
+/// A group's pending entries, before its consumers are known.
 type Unowned = BTreeMap<StreamId, (i64, u64)>;
 
 fn read_group(
@@ -147,11 +147,11 @@ fn read_group(
     if kind == kind::STREAM_LISTPACKS_5 && read_length(cursor)? > 0 {
         return Err(ValueRefusal::Unsupported("stream with entries that were given back (XNACK)"));
     }
-    // What is pending is held by somebody.
+    // Every pending entry needs a consumer.
     if unowned.is_empty() { Ok(group) } else { Err(RdbFault::Packed.into()) }
 }
 
-/// Reads what a consumer holds: entries that are pending and that nobody else holds.
+/// Reads a consumer's entries. Each must be pending and belong to no other consumer.
 fn read_held(
     cursor: &mut Cursor<'_>,
     group: &mut ConsumerGroup,

@@ -7,7 +7,7 @@ use crate::fixture::Fixture;
 use crate::formats::rdb::dump::{DumpError, dump, restore};
 use proptest::prelude::*;
 
-/// What a value holds, as text in an order of its own where it has none.
+/// A value's elements as text, sorted if the type has no order.
 fn contents(collection: &Collection) -> Vec<String> {
     let mut all = Vec::new();
     collection.for_each(&mut |parts| all.push(String::from_utf8_lossy(&parts.join(&b' ')).into_owned()));
@@ -40,7 +40,7 @@ fn dumped(collection: &Collection) -> Vec<u8> {
 }
 
 #[test]
-fn what_every_server_dumps_is_restored() {
+fn payloads_of_every_server_are_restored() {
     let fixture = Fixture::new();
     let (x, long, huge) = ("x".repeat(20), "x".repeat(70), "y".repeat(9000));
     for (server, name, payload) in PAYLOADS {
@@ -66,7 +66,7 @@ fn what_every_server_dumps_is_restored() {
 }
 
 #[test]
-fn what_is_dumped_is_restored_the_same() {
+fn values_round_trip() {
     let fixture = Fixture::new();
     for (server, name, payload) in PAYLOADS {
         let collection = restored(&fixture, payload).unwrap();
@@ -78,8 +78,8 @@ fn what_is_dumped_is_restored_the_same() {
     }
 }
 
-/// What Redis 8.10.2 gave for a stream with a group whose one consumer holds an entry and with a producer's two additions, one of
-/// which came twice; then with an entry that was given back.
+/// Redis 8.10.2's payloads for a stream with a group whose one consumer holds an entry and with a producer's two
+/// additions, one of which came twice; then with an entry that was given back.
 #[test]
 fn streams_of_redis_8_10() {
     let held = b"\x1b\x01\x10\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01--\x00\x00\x00\x11\x00\x02\x01\x00\x01\x01\x01\x81a\x02\x00\x01\x02\x01\x00\x01\x00\x01\x81b\x02\x04\x01\x00\x01\x00\x01\x01\x01\x01\x01\x81c\x02\x81d\x02\x06\x01\xff\x02\x01\x02\x01\x01\x00\x00\x02\x01\x01g\x01\x01\x01\x01\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01\x7f\xc4\x07.\xa2\x01\x00\x00\x01\x01\x05alice\x7f\xc4\x07.\xa2\x01\x00\x00\x7f\xc4\x07.\xa2\x01\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x01\x00";
@@ -100,7 +100,7 @@ fn streams_of_redis_8_10() {
 }
 
 #[test]
-fn what_no_server_writes_is_refused() {
+fn malformed_payloads_are_refused() {
     let fixture = Fixture::new();
     let packed = |kind: u8, blob: &[u8]| [&[kind, blob.len() as u8], blob].concat();
     for body in [
@@ -110,7 +110,7 @@ fn what_no_server_writes_is_refused() {
         b"\x02\x00",
         b"\x05\x00",
         b"\x04\x00",
-        // The same member twice, and a score that is none.
+        // A repeated member, and a NaN score.
         b"\x02\x02\x01a\x01a",
         b"\x04\x02\x01a\x01b\x01a\x01c",
         b"\x05\x01\x01a\x00\x00\x00\x00\x00\x00\xf8\x7f",

@@ -102,15 +102,15 @@ impl Listpack {
         self.0.as_slice()
     }
 
-    /// What the allocator spends on the list, the pointer not counted.
+    /// Allocated bytes of the list, the pointer not counted.
     #[must_use]
     #[inline]
     pub fn bytes(&self) -> usize {
         self.0.bytes()
     }
 
-    /// Whether the list may grow by elements of `additional` bytes ([`Item::packed_length`]) and stay below 1 GiB. Whoever lets it
-    /// grow without asking must know that it is small.
+    /// Whether the list may grow by elements of `additional` bytes ([`Item::packed_length`]) and stay below 1 GiB. A
+    /// caller may skip this check only for a list known to be small.
     #[must_use]
     pub fn fits(&self, additional: usize) -> bool {
         self.end().saturating_add(additional) < BYTES_MAX
@@ -350,7 +350,7 @@ impl Listpack {
     }
 }
 
-/// What is known of bytes that are a listpack in every part.
+/// The result of validating a listpack.
 struct CheckedListpack {
     count: usize,
     /// Whether every backlen is as we write it.

@@ -67,7 +67,7 @@ fn texts(list: &Listpack) -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn bytes_are_redis_s() {
+fn bytes_match_redis() {
     let xs = "x".repeat(64);
     let cases: [(&[&str], &[u8]); 4] = [
         (INTEGERS, DUMPED_LIST),
@@ -85,10 +85,10 @@ fn bytes_are_redis_s() {
     }
 }
 
-/// What Redis 8.2.3 put before and behind the x's of `HSET b f xxx...`; at 16378 and 2097146 its backlen is a byte longer than
-/// it need be.
+/// The bytes that Redis 8.2.3 put around the x's of `HSET b f xxx...`; at 16378 and 2097146 its backlen is a byte
+/// longer than it need be.
 #[test]
-fn lengths_are_redis_s() {
+fn lengths_match_redis() {
     let cases: [(usize, &[u8], &[u8]); 15] = [
         (63, b"\xbf", b"\x40"),
         (64, b"\xe0\x40", b"\x42"),
@@ -372,7 +372,7 @@ proptest! {
         check(&list.clone(), &model);
     }
 
-    /// What is taken in, damaged in a place or two, is a list that can be walked and rewritten.
+    /// Damaged input that passes validation can be walked and rewritten.
     #[test]
     fn damaged_bytes_are_refused_or_harmless(
         words in prop::collection::vec(text(), 0..8), damage in prop::collection::vec((any::<usize>(), any::<u8>()), 0..3),

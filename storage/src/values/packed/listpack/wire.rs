@@ -15,7 +15,7 @@
 
 use super::Item;
 
-/// What stands behind the last element.
+/// The end marker.
 pub(super) const END: u8 = 0xff;
 
 /// The longest head: the one of a 64-bit integer.
@@ -96,7 +96,7 @@ pub(super) fn packed_length(item: Item<'_>) -> usize {
     length + backlen_length(length)
 }
 
-/// Writes `item` to the front of `out` and returns what is behind it.
+/// Writes `item` to the front of `out` and returns the rest of `out`.
 pub(super) fn write<'out>(item: Item<'_>, out: &'out mut [u8]) -> &'out mut [u8] {
     let head = Head::of(item);
     let (place, mut rest) = out.split_at_mut(head.length);

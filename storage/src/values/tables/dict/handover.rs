@@ -65,13 +65,13 @@ fn save<E: SnapshotElement>(
 }
 
 impl<E: SnapshotElement> Dict<E> {
-    /// A snapshot begins with it.
+    /// Starts the stepwise snapshot.
     pub(crate) fn begin_handover(&mut self, record: Handover) {
         let (parts, at) = (vec![u64::MAX; self.parts.len()], 0);
         self.unsaved = HandoverSlot::of(DictHandover { record, parts, at });
     }
 
-    /// It, if a snapshot has begun with it and not come to its end.
+    /// The structure to write in steps, while a snapshot has not finished it.
     pub(crate) fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise>
     where
         E: 'static,
@@ -79,7 +79,7 @@ impl<E: SnapshotElement> Dict<E> {
         if self.unsaved.is_some() { Some(self) } else { None }
     }
 
-    /// Takes everything out if a snapshot still owes it a visit, so that it can be kept for that.
+    /// Takes the contents out if a snapshot still has to write them.
     pub(crate) fn rescue(&mut self) -> Option<Self> {
         let emptied = self.unsaved.as_ref().filter(|unsaved| !unsaved.record.is_cancelled()).map(|_| self.emptied())?;
         Some(std::mem::replace(self, emptied))

@@ -70,7 +70,7 @@ proptest! {
         prop_assert_eq!(seen, model);
     }
 
-    /// What is there from the first call to the last is returned, whatever else comes and goes.
+    /// An element present from the first call to the last is returned, whatever else comes and goes.
     #[test]
     fn scan_keeps_its_promise(
         stay in 1usize..6000,
@@ -162,7 +162,7 @@ fn tables_stay_small_and_an_emptied_dict_starts_anew() {
 }
 
 #[test]
-fn a_copy_is_the_same_and_apart() {
+fn a_copy_is_equal_and_independent() {
     let mut set = set_of(5000);
     let copy = set.clone();
     assert_counted(&copy);

@@ -59,7 +59,7 @@ proptest! {
         run(&operations, poor_hash);
     }
 
-    /// What is there from the first call to the last is returned, whatever else comes and goes.
+    /// An element present from the first call to the last is returned, whatever else comes and goes.
     #[test]
     fn scan_keeps_its_promise(before in 1u16..300, changes in proptest::collection::vec((any::<bool>(), 300u16..900), 0..400)) {
         let mut table = SlotTable::default();

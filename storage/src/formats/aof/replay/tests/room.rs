@@ -55,7 +55,7 @@ fn d2_a_group_torn_in_its_room_is_cut() {
             assert_eq!(&bytes[length..][..whole.len()], whole, "{size}, missing {missing:b}: what is kept was written");
             assert_eq!(seen[..sample.records.len()], sample.records);
             assert!(missing > 0 || found.keep == end as u64 && found.cut.is_none());
-            // What is cut can be gone on from.
+            // A truncated file can be continued.
             let again = read(&bytes[..found.keep as usize]);
             assert_eq!((again.0, again.1.unwrap().cut), (seen, None));
         }
@@ -64,7 +64,7 @@ fn d2_a_group_torn_in_its_room_is_cut() {
 
 /// A killed node leaves its room; another server goes on behind it, and then we do.
 #[test]
-fn another_server_may_go_on_behind_our_room() {
+fn another_server_may_append_after_our_room() {
     let mut sample = sample(Some(1));
     room::lay_out(&mut sample.bytes, 0, 0, true);
     encode(&mut sample.bytes, [&b"SELECT"[..], b"0"]);
@@ -93,7 +93,7 @@ fn another_server_may_go_on_behind_our_room() {
     assert_eq!((end.keep, end.cut.is_some()), (length, true));
 }
 
-/// Found by fuzzing: what stands before a hole, or before zeros, is a part of the group that was torn there, and counts as little as that.
+/// Bytes before a hole or before zeros belong to the torn group, and are dropped with it.
 #[test]
 fn nothing_is_kept_that_would_be_cut_when_it_is_read_again() {
     for rest in [&b"#\n#TS:17\r\n"[..], b"#ROOM\n#TS:17\r\n", b"*1\r\n$4\r\nPING\r\n\0"] {
