@@ -3,7 +3,7 @@
 use crate::client::Client;
 use crate::resp::Value;
 use anyhow::{Context, Result, bail};
-use std::net::{SocketAddr, TcpListener};
+use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::sync::atomic::{AtomicU16, Ordering};
@@ -352,10 +352,19 @@ impl Drop for Server {
     }
 }
 
-/// An address nobody listens on: in `SIMURGH_PORTS` (`FIRST-LAST`) when that is set, else what the system gives.
+/// Leaves a port in TIME_WAIT. For a minute the kernel gives it to no other test, but a server can bind it with SO_REUSEADDR.
+fn reserve_address() -> Result<SocketAddr> {
+    let listener = TcpListener::bind("127.0.0.1:0")?;
+    let address = listener.local_addr()?;
+    let _client = TcpStream::connect(address)?;
+    drop(listener.accept()?);
+    Ok(address)
+}
+
+/// An unused address: from `SIMURGH_PORTS` (`FIRST-LAST`) if that is set, else from the kernel.
 pub fn free_address() -> Result<SocketAddr> {
     let Ok(range) = std::env::var("SIMURGH_PORTS") else {
-        return Ok(TcpListener::bind("127.0.0.1:0")?.local_addr()?);
+        return reserve_address();
     };
     let (first, last) = range.split_once('-').context("SIMURGH_PORTS is FIRST-LAST")?;
     let (first, last) = (first.parse::<u16>()?, last.parse::<u16>()?);

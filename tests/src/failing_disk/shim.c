@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
+#include <sys/socket.h>
 #include <sys/syscall.h>
 #include <sys/types.h>
 #include <sys/uio.h>
@@ -66,11 +68,31 @@ static int fails_at(const char *operation, const char *path) {
 ssize_t write(int fd, const void *bytes, size_t count) { return fails("write ", fd) ? -1 : NEXT(write)(fd, bytes, count); }
 ssize_t writev(int fd, const struct iovec *pieces, int count) { return fails("write ", fd) ? -1 : NEXT(writev)(fd, pieces, count); }
 ssize_t pwrite(int fd, const void *bytes, size_t count, off_t at) { return fails("write ", fd) ? -1 : NEXT(pwrite)(fd, bytes, count, at); }
-ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t at) { return fails("write ", fd) ? -1 : NEXT(pwrite64)(fd, bytes, count, at); }
+/* `overcount 1`: reports more bytes than it was given, which makes its caller panic. */
+ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t at) {
+    if (fails("overcount ", fd)) return count + 1;
+    return fails("write ", fd) ? -1 : NEXT(pwrite64)(fd, bytes, count, at);
+}
 /* `folder 22`: fsync alone, which the server uses for folders. */
 int fsync(int fd) { return fails("sync ", fd) || fails("folder ", fd) ? -1 : NEXT(fsync)(fd); }
 int fdatasync(int fd) { return fails("sync ", fd) ? -1 : NEXT(fdatasync)(fd); }
 int rename(const char *from, const char *to) { return fails_at("rename ", to) ? -1 : NEXT(rename)(from, to); }
+
+static int is_refused(const char *operation) {
+    int kept = errno, failure = read_failure(operation, "");
+    errno = failure ? failure : kept;
+    return failure;
+}
+
+/* `lock 37`: a file system without locks. `ipv6 97`: a kernel without IPv6. */
+int flock(int fd, int how) { return is_refused("lock ") ? -1 : NEXT(flock)(fd, how); }
+int socket(int family, int type, int protocol) { return family == AF_INET6 && is_refused("ipv6 ") ? -1 : NEXT(socket)(family, type, protocol); }
+
+/* The file that MOUNT_TABLE names replaces the kernel's list of mounts. */
+static const char *redirected(const char *path) {
+    const char *table = getenv("MOUNT_TABLE");
+    return table && !strcmp(path, "/proc/self/mounts") ? table : path;
+}
 
 /* Opening to read goes on: a disk without descriptors or rights to write. */
 #define OPEN(name, before, pass)                                                                      \
@@ -80,7 +102,7 @@ int rename(const char *from, const char *to) { return fails_at("rename ", to) ? 
         if ((flags & O_ACCMODE) != O_RDONLY && fails_at("open ", path)) return -1;                    \
         return NEXT(name) pass;                                                                       \
     }
-OPEN(open, (const char *path, int flags, ...), (path, flags, mode))
-OPEN(open64, (const char *path, int flags, ...), (path, flags, mode))
+OPEN(open, (const char *path, int flags, ...), (redirected(path), flags, mode))
+OPEN(open64, (const char *path, int flags, ...), (redirected(path), flags, mode))
 OPEN(openat, (int folder, const char *path, int flags, ...), (folder, path, flags, mode))
 OPEN(openat64, (int folder, const char *path, int flags, ...), (folder, path, flags, mode))

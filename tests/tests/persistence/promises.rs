@@ -1,7 +1,7 @@
 //! What replies say about the disk, and when they leave.
 
 use crate::fixture::DiskFixture;
-use simurgh_tests::kit::{is_silent, read};
+use simurgh_tests::kit::{info_number, is_silent, read};
 
 #[test]
 fn waitaof_and_a_choice_of_always_wait_for_the_first_base() {
@@ -80,5 +80,35 @@ fn kill_9_loses_no_acknowledged_write_even_while_a_sync_hangs() {
         fixture.run(&["INCR count"; 99]);
         fixture.restart();
         assert_eq!(fixture.ask("GET count"), "100", "{mode}");
+    }
+}
+
+#[test]
+fn the_first_write_after_a_change_to_always_waits_for_its_sync() {
+    let fixture = DiskFixture::start("no");
+    fixture.disk("sync -1");
+    let mut client = fixture.send(&["SET early 1", "CONFIG SET appendfsync always", "INCR late"]);
+    fixture.await_log("the disk hangs");
+    let mut answered = 0;
+    while !is_silent(&mut client) {
+        assert_eq!(read(&mut client), "OK", "INCR is answered before its sync");
+        answered += 1;
+    }
+    fixture.disk("");
+    for expected in &["OK", "OK", "1"][answered..] {
+        assert_eq!(read(&mut client), *expected);
+    }
+}
+
+/// The early write wakes the writer just as the mode changes, so the rounds try different interleavings.
+#[test]
+fn no_group_stays_unsynced_when_the_mode_changes_under_the_writer() {
+    let mut fixture = DiskFixture::with(&["--threads", "4"]);
+    for round in 0..200 {
+        fixture.run(&["CONFIG SET appendfsync no"]);
+        let mut client = fixture.send(&["SET early 1", "CONFIG SET appendfsync always", "SET late 1"]);
+        assert_eq!([(); 3].map(|()| read(&mut client)), ["OK"; 3]);
+        let [synced, end] = ["aof_synced_position", "aof_position"].map(|name| info_number(&mut client, name));
+        assert_eq!(synced, end, "round {round}");
     }
 }

@@ -63,3 +63,20 @@ fn a_stop_during_loading_leaves_the_snapshot_whole() {
     assert!(site.end().success());
     assert_eq!(ask(&mut site.start("--appendonly no"), "DBSIZE"), "1000");
 }
+
+#[test]
+fn a_folder_on_nfs_or_without_locks_works_with_a_warning() {
+    let warnings = ["network or FUSE file system", "cannot be locked"];
+    for (kind, failure, expected) in
+        [("ext4", "", [false, false]), ("nfs4", "", [true, false]), ("ext4", "lock 37", [false, true])]
+    {
+        let mut site = Site::new("ours");
+        site.inject(failure);
+        site.write(
+            "mounts",
+            format!("a / ext4 rw 0 0\nb {} {kind} rw 0 0\n", site.folder.canonicalize().unwrap().display()),
+        );
+        assert_eq!(ask(&mut site.start(""), "SET key value"), "OK");
+        assert_eq!(warnings.map(|warning| site.read("output").contains(warning)), expected, "{kind} {failure}");
+    }
+}

@@ -36,3 +36,12 @@ fn a_missing_address_is_skipped_only_if_it_is_optional() {
         wait_until("the start", || site.read("output").contains("Ready to accept connections"));
     }
 }
+
+#[test]
+fn a_kernel_without_ipv6_is_no_error_while_another_address_is_left() {
+    for mut site in both() {
+        site.inject("ipv6 97");
+        assert_has(&site.refusal("--bind ::1"), "not listen anywhere");
+        assert_eq!(ask(&mut site.start("--bind ::1 127.0.0.1"), "PING"), "PONG");
+    }
+}

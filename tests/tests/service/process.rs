@@ -2,7 +2,7 @@
 
 use crate::site::{Site, both};
 use simurgh_tests::client::Client;
-use simurgh_tests::kit::{ask, assert_has, info_number, wait_until};
+use simurgh_tests::kit::{ask, assert_has, info_number, is_silent, send, wait_for_reply, wait_until};
 use simurgh_tests::server::our_tool;
 use std::os::unix::net::UnixDatagram;
 use std::os::unix::process::ExitStatusExt;
@@ -143,4 +143,36 @@ fn each_subcommand_has_its_own_help() {
         assert!(is_good && help.starts_with(&format!("Usage: simurgh {name} ")), "{help}");
         assert_has(&help, "Example");
     }
+}
+
+#[test]
+fn sigterm_with_save_points_waits_for_a_script_until_the_operator_ends_it() {
+    for (body, remedy, saves) in [("", "SCRIPT KILL", true), ("redis.call('SET', 'half', 1)", "SHUTDOWN NOSAVE", false)]
+    {
+        for mut site in both() {
+            let mut script = site.start("--busy-reply-threshold 10");
+            let mut operator = Client::connect(site.address).unwrap();
+            send(&mut script, ["EVAL", &format!("{body} while true do end"), "0"]);
+            wait_for_reply(&mut operator, "GET key", "BUSY");
+            site.signal("TERM");
+            assert!(is_silent(&mut script));
+            send(&mut operator, remedy);
+            assert!(site.end().success());
+            assert_eq!(site.has("dump.rdb"), saves);
+        }
+    }
+}
+
+#[test]
+fn a_panic_during_debug_reload_ends_the_process_and_loses_nothing() {
+    let mut site = Site::new("ours");
+    site.inject("");
+    let mut client = site.start("--enable-debug-command yes");
+    assert_eq!(ask(&mut client, "SET key value"), "OK");
+    site.inject("overcount 1 .rdb");
+    assert_eq!(ask(&mut client, "DEBUG RELOAD"), "closed");
+    assert!(!site.end().success());
+    assert_has(&site.read("output"), "panicked");
+    site.inject("");
+    assert_eq!(ask(&mut site.start(""), "GET key"), "value");
 }

@@ -1,6 +1,7 @@
 //! A working folder and a server started in it. Only the address is preset, so that defaults can be tested.
 
 use simurgh_tests::client::Client;
+use simurgh_tests::failing_disk::shim;
 use simurgh_tests::kit::{assert_has, wait_until};
 use simurgh_tests::server::{HARNESS_VARIABLES, Program, free_address};
 use std::net::SocketAddr;
@@ -36,6 +37,14 @@ impl Site {
 
     pub fn wrap(&mut self, words: &[&str]) {
         self.wrapper = words.iter().map(|&word| word.to_owned()).collect();
+    }
+
+    /// Makes system calls fail, as `failing_disk/shim.c` describes. The file `mounts` becomes the mount table.
+    pub fn inject(&mut self, failures: &str) {
+        self.write("failing", failures);
+        let paths =
+            [("LD_PRELOAD", shim().unwrap()), ("FAILING_DISK", "failing".into()), ("MOUNT_TABLE", "mounts".into())];
+        self.wrapper = paths.map(|(name, path)| format!("{name}={}", self.folder.join(path).display())).into();
     }
 
     pub fn write(&self, name: &str, bytes: impl AsRef<[u8]>) {

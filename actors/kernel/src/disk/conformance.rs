@@ -125,7 +125,7 @@ async fn a_directory_has_one_owner(disk: &dyn Disk) -> io::Result<()> {
 
 #[cfg(all(test, not(madsim)))]
 mod tests {
-    use super::super::{PlainDisk, uring_available};
+    use super::super::PlainDisk;
     use super::*;
 
     #[test]
@@ -135,11 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn the_ring_conforms() {
-        if !uring_available() {
-            eprintln!("this kernel refuses io_uring: nothing to test");
-            return;
-        }
+    fn the_ring_or_its_fallback_conforms() {
         let folder = tempfile::tempdir().unwrap();
         crate::core::run(run(&PlainDisk::with_ring(folder.path()))).unwrap().unwrap();
     }

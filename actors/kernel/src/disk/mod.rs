@@ -28,8 +28,6 @@ mod uring;
 pub use log_file::{Done, Failure, LogFile, RawDone, RawFile, Sync, SyncHandle};
 #[cfg(not(madsim))]
 pub use plain::PlainDisk;
-#[cfg(not(madsim))]
-pub use uring::available as uring_available;
 
 /// What every slow operation returns. Boxed, because these are the cold paths.
 pub type Operation<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;

@@ -43,10 +43,44 @@ fn probe() -> io::Result<bool> {
     Ok(probe.is_supported(opcode::Write::CODE) && probe.is_supported(opcode::Fsync::CODE))
 }
 
+/// The queues of a ring. Tests replace them, because a kernel splits or refuses a submission only when it is short of memory.
+pub trait RingQueues {
+    /// Queues entries for the next `enter`.
+    ///
+    /// # Safety
+    /// Their buffers and files must stay valid until their completions have been taken.
+    unsafe fn push(&mut self, entries: &[squeue::Entry]) -> io::Result<()>;
+    /// Submits the queued entries and waits for `count` completions.
+    fn enter(&mut self, count: usize) -> io::Result<()>;
+    /// The number of entries that the kernel has not taken.
+    fn unsubmitted(&mut self) -> usize;
+    /// The user data and result of the next completion.
+    fn take_completion(&mut self) -> Option<(u64, i32)>;
+}
+
+impl RingQueues for IoUring {
+    unsafe fn push(&mut self, entries: &[squeue::Entry]) -> io::Result<()> {
+        // SAFETY: the caller keeps the entries' buffers and files valid.
+        unsafe { self.submission().push_multiple(entries) }.map_err(io::Error::other)
+    }
+
+    fn enter(&mut self, count: usize) -> io::Result<()> {
+        self.submit_and_wait(count).map(drop)
+    }
+
+    fn unsubmitted(&mut self) -> usize {
+        self.submission().len()
+    }
+
+    fn take_completion(&mut self) -> Option<(u64, i32)> {
+        self.completion().next().map(|entry| (entry.user_data(), entry.result()))
+    }
+}
+
 /// A log file with a ring of its own.
-pub struct RingFile {
+pub struct RingFile<Queues = IoUring> {
     file: File,
-    ring: IoUring,
+    ring: Queues,
     done: Option<RawDone>,
 }
 
@@ -77,7 +111,9 @@ impl RingFile {
     pub fn new(file: File) -> io::Result<Self> {
         Ok(Self { file, ring: IoUring::new(ENTRIES)?, done: None })
     }
+}
 
+impl<Queues: RingQueues> RingFile<Queues> {
     fn append(&mut self, mut offset: u64, mut bytes: &[u8], sync: Sync) -> Result<(), Failure> {
         loop {
             let part = &bytes[..bytes.len().min(PART_LENGTH_MAX)];
@@ -111,7 +147,7 @@ impl RingFile {
         };
         // SAFETY: `fd` is open and `bytes` borrowed for the whole of this function, and `wait_for` returns only when the
         // kernel has answered every entry (or could not have taken any), so it never reads `bytes` afterwards.
-        unsafe { self.ring.submission().push_multiple(entries) }.map_err(io::Error::other)?;
+        unsafe { self.ring.push(entries) }?;
         self.wait_for(entries.len())
     }
 
@@ -121,8 +157,8 @@ impl RingFile {
         let mut answers = Answers::default();
         let mut answered = 0;
         while answered < count {
-            match self.ring.submit_and_wait(count - answered) {
-                Ok(_) => {}
+            match self.ring.enter(count - answered) {
+                Ok(()) => {}
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
                 // The kernel lacks memory, or wants completions to be taken first.
                 Err(error) if matches!(Errno::from_io_error(&error), Some(Errno::AGAIN | Errno::BUSY)) => {
@@ -135,12 +171,12 @@ impl RingFile {
                     std::process::abort();
                 }
             }
-            answers.is_split |= (1..count).contains(&self.ring.submission().len());
-            for entry in self.ring.completion() {
+            answers.is_split |= (1..count).contains(&self.ring.unsubmitted());
+            while let Some((operation, result)) = self.ring.take_completion() {
                 answered += 1;
-                match entry.user_data() {
-                    WRITE => answers.written = Some(entry.result()),
-                    _ => answers.synced = Some(entry.result()),
+                match operation {
+                    WRITE => answers.written = Some(result),
+                    _ => answers.synced = Some(result),
                 }
             }
         }
@@ -182,6 +218,57 @@ impl RawFile for RingFile {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::collections::VecDeque;
+
+    /// Each `enter` fails or takes some entries, as scripted. After the script it takes all.
+    #[derive(Default)]
+    struct ScriptedQueues {
+        script: VecDeque<Result<usize, Errno>>,
+        queued: Vec<u64>,
+        completed: VecDeque<u64>,
+        submissions: Vec<Vec<u64>>,
+    }
+
+    impl RingQueues for ScriptedQueues {
+        unsafe fn push(&mut self, entries: &[squeue::Entry]) -> io::Result<()> {
+            self.queued.extend(entries.iter().map(squeue::Entry::get_user_data));
+            Ok(())
+        }
+
+        fn enter(&mut self, _count: usize) -> io::Result<()> {
+            let count = self.script.pop_front().unwrap_or(Ok(self.queued.len()))?;
+            self.completed.extend(&self.queued[..count]);
+            self.submissions.push(self.queued.drain(..count).collect());
+            Ok(())
+        }
+
+        fn unsubmitted(&mut self) -> usize {
+            self.queued.len()
+        }
+
+        fn take_completion(&mut self) -> Option<(u64, i32)> {
+            self.completed.pop_front().map(|operation| (operation, i32::from(operation == WRITE)))
+        }
+    }
+
+    /// The submissions that a durable append of one byte makes.
+    fn submissions(script: &[Result<usize, Errno>]) -> Vec<Vec<u64>> {
+        let ring = ScriptedQueues { script: script.iter().copied().collect(), ..ScriptedQueues::default() };
+        let mut file = RingFile { file: File::open("/dev/null").unwrap(), ring, done: None };
+        file.append(0, b"x", Sync::Data).unwrap();
+        file.ring.submissions
+    }
+
+    #[test]
+    fn a_split_submission_is_followed_by_another_sync() {
+        assert_eq!(submissions(&[Ok(1)]), [[WRITE], [SYNC], [SYNC]]);
+        assert_eq!(submissions(&[Ok(1), Err(Errno::BUSY)]), [[WRITE], [SYNC], [SYNC]]);
+    }
+
+    #[test]
+    fn a_submission_is_retried_after_eagain_ebusy_and_eintr() {
+        assert_eq!(submissions(&[Err(Errno::AGAIN), Err(Errno::BUSY), Err(Errno::INTR)]), [[WRITE, SYNC]]);
+    }
 
     #[test]
     fn a_sync_counts_only_if_it_was_linked_to_a_whole_write() {
