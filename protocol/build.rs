@@ -1,7 +1,6 @@
 //! Turns the rows of `commands/*.toml` into the command table: enums, specs, dispatch macros and the lookup hash.
 //!
-//! It stops the build with the file, the command and the fault when a row makes no sense, so that nothing
-//! behind it (arity errors, routing, `COMMAND DOCS`) has to doubt a row again.
+//! An invalid row stops the build with its file, command and fault, so code that reads the table needs no checks.
 
 #[path = "build/check.rs"]
 mod check;
@@ -28,7 +27,7 @@ fn main() {
     let commands = match written {
         Ok(commands) => commands,
         Err(fault) => {
-            // One message a line: cargo shows no more of it.
+            // Cargo shows only one line of each message.
             fault.lines().for_each(|line| println!("cargo::error={line}"));
             return;
         }

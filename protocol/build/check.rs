@@ -1,9 +1,9 @@
-//! Whether one row makes sense by itself. What needs the other rows is checked in `table.rs`.
+//! Validates a single row. `table.rs` has the checks across rows.
 
 use crate::row::{ArgumentRow, CommandRow, HandlerPlace, KeyRow, ShardNeed};
 
-/// The flags that a row may carry, in the order in which `COMMAND INFO` shows them. `movablekeys` follows from
-/// the key specs and so is not for rows to say.
+/// The flags that a row may carry, in the order in which `COMMAND INFO` shows them. `movablekeys` is derived from the
+/// key specs.
 pub const FLAGS: &[&str] = &[
     "write",
     "readonly",
@@ -52,7 +52,7 @@ pub const CATEGORIES: &[&str] = &[
     "scripting",
 ];
 
-/// What a command may do with a key.
+/// The flags that a key spec may carry.
 pub const KEY_FLAGS: &[&str] =
     &["RO", "RW", "OW", "RM", "access", "update", "insert", "delete", "not_key", "incomplete", "variable_flags"];
 

@@ -1,4 +1,4 @@
-//! Writes the Rust text of the command table: what the rows say, in the types of `src/command/spec.rs`.
+//! Generates the Rust source of the command table, in the types of `src/command/spec.rs`.
 
 use crate::lookup::lay_out;
 use crate::row::{ArgumentRow, CommandRow, HandlerPlace, KeyRow, ShardNeed};

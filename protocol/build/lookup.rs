@@ -5,15 +5,15 @@
 
 use crate::fold::{Folded, fold, place};
 
-/// Where every name stands.
+/// The layout of the lookup table.
 pub struct NameLayout {
     /// The multiplier that was found.
     pub seed: u64,
-    /// Each slot empty, or a folded name and what it names.
+    /// Each slot is empty, or holds a folded name and the source code of its entry.
     pub slots: Vec<Option<(Folded, String)>>,
 }
 
-/// Places the names: each with its container (0: none) and the code of what it names.
+/// Places the names: each with its container (0: none) and the source code of its entry.
 pub fn lay_out(names: &[(u8, String, String)]) -> NameLayout {
     let size = (names.len() * 8).next_power_of_two();
     let mut seed = 0x9E37_79B9_7F4A_7C15_u64;

@@ -1,4 +1,4 @@
-//! What a row of `commands/*.toml` may say.
+//! The fields of a row in `commands/*.toml`.
 //!
 //! A file begins with the `group` of its commands and the `place` where they run (a row may differ), then has
 //! one `[[command]]` for each command and subcommand. The smallest useful row:
@@ -29,7 +29,7 @@ pub struct CommandFile {
 }
 
 impl CommandFile {
-    /// The rows, with what the head of the file says filled in.
+    /// The rows, with the file's defaults filled in.
     pub fn into_rows(self) -> Vec<CommandRow> {
         let (group, place) = (self.group, self.place);
         let fill = |mut row: CommandRow| {
@@ -59,9 +59,9 @@ pub enum HandlerPlace {
 pub enum ShardNeed {
     /// None; not for data commands.
     None,
-    /// Those of its keys; a command without keys runs on any one.
+    /// The shards of its keys, or any shard for a command without keys.
     Keys,
-    /// All of them.
+    /// All shards.
     All,
 }
 
@@ -73,7 +73,7 @@ pub struct CommandRow {
     pub name: String,
     /// `module::function`; absent for a container that does nothing on its own.
     pub handler: Option<String>,
-    /// As the file's head says when absent.
+    /// Defaults to the file's `place`.
     pub place: Option<HandlerPlace>,
     /// When absent, those of its keys for a data command, none for others.
     pub shards: Option<ShardNeed>,
@@ -94,13 +94,13 @@ pub struct CommandRow {
     /// Tips for clients and proxies, as `COMMAND INFO` shows them.
     #[serde(default)]
     pub tips: Vec<String>,
-    /// As the file's head says when absent.
+    /// Defaults to the file's `group`.
     pub group: Option<String>,
     /// The version of the contract that brought the command.
     pub since: String,
     /// One short sentence.
     pub summary: String,
-    /// Time it takes.
+    /// The time complexity.
     pub complexity: Option<String>,
     /// Pairs of version and what changed in it.
     #[serde(default)]
@@ -117,9 +117,9 @@ pub struct CommandRow {
     pub arguments: Vec<ArgumentRow>,
 }
 
-/// Where keys begin (`index`, or the word after `keyword` sought from `from` on) and how they go on: a range up
-/// to `last` (0: just one; negative: from the end of the request) or, with `count`, as many as a number says.
-/// Or it is `unknown`: no rule finds them before the command runs.
+/// A key spec. The keys begin at `index`, or after `keyword`, which is searched from `from`. They run to `last` (0: one
+/// key; negative: from the end), or an argument gives their `count`. With `unknown`, they cannot be found before the
+/// command runs.
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct KeyRow {
@@ -138,14 +138,14 @@ pub struct KeyRow {
     /// Distance from one key to the next.
     #[serde(default = "one")]
     pub step: i32,
-    /// Of what remains, one half (2), one third (3)...
+    /// Only this part of the remaining arguments are keys: 2 for a half, 3 for a third.
     #[serde(default)]
     pub limit: i32,
-    /// Where the number of keys stands, relative to the beginning.
+    /// The position of the key count, relative to the beginning.
     pub count: Option<i32>,
     /// The first key, relative to the beginning; only with `count`.
     pub first: Option<i32>,
-    /// RO, RW, OW, RM and what is done: access, update, insert, delete...
+    /// RO, RW, OW, RM and the operation: access, update, insert, delete...
     pub flags: Vec<String>,
     /// A remark shown in `COMMAND INFO`.
     pub notes: Option<String>,
@@ -164,9 +164,9 @@ pub struct ArgumentRow {
     /// Absent: `pure-token` when there is no name, else `string`.
     #[serde(rename = "type")]
     kind: Option<String>,
-    /// The word that stands before it, or that it is.
+    /// The keyword before the argument, or the keyword that is the argument.
     pub token: Option<String>,
-    /// Of a key: which of the row's `keys` finds it; 0 when absent. Of a pattern: which finds the keys made from it.
+    /// The index in the row's `keys` that finds this key (default 0), or the keys made from this pattern.
     pub spec: Option<u8>,
     /// What to show in place of the name.
     pub display: Option<String>,

@@ -1,4 +1,4 @@
-//! The rows as one table: commands numbered, subcommands under their containers, the fields that follow from others.
+//! Joins the rows into one table: numbers the commands, nests subcommands and derives fields.
 
 use crate::check::has;
 use crate::row::{CommandRow, HandlerPlace, KeyRow};
@@ -70,7 +70,7 @@ impl CommandRow {
     /// The ACL categories, those that flags imply among them.
     pub fn categories(&self) -> Vec<&str> {
         let mut all: Vec<&str> = self.acl.iter().map(String::as_str).collect();
-        // What scripts do is up to them, so their commands read and write nothing themselves.
+        // Scripting commands count as neither reads nor writes; that depends on the script.
         let scripting = has(&self.acl, "scripting");
         let implied = [
             ("write", "write"),
@@ -91,8 +91,7 @@ impl CommandRow {
         all
     }
 
-    /// The keys as first, last and step. Where only the specs tell all of them, these are the ones that stand at the
-    /// beginning: of `SORT` the key that is sorted.
+    /// The keys as first, last and step. With movable keys, only the leading ones: for `SORT`, the sorted key.
     pub fn key_range(&self) -> (i32, i32, i32) {
         if let [key] = &self.keys[..] {
             return key.range().map_or((0, 0, 0), |(first, last)| (first, last, key.step));

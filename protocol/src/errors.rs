@@ -1,4 +1,4 @@
-//! What a command can answer besides its result, with the exact text that a client sees.
+//! Command errors, with the exact text that a client sees.
 //!
 //! The texts are the contract of Redis 8.2.3. Errors of the command table (unknown command, arity) are in `command`, those of
 //! the wire in `resp::request`.
@@ -51,7 +51,7 @@ pub enum CommandError {
     /// As `Text`, with parts that come from the request.
     #[error("{0}")]
     Owned(String),
-    /// The whole text, which repeats what the client sent and may be no UTF-8; see [`CommandError::repeats`].
+    /// The whole text, which quotes the request and may not be UTF-8; see [`CommandError::repeats`].
     #[error("{}", String::from_utf8_lossy(.0))]
     Repeats(Box<[u8]>),
 }

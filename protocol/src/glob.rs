@@ -6,11 +6,10 @@
 //!  \x       the byte x itself               anything else stands for itself
 //! ```
 //!
-//! A pattern is read once into the pieces between its stars and then costs little a key, however it was meant. The first and
-//! the last piece have fixed places. Those between are sought from left to right, each right after the one before; the
-//! leftmost find is always as good as any other, so nothing is tried twice and nothing recurses (CVE-2022-36021,
-//! CVE-2024-31228). A piece without wildcards is sought in linear time, one with up to 64 bytes by trying every place, a
-//! longer one by following all places at once with one bit each (Baeza-Yates and Gonnet, *A new approach to text searching*).
+//! A pattern is compiled once into the segments between its stars. The first and last segments have fixed positions.
+//! The others are searched from left to right. The leftmost match is always sufficient, so there is no backtracking or
+//! recursion (CVE-2022-36021, CVE-2024-31228). A literal segment is searched in linear time, one of up to 64 bytes at
+//! every position, and a longer one bit-parallel (Baeza-Yates and Gonnet, *A new approach to text searching*).
 
 use memchr::memmem::Finder;
 
@@ -22,14 +21,14 @@ const TRIED_MAX: usize = 64;
 pub struct Glob {
     first: GlobSegment,
     middle: Vec<GlobSegment>,
-    /// What follows the last star; `None` without a star, where the first piece is everything.
+    /// The segment after the last star; `None` without a star.
     last: Option<GlobSegment>,
     length_min: usize,
     /// The pattern is `*`, the one pattern with a star that fits the empty text: `**` does not, in Redis.
     is_star: bool,
 }
 
-/// What stands for one byte.
+/// A token that matches one byte.
 #[derive(Clone, Debug, PartialEq)]
 enum GlobToken {
     Byte(u8),
@@ -64,7 +63,7 @@ enum Search {
     /// By comparing its tokens at every place.
     #[default]
     Tried,
-    /// It is plain text.
+    /// A literal segment.
     Text(Box<Finder<'static>>),
     /// One bit for each place; the masks of a byte say which tokens it matches.
     Bits { words: usize, masks: Vec<u64> },
@@ -226,8 +225,8 @@ impl GlobParser<'_> {
         }
     }
 
-    /// What follows a `[`. A class that is never closed ends with the pattern; a byte behind a backslash stands for itself
-    /// alone, whatever its case; `a-` takes the byte that follows for the end of a range, even a `]`.
+    /// Parses a class after its `[`. An unclosed class ends with the pattern. An escaped byte matches case-sensitively.
+    /// In `a-`, the next byte ends the range, even a `]`.
     fn class(&mut self) -> GlobToken {
         let negated = self.rest.first() == Some(&b'^');
         if negated {

@@ -1,4 +1,4 @@
-//! The wire and its vocabulary: RESP, the command table, the config table, error texts.
+//! RESP, the command table, the config table and error texts.
 //!
 //! Everything here is pure: bytes come in as slices and leave through buffers that the caller owns. This crate knows nothing
 //! of the keyspace, of actors or of files, so each rule can be tested with a plain function call.

@@ -1,13 +1,11 @@
-//! The 80-bit extended float of x86, in software: what `INCRBYFLOAT` computes with, so that its answers are Redis's to the
-//! last digit, on every processor.
+//! The 80-bit float of x86, in software. `INCRBYFLOAT` uses it to match Redis's digits on every processor.
 //!
 //! ```text
 //!  value = mantissa * 2^exponent        mantissa: 64 bits, the top one set unless the number is zero or subnormal
 //! ```
 //!
-//! Reading, adding and writing each round once, to nearest and to even in a tie, as the hardware and the C library do. What
-//! fits in 128 bits (numbers of up to 19 digits and 17 decimals do) takes no allocation but the text that is written;
-//! the rest goes through [`Natural`].
+//! Parsing, adding and formatting each round once, to nearest with ties to even, as the hardware and libc do. Numbers
+//! that fit in 128 bits (19 digits and 17 decimals) allocate only their output. Larger ones use [`Natural`].
 
 mod natural;
 mod read;
@@ -52,7 +50,7 @@ impl LongDouble {
         read::read(text)
     }
 
-    /// Whether it is neither infinity.
+    /// Whether the value is finite.
     #[must_use]
     pub fn is_finite(self) -> bool {
         self.size != Size::Infinite
@@ -65,7 +63,7 @@ impl LongDouble {
             Size::Infinite => f64::INFINITY,
             Size::Finite { mantissa: 0, .. } => 0.0,
             Size::Finite { exponent, mantissa } => {
-                // In two steps, for 2^exponent alone may lie outside what a double holds.
+                // Two steps, because 2^exponent alone may not fit in a double.
                 let half = exponent / 2;
                 let size = mantissa as f64 * 2_f64.powi(half) * 2_f64.powi(exponent - half);
                 if size == 0.0 || size.is_infinite() {
@@ -88,8 +86,8 @@ impl LongDouble {
                 Size::Finite { exponent, mantissa },
                 Size::Finite { exponent: small_exponent, mantissa: small_mantissa },
             ) => {
-                // 62 bits below the mantissa for what is shifted out of it, one above for the carry. What falls out even
-                // there is remembered in the lowest bit: it can only break a tie.
+                // Keep 62 guard bits below the mantissa and one carry bit above. Bits beyond those set the lowest bit,
+                // which only breaks ties.
                 let distance = exponent.abs_diff(small_exponent);
                 let wide = u128::from(small_mantissa) << 62;
                 let shifted = wide.checked_shr(distance).unwrap_or(0);

@@ -50,7 +50,7 @@ pub fn quote(word: &[u8]) -> Vec<u8> {
     quoted
 }
 
-/// One word from the start of `text`, which is not blank; and what follows it.
+/// Splits the first word from `text`, which is not blank.
 fn take_word(text: &[u8]) -> Result<(Vec<u8>, &[u8]), UnbalancedQuotes> {
     let mut word = Vec::new();
     let mut rest = text;
@@ -74,7 +74,7 @@ fn take_word(text: &[u8]) -> Result<(Vec<u8>, &[u8]), UnbalancedQuotes> {
     Ok((word, rest))
 }
 
-/// What stands up to the closing `"` goes into `word`; returns what follows the quote.
+/// Appends the bytes before the closing `"` to `word`, and returns the rest.
 fn take_double_quoted<'a>(text: &'a [u8], word: &mut Vec<u8>) -> Result<&'a [u8], UnbalancedQuotes> {
     let mut rest = text;
     loop {
@@ -97,7 +97,7 @@ fn take_double_quoted<'a>(text: &'a [u8], word: &mut Vec<u8>) -> Result<&'a [u8]
     }
 }
 
-/// What stands up to the closing `'` goes into `word`; returns what follows the quote.
+/// Appends the bytes before the closing `'` to `word`, and returns the rest.
 fn take_single_quoted<'a>(text: &'a [u8], word: &mut Vec<u8>) -> Result<&'a [u8], UnbalancedQuotes> {
     let mut rest = text;
     loop {

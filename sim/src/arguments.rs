@@ -38,7 +38,7 @@ pub struct SimArguments {
     pub jobs: usize,
     /// `--trace`.
     pub trace: bool,
-    /// `--without PART,PART`: what the timelines do without.
+    /// `--without PART,PART`: the parts to remove.
     pub without: Vec<String>,
 }
 

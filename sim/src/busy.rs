@@ -1,6 +1,5 @@
-//! Busy shards. In a simulated node every connection runs on one thread and lets go of its shards before anyone else has a
-//! turn, so nobody would ever meet one that is held. This task holds some now and then, over turns of others, so that
-//! clients queue, travel and come back as they do between threads.
+//! Simulates contention. On one thread, a connection would never find a shard held. This task holds shards while other
+//! tasks run, so that clients queue and return as they do between threads.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,4 +1,4 @@
-//! Campaigns: one fresh process for each seed, because what one simulation leaves in a process changes the next.
+//! Runs many seeds, each in a fresh process, because a simulation leaves state that would change the next.
 
 use std::collections::VecDeque;
 use std::io::{IsTerminal, Write};
@@ -17,14 +17,14 @@ use crate::tally::{TimelineTally, all_points};
 /// Where each campaign leaves a line.
 const LEDGER: &str = "target/sim/ledger.txt";
 
-/// What is run, and how.
+/// The settings of a campaign.
 #[derive(Debug, Clone)]
 pub struct CampaignPlan {
     /// The server under test.
     pub scenario: Scenario,
     /// How many processes run at once.
     pub jobs: usize,
-    /// What the timelines do without.
+    /// The parts removed from each timeline.
     pub without: Vec<String>,
     /// Where the processes run, if not here.
     pub directory: Option<PathBuf>,
@@ -60,7 +60,7 @@ impl CampaignPlan {
         self.start(seed)?.child.wait_with_output().context("wait for a seed")
     }
 
-    /// Runs every seed, `jobs` at a time, and hands each one's output to `judge` in order, until it says that this is enough.
+    /// Runs every seed, `jobs` at a time, and hands each one's output to `judge` in order, until `judge` ends the campaign.
     pub fn each(
         &self,
         seeds: impl Iterator<Item = u64>,
@@ -78,7 +78,7 @@ impl CampaignPlan {
             let output = first.child.wait_with_output().context("wait for a seed")?;
             if judge(first.seed, &output) == Enough::Yes {
                 for mut rest in running {
-                    // It may have ended by itself.
+                    // The process may have exited already.
                     let _ = rest.child.kill();
                     rest.child.wait().context("wait for a seed")?;
                 }
@@ -91,9 +91,9 @@ impl CampaignPlan {
 /// Whether a campaign has seen enough.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Enough {
-    /// It goes on.
+    /// Continue the campaign.
     No,
-    /// It ends.
+    /// End the campaign.
     Yes,
 }
 
@@ -107,7 +107,7 @@ pub fn ending_of(output: &Output) -> TimelineResult {
     TimelineResult::of_code(output.status.code())
 }
 
-/// What a seed's process has counted, if it lived to tell.
+/// The tally that a seed's process printed, if any.
 pub fn tally_of(output: &Output) -> Option<TimelineTally> {
     let text = String::from_utf8_lossy(&output.stdout);
     text.lines().find_map(|line| line.strip_prefix(TALLY)?.parse().ok())
@@ -128,7 +128,7 @@ impl CampaignProgress {
         Self { began: Instant::now(), total, done: 0, failed: 0 }
     }
 
-    /// One seed more.
+    /// Counts a finished seed.
     pub fn step(&mut self, has_failed: bool) {
         self.done += 1;
         self.failed += u64::from(has_failed);
@@ -221,7 +221,7 @@ pub fn regressions() -> impl Iterator<Item = u64> {
     crate::focus::regressions().map(|(seed, _)| seed)
 }
 
-/// Tells how a seed ended, what it printed, and the line that replays it.
+/// Prints a seed's result, its output, and the command that replays it.
 pub fn report(seed: u64, plan: &CampaignPlan, ending: TimelineResult, output: &Output) {
     println!("{ending:?}: replay with `{} --trace`", plan.replay_line(seed));
     for text in [&output.stdout, &output.stderr] {

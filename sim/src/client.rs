@@ -1,5 +1,5 @@
-//! A client: one connection at a time, pipelined requests, replies as values. It waits long (in virtual time) before it
-//! gives up, because giving up is a finding; but nobody can wait for a connection that a fault keeps silent.
+//! A simulated client with one connection and pipelined requests. Its timeout is long, because a timeout is a finding
+//! unless a fault has silenced the connection.
 
 use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
@@ -15,7 +15,7 @@ use crate::tally;
 /// How long a reply may take while no fault is active any more, and with margin for stalls and recoveries.
 const PATIENCE: Duration = Duration::from_secs(120);
 
-/// After how long a client looks whether its connection is silent.
+/// The wait before checking whether a fault has silenced the connection.
 const LOOK: Duration = Duration::from_secs(5);
 
 /// Between two attempts to connect.
@@ -49,7 +49,7 @@ impl SimClient {
         self.stream.is_some()
     }
 
-    /// Connects anew, until the server answers a PING.
+    /// Reconnects until the server answers a PING.
     pub async fn connect(&mut self) -> io::Result<()> {
         let attempts = async {
             while !self.attempt().await.unwrap_or(false) {
@@ -78,7 +78,7 @@ impl SimClient {
         tally::given_up(std::mem::take(&mut self.under_way));
     }
 
-    /// Says that nothing more will be sent, and reads to the end what is still answered: how many bytes.
+    /// Closes the sending side and reads to the end. Returns the number of bytes read.
     pub async fn finish(&mut self) -> io::Result<usize> {
         let Some(stream) = &mut self.stream else { return Err(ErrorKind::NotConnected.into()) };
         stream.shutdown().await?;
@@ -159,7 +159,7 @@ impl SimClient {
         }
     }
 
-    /// A connection that failed once is of no use: what it was sent is unknown from here on.
+    /// Drops the connection after an error, because its state is unknown.
     fn unless_broken<T>(&mut self, result: io::Result<T>) -> io::Result<T> {
         if result.is_err() {
             self.disconnect();

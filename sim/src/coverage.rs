@@ -1,5 +1,4 @@
-//! In how many timelines of a campaign each class of faults struck while an operation was under way, and each two classes
-//! together: what was never tried was not tested.
+//! Counts the timelines in which each class of faults, and each pair of classes, struck during an operation.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
@@ -19,7 +18,7 @@ const PAIR_MIN: u64 = 20;
 pub struct Coverage {
     /// How many timelines there were.
     pub timelines: u64,
-    /// Everything that they counted.
+    /// The sum of all tallies.
     pub sum: TimelineTally,
     classes: BTreeMap<String, u64>,
     pairs: BTreeMap<(String, String), u64>,
@@ -27,7 +26,7 @@ pub struct Coverage {
 }
 
 impl Coverage {
-    /// A timeline more. One that did not live to tell has no tally.
+    /// Adds a timeline. A crashed process has no tally.
     pub fn note(&mut self, tally: Option<&TimelineTally>) {
         self.timelines += 1;
         let Some(tally) = tally else { return };
@@ -81,7 +80,7 @@ impl Coverage {
         rare
     }
 
-    /// What of the goals is missed, as sentences.
+    /// Describes the missed coverage goals.
     pub fn missed(&self) -> String {
         let mut text = String::new();
         let named = |rare: Vec<String>| if rare.is_empty() { "none".to_owned() } else { rare.join(", ") };

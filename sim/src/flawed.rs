@@ -1,5 +1,4 @@
-//! A node that makes a mistake with its files: a disk between it and the simulated one leaves out, or does too early, what the node
-//! believes to be done in order. Each mistake must be found, as those planted in the toy are.
+//! Planted mistakes in file handling: a wrapper around the simulated disk omits or reorders the node's operations.
 
 use std::io;
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! The simulated world: machines with disks that lose power, clients over a simulated network, and judges of what the
 //! clients saw. A *timeline* is a seed: it fixes topology, workload, delays, faults and the scheduler.
 //!
-//! What needs no simulated machines builds for both worlds, so that its tests run with all others; the rest is built by
-//! `cargo sim` alone.
+//! Modules that need no simulated machine also build without madsim, so their tests run with `cargo test`. Only `cargo
+//! sim` builds the rest.
 #![allow(clippy::wildcard_enum_match_arm, reason = "a client treats every reply it did not expect alike")]
 
 pub mod arguments;

@@ -1,4 +1,4 @@
-//! The server's lives on one machine and one disk, and how they end.
+//! Starts, crashes and restarts the server on one machine and disk. One run of the process is a *life*.
 
 use std::io;
 use std::time::Duration;
@@ -31,7 +31,7 @@ const SHUTDOWN: Duration = Duration::from_secs(60);
 /// How long a supervisor waits before it starts a server again that ended.
 const RESTART: Duration = Duration::from_millis(100);
 
-/// How long nothing reaches a server whose disk is then damaged: long enough for every mode to write, sync and say so.
+/// The idle time before damage at rest. It lets every mode write, sync and seal.
 const IDLE: Duration = Duration::from_millis(3500);
 
 /// The server's machine and its lives.
@@ -43,7 +43,7 @@ pub struct ServerMachine {
     excused: u64,
     /// How many crashes came before the server served again.
     crashes_in_a_row: u64,
-    /// What comes on top of everything else.
+    /// Draws additional crashes.
     misfortune: SeededRandom,
     /// When the power goes, because the server ended by itself.
     power_goes_ns: Option<u64>,
@@ -89,12 +89,11 @@ impl ServerMachine {
         self.heal().await;
         self.live(QUIET).await;
         self.world.stop();
-        // The last life goes on while the clients look at what is left.
+        // The last life continues during the final reads.
         self.live(PATIENCE).await;
     }
 
-    /// Every other crash is announced by the disk: for a moment, nothing comes to an end there. What is acknowledged then without
-    /// being as safe as it must be is lost for certain.
+    /// Hangs the disk before half of the crashes, so that a write acknowledged too early is certainly lost.
     async fn hang(&mut self) {
         if self.misfortune.chance(2) {
             self.platter.hang();
@@ -104,7 +103,7 @@ impl ServerMachine {
         }
     }
 
-    /// Nothing goes wrong any more.
+    /// Ends all faults.
     async fn heal(&mut self) {
         self.power_goes_ns = None;
         self.world.heal();
@@ -151,7 +150,7 @@ impl ServerMachine {
         let Some(task) = &mut self.task else { return };
         let mut ended = time::timeout(SHUTDOWN, task.output()).await;
         if ended.is_err() && self.world.options.faults.may_hold_up() {
-            // It waits for room on a full disk: an operator makes some, and asks again.
+            // The stop waits on a full disk, so free space and ask again.
             self.platter.set_faults(DiskFaults::default());
             self.world.server.terminate();
             ended = time::timeout(SHUTDOWN, task.output()).await;
@@ -190,7 +189,7 @@ impl ServerMachine {
                 continue;
             };
             if self.platter.is_betrayed() && matches!(outcome, Some(Err(_))) {
-                // What the disk had said was synced is not there. The server has found out; an operator begins anew.
+                // The server detected that synced data is missing, so start with an empty disk.
                 self.world.trace.note("server", format_args!("found its disk lying: {outcome:?}"));
                 tally::reach("a lying disk was found out");
                 self.crash(Crash::Wipe);
@@ -216,8 +215,8 @@ impl ServerMachine {
         }
     }
 
-    /// A disk that has failed is not long from a power loss, if there are any in this timeline: what the kernel took for
-    /// written, and never wrote, is lost then.
+    /// Schedules a power loss soon after a disk failure, if this timeline has any. That loses the pages wrongly marked
+    /// clean.
     fn expect_power_loss(&mut self) {
         if self.world.options.crashes.contains(&Crash::Power) && self.misfortune.chance(2) {
             let life_ms = self.misfortune.below(self.world.options.life_ms_max);
@@ -261,8 +260,8 @@ impl ServerMachine {
         }
     }
 
-    /// Lets the server come to rest, kills it, and damages what lies on its disk. It must refuse that, or serve what it should
-    /// all the same. What it refuses is undone, as by an operator who has a copy.
+    /// Lets the server go idle, kills it and damages its files. It must refuse to start or serve all data. After a
+    /// refusal the damage is undone.
     async fn rot(&mut self, random: &mut SeededRandom) {
         let span = IDLE + Duration::from_nanos(self.world.options.slack_ns());
         let until_ns = time::monotonic_ns() + u64::try_from(span.as_nanos()).unwrap_or(0);
@@ -306,7 +305,7 @@ impl ServerMachine {
     }
 }
 
-/// A node may stop itself, and may fail to start, because of a disk that fails; not because of what it finds there.
+/// A failing disk excuses a stop or a failed start. The contents of the files do not.
 pub fn is_excusable(outcome: &Option<io::Result<()>>) -> bool {
     match outcome {
         None => true,

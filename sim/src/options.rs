@@ -1,6 +1,5 @@
-//! What a seed decides before its timeline begins. Every seed draws another mix (a *swarm*): few faults or many, few
-//! clients or many, so that no combination is always hidden by another. [`TimelineOptions::without`] takes parts of it away again, to
-//! find out which of them a failure needs.
+//! The options that a seed draws for its timeline. Each seed gets another mix of faults and clients (swarm testing), so
+//! no fault always hides another. [`TimelineOptions::without`] removes parts for shrinking.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -48,16 +47,16 @@ pub enum Crash {
     Kill,
     /// The machine's power goes.
     Power,
-    /// It is asked to end, and ends in order.
+    /// An orderly stop.
     Shutdown,
-    /// It is killed when it has been idle for a while, and what lies on its disk is damaged.
+    /// A kill while idle, followed by damage to the files.
     Rot,
-    /// It is killed, and its disk is empty.
+    /// A kill, followed by an empty disk.
     Wipe,
 }
 
 impl Crash {
-    /// Those that every node must survive.
+    /// The crashes that every node must survive.
     pub const USUAL: [Self; 3] = [Self::Kill, Self::Power, Self::Shutdown];
 }
 
@@ -164,7 +163,7 @@ impl TimelineOptions {
         self
     }
 
-    /// Damage is told from a torn write only where the disk has let the node say what was synced.
+    /// Damage can be distinguished from a torn write only if the disk let the node write its seals.
     pub fn may_rot(&self) -> bool {
         let DiskFaults { stall_ms_max, short_one_in, .. } = self.faults;
         self.mode != DurabilityMode::No
@@ -233,7 +232,7 @@ impl TimelineOptions {
         if self.faults.stall_one_in > 0 { steps * 1_000_000 * self.faults.stall_ms_max } else { 0 }
     }
 
-    /// The same without a part: a workload's name, or one of the words that [`TimelineOptions::parts`] gives.
+    /// Removes a part: a workload's name, or one of the words that [`TimelineOptions::parts`] gives.
     pub fn without(&mut self, part: &str) -> anyhow::Result<()> {
         let calm = NetworkFaults::default();
         let numbered = |prefix: &str| part.strip_prefix(prefix).and_then(|number| number.parse::<u64>().ok());

@@ -16,7 +16,7 @@ use crate::timeline;
 use crate::trace::Trace;
 use crate::world::Finding;
 
-/// How a seed's process says what it has counted.
+/// The prefix of the output line with a timeline's tally.
 pub const TALLY: &str = "tally ";
 
 /// How a timeline ends.
@@ -46,7 +46,7 @@ impl TimelineResult {
         }
     }
 
-    /// What a process that ended with this code says.
+    /// The result that an exit code stands for.
     pub fn of_code(code: Option<i32>) -> Self {
         match code {
             Some(0) => TimelineResult::Passed,
@@ -118,7 +118,7 @@ fn fail_on_panic() {
 #[derive(Debug, Clone, Default)]
 struct Errors(Arc<Mutex<Vec<String>>>);
 
-/// What the server says when an injected fault stops it. A line that points to the one above is judged by that one.
+/// Parts of error lines that an injected fault explains. A line that points to the one above is judged by that one.
 const EXPLAINED: [&str; 4] = ["injected", "no storage space", "stopp", "Fix the error above"];
 
 impl Errors {

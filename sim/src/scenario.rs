@@ -1,11 +1,11 @@
-//! What a timeline runs: a whole node, the toy server, or one of them with a mistake planted in it.
+//! The server under test: a whole node, the toy server, or one of them with a mistake planted in it.
 
 use std::fmt;
 use std::str::FromStr;
 
 use simurgh_kernel::rehearsal;
 
-/// What the server under test is.
+/// The kind of server under test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Scenario {
     /// A whole node.
@@ -25,13 +25,13 @@ pub enum Scenario {
 /// A mistake that a node makes with its files.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Flaw {
-    /// The manifest gets its name before what it says is on the disk.
+    /// The manifest is renamed before its contents are synced.
     UnsyncedManifest,
-    /// The same of a rewrite's base.
+    /// A rewrite's base is renamed before its contents are synced.
     UnsyncedBase,
     /// Directories are never synced.
     ForgottenRename,
-    /// What a rewrite replaces is deleted before the manifest says so.
+    /// Replaced files are deleted before the new manifest is in place.
     EarlyTidying,
 }
 
@@ -52,21 +52,21 @@ pub enum ToyMistake {
     ForgottenDirectory,
     /// Writes each command of a transaction as a record of its own.
     SplitTransaction,
-    /// Replays what lies behind a damaged record.
+    /// Replays records after a damaged one.
     TrustingReplay,
-    /// Answers reads with what is not yet safe.
+    /// Answers reads with data that is not safe yet.
     PhantomRead,
     /// Goes on after a failed sync.
     RetriedSync,
-    /// Answers who waited for an item before it is safe that the item was taken.
+    /// Answers a blocked client before its pop is safe.
     HastyServing,
-    /// Does not log that who waited took an item.
+    /// Does not log the pop of a blocked client.
     UnloggedServing,
-    /// Serves who came last first.
+    /// Serves the newest waiter first.
     Overtaking,
     /// Forgets at a restart when fields expire.
     ImmortalFields,
-    /// Serves no more than one of those who wait when several items come.
+    /// Serves only one waiter when several items arrive.
     ForgottenWaiter,
 }
 

@@ -1,5 +1,5 @@
-//! The smallest timeline that still fails: parts are taken away one by one, and stay away if the failure is of the same kind
-//! without them. (The seed stays, but every part less makes another timeline of it, so each is tried and none is inferred.)
+//! Shrinks a failing timeline: removes one part at a time, and keeps the removal if the same kind of failure remains.
+//! Every removal changes the schedule, so each must be run.
 
 use crate::campaign::{CampaignPlan, ending_of};
 use crate::options::TimelineOptions;

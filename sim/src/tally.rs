@@ -1,5 +1,5 @@
-//! What a timeline counts: faults that struck while an operation was under way, points that it reached, and operations. A
-//! campaign adds them up, so that one whose faults never strike is seen for what it is.
+//! A timeline's counts of operations, reached points, and faults that struck during an operation. A campaign sums them
+//! to reveal faults that never strike.
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
@@ -36,7 +36,7 @@ pub const CLASSES: [(&str, &str); 24] = [
     ("S6", "the disk stalled"),
 ];
 
-/// What the simulator itself can tell of a timeline, beside the points in the node's code.
+/// The coverage points in the simulator's own code.
 pub const POINTS: [&str; 20] = [
     "a crash inside recovery",
     "a crash inside recovery inside recovery",
@@ -69,9 +69,9 @@ pub struct TimelineTally {
     pub reached: BTreeMap<String, u64>,
     /// Operations that clients had answers to, and that the judges have seen.
     pub operations: u64,
-    /// Those of them whose history was judged for linearizability.
+    /// Operations checked for linearizability.
     pub linearized: u64,
-    /// Those of them whose search was given up, which is a finding.
+    /// Operations whose search was abandoned, which is a finding.
     pub undecided: u64,
     /// Steps of transactions that were judged for strict serializability.
     pub serialized: u64,

@@ -1,5 +1,5 @@
-//! One timeline: a machine whose server lives, crashes and recovers, clients on another machine, and the judgement in the
-//! end. Faults come first; then they are healed, and the server must serve again (safety, then liveness).
+//! One timeline: a server that crashes and recovers, clients on another machine, and the final checks. Safety is
+//! checked under faults, and liveness after they are healed.
 
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -24,7 +24,7 @@ use crate::{operator, tally, trouble};
 /// How long anything may take once nothing goes wrong any more.
 pub const PATIENCE: Duration = Duration::from_secs(400);
 
-/// How long it may take until the server serves, once nothing goes wrong any more: liveness.
+/// The time within which the server must serve again after healing.
 const RECOVERY: Duration = Duration::from_secs(60);
 
 /// The server's address.
@@ -33,7 +33,7 @@ pub const SERVER: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 1));
 pub const CLIENTS: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 0, 0, 2));
 const PORT: u16 = 6379;
 
-/// Runs the timeline to its end and returns what was found.
+/// Runs the timeline and returns its findings.
 pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String)> {
     let server = Machine::new("server", SERVER);
     let world = SimWorld::new(options, trace, SocketAddr::new(SERVER, PORT), server);
@@ -70,7 +70,7 @@ fn count(world: &SimWorld) {
     tally::given_up(1);
 }
 
-/// The clients' machine, what runs on it, and what they saw.
+/// The clients' machine, tasks and histories.
 struct ClientMachine {
     machine: Machine,
     tasks: Vec<Task<()>>,
@@ -78,7 +78,7 @@ struct ClientMachine {
     end: Option<LastLook>,
 }
 
-/// What was there in the end.
+/// The data at the end of the timeline.
 struct LastLook {
     counter: i64,
     swapped: i64,
@@ -99,7 +99,7 @@ impl ClientMachine {
         Self { machine, tasks, histories, end: None }
     }
 
-    /// Waits for all of them, then takes a last look, which also shows that the server serves again.
+    /// Waits for all clients, then reads the final data, which also proves liveness.
     async fn finish(&mut self, world: &SimWorld) {
         for task in &mut self.tasks {
             task.output().await;
@@ -151,7 +151,7 @@ impl ClientMachine {
         }
     }
 
-    /// What began in the part of the timeline; what others have appended may be there.
+    /// Checks the transactions that began in this period. Elements from other periods may be present.
     fn judge_appends(&self, world: &SimWorld, span: &LosslessPeriod) {
         let inside = |ns: u64| span.from_ns <= ns && ns < span.to_ns;
         let history = self.histories.appends.history();
@@ -177,7 +177,7 @@ impl ClientMachine {
         }
     }
 
-    /// No register ever held what nobody wrote, whatever was lost.
+    /// Checks that every value read from a register was written.
     fn judge_origins(&self, world: &SimWorld) {
         for (key, operations) in self.histories.registers.keys().into_iter().enumerate() {
             for read in operations.iter().filter(|operation| operation.completed_ns.is_some()) {
@@ -239,7 +239,7 @@ fn judge_register(world: &SimWorld, key: usize, operations: &[RegisterOperation]
     }
 }
 
-/// What must agree and what is there in the end, read from a server without faults.
+/// Checks invariants and reads the final data, after all faults have ended.
 async fn last_look(world: SimWorld, appends: append::AppendRecorder) -> Option<LastLook> {
     let mut client = world.client();
     loop {
@@ -270,7 +270,7 @@ async fn last_look(world: SimWorld, appends: append::AppendRecorder) -> Option<L
 
 /// A server that forgets its keys and reads its log, or a snapshot that it has made, has the same keys as before.
 async fn replay(world: &SimWorld, client: &mut SimClient) -> std::io::Result<()> {
-    // Nothing that expires is left then, so that no moment between the two looks matters.
+    // Wait until everything has expired, so that the two reads cannot differ by time.
     time::sleep(Duration::from_millis(expiry::LIFE_MS_MAX.max(kinds::FIELD_LIFE_MS_MAX) + 1000)).await;
     let before = client.call(&[b"DEBUG", b"DIGEST"]).await?;
     for (what, request) in [("log", b"LOADAOF" as &[u8]), ("snapshot", b"RELOAD")] {

@@ -1,5 +1,5 @@
-//! What happened in a timeline, as a hash that two runs of one seed must share, and as text for whoever replays it. Every
-//! event that a client could see goes in, with its virtual time.
+//! A timeline's events with their virtual times, as text for replays and as a hash that two runs of a seed must share.
+//! It includes every event that a client can see.
 
 use std::fmt::{Display, Write};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};

@@ -1,4 +1,4 @@
-//! Trouble between the server and the world while it lives: cuts of the network, pauses of the process, clocks that are off.
+//! Faults around a running server: network cuts, process pauses and clock errors.
 
 #[cfg(madsim)]
 use std::net::IpAddr;
@@ -16,14 +16,14 @@ use crate::{tally, world::SimWorld};
 #[cfg(madsim)]
 const FIRST_MS_MAX: u64 = 150;
 
-/// After a cut, what was held up is sent again by then.
+/// The time after a cut by which delayed packets are retransmitted.
 #[cfg(madsim)]
 const SENT_AGAIN_NS: u64 = 1_000_000_000;
 
 /// The longest that a machine's clock is stepped, in microseconds.
 const STEP_US_MAX: u64 = 3_600_000_000;
 
-/// What can happen.
+/// The kinds of fault.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TroubleKind {
     /// Nothing passes in either direction.
@@ -44,10 +44,10 @@ impl TroubleKind {
     const ALL: [Self; 6] = [Self::Cut, Self::CutIn, Self::CutOut, Self::Flap, Self::Pause, Self::Step];
 }
 
-/// What a timeline's trouble is.
+/// A timeline's settings for these faults.
 #[derive(Debug, Clone, Default)]
 pub struct Trouble {
-    /// What happens.
+    /// The enabled kinds.
     pub kinds: Vec<TroubleKind>,
     /// The longest time between two.
     pub every_ms_max: u64,
@@ -55,7 +55,7 @@ pub struct Trouble {
     pub longest_ms: u64,
     /// How far the server's wall clock is off in the beginning.
     pub offset_us: i64,
-    /// How much it gains in a second.
+    /// Microseconds that the clock gains in a second.
     pub drift_ppm: i64,
 }
 
@@ -79,7 +79,7 @@ impl Trouble {
 
     /// How long something may be held up.
     pub fn lasts_ms_max(&self) -> u64 {
-        // A flap is several cuts, each followed by what was held up being sent again.
+        // A flap is several cuts, each followed by retransmission.
         let lasts = self.kinds.iter().any(|kind| *kind != TroubleKind::Step);
         if lasts { 3 * self.longest_ms + 1000 } else { 0 }
     }
@@ -108,7 +108,7 @@ fn step(random: &mut SeededRandom) -> i64 {
     if random.chance(2) { step } else { -step }
 }
 
-/// Makes trouble until it is time to heal: each kind once, soon, and then whatever comes.
+/// Injects each kind once early on, then random kinds until healing.
 #[cfg(madsim)]
 pub async fn make(world: SimWorld, server: IpAddr, clients: IpAddr) {
     let trouble = world.options.trouble.clone();
@@ -135,7 +135,7 @@ pub async fn make(world: SimWorld, server: IpAddr, clients: IpAddr) {
     }
 }
 
-/// One of them happens.
+/// Injects one fault.
 #[cfg(madsim)]
 async fn strike(
     world: &SimWorld,

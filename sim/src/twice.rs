@@ -1,6 +1,5 @@
-//! The proof that a seed fixes its timeline: every seed runs twice in fresh processes, in two directories, first on a machine
-//! as it is and then on one kept busy, and must print the same, with the same 128-bit hash of all events. A check that sees
-//! nothing would pass, too, so it first shows that it sees the real world when that gets in.
+//! Checks determinism. Each seed runs twice, in different processes and folders, once on a busy machine. Output and the
+//! 128-bit event hash must match. The check first proves that it detects planted leaks of real time and entropy.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
@@ -105,7 +104,7 @@ impl Directories {
 impl Drop for Directories {
     fn drop(&mut self) {
         for directory in &self.0 {
-            // What is left of them is no matter.
+            // Leftover folders are harmless.
             let _ = std::fs::remove_dir_all(directory);
         }
     }

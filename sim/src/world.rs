@@ -1,5 +1,4 @@
-//! What the parts of a timeline share: its options, its trace, what was found wrong, when the server crashed, and when the
-//! workloads shall end.
+//! The state that a timeline's tasks share: options, trace, findings, crash times and the stop signal.
 
 use std::io::ErrorKind;
 use std::net::SocketAddr;
@@ -19,9 +18,9 @@ use crate::trace::Trace;
 /// What kind of promise was broken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Finding {
-    /// A client saw what it must not, or missed what it must see.
+    /// A client saw wrong data or missed promised data.
     Broken,
-    /// Nothing moved any more although no fault was left.
+    /// There was no progress after all faults had ended.
     Stuck,
 }
 
@@ -45,7 +44,7 @@ struct WorldState {
     clock: ClockHistory,
 }
 
-/// What is known of the server's wall clock.
+/// The steps of the server's wall clock.
 #[derive(Debug, Default, Clone, Copy)]
 struct ClockHistory {
     steps: u64,
@@ -53,23 +52,23 @@ struct ClockHistory {
     latest_ms: i64,
 }
 
-/// A look at the server's wall clock.
+/// A reading of the server's wall clock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Moment {
-    /// What it shows.
+    /// The time in milliseconds.
     pub ms: i64,
     /// The latest that it ever showed.
     pub latest_ms: i64,
-    /// How often it had been stepped.
+    /// The number of steps so far.
     pub steps: u64,
 }
 
 /// The timeline's shared state; clones share it.
 #[derive(Debug, Clone)]
 pub struct SimWorld {
-    /// What the seed decided.
+    /// The options drawn from the seed.
     pub options: Arc<TimelineOptions>,
-    /// What happened.
+    /// The events so far.
     pub trace: Trace,
     /// Where the server listens.
     pub address: SocketAddr,
@@ -113,7 +112,7 @@ impl SimWorld {
         )
     }
 
-    /// What the server's wall clock shows.
+    /// Reads the server's wall clock.
     pub fn server_clock(&self) -> Moment {
         #[cfg(madsim)]
         let ms = self.server.wall_ms();
@@ -132,7 +131,7 @@ impl SimWorld {
         self.shared().clock = ClockHistory { steps: before.steps + 1, latest_ms: before.latest_ms };
     }
 
-    /// Nothing goes wrong any more from here on.
+    /// Ends all faults.
     pub fn heal(&self) {
         self.shared().is_healed = true;
     }
@@ -152,7 +151,7 @@ impl SimWorld {
         self.shared().is_serving
     }
 
-    /// Reports a finding. That everything stands still after another one is no news.
+    /// Reports a finding. A stall after an earlier finding is not reported.
     pub fn find(&self, finding: Finding, what: String) {
         self.trace.note("judge", format_args!("{finding:?}: {what}"));
         let mut shared = self.shared();
@@ -187,8 +186,8 @@ impl SimWorld {
         self.shared().crashes.clone()
     }
 
-    /// Whether a request that nobody has answered may still be carried out: the server does what it had read of a connection that has gone,
-    /// unless it went itself.
+    /// Whether an unanswered request may still run. The server executes requests that it has read from a closed
+    /// connection, unless it crashes.
     pub fn may_still_come(&self, sent_ns: u64) -> bool {
         !self.shared().crashes.iter().any(|crash| crash.ns >= sent_ns)
     }
@@ -214,8 +213,8 @@ impl SimWorld {
         shared.stop || !shared.findings.is_empty() || tally::operations() >= self.options.operations_max
     }
 
-    /// Whether a write survives every crash since it was sent, by the promise of the mode. (A reply may still be on its way
-    /// when the server crashes, so it is the sending that tells which crashes the write was before.)
+    /// Whether the mode promises that a write survives all crashes since it was sent. The send time counts, because a
+    /// reply can arrive after a crash.
     pub fn must_survive(&self, sent_ns: u64, acknowledged_ns: u64) -> bool {
         let stalls_ns = self.options.disk_ns();
         let at_risk_ns = 2_000_000_000 + stalls_ns + self.options.slack_ns();
@@ -229,12 +228,12 @@ impl SimWorld {
         }
         // In every mode a node writes before it answers, as long as the disk takes writes.
         let is_written = self.options.scenario.is_node() && !self.options.faults.may_hold_up();
-        // A node that ended in order has put everything on the disk, so what comes after is no danger.
+        // An orderly stop syncs everything, so later crashes cannot lose the write.
         crashes.take_while(|crash| crash.crash != Crash::Shutdown).all(|crash| match (self.options.mode, crash.crash) {
             (_, Crash::Wipe) => false,
             (DurabilityMode::Always, _) | (DurabilityMode::Write, Crash::Kill | Crash::Rot) => true,
             (_, Crash::Kill | Crash::Rot) if is_written => true,
-            // While the disk is full or fails nothing more gets there, and what is in memory stays at risk.
+            // While the disk is full or failing, writes stay in memory and can be lost.
             (DurabilityMode::Write | DurabilityMode::EverySecond, _) if self.options.faults.may_hold_up() => false,
             (DurabilityMode::Write | DurabilityMode::EverySecond, _) => {
                 crash.ns.saturating_sub(acknowledged_ns) > at_risk_ns

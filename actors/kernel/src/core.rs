@@ -1,10 +1,9 @@
-//! A core: one thread with one single-threaded event loop, which owns the tasks spawned on it. There is no work stealing,
-//! so what a core owns stays on its processor's caches. In the simulator a core is a group of tasks on the simulated node
-//! that started it; there are no threads.
+//! A core: one thread with one single-threaded event loop, which owns the tasks spawned on it. There is no work
+//! stealing, so a core's data stays in its processor's caches. In the simulator a core is a group of tasks on the
+//! simulated node that started it; there are no threads.
 //!
-//! Also here: what a panic means. A connection that panics ends alone, but a shard or the log writer that panics may have
-//! left half a change behind, and a node that lives on without it is worse than one that crashed and recovers from its
-//! log. Those wrap themselves in [`abort_on_panic`] or [`AbortOnUnwind`].
+//! A panic in a connection ends only that task. A panic in a shard or the log writer may leave half a change, so the
+//! node must crash and recover from its files. Such code uses [`abort_on_panic`] or [`AbortOnUnwind`].
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
@@ -51,7 +50,7 @@ pub fn available_cores() -> usize {
 
 /// Runs an essential task: if it panics, the process aborts at once (in the simulator, the run fails).
 pub async fn abort_on_panic<F: Future>(future: F) -> F::Output {
-    /// Nothing is left where the task has ended in the simulator, though others may still wake it.
+    /// Holds `None` after the task has ended in the simulator, where it may still be woken.
     struct Guarded<F>(Option<Pin<Box<F>>>);
     impl<F: Future> Future for Guarded<F> {
         type Output = F::Output;
@@ -93,14 +92,14 @@ impl Drop for AbortOnUnwind {
     }
 }
 
-/// Stops the node here and now, without running anything more: what is on the disk is what recovery goes by.
+/// Aborts the node at once. The next start recovers from the disk.
 #[cfg(not(madsim))]
 pub fn abort_node() -> ! {
     std::process::abort()
 }
 
-/// Stops the node here and now: the simulated machine's tasks are ended, whoever may catch the panic that ends the caller.
-/// Unlike other panics this one is no finding by itself; whether the node had a reason is for the timeline to judge.
+/// Ends all tasks of the simulated machine, even if the caller's panic is caught. This panic is not a finding: the
+/// timeline judges whether the stop was justified.
 #[cfg(madsim)]
 pub fn abort_node() -> ! {
     let machine = madsim::plugin::node();
@@ -109,29 +108,29 @@ pub fn abort_node() -> ! {
     std::panic::panic_any(NodeStopped)
 }
 
-/// What [`abort_node`] unwinds with in the simulator.
+/// The panic payload of [`abort_node`] in the simulator.
 #[cfg(madsim)]
 #[derive(Debug)]
 pub struct NodeStopped;
 
-/// Panics because a client asked for it, which ends the task that runs this and must cost nobody else anything.
+/// Panics at a client's request. Only the calling task may be affected.
 #[cfg(not(madsim))]
 pub fn panic_as_asked() -> ! {
     panic!("a client asked for it")
 }
 
-/// The same. Unlike other panics this one is no finding.
+/// Panics at a client's request. The simulator does not count this as a finding.
 #[cfg(madsim)]
 pub fn panic_as_asked() -> ! {
     std::panic::panic_any(PanicAsked)
 }
 
-/// What [`panic_as_asked`] unwinds with in the simulator.
+/// The panic payload of [`panic_as_asked`] in the simulator.
 #[cfg(madsim)]
 #[derive(Debug)]
 pub struct PanicAsked;
 
-/// The panic hook has already told what happened; nothing may run after it, not even destructors.
+/// The panic hook has already logged the cause. Nothing may run after it, not even destructors.
 #[cfg(not(madsim))]
 #[cold]
 fn abort<T>(_panic: Box<dyn std::any::Any + Send>) -> Poll<T> {
@@ -170,7 +169,7 @@ mod real {
     use tokio::runtime::{Builder, Handle, Runtime};
     use tokio::sync::watch;
 
-    /// Of a thread: a script nests C calls two hundred deep. Only what is used is ever backed by memory.
+    /// A thread's stack must fit the 200 nested C calls of a script. Unused pages take no memory.
     const STACK_BYTES: usize = 8 << 20;
 
     /// A running core. Dropping the handle leaves it running; [`Core::stop`] ends it.
@@ -200,12 +199,12 @@ mod real {
             Ok(Self { index, handle, stop, thread: Mutex::new(Some(thread)), turns })
         }
 
-        /// The number it was started with.
+        /// The core's number.
         pub fn index(&self) -> usize {
             self.index
         }
 
-        /// What its loop has done.
+        /// The statistics of the core's event loop.
         pub fn turns(&self) -> Arc<Turns> {
             self.turns.clone()
         }
@@ -267,12 +266,12 @@ mod simulated {
             Ok(Self { index, tasks: Mutex::default() })
         }
 
-        /// The number it was started with.
+        /// The core's number.
         pub fn index(&self) -> usize {
             self.index
         }
 
-        /// Nothing is counted: a group of tasks has no loop of its own.
+        /// Always zero, because a simulated core has no event loop.
         pub fn turns(&self) -> Arc<Turns> {
             Arc::default()
         }

@@ -1,9 +1,8 @@
-//! Fibers: synchronous code on a stack of its own, which can be left in the middle and gone on with later, on the same thread.
+//! Fibers: synchronous code on its own stack, which can be suspended and resumed on the same thread.
 //!
-//! A script is such code: deep in an interpreter's C frames it cannot await, yet others of its core must have their turns.
-//! Whoever starts a fiber gets it back when it ends or when [`suspend`] is called inside of it. It never moves to another
-//! thread, whatever is done with the handle. A fiber that is dropped in the middle is forgotten as it is, with all that
-//! its frames own: there is no way to unwind through an interpreter that catches.
+//! A script cannot await inside the interpreter's C frames, but must yield its core. A fiber runs until it ends or
+//! calls [`suspend`], and never moves to another thread. Dropping a suspended fiber leaks its frames, because the
+//! interpreter would catch an unwind.
 #![allow(unsafe_code)]
 
 use std::cell::{Cell, RefCell};
@@ -14,7 +13,7 @@ use std::thread::ThreadId;
 use corosensei::stack::DefaultStack;
 use corosensei::{Coroutine, CoroutineResult, Yielder};
 
-/// Of a fiber's stack, behind a guard page: a script nests C calls two hundred deep. Only what is used is ever backed by memory.
+/// A fiber's stack must fit the 200 nested C calls of a script. It has a guard page, and unused pages take no memory.
 const STACK_BYTES: usize = 8 << 20;
 /// How many unused stacks a thread keeps.
 const KEPT_MAX: usize = 4;
@@ -31,8 +30,8 @@ pub struct Fiber<R: Send + 'static> {
     home: ThreadId,
 }
 
-// SAFETY: the coroutine is touched by `resume` alone, which checks that it is on the thread it began on; dropping does nothing to
-// it. What it ends with is `Send`.
+// SAFETY: the coroutine is touched by `resume` alone, which checks that it is on the thread it began on; dropping does
+// nothing to it. Its result is `Send`.
 unsafe impl<R: Send> Send for Fiber<R> {}
 
 impl<R: Send> std::fmt::Debug for Fiber<R> {
@@ -41,7 +40,7 @@ impl<R: Send> std::fmt::Debug for Fiber<R> {
     }
 }
 
-/// Whoever resumes a fiber is in its own again afterwards, also by a panic.
+/// Restores the caller's own fiber as the current one after a resume, also on a panic.
 struct Outer(*const Yielder<(), ()>);
 
 impl Drop for Outer {
@@ -50,12 +49,12 @@ impl Drop for Outer {
     }
 }
 
-/// What has become of a fiber.
+/// The result of running a fiber.
 #[derive(Debug)]
 pub enum Turn<R: Send + 'static> {
-    /// It has ended.
+    /// The fiber returned this value.
     Ended(R),
-    /// It lets others have their turn.
+    /// The fiber called [`suspend`].
     Suspended(Fiber<R>),
 }
 

@@ -1,7 +1,6 @@
-//! The runtime seam: everything that touches the outside world goes through here, and only here. In production it is
-//! tokio, the operating system's clock and entropy, plain files and io_uring; under `--cfg madsim` it is a simulated
-//! machine whose every outcome follows from a seed. Above this crate there is no `cfg` and no tokio, so whatever runs
-//! in production runs unchanged in the simulator.
+//! The only crate that touches the outside world. In production it uses tokio, the system's clocks and entropy, files
+//! and io_uring. Under `--cfg madsim` it uses a simulated machine that is driven by a seed. The crates above have no
+//! `cfg` and no tokio, so the simulator runs them unchanged.
 //!
 //! | module | what it gives |
 //! | --- | --- |

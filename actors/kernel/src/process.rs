@@ -1,5 +1,5 @@
-//! What the operating system knows of this process, for INFO, and the one file outside the data folder that a running node
-//! writes: its configuration. In the simulator there is no such process, so the numbers are zero and the file cannot be written.
+//! Process figures for INFO, and access to configuration files outside the data folder. In the simulator the figures
+//! are zero and writes fail.
 
 use std::io;
 use std::path::Path;
@@ -7,17 +7,17 @@ use std::path::Path;
 /// Processor time in seconds.
 #[derive(Debug, Clone, Copy, Default, PartialEq)]
 pub struct CpuTimes {
-    /// Of the process, in its own code.
+    /// User time of the process.
     pub user: f64,
-    /// Of the process, in the kernel.
+    /// System time of the process.
     pub system: f64,
-    /// Of children that have ended, in their own code.
+    /// User time of finished children.
     pub children_user: f64,
-    /// Of children that have ended, in the kernel.
+    /// System time of finished children.
     pub children_system: f64,
 }
 
-/// What the machine and the process are.
+/// Facts about the machine and the process.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct About {
     /// Number of the process.
@@ -57,7 +57,7 @@ pub fn about() -> About {
 /// The whole of a file, by its absolute path.
 ///
 /// # Errors
-/// What the operating system says.
+/// The operating system's error.
 pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
     source::read_file(path)
 }
@@ -65,7 +65,7 @@ pub fn read_file(path: &Path) -> io::Result<Vec<u8>> {
 /// Replaces a file in one step: written and synced beside, renamed over, and the folder synced.
 ///
 /// # Errors
-/// What the operating system says; the file is then as it was.
+/// The operating system's error. The file is then unchanged.
 pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     source::replace_file(path, bytes)
 }
@@ -73,7 +73,7 @@ pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
 /// The fields of `/proc/self/stat` that count processor time, in ticks of a hundredth of a second.
 #[cfg_attr(madsim, allow(dead_code, reason = "only a real process has one"))]
 fn parse_stat(stat: &str) -> Option<CpuTimes> {
-    // The name of the program stands in brackets and may contain anything.
+    // The name of the program is in parentheses and may contain anything.
     let (_, rest) = stat.rsplit_once(") ")?;
     let ticks: Vec<f64> = rest.split(' ').skip(11).take(4).filter_map(|field| field.parse().ok()).collect();
     let [user, system, children_user, children_system] = ticks[..] else { return None };
@@ -161,7 +161,7 @@ mod source {
 
 #[cfg(madsim)]
 mod source {
-    //! A simulated node is no process of its own.
+    //! A simulated node has no process.
 
     use super::{About, CpuTimes};
     use std::io;

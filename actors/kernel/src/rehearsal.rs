@@ -1,5 +1,5 @@
-//! What a simulated timeline wants of the node's own code, and production does not have: *mistakes* that are made on purpose,
-//! to prove that the simulator's judges find them, and *points* that some timeline must reach, or the campaign was too kind.
+//! Hooks for the simulator. Planted *mistakes* prove that its judges find bugs. *Points* mark code that a campaign must
+//! reach.
 //!
 //! Only the simulator's build can plant a mistake; everywhere else [`has`] is a constant `false` and its branch is not compiled.
 
@@ -17,39 +17,39 @@ pub enum Mistake {
     EarlyReply,
     /// A read does not wait for the write that it saw.
     UnheldRead,
-    /// What queued during a sync is announced as safe with what was synced.
+    /// Records that queued during a sync are announced as synced.
     EndAnnounced,
     /// A failed sync is taken for a good one.
     SyncErrorIgnored,
     /// A group that could not be written is given up, and its replies leave.
     WriteErrorIgnored,
-    /// Seals say that groups were synced that were not.
+    /// Seals mark unsynced groups as synced.
     FalseVouching,
-    /// What has queued at a shutdown is not written.
+    /// Records that are queued at a shutdown are not written.
     ForgottenLastGroup,
     /// Two records of the log change places.
     SwappedRecords,
     /// The records of a transaction are logged without what holds them together.
     SplitTransaction,
-    /// A torn tail is not cut, and the log goes on behind it.
+    /// A torn tail is kept, and new records follow it.
     TailKept,
     /// The tail is cut a byte too early: the last record with it.
     TailCutTooFar,
-    /// What the life before left in the kernel's cache is taken for durable.
+    /// Recovery treats bytes in the kernel's cache as durable.
     Unsettled,
-    /// Times to live begin anew when the log is replayed.
+    /// Replay restarts each time to live.
     RelativeTimeToLive,
     /// Replay forgets times to live: what had expired is back.
     ForgottenTimeToLive,
-    /// EXEC does not look whether what is watched has changed.
+    /// EXEC ignores changes to watched keys.
     MissedWatch,
     /// A client that queued at a shard now and then does not come back.
     LostWakeUp,
-    /// Of those who wait for a key, the last is served first.
+    /// The newest waiter for a key is served first.
     Overtaking,
-    /// Nobody who waits for a key is told that the shards are free for another try.
+    /// A blocked client is never asked to retry.
     ForgottenRetry,
-    /// Who waited gets its item before it is safe that it was taken.
+    /// A blocked client gets its item before the pop is safe.
     HastyServing,
     /// Replies that still wait are given to the next connection with the buffers.
     MixedReplies,
@@ -57,7 +57,7 @@ pub enum Mistake {
     UnboundedOutput,
     /// A push is dropped now and then.
     LostPush,
-    /// What a script changed is logged without what holds it together.
+    /// A script's changes are logged without MULTI and EXEC.
     SplitScript,
     /// A script lets go of its shards between two of its changes.
     EarlyRelease,
@@ -149,7 +149,7 @@ pub enum Point {
     QueuedHolding,
     /// A job found an actor's queue full.
     QueueFull,
-    /// A waiting command was told to try again by itself.
+    /// A blocked command was asked to retry.
     RetryOfWaiter,
     /// A reader was so slow that its requests had to wait.
     OutputPause,
@@ -163,12 +163,12 @@ pub enum Point {
     ScriptAgain,
     /// A script that had changed data waited for a shard that it had not named.
     ScriptWait,
-    /// A script borrowed shards of who waited for its own.
+    /// A script borrowed shards from a job queued behind it.
     ScriptLoan,
 }
 
 impl Point {
-    /// Each with what it says of a timeline.
+    /// Every point with its description.
     pub const ALL: [(Self, &'static str); 15] = [
         (Self::TornTail, "recovery cut a torn tail"),
         (Self::Settled, "recovery wrote again what was not known to be synced"),
@@ -221,7 +221,7 @@ mod mode {
         false
     }
 
-    /// Nobody counts outside the simulator.
+    /// Does nothing outside the simulator.
     #[inline(always)]
     pub const fn reached(_point: Point) {}
 }

@@ -1,5 +1,5 @@
-//! The simulated world's own side of the seam: machines that can be killed, paused and cut off, in a time and a schedule
-//! that follow from a seed. Only the simulator uses it; a server never knows that it is there.
+//! Simulated machines that can be killed, paused and cut off, with time and scheduling from a seed. Only the simulator
+//! uses this module.
 
 use std::net::IpAddr;
 
@@ -10,8 +10,7 @@ use crate::net::faults::Faults;
 use crate::net::wires;
 use crate::time;
 
-/// Runs `main` in a world of its own until it is done, and returns what it returns. The network behaves as told. At most one
-/// world per process is reproducible: state left by one changes the next.
+/// Runs `main` to its end in a new world. Only a process's first world is reproducible, because it leaves state behind.
 ///
 /// # Panics
 /// When a task panics, or when nothing can happen any more although `main` still waits.
@@ -43,14 +42,14 @@ impl Machine {
         Task(node.spawn(crate::core::abort_on_panic(task)))
     }
 
-    /// Ends all tasks at once and closes its connections, then lets it start new ones. What the tasks hold is dropped a
-    /// little later, so nothing that a dead task's `drop` does may matter.
+    /// Ends the machine's tasks and closes its connections; new tasks may then start. The old tasks are dropped
+    /// slightly later, so their destructors must have no effect.
     pub fn kill(&self) {
         wires::process_ended(self.id);
         self.end_tasks();
     }
 
-    /// The same, but its connections' peers hear nothing of it until it is up again.
+    /// Like `kill`, but peers notice nothing until the machine is up again.
     pub fn lose_power(&self) {
         wires::power_lost(self.id);
         self.end_tasks();
@@ -62,7 +61,7 @@ impl Machine {
         handle.restart(self.id);
     }
 
-    /// Its wall clock, in milliseconds of Unix time.
+    /// The machine's wall clock, in milliseconds of Unix time.
     #[must_use]
     pub fn wall_ms(&self) -> i64 {
         time::wall_us_of(self.id) / 1000
@@ -78,12 +77,12 @@ impl Machine {
         Handle::current().pause(self.id);
     }
 
-    /// Lets a paused machine go on.
+    /// Resumes a paused machine.
     pub fn resume(&self) {
         Handle::current().resume(self.id);
     }
 
-    /// Asks it to end, as SIGTERM does.
+    /// Sends the equivalent of SIGTERM.
     pub fn terminate(&self) {
         Handle::current().send_ctrl_c(self.id);
     }
@@ -94,12 +93,12 @@ impl Machine {
 pub struct Task<T>(madsim::task::JoinHandle<T>);
 
 impl<T> Task<T> {
-    /// What it returned, or nothing when it was killed with its machine.
+    /// The task's result, or `None` if its machine was killed.
     pub async fn output(&mut self) -> Option<T> {
         (&mut self.0).await.ok()
     }
 
-    /// Whether it has ended, by itself or not.
+    /// Whether the task has returned or was killed.
     pub fn is_finished(&self) -> bool {
         self.0.is_finished()
     }

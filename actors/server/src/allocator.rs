@@ -1,6 +1,6 @@
-//! The allocator: jemalloc on huge pages. A node never forks, so nothing speaks against them, and a random load over a large
-//! keyspace costs less than half on two-megabyte pages. Each arena in use keeps a huge page, so there are two arenas
-//! however many threads there are; most allocations come from a thread's own cache.
+//! The allocator: jemalloc on huge pages. A node never forks, so huge pages cause no copying, and a random load over a
+//! large keyspace costs less than half on two-megabyte pages. Each arena in use keeps a huge page, so there are two
+//! arenas however many threads there are; most allocations come from a thread's own cache.
 #![allow(unsafe_code)]
 
 use simurgh_system::{Allocator, AllocatorFigures};

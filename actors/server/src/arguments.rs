@@ -1,5 +1,4 @@
-//! The command line, in redis-server's grammar, and what it asks for. Nothing is read or checked here beyond the grammar:
-//! `load.rs` gives the words their meaning.
+//! Parses the command line by redis-server's grammar. `load.rs` interprets and checks the values.
 //!
 //! ```text
 //! simurgh [FILE] [--NAME VALUE...]... [-]
@@ -8,8 +7,8 @@
 //! simurgh --port=7000 "--bind 127.0.0.1 ::1" -        (the last "-" reads more configuration from standard input)
 //! ```
 //!
-//! What follows an option up to the next `--` is its value. A `--` right after a name is a value too, so that a password
-//! may begin with dashes; only `--save` may stand without one, as in redis-server.
+//! An option's value is all words up to the next `--`. A `--` word directly after a name is a value too, so a password
+//! may begin with dashes. Only `--save` may lack a value, as in redis-server.
 
 use std::ffi::OsString;
 use std::os::unix::ffi::{OsStrExt, OsStringExt};
@@ -21,7 +20,7 @@ use crate::tool::Tool;
 use simurgh_protocol::config::{ConfigLine, ConfigSource, VARIABLE_PREFIX};
 use simurgh_protocol::quoted::{quote, split_quoted};
 
-/// What the person who started the program wants.
+/// The action that the command line requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Start {
     /// A running server.
@@ -34,7 +33,7 @@ pub enum Start {
     Tool(Tool),
     /// How to use the program, or one subcommand.
     Help(String),
-    /// Which version it is.
+    /// Print the version.
     Version,
 }
 
@@ -54,7 +53,7 @@ pub struct Sources {
 /// A command line that has no meaning.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum ArgumentsError {
-    /// A word stands where an option or nothing may stand.
+    /// A word that belongs to no option.
     #[error("unexpected argument '{0}': options begin with --, and a file comes first (see --help)")]
     Unexpected(String),
     /// An option of redis-server that asks for another program.
@@ -63,7 +62,7 @@ pub enum ArgumentsError {
     /// A quote was left open.
     #[error("unbalanced quotes in '{0}'")]
     Quotes(String),
-    /// A tool that was asked for without what it needs.
+    /// A tool lacks a required argument.
     #[error("usage: simurgh {0}\nAdd --help for details and an example.")]
     Usage(&'static str),
 }
@@ -97,7 +96,7 @@ fn parse_tool(name: &[u8], words: &[Vec<u8>]) -> Result<Start, ArgumentsError> {
     Tool::parse(name, words).map(Start::Tool).ok_or(ArgumentsError::Usage(Tool::usage(name).unwrap_or_default()))
 }
 
-/// What a flag asks for instead of a running server.
+/// The task that the flags select.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RequestedTask {
     Serve,

@@ -1,4 +1,4 @@
-//! `simurgh check-config`: what in a configuration would stop the start, and what means nothing here.
+//! `simurgh check-config`: lists the lines that would stop the start or have no effect.
 //!
 //! ```text
 //! error: redis.conf:3: 'foo bar': Bad directive or wrong number of arguments

@@ -1,4 +1,4 @@
-//! `simurgh check-rdb FILE`: what is in an RDB file, and whether this server would load it.
+//! `simurgh check-rdb FILE`: summarises an RDB file and checks that this server would load it.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads one file, not a part of the node")]
 
 use crate::tool::folder::{cannot, name_of, parent_of};

@@ -22,7 +22,7 @@ use std::sync::Arc;
 
 /// Bytes that are read or written at once.
 const PIECE: usize = 1 << 20;
-/// What a file says of the server that wrote it.
+/// The Redis version written into converted files.
 const ADVERTISED: &str = "8.2.3";
 
 /// Converts; whether it could be done.

@@ -1,5 +1,5 @@
-//! Turns the sources of the configuration into settings: reads the files, applies lines, variables and options in their
-//! order, and gathers every error and every line without meaning instead of stopping at the first.
+//! Builds the settings from files, environment variables and options, in that order. It collects all errors and all
+//! lines without effect.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};
@@ -12,25 +12,25 @@ use crate::arguments::{Sources, path_of, shown};
 /// How large a configuration file may be.
 const FILE_BYTES_MAX: u64 = 64 << 20;
 
-/// The configuration, and what somebody should know about it.
+/// The configuration and its warnings.
 #[derive(Debug, Clone)]
 pub struct LoadedConfig {
     /// The values of all keys.
     pub settings: ConfigValues,
     /// The absolute path of the file, which `CONFIG REWRITE` writes.
     pub file: Option<PathBuf>,
-    /// What was set although it means nothing here.
+    /// Directives that were set but have no effect.
     pub without_meaning: Vec<WithoutMeaning>,
 }
 
 /// A line, variable or option that was taken and changes nothing.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct WithoutMeaning {
-    /// Where it stands.
+    /// Where the directive was set.
     pub origin: ConfigSource,
     /// The directive.
     pub name: String,
-    /// Why it changes nothing.
+    /// Why the directive has no effect.
     pub reason: &'static str,
 }
 
@@ -46,7 +46,7 @@ pub fn load(sources: &Sources) -> Result<LoadedConfig, LineError> {
     errors.into_iter().next().map_or(Ok(loaded), Err)
 }
 
-/// The same with every error.
+/// Loads the configuration and returns all errors.
 pub fn load_all(sources: &Sources) -> (LoadedConfig, Vec<LineError>) {
     let mut loading = ConfigLoader::default();
     let mut read_files = read_included;
@@ -134,7 +134,7 @@ fn read_stdin() -> Result<Vec<u8>, String> {
     read.map(|_| text).map_err(|error| format!("can't read standard input: {error}"))
 }
 
-/// The files that an `include` names. Wildcards may stand in the last part of the path; no match is no error, as in Redis.
+/// The files that an `include` names. The last part of the path may have wildcards, which need not match, as in Redis.
 fn read_included(name: &str) -> Result<Vec<(String, Vec<u8>)>, String> {
     let mut files = Vec::new();
     for path in expand(Path::new(name))? {

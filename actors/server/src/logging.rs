@@ -1,4 +1,4 @@
-//! The server's own log: lines for people or JSON, to standard output or a file, and to syslog.
+//! The text log: plain or JSON lines, to standard output, a file or syslog.
 
 use crate::arguments::path_of;
 use anyhow::anyhow;
@@ -103,7 +103,7 @@ fn log_panics() {
     }));
 }
 
-/// Begins to log as the configuration says.
+/// Starts logging with the configured level and targets.
 pub fn start(config: &Config) -> anyhow::Result<()> {
     let writer = match &config.log_file {
         Some(path) => BoxMakeWriter::new(Mutex::new(TextLogFile::open(path_of(path))?)),

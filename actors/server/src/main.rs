@@ -1,4 +1,4 @@
-//! The `simurgh` binary: reads what it was asked to do, then does that.
+//! The `simurgh` binary: parses the command line, then runs the server or a tool.
 
 mod allocator;
 mod arguments;

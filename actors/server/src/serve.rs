@@ -1,4 +1,4 @@
-//! Runs the server: data folder, log, node, signals, and the banner that says what it promises.
+//! Runs the server: opens the data folder, starts logging and the node, and handles signals.
 
 use crate::arguments::{Sources, path_of};
 use crate::load::{LoadedConfig, load};
@@ -17,7 +17,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::task::Poll;
 
-/// Serves until it is told to stop.
+/// Serves until SHUTDOWN or a signal.
 pub fn serve(sources: &Sources) -> anyhow::Result<()> {
     let mut loaded = load(sources)?;
     let config = loaded.settings.config();
@@ -51,7 +51,7 @@ pub fn serve(sources: &Sources) -> anyhow::Result<()> {
     })
 }
 
-/// What of a configuration is refused besides single settings.
+/// The reason to refuse a combination of settings, if any.
 pub fn why_not(config: &Config) -> Option<&'static str> {
     (config.supervised == Supervised::Upstart)
         .then_some("supervised upstart: that service manager is not supported; use systemd, auto or no")
@@ -119,7 +119,7 @@ async fn unless<F: Future>(interruption: impl Future, work: F) -> Option<F::Outp
     .await
 }
 
-/// What a person should know at the start: where the data is, and what a reply promises.
+/// Logs the data folder and the durability promise.
 fn banner(config: &Config, folder: &Path) {
     let promise = match (config.append_only, config.append_fsync) {
         (false, _) if config.save_points.is_empty() => {

@@ -1,4 +1,4 @@
-//! The tools beside the server: what each is asked with, and what it does. They work on files, not on a running server.
+//! The subcommands that work on data files: their arguments and dispatch.
 
 pub mod folder;
 mod moment;
@@ -13,7 +13,7 @@ use std::io::Write;
 use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 
-/// A tool, and what it is to be done to.
+/// A tool with its arguments.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Tool {
     /// The state of a log, which is mended with `fix`.
@@ -23,7 +23,7 @@ pub enum Tool {
         /// The manifest, or a file of the log.
         file: PathBuf,
     },
-    /// What is in an RDB file.
+    /// Checks and summarises an RDB file.
     CheckRdb {
         /// The file.
         file: PathBuf,
@@ -32,7 +32,7 @@ pub enum Tool {
     Convert {
         /// The file, or the log's folder.
         source: PathBuf,
-        /// What is to be made.
+        /// The path to create.
         target: PathBuf,
         /// Make an RDB file that Redis 5 and 6 read.
         is_version_9: bool,
@@ -105,7 +105,7 @@ impl Tool {
         Some(Self::Copy { source: path(source), target: path(target), until: Some(until.to_owned()) })
     }
 
-    /// Does it; whether all is well.
+    /// Runs the tool. Returns false if it found a problem.
     pub fn run(&self, out: &mut impl Write) -> anyhow::Result<bool> {
         match self {
             Self::CheckAof { fix, file } => check_aof(file, *fix, out),

@@ -1,7 +1,6 @@
 //! The configuration in force, shared by all cores and replaced as a whole by CONFIG SET.
 //!
-//! Readers keep an `Arc` of it and look at one atomic counter to learn that there is a newer one, so the data path takes no
-//! lock for it.
+//! Readers keep an `Arc` and check an atomic version counter, so the data path takes no lock.
 
 use simurgh_protocol::command::Renames;
 use simurgh_protocol::config::{Config, ConfigValues, MaxMemoryPolicy};
@@ -11,7 +10,7 @@ use simurgh_storage::rdb::dump::Trust;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// What DEBUG has set besides the configuration.
+/// Settings that only DEBUG changes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Debugged {
     /// From how many bytes on elements of lists are nodes of their own; none for what `list-max-listpack-size` means.
@@ -20,14 +19,14 @@ pub(crate) struct Debugged {
     pub any_sum: bool,
 }
 
-/// One state of the configuration, in the forms in which it is read.
+/// One version of the configuration, in each form that readers need.
 #[derive(Debug)]
 pub struct Live {
     /// By name and as text: CONFIG GET, SET and REWRITE.
     pub settings: ConfigValues,
     /// By field.
     pub config: Config,
-    /// What the keyspace reads.
+    /// The settings for data commands.
     pub storage: simurgh_storage::HandlerSettings,
 }
 
@@ -69,7 +68,7 @@ pub struct Configuration {
 }
 
 impl Configuration {
-    /// As it is at the start.
+    /// The configuration at the start.
     #[must_use]
     pub fn new(settings: ConfigValues) -> Self {
         let renames = settings.renames().clone();
@@ -84,13 +83,13 @@ impl Configuration {
         self.generation.load(Ordering::Acquire)
     }
 
-    /// What is in force now.
+    /// The current version.
     #[must_use]
     pub fn current(&self) -> Arc<Live> {
         self.current.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
-    /// Replaces it.
+    /// Publishes a new version.
     pub fn replace(&self, settings: ConfigValues) {
         let debugged = *self.debugged.lock().unwrap_or_else(PoisonError::into_inner);
         *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(Live::new(settings, debugged));

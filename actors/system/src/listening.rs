@@ -1,7 +1,7 @@
 //! The sockets that a node listens on: `bind`, `port`, `tls-port`, `unixsocket`, and their change while it runs.
 //!
-//! Where an address stays, so does its socket: a change interrupts nobody who is about to connect there. The others are given up
-//! before new ones are bound, since `*` takes every address of its port; if one cannot be bound, the old ones come back.
+//! An unchanged address keeps its socket, so no connect is interrupted. Other sockets close before new ones are bound,
+//! because `*` conflicts with every address on its port. If a bind fails, the old addresses are bound again.
 
 use simurgh_kernel::actor::ActorRef;
 use simurgh_kernel::net::{Address, Listener};
@@ -38,7 +38,7 @@ pub(crate) struct Listening(Mutex<Option<Sockets>>);
 #[derive(Debug)]
 struct Sockets {
     listeners: Vec<Arc<Listener>>,
-    /// Who lets connections be accepted from further ones.
+    /// Starts the actors for new listeners.
     supervisor: ActorRef<SupervisorMessage>,
 }
 
@@ -55,7 +55,7 @@ impl Listening {
         }
     }
 
-    /// Listens where `config` says from now on, and nowhere else.
+    /// Replaces the listening addresses with those of `config`.
     ///
     /// # Errors
     /// An address cannot be bound; the node listens where it did.
@@ -86,7 +86,7 @@ impl Listening {
     }
 }
 
-/// Binds what was listened on before.
+/// Binds the previous addresses again.
 fn again(ended: &[Arc<Listener>], backlog: u32) -> Vec<Listener> {
     let bind = |listener: &Arc<Listener>| match Listener::bind_tcp(address_of(listener)?, backlog) {
         Ok(listener) => Some(listener),

@@ -1,4 +1,4 @@
-//! `COMMAND DOCS`: what people and tools read about commands.
+//! The reply of `COMMAND DOCS`.
 
 use super::renames::Renames;
 use super::spec::{Argument, CommandSpec};
@@ -83,7 +83,7 @@ fn arguments(arguments: &'static [Argument], reply: &mut Reply) {
 }
 
 fn argument(part: &'static Argument, reply: &mut Reply) {
-    // What has parts shows the parts, so only what has none is displayed.
+    // Only an argument without parts has a display text.
     let display = part.of.is_empty().then(|| part.display.unwrap_or(part.name));
     let first: Texts<3> = [("name", Some(part.name)), ("type", Some(part.kind)), ("display_text", display)];
     let second: Texts<4> = [

@@ -1,7 +1,7 @@
-//! What is wrong with a request before its command runs: no such command, no such subcommand, not so many words.
+//! Lookup errors: an unknown command, an unknown subcommand, or a wrong number of arguments.
 //!
-//! The texts are those of Redis 8.2.3, byte for byte. Two habits of C show in them: what the client sent is cut off at
-//! 128 bytes and at the first zero byte. Line breaks become blanks, since the error is one line.
+//! The texts match Redis 8.2.3 byte for byte. Quoted input is cut at 128 bytes and at the first zero byte, and its line
+//! breaks become spaces.
 
 use super::spec::CommandSpec;
 use crate::resp::{Args, Reply};
@@ -9,7 +9,7 @@ use crate::resp::{Args, Reply};
 /// Bytes of a name, and of all arguments together, that an error repeats.
 const SHOWN_MAX: usize = 128;
 
-/// Why a request names no command that could run. The texts are bytes, for they repeat what the client sent.
+/// Why a request cannot be resolved. The texts are bytes, because they quote the request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum TableError {
     /// Too few or too many words for the command of this name.
@@ -62,7 +62,7 @@ impl TableError {
     }
 }
 
-/// What C prints of these bytes: up to a zero byte, and no more than so many.
+/// The bytes before the first zero byte, at most `length_max`, as C would print them.
 fn c_string(bytes: &[u8], length_max: usize) -> &[u8] {
     let end = memchr::memchr(0, bytes).unwrap_or(bytes.len());
     &bytes[..end.min(length_max)]

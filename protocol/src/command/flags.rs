@@ -3,7 +3,7 @@
 use bitflags::bitflags;
 
 bitflags! {
-    /// What a command does and where it is allowed, as `COMMAND INFO` names it.
+    /// A command's flags, named as in `COMMAND INFO`.
     #[derive(Clone, Copy, PartialEq, Eq, Debug)]
     pub struct CommandFlags: u32 {
         /// May change data.
@@ -42,7 +42,7 @@ bitflags! {
         const NO_ASYNC_LOADING = 1 << 16;
         /// Not between MULTI and EXEC.
         const NO_MULTI = 1 << 17;
-        /// Only the key specs tell where its keys are.
+        /// Only the key specs can locate its keys.
         const MOVABLEKEYS = 1 << 18;
         /// Allowed while a script runs too long.
         const ALLOW_BUSY = 1 << 19;
@@ -133,11 +133,11 @@ bitflags! {
         const RM = 1 << 3;
         /// The reply shows something of the value.
         const ACCESS = 1 << 4;
-        /// Changes what is there.
+        /// Changes existing data.
         const UPDATE = 1 << 5;
-        /// Adds without changing what is there.
+        /// Adds data without changing existing data.
         const INSERT = 1 << 6;
-        /// Removes some of what is there, on purpose.
+        /// Explicitly removes data.
         const DELETE = 1 << 7;
         /// Not a key, though it is routed like one.
         const NOT_KEY = 1 << 8;

@@ -1,14 +1,14 @@
 //! A command's name as three numbers, in lower case, so that comparing names is comparing numbers.
 //!
-//! The build script lays out the lookup table with these very functions, so this file names nothing of the crate.
-//! The first and the last eight bytes overlap in a name shorter than sixteen:
+//! The build script lays out the lookup table with the same functions, so this file imports nothing from the crate. The
+//! first and the last eight bytes overlap in a name shorter than sixteen:
 //!
 //! ```text
 //!  INCRBYFLOAT (11 bytes)      head  i n c r b y f l
 //!                              tail        r b y f l o a t     length and container make the third number
 //! ```
 //!
-//! Up to sixteen bytes the numbers say everything; for a longer name the caller compares the middle too.
+//! Up to sixteen bytes the numbers identify the name; for a longer name the caller compares the middle too.
 
 /// A name in lower case; equal numbers are equal names up to [`WHOLE`] bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -17,7 +17,7 @@ pub struct Folded {
     pub head: u64,
     /// The last eight bytes; zero for a shorter name.
     pub tail: u64,
-    /// Length, and above it the number of the container under which the name stands (0: none).
+    /// The length, with the container's number above it (0: none).
     pub tag: u32,
 }
 
@@ -25,7 +25,7 @@ pub struct Folded {
 #[allow(dead_code, reason = "the build script needs only the hash")]
 pub const WHOLE: usize = 16;
 
-/// Folds a name that stands under a container (0: none).
+/// Folds a name within a container (0: none).
 #[inline]
 pub fn fold(container: u8, name: &[u8]) -> Folded {
     let tag = (u32::from(container) << 16) | (name.len().min(0xFFFF) as u32);
@@ -50,8 +50,8 @@ fn short(name: &[u8]) -> u64 {
     }
 }
 
-/// Eight bytes with `A` to `Z` in lower case and everything else as it is, at once: bit 7 of each byte of `from_a`
-/// says "at least A", of `past_z` "beyond Z"; where they differ the byte is a capital, and 0x20 makes it small.
+/// Lowercases eight bytes at once. Bit 7 of each byte means "at least A" in `from_a` and "beyond Z" in `past_z`. Where
+/// they differ, the byte is a capital and gets 0x20.
 #[inline]
 fn lower(bytes: u64) -> u64 {
     const ONES: u64 = 0x0101_0101_0101_0101;

@@ -1,4 +1,4 @@
-//! `COMMAND GETKEYS` and `COMMAND GETKEYSANDFLAGS`: the keys of a request that is shown, not run.
+//! `COMMAND GETKEYS` and `COMMAND GETKEYSANDFLAGS`: finds a request's keys without running it.
 
 use super::error::check_arity;
 use super::flags::{CommandFlags, KeyFlags};
@@ -81,7 +81,7 @@ fn sort_keys(request: &Args<'_>) -> Vec<KeyPosition> {
     keys
 }
 
-/// The keys of GEORADIUS or GEORADIUSBYMEMBER that says at its end that it stores, but not where.
+/// The keys of a GEORADIUS or GEORADIUSBYMEMBER that ends with a store option but no destination.
 fn radius_keys(request: &Args<'_>) -> Vec<KeyPosition> {
     let stores = |index: &usize| request.is(*index, "STORE") || request.is(*index, "STOREDIST");
     let stored = (FIRST_OPTION..request.len().saturating_sub(1)).find(stores);

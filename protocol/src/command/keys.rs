@@ -1,9 +1,8 @@
 //! Which words of a request are keys, and what the command does with them.
 //!
-//! Two ways lead there. Most commands have their keys at regular distances, and [`KeyRange::positions`] walks them without
-//! looking at a word: the way of every request that must find its shards. [`keys`] follows the key specs, which also covers
-//! the commands flagged `movablekeys` (a count or a keyword tells where the keys are) and says what is done with each key:
-//! the way of `COMMAND GETKEYSANDFLAGS` and access control.
+//! [`KeyRange::positions`] walks keys at regular distances without reading an argument, which is how most requests find
+//! their shards. [`keys`] follows the key specs, so it also handles `movablekeys` commands and gives each key's flags.
+//! `COMMAND GETKEYSANDFLAGS` and access control use it.
 
 use super::flags::{CommandFlags, KeyFlags};
 use super::spec::{BeginSearch, CommandSpec, FindKeys, KeyRange, KeySpec};
@@ -46,7 +45,7 @@ impl CommandSpec {
         self.keys.iter().any(|spec| !spec.flags.contains(KeyFlags::NOT_KEY))
     }
 
-    /// Whether [`CommandSpec::key_range`] tells where all the keys are.
+    /// Whether [`CommandSpec::key_range`] covers all keys.
     #[inline]
     pub fn has_key_range(&self) -> bool {
         !self.flags.contains(CommandFlags::MOVABLEKEYS)
@@ -146,7 +145,7 @@ fn extent(spec: &KeySpec, begin: i64, args: &Args<'_>) -> Result<(i64, i64, i64)
     }
 }
 
-/// What is done with the keys of the spec, where the request has a say in it.
+/// The key flags, refined by the request's options.
 fn flags(spec: &CommandSpec, key_spec: &KeySpec, args: &Args<'_>) -> KeyFlags {
     let says = |words: &[&str], from: usize| {
         args.from(from).any(|word| words.iter().any(|known| word.eq_ignore_ascii_case(known.as_bytes())))

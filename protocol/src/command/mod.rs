@@ -28,7 +28,7 @@ pub use table::{
     Command, ConnectionCommand, DataCommand, Lookup, ServerCommand, lookup, lookup_full_name, resolve, top_level,
 };
 
-/// What `COMMAND` and its subcommands answer; the arguments are those of the whole request.
+/// The replies of `COMMAND` and its subcommands. Each takes the whole request.
 pub mod replies {
     pub use super::docs::docs;
     pub use super::getkeys::{getkeys, getkeysandflags};

@@ -1,4 +1,4 @@
-//! What the table says of a command: plain data, written out by the build script from the rows in `commands/`.
+//! A command's description: plain data that the build script generates from `commands/`.
 
 use super::Command;
 use super::flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
@@ -6,13 +6,13 @@ use super::flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
 /// One command, subcommand or container.
 #[derive(Debug)]
 pub struct CommandSpec {
-    /// What runs it; `None` for a container that does nothing on its own.
+    /// The command to dispatch; `None` for a container that cannot run alone.
     pub command: Option<Command>,
     /// In lower case: `get`, `client|list`.
     pub name: &'static str,
     /// Number of words of a request; negative: at least so many.
     pub arity: i16,
-    /// What it does and where it is allowed.
+    /// The flags that `COMMAND INFO` shows.
     pub flags: CommandFlags,
     /// How this server runs it.
     pub traits: CommandTraits,
@@ -20,15 +20,15 @@ pub struct CommandSpec {
     pub categories: Categories,
     /// Which shards it holds while it runs.
     pub shards: Shards,
-    /// Its keys; with [`CommandFlags::MOVABLEKEYS`] there may be more, and only `keys` tells where.
+    /// The regular keys. With [`CommandFlags::MOVABLEKEYS`], `keys` may find more.
     pub key_range: KeyRange,
     /// How to find its keys.
     pub keys: &'static [KeySpec],
     /// Hints for clients and proxies.
     pub tips: &'static [&'static str],
-    /// What it contains, by name.
+    /// The subcommands, by name.
     pub subcommands: &'static [&'static CommandSpec],
-    /// What people and tools read about it.
+    /// The data for `COMMAND DOCS`.
     pub docs: &'static CommandDocs,
 }
 
@@ -39,9 +39,9 @@ pub struct CommandDocs {
     pub summary: &'static str,
     /// The version of the contract that brought it.
     pub since: &'static str,
-    /// The chapter it belongs to.
+    /// The command group.
     pub group: &'static str,
-    /// The time it takes.
+    /// The time complexity.
     pub complexity: Option<&'static str>,
     /// Versions and what they changed.
     pub history: &'static [(&'static str, &'static str)],
@@ -58,13 +58,13 @@ pub struct CommandDocs {
 /// One argument of a command's grammar.
 #[derive(Debug)]
 pub struct Argument {
-    /// What it is called.
+    /// The argument's name.
     pub name: &'static str,
     /// `string`, `integer`, `double`, `key`, `pattern`, `unix-time`, `pure-token`, `oneof` or `block`.
     pub kind: &'static str,
     /// The word before it, or that it is.
     pub token: Option<&'static str>,
-    /// Of a key: which key spec finds it.
+    /// For a key, the index of its key spec.
     pub key_spec: Option<u8>,
     /// What to show in place of the name.
     pub display: Option<&'static str>,
@@ -89,9 +89,9 @@ pub struct Argument {
 pub enum Shards {
     /// None: it is not a data command.
     None,
-    /// Those of its keys; any one if a request has no keys.
+    /// The shards of its keys, or any shard for a request without keys.
     Keys,
-    /// All of them.
+    /// All shards.
     All,
 }
 
@@ -110,9 +110,9 @@ pub struct KeyRange {
 /// How to find some of a command's keys in a request.
 #[derive(Debug)]
 pub struct KeySpec {
-    /// Where they begin.
+    /// How to find the first key.
     pub begin: BeginSearch,
-    /// How they go on from there.
+    /// How to find the following keys.
     pub find: FindKeys,
     /// What the command does with them.
     pub flags: KeyFlags,
@@ -136,7 +136,7 @@ pub enum BeginSearch {
     Unknown,
 }
 
-/// How the keys of a [`KeySpec`] go on from where they begin.
+/// How to find the keys of a [`KeySpec`] from their beginning.
 #[derive(Clone, Copy, Debug)]
 pub enum FindKeys {
     /// Up to a last one.
@@ -148,11 +148,11 @@ pub enum FindKeys {
         /// With `last` = -1: only this share of what remains (2: one half).
         limit: i32,
     },
-    /// As many as a number in the request says.
+    /// An argument gives the number of keys.
     Counted {
-        /// Where the number stands, relative to the beginning.
+        /// The position of that argument, relative to the beginning.
         count: i32,
-        /// Where the first key stands, relative to the beginning.
+        /// The position of the first key, relative to the beginning.
         first: i32,
         /// From key to key.
         step: i32,

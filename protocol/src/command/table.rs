@@ -1,4 +1,4 @@
-//! The table itself, as the build script wrote it, and how a request's words become a [`Command`].
+//! The generated command table, and the lookup from a request to a [`Command`].
 
 use super::error::{TableError, check_arity};
 use super::flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
@@ -36,13 +36,13 @@ impl Command {
         }
     }
 
-    /// What the row of the command with this [`Command::index`] says.
+    /// The spec of the command with this [`Command::index`].
     #[must_use]
     pub fn spec_at(index: usize) -> Option<&'static CommandSpec> {
         SPECS.get(index)
     }
 
-    /// What its row says.
+    /// The spec from the command table.
     #[inline]
     pub fn spec(self) -> &'static CommandSpec {
         &SPECS[self.index()]
@@ -56,19 +56,19 @@ impl Command {
 }
 
 impl DataCommand {
-    /// What its row says.
+    /// The spec from the command table.
     #[inline]
     pub fn spec(self) -> &'static CommandSpec {
         Command::Data(self).spec()
     }
 }
 
-/// What the first words of a request name.
+/// The result of looking up a request's first words.
 #[derive(Clone, Copy, Debug)]
 pub enum Lookup {
     /// A command or subcommand.
     Found(Command),
-    /// Nothing.
+    /// No command has this name.
     UnknownCommand,
     /// A container, but nothing in it.
     UnknownSubcommand(&'static CommandSpec),
@@ -76,7 +76,7 @@ pub enum Lookup {
     MissingSubcommand(&'static CommandSpec),
 }
 
-/// What a name in the lookup table leads to.
+/// A value in the lookup table.
 #[derive(Clone, Copy)]
 enum Entry {
     Command(Command),
@@ -95,7 +95,7 @@ impl Slot {
         Slot { name: Folded { head: 0, tail: 0, tag: u32::MAX }, entry: Entry::Container(0, &SPECS[0]) };
 }
 
-/// What a request means by its first word and, if the table needs it, its second, in any case of letters.
+/// Looks up a command and, for a container, its subcommand, ignoring case.
 #[inline]
 pub fn lookup(name: &[u8], subcommand: Option<&[u8]>) -> Lookup {
     match (find(0, name), subcommand) {
@@ -112,7 +112,7 @@ pub fn lookup(name: &[u8], subcommand: Option<&[u8]>) -> Lookup {
     }
 }
 
-/// The command that a request names, with as many words as it takes, or what is wrong with the request.
+/// Looks up a request's command and checks its arity.
 #[inline]
 pub fn resolve(args: &Args<'_>) -> Result<Command, TableError> {
     match lookup(args.at(0), args.get(1)) {
@@ -155,7 +155,7 @@ fn find(container: u8, name: &[u8]) -> Option<Entry> {
     (name.len() <= WHOLE || is_long_name(slot.entry, name)).then_some(slot.entry)
 }
 
-/// Whether a name too long for its numbers is the one that stands there.
+/// Compares in full a name that is too long for its folded form.
 #[cold]
 fn is_long_name(entry: Entry, name: &[u8]) -> bool {
     let spec = match entry {

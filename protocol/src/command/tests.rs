@@ -1,5 +1,5 @@
-//! Requests as text against the table's answers. The expected texts were observed from Redis 8.2.3 (MSETEX, DELEX and the
-//! conditions of SET from 8.10.2).
+//! Tests of the command table. The expected texts were observed from Redis 8.2.3 (MSETEX, DELEX and the conditions of
+//! SET from 8.10.2).
 
 use super::*;
 use crate::resp::{Args, Protocol, Range, Reply};
@@ -158,7 +158,7 @@ fn descriptions() {
 }
 
 proptest! {
-    /// However many words a request has, both ways to its keys lead to the same words, and none lies outside.
+    /// For any request length, key ranges and key specs find the same keys, all within the request.
     #[test]
     fn both_ways_to_the_keys_agree(command in 0..Command::COUNT, count in 1..12usize) {
         let spec = top_level().iter().flat_map(|top| std::iter::once(top).chain(top.subcommands))
@@ -173,7 +173,7 @@ proptest! {
         prop_assert_eq!(Ok(range), found.map(|keys| keys.iter().map(|key| key.index).collect()));
     }
 
-    /// Key extraction meets requests that nobody has checked yet.
+    /// Key extraction runs on unvalidated requests.
     #[test]
     fn no_request_breaks_key_extraction(numbers in "-?[0-9]{0,20}", count in 0..5usize) {
         let mut words = vec![&b"MSETEX"[..], numbers.as_bytes()];

@@ -1,4 +1,4 @@
-//! `docs/configuration.md`, made from the table; a test fails when the file in the repository says something else.
+//! Generates `docs/configuration.md` from the table. A test fails if the committed page differs.
 
 use super::row::{ConfigKind, ConfigRow, ConfigSupport, Mutability};
 use super::table::{DIRECTIVES, TABLE};

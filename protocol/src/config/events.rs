@@ -1,13 +1,13 @@
-//! The letters of `notify-keyspace-events`, and the one spelling of each set of them.
+//! Parses the letters of `notify-keyspace-events` into a canonical spelling.
 //!
-//! `A` stands for all of `g$lshzxetd`. Redis 8.2 does not show `n`, `o` and `c` beside it, though they are in force; so does CONFIG
-//! GET, but what is kept, and written by CONFIG REWRITE, has them.
+//! `A` means `g$lshzxetd`. Beside it, CONFIG GET hides `n`, `o` and `c`, as Redis 8.2 does. They stay in force, and
+//! CONFIG REWRITE writes them.
 
 /// The classes that `A` stands for.
 const ALL: &[u8] = b"g$lshzxetd";
-/// Classes that must be asked for by themselves, and stand behind those.
+/// Classes that `A` does not include. They are spelled after its classes.
 const MORE: &[u8] = b"noc";
-/// Where events are told, and a class that Redis puts behind that.
+/// The channel letters, and one class that Redis spells after them.
 const LAST: &[u8] = b"KEm";
 
 /// The letters in their order, each once; nothing if one of them is none.
@@ -27,7 +27,7 @@ pub(super) fn canonical(letters: &[u8]) -> Option<Vec<u8>> {
     Some(text)
 }
 
-/// What CONFIG GET shows of them.
+/// The letters that CONFIG GET shows.
 pub(super) fn shown(canonical: &[u8]) -> Vec<u8> {
     let has_all = canonical.contains(&b'A');
     canonical.iter().copied().filter(|letter| !has_all || !MORE.contains(letter)).collect()

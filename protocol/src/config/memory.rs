@@ -3,9 +3,9 @@
 /// Why a text is no number of bytes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum MemoryError {
-    /// It has a sign, a fraction, blanks or an unknown unit.
+    /// The text has a sign, a fraction, blanks or an unknown unit.
     Malformed,
-    /// It is more than `i64::MAX` bytes.
+    /// The size is more than `i64::MAX` bytes.
     TooLarge,
 }
 
@@ -24,7 +24,7 @@ pub(super) fn parse_memory(text: &[u8]) -> Result<i64, MemoryError> {
     bytes.checked_mul(factor).ok_or(MemoryError::TooLarge)
 }
 
-/// The number of bytes that a text says, if it is one.
+/// Parses a size in bytes.
 #[must_use]
 pub fn memory_of(text: &[u8]) -> Option<u64> {
     parse_memory(text).ok().and_then(|bytes| u64::try_from(bytes).ok())

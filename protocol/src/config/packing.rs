@@ -1,4 +1,4 @@
-//! Up to which size a collection is one packed block: Redis's `*-max-listpack-*` settings and their kin.
+//! The size limits of packed collections: Redis's `*-max-listpack-*` and related settings.
 
 use super::ConfigValues;
 use super::table::ConfigKey;

@@ -25,7 +25,7 @@ pub const INCLUDE_DEPTH_MAX: usize = 16;
 /// How many lines all files together may have.
 pub const LINES_MAX: usize = 1 << 20;
 
-/// What the first letters of our environment variables are.
+/// The prefix of our environment variables.
 pub const VARIABLE_PREFIX: &str = "SIMURGH_";
 
 const BAD_DIRECTIVE: &str = "Bad directive or wrong number of arguments";
@@ -33,9 +33,9 @@ const BAD_DIRECTIVE: &str = "Bad directive or wrong number of arguments";
 /// A line with at least one word.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ConfigLine {
-    /// Where it stands.
+    /// Where the line comes from.
     pub origin: ConfigSource,
-    /// The line as it stands there, without blanks around it.
+    /// The original line, trimmed.
     pub text: Vec<u8>,
     /// Its words, unquoted.
     pub words: Vec<Vec<u8>>,
@@ -51,16 +51,16 @@ impl ConfigLine {
 /// A line that stops the start.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LineError {
-    /// Where it stands.
+    /// Where the line comes from.
     pub origin: ConfigSource,
-    /// The line as it stands there.
+    /// The original line.
     pub text: Vec<u8>,
-    /// What is wrong with it.
+    /// Why the line is invalid.
     pub reason: String,
 }
 
 impl fmt::Display for LineError {
-    /// In the shape of redis-server, which tools look for; the name of the file is ours.
+    /// Uses redis-server's format, which tools parse, and adds the file name.
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(out, "*** FATAL CONFIG FILE ERROR (Redis 8.2.3) ***")?;
         match &self.origin {
@@ -81,7 +81,7 @@ impl std::error::Error for LineError {}
 /// The file or files behind the name in an `include`, with their contents; or why there is none.
 pub type ReadFiles<'a> = dyn FnMut(&str) -> Result<Vec<(String, Vec<u8>)>, String> + 'a;
 
-/// The lines of `text`, those of included files in their place. What cannot be a line stands among them as an error.
+/// The lines of `text`, with includes expanded. A malformed line becomes an error in its place.
 pub fn read_lines(file: &str, text: &[u8], read_files: &mut ReadFiles<'_>) -> Vec<Result<ConfigLine, LineError>> {
     let mut reader = ConfigReader::new(read_files);
     reader.file(file, text);
@@ -194,17 +194,17 @@ fn line(origin: ConfigSource, text: &[u8]) -> Result<Option<ConfigLine>, LineErr
     }
 }
 
-/// What a line did that somebody should know.
+/// The effect of applying a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Applied {
-    /// It set a key or did what it says.
+    /// The line took effect.
     Done,
-    /// It is a directive that means nothing here, for this reason.
+    /// The directive has no effect, for this reason.
     WithoutMeaning(&'static str),
 }
 
 impl ConfigValues {
-    /// Does what a line of a file or an option says.
+    /// Applies one line of a file, or one option.
     pub fn apply(&mut self, line: &ConfigLine) -> Result<Applied, LineError> {
         let fail = |reason: &str| error(line.origin.clone(), &line.text, reason);
         let Some((name, values)) = line.words.split_first() else { return Ok(Applied::Done) };

@@ -1,5 +1,4 @@
-//! What the config table says about one key: its name, the values it takes, its default, whether it may change while
-//! the server runs, and whether it does anything here.
+//! A row of the config table: a key's name, values, default, mutability and support.
 //!
 //! Rows are built by `const` functions, so that a row of the table reads as a sentence:
 //! `integer("timeout", "0", COUNT)` or `choice("supervised", "no", &["upstart", "systemd"]).start_only()`.
@@ -13,19 +12,19 @@ pub struct ConfigRow {
     pub aliases: &'static [&'static str],
     /// One sentence for the documentation.
     pub summary: &'static str,
-    /// Which values it takes.
+    /// The values that the key accepts.
     pub kind: ConfigKind,
-    /// The default as it would stand in redis.conf.
+    /// The default, in redis.conf syntax.
     pub default: &'static str,
-    /// When it may be set.
+    /// When the key may be set.
     pub mutability: Mutability,
-    /// Whether it does anything here.
+    /// Whether the key works here.
     pub state: ConfigSupport,
     /// Passwords: never printed by `--print-config`.
     pub secret: bool,
     /// `CONFIG GET` gives it by its name alone, not by patterns.
     pub hidden: bool,
-    /// Of those that may be set only before the start: `CONFIG SET` to the value it has is accepted.
+    /// For a start-only key: `CONFIG SET` accepts its current value.
     pub may_repeat: bool,
     /// What `CONFIG SET` has to do for a new value. Most keys need nothing: their readers find the value by themselves.
     pub effect: Option<ConfigEffect>,
@@ -64,11 +63,11 @@ pub enum Mutability {
 /// Whether a key does anything here.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ConfigSupport {
-    /// It does what its documentation says.
+    /// The key works as documented.
     Works,
-    /// It is checked, kept, readable and rewritten, and changes nothing; the text says why.
+    /// The value is checked and stored but has no effect, for this reason.
     NoMeaning(&'static str),
-    /// Any value but the default is refused, because ignoring it would break what the user asked for; the text says why.
+    /// Only the default is accepted, for this reason. Ignoring another value would mislead the user.
     Refused(&'static str),
 }
 
@@ -127,7 +126,7 @@ impl ConfigKind {
     }
 }
 
-/// What a text has to be.
+/// The constraint on a text value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TextRule {
     /// Anything.
@@ -161,12 +160,12 @@ impl Bounds {
         Bounds { least, largest, unsigned: false, clamp: None }
     }
 
-    /// The same, for a number that Redis keeps unsigned.
+    /// Bounds for a number that is unsigned in Redis.
     pub const fn unsigned(least: i64, largest: i64) -> Bounds {
         Bounds { least, largest, unsigned: true, clamp: None }
     }
 
-    /// The same, with values silently brought into `least..=largest`.
+    /// Silently clamps values to `least..=largest`.
     pub const fn clamped(mut self, least: i64, largest: i64) -> Bounds {
         self.clamp = Some((least, largest));
         self
@@ -235,8 +234,8 @@ impl ConfigRow {
         self
     }
 
-    /// A directive that Redis does not know, and that may be set only before the start. Who writes back all that CONFIG GET told, but for
-    /// what is known not to change, is not refused for it.
+    /// Marks a start-only key that Redis lacks. CONFIG SET accepts its current value, because some tools write back the
+    /// result of `CONFIG GET *`.
     pub(super) const fn own_start_only(mut self) -> ConfigRow {
         self.may_repeat = true;
         self.start_only()

@@ -34,7 +34,7 @@ struct ConfigEntry {
 /// Where a value came from.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ConfigSource {
-    /// Nobody set it.
+    /// The built-in default.
     Default,
     /// A line of a file.
     File {
@@ -233,8 +233,8 @@ impl ConfigValues {
 
     /// The names that match one of `patterns`, with their values: `CONFIG GET`.
     ///
-    /// A name without wildcards is answered as the client wrote it, an alias under its own name, each once;
-    /// what a pattern finds is in order.
+    /// A name without wildcards is answered as the client wrote it, an alias under its own name, each once; the matches
+    /// of a pattern are sorted.
     pub fn get(&self, patterns: &[&[u8]]) -> Vec<(Vec<u8>, Vec<u8>)> {
         let mut found: Vec<(Vec<u8>, Vec<u8>)> = Vec::new();
         let mut add = |name: &[u8], key: ConfigKey| {
@@ -259,7 +259,7 @@ impl ConfigValues {
         found
     }
 
-    /// What `CONFIG SET` of these names and values, one after the other, would change: everything or nothing.
+    /// Computes the change of a `CONFIG SET` with these name and value pairs. One invalid pair fails all.
     ///
     /// `local` says whether the client is on this machine, which `enable-protected-configs local` asks.
     pub fn change(&self, names_and_values: &[&[u8]], local: bool) -> Result<ConfigChange, SetError> {
@@ -301,7 +301,7 @@ impl ConfigValues {
         }
     }
 
-    /// The keys that somebody set although they mean nothing here, with the reason: said once at the start.
+    /// The keys that were set but have no effect, with the reason. They are logged once at the start.
     pub fn without_meaning(&self) -> impl Iterator<Item = (ConfigKey, &'static str)> {
         ConfigKey::ALL.iter().filter_map(|&key| match key.row().state {
             ConfigSupport::NoMeaning(reason)

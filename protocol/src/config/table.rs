@@ -1,8 +1,8 @@
 //! The table of config keys: every directive of Redis 8.2, those of Valkey 9.1 that it lacks, and our own.
 //!
-//! To add a key, add its row here in its group, its field in `typed.rs` if it works, and run
-//! `UPDATE_DOCS=1 cargo test -p simurgh-protocol config` to bring `docs/configuration.md` up to date. The text above a row
-//! is its documentation. What a row does not say: `yes`/`no` defaults and bounds are those of Redis 8.2.3, asked of it.
+//! To add a key, add its row here in its group, its field in `typed.rs` if it works, and run `UPDATE_DOCS=1 cargo test
+//! -p simurgh-protocol config` to bring `docs/configuration.md` up to date. The text above a row is its documentation.
+//! Defaults and bounds were taken from a running Redis 8.2.3.
 
 use super::row::{
     Bounds, ConfigEffect, ConfigKind, ConfigRow, ConfigSupport, TextRule, choice, integer, memory, special, switch,

@@ -1,4 +1,4 @@
-//! The table against itself, and `CONFIG GET` and `CONFIG SET` against what Redis 8.2.3 answered.
+//! Tests of the table's consistency, and of `CONFIG GET` and `CONFIG SET` against replies of Redis 8.2.3.
 
 use super::*;
 use crate::config::settings::default_value;

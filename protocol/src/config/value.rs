@@ -393,7 +393,7 @@ impl ConfigValue {
         }
     }
 
-    /// What follows the name on each of the key's lines in redis.conf.
+    /// The values of the key's lines in redis.conf.
     pub(super) fn line_values(&self, kind: ConfigKind) -> Vec<Vec<u8>> {
         match self {
             ConfigValue::Integer(bytes) if matches!(kind, ConfigKind::Memory(_)) => vec![format_memory(*bytes).into()],

@@ -1,4 +1,4 @@
-//! Patterns against known answers, against a naive matcher, and against the clock of work done.
+//! Tests of patterns: known answers, a naive matcher, and bounds on the work done.
 
 use super::*;
 use proptest::prelude::*;

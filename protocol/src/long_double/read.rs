@@ -38,7 +38,7 @@ pub(super) fn read(text: &[u8]) -> Option<LongDouble> {
             (written, size)
         }
     };
-    // The C library says "out of range" for both, and Redis refuses what is.
+    // libc reports overflow and underflow as out of range, and Redis refuses both.
     let out_of_range = size == Size::Infinite || (size == ZERO && !written.digits.is_empty());
     (!out_of_range).then_some(LongDouble { negative, size })
 }

@@ -1,11 +1,10 @@
 //! Digits of a double by Grisu2 (Florian Loitsch, "Printing Floating-Point Numbers Quickly and Accurately with Integers", PLDI 2010).
 //!
-//! Redis writes doubles so. The digits always read back as the same number, but for about one number in a thousand they are not the
-//! fewest that do: 5e22 becomes 49999999999999996 and six zeros. Answers and files are to be equal to the byte, so ours miss them too.
+//! Redis uses this algorithm, and our replies and files must match its bytes. The digits always read back as the same
+//! number, but about one in a thousand is not the shortest: 5e22 becomes 49999999999999996 and six zeros.
 //!
-//! The number and the middles between it and its neighbours are multiplied by a power of ten that brings their binary point to
-//! a known place; then digits are taken from the upper middle until what is left lies between the two. Arithmetic has 64 bits and
-//! its errors are on the safe side.
+//! The number and the midpoints to its neighbours are scaled by a power of ten. Digits are then taken from the upper
+//! midpoint until the result lies between the two. The 64-bit arithmetic errs on the safe side.
 
 /// The exponents of a product by a cached power lie in these bounds, so that its whole part has 32 bits at most.
 const EXPONENTS: std::ops::RangeInclusive<i32> = -60..=-32;

@@ -1,8 +1,8 @@
-//! What happens to bytes at rest: a bit rots, a sector fails, a write was lost or went somewhere else (RELIABILITY D14, D15).
-//! What lies in the log's directory is damaged in one place, and can be put right again.
+//! Damage at rest: a flipped bit, a failed sector, a lost or misdirected write (D14, D15). It strikes one place in the
+//! log's folder and can be undone.
 //!
-//! The last lines of a growing file are spared by all but single bits: a lost last sector is a torn write to whoever looks, and
-//! no single disk can tell more. The room that a log has laid out behind them holds nothing, and is left alone.
+//! The end of an increment gets only bit flips, because a lost last sector looks like a torn write. Room holds no data
+//! and is not damaged.
 
 use std::io;
 
@@ -25,20 +25,20 @@ pub enum DiskDamage {
     Changed {
         /// Whose.
         inode: Inode,
-        /// Its name.
+        /// The file's path.
         path: String,
-        /// What happened.
+        /// The kind of damage.
         how: &'static str,
         /// Where.
         offset: usize,
-        /// What was there.
+        /// The original bytes.
         before: Vec<u8>,
     },
     /// A sector cannot be read.
     Unreadable {
         /// Whose.
         inode: Inode,
-        /// Its name.
+        /// The file's path.
         path: String,
         /// Which.
         sector: usize,
@@ -51,7 +51,7 @@ impl Platter {
         self.state().damage(random)
     }
 
-    /// Puts right what was damaged.
+    /// Repairs the damage.
     pub fn undo(&self, damage: DiskDamage) {
         let mut state = self.state();
         match damage {

@@ -1,11 +1,11 @@
 //! The faults of the simulated disk, and how often each strikes.
 
-/// What goes wrong besides power loss.
+/// Disk faults other than power loss.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct DiskFaults {
     /// A sync fails once in this many; 0 is never.
     pub sync_fails_one_in: u64,
-    /// A sync says that it is done, and has done nothing.
+    /// A sync reports success without syncing.
     pub sync_lies_one_in: u64,
     /// A read fails.
     pub read_fails_one_in: u64,

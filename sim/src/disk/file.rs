@@ -1,4 +1,4 @@
-//! One file of the simulated disk: what reading it shows now, and what the platter holds.
+//! A simulated file: its cached contents and its contents on the platter.
 //!
 //! ```text
 //!   cache     what reads see              aaaa bbbb CCCC DDDD ee
@@ -6,15 +6,15 @@
 //!   platter   what power loss leaves      aaaa bbbb cccc
 //! ```
 //!
-//! A sync copies the dirty sectors and the length to the platter. Losing power draws, for each dirty sector by itself,
-//! whether it got there, so writes are torn at 512 bytes and reordered; and draws how much of a changed length got there,
-//! so a tail is missing, or there but zeros, or (rarely, as on file systems that do not order data before length) garbage.
+//! A sync copies the dirty sectors and the length to the platter. A power loss keeps a random subset of the dirty
+//! sectors, which tears and reorders writes. It also keeps a random part of a changed length, so a tail may be missing,
+//! zeros or, rarely, garbage.
 
 use std::collections::BTreeSet;
 
 use crate::random::SeededRandom;
 
-/// What a disk writes whole or not at all.
+/// The unit of atomic writes.
 pub const SECTOR: usize = 512;
 
 /// After power loss, a sector in a grown tail that was never written holds garbage, not zeros, once in this many times.
@@ -30,22 +30,22 @@ pub struct FileSectors {
     length_dirty: bool,
 }
 
-/// What a file has lost.
+/// The effect of a power loss on a file.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Loss {
-    /// Something of it.
+    /// Some bytes were lost.
     pub is_lost: bool,
-    /// Something of it, and something that was written with it is there.
+    /// Part of a write was lost and part survived.
     pub is_torn: bool,
 }
 
 impl FileSectors {
-    /// What reading shows.
+    /// The cached contents, which reads return.
     pub fn bytes(&self) -> &[u8] {
         &self.cache
     }
 
-    /// What is certain to survive.
+    /// The contents that survive a power loss.
     #[cfg(test)]
     pub fn platter(&self) -> &[u8] {
         &self.platter
@@ -93,7 +93,7 @@ impl FileSectors {
         self.length_dirty = false;
     }
 
-    /// The power goes: what was lost of it.
+    /// Applies a power loss.
     pub fn lose_power(&mut self, random: &mut SeededRandom) -> Loss {
         let before = self.platter.len();
         if self.length_dirty {
@@ -117,7 +117,7 @@ impl FileSectors {
         Loss { is_lost, is_torn }
     }
 
-    /// Changes bytes at rest, as a disk does: the cache and the platter both show it after a restart. What was there.
+    /// Overwrites bytes in the cache and on the platter. Returns the old bytes.
     pub fn damage(&mut self, offset: usize, damaged: &[u8]) -> Vec<u8> {
         let before = self.cache.get(offset..).map(|rest| rest[..damaged.len().min(rest.len())].to_vec());
         for bytes in [&mut self.cache, &mut self.platter] {

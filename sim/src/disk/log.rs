@@ -21,7 +21,7 @@ pub struct SimFile {
     early_result: Option<Result<(), Failure>>,
 }
 
-/// What was started and is not done.
+/// The write in progress.
 struct Submitted {
     buffer: Vec<u8>,
     offset: usize,

@@ -1,6 +1,5 @@
-//! A disk that loses power. A [`Platter`] belongs to a simulated machine and outlives its process; each life of the process
-//! mounts it and gets a [`SimDisk`], the kernel's disk seam. When the life ends, whatever its tasks still try comes to
-//! nothing: a dead process does not write.
+//! A disk that loses power. A [`Platter`] outlives the server process. Each process mounts it as a [`SimDisk`], whose
+//! operations have no effect once that process is dead.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::{self, ErrorKind};
@@ -30,7 +29,7 @@ const HANG: Duration = Duration::from_secs(100_000);
 /// The text of an injected error.
 pub const INJECTED: &str = "injected input/output error";
 
-/// What lies on the disk, and in the operating system's cache.
+/// The contents of the disk and of the page cache.
 #[derive(Debug)]
 struct DiskState {
     names: Namespace,
@@ -51,7 +50,7 @@ struct DiskState {
     is_betrayed: bool,
     /// Syncs under way.
     syncing: u64,
-    /// Nothing that begins comes to an end.
+    /// No operation completes.
     hangs: bool,
     is_quick: bool,
     /// Sectors that cannot be read.
@@ -98,7 +97,7 @@ impl Platter {
         SimDisk { platter: self.clone(), life: self.state().life }
     }
 
-    /// The process ends: what it wrote stays in the cache.
+    /// Ends the process. Its writes stay in the cache.
     pub fn kill(&self) {
         let mut state = self.state();
         state.life += 1;
@@ -106,7 +105,7 @@ impl Platter {
         state.locks.clear();
     }
 
-    /// The power goes: what was not synced is lost, torn or reordered.
+    /// Cuts the power. Unsynced writes are lost, torn or reordered.
     pub fn lose_power(&self) {
         if self.state().syncing > 0 {
             tally::reach("the power went during a sync");
@@ -171,7 +170,7 @@ impl Platter {
         self.state().hangs = true;
     }
 
-    /// Whether the power went after the disk had lied about a sync: nobody knows what is on it.
+    /// Whether a power loss followed a lying sync, which leaves the contents unknown.
     pub fn is_betrayed(&self) -> bool {
         self.state().is_betrayed
     }
@@ -282,7 +281,7 @@ impl DiskState {
         if self.random.chance(2) { Err(ErrorKind::Interrupted.into()) } else { Ok(1 + self.random.index(length)) }
     }
 
-    /// Reads as a process does that asks again for what a call has left out.
+    /// Reads a range, continuing after short reads.
     fn read(&mut self, path: &str, offset: usize, length: usize) -> io::Result<Vec<u8>> {
         self.may_read(path, offset, length)?;
         let inode = self.inode(path)?;

@@ -1,6 +1,5 @@
-//! The names of the simulated disk. Creating, renaming and unlinking take effect at once for whoever looks, but reach the
-//! platter only when their directory is synced; until then a power loss undoes them, in part: as a journal does (a prefix
-//! of them stays) or as a file system without one may (any of them stays).
+//! The directory entries of the simulated disk. Creates, renames and unlinks are visible at once, but durable only
+//! after a directory sync. A power loss keeps a prefix of the unsynced ones, as a journal would, or any subset.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -124,7 +123,7 @@ impl Namespace {
         }
     }
 
-    /// What is left when the power goes, and whether anything was lost.
+    /// Applies a power loss. Returns whether a change was lost.
     pub fn lose_power(&mut self, random: &mut SeededRandom) -> bool {
         let pending = std::mem::take(&mut self.pending);
         if random.chance(2) {

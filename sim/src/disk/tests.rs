@@ -1,4 +1,4 @@
-//! The simulated disk keeps the seam's rules, and loses exactly what the seam does not promise.
+//! Tests that the simulated disk keeps the `Disk` contract and can lose everything else.
 
 use simurgh_kernel::core;
 use simurgh_kernel::disk::{Failure, Sync, conformance};

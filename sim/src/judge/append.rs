@@ -1,10 +1,9 @@
-//! Transactions that append to lists and read them, each element once in the whole timeline (Elle's list-append: Kingsbury and
-//! Alvaro 2020): a read shows in which order its elements were written, so what depends on what follows from the reads. They
-//! must be strictly serializable: one order of all of them explains every reply, and who ended before another began comes first.
+//! Checks transactions on lists for strict serializability (Elle's list-append: Kingsbury and Alvaro 2020). Each
+//! element is appended once, so reads reveal the order of writes. One order must explain every reply and respect real
+//! time.
 //!
-//! What is looked for, the gravest first: elements from nowhere or of transactions that did not happen (G1a), of a transaction
-//! that was not at its end (G1b), lists that are no prefixes of one list, replies that a transaction's own steps do not explain,
-//! and then cycles ([`super::cycle`]).
+//! The checks, gravest first: unknown or aborted elements (G1a), intermediate reads (G1b), reads that are not prefixes
+//! of one list, replies that contradict their own transaction, and cycles ([`super::cycle`]).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -13,7 +12,7 @@ use super::cycle::{Edge, Graph};
 /// A step of a transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ListStep {
-    /// Appended an element; how long the list was then, if that was told.
+    /// An append, with the list's new length if it was answered.
     Append {
         /// To this list.
         key: u64,
@@ -22,7 +21,7 @@ pub enum ListStep {
         /// The list's new length.
         length: Option<u64>,
     },
-    /// Read a list, if it was told.
+    /// A read, with the elements if it was answered.
     Read {
         /// This one.
         key: u64,
@@ -34,18 +33,18 @@ pub enum ListStep {
 /// How a transaction ended.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum TransactionOutcome {
-    /// All of it happened.
+    /// The whole transaction ran.
     Committed,
-    /// Nothing of it happened.
+    /// No step ran.
     Aborted,
-    /// Nobody was told.
+    /// The client got no answer.
     Unknown,
 }
 
 /// A transaction.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ListTransaction {
-    /// What it does, in its order.
+    /// The steps, in order.
     pub steps: Vec<ListStep>,
     /// How it ended.
     pub outcome: TransactionOutcome,
@@ -55,14 +54,14 @@ pub struct ListTransaction {
     pub completed_ns: Option<u64>,
 }
 
-/// Judges transactions between which nothing may be lost. `others` are those of the timeline's other parts: their elements may be
-/// there from the beginning. What is wrong, if anything.
+/// Returns the first anomaly in a period without permitted loss. Elements of `others`, from other periods, may be
+/// present from the start.
 pub fn judge(history: &[ListTransaction], others: &[ListTransaction]) -> Option<String> {
     let mut lists = Lists::of(history);
     direct(history, others, &lists).or_else(|| lists.orders(history)).or_else(|| lists.cycles(history))
 }
 
-/// Who has appended an element.
+/// The transaction that appended an element.
 #[derive(Debug, Clone, Copy)]
 struct AppendedBy {
     transaction: usize,
@@ -70,12 +69,12 @@ struct AppendedBy {
     is_last: bool,
 }
 
-/// What is known of the lists.
+/// The facts derived about the lists.
 struct Lists {
     origins: BTreeMap<u64, AppendedBy>,
     /// The longest that anyone has read of each.
     longest: BTreeMap<u64, Vec<u64>>,
-    /// Transactions that happened: they say so, or somebody has seen something of them.
+    /// The transactions that were acknowledged, or whose elements were read.
     happened: Vec<bool>,
 }
 
@@ -120,7 +119,7 @@ impl Lists {
         self.longest.get(&key).map_or(&[], Vec::as_slice)
     }
 
-    /// Whether all lists that were read of a key are the beginning of one, and elements stand where their replies said.
+    /// Checks that all reads of a key are prefixes of one list, with each element at its acknowledged position.
     fn orders(&mut self, history: &[ListTransaction]) -> Option<String> {
         for one in history {
             for step in &one.steps {
@@ -183,7 +182,7 @@ impl Lists {
         Some(format!("{name}: {}", told.concat()))
     }
 
-    /// What follows from a read.
+    /// Adds the dependencies that a read implies.
     fn read(
         &self,
         graph: &mut Graph,
@@ -199,14 +198,14 @@ impl Lists {
         let rest = self.longest(key).get(list.len()..).unwrap_or_default();
         match rest.iter().find_map(|element| self.writer(*element)) {
             Some(writer) => graph.add(reader, writer, Edge::ReadWrite),
-            // What nobody has read came behind everything that somebody has.
+            // An unread element comes after all elements that were read.
             None => {
                 unread.get(&key).into_iter().flatten().for_each(|writer| graph.add(reader, *writer, Edge::ReadWrite))
             }
         }
     }
 
-    /// By list, the transactions that happened and have appended something that nobody has read.
+    /// For each list, the committed transactions with an element that was never read.
     fn unread(&self, history: &[ListTransaction]) -> BTreeMap<u64, BTreeSet<usize>> {
         let seen: BTreeSet<u64> = self.longest.values().flatten().copied().collect();
         let mut unread: BTreeMap<u64, BTreeSet<usize>> = BTreeMap::new();
@@ -222,7 +221,7 @@ impl Lists {
         unread
     }
 
-    /// Who was answered before another was sent comes before it. Nodes that are no transactions stand for the moments.
+    /// Adds real-time edges: an answered transaction precedes those sent later. Extra nodes represent moments.
     fn add_time(&self, graph: &mut Graph, history: &[ListTransaction]) {
         let mut events: Vec<(u64, bool, usize)> = Vec::new();
         for (transaction, one) in history.iter().enumerate().filter(|(transaction, _)| self.happened[*transaction]) {
@@ -246,11 +245,11 @@ impl Lists {
     }
 }
 
-/// What is wrong with a reply by itself, whatever came before.
+/// Finds anomalies within a single reply.
 fn direct(history: &[ListTransaction], others: &[ListTransaction], lists: &Lists) -> Option<String> {
     let elsewhere: BTreeMap<u64, TransactionOutcome> = others.iter().flat_map(appended).collect();
     for (reader, one) in history.iter().enumerate() {
-        // Of each list, what the transaction itself has made of it, and what it had read before.
+        // For each list, the transaction's own appends and its earlier read.
         let mut own: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         let mut known: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for step in &one.steps {
@@ -277,7 +276,7 @@ fn direct(history: &[ListTransaction], others: &[ListTransaction], lists: &Lists
     None
 }
 
-/// What is wrong with elements that others have appended.
+/// Checks the elements that other transactions appended.
 fn foreign_elements(
     elements: &[u64],
     reader: usize,

@@ -91,14 +91,14 @@ fn g1c_two_transactions_read_each_other() {
 fn g_single_a_lost_update_and_a_skewed_read() {
     finds(&concurrent(&["r1= a1=1", "r1= a1=2", "r1=1,2"]), "G-single");
     finds(&concurrent(&["a1=1 a2=2", "r1=1 r2="]), "G-single");
-    // The half that nobody ever reads is known to have been written, too.
+    // The unread half of the transaction must have been written too.
     finds(&concurrent(&["a1=1 a2=2", "r1=1 r2=", "r2="]), "G-single");
 }
 
 #[test]
 fn g2_a_skewed_write() {
     finds(&concurrent(&["r1= a2=2", "r2= a1=1", "r1=1 r2=2"]), "G2");
-    // Readers that disagree about who wrote first.
+    // Readers that disagree about the order of two writes.
     finds(&concurrent(&["a1=1", "a2=2", "r1=1 r2=", "r1= r2=2"]), "G2");
 }
 
@@ -168,7 +168,7 @@ fn serial_histories_pass_and_stale_reads_in_them_are_found() {
         let mut history = serial(seed);
         passes(&history);
         let mut random = SeededRandom::of(seed, "damage");
-        // Who reads something reads a list that is an element too short.
+        // Shorten one read by an element.
         let reads = history.iter_mut().skip(30).flat_map(|one| &mut one.steps).filter_map(|step| match step {
             ListStep::Read { list: Some(list), .. } if !list.is_empty() => Some(list),
             ListStep::Read { .. } | ListStep::Append { .. } => None,
@@ -178,6 +178,6 @@ fn serial_histories_pass_and_stale_reads_in_them_are_found() {
         reads[place].pop();
         found += u32::from(judge(&history, &[]).is_some());
     }
-    // A read that overlaps with what it misses is no anomaly.
+    // A read may miss a concurrent append.
     assert!(found > 120, "{found} of 200");
 }

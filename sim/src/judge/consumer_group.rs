@@ -1,9 +1,9 @@
-//! Consumer groups, where nothing may be lost:
+//! The rules for consumer groups in a timeline without permitted loss:
 //!
 //! - Ids rise in the order in which entries were added, whatever the clock does.
 //! - An entry is delivered once as new, and acknowledged once.
-//! - In the end every entry that was acknowledged to who added it is in the stream; what was delivered and not acknowledged is
-//!   pending, what was acknowledged is not; and what is pending was delivered, or its reader lost the reply.
+//! - At the end, every answered XADD is in the stream. A delivered entry is pending until it is acknowledged. A pending
+//!   entry was delivered, or its reply was lost.
 
 use std::collections::BTreeSet;
 
@@ -18,18 +18,18 @@ pub struct GroupDelivery {
     pub ended_ns: u64,
 }
 
-/// What all clients did.
+/// The operations of all clients.
 #[derive(Debug, Clone, Default)]
 pub struct GroupHistory {
     /// How often an entry was sent.
     pub sent: usize,
-    /// What was added, in the order of the answers, and when those came.
+    /// The added ids and their reply times, in reply order.
     pub added: Vec<(String, u64)>,
-    /// What was delivered as new.
+    /// The first deliveries.
     pub delivered: Vec<GroupDelivery>,
-    /// What somebody wanted to acknowledge.
+    /// The ids for which XACK was sent.
     pub acknowledging: BTreeSet<String>,
-    /// What the answers said: how many were acknowledged.
+    /// The replies to XACK.
     pub acknowledged: Vec<(String, i64)>,
     /// Reads whose answers have not come, and may never.
     open_reads: BTreeSet<(u64, usize)>,
@@ -50,14 +50,14 @@ impl GroupHistory {
     }
 }
 
-/// What is there in the end.
+/// The stream at the end of the timeline.
 #[derive(Debug, Clone, Default)]
 pub struct FinalStream {
     /// The ids in the stream.
     pub entries: Vec<String>,
     /// The ids that are pending.
     pub pending: Vec<String>,
-    /// How long the stream says it is.
+    /// The stream's reported length.
     pub length: i64,
 }
 

@@ -1,5 +1,5 @@
-//! A counter's increments: replies are its values, so each appears once, an increment that began after another was
-//! answered has the larger one, and in the end the counter stands between what was answered and what was sent.
+//! Checks a counter. Each reply is unique, a later increment gets a larger value, and the final value is between the
+//! answered and the sent increments.
 
 use crate::workload::counter::Increment;
 
@@ -22,7 +22,7 @@ pub fn judge(increments: &[Increment]) -> Option<String> {
     None
 }
 
-/// Judges where the counter stands in the end, when nothing may have been lost.
+/// Checks the final value in a timeline without permitted loss.
 pub fn judge_end(increments: &[Increment], end: i64) -> Option<String> {
     let answered = increments.iter().filter(|one| one.answer.is_some()).count();
     let possible = i64::try_from(answered).unwrap_or(i64::MAX)..=i64::try_from(increments.len()).unwrap_or(i64::MAX);

@@ -8,20 +8,20 @@
 //! | G-single | one read of what another then wrote over |
 //! | G2 | several of those |
 //!
-//! `-realtime` is added when the cycle needs that what ended before something began comes first.
+//! `-realtime` is appended if the cycle needs a real-time edge.
 
 use std::collections::VecDeque;
 
 /// Why one transaction comes before another.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Edge {
-    /// Its write was written over by the other's.
+    /// The target overwrote the source's write.
     WriteWrite,
     /// The other read its write.
     WriteRead,
-    /// It read what the other then wrote over.
+    /// The target overwrote a value that the source read.
     ReadWrite,
-    /// It ended before the other began.
+    /// The source ended before the target began.
     Time,
 }
 
@@ -41,7 +41,7 @@ impl Graph {
         self.0.len() - 1
     }
 
-    /// An edge; one that leads from a transaction to itself says nothing.
+    /// Adds an edge, unless it is a self-loop.
     pub fn add(&mut self, from: usize, to: usize, edge: Edge) {
         if from != to {
             self.0[from].push((to, edge));

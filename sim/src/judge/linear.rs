@@ -1,6 +1,7 @@
-//! Linearizability of a register (Herlihy and Wing 1990), decided by search (Wing and Gong 1993, with Lowe's memory of
-//! what was tried): is there one order of the operations, each at some moment between its request and its reply, in which
-//! every read returns what the last write wrote? A write without a reply may have happened at any later moment, or never.
+//! Linearizability of a register (Herlihy and Wing 1990), decided by search (Wing and Gong 1993, with Lowe's
+//! memoisation): is there one order of the operations, each at some moment between its request and its reply, in which
+//! every read returns what the last write wrote? A write without a reply may have happened at any later moment, or
+//! never.
 //!
 //! The search is bounded, and giving it up is a finding, not a pass: keys are replaced before their histories grow long.
 
@@ -46,7 +47,7 @@ impl RegisterAccess {
         }
     }
 
-    /// Whether its answer tells that something is there, and not what.
+    /// Whether the reply shows that a value exists, but not which.
     fn tells_presence(self) -> bool {
         matches!(self, RegisterAccess::WriteIfAbsent(..) | RegisterAccess::Delete(_))
     }
@@ -66,9 +67,9 @@ pub struct RegisterOperation {
 /// What the register holds before the first operation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum InitialValue {
-    /// Anything: the first read tells.
+    /// Unknown until the first read.
     Unknown,
-    /// Something, and nobody knows what.
+    /// An unknown value.
     Present,
     /// This.
     Known(Option<i64>),
@@ -123,20 +124,20 @@ pub fn judge(history: &[RegisterOperation], before: InitialValue) -> Linearizabi
     Linearizability::Impossible
 }
 
-/// What placing an operation is good for. Those without a reply that do the same are interchangeable: of each use the earliest is
-/// tried, or their number would be an exponent.
+/// An operation's role in the search. Unanswered operations with the same role are interchangeable, so only the
+/// earliest is tried. That avoids exponential time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Use {
-    /// It must have its place, or somebody has read what it wrote.
+    /// The operation was answered, or its value was read.
     Own,
-    /// Something is there afterwards, and nobody ever reads what.
+    /// Leaves a value that is never read.
     Fill,
-    /// Nothing is there afterwards.
+    /// Leaves the register empty.
     Clear,
 }
 
 impl Use {
-    /// Whether it can make something possible that was not.
+    /// Whether this role can enable an operation that is impossible now.
     fn may_help(self, content: InitialValue) -> bool {
         match self {
             Use::Own => true,
@@ -154,7 +155,7 @@ fn use_of(operation: &RegisterOperation, read: &BTreeSet<i64>) -> Use {
     }
 }
 
-/// Values that nobody ever reads are all one.
+/// Treats all unread values as one.
 fn without_unread(content: InitialValue, read: &BTreeSet<i64>) -> InitialValue {
     match content {
         InitialValue::Known(Some(value)) if !read.contains(&value) => InitialValue::Known(Some(i64::MIN)),
@@ -162,8 +163,8 @@ fn without_unread(content: InitialValue, read: &BTreeSet<i64>) -> InitialValue {
     }
 }
 
-/// A read without a reply, or a write without one whose value nobody read: as every value is written once, it may as well
-/// never have happened. (Unless somebody was told that something was there: that may have been this.)
+/// Whether an operation can be ignored: an unanswered read, or an unanswered write of an unread value. Such a write
+/// still matters if a reply showed that some value existed.
 fn says_nothing(operation: &RegisterOperation, history: &[RegisterOperation]) -> bool {
     operation.completed_ns.is_none()
         && match operation.kind {
@@ -296,7 +297,7 @@ mod tests {
             Linearizability::Linearizable
         );
         assert_eq!(judge(&[write(1, 0, 1), delete(true, 2), delete(true, 4)], EMPTY), Linearizability::Impossible);
-        // A write that nobody answered and nobody read explains what was there.
+        // An unanswered, unread write explains why the key existed.
         assert_eq!(judge(&[lost_write(5, 0), delete(true, 2)], EMPTY), Linearizability::Linearizable);
         assert_eq!(
             judge(&[lost_write(5, 3), delete(true, 0)], EMPTY),
@@ -309,7 +310,7 @@ mod tests {
         assert_eq!(judge(&[absent(5, false, 0), read(None, 2, 3)], InitialValue::Unknown), Linearizability::Impossible);
     }
 
-    /// Clients that lose their replies again and again do not make a history that nobody can judge.
+    /// Many lost replies must not make a history undecidable.
     #[test]
     fn many_lost_replies_are_decided() {
         let mut history = Vec::new();

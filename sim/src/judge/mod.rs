@@ -1,4 +1,4 @@
-//! Judges of what clients saw. One file each, with the rule it keeps.
+//! Checkers of client histories, one file for each rule.
 
 pub mod append;
 pub mod consumer_group;

@@ -1,5 +1,5 @@
-//! What one client's keys of every type must hold: the changes that the client sent, in order, up to some point. Which point is not
-//! known where replies or crashes came in between, so a state is right if it is that of any of them which keeps what was promised.
+//! A model of one client's keys of every type. The keys must reflect a prefix of the client's changes that includes
+//! every promised one. Lost replies and crashes leave the prefix's length open.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -51,7 +51,7 @@ pub const COUNT: &str = "count";
 /// The member that changes of every key rank.
 pub const ALL: &str = "all";
 
-/// What the keys hold, at a moment that is past.
+/// The contents of the keys at one moment.
 #[derive(Debug, Clone, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct ModelKeys {
     /// The list.
@@ -107,7 +107,7 @@ impl ModelKeys {
         }
     }
 
-    /// Whether this is what was found between two moments. A field that expired meanwhile may be there or not.
+    /// Whether a read between two times matches this state. A field that expired in between is optional.
     pub fn is(&self, found: &ModelKeys, from_ms: i64, to_ms: i64) -> bool {
         let lives = |state: &ModelKeys| {
             let sure = |at: Option<i64>| at.is_none_or(|at| at > to_ms);
@@ -126,7 +126,7 @@ impl ModelKeys {
             && found.hash.iter().all(may_be_there)
     }
 
-    /// The same without the fields whose time had come.
+    /// This state without the fields that expired by `gone_ms`.
     fn without(&self, gone_ms: i64) -> Self {
         let mut state = self.clone();
         state.hash.retain(|_, (_, at)| at.is_none_or(|at| at > gone_ms));
@@ -134,39 +134,38 @@ impl ModelKeys {
     }
 }
 
-/// What is known of a change that was sent.
+/// The known result of a sent change.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WriteFate {
     /// No reply: done or not, but in order.
     Unknown,
     /// Answered, then.
     Acknowledged(u64),
-    /// Answered with an error: may be there or not, whatever comes after it.
+    /// Answered with an error. The change may be present or absent, regardless of later ones.
     Refused,
 }
 
 /// A change that was sent.
 #[derive(Debug, Clone)]
 pub struct SentChange {
-    /// What.
+    /// The change.
     pub change: ModelChange,
     /// When.
     pub sent_ns: u64,
-    /// How it ended.
+    /// The known result.
     pub fate: WriteFate,
 }
 
-/// What the keys hold by their steps.
+/// The model state that matches a read.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ModelMatch {
-    /// After how many steps: the latest moment that explains what was found.
+    /// The number of steps at the latest moment that explains the read.
     pub done: usize,
     /// The earliest such moment. The steps from here to `done` left no trace, so the server may not have run them yet.
     pub surely_done: usize,
     /// The state at that moment.
     pub state: ModelKeys,
-    /// Whether other moments that explain it leave the same. They do not where a look cannot tell: two fields that are both past
-    /// their time are not seen, whichever is there.
+    /// Whether all matching moments have the same state. They may differ in expired fields, which a read cannot see.
     pub is_certain: bool,
 }
 
@@ -177,8 +176,7 @@ impl ModelMatch {
     }
 }
 
-/// What explains what was found, with `least` steps done at least; nothing if nothing does. A field whose time had come by `gone_ms`
-/// never shows again.
+/// Finds a state after at least `least` steps that matches the read. Fields that expired by `gone_ms` never reappear.
 pub fn judge(
     before: &ModelKeys,
     steps: &[SentChange],
@@ -263,7 +261,7 @@ mod tests {
         assert!(!gone.is(&model, 98, 99), "made up");
     }
 
-    /// A clock that has stepped back shows a field again that was past its time and that nobody had named.
+    /// After the clock steps back, an expired field that was never accessed reappears.
     #[test]
     fn two_states_that_look_alike_are_not_certain_while_the_clock_may_step_back() {
         let mortal = |value, at_ms| ModelChange::SetMortalField("b", value, at_ms);

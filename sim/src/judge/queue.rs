@@ -1,16 +1,15 @@
-//! Queues: every item is pushed once, so whoever took it, and when, tells the whole story.
+//! The rules for queues, in which each item is pushed once:
 //!
-//! - Nothing is taken that nobody pushed, and nothing twice.
-//! - First in, first out: what was pushed before something else is not taken after it.
-//! - Who waits for an item gets one, and soon: none lies where somebody waits for it, until who asks later takes it or much later.
-//! - Who waits first is served first. (Only where one key decides: a wait for several keys may have to be tried again by its own client
-//!   when their shards are busy, and somebody else may come first.)
-//! - What somebody got had been pushed: the book that producers keep beside some of their pushes has it, whatever crashed.
-//! - What was promised is somewhere: taken, in its queue, or lost with a reply that a client never saw.
+//! - Only pushed items are popped, each at most once.
+//! - Items are popped in the order of their pushes.
+//! - A blocked client gets an available item promptly, and before any later request.
+//! - Clients blocked on one key are served in arrival order. A client blocked on several keys may lose its place in a retry.
+//! - A popped item's push survives any crash. Producers record some pushes in a second key, the book, to check this.
+//! - A promised item is popped, still queued, or lost with a reply that never arrived.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// How long the server may still serve whom it does not know to be gone.
+/// How long the server may still serve a disconnected client.
 const GRACE_NS: u64 = 300_000_000;
 
 /// A command is at its place by the reply of the one before it in a pipeline, or a little later if the pipeline came in parts.
@@ -27,7 +26,7 @@ pub struct QueuePush {
     pub invoked_ns: u64,
     /// When it was acknowledged.
     pub completed_ns: Option<u64>,
-    /// The same change has noted it in a book.
+    /// The same transaction recorded the push in the book.
     pub is_booked: bool,
 }
 
@@ -36,7 +35,7 @@ pub struct QueuePush {
 pub enum PopOutcome {
     /// Not known: the reply was lost, or was an error.
     Unknown,
-    /// Nothing came in time.
+    /// The wait timed out.
     Nothing,
     /// An item of a queue.
     Item(usize, u64),
@@ -70,7 +69,7 @@ impl QueuePop {
     }
 }
 
-/// What all clients did.
+/// The operations of all clients.
 #[derive(Debug, Clone, Default)]
 pub struct QueueHistory {
     /// Every push.
@@ -79,7 +78,7 @@ pub struct QueueHistory {
     pub pops: Vec<QueuePop>,
 }
 
-/// What is there in the end.
+/// The queues at the end of the timeline.
 #[derive(Debug, Clone, Default)]
 pub struct FinalQueues {
     /// Items in each queue.
@@ -101,7 +100,7 @@ struct PushedBy {
 }
 
 impl PushedBy {
-    /// It was pushed before the other for certain.
+    /// Whether this item was certainly pushed first.
     fn is_before(&self, other: &Self) -> bool {
         self.queue == other.queue
             && if self.push == other.push { self.place < other.place } else { self.completed_ns < other.invoked_ns }
@@ -131,7 +130,7 @@ pub struct QueuePeriod<'a> {
     pub crashes_ns: &'a [u64],
     /// How much later things may be than they would be if nothing held them up.
     pub slack_ns: u64,
-    /// The same as long as nothing is cut off: requests and replies are on their way for so long at most.
+    /// The longest travel time of a request or reply outside a cut.
     pub travel_ns: u64,
     /// How long a waiting client may be passed over.
     pub grace_ns: u64,
@@ -192,7 +191,7 @@ fn order(taken: &[PoppedItem<'_>]) -> Option<String> {
     None
 }
 
-/// First come, first served, among those who wait for one key.
+/// Checks that clients blocked on one key are served in arrival order.
 fn arrival(pops: &[&QueuePop], taken: &[PoppedItem<'_>], slack_ns: u64) -> Option<String> {
     let origin_of =
         |pop: &QueuePop| taken.iter().find(|(_, _, item)| Some(*item) == pop.item()).map(|(_, origin, _)| origin);
@@ -217,7 +216,7 @@ fn arrival(pops: &[&QueuePop], taken: &[PoppedItem<'_>], slack_ns: u64) -> Optio
     None
 }
 
-/// Nobody waits where an item lies all the time. (That it lay there is certain if somebody took it who asked later.)
+/// Checks that no client waits while an item is available, as a later client's pop of that item proves.
 fn starvation(pops: &[&QueuePop], taken: &[PoppedItem<'_>], part: &QueuePeriod<'_>) -> Option<String> {
     let soon_ns = part.grace_ns + part.travel_ns;
     for pop in pops {
@@ -250,7 +249,7 @@ fn starvation(pops: &[&QueuePop], taken: &[PoppedItem<'_>], part: &QueuePeriod<'
     None
 }
 
-/// Who waits has the item soon after it has come.
+/// Checks that a blocked client gets an item soon after its push.
 fn late(taken: &[PoppedItem<'_>], part: &QueuePeriod<'_>) -> Option<String> {
     let soon_ns = part.grace_ns + part.travel_ns + part.late_ns?;
     let (pop, origin, item) = taken.iter().find(|(pop, origin, _)| {
@@ -261,7 +260,7 @@ fn late(taken: &[PoppedItem<'_>], part: &QueuePeriod<'_>) -> Option<String> {
     Some(format!("{item} came late to {pop:?}: {origin:?}"))
 }
 
-/// Judges what is there in the end, in a timeline in which nothing may be lost.
+/// Checks the final queues in a timeline without permitted loss.
 pub fn judge_end(history: &QueueHistory, end: &FinalQueues, slack_ns: u64) -> Option<String> {
     let origins = origins(history);
     let mut places: BTreeMap<u64, usize> = BTreeMap::new();
@@ -427,7 +426,7 @@ mod tests {
     #[test]
     fn nobody_waits_where_an_item_lies_nor_gets_it_late() {
         let pushes = [push(&[1], 100), push(&[2], 600)];
-        // One asks when the first has lain there for long, the other still waits, and gets what comes then.
+        // A late client pops the long-available first item, while the waiter gets only the second.
         let (waiter, quick) = (pop(10, 602, PopOutcome::Item(0, 2)), pop(450, 452, PopOutcome::Item(0, 1)));
         let several = |pop: &QueuePop| QueuePop { queues: vec![0, 1], ..pop.clone() };
         assert!(judged(&pushes, &[several(&waiter), several(&quick)]).is_some(), "forgotten");

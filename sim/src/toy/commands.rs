@@ -1,4 +1,4 @@
-//! The toy's commands: what the workloads use, and no more.
+//! The toy server's commands: only those that the workloads use.
 
 use simurgh_protocol::resp::{Protocol, Reply};
 

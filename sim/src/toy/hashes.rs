@@ -1,4 +1,4 @@
-//! The toy's hashes, whose fields expire: a hash is a list of fields, values and moments (-1 for never), in turn.
+//! The toy server's hashes, stored as triples of field, value and expiry time (-1 for never).
 
 use simurgh_kernel::time;
 

@@ -1,5 +1,4 @@
-//! The toy's lists, which clients wait for: a list is a value, its items joined by line ends. Who waits looks again and again, in the
-//! order of arrival.
+//! The toy server's lists, stored as items joined by line ends. Blocked clients poll, in arrival order.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -10,7 +9,7 @@ use simurgh_protocol::resp::{Protocol, Reply};
 use super::{Toy, ToyState};
 use crate::options::ToyMistake;
 
-/// Between two looks.
+/// The polling interval.
 const PAUSE: Duration = Duration::from_millis(2);
 
 /// The items of a list.
@@ -26,12 +25,12 @@ pub fn join(items: &[&[u8]]) -> Vec<u8> {
     items.join(&b'\n')
 }
 
-/// Those who wait.
+/// The blocked clients.
 #[derive(Debug, Default)]
 pub struct ToyWaiters {
     tickets: VecDeque<(u64, Vec<Vec<u8>>)>,
     next: u64,
-    /// How many may be served since the last push, for who serves too few.
+    /// How many waiters may still be served after the last push, for the forgotten-waiter mistake.
     pub served_left: u32,
 }
 
@@ -53,7 +52,7 @@ impl ToyWaiters {
     }
 }
 
-/// What a command wants that takes an item.
+/// The arguments of a pop.
 struct Wish<'a> {
     from: &'a [&'a [u8]],
     to: Option<&'a [u8]>,
@@ -71,7 +70,7 @@ fn wish<'a>(words: &'a [&'a [u8]]) -> Option<Wish<'a>> {
 }
 
 impl Toy {
-    /// Waits for an item, if that is what the command does: its reply, and the position that this waits for.
+    /// Runs a blocking pop. Returns its reply and the log position that it depends on, or `None` for other commands.
     pub(super) async fn take(&self, words: &[Vec<u8>]) -> Option<(Vec<u8>, u64)> {
         let words: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
         let wish = wish(&words)?;

@@ -98,8 +98,7 @@ pub async fn run(
     toy.write_log(log).await
 }
 
-/// Loads the log and writes it anew: what the old one holds may have been written by a life whose sync failed, so it is
-/// not trusted to be on the disk only because it can be read.
+/// Loads the log and rewrites it, because after a failed sync readable bytes may not be on the disk.
 async fn recover(disk: &SimDisk, mistake: Option<ToyMistake>) -> io::Result<(BTreeMap<Vec<u8>, Vec<u8>>, LogFile)> {
     let old = match disk.read(LOG).await {
         Ok(bytes) => bytes,
@@ -186,7 +185,7 @@ async fn serve(toy: Arc<Toy>, incoming: Incoming) {
             buffer.drain(..length);
             let words = words(request);
             if words.first().is_some_and(|name| name.starts_with(b"BL")) {
-                // Who waits has the replies to what came before.
+                // Send the earlier replies before blocking.
                 toy.wait_until_safe(std::mem::take(&mut position)).await;
                 if stream.write_all(&std::mem::take(&mut replies)).await.is_err() {
                     return;

@@ -1,6 +1,6 @@
-//! Transactions that append to shared lists and read them, by MULTI and EXEC, by a script, or as a single command: each element is
-//! appended once in the whole timeline, so that reads tell the order of all of them. Lists are replaced often, so that they stay
-//! short.
+//! Transactions that append to shared lists and read them, by MULTI and EXEC, by a script, or as a single command: each
+//! element is appended once in the whole timeline, so that reads reveal the order of the transactions. Lists are
+//! replaced often, so that they stay short.
 
 use std::io;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -28,7 +28,7 @@ for place, key in ipairs(KEYS) do \
 end \
 return replies";
 
-/// What all clients did.
+/// Records the transactions of all clients.
 #[derive(Debug, Clone, Default)]
 pub struct AppendRecorder(Arc<Mutex<Pages>>);
 
@@ -94,9 +94,9 @@ impl Pages {
 enum TransactionForm {
     /// MULTI and EXEC.
     Queued,
-    /// The same, and then DISCARD.
+    /// MULTI and DISCARD.
     Discarded,
-    /// The same, with a command among them that nobody knows.
+    /// MULTI and EXEC with an unknown command in between.
     Spoilt,
     /// EVAL.
     Script,
@@ -222,7 +222,7 @@ fn name_of(key: u64) -> String {
     format!("append:{key}")
 }
 
-/// The steps with what the replies say, if they are of the right kind.
+/// The steps with their results filled in, if the replies have the right types.
 fn told(steps: &[ListStep], replies: &[Value]) -> Option<Vec<ListStep>> {
     if steps.len() != replies.len() {
         return None;

@@ -1,5 +1,5 @@
-//! Accounts that start empty and may be overdrawn. A transfer is a transaction of two commands, so the sum of all accounts
-//! is zero for whoever reads them together, at every moment and after every crash.
+//! Accounts that start empty and may be overdrawn. A transfer is a transaction of two commands, so the sum of all
+//! accounts is zero in any atomic read, at every moment and after every crash.
 
 use std::io;
 

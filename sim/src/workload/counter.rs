@@ -24,7 +24,7 @@ pub struct Increment {
     pub is_undone: bool,
 }
 
-/// What all clients did.
+/// The increments of all clients.
 #[derive(Debug, Clone, Default)]
 pub struct CounterHistory(Arc<Mutex<Vec<Increment>>>);
 
@@ -42,7 +42,7 @@ impl CounterHistory {
         increments.len() - 1
     }
 
-    /// It was answered.
+    /// Records an increment's reply.
     pub fn end(&self, index: usize, value: i64) {
         let mut increments = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         increments[index].answer = Some((time::monotonic_ns(), value));
@@ -50,7 +50,7 @@ impl CounterHistory {
 }
 
 impl CounterHistory {
-    /// It is certain that it did not happen.
+    /// Records that an increment certainly did not run.
     pub fn undo(&self, index: usize) {
         let mut increments = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         increments[index].is_undone = true;

@@ -1,5 +1,5 @@
-//! Connections whose task panics, in the middle of a pipeline: nothing behind the panic happens, the connection ends, and nobody
-//! else notices. (What others notice is for the judges of the other workloads.)
+//! Connections that panic in the middle of a pipeline. The connection must end, and its later requests must not run.
+//! The other workloads check that they are unaffected.
 
 use std::io::{self, ErrorKind};
 use std::time::Duration;
@@ -46,7 +46,7 @@ async fn live(world: &SimWorld, name: &str, client: &mut SimClient) -> io::Resul
         &[b"SET", behind.as_bytes(), b"1"],
     ];
     client.send(&requests).await?;
-    // What came before the panic may be answered, or go down with it.
+    // Replies from before the panic may arrive or be lost.
     for answered in 0.. {
         // The two behind are under way when the panic comes.
         tally::sent(1);

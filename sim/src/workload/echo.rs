@@ -1,5 +1,5 @@
-//! Pipelines of every size on connections that live shortly: as many replies as requests, in their order, each client's own; and
-//! when a client has said its last word, everything is still answered and nothing else.
+//! Pipelines of every size on short-lived connections. Each request must get exactly its own reply, in order, also
+//! after the client closes its sending side.
 
 use std::io;
 
@@ -79,7 +79,7 @@ async fn live(
     Ok(())
 }
 
-/// What is wrong with a reply. Of a SET or GET it is only known whose it must be.
+/// Checks a reply. For SET and GET, only the owner of the value is known.
 fn judge(name: &str, reply: &Value, expected: Option<&[u8]>) -> Option<String> {
     let is_own = match (reply, expected) {
         (Value::Bulk(word), Some(expected)) => word == expected,

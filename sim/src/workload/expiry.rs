@@ -1,6 +1,5 @@
-//! Keys that expire. A client gives each of its keys one time to live, in one of the ways to do so, and looks at them as
-//! long as they live and after: none may be gone early, none may be there late, and the moment stays what it was, to the
-//! millisecond, whatever crashes in between (RELIABILITY D17).
+//! Expiring keys. A client gives each key one time to live and reads it before and after. No key may expire early or
+//! late, and no crash may move its deadline (D17).
 
 use std::collections::VecDeque;
 use std::io;
@@ -29,7 +28,7 @@ struct Mortal {
     acknowledged_ns: u64,
     /// Key and time to live came in one command: where the key is, its time to live is.
     is_atomic: bool,
-    /// Somebody has seen that it was dead, then.
+    /// When the key was first seen expired.
     seen_dead_ns: Option<u64>,
 }
 
@@ -77,7 +76,7 @@ impl Mortals {
         }
     }
 
-    /// Writes a key that nobody wrote before, and asks when it will die.
+    /// Writes a new key and reads its expiry time.
     async fn write(&mut self) -> io::Result<()> {
         let key = format!("{}:{}", self.name, self.next_number);
         self.next_number += 1;
@@ -107,7 +106,7 @@ impl Mortals {
         let earliest = sent_ms + ttl_ms;
         let latest = if way == 1 { earliest } else { acknowledged_ms + ttl_ms };
         match dies_ms {
-            // It has died since; if it could not, it died early.
+            // The key may have expired already.
             -2 if told.latest_ms >= earliest => return Ok(()),
             _ if told.steps != sent.steps => {}
             _ if (earliest..=latest).contains(&dies_ms) => {}

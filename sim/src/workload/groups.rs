@@ -1,5 +1,5 @@
-//! Consumer groups: entries added to a stream, read by the consumers of one group, acknowledged or not. `judge::crew` tells what
-//! must hold.
+//! Consumer groups: entries added to a stream, read by the consumers of one group, acknowledged or not.
+//! `judge::consumer_group` has the rules.
 
 use std::io;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,7 +16,7 @@ use crate::world::{Finding, SimWorld};
 const STREAM: &[u8] = b"work";
 const GROUP: &[u8] = b"crew";
 
-/// What all clients did.
+/// Records the operations of all clients.
 #[derive(Debug, Clone, Default)]
 pub struct GroupRecorder(Arc<Mutex<GroupHistory>>);
 
@@ -80,7 +80,7 @@ pub async fn work(world: SimWorld, book: GroupRecorder, index: u64) {
 
 async fn begin(client: &mut SimClient) -> io::Result<()> {
     client.connect().await?;
-    // It is there already, but for the first.
+    // The group exists after the first call.
     client.call(&[b"XGROUP", b"CREATE", STREAM, GROUP, b"0", b"MKSTREAM"]).await?;
     Ok(())
 }
@@ -104,7 +104,7 @@ async fn read(
     let reply = client.call(&words).await?;
     world.trace.note(name, format_args!("{reply:?}"));
     let ids = match &reply {
-        // It may have been done all the same.
+        // The command may have run despite the error.
         Value::Error(_) => return Ok(()),
         Value::Null => Vec::new(),
         other => match delivered(other) {
@@ -145,7 +145,7 @@ fn delivered(reply: &Value) -> Option<Vec<String>> {
     entries.iter().map(|entry| if let Value::Array(entry) = entry { text(entry.first()?) } else { None }).collect()
 }
 
-/// Reads what is there.
+/// Reads the final stream.
 pub async fn look(client: &mut SimClient) -> io::Result<FinalStream> {
     let ids = |reply: Value| match reply {
         Value::Array(rows) => {

@@ -1,6 +1,6 @@
-//! Private keys of every type: a list, a hash whose fields expire, a set, a sorted set, a string and a stream. As in `ledger`, a client sends
-//! changes in pipelines and knows their order, so whenever it looks it can tell whether what is there is a state that the keys were in,
-//! with everything that was promised. A change of all keys is one transaction: it is there as a whole or not at all.
+//! Private keys of every type: list, hash with expiring fields, set, sorted set, string and stream. As in `ledger`,
+//! each read must show a prefix of the client's changes that includes all promised ones. A change of all keys is one
+//! transaction.
 
 use std::borrow::Cow;
 use std::io;
@@ -30,10 +30,10 @@ struct Kinds {
     client: SimClient,
     random: SeededRandom,
     next_number: i64,
-    /// Where a refused change's fate may still be decided by a crash, a look could not tell what is there, or a connection that has gone
-    /// may still be served, the keys are left alone and others taken.
+    /// Part of the key names. The client moves to new keys when their state is uncertain: after a refused change that a
+    /// crash may decide, an ambiguous read, or requests that may still run.
     generation: u64,
-    /// A state that is certain to have been there, and what was sent since.
+    /// A confirmed state. `steps` were sent after it.
     before: ModelKeys,
     steps: Vec<SentChange>,
 }
@@ -141,11 +141,11 @@ impl Kinds {
             self.steps[first + place].fate =
                 if has_error { WriteFate::Refused } else { WriteFate::Acknowledged(time::monotonic_ns()) };
         }
-        // Looks before it goes on: every refused change doubles what may be.
+        // Read now, because each refused change doubles the possible states.
         if is_refused { self.look().await } else { Ok(()) }
     }
 
-    /// Reads all keys at one moment, and judges what is there.
+    /// Reads all keys atomically and checks them.
     async fn look(&mut self) -> io::Result<()> {
         if !self.client.is_connected() {
             self.client.connect().await?;
@@ -183,8 +183,7 @@ impl Kinds {
         Ok(())
     }
 
-    /// The steps as they may have ended: where the log may refuse writes, of those that nobody answered some may have been refused, and
-    /// later ones not.
+    /// The steps, with unanswered ones treated as refused if the disk can refuse writes. Any subset of those may have run.
     fn refusable(&self) -> Cow<'_, [SentChange]> {
         if !self.world.options.faults.may_hold_up() {
             return Cow::Borrowed(&self.steps);
@@ -273,7 +272,7 @@ fn number_text(number: i64) -> Vec<u8> {
     number.to_string().into_bytes()
 }
 
-/// What the replies of a look say.
+/// Parses the reply to a read of all keys.
 fn found(reply: &Value) -> Option<ModelKeys> {
     let Value::Array(replies) = reply else { return None };
     let [

@@ -1,6 +1,5 @@
-//! Private keys. A client numbers its writes and sends them in pipelines to keys of its own. It knows exactly what it
-//! wrote and in which order, so whenever it connects anew it can tell whether what is there is a state that the server
-//! was in (a prefix of its writes), whether everything promised is there, and that nothing is there that it never sent.
+//! Numbered, pipelined writes to private keys. After each reconnect, the keys must hold a prefix of the client's writes
+//! that includes all promised ones, and nothing else.
 
 use std::io;
 
@@ -34,7 +33,7 @@ struct LedgerClient {
     next_number: i64,
     /// Where a connection that has gone may still be served, the keys are left alone and others taken.
     generation: u64,
-    /// In the order sent. What a crash undid is removed once that is known.
+    /// The writes in order, without those that a crash is known to have undone.
     sent: Vec<Sent>,
     /// Numbers up to here are certain to be there, because they were read when reading promised it.
     seen: i64,
@@ -113,7 +112,7 @@ impl LedgerClient {
         Ok(())
     }
 
-    /// Connects and reads all keys, and judges what is there.
+    /// Reconnects, reads all keys and checks them.
     async fn look(&mut self) -> io::Result<()> {
         self.client.connect().await?;
         let keys: Vec<String> = (0..KEYS).map(|key| self.key(key)).collect();
@@ -166,7 +165,7 @@ impl LedgerClient {
             if sent.number == there {
                 return true;
             }
-            // Of those that nobody answered some may have been refused, and later ones not: the log takes writes again when it can.
+            // An unanswered write may have been refused while a later one succeeded.
             let may_be_refused = sent.fate == WriteFate::Unknown && self.world.options.faults.may_hold_up();
             if sent.fate != WriteFate::Refused && !may_be_refused {
                 return false;

@@ -1,5 +1,5 @@
-//! The same elements in a list, a hash, a set and a sorted set, which all clients share. A transaction adds an element to all four, or
-//! takes one out of all, so whoever looks at them together finds them equal, at every moment and after every crash.
+//! The same elements in a list, a hash, a set and a sorted set, which all clients share. A transaction adds an element
+//! to all four, or takes one out of all, so an atomic read finds them equal, at every moment and after every crash.
 
 use std::io;
 

@@ -1,4 +1,4 @@
-//! What clients do. Each workload is a story whose truth is easy to judge:
+//! The client workloads. Each has an invariant that is easy to check:
 //!
 //! | workload | what it does | what must hold |
 //! | --- | --- | --- |
@@ -54,7 +54,7 @@ use crate::random::SeededRandom;
 use crate::workload::pubsub::Topic;
 use crate::world::SimWorld;
 
-/// What the clients of a timeline did, where the judges need all of it together.
+/// The histories that are checked across clients.
 #[derive(Debug, Default)]
 pub struct Histories {
     /// Of [`register`].
@@ -84,7 +84,7 @@ pub type ClientFuture = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 /// A workload.
 pub struct Workload {
-    /// What it is called on the command line.
+    /// The name on the command line.
     pub name: &'static str,
     /// Workloads of one group are there together or not at all: they draw from the same generator.
     pub group: &'static str,

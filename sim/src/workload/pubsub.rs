@@ -1,5 +1,5 @@
-//! Publishers that number their messages, and subscribers who come and go. A subscriber hears the messages of a publisher in the order
-//! in which they were sent, each once, none that was not sent, and from the first that it hears on misses none that was acknowledged.
+//! Numbered messages, with subscribers that come and go. A subscriber must get each publisher's messages once and in
+//! order, with none invented. After its first message it must miss no acknowledged one.
 //!
 //! The same must hold where the messages are keyspace events: then a publisher sets keys with numbered names.
 
@@ -14,7 +14,7 @@ use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
 
-/// What is published.
+/// The source of the messages.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Topic {
     /// Messages to a channel.
@@ -46,18 +46,18 @@ impl Topic {
     }
 }
 
-/// What one publisher has said, and what was missed of it.
+/// One publisher's sent and missed messages.
 #[derive(Debug, Default)]
 struct Said {
     /// The last number that was sent.
     last: u64,
     /// Numbers that were acknowledged.
     acknowledged: BTreeSet<u64>,
-    /// Numbers that a subscriber did not hear, between others that it heard.
+    /// Numbers that a subscriber skipped.
     missed: BTreeSet<u64>,
 }
 
-/// What all publishers have said.
+/// The messages of all publishers.
 #[derive(Debug, Clone, Default)]
 pub struct Voices(Arc<Mutex<BTreeMap<u64, Said>>>);
 
@@ -66,7 +66,7 @@ impl Voices {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Judges that a subscriber hears `now` of a publisher, after `before`.
+    /// Checks that message `now` may follow message `before`.
     fn hear(&self, publisher: u64, before: Option<u64>, now: u64) -> Option<&'static str> {
         let mut voices = self.lock();
         let Some(said) = voices.get_mut(&publisher).filter(|said| (1..=said.last).contains(&now)) else {
@@ -159,7 +159,7 @@ pub async fn listen(world: SimWorld, voices: Voices, topic: Topic, index: u64) {
     }
 }
 
-/// The life of a connection: it subscribes, hears for a while, and goes.
+/// Subscribes, receives for a while, and disconnects.
 async fn hear(
     world: &SimWorld,
     voices: &Voices,
@@ -182,7 +182,7 @@ async fn hear(
             break;
         }
         think(random).await;
-        // Its answer comes behind everything that was said before it.
+        // The PONG arrives after all earlier messages.
         client.send(&[&[b"PING"]]).await?;
         loop {
             let value = client.receive().await?;

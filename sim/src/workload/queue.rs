@@ -1,5 +1,6 @@
-//! Queues between clients: producers push numbered items to the end, consumers wait for one at the head and take it, or move it to
-//! another list, and now and then leave while they wait. One queue is a sorted set, whose items are numbered by all producers together. `judge::queue` tells what must hold.
+//! Queues between clients: producers push numbered items to the end, consumers wait for one at the head and take it, or
+//! move it to another list, and now and then leave while they wait. One queue is a sorted set, whose items are numbered
+//! by all producers together. `judge::queue` has the rules.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -16,7 +17,8 @@ use crate::random::SeededRandom;
 use crate::tally;
 use crate::world::{Finding, SimWorld};
 
-/// The first is waited for by itself alone, so that who comes first is served first. Each lies in a shard of its own, if there are some.
+/// Clients wait for the first queue alone, so arrival order can be checked there. The queues are in different shards if
+/// possible.
 const QUEUES: [&str; 4] = ["queue:0", "queue:1", "queue:2", "queue:ranked"];
 
 /// Which of them is a sorted set. The toy has none.
@@ -28,7 +30,7 @@ const MOVED: [&str; RANKED] = ["moved:0", "moved:1", "moved:2"];
 /// Where producers keep book of their pushes.
 const BOOK: &str = "pushed";
 
-/// What all clients did.
+/// Records the operations of all clients.
 #[derive(Debug, Clone, Default)]
 pub struct QueueRecorder {
     history: Arc<Mutex<QueueHistory>>,
@@ -53,7 +55,7 @@ pub async fn produce(world: SimWorld, book: QueueRecorder, index: u64) {
     let mut random = SeededRandom::of(world.options.seed, &name);
     let mut client = world.client();
     let mut next_item = index * 1_000_000 + 1;
-    // In some timelines nothing comes for so long that who was forgotten is not found again by what comes next.
+    // Some timelines have long pauses, so that a later push cannot hide a forgotten waiter.
     let pause_ms_max = *SeededRandom::of(world.options.seed, "pace of producers").pick(&[0, 0, 500, 2500]);
     while !world.is_stopping() {
         let done = if client.is_connected() {
@@ -123,7 +125,7 @@ async fn push(
     Ok(())
 }
 
-/// Pushes in one change with a note of it: whoever has seen the one knows that the other must be there.
+/// Pushes items and records them in the book atomically, so seeing one proves the other.
 async fn push_and_note(client: &mut SimClient, push: &[&[u8]], texts: &[String]) -> io::Result<Value> {
     let mut note: Vec<&[u8]> = vec![b"RPUSH", BOOK.as_bytes()];
     note.extend(texts.iter().map(String::as_bytes));
@@ -256,7 +258,7 @@ fn outcome_of(pair: &[Value]) -> Option<PopOutcome> {
     Some(PopOutcome::Item(queue, item_of(item)?))
 }
 
-/// Reads what is there.
+/// Reads the final queues.
 pub async fn read(client: &mut SimClient) -> io::Result<FinalQueues> {
     let mut end = FinalQueues::default();
     for (keys, lists) in [(&QUEUES[..RANKED], &mut end.queues), (&MOVED[..], &mut end.moved)] {

@@ -16,7 +16,7 @@ use crate::world::{Finding, SimWorld};
 /// After this many operations a key is left alone.
 const OPERATIONS_PER_KEY: usize = 80;
 
-/// What all clients did, by key.
+/// The operations of all clients, by key.
 #[derive(Debug, Clone, Default)]
 pub struct RegisterHistory(Arc<Mutex<Vec<Vec<RegisterOperation>>>>);
 

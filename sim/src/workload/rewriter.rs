@@ -1,5 +1,4 @@
-//! Snapshots and rewrites of the log, asked for at random moments. What they must not lose is what the other workloads look for after
-//! the next crash; here only the answers are judged.
+//! Requests snapshots and rewrites at random moments and checks their replies. The other workloads detect lost data.
 
 use std::io;
 
@@ -10,7 +9,7 @@ use crate::client::SimClient;
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
 
-/// What is asked for; a rewrite most often, as only that touches the log.
+/// The requests. Rewrites are most frequent, because only they change the append-only file.
 const REQUESTS: [&[&[u8]]; 10] = [
     &[b"BGREWRITEAOF"],
     &[b"BGREWRITEAOF"],

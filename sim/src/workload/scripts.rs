@@ -1,9 +1,8 @@
-//! Tellers: transfers between the bank's accounts by scripts and functions, which name both accounts, one of them or none, and now and then
-//! stop to think before a change or between two of them, for several slices. Whoever adds up the accounts (`bank`) finds zero,
-//! whatever was killed, crashed or shut down in the middle. What a script stores from its clock and its random numbers is another thing
-//! when it runs again, so a log of scripts in place of their effects does not replay to the same keys (see the last look).
+//! Bank transfers by scripts and functions that declare two, one or no accounts, and sometimes run for several slices.
+//! The accounts must sum to zero after any kill, crash or shutdown. Scripts also store times and random numbers, so
+//! logging a script instead of its effects fails the final replay check.
 //!
-//! Each teller has a library whose function tells the library's number: one that was promised is never gone, and none is older.
+//! Each client also loads numbered versions of a library. A promised version must not vanish or go back.
 
 use std::io;
 
@@ -45,7 +44,7 @@ struct Teller {
     name: String,
     client: SimClient,
     random: SeededRandom,
-    /// What EVALSHA calls, once the server has it.
+    /// The script's digest, once it is loaded.
     digest: Option<Vec<u8>>,
     /// A library whose fate is unknown may come late; then another is taken.
     generation: u64,

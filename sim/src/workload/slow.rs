@@ -1,5 +1,5 @@
-//! A reader who asks for megabytes and takes his time. He gets all of it, and meanwhile the server holds no more of it than it
-//! says: a client whose output waits is not executed any further.
+//! A client that requests megabytes and reads slowly. It must get every reply, and the server must keep its output
+//! buffer bounded by pausing its requests.
 
 use std::io;
 use std::time::Duration;
@@ -16,10 +16,10 @@ use crate::world::{Finding, SimWorld};
 /// The length of the value that is read.
 const VALUE: usize = 40_000;
 
-/// How often it is asked for at once.
+/// The requests in one pipeline.
 const TIMES: usize = 80;
 
-/// What may wait for one client: the documented pause at a megabyte, one step of output behind it, and a reply.
+/// The most pending output: the pause threshold of 1 MiB, one more step, and one reply.
 const WAITING_MAX: i64 = (1 << 20) + (256 << 10) + VALUE as i64 + 10_000;
 
 /// Runs one client until the world stops.

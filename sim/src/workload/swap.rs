@@ -1,5 +1,5 @@
-//! Compare and set: a client watches a counter, reads it, and sets the next number in a transaction, which must fail if anybody
-//! was faster. So, as with INCR, no number is given twice and none is lost.
+//! Compare and set: a client watches a counter, reads it, and sets the next number in a transaction, which must fail if
+//! another client was faster. So, as with INCR, no number is given twice and none is lost.
 
 use std::io;
 

@@ -1,5 +1,5 @@
-//! Client-side caching: readers keep what they have read until they are told that it has changed. Once a write was answered, whoever
-//! still keeps the value before it has not been told, which must not be.
+//! Client-side caching. Readers cache values until they are invalidated. After a write is answered, no cache may keep
+//! the older value.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -16,7 +16,7 @@ use crate::world::{Finding, SimWorld};
 /// How many keys each writer has.
 const KEYS: u64 = 3;
 
-/// What was written last to each key and answered, and when it was sent.
+/// Each key's last acknowledged value and its send time.
 #[derive(Debug, Clone, Default)]
 pub struct LastWrites(Arc<Mutex<BTreeMap<String, (i64, u64)>>>);
 
@@ -122,11 +122,11 @@ impl CachingReader {
         Ok(())
     }
 
-    /// What was answered before this is asked has been told before this is answered.
+    /// Invalidations for all writes answered so far must arrive before the reply to this check.
     async fn check(&mut self) -> io::Result<()> {
         let before = self.written.lock().clone();
         self.call(&[b"PING"]).await?;
-        // What was written before a crash may have been lost with it.
+        // A crash may have lost earlier writes.
         let crashed_ns = self.world.crashes().last().map_or(0, |crash| crash.ns);
         for (key, value) in &self.kept {
             let newer = before.get(key).filter(|(newer, sent_ns)| newer > value && *sent_ns > crashed_ns);
@@ -138,7 +138,7 @@ impl CachingReader {
         Ok(())
     }
 
-    /// Calls, and takes what is told meanwhile.
+    /// Sends a request and handles invalidations until its reply arrives.
     async fn call(&mut self, words: &[&[u8]]) -> io::Result<Value> {
         self.client.send(&[words]).await?;
         loop {

@@ -1,14 +1,13 @@
-//! What the loop of a core has done: how often it woke, for how long it worked before it slept again, and how much it did in that time.
+//! Statistics of a core's event loop: wake-ups, busy time and work done.
 //!
-//! A turn begins when the thread wakes and ends when it has nothing to do; a core that is never idle is in one long turn. Only
-//! the core's own thread writes, so that each figure is a fact by itself and costs a store.
+//! A turn lasts from a wake-up until the thread is idle. Only the core's own thread writes, so an update is a plain store.
 
 use crate::time::{ticks, ticks_to_ns};
 use std::cell::Cell;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 thread_local! {
-    /// What the turn under way has done.
+    /// The work done in the current turn.
     static WORK: Cell<u64> = const { Cell::new(0) };
 }
 
@@ -18,7 +17,7 @@ pub fn note_work(amount: u64) {
     WORK.set(WORK.get() + amount);
 }
 
-/// What the loop of a core has done.
+/// The counters of one event loop.
 #[derive(Debug, Default)]
 pub struct Turns {
     /// The cycle counter when the turn under way began; 0 between two.
@@ -29,7 +28,7 @@ pub struct Turns {
     most_work: AtomicU64,
 }
 
-/// The same at one time.
+/// A reading of [`Turns`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct TurnsSoFar {
     /// Turns that have ended.
@@ -49,7 +48,7 @@ impl Turns {
         self.began.store(ticks(), Relaxed);
     }
 
-    /// It has nothing more to do.
+    /// Ends the turn, because the thread is idle.
     #[cfg_attr(madsim, expect(dead_code, reason = "a simulated core has no loop"))]
     pub(super) fn end(&self) {
         let began = self.began.swap(0, Relaxed);
@@ -64,7 +63,7 @@ impl Turns {
         self.most_work.fetch_max(work, Relaxed);
     }
 
-    /// What it has done so far.
+    /// Reads the counters.
     #[must_use]
     pub fn so_far(&self) -> TurnsSoFar {
         TurnsSoFar {

@@ -1,5 +1,4 @@
-//! What every disk must do, however it does it: run against the plain disk, the ring and the simulated one. It says nothing
-//! about power loss, which only the simulated disk can show.
+//! Tests that the plain disk, the ring and the simulated disk must all pass. They do not cover power loss.
 
 use std::io::{self, ErrorKind};
 

@@ -1,13 +1,11 @@
 //! A file that is only appended to, and the rules that every disk shares:
 //!
-//! - *A failed sync poisons the file.* After one, the kernel may have marked pages clean that it never wrote, and the next
-//!   sync would succeed without them (fsyncgate: PostgreSQL 2018, Redis until 2021). So nothing is ever written to it
-//!   again; what to do about the log is decided above, and never by retrying.
-//! - *A failed write leaves no half of it.* The file is cut back to where it ended. If even that fails, it is poisoned.
-//! - *Room.* An append may write more than it counts: the next goes over that part. A sync of a file that does not grow is
-//!   cheaper.
-//! - One append at a time: the buffer handed in is the caller's again when it is done. It is empty then, with its
-//!   capacity, unless the append failed: then it still holds what is not in the file.
+//! - *A failed sync poisons the file.* The kernel may have marked unwritten pages clean, so the next sync could succeed
+//!   without them (fsyncgate, PostgreSQL 2018). A poisoned file accepts no more writes, and callers must not retry.
+//! - *A failed write is undone.* The file is truncated to its previous end, or poisoned if that fails.
+//! - *Room.* An append may write padding that later appends overwrite, because a sync is cheaper if the file does not grow.
+//! - *One append at a time.* The caller gets its buffer back: empty after a success, or with the unwritten bytes after
+//!   a failure.
 
 use std::io;
 use std::task::{Context, Poll, ready};
@@ -17,17 +15,17 @@ use std::task::{Context, Poll, ready};
 pub enum Sync {
     /// The kernel has it: survives the process, not the machine.
     No,
-    /// It and everything appended before is on the disk: survives power loss.
+    /// This append and all earlier ones survive a power loss.
     Data,
 }
 
 /// Which half of an append failed.
 #[derive(Debug, thiserror::Error)]
 pub enum Failure {
-    /// Nothing of it is in the file, unless that is now poisoned.
+    /// The write failed. None of its bytes are in the file, unless the file is now poisoned.
     #[error("write: {0}")]
     Write(io::Error),
-    /// It is in the file, durable or not: nobody knows. The file is poisoned.
+    /// The sync failed, so the bytes may or may not be durable. The file is poisoned.
     #[error("sync: {0}")]
     Sync(io::Error),
     /// Refused because of an earlier failure.
@@ -38,27 +36,27 @@ pub enum Failure {
 /// A finished append.
 #[derive(Debug)]
 pub struct Done {
-    /// How it went.
+    /// The result of the append.
     pub result: Result<(), Failure>,
     /// The buffer: cleared when it was appended, otherwise with its bytes, so that they can be written again.
     pub buffer: Vec<u8>,
 }
 
-/// What a disk reports to [`LogFile`] when a submission is done.
+/// A disk's report of a finished submission to [`LogFile`].
 #[derive(Debug)]
 pub struct RawDone {
-    /// How it went.
+    /// The result of the submission.
     pub result: Result<(), Failure>,
     /// The buffer, as it was handed in.
     pub buffer: Vec<u8>,
 }
 
-/// What a disk implements for its files: a positioned write, all of it or an error, with an optional sync.
+/// A disk's file: a positioned write that completes or fails, with an optional sync.
 pub trait RawFile: Send {
     /// Begins to write all of `buffer` at `offset`, then to sync when asked. Short writes and EINTR are continued inside.
     fn start(&mut self, offset: u64, buffer: Vec<u8>, sync: Sync);
 
-    /// Ready when what was started is done.
+    /// Ready when the started write has finished.
     fn poll_done(&mut self, cx: &mut Context<'_>) -> Poll<RawDone>;
 
     /// Cuts the file (or extends it with zeros). Not durable by itself.
@@ -93,13 +91,13 @@ pub struct LogFile {
     extent: u64,
     in_flight: Option<InFlight>,
     poison: Option<String>,
-    /// Something was written or cut since the last sync that succeeded, or nobody has synced it since it was opened.
+    /// The file has changed since its last successful sync, or has not been synced since it was opened.
     unsynced: bool,
     /// The buffer of an append that was refused.
     refused: Option<Vec<u8>>,
 }
 
-/// What an append makes of its file once it is done.
+/// The file's state after the running append succeeds.
 #[derive(Debug, Clone, Copy)]
 struct InFlight {
     length: u64,
@@ -132,7 +130,7 @@ impl LogFile {
         self.length
     }
 
-    /// How far it reaches, with the room behind what was appended.
+    /// The file's length including room.
     pub fn extent(&self) -> u64 {
         self.extent
     }
@@ -215,8 +213,8 @@ impl LogFile {
         std::future::poll_fn(|cx| self.poll_done(cx)).await
     }
 
-    /// Writes bytes that are in the file at `offset` already once more, so that the kernel takes them for new and the next
-    /// sync is about them. For what an earlier life left behind: that it can be read does not say that it is on the disk.
+    /// Writes existing bytes at `offset` again, so that the next sync covers them. Recovery needs this, because bytes
+    /// from an earlier process may be readable without being on the disk.
     ///
     /// # Panics
     /// When the file does not reach so far.
@@ -260,7 +258,7 @@ mod tests {
     use std::collections::VecDeque;
     use std::sync::{Arc, Mutex};
 
-    /// A file that fails as told, and notes what reached it.
+    /// A file that fails by script and records its calls.
     #[derive(Default)]
     struct Scripted {
         failures: VecDeque<Option<Failure>>,
@@ -358,7 +356,7 @@ mod tests {
         assert_eq!(*noted.lock().unwrap(), [&writes[..], &["write 10 at 114 Data", "cut to 121"]].concat());
     }
 
-    /// D7: who leaves a file behind for another must know what a power loss could still make of it.
+    /// D7: a file must be synced before the next increment follows it.
     #[test]
     fn d7_what_was_written_or_cut_since_the_last_sync_needs_another() {
         let full = || Some(Failure::Write(io::ErrorKind::StorageFull.into()));

@@ -1,7 +1,7 @@
-//! The disk seam. A [`Disk`] does what is rare (list, rename, read at start-up); a [`LogFile`] does what is hot: append a
-//! buffer and make it durable, as one submission, handing the buffer back so that nothing is allocated in steady state.
+//! The disk interface. [`Disk`] has the rare operations: list, rename, read. [`LogFile`] has the frequent one: append a
+//! buffer and sync it in one submission. The buffer is returned, so appends do not allocate.
 //!
-//! Three disks stand behind it: [`PlainDisk`] (system calls), the same with [`uring`] for its log files, and the
+//! There are three implementations: [`PlainDisk`] (system calls), the same with [`uring`] for its log files, and the
 //! simulator's, which loses power. All pass [`conformance`].
 //!
 //! What a crash may undo, and so what callers must do:
@@ -29,7 +29,7 @@ pub use log_file::{Done, Failure, LogFile, RawDone, RawFile, Sync, SyncHandle};
 #[cfg(not(madsim))]
 pub use plain::PlainDisk;
 
-/// What every slow operation returns. Boxed, because these are the cold paths.
+/// The future of a disk operation. Boxing is acceptable on these cold paths.
 pub type Operation<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 /// Holds a directory for one node, until dropped.
@@ -63,7 +63,7 @@ pub trait Disk: Send + std::marker::Sync {
     /// The names in a directory, sorted.
     fn list<'a>(&'a self, directory: &'a str) -> Operation<'a, Vec<String>>;
 
-    /// Opens a new, empty file for appending, discarding what was there. The name is durable once the directory is synced.
+    /// Opens a new, empty file for appending, replacing any existing file. The name is durable once the directory is synced.
     fn create<'a>(&'a self, path: &'a str) -> Operation<'a, LogFile>;
 
     /// Opens a file that exists for appending at its end.

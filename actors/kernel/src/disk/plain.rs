@@ -1,7 +1,7 @@
 //! The real disk by plain system calls, on the calling thread.
 //!
-//! An append that must be durable is a write and an `fdatasync`. `RWF_DSYNC` would make them one call, but its error does
-//! not tell which half failed (a full disk may be noticed only by the sync), and the two mean different things to a log.
+//! A durable append is a write and an `fdatasync`. `RWF_DSYNC` would save a call, but its error does not show which
+//! half failed, and only a failed write may be retried.
 #![allow(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
 
 use std::fs::{self, File, OpenOptions};
@@ -29,7 +29,7 @@ impl PlainDisk {
         Self { root: root.into(), ring: false }
     }
 
-    /// The same, with log files written through io_uring where the kernel allows it.
+    /// A disk that appends through io_uring, if the kernel allows it.
     pub fn with_ring(root: impl Into<PathBuf>) -> Self {
         Self { root: root.into(), ring: uring::available() }
     }
@@ -51,7 +51,7 @@ fn done<'a, T: Send + 'a>(result: io::Result<T>) -> Operation<'a, T> {
     Box::pin(ready(result))
 }
 
-/// Room is made for what is there, however much is asked for.
+/// Allocates no more than the file holds, whatever `length` is.
 fn read_range(path: &Path, offset: u64, length: usize) -> io::Result<Vec<u8>> {
     let file = File::open(path)?;
     let there = usize::try_from(file.metadata()?.len().saturating_sub(offset)).unwrap_or(usize::MAX);

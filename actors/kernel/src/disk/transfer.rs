@@ -1,13 +1,12 @@
-//! Transfers that go on until they are complete: a system call may move less than it was asked to, or be interrupted before
-//! it has moved anything, and neither is an error. The plain disk and the simulated one go through the same loops, so the
-//! simulator's short and interrupted calls try what production runs.
+//! Loops that finish short and interrupted reads and writes. The simulated disk uses them too, so its faults test the
+//! production code.
 
 use std::io::{self, ErrorKind};
 
 /// Writes all of `bytes` at `offset` by calls that may each write a part.
 ///
 /// # Errors
-/// What a call fails with, but for interruptions; [`ErrorKind::WriteZero`] when one writes nothing and says that all is well.
+/// Any error except an interruption, or [`ErrorKind::WriteZero`] if a call writes nothing.
 pub fn write_all(
     mut bytes: &[u8],
     mut offset: u64,
@@ -30,7 +29,7 @@ pub fn write_all(
 /// Reads `length` bytes from `offset`, or fewer where the file ends, by calls that may each read a part.
 ///
 /// # Errors
-/// What a call fails with, but for interruptions.
+/// Any error except an interruption.
 pub fn read_all(
     offset: u64,
     length: usize,

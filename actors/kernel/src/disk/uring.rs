@@ -1,12 +1,12 @@
 //! A log file through io_uring: the write and the sync that must follow it are linked and submitted with one system call,
 //! which also waits for them. Only these two operations are used, so that the ring is easy to reason about.
 //!
-//! It is not the default. The kernel hands a sync to a worker thread, so one durable append at a time took 82 µs against 62
-//! µs by plain system calls (64 bytes; 107 against 85 µs for 16 KiB; ext4 on a virtual disk, medians of 400, five rounds;
-//! `examples/log_latency.rs`). It is for disks where that measures the other way round.
+//! It is not the default. The kernel hands a sync to a worker thread, so one durable append at a time took 82 µs
+//! against 62 µs by plain system calls (64 bytes; 107 against 85 µs for 16 KiB; ext4 on a virtual disk, medians of 400,
+//! five rounds; `examples/log_latency.rs`). Enable it only where it measures faster.
 //!
-//! Nothing outlives a call: `start` returns when the kernel has answered every entry, so the buffer is never shared with
-//! it afterwards. A kernel (or a container's seccomp filter) that refuses is noticed by [`available`].
+//! `start` returns only after every entry has completed, so the kernel never holds the buffer longer. [`available`]
+//! detects a kernel or seccomp filter that refuses io_uring.
 #![allow(unsafe_code, reason = "a submission names a buffer by its address")]
 
 use std::fs::File;
@@ -84,7 +84,7 @@ pub struct RingFile<Queues = IoUring> {
     done: Option<RawDone>,
 }
 
-/// What the kernel answered to one submission: a count or a negative error number, none when the entry was not submitted.
+/// The results of one submission: a count or a negative errno, or `None` for an entry that was not submitted.
 #[derive(Default)]
 struct Answers {
     written: Option<i32>,

@@ -1,8 +1,8 @@
-//! What can go wrong with the simulated network's connections: plain numbers, which the simulator draws in either world.
+//! The fault rates of the simulated network. They are plain numbers, so they compile without madsim too.
 
 use std::ops::Range;
 
-/// What goes wrong with connections, besides cuts. Each "one in" is of writes or connects; 0 is never.
+/// Connection faults other than cuts. Each "one in" counts writes or connects; 0 means never.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Faults {
     /// How long a packet takes.

@@ -40,9 +40,9 @@ impl Listener {
         Ok(Self(Kind::Tcp { socket: socket.into(), opened: OnceLock::new() }))
     }
 
-    /// Listens on a Unix socket at `path`, replacing a socket left there by an earlier run. The permissions are set between
-    /// bind and listen: before it listens nobody can connect, so there is no moment at which the socket is open to more
-    /// users than asked for (CVE-2023-45145), and the process's umask need not be touched.
+    /// Listens on a Unix socket at `path`, replacing a socket left there by an earlier run. The permissions are set
+    /// between bind and listen: no client can connect before `listen`, so the socket is never open to more users than
+    /// asked for (CVE-2023-45145), and the process's umask need not be touched.
     pub fn bind_unix(path: &str, permissions: Option<u32>, backlog: u32) -> io::Result<Self> {
         remove_unix_socket(path)?;
         let socket = Socket::new(Domain::UNIX, Type::STREAM, None)?;
@@ -74,7 +74,7 @@ impl Listener {
         }
     }
 
-    /// Where it listens (the port, when 0 was asked for).
+    /// The bound address, with the actual port if 0 was requested.
     pub fn local_address(&self) -> io::Result<Address> {
         match &self.0 {
             Kind::Tcp { socket, .. } => Ok(Address::Tcp(socket.local_addr()?)),
@@ -82,7 +82,7 @@ impl Listener {
         }
     }
 
-    /// Ends listening, whoever waits for connections: that fails from now on, and the address is free. Only for internet addresses.
+    /// Stops a TCP listener and frees its address. Pending and later accepts fail.
     pub fn stop(&self) -> io::Result<()> {
         match &self.0 {
             Kind::Tcp { socket, .. } => SockRef::from(socket).shutdown(Shutdown::Both),
@@ -90,7 +90,7 @@ impl Listener {
         }
     }
 
-    /// Closes it, and removes the file of a Unix socket.
+    /// Closes the listener, and removes the file of a Unix socket.
     pub fn close(self) -> io::Result<()> {
         match self.0 {
             Kind::Tcp { .. } => Ok(()),
@@ -102,7 +102,7 @@ impl Listener {
     }
 }
 
-/// The socket in the event loop of the caller, or of whoever was first.
+/// Registers the socket with the event loop of the first caller.
 fn open<'a>(socket: &std::net::TcpListener, opened: &'a OnceLock<TcpListener>) -> io::Result<&'a TcpListener> {
     if let Some(listener) = opened.get() {
         return Ok(listener);

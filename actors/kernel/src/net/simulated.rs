@@ -1,6 +1,5 @@
-//! Sockets of the simulated network (see [`wires`]), with what a real socket does to its users: a write takes what there is
-//! room for, a read brings what has arrived, either may be cut short anywhere, and an end, a reset or nothing at all may come
-//! in place of an answer.
+//! Sockets of the simulated network (see [`wires`]). Like real ones, they block on a full window, transfer only a part,
+//! and can end, reset or fall silent.
 
 use std::io;
 use std::net::SocketAddr;
@@ -67,12 +66,12 @@ impl Listener {
         accepted.expect("a task runs in a world")
     }
 
-    /// Where it listens.
+    /// The bound address.
     pub fn local_address(&self) -> io::Result<Address> {
         Ok(Address::Tcp(self.address))
     }
 
-    /// Ends listening, whoever waits for connections: that fails from now on, and the address is free.
+    /// Stops listening and frees the address. Pending and later accepts fail.
     pub fn stop(&self) -> io::Result<()> {
         wires::with(|network| {
             if network.listening.get(&self.address).is_some_and(|listening| listening.id == self.id) {
@@ -84,7 +83,7 @@ impl Listener {
         Ok(())
     }
 
-    /// Closes it.
+    /// Closes the listener.
     pub fn close(self) -> io::Result<()> {
         Ok(())
     }
@@ -113,7 +112,7 @@ impl Incoming {
 pub struct Stream {
     wire: SharedWire,
     side: usize,
-    /// The timer that is set, and for whom.
+    /// The deadline and waker of the armed timer.
     armed: Option<(u64, Waker)>,
 }
 
@@ -183,7 +182,7 @@ impl Stream {
         Ok(Address::Tcp(lock(&self.wire).ends[self.side]))
     }
 
-    /// Whether a fault keeps everything from being delivered: what nobody in the world could know, but a judge.
+    /// Whether a fault drops all traffic. Only judges may ask, because a real peer could not know.
     #[must_use]
     pub fn is_silent(&self) -> bool {
         lock(&self.wire).is_silent

@@ -1,4 +1,4 @@
-//! The simulated network does to its users what a real one does, and tells each from the other.
+//! Tests that the simulated network shows each fault as a real network would.
 
 use std::io::ErrorKind;
 use std::net::{IpAddr, SocketAddr};
@@ -24,7 +24,7 @@ fn milliseconds() -> u64 {
     time::monotonic_ns() / 1_000_000
 }
 
-/// A server that does as told with each connection, and a client.
+/// Runs a client against a server that handles connections with `serve`.
 fn with_server<S, C>(seed: u64, faults: Faults, serve: impl FnOnce(Stream) -> S + Send + 'static, client: C)
 where
     S: Future<Output = ()> + Send + 'static,
@@ -155,7 +155,7 @@ fn a_cut_holds_up_one_direction_until_it_heals() {
             stream.read_exact(&mut [0; 1]).await.unwrap();
             assert!((1900..2500).contains(&milliseconds()), "{} ms", milliseconds());
             assert!(wires::counts().held_up > 0);
-            // Who connects while the way there is cut waits for it, too.
+            // A connect during a cut waits until the cut heals.
             wires::cut(CLIENT, SERVER, time::monotonic_ns() + 3_000_000_000);
             let began = milliseconds();
             connect_tcp(address()).await.unwrap();

@@ -1,4 +1,4 @@
-//! The streams' promises, on real sockets.
+//! Tests of streams on real sockets.
 
 use super::*;
 use crate::core;

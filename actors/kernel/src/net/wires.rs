@@ -1,12 +1,11 @@
-//! The simulated network: listening sockets, connections in flight, and what goes wrong with them. One for each world.
+//! The simulated network of one world: listeners, connections and their faults.
 //!
-//! A connection is two pipes. What is written to one travels as packets with a moment of arrival, in order; a pipe holds no
-//! more than its window, so a writer whose peer does not read must wait, as with TCP. Faults are moments, too: a cut delays
-//! what is sent meanwhile until it heals, a reset arrives like a packet, and a silent connection delivers nothing any more
-//! although both ends believe in it.
+//! A connection is two pipes of ordered packets with arrival times. A full window blocks the writer, as in TCP. A cut
+//! delays packets until it heals, a reset arrives like a packet, and a silent connection stays open but delivers
+//! nothing.
 //!
-//! A process that dies leaves its peers an end or a reset, as its kernel would; a machine that loses its power leaves them
-//! in silence, until it is up again and answers that it knows nothing of them.
+//! The peers of a killed process get an end or a reset. The peers of a machine without power get nothing until it
+//! restarts and resets their connections.
 
 use std::cell::RefCell;
 use std::collections::{BTreeMap, VecDeque};
@@ -23,13 +22,13 @@ use super::faults::Faults;
 /// How long a machine without power leaves its peers in silence.
 const SILENCE_NS: Range<u64> = 200_000_000..3_000_000_000;
 
-/// How long after a cut has healed what it held up is sent again.
+/// The retransmission delay after a cut heals.
 const RESEND_NS: u64 = 300_000_000;
 
 /// The first port for the connecting end.
 const FIRST_PORT: u16 = 32_768;
 
-/// How often each fault was met by somebody.
+/// How often each fault affected a connection.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Counts {
     /// Connections that were reset.
@@ -85,7 +84,7 @@ impl Wire {
     /// Sends bytes, which have room.
     pub fn send(&mut self, network: &mut Network, side: usize, bytes: &[u8]) {
         if self.is_silent {
-            // It leaves, and never arrives.
+            // The bytes fill the window but never arrive.
             self.pipes[side].bytes += bytes.len();
             return;
         }
@@ -111,7 +110,7 @@ impl Wire {
         }
     }
 
-    /// Sends the end of what `side` says.
+    /// Sends the end of `side`'s stream.
     pub fn finish(&mut self, network: &mut Network, side: usize) {
         if self.pipes[side].end_ns.is_none() {
             let at_ns = self.arrival_ns(network, side, 0);
@@ -121,7 +120,7 @@ impl Wire {
         }
     }
 
-    /// A side's socket is closed. What it has not read makes a reset of its end.
+    /// Closes one side. Unread input turns the close into a reset.
     pub fn close(&mut self, network: &mut Network, side: usize) {
         if std::mem::replace(&mut self.gone[side], true) {
             return;
@@ -167,10 +166,10 @@ pub(super) fn lock(wire: &SharedWire) -> MutexGuard<'_, Wire> {
 /// A listening socket.
 #[derive(Debug)]
 pub(super) struct Listening {
-    /// Which one it is: a later one may have the same address.
+    /// Distinguishes this listener from a later one on the same address.
     pub id: u64,
     pub backlog: usize,
-    /// Connections that nobody has accepted.
+    /// Connections that are not accepted yet.
     pub queue: VecDeque<SharedWire>,
     pub waker: Option<Waker>,
 }
@@ -240,7 +239,7 @@ impl Network {
         1 + (self.bits() % length.min(63) as u64) as usize
     }
 
-    /// When what is sent now arrives.
+    /// The arrival time of a packet sent now.
     pub fn arrival_ns(&mut self, from: IpAddr, to: IpAddr) -> u64 {
         let at_ns = self.now_ns() + self.latency_ns();
         match self.cuts.get(&(from, to)).copied() {
@@ -311,7 +310,7 @@ pub(crate) fn power_lost(machine: NodeId) {
     with(|network| network.vanish(machine, true));
 }
 
-/// Nothing goes from one address to another until the moment, or longer if that was cut already.
+/// Blocks traffic in one direction until `until_ns`. An existing longer cut stays.
 pub fn cut(from: IpAddr, to: IpAddr, until_ns: u64) {
     with(|network| {
         let until = network.cuts.entry((from, to)).or_default();
@@ -319,7 +318,7 @@ pub fn cut(from: IpAddr, to: IpAddr, until_ns: u64) {
     });
 }
 
-/// Ends all cuts for what is sent from now on.
+/// Ends all cuts for new packets.
 pub fn heal() {
     with(|network| network.cuts.clear());
 }
@@ -329,7 +328,7 @@ pub fn set_faults(faults: Faults) {
     with(|network| network.faults = faults);
 }
 
-/// What has gone wrong so far.
+/// The faults so far.
 #[must_use]
 pub fn counts() -> Counts {
     with(|network| network.counts).unwrap_or_default()

@@ -19,7 +19,7 @@ impl Client {
     #[cold]
     pub(crate) fn remember_keys(&mut self, command: Command, args: &Args<'_>) {
         let (mode, spec) = (self.shared.tracking.get(), command.spec());
-        // What a script reads is tracked as its commands read it, not by the keys that it names.
+        // A script's reads are tracked by its commands, not by its declared keys.
         if !spec.flags.contains(CommandFlags::READONLY)
             || command.has(CommandTraits::RUNS_SCRIPT)
             || (mode.has(TrackingFlags::OPTIN) && !self.session.caching.is_opted)
@@ -49,7 +49,7 @@ impl Client {
         self.session.caching.is_opted = is_client_command;
     }
 
-    /// Before a command: what the node has done meanwhile (eviction, a table that was too large) is told before its reply.
+    /// Sends pending invalidations, from eviction or a full table, before the next command's reply.
     #[cold]
     pub(crate) fn tell_before(&mut self) {
         let (node, live) = (self.node.clone(), self.live().clone());

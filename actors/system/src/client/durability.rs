@@ -12,7 +12,7 @@ use std::time::Duration;
 pub(crate) const WAITAOF_OFF: CommandError =
     CommandError::Text("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
 
-/// What a client has chosen.
+/// A client's CLIENT DURABILITY settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Durability {
     /// For all that it does.
@@ -24,7 +24,7 @@ pub struct Durability {
 }
 
 impl Durability {
-    /// What counts now.
+    /// The chosen mode that applies now.
     #[must_use]
     pub fn in_force(self) -> Option<Mode> {
         self.next.or(self.lasting)
@@ -45,7 +45,7 @@ impl Durability {
         self.last_change = position;
     }
 
-    /// Something was changed, up to this position of the log; what was chosen for that is over, unless a transaction goes on.
+    /// Records a write up to `position`. A NEXT choice ends with it, unless a transaction is still running.
     pub fn changed(&mut self, position: u64, in_transaction: bool) {
         self.logged(position);
         if !in_transaction {
@@ -70,23 +70,23 @@ const LOOK_OFTEN_MS: i64 = 1;
 
 const LOOK_RARELY_MS: i64 = 20;
 
-/// What WAIT and WAITAOF wait for.
+/// The condition of WAIT or WAITAOF.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Acknowledged {
     /// Whether the log here is asked about.
     pub is_aof: bool,
-    /// Whether it must be on the disk here.
+    /// Whether the local disk must have the writes.
     pub local: bool,
     /// How many replicas must have it.
     pub replicas: i64,
     /// Up to where.
     pub position: u64,
-    /// Until when it is waited for; none is for ever.
+    /// `None` waits for ever.
     pub deadline_ms: Option<i64>,
 }
 
 impl Acknowledged {
-    /// Whether the disk has what is wanted of it.
+    /// Whether the local part of the condition holds.
     #[must_use]
     pub fn is_local_met(&self, node: &Node) -> bool {
         !self.local || self.is_on_disk(node)
@@ -109,7 +109,7 @@ impl Acknowledged {
         self.replicas <= 0 && self.is_local_met(node) || self.is_futile(node)
     }
 
-    /// Waits until the log is where it is wanted, the time is over, or nobody waits for the answer any more.
+    /// Waits until the condition holds, the timeout passes, or the client is gone.
     pub(crate) async fn reached(&self, node: &Node, client: &ClientShared) {
         loop {
             let left = self.deadline_ms.map_or(i64::MAX, |deadline| deadline - time::wall_ms());
@@ -125,7 +125,7 @@ impl Acknowledged {
         }
     }
 
-    /// Who has it now.
+    /// Replies with the current acknowledgement counts.
     pub fn reply(&self, node: &Node, reply: &mut Reply) {
         if self.is_futile(node) {
             return WAITAOF_OFF.reply(reply);

@@ -113,13 +113,13 @@ impl Client {
         &self.live
     }
 
-    /// What the parser must not exceed now.
+    /// The parser's current limits.
     pub(crate) fn limits(&self) -> Limits {
         let bulk_max = i64::try_from(self.live.config.proto_max_bulk_bytes).unwrap_or(i64::MAX);
         Limits { bulk_max, unauthenticated: !self.session.authenticated }
     }
 
-    /// Parses the next batch of what was received.
+    /// Parses the next batch from the read buffer.
     pub(crate) fn parse(&mut self) {
         self.refresh();
         let limits = self.limits();
@@ -153,7 +153,7 @@ impl Client {
             && self.reply.len() < self.output.end
     }
 
-    /// Whether it waits in a command.
+    /// Whether the client is in a blocking command.
     pub(crate) fn is_waiting(&self) -> bool {
         self.pending.blocked.is_some()
     }

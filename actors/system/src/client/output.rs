@@ -1,6 +1,6 @@
-//! A client's replies on their way out: which of them may be sent, and what the others wait for.
+//! A client's pending replies, and the log positions that they wait for.
 //!
-//! A reply waits for the position of the log that it depends on; those behind it wait with it, so that none overtakes another.
+//! Replies leave in order, so a waiting reply also holds back later ones.
 
 use crate::client::Client;
 use crate::client::pushes::Pushes;
@@ -49,11 +49,11 @@ pub(crate) struct OutputState {
 /// Output that waits.
 #[derive(Debug)]
 pub(crate) struct ReplyHold {
-    /// Where it begins.
+    /// The offset in the reply buffer.
     start: usize,
     /// The position of the log that it waits for.
     position: u64,
-    /// What must have become of the log up to there.
+    /// The state that the log must reach at that position.
     promise: Promise,
     /// Where an unsettled position will come from.
     embargo: Option<Arc<Embargo>>,
@@ -85,7 +85,7 @@ impl Client {
         is_too_much && !has(Mistake::UnboundedOutput)
     }
 
-    /// Replies that are longer than the hard limit allows end where they are: nobody gets them.
+    /// Stops building replies at the hard output limit, because they will never be sent.
     pub(crate) fn limit_replies(&mut self) {
         let hard_bytes = self.live().config.client_output_buffer_limits.normal.hard_bytes;
         let end = usize::try_from(hard_bytes).unwrap_or(usize::MAX).saturating_add(self.output.sent + OUTPUT_UNCOUNTED);
@@ -97,7 +97,7 @@ impl Client {
         self.reply.len() - self.output.sent
     }
 
-    /// The reply that begins here tells nothing of keys.
+    /// Marks the reply at `begin` as independent of the keyspace.
     pub(crate) fn note_keyless(&mut self, begin: usize) {
         let begin = self.output.keyless.filter(|(_, end)| *end == begin).map_or(begin, |(before, _)| before);
         self.output.keyless = Some((begin, self.reply.len()));
@@ -141,7 +141,8 @@ impl Client {
         self.output.holds.insert(self.output.holds.partition_point(|other| other.start <= hold.start), hold);
     }
 
-    /// The replies from byte `start` on are promised what was found before they were made; `change` is the position behind what they changed.
+    /// Applies a promise, chosen before they were made, to the replies from byte `start`. `change` is the log position
+    /// after their writes.
     pub(crate) fn promise_from(&mut self, start: usize, needed: u64, promise: Option<Promise>, change: Option<u64>) {
         if let Some(promise) = promise.filter(|_| self.reply.len() > start) {
             self.hold_from(start, needed, promise);
@@ -151,12 +152,12 @@ impl Client {
         }
     }
 
-    /// What its replies wait for, by the mode in force and by its own choice.
+    /// The promise for this client's replies, from the server's mode and its own choice.
     pub(crate) fn promise(&self) -> Option<Promise> {
         Promise::of(self.node.store.log.mode(), self.session.durability.in_force())
     }
 
-    /// What has just been replied tells of something up to this position of the log.
+    /// Holds the latest reply until this log position is safe.
     pub(crate) fn wait_for_position(&mut self, position: u64) {
         self.output.waits_for = position;
     }

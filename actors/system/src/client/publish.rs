@@ -5,7 +5,7 @@ use crate::client::transaction::Transaction;
 use std::sync::atomic::Ordering::{self, Relaxed};
 
 impl Client {
-    /// Brings what others may know up to date: after each batch, and before the client looks at itself.
+    /// Updates the client's shared state. Called after each batch, and before a command reads that state.
     pub(crate) fn publish(&self) {
         let shared = &self.shared;
         let relaxed = Ordering::Relaxed;
@@ -18,14 +18,14 @@ impl Client {
         self.publish_output();
     }
 
-    /// The same for what waits to be executed.
+    /// Updates the shared figures of the input buffer.
     pub(crate) fn publish_input(&self) {
         let (shared, shown) = (&self.shared, self.incoming.shown_bytes());
         shared.query_buffer.store(shown as u64, Ordering::Relaxed);
         shared.query_buffer_free.store((self.incoming.memory() - shown) as u64, Ordering::Relaxed);
     }
 
-    /// The same for what waits to be sent.
+    /// Updates the shared figures of the output buffer.
     pub(crate) fn publish_output(&self) {
         let (shared, relaxed) = (&self.shared, Ordering::Relaxed);
         let output = self.output_waiting() as u64;
@@ -42,7 +42,7 @@ impl Client {
         if commands > 0 {
             self.node.stats.total_commands_processed.add(commands);
             simurgh_kernel::core::note_work(commands);
-            // Nobody else counts here, so there is no need for an atomic addition.
+            // Only this client writes the counter, so no atomic addition is needed.
             let shared = &self.shared.commands;
             shared.store(shared.load(Relaxed) + commands, Relaxed);
         }

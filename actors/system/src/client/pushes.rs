@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// A client's pushes on their way from the inbox to the replies.
 #[derive(Debug, Default)]
 pub(crate) struct Pushes {
-    /// What is no reply and goes behind that of the request under way.
+    /// Pushes to send after the current request's reply.
     aside: Vec<u8>,
     /// The request under way has left something in the client's own inbox.
     are_expected: bool,
@@ -26,7 +26,7 @@ pub(crate) struct Pushes {
 }
 
 impl Client {
-    /// Where what is no reply goes: behind the replies, or aside while CLIENT REPLY drops those.
+    /// Writes a push after the replies, or aside while CLIENT REPLY discards them.
     pub(crate) fn out_of_band(&mut self, with: impl FnOnce(&mut simurgh_protocol::Reply)) {
         if !self.output.mode.is_silent() {
             return with(&mut self.reply);
@@ -44,8 +44,7 @@ impl Client {
         *self.reply.buffer() = out;
     }
 
-    /// The same within a command, before it goes on: what was sent before it comes before what it answers. Within EXEC
-    /// there is no place for them but its end.
+    /// Writes queued pushes before the current command's reply. Inside EXEC they must wait for its end.
     pub(crate) fn take_pushes_first(&mut self) {
         if self.batch.executing.is_some() {
             return self.expect_pushes();
@@ -56,7 +55,7 @@ impl Client {
         self.out_of_band(|reply| reply.buffer().append(&mut out));
     }
 
-    /// The same, before the reply that begins at `mark`.
+    /// Inserts queued pushes before the reply that begins at `mark`.
     pub(crate) fn take_pushes_at(&mut self, mark: usize) {
         let mut out = Vec::new();
         let mark = mark.min(self.reply.len());
@@ -116,7 +115,7 @@ impl Client {
         self.output.pushes.are_expected = true;
     }
 
-    /// The request has ended: what it caused besides its reply follows.
+    /// Sends the pushes that the finished request caused.
     #[inline]
     pub(crate) fn follow_up(&mut self) {
         if !self.output.pushes.aside.is_empty() || self.output.pushes.are_expected {

@@ -1,12 +1,11 @@
-//! CLIENT REPLY: whether what a client asks is answered.
+//! CLIENT REPLY: switches a client's replies on and off.
 //!
-//! A command always writes its reply; what nobody wants is cut off when the request ends. `silent_from` is where in the reply
-//! buffer that part begins, so that the mode may change in the middle of a request (within EXEC) and each of the replies
-//! there goes by the mode of its moment, as a pipeline's do.
+//! A command always writes its reply, and the unwanted part is truncated when the request ends. `silent_from` marks its
+//! start, so the mode can change inside EXEC and apply to each reply as in a pipeline.
 
 use simurgh_protocol::Reply;
 
-/// What CLIENT REPLY has set.
+/// The state of CLIENT REPLY.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ReplyMode {
     is_off: bool,

@@ -31,7 +31,7 @@ pub(crate) struct SessionState {
 pub(crate) struct BatchState {
     /// The time of the whole batch, in milliseconds of Unix time.
     pub now_ms: i64,
-    /// The same in microseconds.
+    /// The batch's time in microseconds.
     pub now_us: i64,
     /// The cycle counter when the running command began.
     pub ticks: u64,
@@ -89,10 +89,10 @@ pub(crate) struct ScriptState {
     pub in_turns: bool,
 }
 
-/// What a script may do.
+/// The restrictions on a running script.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ScriptRules {
-    /// It changes no data.
+    /// The script may not write.
     pub reads_only: bool,
     /// Memory is full, and the script has no leave to use more.
     pub has_no_room: bool,
@@ -101,8 +101,8 @@ pub(crate) struct ScriptRules {
 /// The errors that the reply of a script holds.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct ScriptErrors {
-    /// Of its commands.
+    /// Errors that came from the script's commands.
     pub of_commands: u32,
-    /// Of itself.
+    /// The script raised an error itself.
     pub has_own: bool,
 }

@@ -7,7 +7,7 @@ use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::{Shards, WatchFlag};
 use std::collections::BTreeSet;
 
-/// What has been queued since MULTI.
+/// The commands queued since MULTI.
 #[derive(Debug, Default)]
 pub struct Transaction {
     buffer: Vec<u8>,
@@ -110,7 +110,7 @@ impl Transaction {
     }
 }
 
-/// What a client watches.
+/// The keys that a client watches.
 #[derive(Debug, Default)]
 pub struct WatchedKeys {
     pub flag: WatchFlag,
@@ -120,7 +120,7 @@ pub struct WatchedKeys {
     pub shards: ShardSet,
 }
 
-/// What a watched key costs beside its name, here and with its shard, about.
+/// The approximate overhead of a watched key, here and in its shard.
 const WATCHED_BYTES: usize = 2 * size_of::<(usize, Vec<u8>)>();
 
 impl WatchedKeys {
@@ -136,7 +136,7 @@ impl WatchedKeys {
         self.keys.is_empty()
     }
 
-    /// Memory that the watches take; a name lies here and with its shard.
+    /// The memory of the watches. Each name is stored here and in its shard.
     #[must_use]
     pub fn memory(&self) -> usize {
         self.keys.len() * WATCHED_BYTES + 2 * self.names

@@ -20,7 +20,7 @@ pub enum Close {
 /// Something that a command asks of the connection's asynchronous part before the next request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
-    /// DEBUG SLEEP: the whole core stands still, as Redis would.
+    /// DEBUG SLEEP: blocks the whole core, as in Redis.
     Sleep(Duration),
     /// DEBUG RELOAD, DEBUG LOADAOF: the keyspace is loaded from the disk.
     Reload(Reload),
@@ -60,9 +60,9 @@ pub(crate) struct Pending {
 #[derive(Debug)]
 pub(crate) struct KeyWait {
     pub waiter: Arc<Waiter>,
-    /// Its answer is not wanted (CLIENT REPLY).
+    /// CLIENT REPLY suppresses the reply.
     pub is_silent: bool,
-    /// It is to try again by itself.
+    /// The client must retry the command itself.
     pub(crate) retries: bool,
 }
 
@@ -74,6 +74,6 @@ pub(crate) struct Walking {
     pub nanos: u64,
     /// The last position in the log of all shards that it has seen: what its reply must wait for.
     pub seen_position: u64,
-    /// It has had its turn.
+    /// The client has used its turn and must yield.
     pub is_paused: bool,
 }

@@ -1,5 +1,5 @@
-//! CLIENT: what a connection is called, how it is answered, and its switches
-//! (<https://redis.io/docs/latest/commands/?group=connection>). LIST and KILL have files of their own.
+//! CLIENT subcommands for a connection's name, reply mode and flags
+//! (<https://redis.io/docs/latest/commands/?group=connection>). LIST and KILL have their own files.
 
 use crate::client::Client;
 use crate::control::pause::Paused;
@@ -127,8 +127,7 @@ pub fn no_touch(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     Ok(())
 }
 
-/// CLIENT CAPA capability \[capability ...\]: what the client can do. One is known, and it is nothing that this server would ask of anybody; as
-/// in Valkey others are passed over.
+/// CLIENT CAPA capability \[capability ...\]. Only `redirect` is recorded; others are ignored, as in Valkey.
 pub fn capa(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     if (2..args.len()).any(|index| args.is(index, "REDIRECT")) {
         client.shared.may_redirect.store(true, Relaxed);

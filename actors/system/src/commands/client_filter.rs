@@ -1,6 +1,6 @@
-//! Which clients CLIENT LIST shows and CLIENT KILL closes: the filters of Redis 8.2, and those that Valkey 9.1 adds.
+//! The filters of CLIENT LIST and CLIENT KILL, from Redis 8.2 and Valkey 9.1.
 //!
-//! A client must meet every filter. Of the same filter given twice the last counts, but for ID.
+//! A client must match every filter. If a filter other than ID is repeated, the last one applies.
 
 use crate::commands::client_list::{ClientType, unknown_type};
 use crate::registry::Clients;
@@ -17,7 +17,7 @@ use std::sync::atomic::Ordering::Relaxed;
 /// Letters that Valkey knows as flags of a client.
 const FLAGS: &[u8] = b"ABEIMNOPRSTUbcdeirtux";
 
-/// What is asked of a client.
+/// One condition that a client must meet.
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Condition {
     Ids(Vec<u64>),
@@ -26,7 +26,7 @@ enum Condition {
     Type(ClientType),
     Database(u32),
     Flags(Vec<u8>),
-    /// Letters of what it has said that it can do.
+    /// The letters of capabilities announced with CLIENT CAPA.
     Capabilities(Vec<u8>),
     Text(ComparedText, Vec<u8>),
 }
@@ -247,7 +247,7 @@ impl Filter {
     }
 }
 
-/// One number at least, and those that follow it. A word that is none has Redis's error for ID, Valkey's for NOT-ID.
+/// Parses one or more ids. An invalid id gets Redis's error for ID, and Valkey's for NOT-ID.
 fn ids(args: &Args<'_>, from: usize, is_negated: bool) -> Result<Vec<u64>, CommandError> {
     let error = CommandError::Text("ERR client-id should be greater than 0");
     let no_number = if is_negated { CommandError::Syntax } else { error.clone() };

@@ -1,7 +1,7 @@
 //! CLIENT KILL: closes the connections that all filters apply to.
 //!
-//! Others are told through their inbox; what they were about to be sent is dropped, and for everybody else they have gone at once.
-//! A client that names itself is answered first.
+//! A killed client is notified through its inbox, loses its pending output, and is unlisted at once. A client that
+//! kills itself gets its reply first.
 
 use crate::client::Client;
 use crate::client::wait::Close;

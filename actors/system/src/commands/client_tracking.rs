@@ -1,4 +1,4 @@
-//! CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO: what a client asks of client-side caching.
+//! The commands of client-side caching: CLIENT TRACKING, CACHING, GETREDIR and TRACKINGINFO.
 
 use crate::client::Client;
 use crate::registry::tracking_mode::TrackingFlags;

@@ -1,4 +1,4 @@
-//! COMMAND and its subcommands: the command table answers by itself.
+//! COMMAND and its subcommands, answered from the command table.
 
 use crate::client::Client;
 use simurgh_protocol::command::replies;

@@ -1,5 +1,5 @@
-//! COMMANDLOG: the commands that took longest, and those whose request or reply was largest, kept in memory, newest first. The first
-//! kind is what SLOWLOG shows too.
+//! COMMANDLOG: in-memory lists of slow commands, large requests and large replies, newest first. SLOWLOG shows the
+//! first list.
 
 use crate::client::Client;
 use crate::stats::command_log::{CommandLogKind, write_entry};

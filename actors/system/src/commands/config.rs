@@ -1,7 +1,7 @@
 //! CONFIG: reads and changes the configuration.
 //!
-//! CONFIG SET is all or nothing: what would change is computed first, what cannot change while the server runs is refused, and
-//! only then do the effects happen and the new configuration replace the old one.
+//! CONFIG SET is atomic. It computes and validates all changes first, then applies their effects and replaces the
+//! configuration.
 
 use super::durability::may_wait;
 use super::persistence::begin;

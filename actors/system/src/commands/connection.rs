@@ -1,4 +1,4 @@
-//! What a connection says about itself: PING, ECHO, HELLO, AUTH, SELECT, RESET, QUIT.
+//! Connection commands: PING, ECHO, HELLO, AUTH, SELECT, RESET, QUIT.
 
 use crate::client::Client;
 use crate::client::transaction::end_watch;

@@ -1,4 +1,4 @@
-//! DEBUG: the part of it that tests of clients and servers call. Whatever would only pretend to work is an error.
+//! The DEBUG subcommands that test suites use. A subcommand that cannot have its effect here is an error.
 
 mod digest;
 mod inspect;
@@ -84,7 +84,7 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
     }
 }
 
-/// What a subcommand that takes 0 or 1 sets, if it is one.
+/// The setter of a subcommand that takes 0 or 1.
 fn switch(name: &[u8]) -> Option<fn(&mut Client, bool)> {
     match name {
         b"SET-ACTIVE-EXPIRE" => Some(|client, is_on| client.node.debug.expiry_paused.store(!is_on, Relaxed)),
@@ -152,13 +152,12 @@ const HELP: &[&str] = &[
     "    Stop for so long, with all that others want. Decimals allowed.",
 ];
 
-/// Numbers as C reads them: what is none is 0.
+/// Parses like C's `atoi`: a word that is not a number is 0.
 fn flag(word: &[u8]) -> bool {
     parse_i64(word).unwrap_or(0) != 0
 }
 
-/// The thread stands still, and all shards with it; others do as soon as a client of theirs wants something, as the whole server does in
-/// Redis.
+/// Blocks this thread with all shards held. Other threads stall at their next request, like the whole server in Redis.
 fn sleep(client: &mut Client, seconds: &[u8]) -> Result<(), CommandError> {
     let seconds = parse_f64(seconds).unwrap_or(0.0).max(0.0);
     let duration = Duration::try_from_secs_f64(seconds).map_err(|_| CommandError::NotAFloat)?;
@@ -188,8 +187,8 @@ fn reload(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
     load_anew(client, Reload::Snapshot { saves, flushes, merges })
 }
 
-/// The keys are forgotten and loaded from the disk, by the connection: it takes reading files. Without a log, a rewrite may have left
-/// one that holds what there was then.
+/// Asks the connection to reload the keyspace, because a handler cannot read files. With `appendonly no`, an earlier
+/// rewrite may have left an append-only file with older data.
 fn load_anew(client: &mut Client, source: Reload) -> Result<(), CommandError> {
     if client.session.transaction.is_some() || client.batch.executing.is_some() {
         return Err(CommandError::Text("ERR DEBUG RELOAD is not allowed between MULTI and EXEC"));

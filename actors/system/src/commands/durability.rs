@@ -1,9 +1,8 @@
-//! What a client is promised of the log beyond the mode in force: CLIENT DURABILITY, WAIT and WAITAOF
+//! Durability beyond the server's mode: CLIENT DURABILITY, WAIT and WAITAOF
 //! (<https://redis.io/docs/latest/commands/waitaof/>).
 //!
-//! `CLIENT DURABILITY always` on one connection of a server with `appendfsync everysec` gives that connection the promise of `always`:
-//! its replies are held until the disk has what they tell of, and a sync is asked for at once. Others wait for nothing. A choice that
-//! is weaker than the mode in force changes nothing.
+//! After `CLIENT DURABILITY always`, a connection's replies wait for a sync, which is requested at once. Other
+//! connections are not delayed. A mode weaker than the server's has no effect.
 
 use crate::client::Client;
 use crate::client::durability::{Acknowledged, AofWait, Durability, WAITAOF_OFF};
@@ -120,7 +119,7 @@ fn deadline(args: &Args<'_>, index: usize) -> Result<Option<i64>, CommandError> 
     }
 }
 
-/// Answers at once where that can be or nobody may wait, else has the connection wait.
+/// Answers at once if the condition holds or blocking is not allowed. Otherwise the connection waits.
 fn wait_for(client: &mut Client, mut wanted: Acknowledged) {
     // Writes of this hold get their position when it ends.
     let lacks_position = client.effects.has_records();

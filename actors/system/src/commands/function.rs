@@ -1,7 +1,7 @@
 //! FUNCTION: the node's libraries, and FCALL, which runs their functions as EVAL runs a script
 //! (<https://redis.io/docs/latest/develop/programmability/functions-intro/>).
 //!
-//! What changes libraries holds every shard and is logged as it was sent.
+//! A command that changes libraries holds every shard and is logged verbatim.
 
 use crate::client::Client;
 use crate::execution::script::run_script;

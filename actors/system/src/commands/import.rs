@@ -1,8 +1,8 @@
-//! Importing data (`import-mode`, CLIENT IMPORT-SOURCE): another server's changes come here by a tool, which is behind by some time. What it
-//! changes must not have expired meanwhile, nor been evicted, or this server ends up with something else.
+//! Import mode (`import-mode`, CLIENT IMPORT-SOURCE): a tool replays another server's changes with a delay. If a key
+//! expired or was evicted here in between, the two servers would diverge.
 //!
-//! While it goes on, nothing expires by itself and nothing is evicted; an expiry in the past is set. The source sees what has expired;
-//! others do not, and remove it only where they write.
+//! So active expiry and eviction stop, and an expiry time in the past is stored. The source client sees expired keys.
+//! Other clients do not, and remove one only by writing to it.
 
 use crate::client::Client;
 use simurgh_protocol::{Args, CommandError};

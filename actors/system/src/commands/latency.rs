@@ -1,4 +1,4 @@
-//! LATENCY: when the server was slow, by kind of event, and how the times of each command are distributed.
+//! LATENCY: slow moments by event, and a histogram for each command.
 
 use crate::client::Client;
 use crate::stats::commands::{spec_of, write_histogram};
@@ -12,7 +12,7 @@ use std::fmt::Write as _;
 
 /// How many columns LATENCY GRAPH has.
 const COLUMNS: usize = 80;
-/// How many rows a graph has; each tells three heights apart.
+/// The rows of a graph. Each row shows three heights.
 const ROWS: usize = 4;
 
 fn integer(value: u64) -> i64 {

@@ -1,7 +1,6 @@
 //! LOLWUT: a picture of ours, and the version.
 //!
-//! The name Simurgh is read as `si murgh`, thirty birds: in the poem, those who have come all the way find that they are who they
-//! were looking for. So thirty birds cross the sky, each time elsewhere.
+//! The picture shows thirty birds at random places, because the name Simurgh can be read as `si murgh`, "thirty birds".
 
 use crate::client::Client;
 use simurgh_kernel::random;

@@ -1,4 +1,4 @@
-//! MEMORY: what keys and the server take (<https://redis.io/docs/latest/commands/memory-usage/>).
+//! MEMORY: the memory use of keys and of the server (<https://redis.io/docs/latest/commands/memory-usage/>).
 
 use crate::client::Client;
 use crate::stats::allocator::AllocatorFigures;
@@ -26,7 +26,7 @@ const HELP: [&str; 14] = [
     "    Print this help.",
 ];
 const NO_ALLOCATOR: &str = "Stats not supported for the current allocator";
-/// Below this, ratios say nothing.
+/// Ratios are meaningless below this many bytes.
 const LITTLE: usize = 5 << 20;
 /// Bytes of a bucket of seven keys, shared by those it holds on the average.
 const TABLE_BYTES_PER_KEY: usize = 12;
@@ -80,7 +80,7 @@ pub fn purge(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) ->
     Ok(())
 }
 
-/// What MEMORY STATS and MEMORY DOCTOR speak of.
+/// The figures behind MEMORY STATS and MEMORY DOCTOR.
 struct Picture {
     used: usize,
     peak: usize,

@@ -1,5 +1,4 @@
-//! MODULE: there are no modules, and none can be loaded. The refusal is that of a server whose configuration does not allow it, which
-//! clients know.
+//! MODULE: modules are not supported. Loading one gets Redis's error for a disabled MODULE command, which clients recognise.
 
 use crate::client::Client;
 use simurgh_protocol::command::replies;

@@ -1,8 +1,7 @@
 //! MONITOR: a client that is shown every command as it runs (<https://redis.io/docs/latest/commands/monitor/>).
 //!
-//! The line is made once and pushed into the inbox of each monitor; a monitor's own commands go straight behind their replies.
-//! A monitor is sent what it did not ask for, so it is cut when more waits than the output limit of normal clients allows or,
-//! where that is unlimited, that of subscribers.
+//! Each line is formatted once and pushed to every monitor's inbox. A monitor's own commands follow their replies. The
+//! output limit of normal clients applies, or that of subscribers if the former is unlimited.
 
 use crate::client::Client;
 use simurgh_protocol::{Args, CommandError};

@@ -1,5 +1,5 @@
-//! BGSAVE, SAVE, LASTSAVE, BGREWRITEAOF: snapshots on request. The cut is made here, with all shards held, so what the client has
-//! written before is part of it; the rest is the snapshotter's.
+//! BGSAVE, SAVE, LASTSAVE and BGREWRITEAOF. The handler makes the cut with all shards held, so the snapshot includes
+//! the client's earlier writes. The snapshotter does the rest.
 
 use crate::client::Client;
 use crate::client::wait::Wait;
@@ -17,8 +17,7 @@ const REWRITING: CommandError = CommandError::Text(
 const NOTHING_TO_CANCEL: CommandError =
     CommandError::Text("ERR Background saving is currently not in progress or scheduled");
 
-/// Cuts where the client stands: what it has changed while it held these shards joins the log before the cut, as it is part of the
-/// snapshot.
+/// Makes the cut. The client's changes under this hold are appended first, because the snapshot includes them.
 pub(super) fn begin(client: &mut Client, shards: &mut dyn Shards, job: Job) -> Option<oneshot::Receiver<Outcome>> {
     client.commit_so_far(shards);
     let ended = client.node.store.begin_snapshot(shards, job);
@@ -62,7 +61,7 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
     Ok(())
 }
 
-/// SAVE: the same as BGSAVE, but for the reply, which comes when the file is on the disk. Others go on meanwhile.
+/// SAVE: a BGSAVE that answers when the file is on the disk. Other clients are served meanwhile.
 pub fn save(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
     if node.store.persistence.state().is_active(Job::Save) {

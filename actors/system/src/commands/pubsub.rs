@@ -1,7 +1,7 @@
-//! SUBSCRIBE, PUBLISH and their like (<https://redis.io/docs/latest/commands/?group=pubsub>).
+//! The Pub/Sub commands (<https://redis.io/docs/latest/commands/?group=pubsub>).
 //!
-//! A confirmation is no reply but a push: it is sent under CLIENT REPLY OFF too, and SUBSCRIBE to several channels gives several.
-//! A message that was published before its receiver unsubscribed comes before that confirmation.
+//! A confirmation is a push, one for each channel, and is sent under CLIENT REPLY OFF too. A message published before
+//! an UNSUBSCRIBE arrives before its confirmation.
 
 use crate::client::Client;
 use crate::observers::Observers;
@@ -12,7 +12,7 @@ use simurgh_protocol::glob::Glob;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 
-/// What a confirmation begins with.
+/// The first words of the confirmations for subscribing and unsubscribing.
 fn words(kind: SubscriptionKind) -> (&'static str, &'static str) {
     match kind {
         SubscriptionKind::Channel => ("subscribe", "unsubscribe"),

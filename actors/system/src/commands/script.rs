@@ -1,4 +1,4 @@
-//! SCRIPT: the scripts that the node keeps, and the one that runs (<https://redis.io/docs/latest/commands/script-load/>).
+//! SCRIPT: manages cached and running scripts (<https://redis.io/docs/latest/commands/script-load/>).
 
 use super::scripting::read;
 use crate::client::Client;

@@ -1,5 +1,5 @@
-//! EVAL and its like (<https://redis.io/docs/latest/commands/eval/>): a script runs as a transaction does, with every shard
-//! held, and what its commands changed stands between MULTI and EXEC in the log.
+//! EVAL and its variants (<https://redis.io/docs/latest/commands/eval/>). A script is atomic, and its changes are
+//! logged between MULTI and EXEC.
 
 use crate::client::Client;
 use crate::execution::script::run_script;

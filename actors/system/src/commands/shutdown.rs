@@ -1,4 +1,4 @@
-//! SHUTDOWN: stops the node once everything acknowledged is on the disk, and a snapshot if one is wanted.
+//! SHUTDOWN: stops the node after syncing all acknowledged writes and, if required, saving a snapshot.
 
 use crate::client::Client;
 use crate::client::wait::Wait;

@@ -1,4 +1,4 @@
-//! SLOWLOG: the commands that took longest, of which COMMANDLOG has the log.
+//! SLOWLOG: a view of COMMANDLOG's list of slow commands.
 
 use super::commandlog::{forget, wanted, write_entries, write_len};
 use crate::client::Client;
@@ -7,7 +7,7 @@ use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 
-/// How many entries SLOWLOG GET answers when nobody says.
+/// The default count of SLOWLOG GET.
 const ANSWERED: usize = 10;
 
 /// SLOWLOG GET \[count\].

@@ -1,4 +1,4 @@
-//! TIME: the wall clock of the machine, as the client asks for it. In a transaction or a script it stands still.
+//! TIME: the wall clock, which is frozen during a transaction or script.
 
 use crate::client::Client;
 use simurgh_kernel::time;

@@ -1,7 +1,7 @@
 //! MULTI, EXEC, DISCARD, WATCH, UNWATCH (<https://redis.io/docs/latest/develop/using-commands/transactions/>).
 //!
 //! Queued commands are kept as bytes and ranges, like a batch. EXEC holds every shard that any of them needs, so the
-//! transaction is atomic over any keys, and its records stand between MULTI and EXEC in the log.
+//! transaction is atomic over any keys, and its records are logged between MULTI and EXEC.
 
 use crate::client::Client;
 use crate::client::transaction::{Transaction, end_watch};

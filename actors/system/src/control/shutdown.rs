@@ -25,13 +25,13 @@ impl Shutdown {
         self.forced.store(true, Ordering::Release);
     }
 
-    /// Whether it has been asked to.
+    /// Whether a stop was requested.
     #[must_use]
     pub fn is_asked(&self) -> bool {
         self.asked.load(Ordering::Acquire)
     }
 
-    /// Every connection has stopped executing: what the log holds now is all there will be.
+    /// Whether all connections have stopped executing, so that no more records will be appended.
     #[must_use]
     pub fn connections_gone(&self) -> bool {
         self.connections_gone.load(Ordering::Acquire)

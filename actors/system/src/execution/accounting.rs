@@ -1,7 +1,7 @@
-//! What is counted of a command when it has run, and of errors.
+//! Statistics of finished commands and of errors.
 //!
-//! The errors of a script are those of its commands, which were counted when they failed, or its own. So each error that it answers
-//! says which it is: its own one counts as an error, one of a command only makes the script one that has failed.
+//! A script's own error counts as an error. An error from one of its commands is already counted, so it only marks the
+//! script's call as failed.
 
 use crate::client::Client;
 use crate::client::state::ScriptErrors;
@@ -68,14 +68,14 @@ impl Client {
         }
     }
 
-    /// COMMANDLOG of a command whose request or reply is large. A command that waits is told of when its wait ends.
+    /// Adds a large request or reply to COMMANDLOG. A blocked command is added when its wait ends.
     #[cold]
     fn note_large(&self, command: Command, args: &Args<'_>, sizes: Sizes) {
         if self.is_waiting() {
             return;
         }
         let config = &self.live().config;
-        // What EXEC or a script runs was no request of its own.
+        // A command inside EXEC or a script has no request size.
         if sizes.request > 0 && sizes.request >= config.large_request_bytes_least {
             self.node.stats.command_logs.record(
                 self.shared.address_and_name(),
@@ -116,7 +116,7 @@ impl Client {
         (0..errors.of_commands + u32::from(errors.has_own)).for_each(|_| self.node.stats.commands.failed(command));
     }
 
-    /// Counts what the errors noted of its script make of the command that ran it.
+    /// Adds a script's errors to the statistics of the command that ran it.
     #[inline]
     pub(crate) fn settle_script_errors(&mut self, command: Command) {
         let errors = std::mem::take(&mut self.script.errors);

@@ -1,12 +1,11 @@
-//! Clients that wait for a key: how they come to wait, how they are served, and how else their wait ends.
+//! Blocking commands: how a wait begins, is served, or is cancelled.
 //!
-//! A waiting command lies with the shards of its keys (see `simurgh_storage::blocking`); its client is at its connection, which goes on
-//! reading and sending. Whoever changes such a key runs the waiting commands before letting go of the shards, so nobody gets in
-//! between: their effects follow the change in the log, and their replies go to their connections with the position of the log that
-//! they depend on. A command that needs further shards gets them if they are idle at that moment; otherwise its own client tries again by
-//! the ordinary way, and somebody else may come first.
+//! A blocked command is queued in the shards of its keys, while its connection keeps reading and sending. A writer runs
+//! the blocked commands before it releases the shards, so no other command comes between. Their effects follow the
+//! write in the log, and their replies carry that position. A blocked command gets further shards only if they are
+//! idle. Otherwise its own client retries, and another client may come first.
 //!
-//! A wait ends once: whoever moves the waiter on from `Waiting` decides how.
+//! A wait ends exactly once: the first change from `Waiting` decides how.
 
 use crate::client::Client;
 use crate::client::state::Served;
@@ -68,11 +67,11 @@ impl Client {
         }
         self.shared.set_waiter(Some(waiter.clone()));
         if self.shared.close_asap.load(Relaxed) {
-            // It was killed before there was a wait to end.
+            // The client was killed before its wait was registered.
             self.shared.stop_wait();
         }
         self.pending.blocked = Some(KeyWait { waiter, is_silent: self.output.mode.is_silent(), retries: false });
-        // It is counted when it is answered.
+        // The command is counted when it is answered.
         self.batch.commands = self.batch.commands.saturating_sub(1);
     }
 
@@ -81,7 +80,7 @@ impl Client {
         self.pending.blocked.as_ref().filter(|wait| wait.retries).map(|wait| wait.waiter.terms.shards)
     }
 
-    /// Tries the waiting command again where its client stands, and serves those behind it; its shards are held.
+    /// Retries the blocked command with its shards held, then serves the waiters behind it.
     pub(crate) fn retry(&mut self, held: &mut ShardHold<'_>) {
         self.retry_own(held);
         self.serve_ready(held);
@@ -93,7 +92,7 @@ impl Client {
         let (waiter, is_silent) = (wait.waiter.clone(), wait.is_silent);
         waiter.take_asked_back();
         let reply = self.run_waiting(&waiter, held);
-        // Others stayed behind it when it was told to come: whatever came of it, it is their turn now.
+        // The waiters behind this one were held back for its retry, so serve them whatever its result.
         let database = waiter.terms.database;
         self.effects.ready.extend(waiter.keys.iter().map(|key| ReadyKey { database, key: key.clone() }));
         let Some(reply) = reply else { return };
@@ -108,7 +107,7 @@ impl Client {
     /// Runs the commands that wait for keys which have changed, until no such key is left.
     #[cold]
     pub(crate) fn serve_ready(&mut self, held: &mut ShardHold<'_>) {
-        // What woke them may have taken long, and what it left may have expired by now.
+        // The waking command may have been slow, and its keys may have expired since.
         self.batch.now_us = self.batch.now_us.max(time::wall_us());
         self.batch.now_ms = self.batch.now_us.div_euclid(1000);
         while let Some(ready) = self.effects.ready.pop_front() {
@@ -128,7 +127,7 @@ impl Client {
                         waiter.ask_back();
                         self.tell(&waiter, ConnectionMessage::Retry);
                     }
-                    // Whoever waits behind it stays behind it.
+                    // Later waiters must not overtake this one.
                     break;
                 }
                 if let Some(reply) = self.run_waiting(&waiter, held) {
@@ -160,7 +159,7 @@ impl Client {
         (self.session.database, self.session.no_touch) = (database, no_touch);
         if self.effects.block.take().is_some() {
             waiter.turn(WaiterState::Served, WaiterState::Waiting);
-            // Its time may have come meanwhile.
+            // The waiter's timeout may have passed meanwhile.
             self.tell(waiter, ConnectionMessage::Look);
             return None;
         }
@@ -189,7 +188,7 @@ impl Client {
         }
     }
 
-    /// Sends the replies of those who were served; they wait for `position` of the log.
+    /// Sends the served waiters their replies, which wait for log `position`.
     pub(crate) fn deliver_served(&mut self, position: u64) {
         for Served { client, reply } in self.outbox.served.drain(..) {
             if let Some(shared) = self.node.clients.get(client) {
@@ -213,7 +212,7 @@ impl Client {
         self.reply.buffer().extend_from_slice(reply);
     }
 
-    /// Its time is over. What is left of the wait is to be taken out of the shards, unless somebody serves it at this moment.
+    /// Ends the wait at its timeout. Returns the waiter to dequeue, unless it is being served right now.
     pub(crate) fn give_up_wait(&mut self) -> Option<Arc<Waiter>> {
         let is_over = self.pending.blocked.as_ref()?.waiter.turn(WaiterState::Waiting, WaiterState::Ended);
         if is_over { self.end_wait(WaitEnd::Timeout) } else { None }
@@ -241,7 +240,7 @@ impl Client {
         Some(wait.waiter)
     }
 
-    /// The connection ends: what is left of a wait.
+    /// Ends the wait of a closing connection. Returns the waiter to dequeue.
     pub(crate) fn abandon_wait(&mut self) -> Option<Arc<Waiter>> {
         let wait = self.pending.blocked.take()?;
         self.shared.set_waiter(None);
@@ -251,8 +250,8 @@ impl Client {
 }
 
 impl Node {
-    /// Takes a waiter whose wait has ended out of the queues of its keys. If it was told to try again, others stay behind it until
-    /// it has: the next of them is told instead.
+    /// Removes an ended waiter from its keys' queues. A pending retry passes to the next waiter, which would otherwise
+    /// be stuck.
     pub(crate) async fn forget_waiter(&self, waiter: &Waiter) {
         let mut held = hold_set(&self.store.shards, shards_of_keys(self, waiter)).await;
         leave_queues(self, waiter, &mut HeldShards(&mut held));

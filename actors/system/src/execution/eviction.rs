@@ -1,8 +1,8 @@
-//! Making room for the next command, by removing keys.
+//! Evicts keys to make room for the next command.
 //!
-//! Room is made before a command takes its shards, so that every shard can be asked in turn, the busy ones left out, and none is
-//! held for longer than one key takes. A pass has a time limit, set by `maxmemory-eviction-tenacity`; what it leaves the next
-//! command or the timer does. While it gets on, commands are allowed, as in Redis; only when no key may go are they refused.
+//! Eviction runs before a command takes its shards. It visits the idle shards in turn and holds each for one key.
+//! `maxmemory-eviction-tenacity` limits the time of a pass; the next command or the timer continues it. As in Redis,
+//! commands are refused only when no key can be evicted.
 
 use crate::client::state::Room;
 use crate::configuration::Live;
@@ -15,7 +15,7 @@ use std::sync::atomic::Ordering::{self, Relaxed};
 
 /// Rounds over all shards, some of them busy and the others without a key to give, after which a pass ends.
 const BUSY_ROUNDS: usize = 64;
-/// Keys between two looks at the clock.
+/// Keys evicted between two clock readings.
 const CLOCK_STEP: usize = 8;
 
 /// Looks whether there is room, and makes some. No shard may be held.
@@ -32,7 +32,7 @@ pub(crate) fn make_room(node: &Node, live: &Live) -> Room {
     evict(node, live, max)
 }
 
-/// The timer's part: goes on where commands have left off, step by step.
+/// Continues eviction from the timer, in bounded steps.
 pub(crate) async fn keep_room(node: &Node) {
     let live = node.configuration.current();
     let max = live.config.max_memory_bytes as usize;
@@ -98,10 +98,10 @@ fn evict(node: &Node, live: &Live, max: usize) -> Room {
     Room::Enough
 }
 
-/// What came of asking a shard.
+/// The result of trying to evict from one shard.
 enum Asked {
     Evicted,
-    /// It has no key that may go.
+    /// The shard has no evictable key.
     Nothing,
     Busy,
 }

@@ -9,13 +9,13 @@ use simurgh_protocol::{CommandError, ShardSet};
 /// Why a request may not run.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum Refusal {
-    /// It names no command that could; the text repeats the request's bytes, whatever they are.
+    /// The command table rejects the request. The error text quotes its raw bytes.
     #[error(transparent)]
     Table(#[from] TableError),
     /// The command may not run now.
     #[error(transparent)]
     Command(#[from] CommandError),
-    /// It is no request but HTTP, which a browser was tricked into sending; it ends the connection.
+    /// An HTTP request, perhaps from a tricked browser. The connection is closed.
     #[error("ERR HTTP is not spoken here")]
     Http,
 }

@@ -1,7 +1,7 @@
-//! KEYS over a large database, and SCAN, in steps: each holds one shard and sees a bounded number of keys. Between two steps the
-//! core serves its other connections, and whoever waits for the shard gets it.
+//! Runs SCAN, and KEYS on a large database, in steps. A step holds one shard for a bounded number of keys. Between
+//! steps, the core and the shard are free for other clients.
 //!
-//! A walk travels with its client like everything of it, so a step may run wherever the client waits for a busy shard.
+//! The walk's state is part of the client, so a step can run on any thread.
 
 use crate::client::Client;
 use crate::client::wait::Walking;

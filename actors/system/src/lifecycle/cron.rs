@@ -1,4 +1,4 @@
-//! The timer actor: what a node does now and then. Expiry in bounded steps, idle clients, limits over all clients.
+//! The timer actor: expires keys in bounded steps, closes idle clients, and enforces limits across clients.
 
 use crate::execution::eviction::keep_room;
 use crate::node::Node;
@@ -72,7 +72,7 @@ impl Actor for Cron {
     }
 }
 
-/// Notes what INFO tells as rates and peaks.
+/// Samples the rates and peaks for INFO.
 fn sample(node: &Node) {
     let (stats, turns) = (&node.stats, node.stats.turns_so_far());
     node.stats.samples.take(Sample {
@@ -97,7 +97,7 @@ fn sample_memory(node: &Node, is_due: bool, last_estimate: &mut usize) {
     }
 }
 
-/// Removes what is due from every shard.
+/// Removes expired keys from every shard.
 async fn expire(node: &Arc<Node>) {
     let live = node.configuration.current();
     if node.debug.expiry_paused.load(Relaxed) || node.store.pause.is_active() || live.config.import_mode {

@@ -1,4 +1,4 @@
-//! A node that runs, and how it stops: first no new requests, then the log, then the end.
+//! A running node and its stop: requests end first, then the append-only file is closed, then the cores stop.
 
 use crate::node::Node;
 use crate::stream::log::Life;

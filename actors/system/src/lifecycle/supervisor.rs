@@ -1,4 +1,4 @@
-//! The supervisor actor: starts the long-lived actors of a node and decides what a failure of one means.
+//! The supervisor actor: starts a node's long-lived actors and handles their failures.
 //!
 //! | child | when it fails |
 //! | --- | --- |
@@ -7,8 +7,8 @@
 //! | log writer, snapshotter | the node stops: recovery goes by what is on the disk |
 //! | the supervisor itself | the node stops, because the children end with it |
 //!
-//! Connections and shards are not its children: they have the kernel's lean mailboxes, and their rules stand in `connection.rs`
-//! (a panic closes that connection) and `shard.rs` (a panic stops the node).
+//! Connections and shards are not supervised. A panic in a connection closes it, and a panic with a shard held stops
+//! the node.
 
 use crate::lifecycle::StartError;
 use crate::lifecycle::cron::Cron;
@@ -21,7 +21,7 @@ use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::oneshot;
 use std::sync::Arc;
 
-/// What a supervisor starts with.
+/// The arguments for starting the supervised actors.
 pub(crate) struct Children {
     pub node: Arc<Node>,
     pub listeners: Vec<Arc<Listener>>,

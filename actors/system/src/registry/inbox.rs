@@ -7,10 +7,10 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 
-/// How a wait ended when nobody could serve it.
+/// How a blocking command ended without being served.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WaitEnd {
-    /// Its time was over, or CLIENT UNBLOCK said so.
+    /// The timeout passed, or CLIENT UNBLOCK forced it.
     Timeout,
     /// CLIENT UNBLOCK with ERROR.
     Error,
@@ -18,38 +18,38 @@ pub enum WaitEnd {
     Denied(Denial),
 }
 
-/// What is sent to a connection.
+/// A message to a connection.
 #[derive(Debug)]
 pub enum ConnectionMessage {
-    /// Its client comes back from a shard that was busy.
+    /// The client returns from a busy shard.
     Back(Box<dyn ShardJob>),
-    /// Close. What is waiting to be sent is dropped.
+    /// Close the connection and drop its pending output.
     Kill,
     /// The permissions of its user have changed.
     UserChanged,
-    /// Something that it may wait for has changed: look again.
+    /// A condition that the connection may wait for has changed.
     Look,
     /// The reply of the command that it waited in; to be sent once the log is safe up to `position`.
     Served {
         /// The reply.
         reply: Vec<u8>,
-        /// What it depends on.
+        /// The log position that the reply depends on.
         position: u64,
     },
-    /// The command that it waits in may be served, but not by the one who saw that.
+    /// The blocked command may succeed now, but the sender could not run it.
     Retry,
-    /// Somebody else has ended its wait.
+    /// Another client ended the wait.
     Unblocked(WaitEnd),
 }
 
 /// A connection's mailbox: bounded, since each sender has a limit of its own (one client, one kill, the output limit).
 ///
-/// Pushes lie beside the messages until the client itself takes them, between two of its commands: wherever it is meanwhile,
-/// they keep their order, and they are shared among all who are sent the same.
+/// Pushes are kept apart from messages until the client takes them between two commands. They keep their order while
+/// the client is away, and receivers share their bytes.
 #[derive(Debug, Default)]
 pub struct Inbox {
     state: Mutex<InboxState>,
-    /// The connection has left its waker and nothing has come since: it need not look under the lock.
+    /// Nothing has arrived since the waker was stored, so a poll can skip the lock.
     is_quiet: AtomicBool,
 }
 
@@ -72,7 +72,7 @@ impl Inbox {
         self.put(|state| state.messages.push(message));
     }
 
-    /// Sends what the client did not ask for; how many bytes of that wait now.
+    /// Queues a push. Returns the bytes of all queued pushes.
     pub fn push(&self, push: Push) -> usize {
         self.put(|state| {
             state.pushed += push.len();
@@ -105,8 +105,8 @@ impl Inbox {
         self.send(ConnectionMessage::Back(client));
     }
 
-    /// Takes what has come, or leaves the waker for what will: nothing means that there is nothing to do. Pushes are left to
-    /// the client, if it is here. Always called by the same task.
+    /// Takes the queued messages, or stores the waker and returns `None` if there is no work. The client takes pushes
+    /// itself, if it is here. Only one task may call this.
     #[inline]
     pub fn take(&self, waker: &Waker, is_client_here: bool) -> Option<Vec<ConnectionMessage>> {
         if self.is_quiet.load(Ordering::Acquire) {

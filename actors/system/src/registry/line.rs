@@ -1,8 +1,8 @@
 //! One client as a line of CLIENT LIST, with the fields of Redis 8.2.
 //!
-//! Every value is this server's own. Where Redis has something that is not here, the field says so: `fd` is -1 (the kernel's
-//! seam keeps descriptors to itself), `argv-mem` is 0 but for the caller (arguments lie in the query buffer), and a reply
-//! buffer above 16 KiB shows its excess as `oll` and `omem`, where monitoring looks for clients that do not read.
+//! Three fields differ from Redis. `fd` is -1, because the kernel crate hides descriptors. `argv-mem` is 0 except for
+//! the caller, because arguments stay in the query buffer. Output beyond 16 KiB shows as `oll` and `omem`, which
+//! monitoring tools use to find slow readers.
 
 use crate::registry::shared::ClientShared;
 use crate::registry::subscriptions::SubscriptionKind;
@@ -12,7 +12,7 @@ use simurgh_protocol::command::Command;
 use std::io::Write;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// What Redis keeps of a reply in the client itself; the rest is its output list.
+/// The size of Redis's fixed reply buffer. The excess counts as the output list.
 const OUTPUT_OWN: u64 = 16 * 1024;
 
 /// The value of a field. With `Display`, formatting takes most of the time of CLIENT LIST.
@@ -76,7 +76,7 @@ pub(crate) fn line(client: &ClientShared) -> String {
     String::from_utf8_lossy(&out).trim_end().to_owned()
 }
 
-/// Writes what is known of a client as one line.
+/// Writes one line of CLIENT LIST.
 pub(crate) fn write_line(out: &mut Vec<u8>, client: &ClientShared, argument_bytes: usize, now_ms: i64) {
     let texts = client.texts().clone();
     let pushed = client.inbox.pushed() as u64;

@@ -90,13 +90,13 @@ impl Clients {
         self.lock().by_id.len()
     }
 
-    /// Whether nobody is connected.
+    /// Whether no client is connected.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }
 
-    /// All of them, without those that have been told to close.
+    /// All clients, except killed ones.
     #[must_use]
     pub fn all(&self) -> Vec<Arc<ClientShared>> {
         let stays = |client: &&Arc<ClientShared>| !client.close_asap.load(Ordering::Relaxed);
@@ -113,7 +113,7 @@ impl Clients {
         self.lock().by_core.get(&core).copied().unwrap_or(0)
     }
 
-    /// One of them.
+    /// The client with this id.
     #[must_use]
     pub fn get(&self, id: u64) -> Option<Arc<ClientShared>> {
         self.lock().by_id.get(&id).cloned()

@@ -12,7 +12,7 @@ use simurgh_protocol::resp::Protocol;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// What is sent to a client that has not asked for it just now.
+/// Output that does not answer a request.
 #[derive(Clone, Debug)]
 pub enum Push {
     /// A line of MONITOR, the same in both protocols.
@@ -29,7 +29,7 @@ pub enum Push {
 }
 
 impl Push {
-    /// Its length in bytes.
+    /// The length in bytes.
     #[must_use]
     #[expect(clippy::len_without_is_empty, reason = "no push is empty")]
     pub fn len(&self) -> usize {
@@ -38,7 +38,7 @@ impl Push {
         }
     }
 
-    /// Appends it as the client's protocol has it.
+    /// Appends the push in the client's protocol.
     pub(crate) fn write(&self, out: &mut Vec<u8>, protocol: Protocol) {
         match (self, protocol) {
             (Self::Line(bytes), _)
@@ -53,14 +53,14 @@ impl Push {
     }
 }
 
-/// The output limit of somebody who is sent pushes.
+/// The output limit for a receiver of pushes.
 fn limit_of(config: &Config, receiver: &ClientShared) -> OutputLimit {
     let is_monitor = receiver.is_monitor.load(Relaxed);
     output_limit(config, is_monitor, receiver.subscriptions.any(), true)
 }
 
 impl Clients {
-    /// Leaves a push to a client. One that does not read what it is sent is cut, and nobody waits for it.
+    /// Queues a push without waiting. A receiver beyond its output limit is disconnected.
     pub(crate) fn push(&self, config: &Config, receiver: &ClientShared, push: Push) {
         if receiver.close_asap.load(Relaxed) {
             return;

@@ -21,13 +21,13 @@ pub struct ClientTexts {
 }
 
 impl ClientTexts {
-    /// Memory that they hold, in bytes.
+    /// The memory of these buffers, in bytes.
     pub(crate) fn memory(&self) -> usize {
         self.name.capacity() + self.lib_name.capacity() + self.lib_ver.capacity()
     }
 }
 
-/// What others may know of a client.
+/// The part of a client's state that other threads can read.
 #[derive(Debug)]
 pub struct ClientShared {
     pub id: u64,
@@ -58,7 +58,7 @@ pub struct ClientShared {
     pub output_peak: AtomicU64,
     /// A request of its waits for the end of a pause.
     pub(super) is_paused: AtomicBool,
-    /// Its part of the memory of all clients.
+    /// This client's share of the total client memory.
     pub counted_memory: AtomicU64,
     /// Memory of its buffers when its memory was last looked at; not a size of any when more than buffers may have changed.
     pub measured_buffers: AtomicU64,
@@ -70,19 +70,19 @@ pub struct ClientShared {
     pub commands: AtomicU64,
     pub no_evict: AtomicBool,
     pub no_touch: AtomicBool,
-    /// It is where imported data comes from.
+    /// CLIENT IMPORT-SOURCE is on.
     pub is_import_source: AtomicBool,
-    /// It goes where it is sent (CLIENT CAPA REDIRECT).
+    /// The client follows redirects (CLIENT CAPA REDIRECT).
     pub may_redirect: AtomicBool,
     pub is_monitor: AtomicBool,
-    /// It waits in a command.
+    /// The client is in a blocking command.
     pub is_blocked: AtomicBool,
     /// The command that it waits in.
     pub waiter: Mutex<Option<Arc<Waiter>>>,
     pub close_asap: AtomicBool,
-    /// What it is subscribed to.
+    /// The client's channels and patterns.
     pub subscriptions: Subscriptions,
-    /// How it tracks keys.
+    /// The client's CLIENT TRACKING options.
     pub tracking: TrackingMode,
     /// The size of the structures that every client has, in bytes.
     pub fixed_memory: AtomicUsize,
@@ -165,7 +165,7 @@ impl ClientShared {
         self.watched.lock().unwrap_or_else(PoisonError::into_inner).as_ref().is_some_and(WatchFlag::is_set)
     }
 
-    /// Whether it waits: in a command, or for the end of a pause.
+    /// Whether the client is blocked or paused.
     pub(crate) fn waits(&self) -> bool {
         self.is_paused.load(Ordering::Relaxed) || self.is_blocked.load(Ordering::Relaxed)
     }
@@ -230,7 +230,7 @@ impl ClientShared {
         (now_ms - self.last_interaction_ms.load(Ordering::Relaxed)).max(0) / 1000
     }
 
-    /// Tells the connection to close. If it waits in a command, nobody serves that any more: what it was given would be lost.
+    /// Asks the connection to close. Its blocked command is no longer served, because the popped item would be lost.
     pub fn kill(&self) {
         self.close_asap.store(true, Ordering::Relaxed);
         self.stop_wait();

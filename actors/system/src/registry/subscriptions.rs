@@ -1,15 +1,15 @@
-//! What one client is subscribed to. It lies beside what else others may know of a client, so that the registry can be cleaned
-//! however a connection ends; only the client itself changes it, and the numbers are there without the lock.
+//! One client's subscriptions. They are shared state, so that the registry can be cleaned up however the connection
+//! ends. Only the client changes them, and their counts can be read without the lock.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// A channel's or pattern's name, shared by the registry and everybody who is subscribed to it.
+/// The name of a channel or pattern, shared by the registry and the subscribers.
 pub type ChannelName = Arc<[u8]>;
 
-/// What one can be subscribed to.
+/// The kinds of subscription.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum SubscriptionKind {
     /// A channel (SUBSCRIBE).
@@ -20,7 +20,7 @@ pub enum SubscriptionKind {
     ShardChannel,
 }
 
-/// What a subscription costs beside its name, here and in the registry, about.
+/// The approximate overhead of a subscription, here and in the registry.
 const SUBSCRIPTION_BYTES: usize = 3 * size_of::<ChannelName>();
 
 /// The names of one kind.
@@ -69,7 +69,7 @@ impl Subscriptions {
             .any(|kind| self.count(*kind) > 0)
     }
 
-    /// The number that confirmations tell: that of channels and patterns together, or that of shard channels.
+    /// The count in a confirmation: channels plus patterns, or shard channels alone.
     #[must_use]
     pub fn told(&self, kind: SubscriptionKind) -> usize {
         match kind {
@@ -80,7 +80,7 @@ impl Subscriptions {
         }
     }
 
-    /// Memory that they take, in bytes, about. Subscribers of a channel share its name; each of them counts it.
+    /// The approximate memory in bytes. A shared name counts for each subscriber.
     pub(crate) fn memory(&self) -> usize {
         let kinds = [&self.channels, &self.patterns, &self.shard_channels];
         kinds.iter().map(|kind| kind.count.load(Relaxed) * SUBSCRIPTION_BYTES + kind.bytes.load(Relaxed)).sum()

@@ -1,4 +1,4 @@
-//! How a client tracks. Others look at it when they invalidate, so it is a set of bits and two numbers without a lock.
+//! A client's tracking options. They are atomics, because other threads read them to invalidate.
 
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicU8, AtomicU64, AtomicUsize};
@@ -8,17 +8,17 @@ use std::sync::atomic::{AtomicU8, AtomicU64, AtomicUsize};
 pub struct TrackingFlags(u8);
 
 impl TrackingFlags {
-    /// It tracks.
+    /// Tracking is on.
     pub const ON: Self = Self(1);
-    /// It hears of all keys, or of those with certain prefixes, read or not.
+    /// Keys are invalidated by prefix, read or not.
     pub const BCAST: Self = Self(1 << 1);
-    /// Only what is read right behind CLIENT CACHING YES is tracked.
+    /// Only the command after CLIENT CACHING YES is tracked.
     pub const OPTIN: Self = Self(1 << 2);
-    /// What is read right behind CLIENT CACHING NO is not.
+    /// The command after CLIENT CACHING NO is not tracked.
     pub const OPTOUT: Self = Self(1 << 3);
-    /// It does not hear of what it changes itself.
+    /// The client gets no invalidations for its own changes.
     pub const NOLOOP: Self = Self(1 << 4);
-    /// The client that was to hear in its place has gone.
+    /// The redirect target has disconnected.
     pub const BROKEN: Self = Self(1 << 5);
 
     /// Whether all of `other` is set.
@@ -39,11 +39,11 @@ impl TrackingFlags {
 pub struct TrackingMode {
     bits: AtomicU8,
     redirect: AtomicU64,
-    /// What its prefixes take.
+    /// The memory of the client's prefixes.
     prefix_bytes: AtomicUsize,
 }
 
-/// What a prefix costs beside its bytes, about: its place in the table, and its client's place there.
+/// The approximate overhead of a prefix and its client in the table.
 const PREFIX_BYTES: usize = 64;
 
 impl TrackingMode {
@@ -54,13 +54,13 @@ impl TrackingMode {
         TrackingFlags(self.bits.load(Relaxed))
     }
 
-    /// The number of the client that hears in its place; 0 where there is none.
+    /// The id of the redirect target, or 0.
     #[must_use]
     pub fn redirect(&self) -> u64 {
         self.redirect.load(Relaxed)
     }
 
-    /// The number as CLIENT LIST and CLIENT GETREDIR tell it: -1 without tracking.
+    /// The redirect target for CLIENT LIST and CLIENT GETREDIR: -1 without tracking.
     #[must_use]
     pub fn redirect_told(&self) -> i64 {
         if self.get().has(TrackingFlags::ON) { i64::try_from(self.redirect()).unwrap_or(i64::MAX) } else { -1 }
@@ -76,7 +76,7 @@ impl TrackingMode {
         self.prefix_bytes.fetch_add(PREFIX_BYTES + prefix.len(), Relaxed);
     }
 
-    /// It has no prefixes any more.
+    /// Resets the memory counted for prefixes.
     pub(crate) fn forget_prefixes(&self) {
         self.prefix_bytes.store(0, Relaxed);
     }
@@ -86,7 +86,7 @@ impl TrackingMode {
         self.bits.store(mode.0, Relaxed);
     }
 
-    /// The client that was to hear has gone.
+    /// Records that the redirect target has disconnected.
     pub(crate) fn set_broken(&self) {
         self.bits.fetch_or(TrackingFlags::BROKEN.0, Relaxed);
     }

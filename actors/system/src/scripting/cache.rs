@@ -1,5 +1,5 @@
-//! The texts of scripts, by their digests. Those that came with EVAL are kept as long as they are among the last used;
-//! those of SCRIPT LOAD until SCRIPT FLUSH.
+//! The script cache, by digest. Scripts from EVAL are evicted by least recent use. Scripts from SCRIPT LOAD stay until
+//! SCRIPT FLUSH.
 
 use simurgh_scripting::{DIGEST_LENGTH, Script, ScriptFlags};
 use std::borrow::Cow;
@@ -12,7 +12,7 @@ const EVAL_SCRIPTS_MAX: usize = 500;
 #[derive(Debug)]
 struct Kept {
     script: Arc<Script>,
-    /// When it was used last, if it may be evicted.
+    /// The last use, for a script that may be evicted.
     used: Option<u64>,
 }
 

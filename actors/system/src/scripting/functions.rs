@@ -1,10 +1,10 @@
-//! The libraries of functions that this node has, and how they come in: FUNCTION LOAD and RESTORE, the log, a base file.
+//! The node's function libraries, loaded by FUNCTION LOAD, FUNCTION RESTORE or recovery.
 //!
-//! What is here is texts and names. The engine of the core that takes a library in runs its text once, which tells the names of
-//! its functions; the other cores' engines load it when they are first asked for one of those. So a function's call needs
-//! just the library as of now, by its number, and a change is seen by every core before its reply is sent.
+//! Only sources and names are stored here. The loading core runs a source once to learn its function names. Other cores
+//! load it at their first call. Each call looks up the current library by number, so all cores see a change before it
+//! is answered.
 //!
-//! Whoever changes libraries holds every shard, so the log has the changes in the order in which they were made.
+//! A change of libraries holds every shard, so changes are logged in order.
 
 use super::{Engines, Scripting, with_engine};
 use crate::scripting::write_script_log;
@@ -19,7 +19,7 @@ use std::sync::{Arc, MutexGuard, PoisonError};
 
 /// How long a library may take to register its functions, in ns.
 const LOAD_NS_MAX: u64 = 500_000_000;
-/// The same for all of a payload.
+/// The time limit for all libraries of one FUNCTION RESTORE.
 const RESTORE_NS_MAX: u64 = 5_000_000_000;
 
 /// Why libraries are not changed.
@@ -42,13 +42,13 @@ pub(crate) enum LibraryError {
 }
 
 impl LibraryError {
-    /// As a client is told.
+    /// The error reply.
     pub fn reply(&self) -> CommandError {
         CommandError::Repeats(self.to_string().into_bytes().into())
     }
 }
 
-/// What is done where a library of the same name is there.
+/// The action when a library of the same name exists.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Collision {
     Refuse,
@@ -60,9 +60,9 @@ pub(crate) enum Collision {
 pub(crate) enum LoadTimeLimit {
     /// As FUNCTION LOAD has it.
     Usual,
-    /// The same, but until this moment of the monotonic clock at most.
+    /// The usual limit, but no later than this monotonic time.
     Until(u64),
-    /// It has been loaded before: the node starts.
+    /// No limit: the node is starting, and the library has loaded before.
     Endless,
 }
 
@@ -193,7 +193,7 @@ impl Libraries {
             if policy == Policy::Append && all.by_name.contains_key(&library.name) {
                 return Err(LibraryError::Collides(library.name.clone()));
             }
-            // Those that are replaced go first: what arrives may have moved functions between libraries.
+            // Remove replaced libraries first, because a function may have moved to another library.
             all.take(&library.name);
         }
         for library in arriving.functions.into_values().map(|(library, _)| library) {
@@ -205,7 +205,7 @@ impl Libraries {
     }
 }
 
-/// What FUNCTION RESTORE does with libraries that are there.
+/// How FUNCTION RESTORE treats existing libraries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Policy {
     Flush,
@@ -220,7 +220,7 @@ impl Scripting {
     }
 }
 
-/// Runs a library's text on an engine of this core, which tells its functions.
+/// Runs a library's source on this core to learn its functions.
 pub(crate) fn register(
     scripting: &Scripting,
     library: &Library,

@@ -1,6 +1,6 @@
-//! Whether a request may write, by what the script that it runs says of itself: for CLIENT PAUSE and EXEC.
+//! Decides from a script's flags whether its request may write. CLIENT PAUSE and EXEC need this.
 //!
-//! A script with flags writes unless it says that it does not, EVAL_RO or not; without flags, its command decides.
+//! A script with flags may write unless it has `no-writes`, even under EVAL_RO. Without flags, the command decides.
 
 use crate::scripting::Scripting;
 use crate::scripting::cache::digest_of;

@@ -22,7 +22,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// What the node knows of scripts.
+/// A node's scripting state.
 #[derive(Debug, Default)]
 pub struct Scripting {
     /// Tells the engines of nodes apart that share a thread, as in the simulator.
@@ -34,9 +34,9 @@ pub struct Scripting {
     pub(crate) wide: wide::Wide,
     /// Memory of the engine that ran last, in bytes.
     pub(crate) engine_bytes: AtomicU64,
-    /// The same of those that run functions.
+    /// The memory of the engines that run functions.
     pub(crate) function_engine_bytes: AtomicU64,
-    /// DEBUG SET-DISABLE-DENY-SCRIPTS: scripts may look at clients and the server.
+    /// DEBUG SET-DISABLE-DENY-SCRIPTS: scripts may call commands about clients and the server.
     pub(crate) looks_at_server: AtomicBool,
     libraries: Mutex<Libraries>,
     next_library: AtomicU64,
@@ -61,7 +61,7 @@ impl Scripting {
         Self { seed, ..Self::default() }
     }
 
-    /// What scripts and functions take.
+    /// The memory figures of scripts and functions.
     pub(crate) fn figures(&self) -> Figures {
         let libraries = self.libraries();
         Figures {
@@ -96,13 +96,13 @@ pub(crate) enum Engines {
     Functions,
 }
 
-/// An engine, for which node it is, and as of when it knows what there is to run.
+/// An engine, its node, and the version of the scripts or libraries that it holds.
 struct Owned {
     /// In a place of its own: each script takes it out of the idle ones and puts it back.
     engine: Box<LuaEngine>,
     which: Engines,
     seed: u64,
-    /// Of scripts, how many times their cache was flushed; of functions, how many times libraries have gone.
+    /// The count of cache flushes for scripts, or of library removals for functions.
     as_of: u64,
 }
 
@@ -117,8 +117,8 @@ const IDLE_MAX: usize = 4;
 const LIBRARIES_PER_STALE: usize = 16;
 
 impl Owned {
-    /// Whether the engine can go on, knowing what is known now. Scripts are forgotten with their engine; libraries one by one,
-    /// since their functions may have a state.
+    /// Updates the engine, or returns false if it must be replaced. A script flush replaces the engine. Libraries are
+    /// removed one by one, because the others may have state.
     fn catch_up(&mut self, scripting: &Scripting, which: Engines, as_of: u64) -> bool {
         if self.seed != scripting.seed {
             return false;
@@ -145,7 +145,7 @@ impl Owned {
     }
 }
 
-/// An engine of this core that knows what is known now.
+/// An up-to-date engine of this core.
 fn engine(scripting: &Scripting, which: Engines) -> Result<Owned, CommandError> {
     let as_of = match which {
         Engines::Scripts => scripting.cache().flushes(),
@@ -155,7 +155,7 @@ fn engine(scripting: &Scripting, which: Engines) -> Result<Owned, CommandError> 
         let at = idle.iter().position(|owned| owned.which == which)?;
         Some(idle.swap_remove(at))
     };
-    // One that cannot go on is gone before a new one is made.
+    // Drop an outdated engine before creating its replacement.
     while let Some(mut owned) = IDLE.with_borrow_mut(take) {
         if owned.catch_up(scripting, which, as_of) {
             return Ok(owned);

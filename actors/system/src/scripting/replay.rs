@@ -5,7 +5,7 @@ use crate::scripting::functions::{Collision, Libraries, LibraryError, LoadTimeLi
 use simurgh_protocol::command::{Command, ConnectionCommand, check_arity};
 use simurgh_protocol::{Args, CommandError};
 
-/// Does again what the log says was done to the libraries; nothing if the command is not about them.
+/// Replays a logged change of the libraries. Returns `None` for other commands.
 pub(crate) fn replay_function(
     scripting: &Scripting,
     command: Command,

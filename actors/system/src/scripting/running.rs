@@ -1,7 +1,6 @@
-//! The scripts that run for longer than a slice, as seen from outside: what each holds, whether it has changed data, whether it
-//! is to end.
+//! The registry of scripts that outlast one slice: their shards, whether they have written, and whether they are killed.
 //!
-//! A script that ends within its first slice is never entered here, and nobody could have noticed it.
+//! Shorter scripts are never registered.
 
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
@@ -12,26 +11,26 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 const BUSY_EVAL: &str = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.";
 const BUSY_FUNCTION: &str = "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE.";
 
-/// What kind of script.
+/// The command family that started a script.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ScriptKind {
-    /// Of EVAL and its like, which SCRIPT KILL ends.
+    /// EVAL and its variants; ended by SCRIPT KILL.
     Eval,
-    /// Of FCALL and its like, which FUNCTION KILL ends.
+    /// FCALL and FCALL_RO; ended by FUNCTION KILL.
     Function,
 }
 
 /// A call of a function, for FUNCTION STATS.
 #[derive(Clone, Debug)]
 pub(crate) struct FunctionCall {
-    /// Of the function.
+    /// The function's name.
     pub name: Box<str>,
     /// The words of the call.
     pub words: Box<[Box<[u8]>]>,
 }
 
 impl FunctionCall {
-    /// Of `name`, as it was requested.
+    /// Copies the request that calls `name`.
     pub fn new(name: &str, request: &[&[u8]]) -> Self {
         Self { name: name.into(), words: request.iter().map(|word| (*word).into()).collect() }
     }
@@ -47,9 +46,9 @@ pub(crate) enum ScriptFate {
 /// A script that has run for longer than a slice.
 #[derive(Debug)]
 pub(crate) struct LongScript {
-    /// Whose it is.
+    /// The id of the calling client.
     pub client: u64,
-    /// What was called, if it is a function.
+    /// The call, for a function.
     pub call: Option<FunctionCall>,
     pub started_ns: u64,
     pub slow_after_ns: u64,
@@ -57,7 +56,7 @@ pub(crate) struct LongScript {
     pub held: Mutex<ShardSet>,
     pub fate: OnceLock<ScriptFate>,
     pub is_killed: AtomicBool,
-    /// It runs for longer than `busy-reply-threshold`.
+    /// The script has exceeded `busy-reply-threshold`.
     pub is_slow: AtomicBool,
 }
 
@@ -71,7 +70,7 @@ impl LongScript {
         *self.held.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether it has changed data.
+    /// Whether the script has changed data.
     pub fn has_written(&self) -> bool {
         self.fate.get() == Some(&ScriptFate::Writes)
     }
@@ -81,13 +80,13 @@ impl LongScript {
         *self.fate.get_or_init(|| fate) == fate
     }
 
-    /// Whether others are told that it makes the node busy.
+    /// Whether the script causes BUSY replies.
     pub fn is_slow(&self) -> bool {
         self.is_slow.load(Ordering::Acquire)
     }
 }
 
-/// All of them.
+/// All running long scripts.
 #[derive(Debug, Default)]
 pub(crate) struct LongScripts {
     scripts: Mutex<Vec<Arc<LongScript>>>,
@@ -100,9 +99,9 @@ pub(crate) struct LongScripts {
 pub(crate) enum NotKilled {
     /// None runs.
     NotBusy,
-    /// It has changed data, which nobody takes back.
+    /// The script has changed data, and there is no rollback.
     HasWritten,
-    /// It is of the other kind.
+    /// The script needs the other KILL command.
     OtherKind(ScriptKind),
 }
 
@@ -166,7 +165,7 @@ impl LongScripts {
         self.scripts().iter().filter(|script| script.is_slow()).fold(ShardSet::EMPTY, |set, script| set | script.held())
     }
 
-    /// What those are told who need one of these shards.
+    /// The BUSY error for a request that needs these shards.
     pub fn busy_error(&self, wanted: ShardSet) -> CommandError {
         let is_function = |script: &Arc<LongScript>| {
             script.is_slow()
@@ -198,7 +197,7 @@ impl LongScripts {
 }
 
 impl NotKilled {
-    /// What the one is told who wanted to kill.
+    /// The reply to the KILL command.
     pub fn error(self) -> CommandError {
         CommandError::Text(match self {
             Self::NotBusy => "NOTBUSY No scripts in execution right now.",

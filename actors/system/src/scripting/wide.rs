@@ -1,8 +1,6 @@
-//! Which scripts take all shards though they name keys: those that have wanted keys that they had not named, and could not
-//! have their shards at once.
+//! Remembers scripts that restarted because an undeclared key's shard was busy. Their later runs take all shards.
 //!
-//! A script is known here by the hash of its text, digest or name, as the request has it. To take one for another costs
-//! nothing but parallel work.
+//! A script is identified by a hash of the source, digest or name in its request. A collision only reduces parallelism.
 
 use simurgh_protocol::Args;
 use simurgh_storage::Layout;

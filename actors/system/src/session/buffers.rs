@@ -1,5 +1,5 @@
-//! The buffers of connections that have something to do: lent by their core for as long as there are requests to execute or replies to
-//! send, so that ten thousand idle connections take none.
+//! Each core's pool of connection buffers. A connection borrows them only while it has requests or replies, so idle
+//! connections hold none.
 
 use crate::client::Client;
 use crate::client::incoming::LentIncoming;
@@ -15,7 +15,7 @@ const POOLED_BYTES_MAX: usize = 256 * 1024;
 /// How many of each a core keeps.
 const POOLED: usize = 16;
 
-/// What a connection needs while it has requests to execute or replies to send, and at no other time.
+/// The buffers of an active connection.
 struct Buffers {
     incoming: LentIncoming,
     replies: Vec<u8>,
@@ -26,7 +26,7 @@ thread_local! {
     static POOL: RefCell<Vec<Buffers>> = const { RefCell::new(Vec::new()) };
 }
 
-/// How much a read may bring at least. Who has not authenticated gets little, as one of many who may not be welcome.
+/// The minimum room for a read. It is small before authentication, to bound the memory of unknown clients.
 pub(crate) fn read_room(client: &Client) -> usize {
     if client.session.authenticated { READ_ROOM } else { READ_ROOM_UNAUTHENTICATED }
 }

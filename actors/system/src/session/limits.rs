@@ -1,18 +1,16 @@
-//! What a client's buffers may take.
+//! The limits on a client's buffers.
 //!
-//! - **Query buffer**: what has come of an unfinished request, and what MULTI has queued, up to `client-query-buffer-limit`.
-//! - **Output**: replies that wait, up to `client-output-buffer-limit`. As in Redis a reply that is larger than the hard limit is not sent
-//!   at all, but for what Redis keeps elsewhere and does not count; the soft limit looks at what an attempt to
-//!   send has left.
-//! - **Before authentication**: 1 KiB of output, so that nobody without a password can make the node remember anything
-//!   (CVE-2025-21605).
-//! - **All clients together**: `maxmemory-clients`; the largest goes first, by powers of two as in Redis.
+//! - **Query buffer**: an unfinished request plus the commands queued by MULTI, up to `client-query-buffer-limit`.
+//! - **Output**: unsent replies, up to `client-output-buffer-limit`. As in Redis, a reply beyond the hard limit is not
+//!   sent, and the size of Redis's fixed reply buffer is not counted. The soft limit applies to the bytes left after a
+//!   send.
+//! - **Before authentication**: 1 KiB of output, so that a client without the password cannot fill memory (CVE-2025-21605).
+//! - **All clients together**: `maxmemory-clients`; the largest is disconnected first, by powers of two as in Redis.
 //!
-//! Redis goes on executing for a client that does not read, up to its limit, which is infinite unless configured. Here such a client
-//! is not executed any further once 1 MiB waits for it: its requests stay in the read buffer, as far as that goes, and in the
-//! socket, TCP tells the sender, and nothing is lost when it reads again. A configured limit is a wish to see the client cut, not stalled: then execution goes
-//! on until the limit is exceeded, wherever it lies. What is pushed has no request to hold back: subscribers have a limit of
-//! their own, and monitors get it too where normal clients have none.
+//! Redis keeps executing for a client that does not read. Here execution pauses at 1 MiB of pending output: requests
+//! stay in the read buffer and the socket until the client reads again. With a configured limit, execution continues
+//! until that limit disconnects the client. Pushes cannot be paused, so subscribers have their own limit. Monitors use
+//! it too if normal clients have none.
 
 use crate::client::Client;
 use crate::client::output::OUTPUT_UNCOUNTED;
@@ -21,7 +19,7 @@ use crate::registry::limits::{clients_max, output_limit};
 use crate::registry::line::line;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// What a client's memory must have changed by to be counted anew, where there is no limit.
+/// Without a limit, a client's memory is recounted only after it changes by this much.
 const COUNTED_STEP: u64 = 64 * 1024;
 /// Input that is not measured when it comes, but when nothing is left to execute.
 const INPUT_UNMEASURED: usize = 64 * 1024;

@@ -1,7 +1,7 @@
 //! The listener actor: accepts connections on one address and deals them out to the cores in turn.
 //!
-//! An error of `accept` never stops the others (CVE-2025-48367): a connection that was gone before it was accepted is skipped,
-//! and when the process is out of descriptors the listener waits a little and goes on.
+//! An `accept` error never stops the listener (CVE-2025-48367). An aborted connection is skipped, and without
+//! descriptors the listener retries after a pause.
 
 use crate::access::audit_line::AuditLine;
 use crate::node::Node;

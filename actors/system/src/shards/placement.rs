@@ -119,8 +119,7 @@ pub(crate) fn place_key(bytes: &[u8], layout: &Layout, note: &mut impl FnMut(u64
     KeyPlace { hash: key.hash, slot: key.slot() as u16, shard: layout.shard_of(&key) as u16 }
 }
 
-/// The shards of the keys that a count or a keyword in the request finds. A keyword that stands there twice may be a key
-/// or a name the first time, so then all shards are held.
+/// The shards of keys that are located by a count or a keyword. A repeated keyword is ambiguous, so it takes all shards.
 fn shards_of_specs(spec: &CommandSpec, args: &Args<'_>, layout: &Layout, note: &mut impl FnMut(u64)) -> ShardSet {
     for key_spec in spec.keys {
         match key_spec.begin {
@@ -137,7 +136,7 @@ fn shards_of_specs(spec: &CommandSpec, args: &Args<'_>, layout: &Layout, note: &
     let found = each_key(spec, args, |key| shards.insert(place_key(args.at(key.index), layout, note).shard()));
     match found {
         Ok(()) if !shards.is_empty() => shards,
-        // The handler has the better error text, but may look at a key before it comes to that.
+        // The handler gives the better error, but may read a key first.
         Ok(()) | Err(_) => ShardSet::below(layout.shards),
     }
 }
@@ -157,7 +156,7 @@ fn shards_of_range(range: KeyRange, args: &Args<'_>, layout: &Layout, note: &mut
             shards.insert(place_key(bytes, layout, note).shard());
         }
     }
-    // A request without any key (too few arguments) is refused by its arity; until then it needs somewhere to stand.
+    // A request with too few arguments has no key. It takes shard 0 and then fails the arity check.
     if shards.is_empty() { ShardSet::one(0) } else { shards }
 }
 

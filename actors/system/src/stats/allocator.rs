@@ -1,6 +1,6 @@
 //! The interface to the allocator of the process, which the binary provides.
 
-/// What the allocator says of itself.
+/// The allocator's statistics.
 #[derive(Clone, Copy, Debug, Default)]
 #[expect(missing_docs, reason = "the names that INFO and MEMORY STATS give")]
 pub struct AllocatorFigures {
@@ -15,9 +15,9 @@ pub struct AllocatorFigures {
 pub struct Allocator {
     /// Bytes that the process has allocated and not freed.
     pub allocated: fn() -> usize,
-    /// Its figures.
+    /// Reads the statistics.
     pub figures: fn() -> AllocatorFigures,
-    /// Everything it can say, for a person.
+    /// The allocator's full report, as text.
     pub report: fn() -> String,
     /// Gives unused memory back to the system.
     pub purge: fn(),

@@ -13,7 +13,7 @@ const WORDS_MAX: usize = 32;
 /// How many bytes of a word are kept.
 const WORD_BYTES_MAX: usize = 128;
 
-/// What commands are kept for.
+/// The reason for logging a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CommandLogKind {
     /// Their time, in microseconds.
@@ -43,12 +43,12 @@ impl CommandLogKind {
     }
 }
 
-/// One command.
+/// One entry of a command log.
 #[derive(Debug)]
 pub(crate) struct LoggedCommand {
     id: i64,
     time_s: i64,
-    /// What it is kept for: microseconds or bytes.
+    /// The duration in microseconds, or the size in bytes.
     amount: u64,
     words: Vec<Vec<u8>>,
     address: String,
@@ -90,7 +90,7 @@ impl CommandLogs {
     }
 }
 
-/// The words of a command as they are kept: long ones and many of them cut, with a note of what is missing.
+/// A command's words, truncated in length and number, with a note of the omitted amount.
 fn kept_words(command: Command, args: &Args<'_>) -> Vec<Vec<u8>> {
     let count = args.len();
     let kept = if count > WORDS_MAX { WORDS_MAX - 1 } else { count };

@@ -55,7 +55,7 @@ impl LatencyEvent {
     }
 }
 
-/// What LATENCY knows: its events by name.
+/// The events of LATENCY, by name.
 #[derive(Debug, Default)]
 pub struct LatencyMonitor {
     pub events: BTreeMap<&'static str, LatencyEvent>,

@@ -1,4 +1,4 @@
-//! What the node counts, for INFO. Relaxed atomics: each is a fact by itself.
+//! The node's counters for INFO. They are independent, so relaxed atomics suffice.
 
 pub mod allocator;
 pub mod command_log;
@@ -21,19 +21,19 @@ use std::sync::{Arc, Mutex, OnceLock};
 pub struct Counter(AtomicU64);
 
 impl Counter {
-    /// Adds to it.
+    /// Adds `amount`.
     #[inline]
     pub fn add(&self, amount: u64) {
         self.0.fetch_add(amount, Ordering::Relaxed);
     }
 
-    /// Its value.
+    /// The current count.
     #[must_use]
     pub fn get(&self) -> u64 {
         self.0.load(Ordering::Relaxed)
     }
 
-    /// Sets it.
+    /// Overwrites the count.
     pub fn set(&self, value: u64) {
         self.0.store(value, Ordering::Relaxed);
     }
@@ -47,17 +47,17 @@ const LANES: usize = 16;
 #[repr(align(64))]
 struct CounterLane(AtomicU64);
 
-/// A counter of what every batch adds to: each thread counts in a lane of its own, so that it costs a load and a store and no other
-/// core's cache is disturbed. Whoever reads adds up.
+/// A counter that every batch updates. Each thread has its own lane, which avoids atomic additions and shared cache
+/// lines. Readers sum the lanes.
 #[derive(Debug, Default)]
 pub struct BusyCounter {
     lanes: [CounterLane; LANES],
-    /// What is not counted any more since the last reset.
+    /// The total at the last reset.
     before: AtomicU64,
 }
 
 impl BusyCounter {
-    /// Adds to it.
+    /// Adds `amount` in this thread's lane.
     #[inline]
     pub fn add(&self, amount: u64) {
         let number = thread_number();
@@ -73,7 +73,7 @@ impl BusyCounter {
         self.lanes.iter().fold(0, |sum, lane| sum.wrapping_add(lane.0.load(Ordering::Relaxed)))
     }
 
-    /// Its value.
+    /// The sum of all lanes since the last reset.
     #[must_use]
     pub fn get(&self) -> u64 {
         self.sum().wrapping_sub(self.before.load(Ordering::Relaxed))
@@ -126,7 +126,7 @@ pub struct Stats {
     pub log_ns: Counter,
     /// Objects that are being freed off the path.
     pub lazyfree_pending: AtomicU64,
-    /// Clients that met a busy shard and queued there. No field of INFO: the simulator looks whether that way was taken.
+    /// Clients that queued at a busy shard. Only the simulator reads this, for coverage.
     pub queued_at_shard: Counter,
 }
 
@@ -136,7 +136,7 @@ impl Stats {
         Self { commands: CommandStats::new(cores), ..Self::default() }
     }
 
-    /// What the loops of all cores have done together.
+    /// The event loop totals of all cores.
     #[must_use]
     pub fn turns_so_far(&self) -> TurnsSoFar {
         self.turns.get().into_iter().flatten().fold(TurnsSoFar::default(), |sum, turns| sum.and(turns.so_far()))

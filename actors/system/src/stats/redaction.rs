@@ -4,7 +4,7 @@ use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, ConnectionCommand, ServerCommand};
 use simurgh_protocol::config::ConfigKey;
 
-/// What stands in place of a secret.
+/// The replacement for a secret.
 pub(crate) const REDACTED: &[u8] = b"(redacted)";
 
 /// The argument as it may be shown.

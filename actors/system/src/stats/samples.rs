@@ -1,4 +1,4 @@
-//! What the timer notes now and then for INFO: rates over the last one or two seconds, and the most memory that was in use.
+//! The timer's samples for INFO: rates over the last one or two seconds, and peak memory.
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, PoisonError};
@@ -25,7 +25,7 @@ pub struct Sample {
     pub busy_ns: u64,
 }
 
-/// What happened in a second.
+/// Rates per second.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
 pub struct Rates {
     /// Commands.
@@ -77,7 +77,7 @@ impl Samples {
         });
     }
 
-    /// What happens in a second at present.
+    /// The current rates.
     #[must_use]
     pub fn rates(&self) -> Rates {
         self.with(|state| {
@@ -110,7 +110,7 @@ impl Samples {
         })
     }
 
-    /// CONFIG RESETSTAT: the counters begin anew, and so do rates and the peak.
+    /// Resets the rates and the peak, for CONFIG RESETSTAT.
     pub fn reset(&self) {
         self.with(|state| *state = SampleState::default());
     }

@@ -1,4 +1,4 @@
-//! DEBUG DIGEST: forty hexadecimal digits that are the same for the same content, in whatever order it was made, wherever it is.
+//! DEBUG DIGEST: 40 hexadecimal digits that depend on the data, but not on its insertion order or its shards.
 //!
 //! The digest of a database is the exclusive or of the digests of its keys. The digits are not those of Redis.
 

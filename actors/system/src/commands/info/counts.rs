@@ -55,7 +55,7 @@ pub(super) fn stats(source: &mut InfoSource<'_>, lines: &mut Lines) {
     super::access::refusals(source.node, lines);
 }
 
-/// What Redis tells of its event loop, over the loops of all cores: a cycle is a turn, from waking to sleeping.
+/// Redis's event loop fields, summed over all cores. A cycle lasts from a wake-up to the next sleep.
 fn event_loop(source: &InfoSource<'_>, lines: &mut Lines) {
     let (turns, rates) = (source.node.stats.turns_so_far(), source.node.stats.samples.rates());
     let nanos: u64 = source.node.stats.commands.commands().iter().map(|(_, count)| count.nanos).sum();
@@ -66,7 +66,7 @@ fn event_loop(source: &InfoSource<'_>, lines: &mut Lines) {
     lines.field("instantaneous_eventloop_duration_usec", rates.turn_us);
 }
 
-/// INFO debug, which only who names it is told. The log is written beside the loops: its time is the writer's.
+/// INFO debug, which is shown only when named. Its AOF duration is the log writer's time.
 pub(super) fn debug(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (stats, turns) = (&source.node.stats, source.node.stats.turns_so_far());
     lines.field("eventloop_duration_aof_sum", stats.log_ns.get() / 1000);

@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering::{Acquire, Relaxed};
 /// Keys with an expiry that are sampled in a database for `avg_ttl`. Each shard that has any gives at least one.
 const TTL_SAMPLES: usize = 32;
 
-/// How long loading will take if it goes on as it did; 1 before that can be told.
+/// The remaining load time at the speed so far; 1 until there is a speed.
 fn eta_seconds(elapsed_s: u64, read: u64, total: u64) -> u64 {
     let left = total.saturating_sub(read);
     if elapsed_s == 0 || read == 0 { 1 } else { left.saturating_mul(elapsed_s) / read }

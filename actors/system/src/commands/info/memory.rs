@@ -1,4 +1,4 @@
-//! INFO memory: what is in use, what the allocator holds for it, and what the system has given to the process.
+//! INFO memory: bytes in use, held by the allocator, and resident.
 
 use super::server::about;
 use super::{InfoSource, Lines};

@@ -1,6 +1,6 @@
-//! What a script's commands run on: its client, and the shards that it holds.
+//! Runs a script's commands on its client and its held shards.
 //!
-//! A command takes the way that EXEC's take, `Client::execute`, with the engine's reply buffer in place of the client's.
+//! Commands go through `Client::execute`, as in EXEC, but write to the engine's reply buffer.
 
 use crate::client::Client;
 use crate::client::state::ScriptRules;
@@ -29,11 +29,11 @@ pub(crate) struct ScriptHost<'a> {
     pub(super) client: &'a mut Client,
     pub(super) shards: &'a mut dyn Shards,
     pub(super) watcher: Rc<ScriptWatchdog>,
-    /// Commands since the last look at the watcher.
+    /// Commands since the watchdog was last checked.
     calls: u32,
-    /// It has done what others may notice.
+    /// The script has had an effect that other clients can see.
     pub(super) has_acted: bool,
-    /// It ends for want of shards, to run again with all.
+    /// The script lacks a shard, and ends in order to restart with all shards.
     pub(super) restarts: bool,
 }
 
@@ -92,7 +92,7 @@ impl<'a> ScriptHost<'a> {
         self.calls += 1;
         if self.calls == CALLS_PER_LOOK {
             self.calls = 0;
-            // One that is to end ends at its next instructions.
+            // A killed script ends at its next instructions, so the result is not needed.
             let _ = self.watcher.is_killed();
         }
         if has(Mistake::EarlyRelease) && self.has_acted {

@@ -1,5 +1,4 @@
-//! The run of a script or function: as a transaction does, it runs with its shards held, and what its commands changed stands between
-//! MULTI and EXEC in the log.
+//! Runs a script or function with its shards held. Its changes are logged between MULTI and EXEC.
 
 mod host;
 mod reach;
@@ -38,7 +37,7 @@ pub(crate) fn run_script(
     let watcher = Rc::new(ScriptWatchdog::new(client, call, shards.held()));
     let seed = client.with_context(shards, None, |cx| cx.random.next_u64()) as u32;
     let run = ScriptRun { callable, keys, args, seed, watch: watcher.clone() };
-    // The script's reply goes where the client's stand; its commands have the engine's buffer.
+    // The script's result goes to the client's buffer. Its commands use the engine's buffer.
     let mut reply = std::mem::take(&mut client.reply);
     let (executing, database) = (client.batch.executing, client.session.database);
     let is_one = executing.is_none() && !has(Mistake::SplitScript);

@@ -1,10 +1,9 @@
 //! How a script gets the shard of a key that it has not named.
 //!
-//! An idle one is taken. Otherwise, as long as the script has done nothing that others may notice, it lets go of everything and runs again
-//! with all shards, and so will it the next time. Once it has, it keeps what it holds, so nobody sees half of it, and waits: jobs that wait
-//! for it in turn lend it what they hold (see the kernel's mailbox), and everybody else who holds a shard gives it back without
-//! waiting for anything. Scripts that may come to this run one at a time: those that have all shards from the beginning never do,
-//! those that only read can always begin again, and the rest comes through the gate.
+//! An idle shard is taken. Otherwise a script without visible effects restarts with all shards, and its later runs
+//! start that way. A script with effects keeps its shards and waits. It borrows the shards of jobs queued behind it
+//! (see the kernel's mailbox), and all other holders finish without waiting. The gate admits one such script at a time,
+//! which prevents deadlock. Read-only scripts can always restart, and scripts with all shards never need another.
 
 use crate::execution::script::host::ScriptHost;
 use simurgh_kernel::fiber;

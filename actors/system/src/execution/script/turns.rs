@@ -1,10 +1,8 @@
-//! Scripts in turns with the rest of their core.
+//! Time slicing between a script and the other tasks of its core.
 //!
-//! A hold whose next request is a script, or a transaction with one, runs in a fiber. Most end within their first slice: then
-//! nothing else has happened. Otherwise the whole client stays in the fiber with the shards that it holds, a task of this core goes on with
-//! it slice by slice, and the client returns to its connection by its inbox, as from a busy shard. So a script runs on the
-//! core where it began, whichever connection it came by, and no connection but its own waits for it longer than a slice, unless it needs
-//! the script's shards.
+//! A script, or a transaction with one, runs in a fiber. If it outlasts its first slice, the client and its shards stay
+//! in the fiber, and a task on the same core resumes it slice by slice. The client then returns through its
+//! connection's inbox. Other connections wait at most one slice, unless they need the script's shards.
 
 use crate::client::Client;
 use crate::node::Node;
@@ -60,7 +58,7 @@ async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ende
                 turn_away(&node, &script);
             }
             if node.store.shutdown.is_asked() && script.has_written() && !has(Mistake::HalfAtShutdown) {
-                // Half of what it does must not be seen or logged: it stays as it is until the node has ended.
+                // Half a script must not be seen or logged, so it stays suspended until the node exits.
                 turn_away(&node, &script);
                 return node.forget_client(&shared);
             }
@@ -75,7 +73,7 @@ async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ende
     }
 }
 
-/// Those that have queued for a slow script's shards are told what those are told who come now.
+/// Answers BUSY to the clients that are already queued for a slow script's shards.
 fn turn_away(node: &Node, script: &LongScript) {
     let held = script.held();
     let refused = node.store.shards.turn_away(held, ShardJob::can_be_turned_away);

@@ -57,7 +57,7 @@ impl ScriptWatchdog {
         }
     }
 
-    /// A slice is over: others have their turn, and then whoever resumes the fiber has looked how long it has been.
+    /// Ends a slice and yields the core. On return, the script's running time has been checked.
     pub fn take_turns(&self) -> &LongScript {
         let long = self.long.get_or_init(|| {
             let long = Arc::new(LongScript {

@@ -5,9 +5,9 @@
 //! __keyevent@<database>__:<event>   says the key        with E
 //! ```
 //!
-//! Storage has noted events of the classes that are wanted; they are told as soon as the command that caused them has run, while
-//! its shards are still held, so that the events of a key come in the order of its changes. Like a reply, an event is
-//! sent once its change is safe (`embargo.rs`).
+//! Storage collects the events of the enabled classes. They are published right after their command, with its shards
+//! still held, so a key's events keep the order of its changes. Like a reply, an event is sent once its change is safe
+//! (`embargo.rs`).
 
 use super::Publisher;
 use crate::configuration::Live;
@@ -15,7 +15,7 @@ use crate::observers::Observers;
 use simurgh_storage::{Class, Effects};
 
 impl Observers {
-    /// Tells the events that lie in `effects`; whether the client `sender` hears any of them.
+    /// Publishes the events in `effects`. Returns whether `sender` receives any.
     #[cold]
     pub(crate) fn tell_events(&self, live: &Live, effects: &mut Effects, sender: &Publisher) -> bool {
         let (wanted, mut to_sender) = (live.storage.events, false);

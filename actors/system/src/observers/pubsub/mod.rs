@@ -1,17 +1,15 @@
-//! Pub/Sub: who listens to which channels and patterns, and the way of a message
-//! (<https://redis.io/docs/latest/develop/pubsub/>).
+//! Pub/Sub: the registry of subscribers, and message delivery (<https://redis.io/docs/latest/develop/pubsub/>).
 //!
 //! ```text
 //! PUBLISH ──> part of the channels ──┬──> inbox of each subscriber
 //!             (locked meanwhile)     └──> patterns that fit ──> inbox of each subscriber
 //! ```
 //!
-//! The registry is the node's: channels lie in [`PARTS`] maps by the hash of their names, each behind a lock of its own, and so
-//! do shard channels; patterns, which every message must be compared with, lie behind one. A lock is held while the messages
-//! of one PUBLISH go into inboxes, which costs a pointer for each subscriber and waits for nobody, so all subscribers hear the
-//! messages of a channel in the same order. A node without subscribers pays two relaxed loads for a message.
+//! Channels and shard channels are each spread over [`PARTS`] locked maps. Patterns share one lock, because every
+//! message is matched against all of them. PUBLISH holds the lock while it puts a pointer into each inbox, so all
+//! subscribers get a channel's messages in the same order. Without subscribers, a message costs two relaxed loads.
 //!
-//! A message is encoded once, whoever receives it. It is kept by nobody: no log, no memory of what was said.
+//! A message is encoded once for all receivers, and is never stored.
 
 mod events;
 
@@ -33,7 +31,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// In how many parts the channels are kept.
 const PARTS: usize = 64;
 
-/// Subscribers by their number: the order in which they are told.
+/// Subscribers by client id, which is the order of delivery.
 type Subscribers = BTreeMap<u64, Arc<ClientShared>>;
 
 /// Channels and their subscribers.
@@ -98,7 +96,7 @@ struct Pattern {
     subscribers: Subscribers,
 }
 
-/// Who listens to what.
+/// The subscribers of all channels and patterns.
 #[derive(Debug, Default)]
 pub struct PubSub {
     channels: Channels,
@@ -120,7 +118,7 @@ impl PubSub {
         }
     }
 
-    /// Whether nobody listens to any channel or pattern.
+    /// Whether no channel or pattern has a subscriber.
     #[inline]
     pub fn is_silent(&self) -> bool {
         self.channels.count.load(Relaxed) == 0 && self.pattern_count.load(Relaxed) == 0
@@ -225,16 +223,16 @@ pub(crate) struct Publisher {
     pub embargo: Option<Arc<Embargo>>,
 }
 
-/// What came of a message.
+/// The result of publishing a message.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Published {
-    /// How often it was given to somebody.
+    /// The number of deliveries.
     pub receivers: usize,
     /// The client that sent it is one of them.
     pub to_sender: bool,
 }
 
-/// Encodes what is pushed, as RESP3.
+/// Encodes a push as RESP3.
 fn encode(words: &[&[u8]], sender: &Publisher) -> Push {
     let mut reply = Reply::new(Protocol::Resp3);
     reply.push(words.len());
@@ -243,13 +241,13 @@ fn encode(words: &[&[u8]], sender: &Publisher) -> Push {
 }
 
 impl Observers {
-    /// Sends a message to all who listen to the channel.
+    /// Sends a message to the subscribers of the channel and of matching patterns.
     pub(crate) fn publish(&self, config: &Config, channel: &[u8], message: &[u8], sender: &Publisher) -> Published {
         let (pubsub, mut published) = (&self.pubsub, Published::default());
         if pubsub.is_silent() {
             return published;
         }
-        // Held until everybody has it, patterns included.
+        // Held until every delivery is done, including those by pattern.
         let part = pubsub.channels.part(&self.hasher, channel);
         if let Some(subscribers) = part.get(channel) {
             let push = encode(&[b"message", channel, message], sender);
@@ -264,7 +262,7 @@ impl Observers {
         published
     }
 
-    /// The same for a shard channel.
+    /// Sends a message to the subscribers of a shard channel.
     pub(crate) fn shard_publish(
         &self,
         config: &Config,

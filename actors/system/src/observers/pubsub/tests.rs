@@ -1,4 +1,4 @@
-//! The registry by itself: who is counted where, and what goes when its last subscriber does.
+//! Tests of the registry: subscriber counts, and cleanup after the last subscriber.
 
 use super::*;
 use simurgh_kernel::net::{Address, PeerAddress};

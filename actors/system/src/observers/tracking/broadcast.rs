@@ -1,8 +1,7 @@
-//! BCAST: clients that hear of every changed key with one of their prefixes, whether they have read it or not.
+//! BCAST tracking: a client gets an invalidation for every changed key with one of its prefixes, read or not.
 //!
-//! Nothing is remembered between a change and its message. The keys that a batch has changed are gathered and told together when it
-//! ends, in order and each once: one message for each prefix, the same for all its clients but those who do not want to hear of
-//! their own changes (NOLOOP).
+//! At the end of a batch, its changed keys are sorted and deduplicated. Each prefix gets one message, shared by its
+//! clients. A NOLOOP client gets a version without its own changes.
 
 use crate::registry::shared::ClientShared;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,17 +10,16 @@ use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// A key that was changed, and by whom.
+/// A changed key and the client that changed it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Changed {
     pub key: Box<[u8]>,
-    /// The client that changed it last. Nobody (0) if its time had come, and if a script did: Redis has scripts run by a client of
-    /// their own.
+    /// The id of the last writer. It is 0 for an expiry, and for a script, which Redis runs on a separate client.
     pub author: u64,
 }
 
 impl Changed {
-    /// The keys in order and each once, with who changed it last.
+    /// Sorts and deduplicates the keys, keeping the last writer of each.
     pub fn settle(keys: &mut Vec<Self>) {
         keys.reverse();
         keys.sort_by(|one, other| one.key.cmp(&other.key));
@@ -37,7 +35,7 @@ pub(super) struct Prefixes {
     count: AtomicUsize,
 }
 
-/// Keys with a prefix, and who is to hear of them.
+/// The changed keys of one prefix, and their receivers.
 pub(super) struct Told<'a> {
     pub keys: &'a [Changed],
     pub clients: Vec<Arc<ClientShared>>,

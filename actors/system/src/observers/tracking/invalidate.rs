@@ -1,4 +1,4 @@
-//! Reads go into the table, changes come out of it as messages, and clients begin and end to track.
+//! Records tracked reads, sends invalidations, and starts and stops a client's tracking.
 
 use super::broadcast::overlap;
 use super::{Changed, Tracking};
@@ -14,7 +14,7 @@ use simurgh_storage::Touched;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// The channel on which clients of RESP2 hear what is redirected to them.
+/// The channel on which RESP2 clients receive redirected invalidations.
 const CHANNEL: &[u8] = b"__redis__:invalidate";
 /// Keys that leave the table at once because it has become too large.
 const EVICTED_MAX: usize = 1000;
@@ -113,7 +113,7 @@ impl Tracking {
 }
 
 impl Observers {
-    /// Sends an invalidation to a client, or to whom it is redirected.
+    /// Sends an invalidation to a client or to its redirect target.
     fn invalidate(&self, config: &Config, client: &ClientShared, message: &Invalidation) {
         let redirect = client.tracking.redirect();
         if redirect == 0 {
@@ -133,7 +133,7 @@ impl Observers {
         }
     }
 
-    /// Tells who has read a key that `author` has changed it; whether `listener` is one of them.
+    /// Invalidates a key that `author` changed, for all its readers. Returns whether `listener` is a receiver.
     fn invalidate_key(
         &self,
         config: &Config,
@@ -156,7 +156,7 @@ impl Observers {
         is_heard
     }
 
-    /// Tells all who track that everything is gone; whether `sender` is one of them.
+    /// Invalidates all keys for all tracking clients. Returns whether `sender` is a receiver.
     fn invalidate_all(&self, config: &Config, sender: u64) -> bool {
         self.tracking.table.clear();
         let (message, mut to_sender) = (Invalidation::new(None), false);
@@ -169,7 +169,7 @@ impl Observers {
         to_sender
     }
 
-    /// Tells of changed keys by their prefixes; whether `sender` hears any of it.
+    /// Invalidates changed keys by prefix. Returns whether `sender` is a receiver.
     pub(crate) fn broadcast(&self, config: &Config, keys: &mut Vec<Changed>, sender: u64) -> bool {
         Changed::settle(keys);
         let mut to_sender = false;
@@ -195,7 +195,7 @@ impl Observers {
         to_sender
     }
 
-    /// Takes keys out of the table until it is within its limit, or nearer to it; whether `sender` hears of any.
+    /// Evicts keys to bring the table towards its limit. Returns whether `sender` receives an invalidation.
     pub(crate) fn shrink_table(&self, config: &Config, near: &[u8], sender: u64) -> bool {
         let (table, max, mut to_sender) = (&self.tracking.table, config.tracking_table_keys_max, false);
         for _ in 0..EVICTED_MAX {

@@ -1,4 +1,4 @@
-//! Client-side caching: who has read which key, and how they hear that it has changed
+//! Client-side caching: tracks the readers of each key and sends them invalidations
 //! (<https://redis.io/docs/latest/develop/reference/client-side-caching/>).
 //!
 //! ```text
@@ -7,10 +7,10 @@
 //!       └─> prefixes that it begins with ──> their clients, once for a batch (BCAST)
 //! ```
 //!
-//! Storage notes the names of changed keys in `Effects` while anybody tracks, and at no other time; a key has one entry for all
-//! databases, as in Redis. Since a read enters the key while it holds its shard, no change can fall between the two. An entry holds
-//! numbers of clients: who has gone or tracks no longer is left out when the key changes. What a client changes itself is told behind its
-//! reply, a flush of its own before it, as Redis does.
+//! Storage lists changed keys in `Effects` only while a client tracks. A key has one entry for all databases, as in
+//! Redis. A read is recorded with its shard held, so no change can slip in between. Entries hold client ids, and stale
+//! ids are skipped at invalidation. As in Redis, a client's own change is invalidated after its reply, and its own
+//! flush before it.
 
 mod broadcast;
 mod invalidate;
@@ -24,7 +24,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use table::Table;
 
-/// What a node knows of those who track.
+/// A node's state for client-side caching.
 #[derive(Debug, Default)]
 pub struct Tracking {
     /// How many clients track.
@@ -49,7 +49,7 @@ impl Tracking {
         self.membership.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether anybody tracks.
+    /// Whether any client tracks keys.
     #[inline]
     pub fn is_active(&self) -> bool {
         self.clients.load(Relaxed) > 0

@@ -1,7 +1,7 @@
 //! The invalidation table: which clients may have which key in their caches.
 //!
-//! It lies in parts by the hash of the key, each behind a lock of its own that is held for one key at a time. It holds no more keys
-//! than `tracking-table-max-keys`: who has one that must go is told that it has changed, which costs a cache a read and no more.
+//! The table is split by key hash, with one lock for each part. Beyond `tracking-table-max-keys`, keys are evicted and
+//! invalidated, which costs their readers one extra read.
 
 use simurgh_storage::KeyHasher;
 use std::collections::{BTreeMap, BTreeSet};
@@ -67,7 +67,7 @@ impl Table {
         }
     }
 
-    /// A key has changed: who had it.
+    /// Removes a key and returns the ids of its readers.
     pub fn take(&self, hasher: &KeyHasher, key: &[u8]) -> Option<BTreeSet<u64>> {
         if self.keys() == 0 {
             return None;

@@ -1,5 +1,5 @@
-//! Every data command with generated arguments: numbers at every boundary, words that are missing or repeated, and shards
-//! that notice when a command touches one that its keys do not lead to (RELIABILITY C11, C12, C14, C15).
+//! Runs every data command with generated arguments: boundary numbers, missing words and repeated words. Touching a
+//! shard that holds none of the command's keys fails the test (C11, C12, C14, C15).
 
 use super::*;
 use simurgh_protocol::Reply;
@@ -153,7 +153,7 @@ impl PlacementFixture {
         Some(bytes)
     }
 
-    /// The shards of exactly the keys that COMMAND GETKEYS tells, all of which must be held; all, where it cannot be sure.
+    /// The shards of the keys from COMMAND GETKEYS, which must all be held. All shards if the keys are ambiguous.
     fn allowed(&self, spec: &command::CommandSpec, args: &Args<'_>, held: ShardSet) -> ShardSet {
         if spec.shards == Shards::All || (!spec.has_key_range() && held == ShardSet::below(self.layout.shards)) {
             return ShardSet::below(self.layout.shards);
@@ -286,7 +286,7 @@ fn c11_c12_c14_c15_every_data_command_with_numbers_at_every_boundary() {
     }
 }
 
-/// CVE-2023-28425: the same key twice. CVE-2023-28856: what is not a number.
+/// CVE-2023-28425: the same key twice. CVE-2023-28856: NaN.
 #[test]
 fn c14_keys_twice_and_what_is_not_a_number() {
     let mut machine = PlacementFixture::new(14);
