@@ -12,8 +12,8 @@ use std::ops::{Deref, DerefMut};
 
 /// How many requests are parsed before they are executed.
 const BATCH_MAX: usize = 128;
-/// The same before authentication, where nobody needs many.
-const BATCH_UNAUTHENTICATED: usize = 8;
+/// Before AUTH, requests are parsed one at a time: the limits for the next depend on whether this one signs in.
+const BATCH_UNAUTHENTICATED: usize = 1;
 /// So many keys of a batch are fetched ahead: what was asked for must still be in the cache when its turn comes.
 const AHEAD_MAX: usize = 256;
 

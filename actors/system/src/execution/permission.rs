@@ -1,11 +1,12 @@
 //! The part of admission that asks the user's permissions and limits, and the metering of commands that have run.
 
 use crate::client::Client;
+use crate::client::incoming::{Incoming, Prepared};
 use crate::execution::accounting::encoded_bytes;
 use simurgh_kernel::time;
 use simurgh_protocol::acl::{AclRequest, AclUser, Denial, DenialReason, UserLimits};
 use simurgh_protocol::command::{Categories, Command, CommandFlags, Lookup, Origin};
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, ShardSet};
 use simurgh_storage::blocking::Waiter;
 use std::fmt::Display;
 
@@ -18,6 +19,17 @@ impl Client {
         let queued = self.session.transaction.as_ref().and_then(|transaction| transaction.database);
         let database = queued.unwrap_or(self.session.database);
         AclRequest { command, args: *args, database, databases: self.node.store.layout.databases }
+    }
+
+    /// The next plain requests within `held`, as far as the user's quick test allows them.
+    #[inline(never)]
+    pub(super) fn plainly_permitted<'a>(&self, incoming: &'a Incoming, held: ShardSet) -> &'a [Prepared] {
+        let (Some(user), waiting) = (self.session.identity.user.as_deref(), incoming.waiting()) else { return &[] };
+        let is_permitted = |next: &&Prepared| {
+            let command = next.plain.filter(|_| next.placement.is_within(&held)).map(Command::Data);
+            command.is_some_and(|command| user.plainly_allows(command, &incoming.args(next)))
+        };
+        &waiting[..waiting.iter().take_while(is_permitted).count()]
     }
 
     /// Refuses what the user may not do.

@@ -17,7 +17,8 @@ use simurgh_storage::Context;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Cases that matter to `admit` alone. With these, each request is admitted by itself and still takes the short path.
-const ADMISSION_ONLY: SpecialCases = SpecialCases::DISK_FAILING.union(SpecialCases::SUBSCRIBED);
+const ADMISSION_ONLY: SpecialCases =
+    SpecialCases::DISK_FAILING.union(SpecialCases::SUBSCRIBED).union(SpecialCases::RESTRICTED);
 
 /// The latency monitor counts in milliseconds, so it ignores any quicker command.
 const UNNOTICED_NS: u64 = 1_000_000;
@@ -70,6 +71,10 @@ impl Client {
         let cases = self.special_cases();
         if cases.is_empty() {
             incoming.waiting()
+        } else if cases == SpecialCases::RESTRICTED
+            && let permitted @ [_, ..] = self.plainly_permitted(incoming, held.set())
+        {
+            permitted
         } else if ADMISSION_ONLY.contains(cases) {
             self.admit_each(incoming, held.set())
         } else {

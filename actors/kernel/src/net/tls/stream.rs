@@ -4,7 +4,7 @@
 //! In return, a write that was left pending must be continued with the same bytes.
 
 use crate::net::Stream;
-use rustls::Connection;
+use rustls::{Connection, ContentType};
 use std::collections::VecDeque;
 use std::future::poll_fn;
 use std::io::{self, BufRead, IoSlice, Write};
@@ -27,12 +27,14 @@ pub struct TlsStream {
     /// Bytes of a pending write that are encrypted already.
     unreported: usize,
     is_at_end: bool,
+    /// The first byte from the peer.
+    opening: Option<u8>,
 }
 
 impl TlsStream {
     pub(super) fn new(stream: Stream, session: Connection) -> io::Result<Box<Self>> {
         let Stream::Tcp(socket) = stream else { return Err(io::ErrorKind::Unsupported.into()) };
-        Ok(Box::new(Self { socket, session, surplus: VecDeque::new(), unreported: 0, is_at_end: false }))
+        Ok(Box::new(Self { socket, session, surplus: VecDeque::new(), unreported: 0, is_at_end: false, opening: None }))
     }
 
     pub(super) async fn handshake(mut self: Box<Self>) -> io::Result<Box<Self>> {
@@ -81,6 +83,7 @@ impl TlsStream {
         ready!(Pin::new(&mut self.socket).poll_read(cx, &mut received))?;
         let mut records = received.filled();
         self.is_at_end = records.is_empty();
+        self.opening = self.opening.or(records.first().copied());
         while !records.is_empty() && !self.is_at_end {
             let taken = self.session.read_tls(&mut records)?;
             let state = self.session.process_new_packets().map_err(io::Error::other)?;
@@ -131,8 +134,11 @@ impl TlsStream {
 
 impl Drop for TlsStream {
     /// The last alert is part of closing the socket: it tells the peer why, for example that its certificate has expired.
-    /// Nothing waits for it.
+    /// Nothing waits for it. A peer that speaks plain text gets none, because it would read the alert as a reply.
     fn drop(&mut self) {
+        if self.opening != Some(ContentType::Handshake.into()) {
+            return;
+        }
         self.session.send_close_notify();
         let _ = self.session.write_tls(&mut SocketWriter(&self.socket));
     }
