@@ -183,7 +183,7 @@ impl ClientMachine {
             for read in operations.iter().filter(|operation| operation.completed_ns.is_some()) {
                 let Some(value) = read.kind.read() else { continue };
                 if !operations.iter().any(|other| other.kind.written() == Some(value)) {
-                    world.find(Finding::Broken, format!("register {key} held {value}, which nobody wrote"));
+                    world.find(Finding::Broken, format!("register {key} held {value}, which was never written"));
                 }
             }
         }
@@ -200,7 +200,7 @@ async fn see_recovery(world: SimWorld) {
         while client.connect().await.is_err() || client.call(&[b"SET", b"served", b"again"]).await.is_err() {}
     });
     if served.await.is_err() {
-        world.find(Finding::Stuck, format!("nobody is served {RECOVERY:?} after everything has healed"));
+        world.find(Finding::Stuck, format!("no client is served {RECOVERY:?} after everything has healed"));
     }
 }
 

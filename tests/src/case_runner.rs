@@ -1,4 +1,4 @@
-//! Runs cases over sockets, in RESP2 and RESP3, and writes what a server answered into the file.
+//! Runs cases over sockets, in RESP2 and RESP3, and records a server's replies in the case file.
 
 use crate::case_file::{CaseAction, CaseArgument, CaseFile, CaseOutcome, CaseStep, RecordedCase};
 use crate::client::Client;

@@ -1,7 +1,7 @@
 //! A dataset that uses every type in every encoding, for files that go from one server to another.
 //!
-//! Written by commands, so that each server lays it out in its own way; with settings that move the borders between encodings the
-//! same dataset gives other files ([`VARIANTS`]).
+//! The data is written by commands, so each server encodes it in its own way. [`VARIANTS`] changes the encoding
+//! thresholds to get different files.
 
 use crate::client::Client;
 use crate::resp::Value;

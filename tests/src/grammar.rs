@@ -1,9 +1,8 @@
-//! Command streams from a grammar: what the differential run sends to two servers.
+//! Generates the command streams of the differential run.
 //!
-//! Few keys, so that commands meet; boundary numbers and hostile text, so that errors meet too; nothing whose answer
-//! depends on the moment, except where [`Compare`] says how to compare it. Times lie far in the past or the future,
-//! so that no key expires while a stream runs. Strings stay short enough for LCS, which takes the product of two
-//! lengths in memory.
+//! A few keys make commands interact, and boundary numbers and hostile text provoke errors. A reply that depends on
+//! time needs a [`Compare`] rule. Times lie far in the past or the future, so that no key expires while a stream runs.
+//! Strings stay short enough for LCS, which takes the product of two lengths in memory.
 //!
 //! To add a group of commands: a file beside `commands.rs` with a function that makes one of them, and its line in
 //! [`GROUPS`]. [`CommandGenerator::key_of`] gives keys that mostly hold the group's own type.
@@ -204,7 +203,7 @@ impl CommandGenerator {
             _ => {}
         }
         if is_set_at(&arguments) {
-            // A key set into the past is gone, but counted until somebody looks; so look, or DBSIZE would race.
+            // An expired key is counted until it is accessed, so read it, or DBSIZE would race.
             self.next = Some(words(&[b"GET", &arguments[1]]));
         }
         self.mix_case(&mut arguments[0]);
@@ -405,9 +404,8 @@ fn is_transaction(name: &[u8]) -> bool {
     [&b"MULTI"[..], b"EXEC", b"DISCARD", b"RESET"].contains(&name)
 }
 
-/// Whether a damaged argument may lead where the two differ on purpose: without its count a command picks, and even removes, what
-/// only chance knows; of a large index LSET in Redis takes the lowest 32 bits; in a script there may be one of those; who waits with
-/// another timeout waits for ever.
+/// Whether mutating an argument could cause a legitimate difference or a hang. A missing count makes a command pick at
+/// random, Redis truncates a large LSET index, a script may do either, and a changed timeout may never end.
 fn is_delicate(arguments: &RequestWords) -> bool {
     const NAMES: [&[u8]; 15] = [
         b"SPOP",

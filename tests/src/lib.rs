@@ -1,10 +1,10 @@
-//! The product from outside: everything here talks to a server over a socket, as any client would, so the same
-//! harness judges ours, Redis and Valkey. `tests/run` runs all of it.
+//! Black-box test harnesses. They use only sockets, so they run against Simurgh, Redis and Valkey alike. `tests/run`
+//! runs them all.
 //!
-//! The RESP reader in [`resp`] is a second one on purpose: a parser must not be the judge of its own server.
+//! [`resp`] is a separate RESP reader, so that the server's parser does not check itself.
 //!
-//! Real clocks, threads, files and processes are what this crate is for, so the bans that keep simulated code
-//! deterministic do not hold here; seeds come from the command line instead.
+//! This crate needs real clocks, threads, files and processes, so the determinism lints are off. Seeds come from the
+//! command line.
 #![allow(clippy::disallowed_methods, reason = "test harnesses live in the real world")]
 
 mod binary;

@@ -1,4 +1,4 @@
-//! What a case expects: replies as [`crate::text`] writes them, and patterns for what differs between runs.
+//! Expected replies of cases: the notation of [`crate::text`], plus patterns for values that vary.
 //!
 //! ```text
 //! *                 anything               glob "id=* addr=*"    a string, status or error

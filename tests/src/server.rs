@@ -26,7 +26,7 @@ pub enum Program {
     Ours,
     /// An oracle, by the name of its folder's beginning: `redis-8.2`, `redis-8.10`, `redis-7.0`, `valkey-9.1`.
     Oracle(String),
-    /// A server that somebody else started.
+    /// A server that is already running.
     Running(SocketAddr),
 }
 
@@ -161,7 +161,7 @@ impl Server {
 
     /// From now on the disk fails so (`write 5`: with errno 5), or no longer (an empty text).
     pub fn fail(&self, how: &str) -> Result<()> {
-        // In one step: who reads it meanwhile sees all of it or what was before.
+        // Replace the file atomically, because the server may be reading it.
         let beside = self.folder.join("failing.new");
         std::fs::write(&beside, how)?;
         Ok(std::fs::rename(beside, self.folder.join("failing"))?)

@@ -1,4 +1,4 @@
-//! Replies as text that shows their RESP types: what a case file says and a mismatch prints.
+//! A text notation for replies with their RESP types, used in case files and mismatch reports.
 //!
 //! ```text
 //! +OK               simple string          "a\r\n\x00"       bulk string       nil, nil-array

@@ -1,4 +1,4 @@
-//! The words that [`crate::grammar`] makes commands of: boundary numbers, what is almost a number, times that no run meets.
+//! The arguments that [`crate::grammar`] draws from: boundary numbers, near-numbers, and times far from now.
 //!
 //! `\u{ff}` stands for the byte 255.
 

@@ -1,7 +1,7 @@
-//! What one writer did, what was acknowledged, and which contents of its keys that allows after a crash.
+//! One writer's history, and the contents that its keys may have after a crash.
 //!
-//! A writer owns its keys and sends in order on one connection, so a log that keeps order may hold what was
-//! acknowledged and any number of the first writes behind it that were not: nothing less, and nothing else.
+//! A writer owns its keys and uses one connection. So the keys must hold all acknowledged writes, plus a prefix of the
+//! later ones.
 
 use crate::random::Random;
 use crate::resp::{Value, write_request};

@@ -73,7 +73,7 @@ pub fn check_files(
         if file.whole.is_some_and(|written| written != report.whole) {
             writeln!(
                 out,
-                "result: DAMAGED: it is not what the manifest says (simurgh-whole). Restore it from a backup"
+                "result: DAMAGED: its length or checksum differs from the manifest (simurgh-whole). Restore it from a backup"
             )?;
             is_good = false;
         } else {

@@ -126,10 +126,10 @@ fn banner(config: &Config, folder: &Path) {
             "appendonly no and no save points: only SAVE and BGSAVE keep data"
         }
         (false, _) => "appendonly no: a crash loses the writes since the last snapshot",
-        (true, AppendFsync::Always) => "appendfsync always: what is acknowledged survives power loss",
-        (true, AppendFsync::Write) => "appendfsync write: what is acknowledged survives kill -9",
+        (true, AppendFsync::Always) => "appendfsync always: acknowledged writes survive power loss",
+        (true, AppendFsync::Write) => "appendfsync write: acknowledged writes survive kill -9",
         (true, AppendFsync::EverySecond) => "appendfsync everysec: a power loss costs at most about a second of writes",
-        (true, AppendFsync::No) => "appendfsync no: what the kernel has not written yet is at risk",
+        (true, AppendFsync::No) => "appendfsync no: a power loss costs all writes that the kernel has not synced",
     };
     tracing::info!("Simurgh {}, port {}, process {}", env!("CARGO_PKG_VERSION"), config.port, std::process::id());
     tracing::info!("data in {}; {promise}", folder.display());

@@ -68,7 +68,7 @@ impl Listening {
         });
         for listener in &ended {
             if let Err(error) = listener.stop() {
-                tracing::warn!(%error, "a socket that is no longer listened on could not be stopped");
+                tracing::warn!(%error, "could not close a previous listening socket; restart the server to free its address");
             }
         }
         *listeners = kept;

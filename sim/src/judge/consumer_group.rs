@@ -113,7 +113,10 @@ fn pending(history: &GroupHistory, end: &FinalStream, done: &BTreeSet<&String>) 
     // Each read whose answer was lost may have been given a few.
     let unexplained = pending.iter().filter(|id| !delivered.contains(*id)).count();
     (unexplained > 4 * history.open_reads.len()).then(|| {
-        format!("{unexplained} entries are pending that nobody got, and {} replies were lost", history.open_reads.len())
+        format!(
+            "{unexplained} pending entries were never delivered, and {} replies were lost",
+            history.open_reads.len()
+        )
     })
 }
 

@@ -162,7 +162,7 @@ pub fn judge(history: &QueueHistory, part: &QueuePeriod<'_>) -> Option<String> {
             {
                 taken.push((*pop, *origin, item));
             }
-            _ => return Some(format!("{item} was taken from queue {queue}, where nobody had pushed it: {pop:?}")),
+            _ => return Some(format!("{item} was taken from queue {queue}, but was never pushed there: {pop:?}")),
         }
     }
     let mut seen = BTreeSet::new();
@@ -209,7 +209,7 @@ fn arrival(pops: &[&QueuePop], taken: &[PoppedItem<'_>], slack_ns: u64) -> Optio
                 PopOutcome::Unknown => false,
             };
             if is_passed_over {
-                return Some(format!("{item} went to who came later: {second:?}, not to {first:?}"));
+                return Some(format!("{item} went to a later client: {second:?}, not to {first:?}"));
             }
         }
     }
@@ -268,7 +268,7 @@ pub fn judge_end(history: &QueueHistory, end: &FinalQueues, slack_ns: u64) -> Op
     for item in end.queues.iter().chain(&end.moved).flatten() {
         *places.entry(*item).or_default() += 1;
         if !origins.contains_key(item) {
-            return Some(format!("{item} is there, which nobody pushed"));
+            return Some(format!("{item} is queued but was never pushed"));
         }
     }
     let unbooked = |item: &u64| {

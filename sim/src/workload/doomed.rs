@@ -37,7 +37,7 @@ async fn live(world: &SimWorld, name: &str, client: &mut SimClient) -> io::Resul
     let found = client.call(&[b"GET", behind.as_bytes()]).await?;
     world.trace.note(name, format_args!("finds {found:?}"));
     if !matches!(found, Value::Null | Value::Error(_)) {
-        world.find(Finding::Broken, format!("{name}: what came behind a panic has happened: {found:?}"));
+        world.find(Finding::Broken, format!("{name}: a request after the panic ran: {found:?}"));
     }
     let requests: [&[&[u8]]; 4] = [
         &[b"WATCH", before.as_bytes()],

@@ -88,7 +88,7 @@ fn judge(name: &str, reply: &Value, expected: Option<&[u8]>) -> Option<String> {
         _ => false,
     };
     let expected = expected.map(String::from_utf8_lossy);
-    (!is_own).then(|| format!("a reply of somebody else, or out of order: {reply:?}, not {expected:?}"))
+    (!is_own).then(|| format!("another client's reply, or out of order: {reply:?}, not {expected:?}"))
 }
 
 #[cfg(test)]

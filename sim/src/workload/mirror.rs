@@ -89,7 +89,7 @@ pub async fn look(world: &SimWorld, name: &str, client: &mut SimClient) -> io::R
     }
     world.trace.note(name, format_args!("{reply:?}"));
     if !are_equal(&reply) {
-        world.find(Finding::Broken, format!("{name} finds what is not equal: {reply:?}"));
+        world.find(Finding::Broken, format!("{name} finds collections that differ: {reply:?}"));
     }
     Ok(())
 }

@@ -70,7 +70,7 @@ impl Voices {
     fn hear(&self, publisher: u64, before: Option<u64>, now: u64) -> Option<&'static str> {
         let mut voices = self.lock();
         let Some(said) = voices.get_mut(&publisher).filter(|said| (1..=said.last).contains(&now)) else {
-            return Some("which nobody sent");
+            return Some("which was never sent");
         };
         match before {
             Some(before) if before >= now => return Some("again, or too late"),

@@ -38,7 +38,7 @@ def family(pid):
 
 
 def kill(process):
-    """As when a machine is lost: the worker and its processes end at once, and nobody is told."""
+    """As when a machine is lost: the worker and its processes end at once, without notice."""
     for pid in family(process.pid):
         os.kill(pid, signal.SIGKILL)
     process.wait()

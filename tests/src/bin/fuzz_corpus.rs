@@ -1,4 +1,4 @@
-//! Begins the corpora of the fuzz targets that read files, with what real servers write.
+//! Seeds the corpora of the file-reading fuzz targets with output of real servers.
 //!
 //! `fuzz_corpus FOLDER`: for every server that is installed, and ours if it is built, each value of the dataset that uses every type in
 //! every encoding, as a payload of DUMP and as an RDB file of one key; and the files of a short log.

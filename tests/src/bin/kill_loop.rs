@@ -1,17 +1,17 @@
-//! Kills a server with `kill -9` at random moments under load and looks, after each restart, whether everything that
-//! was acknowledged is there, in order, and nothing else.
+//! Kills a loaded server with `kill -9` at random moments. After each restart, the data must be a prefix of the writes
+//! that includes all acknowledged ones.
 //!
 //! ```text
 //! kill_loop [--server SERVER] [--mode always|write|everysec|no|forgetful] [--end kill|shutdown] [--rounds N] [--seed N]
 //!           [--writers N] [--rewrites yes|no]
 //! ```
 //!
-//! With `--rewrites yes` most lives have somebody who asks for BGREWRITEAOF and BGSAVE at random, and each key of those takes a little,
-//! so that the kill meets them anywhere. Then dump.rdb must be whole after each life, and no file be left that the manifest does not name.
+//! With `--rewrites yes`, most rounds also run slowed-down BGREWRITEAOF and BGSAVE, so that the kill can hit any step.
+//! Afterwards dump.rdb must be intact, and the manifest must name every other file.
 //!
-//! `--end shutdown` asks the server to end instead, under the same load: then every mode keeps all that it acknowledged
-//! (RELIABILITY D16). The seed fixes what is written and for how long a server lives; where in its work the kill meets it is
-//! the machine's doing. `forgetful` is the test of the test: a server without a log, whose loss must be found.
+//! `--end shutdown` stops the server in order instead, and then no mode may lose a write (D16). The seed fixes the
+//! writes and each round's duration, but not the exact point of the kill. `forgetful` tests the harness: it runs
+//! without persistence, and the loss must be detected.
 
 use anyhow::{Context, Result, bail};
 use simurgh_tests::client::Client;
@@ -190,7 +190,7 @@ impl Snapshots {
     }
 }
 
-/// Nobody rewrites now: dump.rdb must be whole if it is there, and all else the manifest's.
+/// With no rewrite running, checks that dump.rdb is intact and that the manifest names all other files.
 fn look_at_files(server: &Server) -> Result<()> {
     let dump = server.folder().join("dump.rdb");
     if dump.exists() {

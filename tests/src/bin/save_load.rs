@@ -1,10 +1,10 @@
-//! A load of SET and GET at a fixed rate, and how long its requests wait at rest and while the server writes a snapshot or a new log.
+//! Measures the latency of SET and GET at a fixed rate, at rest and during a snapshot or rewrite.
 //!
 //! Usage: `save_load --port PORT --keys N --connections C --rate R --seconds S --job BGSAVE|BGREWRITEAOF --repeat K`. One line of
 //! JSON for the time at rest and one for the time in which the job was under way, which is begun `K` times.
 //!
-//! Requests have a time at which they are due. One that could not be sent then, because the reply before it was late, has waited since
-//! then: a server that stands still for 20 ms keeps everybody waiting who would have come in that time, not only who was there.
+//! Latency counts from a request's scheduled time, to avoid coordinated omission: a stall of 20 ms delays every request
+//! that was due in it.
 
 use anyhow::{Context, Result, bail};
 use simurgh_tests::client::Client;
@@ -94,7 +94,7 @@ fn send(load: &SaveLoad, number: u64, stop: &AtomicBool) -> Result<Vec<RequestTi
     let mut samples = Vec::new();
     while !stop.load(Ordering::Relaxed) {
         let now = Instant::now();
-        // Who sleeps a little too long has not waited for the server.
+        // Oversleeping does not count as server latency.
         let begin = if now < due {
             std::thread::sleep(due - now);
             Instant::now()

@@ -1,8 +1,8 @@
-//! SETs, one after the other on each of many connections, as fast as one thread can: what `appendfsync always` is measured with.
-//! redis-benchmark takes twice as long for a request as a server does, and so shows its own limit there.
+//! A fast single-threaded load of unpipelined SETs, for measuring `appendfsync always`. redis-benchmark is slower than
+//! the server, so it would measure itself.
 //!
-//! Usage: `set_load --port PORT --keys N --connections C --requests R`. One line of JSON: requests a second, and how many milliseconds the
-//! middle one, the slowest hundredth and the slowest thousandth waited for their replies.
+//! Usage: `set_load --port PORT --keys N --connections C --requests R`. One line of JSON: requests a second, and p50,
+//! p99 and p99.9 in milliseconds.
 
 use anyhow::{Result, bail, ensure};
 use mio::net::TcpStream;

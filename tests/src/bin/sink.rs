@@ -1,5 +1,5 @@
-//! A RESP server without a keyspace: reads requests, forgets them, answers. What it costs a request is the floor for
-//! any server of one thread on this machine, so benchmarks show it beside the real ones.
+//! A RESP server without a keyspace. Its cost per request is the lower bound for a single-threaded server, so
+//! benchmarks include it.
 //!
 //! Usage: `sink --port PORT`. GET is answered with 64 bytes, CONFIG with nothing, the rest with `+OK`.
 

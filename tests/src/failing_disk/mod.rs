@@ -1,5 +1,4 @@
-//! A disk that fails when a test says so, for real processes: a library that stands before libc, made by the C compiler that Rust's
-//! linker comes with. File systems that fail for real need mounts, which not every machine permits.
+//! Injects system call failures into a real process through a preloaded C library, which is compiled on first use.
 
 use anyhow::{Context, Result, ensure};
 use std::path::PathBuf;

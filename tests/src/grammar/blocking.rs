@@ -1,4 +1,4 @@
-//! Commands that wait: by themselves for a hundredth of a second, and several at once while another client brings what they wait for.
+//! Blocking commands: alone with a 10 ms timeout, or several at once while another client pushes data.
 
 use super::{CommandGenerator, Compare, GeneratedOperation, RequestWords, words};
 

@@ -1,4 +1,4 @@
-//! Places. Many lie near each other, some at the edges of the world, so that searches meet both.
+//! Geo commands. Most points are close together, and some are at the edges of the map.
 
 use super::{CommandGenerator, Compare, RequestWords, words};
 

@@ -1,4 +1,5 @@
-//! Hashes and the expiry of their fields. Long values and many fields at once make tables; times are over or far away.
+//! Hashes and the expiry of their fields. Long values and many fields force the table encoding. Times are in the past
+//! or far in the future.
 
 use super::{CommandGenerator, Compare, RequestWords, words};
 use crate::vocabulary::{MILLISECONDS_AT, NOT_INTEGERS, PATTERNS, SECONDS_AT};

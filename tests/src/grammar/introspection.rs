@@ -1,4 +1,4 @@
-//! What a server tells of itself and of a client, as far as two servers can tell the same.
+//! Introspection commands whose replies can be equal on two servers.
 
 use super::{CommandGenerator, Compare, Dialect, RequestWords, words};
 
@@ -64,7 +64,7 @@ impl CommandGenerator {
         (all, Compare::Bytes)
     }
 
-    /// Of the kind that has no entries: who is slow is chance, and a large reply within EXEC is measured otherwise.
+    /// Uses only the log that stays empty: slowness is random, and reply sizes inside EXEC are measured differently.
     fn command_log(&mut self) -> RequestWords {
         let kind = self.from(&["large-request", "large-request", "LARGE-REQUEST", "x"]);
         match self.random.below(3) {

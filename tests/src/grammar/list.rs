@@ -1,5 +1,4 @@
-//! Lists and SORT. Some elements are so long that a few of them fill a node, some are longer than one, and `OBJECT ENCODING` asks
-//! often, so that nodes have to come and go as they do in Redis.
+//! Lists and SORT. Long elements fill or exceed a node, and frequent `OBJECT ENCODING` checks that conversions match Redis.
 
 use super::{CommandGenerator, Compare, RequestWords, words};
 use crate::vocabulary::NOT_INTEGERS;

@@ -1,4 +1,4 @@
-//! Clients that are told of things: subscribers of channels, of what happens to keys, and caches that are to forget.
+//! Clients that receive pushes: channel messages, keyspace events and cache invalidations.
 
 use super::{CommandGenerator, Compare, Dialect, GeneratedOperation, RequestWords, is_set_at, valkey, words};
 
@@ -10,7 +10,7 @@ const EVENTS: &[&str] =
     &["__key*__:*", "__keyspace@0__:*", "__keyevent@0__:*", "__keyevent@0__:del", "__keyspace@0__:s1"];
 
 impl CommandGenerator {
-    /// Publishing to nobody, and asking who listens.
+    /// PUBLISH without subscribers, and PUBSUB queries.
     pub(super) fn published(&mut self) -> (RequestWords, Compare) {
         let all = match self.random.below(8) {
             0 | 1 => words(&[b"PUBLISH", &self.from(CHANNELS), &self.value()]),
@@ -27,7 +27,7 @@ impl CommandGenerator {
         (all, Compare::Bytes)
     }
 
-    /// Somebody listens while others act.
+    /// One client listens while others act.
     pub(super) fn listened_to(&mut self) -> GeneratedOperation {
         match self.random.below(5) {
             0 => self.subscribed(),
@@ -73,7 +73,7 @@ impl CommandGenerator {
         GeneratedOperation::Listen { client: self.client, listener, actions: self.actions() }
     }
 
-    /// Tracks what it reads, or prefixes. In RESP2 nobody is told without a redirection; the refusal is compared.
+    /// Tracks read keys or prefixes. RESP2 gets no invalidations without a redirect; its refusal is compared.
     fn cached(&mut self) -> GeneratedOperation {
         let mut tracking = words(&[b"CLIENT", b"TRACKING", b"ON"]);
         for _ in 0..self.random.below(3) {

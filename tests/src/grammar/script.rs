@@ -1,4 +1,4 @@
-//! Scripts and functions: commands of all groups from inside one, what values become on the way out, errors, and what cannot run there.
+//! Scripts and functions: calls of all command groups, value conversions, errors and forbidden commands.
 
 use super::{CommandGenerator, Compare, Dialect, RequestWords, is_set_at, words};
 

@@ -1,4 +1,4 @@
-//! Sets. What is picked at random must not change anything, or the two servers would go apart: SPOP takes nothing or all.
+//! Sets. A random choice must not change data, or the servers would diverge, so SPOP takes nothing or everything.
 
 use super::{CommandGenerator, Compare, RequestWords, words};
 

@@ -1,5 +1,5 @@
-//! Sorted sets. What is picked at random must not change anything, or the two servers would go apart. Scores are few, so that they
-//! meet; a comparison by members is asked of sets whose scores mostly differ too, but only small ones have an answer then.
+//! Sorted sets. A random choice must not change data, or the servers would diverge. Few distinct scores make ties
+//! common. Lexicographic ranges over mixed scores are comparable only for small sets.
 
 use super::{CommandGenerator, Compare, Dialect, RequestWords, words};
 use crate::vocabulary::{FLOATS, NOT_FLOATS};

@@ -114,8 +114,8 @@ impl CommandGenerator {
         }
     }
 
-    /// What becomes of references. Redis 8.2.3 does not notice at once that a group which still had to be given entries is gone, and
-    /// ACKED spares them: so no group goes but those of `x3`, whose entries nobody spares.
+    /// Adds a reference policy. With ACKED, Redis 8.2.3 still keeps entries for a group that was just destroyed. So
+    /// only groups of `x3` are destroyed, and ACKED is not used there.
     fn references(&mut self, all: &mut RequestWords) {
         if self.random.one_in(3) {
             let is_spared = all[1] != b"x3";

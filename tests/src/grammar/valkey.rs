@@ -1,7 +1,7 @@
 //! Where Valkey 9.1 and Redis 8.2 differ: we answer as Redis does, so the streams for Valkey leave these out.
 //!
-//! Beside these, errors are worded otherwise and found in another order, and doubles are written with more digits; the comparison
-//! looks away there. `docs/compatibility.md` has what a user would notice.
+//! Errors also differ in wording and order, and doubles in their digits; the comparison ignores these.
+//! `docs/compatibility.md` lists the visible differences.
 
 use super::RequestWords;
 
@@ -70,7 +70,7 @@ pub(super) fn agrees(words: &RequestWords, queueing: bool) -> bool {
                 && numbers().all(|number| number < FIELD_EXPIRY_MAX / 1000)
                 && !words.iter().any(|word| is(word, "NX"))
         }
-        // A key that is set into the past where there was none is no change to those who WATCH it.
+        // Setting a missing key with a past expiry does not trigger WATCH.
         b"SET" => {
             let is_at = |word: &Vec<u8>| is(word, "EXAT") || is(word, "PXAT");
             let is_over = |word: &Vec<u8>| number(word).is_some_and(|moment| moment <= SET_PAST_MAX);

@@ -1,8 +1,7 @@
-//! COMMAND LIST, INFO and DOCS of every command and subcommand, beside the servers that they are the contract of: Redis 8.2, and
-//! Valkey 9.1 and Redis 8.10, in this order, for what it does not have. Prose is ours (summaries, complexities, remarks, what a version changed); all else is
-//! what clients and tools decide by, and has to be the same. The order of sets and of map fields is nobody's promise.
+//! Compares COMMAND LIST, INFO and DOCS with the first of Redis 8.2, Valkey 9.1 and Redis 8.10 that has the command.
+//! Everything must match except prose and the order of sets and maps.
 //!
-//! What differs on purpose is named here with its reason, and a reason that is no longer true fails as well.
+//! Deliberate differences are listed with their reasons. An obsolete entry fails the test.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::kit::{start, start_program, text};

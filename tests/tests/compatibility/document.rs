@@ -1,5 +1,5 @@
-//! `docs/compatibility.md`, made from the command table, the known differences and the Tcl exclusions, so that it cannot
-//! say anything else than they do. `UPDATE_DOCS=1 cargo test -p simurgh-tests --test compatibility` writes it anew.
+//! Generates `docs/compatibility.md` from the command table, the known differences and the Tcl exclusions.
+//! `UPDATE_DOCS=1 cargo test -p simurgh-tests --test compatibility` rewrites it.
 
 use simurgh_protocol::command::{CommandSpec, top_level};
 use std::collections::BTreeMap;

@@ -1,5 +1,4 @@
-//! Every command and subcommand of the table is made by the grammar of the differential run, or is on the list of those left out,
-//! with why.
+//! Checks that the differential run generates every command, except those excluded here with a reason.
 
 use simurgh_protocol::command::top_level;
 use simurgh_tests::grammar::{Dialect, GeneratedOperation, RequestWords, stream};

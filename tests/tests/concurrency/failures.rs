@@ -1,5 +1,4 @@
-//! Classes of failure that only a whole process shows: no descriptors left, requests in pieces, clients that vanish while they
-//! wait, panics. Runs on the binary that `SIMURGH_BINARY` names, else on the release build.
+//! Failures that need a real process: no free descriptors, split requests, clients that vanish while they wait, and panics.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::kit::{ask_ok, connect, connect_raw, start, wait_until};
@@ -8,7 +7,7 @@ use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
 
-/// CVE-2025-48367: while nobody can be accepted, those who are connected are served; afterwards everybody is.
+/// CVE-2025-48367: while accepts fail, existing clients are served. Afterwards new ones are too.
 #[test]
 fn without_descriptors_other_clients_go_on() {
     let server = start(&["--appendonly", "no", "--threads", "1"]);
@@ -109,7 +108,7 @@ fn clients_that_disconnect_while_queued_at_a_shard_are_removed() {
     let vanished = std::thread::scope(|scope| {
         for pattern in ["nothing*", "*nothing"] {
             let mut busy = Client::connect(address).expect("it listens");
-            // It has done something before the killer looks for those who have not.
+            // Send a command first, because the killer targets clients that have sent none.
             busy.ask(&["PING"]).expect("a reply");
             scope.spawn(move || {
                 while Instant::now() < end {
@@ -142,7 +141,7 @@ fn clients(client: &mut Client) -> usize {
     ask_ok(client, "CLIENT LIST").lines().count()
 }
 
-/// Where one thread serves all, nobody can ask between a client's last reply and its end; here another core could.
+/// Another core could list the client between its last reply and its close.
 #[test]
 fn a_client_is_unlisted_before_its_quit_is_answered() {
     let server = start(&["--appendonly", "no", "--threads", "2"]);
@@ -174,8 +173,7 @@ fn doomed_ids(client: &mut Client) -> Vec<String> {
     doomed.filter_map(|line| Some(line.strip_prefix("id=")?.split(' ').next()?.to_owned())).collect()
 }
 
-/// A panic in a connection costs nobody else anything: not the other clients, not what was acknowledged, and the process still
-/// ends when it is asked to.
+/// A panic in a connection must not affect other clients, acknowledged writes, or an orderly stop.
 #[test]
 fn after_a_panic_in_a_connection_sigterm_ends_the_process() {
     for threads in ["1", "2"] {

@@ -1,4 +1,4 @@
-//! Scripts that run long or go too far, seen from outside: a server is started, and others want to be served meanwhile.
+//! Scripts that run long or exceed limits, while other clients need service.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::kit::{ToRequest, ask, connect, read, send, start, text, wait_for_reply, wait_until};
@@ -21,7 +21,7 @@ const BUSY: &str = "BUSY Redis is busy running a script. You can only call SCRIP
 const KILLED: &str = "ERR Script killed by user with SCRIPT KILL.";
 const FOR_EVER: &str = "while true do end";
 
-/// With one processor, so that everybody is on the script's core.
+/// With one thread, all clients share the script's core.
 #[test]
 fn an_endless_script_can_be_killed_on_a_single_thread() {
     let server = start(&["--busy-reply-threshold", "200", "--threads", "1"]);
@@ -217,7 +217,7 @@ fn stop_nobody_elsewhere(threads: &str) {
         served.iter().for_each(|key| assert_eq!(ask(&mut reader, &["GET", key]), "1"));
         assert_eq!(ask(&mut reader, &["GET", "own"]), BUSY);
     }
-    // Scripts that may write come one by one, those that only read do not, and nobody has all keys.
+    // Scripts that may write run one at a time. Read-only scripts still run, but no request gets all shards.
     assert_eq!(ask(&mut other, &["EVAL", "return 1", "1", "key0"]), BUSY);
     assert_eq!(ask(&mut client, &["DBSIZE"]), BUSY);
     let reads =
@@ -225,7 +225,7 @@ fn stop_nobody_elsewhere(threads: &str) {
     assert!(reads.count() > 20);
 }
 
-/// Transfers between accounts, one of which the script names too late: no sum is ever wrong, and nobody waits for ever.
+/// Transfers with one undeclared account keep the sum and never deadlock.
 #[test]
 fn undeclared_keys_are_reached_without_a_deadlock_and_without_being_seen_half_done() {
     const ACCOUNTS: usize = 24;
@@ -268,7 +268,7 @@ fn undeclared_keys_are_reached_without_a_deadlock_and_without_being_seen_half_do
     assert_eq!(sum(&mut client), 100 * ACCOUNTS as i64);
 }
 
-/// Whoever waits for a key is served when the script ends, first come first, and sees all of it.
+/// Blocked clients are served in arrival order, and see all of the script's writes.
 #[test]
 fn blocked_clients_are_served_when_the_script_ends() {
     let server = start(&["--shards", "8"]);

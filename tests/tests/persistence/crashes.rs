@@ -1,4 +1,5 @@
-//! Crashes of real processes, one for each class that is otherwise the simulator's: what was acknowledged, or seen by somebody, is there again, and what is there is a prefix.
+//! Crashes of the real binary. The recovered data must be a prefix of the writes that includes everything acknowledged
+//! or read.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::kit::{connect, start};
@@ -97,7 +98,7 @@ fn everysec_recovers_a_recent_prefix_of_the_writes() {
     assert!(other >= old, "{old} are older than two seconds, {other} are there");
 }
 
-/// What somebody has read is there after a crash, though the one who wrote it may not have been told.
+/// This holds even if the writer never got its reply.
 #[test]
 fn a_value_that_was_read_survives_a_kill() {
     for mode in ["always", "write"] {

@@ -58,8 +58,7 @@ fn a_log_that_cannot_be_written_refuses_writes_until_it_can() {
     }
 }
 
-/// In the modes in which replies wait, that of a write to a disk that takes none does, and whoever reads what it changed waits too;
-/// whoever asks how the server does is told.
+/// In `write` and `always`, a write that the disk refuses holds its reply and those of its readers, but not INFO.
 #[test]
 fn info_answers_while_replies_wait_for_the_disk() {
     for mode in ["always", "write"] {
@@ -77,7 +76,7 @@ fn info_answers_while_replies_wait_for_the_disk() {
     }
 }
 
-/// Nobody can know what is on the disk: nothing is acknowledged, the server ends, and what was acknowledged before is there.
+/// After a failed sync the file's contents are unknown, so the server must stop. Earlier acknowledged writes survive.
 #[test]
 fn a_failed_sync_ends_the_server_before_it_acknowledges_anything() {
     for mode in ["always", "everysec"] {

@@ -1,4 +1,4 @@
-//! What one client is promised beyond the mode in force: CLIENT DURABILITY and WAITAOF, with a log.
+//! Durability for a single client: CLIENT DURABILITY and WAITAOF.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::everything::ask;
@@ -35,7 +35,7 @@ fn waitaof_waits_for_the_disk_whatever_the_mode() {
             ask(&mut client, &["SET", "key", &round.to_string()]).expect("it is taken");
             assert_eq!(ask(&mut client, &["WAITAOF", "1", "0", "5000"]).expect("a reply"), pair(1, 0), "{mode}");
         }
-        // A sync is asked for: nobody waits for the second that everysec may take.
+        // WAITAOF requests a sync instead of waiting for the next second.
         assert!(begin.elapsed() < Duration::from_secs(10), "{mode}: {:?}", begin.elapsed());
         assert_eq!(ask(&mut client, &["WAITAOF", "1", "1", "50"]).expect("a reply"), pair(1, 0), "{mode}: no replicas");
     }

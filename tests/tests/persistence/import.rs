@@ -1,5 +1,4 @@
-//! Import mode over a restart and where memory is short: what has expired is in the log and comes back with it, since the source may still
-//! change it, and nothing is evicted that the source has brought.
+//! Import mode keeps expired keys over a restart and evicts nothing, because the source may still change those keys.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::kit::{ask, connect, run_background_job, start, wait_until};

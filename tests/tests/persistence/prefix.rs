@@ -1,5 +1,4 @@
-//! A snapshot is the log up to its position, and the log's manifest knows its files: another base in the place of the
-//! right one is refused, however good it is, and so is a manifest that is no longer what was written.
+//! A snapshot equals the append-only file up to its position. A substituted base and a changed manifest are refused.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::everything::ask;

@@ -1,6 +1,5 @@
-//! The stream of changes has a name and offsets that outlast the process, so that a primary which was started again can go on with
-//! those who followed it: the same after an end in order, another one that names the first after a crash, and never an offset below
-//! what was acknowledged. Other servers read the offsets from our files, and ours from theirs.
+//! The replication id and offset across restarts. An orderly stop keeps the id, a crash draws a successor, and the
+//! offset never falls below an acknowledged write. Other servers read the offsets in our files, and we read theirs.
 
 use simurgh_tests::everything::ask;
 use simurgh_tests::failing_disk::shim;
@@ -121,7 +120,7 @@ fn a_copy_is_a_stream_of_its_own() {
     assert!(StreamPosition::of(&copy).goes_on_from(&stream), "{stream:?}, {:?}", StreamPosition::of(&copy));
 }
 
-/// Where nobody counts changes, an offset says nothing.
+/// An offset is meaningless after changes that it did not count.
 #[test]
 fn changes_without_a_log_end_the_stream() {
     let server = start(&LOG);

@@ -1,5 +1,5 @@
-//! Rot in the last group of a log, the one behind which no later group tells that it was synced: once the
-//! server had nothing to do, or was asked to end, it must be refused like rot anywhere else, not cut like a torn write.
+//! Damage in the last group of the append-only file. After an idle moment or a stop, it must be refused and not cut as
+//! a torn write.
 
 use simurgh_storage::aof::room;
 use simurgh_tests::kit::{connect, start, wait_until};

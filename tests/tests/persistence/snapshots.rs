@@ -1,4 +1,4 @@
-//! Snapshots and rewrites of the log in real processes: where exactly the cut is, what stops a server, and what is left behind.
+//! Snapshots and rewrites on the real binary: the exact cut, failures, and leftover files.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::kit::{ask, connect, start, wait_for_info};
@@ -129,7 +129,7 @@ fn rewrites_by_growth_lose_nothing_to_kills() {
     }
 }
 
-/// A snapshot under way would bring back what FLUSHALL took away; who counts on snapshots gets one of nothing.
+/// A snapshot from before FLUSHALL would bring the data back.
 #[test]
 fn flushall_cancels_a_running_snapshot_and_saves_an_empty_one() {
     let (mut server, mut client) = start_connected(&["--appendonly", "no", "--save", "3600 1000000"]);
@@ -164,7 +164,7 @@ fn a_reload_that_meets_duplicate_keys_changes_nothing() {
     let refusal = ask(&mut client, "DEBUG RELOAD NOSAVE NOFLUSH");
     assert!(refusal.starts_with("ERR Error trying to load the RDB dump"), "{refusal}");
     assert_eq!(ask(&mut client, "DEBUG DIGEST"), digest);
-    // Who watches a key that comes back is told.
+    // A key that the reload brings back triggers WATCH.
     let mut watcher = connect(&server);
     for line in ["WATCH first", "MULTI", "GET first"] {
         ask(&mut watcher, line);

@@ -1,4 +1,4 @@
-//! The addresses that a server listens on change while it runs.
+//! Changing `port` and `bind` at run time.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::kit::{connect, start};

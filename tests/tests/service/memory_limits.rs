@@ -1,4 +1,4 @@
-//! Limits of memory, seen from outside: a server is started, and clients misbehave.
+//! Memory and buffer limits, with clients that misbehave.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::kit::{connect, connect_raw, start, wait_until};

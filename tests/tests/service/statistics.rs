@@ -1,4 +1,4 @@
-//! What the server tells of itself must be so: sizes that INFO gives are those of the files, what takes long is an event of LATENCY.
+//! The figures of INFO, LATENCY and CLIENT match the server's files and clients.
 
 use simurgh_storage::aof::room;
 use simurgh_tests::client::Client;

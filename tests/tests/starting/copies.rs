@@ -1,4 +1,4 @@
-//! The tools that copy and convert: a backup of a server that runs, a log as it was at a moment, and both ways between RDB file and log.
+//! The tools `backup`, `restore` and `convert`.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::everything::{Abilities, ask, contents, fill, same};

@@ -1,4 +1,4 @@
-//! While data is loaded: what clients are told, and how it ends when somebody asks for that.
+//! Replies, signals and SHUTDOWN while data is loading.
 
 use simurgh_tests::client::Client;
 use simurgh_tests::everything::ask;

@@ -1,5 +1,4 @@
-//! RDB files of other servers, with every type in every encoding, load here, and ours load there: Redis 7.0, 8.2, 8.8
-//! and Valkey 9.1, as far as they are installed.
+//! RDB files of Redis 7.0, 8.2, 8.8 and Valkey 9.1, with every type in every encoding, load here.
 
 use simurgh_tests::everything::{Abilities, VARIANTS, ask, fill, same};
 use simurgh_tests::kit::{connect, start};

@@ -219,7 +219,7 @@ impl LogFile {
     /// # Panics
     /// When the file does not reach so far.
     pub async fn rewrite(&mut self, offset: u64, bytes: Vec<u8>) -> Done {
-        assert!(offset + bytes.len() as u64 <= self.length, "only what is there is written again");
+        assert!(offset + bytes.len() as u64 <= self.length, "a rewrite stays within the file");
         self.start_at(offset, bytes, 0, Sync::No);
         std::future::poll_fn(|cx| self.poll_done(cx)).await
     }

@@ -163,7 +163,7 @@ fn explain(monitor: &LatencyMonitor, is_on: bool, now_s: i64) -> String {
         );
     }
     if monitor.events.keys().any(|name| name.starts_with("aof")) {
-        out.push_str("- The disk of the log is slow: see appendfsync, and what else writes to that disk.\n");
+        out.push_str("- The disk of the append-only file is slow: check appendfsync and other writers to that disk.\n");
     }
     out
 }

@@ -180,7 +180,7 @@ pub(crate) fn with_engine<R>(
     let mut owned = engine(scripting, which)?;
     let result = with(&mut owned.engine);
     if owned.engine.is_spent() {
-        tracing::warn!("libraries keep more memory between their calls than they may: they are loaded anew");
+        tracing::warn!("function libraries keep too much memory between calls, so their Lua state is reset");
         return result;
     }
     IDLE.with_borrow_mut(|idle| {

@@ -1,4 +1,4 @@
-//! fred: one client with a task of its own, its subscriber, its tracking of keys.
+//! Tests with fred: its client, its subscriber and its key tracking.
 
 use crate::{Tests, equal};
 use anyhow::{Context, Result, ensure};

@@ -1,4 +1,4 @@
-//! redis-rs: its multiplexed connection, its connection manager, its cache.
+//! Tests with redis-rs: its multiplexed connection, its connection manager and its cache.
 
 use crate::{Tests, equal};
 use anyhow::{Context, Result, ensure};

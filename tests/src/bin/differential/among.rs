@@ -1,6 +1,6 @@
-//! What happens among several clients: commands that wait and who wakes them, and what those are told who listen.
+//! Differential operations with several clients: blocking commands, subscriptions and invalidations.
 //!
-//! Each is played on connections of its own and written down as a transcript; the two servers' transcripts are compared.
+//! Each runs on its own connections and yields a transcript, which is compared between the two servers.
 
 use super::{RequestWords, in_common, show_words, without_moments};
 use anyhow::{Context, Result, bail};
@@ -19,7 +19,7 @@ const GLANCES_MAX: usize = 2000;
 /// What ends the listening: everything before its echo was sent before.
 const MARK: &str = "the end of what was told";
 
-/// Who said what, in the order in which it was read.
+/// Each client's name and reply, in reading order.
 pub type Transcript = Vec<(String, Option<Value>)>;
 
 /// The first difference between what two servers said.
@@ -91,13 +91,13 @@ pub fn listen(
         write_request(&mut request, words);
         ear.send(&request)?;
     }
-    // The listener has done all of it before anybody acts.
+    // The listener must be set up before the other clients act.
     hear(&mut ear, &mut transcript, "the listener")?;
     for words in actions {
         transcript.push((show_words(words), Some(actor.ask(words)?)));
     }
     hear(&mut ear, &mut transcript, "told")?;
-    // Nobody shall find its subscriptions later.
+    // Later operations must not see these subscriptions.
     until_it_is_reset(&mut ear)?;
     forgotten_last(&mut transcript);
     Ok(transcript)

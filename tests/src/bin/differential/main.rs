@@ -4,9 +4,8 @@
 //! differential [--ours SERVER] [--oracle SERVER] [--commands N] [--seed N] [--dialect redis-8.2|redis-8.10|valkey-9.1]
 //! ```
 //!
-//! Without `--seed` the streams are the same in every run, so a machine that runs them finds what every other has found; fresh
-//! ones are asked for with a fresh seed (`tests/run --campaign` does). A difference prints the seed and a stream made as short
-//! as it gets; `--seed` runs that one again.
+//! The default seed is fixed, so every machine runs the same streams; `tests/run --campaign` passes a fresh one. A
+//! difference prints its seed and a minimised stream, and `--seed` repeats it.
 
 mod among;
 

@@ -66,7 +66,7 @@ pub enum RecoveryError {
         "{path}: the key at byte {offset} is in a database beyond the {databases} that there are. Raise `databases`"
     )]
     Databases { path: String, offset: u64, databases: usize },
-    #[error("{path}: the key at byte {offset} stands twice in the file. Restore the file from a backup")]
+    #[error("{path}: the key at byte {offset} appears twice in the file. Restore the file from a backup")]
     Repeated { path: String, offset: u64 },
     #[error("a thread for loading could not be started: {0}. Raise the limit of processes, or lower `threads`")]
     Thread(io::Error),
