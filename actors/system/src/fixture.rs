@@ -3,7 +3,7 @@
 use simurgh_protocol::Args;
 use simurgh_protocol::resp::Range;
 
-/// Gives `with` the arguments that a line's words are.
+/// Calls `with` on the words of `line`.
 pub(crate) fn with_words<R>(line: &str, with: impl FnOnce(&Args<'_>) -> R) -> R {
     let (mut ranges, mut start) = (Vec::new(), 0);
     for word in line.split(' ') {

@@ -43,7 +43,7 @@ struct Sockets {
 }
 
 impl Listening {
-    /// The node has started with these.
+    /// Stores the listeners that the node started with.
     pub fn begin(&self, listeners: Vec<Arc<Listener>>, supervisor: ActorRef<SupervisorMessage>) {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Sockets { listeners, supervisor });
     }
@@ -58,7 +58,7 @@ impl Listening {
     /// Replaces the listening addresses with those of `config`.
     ///
     /// # Errors
-    /// An address cannot be bound; the node listens where it did.
+    /// If an address cannot be bound. The previous addresses then stay in use.
     pub(crate) fn listen_at(&self, config: &Config) -> Result<(), BindError> {
         let mut listening = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(Sockets { listeners, supervisor }) = &mut *listening else { return Ok(()) };

@@ -106,7 +106,7 @@ fn the_server_and_check_rdb_give_the_same_reason_for_a_refused_snapshot() {
     for (files, reason) in [
         (one_file("dump.rdb", b"\x1f\x8b\x08\0\0\0\0\0\0\x03packed"), "compressed with gzip"),
         (one_file("dump.rdb", b"<html>Not found</html>"), "not an RDB file"),
-        (snapshot(&[b"\0\x01k\x01v\0\x01k\x01w"]), "stands twice"),
+        (snapshot(&[b"\0\x01k\x01v\0\x01k\x01w"]), "twice in the file"),
         (snapshot(&[b"\xf5\x0e#!lua name=a\n("]), "library of functions"),
     ] {
         for options in [LOG_ON, LOG_OFF] {

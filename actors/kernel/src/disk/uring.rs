@@ -254,7 +254,7 @@ mod tests {
     /// The submissions that a durable append of one byte makes.
     fn submissions(script: &[Result<usize, Errno>]) -> Vec<Vec<u64>> {
         let ring = ScriptedQueues { script: script.iter().copied().collect(), ..ScriptedQueues::default() };
-        let mut file = RingFile { file: File::open("/dev/null").unwrap(), ring, done: None };
+        let mut file = RingFile { file: tempfile::tempfile().unwrap(), ring, done: None };
         file.append(0, b"x", Sync::Data).unwrap();
         file.ring.submissions
     }

@@ -15,7 +15,7 @@ pub(crate) struct CachingState {
 }
 
 impl Client {
-    /// A command has read: its keys are tracked, if the client wants that.
+    /// Tracks the keys that a command read, if the client's mode requires it.
     #[cold]
     pub(crate) fn remember_keys(&mut self, command: Command, args: &Args<'_>) {
         let (mode, spec) = (self.shared.tracking.get(), command.spec());
@@ -39,7 +39,7 @@ impl Client {
         }
     }
 
-    /// A request has ended: CLIENT CACHING held for it, or for the transaction that it ended.
+    /// Clears CLIENT CACHING after the request or transaction that it applied to.
     #[inline]
     pub(crate) fn forget_caching(&mut self, found: Lookup) {
         if !self.session.caching.is_opted || self.session.transaction.is_some() {

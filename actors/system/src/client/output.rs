@@ -13,7 +13,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::task::{Poll, Waker};
 
-/// So many bytes fit into the buffer of any socket that waits for nothing.
+/// This many bytes fit into any empty socket buffer.
 const LAST_BYTES_MAX: usize = 4096;
 
 /// A slow reader keeps a reply buffer of up to this size, however little of it is in use.
@@ -21,7 +21,7 @@ const SLOW_READER_KEPT: usize = 256 * 1024;
 /// The position of a hold whose embargo is not settled; no promise is ever kept that far.
 const UNSETTLED: u64 = u64::MAX;
 
-/// Output that may wait before a client without limits is not executed any further.
+/// Pending output at which a client without limits pauses.
 const OUTPUT_PAUSE: usize = 1 << 20;
 
 /// Bytes of replies that no limit counts. Redis keeps as many in the client itself, up to 16 KiB if it has needed them lately.
@@ -61,7 +61,7 @@ pub(crate) struct ReplyHold {
     has_waker: bool,
 }
 
-/// How much output may wait before the client is not executed any further.
+/// Pending output at which this client pauses.
 fn output_pause(client: &Client) -> usize {
     let config = &client.live().config;
     let (limit, clients) = (&config.client_output_buffer_limits.normal, clients_max(config));
@@ -201,7 +201,7 @@ impl Client {
         if has_ended { Poll::Ready(()) } else { Poll::Pending }
     }
 
-    /// Whether the next `count` bytes are the last that it is sent, and few enough for a socket to take them at once.
+    /// Whether the next `count` bytes are the connection's last, and fit into one write.
     pub(crate) fn takes_leave_with(&self, count: usize) -> bool {
         self.pending.close.is_some() && count <= LAST_BYTES_MAX && self.output.sent + count == self.reply.len()
     }

@@ -79,7 +79,7 @@ impl Transaction {
         self.writes
     }
 
-    /// Whether one of them runs a script.
+    /// Whether a queued command runs a script.
     pub(crate) fn has_script(&self) -> bool {
         self.has_script
     }
@@ -130,7 +130,7 @@ impl WatchedKeys {
         self.keys.len()
     }
 
-    /// Whether none is.
+    /// Whether no key is watched.
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.keys.is_empty()

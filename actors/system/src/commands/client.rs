@@ -18,7 +18,7 @@ fn is_word(text: &[u8]) -> bool {
     text.iter().all(|byte| (b'!'..=b'~').contains(byte))
 }
 
-/// The name that ends up with this client; an empty one takes it away.
+/// Sets the client's name. An empty name clears it.
 pub(crate) fn set_name(client: &Client, name: &[u8]) -> Result<(), CommandError> {
     check_name(name)?;
     client.shared.texts().name = name.to_vec();

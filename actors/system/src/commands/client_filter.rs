@@ -58,7 +58,7 @@ impl ComparedText {
     }
 
     fn is(self, client: &ClientShared, wanted: &[u8]) -> bool {
-        // A name that was not set is none, not an empty one.
+        // An unset name does not match an empty filter value.
         let is_set_to = |text: &[u8]| !text.is_empty() && text == wanted;
         match self {
             Self::Address => client.address.remote.to_string().as_bytes() == wanted,
@@ -118,7 +118,7 @@ impl Condition {
     }
 }
 
-/// All that is asked, each with whether the opposite is wanted.
+/// The conditions of a filter, each possibly negated.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Filter {
     conditions: Vec<(bool, Condition)>,
@@ -165,7 +165,7 @@ impl Filter {
         Ok(self)
     }
 
-    /// Reads the option at `index`; where the next one is.
+    /// Parses the option at `index`, and returns the next index.
     fn option(&mut self, args: &Args<'_>, index: usize, databases: usize) -> Result<usize, CommandError> {
         let value = args.get(index + 1).ok_or(CommandError::Syntax)?;
         let word = args.at(index);
@@ -240,7 +240,7 @@ impl Filter {
         selected
     }
 
-    /// Whether a client is meant.
+    /// Whether a client matches.
     fn applies_to(&self, client: &ClientShared, caller: u64, now_ms: i64) -> bool {
         !(self.keeps_caller && client.id == caller)
             && self.conditions.iter().all(|(negated, condition)| condition.applies_to(client, now_ms) != *negated)
@@ -361,7 +361,7 @@ mod tests {
         assert!(parse("CLIENT KILL ID 7 SkipMe no").expect("options").applies_to(&client(), 7, 11_000));
     }
 
-    /// Redis 8.2.3 answered so, and Valkey 9.1.2 where Redis has no such filter.
+    /// The expected errors are from Redis 8.2.3, or from Valkey 9.1.2 for filters that Redis lacks.
     #[test]
     fn refusals() {
         for (options, expected) in [

@@ -38,14 +38,14 @@ pub fn kill(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     }
     if kills_itself {
         client.pending.close = Some(Close::AfterReply);
-        // Within EXEC, what follows is not answered any more.
+        // Inside EXEC, later commands get no reply.
         client.output.mode.off(&client.reply);
     }
     Ok(())
 }
 
 impl Node {
-    /// Closes a client's connection. It is not listed, counted or sent anything from here on, though its end is still to come.
+    /// Closes a client's connection. The client is unlisted and gets no more output at once, before its socket closes.
     pub(crate) fn kill_client(&self, shared: &Arc<ClientShared>) {
         shared.kill();
         self.clients.remove(shared.id);

@@ -50,7 +50,7 @@ impl<'a> Options<'a> {
         Ok(Self { is_on, mode, redirect, prefixes })
     }
 
-    /// Whether these options go together, and with how the client tracks now.
+    /// Checks the options against each other and against the client's current mode.
     fn check(&self, before: TrackingFlags) -> Result<(), CommandError> {
         let (is_broadcast, is_tracking) = (self.mode.has(TrackingFlags::BCAST), before.has(TrackingFlags::ON));
         let (opts_in, opts_out) = (self.mode.has(TrackingFlags::OPTIN), self.mode.has(TrackingFlags::OPTOUT));
@@ -92,7 +92,7 @@ pub fn tracking(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     Ok(())
 }
 
-/// The client tracks no longer.
+/// Stops the client's tracking.
 pub(crate) fn end(client: &mut Client) {
     client.node.observers.tracking.end(&client.shared);
     (client.session.caching.tracks_reads, client.session.caching.is_opted) = (false, false);

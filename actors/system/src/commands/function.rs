@@ -131,7 +131,7 @@ pub fn delete(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
     Ok(())
 }
 
-/// FUNCTION FLUSH \[ASYNC | SYNC\]: the libraries are gone at once, what engines have of them when they are used next.
+/// FUNCTION FLUSH \[ASYNC | SYNC\]: removes the libraries. Each engine drops its copies at its next use.
 pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     if args.len() > 3 {
         return Err(super::wrong_subcommand(args, "FUNCTION"));

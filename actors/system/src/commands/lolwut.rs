@@ -13,7 +13,7 @@ const BIRDS: usize = 30;
 const SKY: (usize, usize) = (66, 14);
 /// How a bird may hold its wings.
 const WINGS: [&[u8; 3]; 4] = [b"\\v/", b"-v-", b"/^\\", b"~v~"];
-/// The pictures of Redis that a client may ask for by number; it gets ours. Any other number is answered with the version alone.
+/// The versions for which Redis has a picture. They get ours; others get only the version line.
 const PICTURES: [i64; 3] = [5, 6, 8];
 
 /// LOLWUT \[VERSION version\] \[argument ...\].

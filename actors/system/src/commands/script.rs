@@ -64,7 +64,7 @@ pub fn show(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     Ok(())
 }
 
-/// SCRIPT FLUSH \[ASYNC | SYNC\]: the texts are gone at once, an engine's compiled scripts when it is used next.
+/// SCRIPT FLUSH \[ASYNC | SYNC\]: empties the cache. Each engine drops its compiled scripts at its next use.
 pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let is_known = args.len() == 2 || (args.len() == 3 && (args.is(2, "ASYNC") || args.is(2, "SYNC")));
     if !is_known {
@@ -82,8 +82,8 @@ pub fn kill(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
     Ok(())
 }
 
-/// SCRIPT DEBUG YES | SYNC | NO: there is no debugger to switch on. A session of one would take over the connection, so it could not
-/// begin with replies on their way.
+/// SCRIPT DEBUG YES | SYNC | NO. There is no debugger. A debugging session would take over the connection, so the
+/// command is refused in a pipeline.
 pub fn debug(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     if !client.reply.is_empty() {
         return Err(CommandError::Text("ERR SCRIPT DEBUG must be called outside a pipeline"));

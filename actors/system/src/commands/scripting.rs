@@ -11,7 +11,7 @@ use simurgh_scripting::{Callable, Script, ScriptEngine, sha1_hex};
 use simurgh_storage::Shards;
 use std::sync::Arc;
 
-/// So many keys and arguments together need no memory.
+/// Up to this many keys and arguments need no allocation.
 const FEW_WORDS: usize = 8;
 
 const NO_SCRIPT: CommandError = CommandError::Text("NOSCRIPT No matching script. Please use EVAL.");
@@ -88,7 +88,7 @@ fn show_monitors(client: &mut Client, args: &Args<'_>, is_ro: bool, is_kept: boo
     }
 }
 
-/// Reads a script that is not kept yet.
+/// Parses a script that is not cached yet.
 pub(crate) fn read(client: &Client, digest: &str, source: &[u8]) -> Result<Arc<Script>, CommandError> {
     let script = Script::new(source).map_err(|error| CommandError::Owned(error.to_string()))?;
     with_engine(&client.node.scripting, Engines::Scripts, |engine| {

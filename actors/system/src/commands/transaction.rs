@@ -42,7 +42,7 @@ pub fn watch(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         }
         let key = client.node.store.layout.hasher.key(bytes);
         let index = client.node.store.layout.shard_of(&key);
-        // A key whose time has come is gone before it is watched, so that its removal is no change.
+        // Remove an expired key before watching it, so that its removal does not count as a change.
         client.with_context(shards, None, |cx| cx.peek(&key).is_some());
         shards.shard(index).watch(database, &key, &client.session.watch.flag);
         client.session.watch.names += bytes.len();

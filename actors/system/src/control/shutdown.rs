@@ -3,7 +3,7 @@
 use simurgh_kernel::sync::Notify;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Stopping: first no new requests, then the log, then the end.
+/// The progress of a stop.
 #[derive(Debug, Default)]
 pub struct Shutdown {
     asked: AtomicBool,
@@ -37,7 +37,7 @@ impl Shutdown {
         self.connections_gone.load(Ordering::Acquire)
     }
 
-    /// Ends only with the node.
+    /// Stays pending until the node exits.
     pub async fn finished(&self) {
         self.finished.notified().await;
     }

@@ -94,13 +94,12 @@ impl Client {
         }
     }
 
-    /// The bytes of a request that has no bytes of its own as an encoder would write them: of an inline one those that it would have,
-    /// none of what EXEC or a script runs.
+    /// The size of a request without canonical bytes: the encoded size of an inline request, or 0 inside EXEC or a script.
     pub(crate) fn request_bytes(&self, args: &Args<'_>) -> u64 {
         if self.batch.executing.is_some() { 0 } else { encoded_bytes(args) as u64 }
     }
 
-    /// The reply of its script holds an error: its line, and whether it is one that a command of the script has failed with.
+    /// Records an error in a script's reply. `of_command` means that one of the script's commands returned it.
     pub(crate) fn note_script_error(&mut self, line: &[u8], of_command: bool) {
         if of_command {
             self.script.errors.of_commands = self.script.errors.of_commands.saturating_add(1);
@@ -110,7 +109,7 @@ impl Client {
         }
     }
 
-    /// A script has ended: it has failed once for each error of a command in its reply, and once for all of its own.
+    /// Counts a script's failures: one for each command error in its reply, and one for all its own errors.
     #[cold]
     fn count_failed_script(&self, command: Command, errors: ScriptErrors) {
         (0..errors.of_commands + u32::from(errors.has_own)).for_each(|_| self.node.stats.commands.failed(command));

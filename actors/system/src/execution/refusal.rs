@@ -21,7 +21,7 @@ pub(crate) enum Refusal {
 }
 
 impl Client {
-    /// Refuses a request: the error is its reply, and a transaction that it belongs to is lost.
+    /// Replies with the error, and aborts an open transaction.
     #[cold]
     pub(crate) fn refuse(&mut self, found: Lookup, refusal: &Refusal) {
         if let Lookup::Found(command) = found {

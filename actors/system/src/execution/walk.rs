@@ -16,7 +16,7 @@ use simurgh_storage::walk::{Walk, WalkProgress};
 const STEP_KEYS: u64 = 4096;
 
 impl Client {
-    /// Whether a walk has had its turn, and others of this core should have theirs.
+    /// Whether a walk must yield the core before its next step.
     #[inline]
     pub(crate) fn is_walk_paused(&self) -> bool {
         self.pending.walking.as_ref().is_some_and(|walking| walking.is_paused)
@@ -32,14 +32,14 @@ impl Client {
         self.pending.walking.is_some()
     }
 
-    /// Takes a step; whether the walk is done and has replied.
+    /// Runs one step. Returns true once the walk has replied.
     pub(crate) fn walk_on(&mut self, found: Lookup, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
         let Some(mut walking) = self.pending.walking.take() else { return true };
         let started = time::ticks();
         let step = self.with_context(shards, None, |cx| {
             cx.effects.begin();
             let step = walking.walk.step(cx, STEP_KEYS);
-            // Keys whose time has come may have gone; the command itself changes nothing.
+            // The walk may have removed expired keys; it writes nothing else.
             cx.effects.finish(cx.database, None, std::iter::empty());
             step
         });

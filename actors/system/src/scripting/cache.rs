@@ -29,7 +29,7 @@ pub(crate) struct Cache {
 }
 
 impl Cache {
-    /// A script, which is used now.
+    /// Finds a script and marks it as recently used.
     pub fn find(&mut self, digest: &str) -> Option<Arc<Script>> {
         let kept = self.scripts.get_mut(digest)?;
         if let Some(used) = &mut kept.used
@@ -43,7 +43,7 @@ impl Cache {
         Some(kept.script.clone())
     }
 
-    /// The flags of a script, which is not used.
+    /// A script's flags, without marking it as used.
     pub fn flags(&self, digest: &str) -> Option<ScriptFlags> {
         self.scripts.get(digest).map(|kept| kept.script.flags)
     }
@@ -111,7 +111,7 @@ impl Cache {
     }
 }
 
-/// A digest as it is kept: in small letters.
+/// A digest in lower case, as the cache stores it.
 pub(crate) fn digest_of(word: &[u8]) -> Option<Cow<'_, str>> {
     let text = std::str::from_utf8(word).ok().filter(|text| text.len() == DIGEST_LENGTH)?;
     let is_small = !text.bytes().any(|byte| byte.is_ascii_uppercase());

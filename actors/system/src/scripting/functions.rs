@@ -58,7 +58,7 @@ pub(crate) enum Collision {
 /// How long a library may take to load.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LoadTimeLimit {
-    /// As FUNCTION LOAD has it.
+    /// The limit of FUNCTION LOAD.
     Usual,
     /// The usual limit, but no later than this monotonic time.
     Until(u64),
@@ -70,9 +70,9 @@ pub(crate) enum LoadTimeLimit {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Libraries {
     by_name: BTreeMap<Box<str>, Arc<Library>>,
-    /// The functions by their names in small letters.
+    /// The functions by their names in lower case.
     functions: BTreeMap<Box<str>, (Arc<Library>, usize)>,
-    /// Grows whenever a library goes, so that engines know when to forget some.
+    /// Incremented when a library is removed, so that engines drop their copies.
     pub generation: u64,
     /// The sum of [`Library::memory`].
     bytes: usize,
@@ -145,7 +145,7 @@ impl Libraries {
         *self = Self { generation: self.generation + 1, ..Self::default() };
     }
 
-    /// The library that a text is, if it may come; its functions are not known yet.
+    /// Parses a library's header and checks its name. Its functions are not known yet.
     pub fn read(&self, scripting: &Scripting, source: &[u8], collision: Collision) -> Result<Library, LibraryError> {
         let id = scripting.next_library.fetch_add(1, Relaxed);
         let library = Library::new(id, source)?;
@@ -168,7 +168,7 @@ impl Libraries {
         self.add(library, collision)
     }
 
-    /// The libraries of a payload, together with these; all or, in an error, none.
+    /// These libraries plus those of a payload. An error adds none.
     pub fn restored(
         &self,
         scripting: &Scripting,

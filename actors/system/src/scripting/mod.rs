@@ -74,8 +74,8 @@ impl Scripting {
         }
     }
 
-    /// Whether tests have made an exception for a command that scripts may not call. What would change the script's own connection
-    /// (MULTI, SUBSCRIBE) or run scripts in it stays forbidden.
+    /// Whether DEBUG allows a script to call this otherwise forbidden command. Commands that change the connection
+    /// (MULTI, SUBSCRIBE) or run scripts stay forbidden.
     #[cold]
     pub(crate) fn may_call(&self, command: Command) -> bool {
         const ALLOWED: [&str; 6] = ["acl", "client", "config", "debug", "latency", "role"];
@@ -98,7 +98,7 @@ pub(crate) enum Engines {
 
 /// An engine, its node, and the version of the scripts or libraries that it holds.
 struct Owned {
-    /// In a place of its own: each script takes it out of the idle ones and puts it back.
+    /// Boxed, because every script moves it out of the idle list and back.
     engine: Box<LuaEngine>,
     which: Engines,
     seed: u64,
@@ -107,11 +107,11 @@ struct Owned {
 }
 
 thread_local! {
-    /// The engines that run nothing now: one of each kind, but for scripts that take turns.
+    /// This core's idle engines. There is one of each kind unless scripts have overlapped.
     static IDLE: RefCell<Vec<Owned>> = const { RefCell::new(Vec::new()) };
 }
 
-/// How many of them a core keeps.
+/// The most idle engines that a core keeps.
 const IDLE_MAX: usize = 4;
 /// An engine may keep one deleted library for this many live ones.
 const LIBRARIES_PER_STALE: usize = 16;
@@ -171,7 +171,7 @@ fn engine(scripting: &Scripting, which: Engines) -> Result<Owned, CommandError> 
     Ok(Owned { engine: Box::new(engine), which, seed: scripting.seed, as_of })
 }
 
-/// Uses an engine of this core. A script that lets others have their turn keeps it meanwhile.
+/// Runs with an engine of this core. A suspended script keeps its engine.
 pub(crate) fn with_engine<R>(
     scripting: &Scripting,
     which: Engines,

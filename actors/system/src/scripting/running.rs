@@ -129,7 +129,7 @@ impl LongScripts {
         self.scripts().iter().find(|script| script.client == client).cloned()
     }
 
-    /// Looks how long the script runs; whether it makes the node busy.
+    /// Marks the script as slow if it has passed its threshold. Returns whether it is slow.
     pub fn look(&self, script: &LongScript) -> bool {
         if !script.is_slow() && time::monotonic_ns().saturating_sub(script.started_ns) <= script.slow_after_ns {
             return false;
@@ -175,7 +175,7 @@ impl LongScripts {
         CommandError::Text(if self.scripts().iter().any(is_function) { BUSY_FUNCTION } else { BUSY_EVAL })
     }
 
-    /// Asks all scripts of a kind to end that have changed nothing.
+    /// Kills all scripts of this kind that have not written.
     pub fn kill(&self, kind: ScriptKind) -> Result<(), NotKilled> {
         let scripts = self.scripts();
         let mut failure = NotKilled::NotBusy;

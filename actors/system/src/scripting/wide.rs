@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
 
-/// Above this number they are forgotten together, and learned again.
+/// The set is cleared when it exceeds this size.
 const WIDE_MAX: usize = 10_000;
 
 /// The scripts that take all shards.
@@ -19,7 +19,7 @@ pub(crate) struct Wide {
 }
 
 impl Wide {
-    /// A script has wanted more than it had named.
+    /// Records that a script needed undeclared keys.
     pub fn learn(&self, args: &Args<'_>, layout: &Layout) {
         let mut hashes = self.hashes.lock().unwrap_or_else(PoisonError::into_inner);
         if hashes.len() >= WIDE_MAX {

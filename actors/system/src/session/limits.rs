@@ -26,7 +26,7 @@ const INPUT_UNMEASURED: usize = 64 * 1024;
 /// How much of the buffer a log line shows.
 const SHOWN: usize = 64;
 
-/// Before an attempt to send: whether the client may have what its commands have answered.
+/// Before a send: whether the pending output is within the limit.
 #[inline]
 pub(crate) fn may_send(node: &Node, client: &Client) -> bool {
     (client.output_waiting() <= OUTPUT_UNCOUNTED && !client.reply.is_stopped()) || may_send_much(node, client)
@@ -49,7 +49,7 @@ fn may_send_much(node: &Node, client: &Client) -> bool {
     !exceeded
 }
 
-/// After an attempt to send: whether the client may stay.
+/// After a send: whether the remaining output is within the limits.
 #[inline]
 pub(crate) fn check_output(node: &Node, client: &Client) -> bool {
     let waiting = client.output_waiting() as u64;
@@ -73,7 +73,7 @@ fn memory_of(client: &Client, buffers: u64) -> u64 {
     (fixed + client.shared.inbox.pushed()) as u64 + buffers
 }
 
-/// The client's memory joins the sum of all.
+/// Updates the client's share of the total client memory.
 fn measure(node: &Node, client: &Client) {
     let shared = &client.shared;
     if shared.close_asap.load(Relaxed) {
@@ -103,7 +103,7 @@ pub(crate) fn counts_all(client: &Client) -> bool {
     clients_max(&client.live().config) > 0
 }
 
-/// More has come from a client: whether that is within the limits. Requests that are held back count when they are executed.
+/// Whether newly received input is within the limits. Requests that are held back count when they run.
 #[inline]
 pub(crate) fn check_arrived(node: &Node, client: &mut Client) -> bool {
     let is_little = client.incoming.buffer.len() <= INPUT_UNMEASURED && !counts_all(client);
@@ -114,7 +114,7 @@ pub(crate) fn check_arrived(node: &Node, client: &mut Client) -> bool {
     check_buffers(node, client)
 }
 
-/// A client has nothing left to execute: its numbers for CLIENT LIST, and whether its query buffer is within the limit.
+/// Publishes an idle client's figures. Returns whether its query buffer is within the limit.
 pub(crate) fn check_buffers(node: &Node, client: &mut Client) -> bool {
     let (pending, queued) = (client.incoming.pending_bytes(), client.transaction_memory());
     let shared = &client.shared;

@@ -71,7 +71,7 @@ impl Actor for ListenerActor {
 }
 
 impl ListenerState {
-    /// Deals the next connection out; breaks off where the socket has been stopped.
+    /// Accepts a connection and assigns it to a core. Breaks if the socket was stopped.
     async fn accept(&mut self) -> ControlFlow<()> {
         match self.listener.accept().await {
             Ok((incoming, address)) => self.admit(incoming, address).await,
@@ -96,7 +96,7 @@ impl ListenerState {
         }
         let core = self.next % self.cores.len();
         match node.clients.add(address, core, time::wall_ms(), live.config.max_clients as usize) {
-            // Looked at after the client can be seen: one that the shutdown did not see to kill sees the shutdown.
+            // Checked after registering, so either the shutdown sees this client or the client sees the shutdown.
             Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
             Some(shared) => {
                 self.next = self.next.wrapping_add(1);
@@ -108,7 +108,7 @@ impl ListenerState {
     }
 }
 
-/// EMFILE, ENFILE, ENOBUFS, ENOMEM: nothing about this connection.
+/// EMFILE, ENFILE, ENOBUFS, ENOMEM: the process lacks resources.
 fn is_exhausted(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(24 | 23 | 105 | 12))
 }

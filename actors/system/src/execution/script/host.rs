@@ -49,7 +49,7 @@ impl<'a> ScriptHost<'a> {
         Self { client, shards, watcher, calls: 0, has_acted: false, restarts: false }
     }
 
-    /// The command, if it may run now. One that may not is counted as refused.
+    /// Resolves and admits a script's command. A refusal is counted.
     fn admit(&self, args: &Args<'_>) -> Result<Command, CallError> {
         let command = match lookup(args.at(0), args.get(1)) {
             Lookup::Found(command) => command,

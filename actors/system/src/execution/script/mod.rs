@@ -21,7 +21,7 @@ use std::sync::atomic::Ordering::Relaxed;
 /// Runs `callable` with these keys and other arguments for `client`, and writes its reply.
 ///
 /// # Errors
-/// There is no engine. An error that ends the script is its reply.
+/// If no engine can be created. A script's own error becomes its reply instead.
 pub(crate) fn run_script(
     client: &mut Client,
     shards: &mut dyn Shards,

@@ -36,7 +36,7 @@ impl ScriptHost<'_> {
         self.reached()
     }
 
-    /// The mistake: others have their turn with the shards while half of the script is done.
+    /// A planted mistake: releases the shards in the middle of the script.
     #[cold]
     pub(super) fn let_others_in(&mut self) {
         let held = self.shards.held();

@@ -21,7 +21,7 @@ const SLICE: Duration = Duration::from_millis(1);
 
 type Ended = (Box<Client>, Detached);
 
-/// Runs a client with the shards that it needs. Nothing: it is away, and holds them.
+/// Runs a client with its shards held. Returns `None` if the client is suspended and keeps the shards.
 pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
     let (node, shared) = (client.node.clone(), client.shared.clone());
     let detached = held.detach();
@@ -49,7 +49,7 @@ pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>) -> Opt
     }
 }
 
-/// Goes on with a script, and gives its client back in the end.
+/// Resumes a script until it ends, then returns the client to its connection.
 async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ended>) {
     loop {
         core::rest_after(SLICE).await;

@@ -11,7 +11,7 @@ use std::cell::{Cell, OnceCell};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
-/// Watches a script for its engine, and gives others their turn.
+/// Lets an engine yield the core and learn that its script is killed.
 #[derive(Debug)]
 pub(crate) struct ScriptWatchdog {
     node: Arc<Node>,
@@ -21,12 +21,12 @@ pub(crate) struct ScriptWatchdog {
     started_ns: u64,
     slow_after_ns: u64,
     has_written: Cell<bool>,
-    /// Since its first slice is over.
+    /// Set once the first slice is over.
     long: OnceCell<Arc<LongScript>>,
 }
 
 impl ScriptWatchdog {
-    /// From now on, for a script of `client` with these shards.
+    /// Starts timing a script of `client` that holds these shards.
     pub fn new(client: &Client, call: Option<FunctionCall>, held: ShardSet) -> Self {
         let slow_after_ms = client.live().config.busy_reply_threshold_ms;
         Self {
@@ -49,7 +49,7 @@ impl ScriptWatchdog {
         may_write
     }
 
-    /// The script holds more than before.
+    /// Records that the script has taken more shards.
     pub fn note_held(&self, held: ShardSet) {
         self.held.set(held);
         if let Some(long) = self.long.get() {

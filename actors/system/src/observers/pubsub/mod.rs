@@ -38,7 +38,7 @@ type Subscribers = BTreeMap<u64, Arc<ClientShared>>;
 #[derive(Debug)]
 struct Channels {
     parts: Box<[Mutex<BTreeMap<ChannelName, Subscribers>>]>,
-    /// How many there are.
+    /// The number of channels.
     count: AtomicUsize,
 }
 
@@ -145,7 +145,7 @@ impl PubSub {
         }
     }
 
-    /// Subscribes a client; whether it was not.
+    /// Subscribes a client. Returns false if it was already subscribed.
     pub(crate) fn subscribe(
         &self,
         hasher: &KeyHasher,
@@ -174,7 +174,7 @@ impl PubSub {
         name
     }
 
-    /// Ends a subscription; whether there was one.
+    /// Ends a subscription. Returns whether it existed.
     pub(crate) fn unsubscribe(
         &self,
         hasher: &KeyHasher,
@@ -228,7 +228,7 @@ pub(crate) struct Publisher {
 pub struct Published {
     /// The number of deliveries.
     pub receivers: usize,
-    /// The client that sent it is one of them.
+    /// The publisher is one of the receivers.
     pub to_sender: bool,
 }
 

@@ -19,7 +19,7 @@ const CHANNEL: &[u8] = b"__redis__:invalidate";
 /// Keys that leave the table at once because it has become too large.
 const EVICTED_MAX: usize = 1000;
 
-/// A message that keys (or all of them) are to be forgotten.
+/// An invalidation message for some keys or for all.
 struct Invalidation {
     resp3: Arc<[u8]>,
     resp2: Arc<[u8]>,
@@ -62,7 +62,7 @@ fn collision(prefix: &[u8], kind: &str, other: &[u8]) -> CommandError {
 }
 
 impl Tracking {
-    /// Whether the client may have these prefixes beside those that it has.
+    /// Checks that new prefixes overlap neither each other nor the client's current ones.
     pub(crate) fn check_prefixes(&self, client: &ClientShared, prefixes: &[&[u8]]) -> Result<(), CommandError> {
         let known = self.prefixes.of(client.id);
         for (index, prefix) in prefixes.iter().enumerate() {
@@ -76,7 +76,7 @@ impl Tracking {
         Ok(())
     }
 
-    /// A client begins to track, or tracks in another way from now on.
+    /// Starts a client's tracking, or changes its options.
     pub(crate) fn begin(&self, client: &Arc<ClientShared>, mode: TrackingFlags, redirect: u64, prefixes: &[&[u8]]) {
         let _membership = self.lock_membership();
         if !client.tracking.get().has(TrackingFlags::ON) {
@@ -90,7 +90,7 @@ impl Tracking {
         }
     }
 
-    /// A client tracks no longer.
+    /// Stops a client's tracking.
     pub(crate) fn end(&self, client: &ClientShared) {
         let _membership = self.lock_membership();
         let mode = client.tracking.get();

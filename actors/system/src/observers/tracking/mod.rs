@@ -55,7 +55,7 @@ impl Tracking {
         self.clients.load(Relaxed) > 0
     }
 
-    /// How much there is of what.
+    /// The tracking figures for INFO.
     pub fn counts(&self) -> TrackingCounts {
         TrackingCounts {
             clients: self.clients.load(Relaxed),

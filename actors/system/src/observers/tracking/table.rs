@@ -12,7 +12,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 const PARTS: usize = 64;
 
-/// A key, and the numbers of the clients that have it.
+/// A key and the ids of its readers.
 pub(super) type Tracked = (Box<[u8]>, BTreeSet<u64>);
 
 type Part = BTreeMap<Box<[u8]>, BTreeSet<u64>>;
@@ -22,7 +22,7 @@ pub(super) struct Table {
     parts: Box<[Mutex<Part>]>,
     keys: AtomicUsize,
     items: AtomicUsize,
-    /// The part that gives up a key next.
+    /// The next part to evict from.
     next: AtomicUsize,
 }
 
@@ -82,7 +82,7 @@ impl Table {
         self.items.fetch_sub(clients.len(), Relaxed);
     }
 
-    /// Takes a key out to make room: one behind `near`, which may be the one added last, and not that one if there is another.
+    /// Evicts a key that follows `near`. `near` may be the newest key, so it is chosen only if there is no other.
     pub fn evict(&self, near: &[u8]) -> Option<Tracked> {
         let first = self.next.fetch_add(1, Relaxed);
         for part in first..first + PARTS {
