@@ -7,7 +7,9 @@ mod args;
 pub mod decode;
 mod reply;
 mod request;
+mod small;
 
 pub use args::{Args, Range};
 pub use reply::{Protocol, Reply, encode_command};
-pub use request::{ARGUMENT_MAX, Limits, Progress, ProtocolError, Request, RequestParser, small_request};
+pub use request::{ARGUMENT_MAX, Limits, Progress, ProtocolError, Request, RequestParser};
+pub use small::RequestHead;

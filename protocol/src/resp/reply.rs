@@ -172,7 +172,16 @@ impl Reply {
 
     /// A bulk string.
     pub fn bulk(&mut self, bytes: &[u8]) {
-        self.out.reserve(bytes.len() + 32);
+        self.bulk_inline(bytes);
+    }
+
+    /// [`Reply::bulk`] without a call, for GET.
+    #[inline(always)]
+    pub fn bulk_inline(&mut self, bytes: &[u8]) {
+        if bytes.len() >= 100 {
+            // The buffer grows once, so the line end does not double it behind a long value.
+            self.out.reserve(bytes.len() + 32);
+        }
         write_header(&mut self.out, b'$', bytes.len());
         self.out.extend_from_slice(bytes);
         self.out.extend_from_slice(b"\r\n");
@@ -299,7 +308,7 @@ pub fn encode_command<'a>(out: &mut Vec<u8>, words: impl ExactSizeIterator<Item 
 }
 
 /// Appends `<kind><number>\r\n`.
-#[inline]
+#[inline(always)]
 pub(crate) fn write_header(out: &mut Vec<u8>, kind: u8, number: usize) {
     let digit = |number: usize| b'0' + (number % 10) as u8;
     match number {

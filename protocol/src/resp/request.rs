@@ -11,6 +11,7 @@
 //! them, and more tightly before a client has authenticated (CVE-2021-32675, CVE-2025-21605).
 
 use super::args::{Args, Range};
+use super::small::{SMALL_BULK_MAX, small_request};
 use crate::quoted::split_quoted;
 
 /// The longest inline request, and the longest header line of a multibulk request, in bytes.
@@ -129,7 +130,7 @@ impl RequestParser {
         Self { args_left: 0, bulk: None, offset: 0, partial: Vec::new(), canonical: false }
     }
 
-    /// Whether [`small_request`] may read from `buffer`: no request is half read, and no limit could refuse a small one.
+    /// Whether small requests may be read in one go from `buffer`: no request is half read, and no limit could refuse a small one.
     #[must_use]
     #[inline]
     pub fn allows_small(&self, buffer: &[u8], limits: Limits) -> bool {
@@ -297,64 +298,6 @@ impl RequestParser {
         }
         Ok(Some(Request { start, end: buffer.len(), args_from, args_count: words.len(), canonical: true }))
     }
-}
-
-/// The longest argument of a small request.
-const SMALL_BULK_MAX: i64 = 999;
-
-/// Reads a complete request in the encoder's form with up to 99 arguments of up to 999 bytes, which nearly all are. For any
-/// other it returns `None` and leaves `ranges` unchanged. Ask [`RequestParser::allows_small`] first.
-#[inline(always)]
-pub fn small_request(buffer: &[u8], start: usize, ranges: &mut Vec<Range>) -> Option<Request> {
-    let (args_count, mut rest) = match buffer.get(start..)? {
-        [b'*', tens @ b'1'..=b'9', ones @ b'0'..=b'9', rest @ ..] => ((tens & 15) * 10 + (ones & 15), rest),
-        [b'*', ones @ b'1'..=b'9', rest @ ..] => (ones & 15, rest),
-        _ => return None,
-    };
-    let args_from = ranges.len();
-    let offset_of = |rest: &[u8]| buffer.len().wrapping_sub(rest.len());
-    'complete: {
-        for _ in 0..args_count {
-            let Some((length, argument)) = small_header(rest) else { break 'complete };
-            let Some(behind) = argument.get(length..) else { break 'complete };
-            ranges.push(Range { start: offset_of(argument) as u32, length: length as u32 });
-            rest = behind;
-        }
-        if let Some(rest) = rest.strip_prefix(b"\r\n") {
-            return Some(Request {
-                start,
-                end: offset_of(rest),
-                args_from,
-                args_count: args_count.into(),
-                canonical: true,
-            });
-        }
-    }
-    ranges.truncate(args_from);
-    None
-}
-
-/// Reads `\r\n$<one to three digits>\r\n`: the end of one line and the header of the next argument. Returns the length and
-/// the bytes behind the header. Even an empty argument fills eight bytes with its line end.
-#[inline(always)]
-fn small_header(bytes: &[u8]) -> Option<(usize, &[u8])> {
-    let line: &[u8; 8] = bytes.first_chunk()?;
-    // One subtraction checks the three fixed bytes and yields the first digit.
-    let first =
-        u32::from_le_bytes(*line.first_chunk()?).wrapping_sub(u32::from_le_bytes(*b"\r\n$0")).rotate_left(8) as usize;
-    let digit = |index: usize| Some(usize::from(line[index].wrapping_sub(b'0'))).filter(|digit| *digit < 10);
-    let ends_at = |index: usize| line[index..index + 2] == *b"\r\n";
-    if ends_at(4) {
-        return (first < 10).then(|| (first, &bytes[6..]));
-    }
-    if !(1..10).contains(&first) {
-        return None;
-    }
-    let two = first * 10 + digit(4)?;
-    if ends_at(5) {
-        return Some((two, &bytes[7..]));
-    }
-    ends_at(6).then_some((two * 10 + digit(5)?, &bytes[8..]))
 }
 
 /// `*0` and `*-1`: a request without arguments, which gets no reply (and must leave no state behind: CVE-2026-27623).

@@ -311,7 +311,7 @@ impl<'a> Context<'a> {
         encoding: Encoding,
         expiry: Expiry,
     ) -> Option<&'static str> {
-        let (database, now_ms, policy) = (self.database, self.now_ms, self.settings.access);
+        let (database, now_ms, policy) = (self.database, self.now_ms, &self.settings.access);
         let shard = self.shards.shard(self.layout.shard_of(key));
         let entries = shard.database_mut(database);
         let Some(mut entry) = entries.occupied(key) else {

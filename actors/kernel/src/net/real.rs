@@ -6,11 +6,13 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::pin::Pin;
 use std::sync::OnceLock;
-use std::task::{Context, Poll};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
+use rustix::buffer::spare_capacity;
+use rustix::net::{RecvFlags, SendFlags, recv, send};
 use socket2::{Domain, SockAddr, SockRef, Socket, TcpKeepalive, Type};
-use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 
 use super::tls::stream::TlsStream;
@@ -221,13 +223,35 @@ impl Stream {
     #[inline]
     pub fn poll_write_some(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let written = match self {
-            Stream::Tcp(stream) => stream.try_write(bytes),
+            Stream::Tcp(stream) => {
+                stream.try_io(Interest::WRITABLE, || Ok(send(&*stream, bytes, SendFlags::NOSIGNAL)?))
+            }
             Stream::Unix(stream, _) => stream.try_write(bytes),
             Stream::Tls(stream) => return stream.poll_write(cx, bytes),
         };
         match written {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Pin::new(self).poll_write(cx, bytes),
             written => Poll::Ready(written),
+        }
+    }
+}
+
+/// Receives into the spare capacity of `buffer`. The direct system call saves the layers of `AsyncRead` and libc's handling
+/// of thread cancellation, which together cost as much as finding a key.
+#[inline]
+pub(super) fn poll_receive(stream: &TcpStream, cx: &mut Context<'_>, buffer: &mut Vec<u8>) -> Poll<io::Result<usize>> {
+    loop {
+        ready!(stream.poll_read_ready(cx))?;
+        let mut count = 0;
+        let result = stream.try_io(Interest::READABLE, || {
+            (count, _) = recv(stream, spare_capacity(buffer), RecvFlags::empty())?;
+            // A short read has drained the socket. `WouldBlock` clears its readiness, which saves the call that finds nothing.
+            if count > 0 && buffer.len() < buffer.capacity() { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
+        });
+        match result {
+            _ if count > 0 => return Poll::Ready(Ok(count)),
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
+            ended => return Poll::Ready(ended.map(|()| 0)),
         }
     }
 }

@@ -5,7 +5,7 @@
 
 use crate::shards::placement::{Placement, place_key, place_request};
 use simurgh_protocol::command::{Command, CommandTraits, DataCommand, Lookup, check_arity, lookup};
-use simurgh_protocol::resp::{Limits, Progress, ProtocolError, Range, Request, RequestParser, small_request};
+use simurgh_protocol::resp::{Limits, Progress, ProtocolError, Range, Request, RequestHead, RequestParser};
 use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::Layout;
 use std::ops::{Deref, DerefMut};
@@ -26,26 +26,10 @@ pub(crate) struct Prepared {
     /// It runs a script.
     pub is_script: bool,
     pub found: Lookup,
-    /// The command, if it can take the short path: a data command with the right number of arguments that is no walk.
+    /// The command, if it can take the short path: a data command in the encoder's form, with the right number of
+    /// arguments, that is no walk.
     pub plain: Option<DataCommand>,
     pub placement: Placement,
-}
-
-/// A request's name and number of arguments, for names of up to eight bytes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Signature {
-    name: u64,
-    name_length: u32,
-    args_count: usize,
-}
-
-impl Signature {
-    #[inline(always)]
-    fn of(buffer: &[u8], name: Range, args_count: usize) -> Option<Self> {
-        let word = u64::from_le_bytes(*buffer.get(name.start as usize..)?.first_chunk()?);
-        let unused_bytes = 8u32.wrapping_sub(name.length);
-        (unused_bytes < 8).then(|| Self { name: word << (unused_bytes * 8), name_length: name.length, args_count })
-    }
 }
 
 /// The incoming side.
@@ -63,8 +47,8 @@ pub(crate) struct Incoming {
     ahead: Vec<u64>,
     /// The next request to be executed.
     next: usize,
-    /// The latest plain command with one key. The next request often has the same signature, and then needs no lookup.
-    last: Option<(Signature, DataCommand)>,
+    /// The heads of the two latest plain commands with one key. A request with such a head needs no lookup.
+    recent: [Option<(RequestHead, DataCommand)>; 2],
     /// What ended the stream, to be reported once everything before it has been executed.
     pub error: Option<ProtocolError>,
 }
@@ -95,7 +79,7 @@ impl Deref for LentIncoming {
             requests: Vec::new(),
             ahead: Vec::new(),
             next: 0,
-            last: None,
+            recent: [None; 2],
             error: None,
         };
         self.0.as_deref().unwrap_or(&NONE)
@@ -160,6 +144,12 @@ impl Incoming {
         self.next += 1;
     }
 
+    /// Whether everything received has been executed.
+    #[inline]
+    pub fn is_used_up(&self) -> bool {
+        self.peek().is_none() && self.start == self.buffer.len()
+    }
+
     /// Moves on behind `count` requests.
     #[inline]
     pub fn advance_by(&mut self, count: usize) {
@@ -177,6 +167,13 @@ impl Incoming {
     pub fn raw(&self, prepared: &Prepared) -> Option<&[u8]> {
         let request = prepared.request;
         request.canonical.then(|| &self.source(prepared)[request.start..request.end])
+    }
+
+    /// The arguments and bytes of a plain request, which always lies in the read buffer.
+    #[inline(always)]
+    pub fn plain_parts(&self, prepared: &Prepared) -> (Args<'_>, &[u8]) {
+        let request = &prepared.request;
+        (request.args(&self.buffer, &self.ranges), &self.buffer[request.start..request.end])
     }
 
     #[inline]
@@ -204,6 +201,7 @@ impl Incoming {
     }
 
     /// Releases what has been executed. Only between batches.
+    #[inline(always)]
     pub fn release(&mut self) {
         debug_assert!(self.next >= self.requests.len());
         let was_full = self.requests.len() >= BATCH_MAX;
@@ -240,7 +238,7 @@ impl Incoming {
         let most = if limits.unauthenticated { BATCH_UNAUTHENTICATED } else { BATCH_MAX };
         while self.requests.len() < most && self.error.is_none() {
             if self.parser.allows_small(&self.buffer, limits) {
-                self.parse_small(layout);
+                self.parse_recent(layout);
             }
             if self.start == self.buffer.len() || self.requests.len() >= most {
                 return;
@@ -265,24 +263,28 @@ impl Incoming {
         }
     }
 
-    /// Parses small requests until the batch is full or another kind comes.
+    /// Parses requests for as long as they repeat a recent command.
     #[inline]
-    fn parse_small(&mut self, layout: &Layout) {
+    fn parse_recent(&mut self, layout: &Layout) {
+        let mut last_miss = usize::MAX;
         while self.requests.len() < BATCH_MAX
-            && let Some(request) = small_request(&self.buffer, self.start, &mut self.ranges)
+            && let Some((head, command)) = &self.recent[0]
         {
+            let Some(request) = head.read(&self.buffer, self.start, &mut self.ranges) else {
+                if self.start == self.buffer.len() || self.recent[1].is_none() {
+                    return;
+                }
+                self.recent.swap(0, 1);
+                if std::mem::replace(&mut last_miss, self.start) == self.start {
+                    return;
+                }
+                continue;
+            };
             self.start = request.end;
-            if let Some(&[name, key, ..]) = self.ranges.get(request.args_from..)
-                && let Some((signature, command)) = self.last
-                && Signature::of(&self.buffer, name, request.args_count) == Some(signature)
-            {
-                let key = &self.buffer[key.start as usize..key.start as usize + key.length as usize];
-                let placement = Placement::Key(place_key(key, layout, &mut |hash| self.ahead.push(hash)));
-                let (found, plain) = (Lookup::Found(Command::Data(command)), Some(command));
-                self.requests.push(Prepared { request, is_inline: false, is_script: false, found, plain, placement });
-            } else {
-                self.push(request, false, layout);
-            }
+            let key = Args::new(&self.buffer, &self.ranges).at(request.args_from + 1);
+            let placement = Placement::Key(place_key(key, layout, &mut |hash| self.ahead.push(hash)));
+            let (found, plain) = (Lookup::Found(Command::Data(*command)), Some(*command));
+            self.requests.push(Prepared { request, is_inline: false, is_script: false, found, plain, placement });
         }
     }
 
@@ -305,13 +307,17 @@ impl Incoming {
                 }
             });
             if let Command::Data(data) = command
+                && request.canonical
+                && !is_inline
                 && !command.has(CommandTraits::WALKS_KEYSPACE)
                 && check_arity(command.spec(), args.len()).is_ok()
             {
                 prepared.plain = Some(data);
                 // Argument 1 is a key, so it is no subcommand, and the first word alone names the command.
-                if let Placement::Key(_) = prepared.placement {
-                    self.last = Signature::of(source, self.ranges[request.args_from], args.len()).zip(prepared.plain);
+                if let Placement::Key(_) = prepared.placement
+                    && let Some(head) = RequestHead::of(&source[request.start..])
+                {
+                    self.recent = [Some((head, data)), self.recent[0]];
                 }
             }
         }

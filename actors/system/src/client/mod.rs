@@ -135,13 +135,19 @@ impl Client {
     }
 
     /// Looks whether there is a newer configuration.
+    #[inline]
     pub(crate) fn refresh(&mut self) {
         let generation = self.node.configuration.generation();
         if generation != self.generation {
-            self.live = self.node.configuration.current();
-            self.generation = generation;
-            self.follow_user();
+            self.adopt_configuration(generation);
         }
+    }
+
+    #[cold]
+    fn adopt_configuration(&mut self, generation: u64) {
+        self.live = self.node.configuration.current();
+        self.generation = generation;
+        self.follow_user();
     }
 
     /// Whether the next request may be executed before the replies so far are sent.

@@ -208,7 +208,11 @@ impl Client {
     fn may_run_held(&self, incoming: &Incoming, next: &Prepared, set: ShardSet) -> bool {
         let max = self.live.config.max_memory_bytes as usize;
         self.may_continue()
-            && set.covers(self.shards_wanted(next))
+            && if self.is_ordinary() {
+                next.placement.is_within(&set)
+            } else {
+                set.covers(self.shards_wanted_by_state(next))
+            }
             && !self.is_in_the_way()
             && (self.script.in_turns || !self.runs_script(next))
             && !self.is_held_back(incoming, next)
@@ -234,12 +238,16 @@ impl Client {
     /// The shards that the next request needs.
     #[inline]
     pub(super) fn shards_wanted(&self, next: &Prepared) -> ShardSet {
-        let is_ordinary =
-            self.pending.walking.is_none() && self.session.transaction.is_none() && self.session.watch.is_empty();
-        if is_ordinary { next.placement.shards() } else { self.shards_wanted_by_state(next) }
+        if self.is_ordinary() { next.placement.shards() } else { self.shards_wanted_by_state(next) }
     }
 
-    /// The same in the middle of a walk or a transaction, or with watched keys.
+    /// Whether a request needs only the shards of its own keys.
+    #[inline]
+    fn is_ordinary(&self) -> bool {
+        self.pending.walking.is_none() && self.session.transaction.is_none() && self.session.watch.is_empty()
+    }
+
+    /// The shards of a request in the middle of a walk or a transaction, or with watched keys.
     fn shards_wanted_by_state(&self, next: &Prepared) -> ShardSet {
         let Lookup::Found(command) = next.found else { return ShardSet::EMPTY };
         if let Some(walking) = &self.pending.walking {

@@ -120,20 +120,19 @@ impl PlainRun {
         incoming: &Incoming,
         requests: &[Prepared],
     ) -> Option<(usize, bool)> {
-        let mut requests = requests.iter();
-        let mut next = requests.next()?;
+        let (mut next, mut rest) = requests.split_first()?;
         loop {
             let command = next.plain?;
             let mut tally = node.stats.commands.tally(Command::Data(command), self.tracks_latency);
             while next.plain == Some(command) {
-                let (mark, raw) = (cx.reply.len(), incoming.raw(next));
+                let (mark, (args, raw)) = (cx.reply.len(), incoming.plain_parts(next));
                 cx.first_hash = next.placement.first_hash();
-                let succeeded = simurgh_storage::execute(command, cx, &incoming.args(next), raw);
+                let succeeded = simurgh_storage::execute(command, cx, &args, Some(raw));
                 let ticks = time::ticks();
                 let nanos = time::ticks_to_ns(self.ticks, ticks);
-                let is_small =
-                    raw.is_some_and(|raw| (raw.len() as u64) < self.large_request) && cx.reply.len() < self.reply_end;
+                let is_small = (raw.len() as u64) < self.large_request && cx.reply.len() < self.reply_end;
                 if !succeeded || !is_small || nanos >= self.slow_ns || cx.effects.concern_others() {
+                    std::hint::cold_path();
                     return Some((mark, succeeded));
                 }
                 tally.add(nanos);
@@ -141,7 +140,7 @@ impl PlainRun {
                 if self.memory_max > 0 && self.fills_memory(cx, node, next) {
                     return None;
                 }
-                next = requests.next().filter(|next| next.placement.is_within(&self.held))?;
+                (next, rest) = rest.split_first().filter(|(next, _)| next.placement.is_within(&self.held))?;
                 if self.collisions.is_some_and(|before| before != node.store.shards.collisions()) {
                     return None;
                 }

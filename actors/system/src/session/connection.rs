@@ -4,6 +4,7 @@
 //! between it waits for whichever comes first: bytes, room to write, a message, or the log reaching the position that its
 //! oldest reply waits for. A panic here closes this connection and no other.
 
+mod socket;
 mod waits;
 
 use super::limits;
@@ -13,7 +14,7 @@ use crate::execution::batch::{Ran, run_batch};
 use crate::node::Node;
 use crate::registry::inbox::ConnectionMessage;
 use crate::registry::shared::ClientShared;
-use crate::session::buffers::{lend_buffers, read_room, take_buffers_back};
+use crate::session::buffers::take_buffers_back;
 use crate::shards::{HeldShards, hold_set};
 use simurgh_kernel::net::Stream;
 use simurgh_kernel::net::tls::CertificateFacts;
@@ -27,17 +28,8 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-/// The most room that is made at once for an argument still being received: memory follows what has arrived.
-const READ_ROOM_MAX: usize = 1 << 20;
 /// Input that is taken from a client while it waits for a key: enough to see the end of its connection.
 const BLOCKED_INPUT_MAX: usize = 64 * 1024;
-/// How long a connection reads nothing when the disk has fallen behind.
-const CONGESTED: Duration = Duration::from_millis(5);
-/// Input that is taken from a client whose output waits. Many clients send all of a pipeline before they read the first reply: if
-/// nothing were read meanwhile, both would wait for each other.
-const PAUSED_INPUT_MAX: usize = 32 << 20;
-/// Reply buffers above this are given back once they are empty.
-const REPLY_KEPT: usize = 64 * 1024;
 /// Larger ones are not kept from one request to the next.
 const BUFFERS_KEPT: usize = 64 * 1024;
 
@@ -96,20 +88,6 @@ async fn leave_shards(node: &Node, mut client: Box<Client>) {
     if !client.session.watch.is_empty() {
         let mut held = hold_set(&node.store.shards, client.session.watch.shards()).await;
         client.session.watch.end(&node.store.layout, &mut HeldShards(&mut held));
-    }
-}
-
-/// Room for a read of at least about `least` bytes. A large argument gets room for all that it lacks and for nothing else, so that its client
-/// is counted with what it sends; but not for more than has come already, as long as that is much.
-fn make_room(buffer: &mut Vec<u8>, missing: usize, least: usize) {
-    let free = buffer.capacity() - buffer.len();
-    if missing > least {
-        let wanted = missing.min(buffer.len().max(READ_ROOM_MAX));
-        if free < wanted / 4 {
-            buffer.reserve_exact(wanted);
-        }
-    } else if free < least / 4 && (missing == 0 || free < missing) {
-        buffer.reserve(least);
     }
 }
 
@@ -280,95 +258,6 @@ impl Connection {
         Poll::Ready(())
     }
 
-    /// Sends what may be sent. Ready with `true` when everything has gone and the connection is to close.
-    fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, ()>> {
-        loop {
-            let client = self.client.as_mut().expect("the caller has looked");
-            let sendable = client.sendable();
-            if sendable == 0 {
-                if client.output.holds.is_empty() {
-                    limits::check_output(&self.node, client);
-                    return Poll::Ready(Ok(client.pending.close.is_some()));
-                }
-                ready!(client.poll_hold(cx.waker()));
-                continue;
-            }
-            if client.takes_leave_with(sendable) {
-                // Whoever has the last reply finds no trace of its client, on whichever core.
-                self.node.forget_client(&self.shared);
-            }
-            match self.stream.poll_write_some(cx, client.unsent(sendable)) {
-                Poll::Pending => {
-                    client.free_sent_output();
-                    return if limits::check_output(&self.node, client) { Poll::Pending } else { Poll::Ready(Err(())) };
-                }
-                Poll::Ready(Ok(count)) if count > 0 => {
-                    client.sent(count);
-                    self.out_total += count as u64;
-                    self.shared.net_output.store(self.out_total, Relaxed);
-                    self.node.stats.total_net_output_bytes.add(count as u64);
-                    self.node.stats.total_writes_processed.add(1);
-                    let is_idle = client.reply.is_empty() && client.reply.buffer().capacity() > REPLY_KEPT;
-                    if is_idle && !self.node.debug.keeps_reply_buffers.load(Relaxed) {
-                        *client.reply.buffer() = Vec::new();
-                    }
-                    client.publish_output();
-                }
-                Poll::Ready(_) => return Poll::Ready(Err(())),
-            }
-        }
-    }
-
-    fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<ConnectionEvent> {
-        let client = self.client.as_mut().expect("the caller has looked");
-        if client.pending.close.is_some() || self.at_end {
-            return Poll::Pending;
-        }
-        if self.node.store.is_congested() {
-            // Nobody tells when that is over: it is looked at again after a moment.
-            let rest = self.rest.get_or_insert_with(|| Box::pin(time::sleep(CONGESTED)));
-            if rest.as_mut().poll(cx).is_ready() {
-                self.rest = None;
-                cx.waker().wake_by_ref();
-            }
-            return Poll::Pending;
-        }
-        if client.must_pause() && client.incoming.pending_bytes() >= PAUSED_INPUT_MAX {
-            return Poll::Pending;
-        }
-        if client.pending.blocked.is_some() && client.incoming.pending_bytes() >= BLOCKED_INPUT_MAX {
-            return Poll::Pending;
-        }
-        if client.incoming.buffer.capacity() == 0 {
-            lend_buffers(client);
-        }
-        let least = read_room(client);
-        let incoming = &mut *client.incoming;
-        let missing = incoming.wanted_room();
-        make_room(&mut incoming.buffer, missing, least);
-        match self.stream.poll_read_into(cx, &mut incoming.buffer) {
-            Poll::Pending => {
-                take_buffers_back(client);
-                client.publish_input();
-                Poll::Pending
-            }
-            // While the disk takes no writes, replies may wait for ever, and clients that give up must not pile up.
-            Poll::Ready(Ok(0)) if client.output_waiting() > 0 && !self.node.store.log.refuses() => {
-                self.at_end = true;
-                Poll::Ready(ConnectionEvent::Resume)
-            }
-            Poll::Ready(Ok(0)) | Poll::Ready(Err(_)) => Poll::Ready(ConnectionEvent::Broken),
-            Poll::Ready(Ok(count)) => {
-                self.node.stats.total_net_input_bytes.add(count as u64);
-                self.node.stats.total_reads_processed.add(1);
-                // Nobody else counts here.
-                let total = self.shared.net_input.load(Relaxed) + count as u64;
-                self.shared.net_input.store(total, Relaxed);
-                Poll::Ready(ConnectionEvent::Read)
-            }
-        }
-    }
-
     /// Executes everything that can be executed; whether the connection lives on.
     async fn execute(&mut self) -> bool {
         if self.client.as_ref().is_some_and(|client| !limits::may_send(&self.node, client)) {
@@ -431,6 +320,14 @@ impl Connection {
                         client.incoming.discard();
                     }
                     self.has_more = client.is_output_due();
+                    if wait.is_none()
+                        && client.may_continue()
+                        && client.incoming.is_lent()
+                        && client.incoming.is_used_up()
+                    {
+                        client.incoming.release();
+                        return self.rest(client) && !self.shared.close_asap.load(Relaxed);
+                    }
                     self.client = Some(client);
                     if let Some(wait) = wait {
                         Box::pin(self.perform(wait)).await;
@@ -472,28 +369,5 @@ impl Connection {
             self.shared.note_paused(true);
             self.pause = Some(Box::pin(async move { node.store.pause.over().await }));
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn an_argument_gets_room_for_itself_and_for_little_else() {
-        const LEAST: usize = 16 * 1024;
-        let (mut buffer, length) = (Vec::with_capacity(LEAST), 220_000_usize);
-        while buffer.len() < length {
-            let come = buffer.len();
-            make_room(&mut buffer, if come == 0 { 0 } else { length - come }, LEAST);
-            let read = (buffer.capacity() - come).min(30_000);
-            assert!(read > 0);
-            buffer.resize(come + read, b'v');
-        }
-        assert_eq!(buffer.capacity(), length);
-        // Who announces much is not believed before it comes.
-        let mut buffer = vec![b'v'; LEAST];
-        make_room(&mut buffer, 500 << 20, LEAST);
-        assert!(buffer.capacity() <= LEAST + READ_ROOM_MAX);
     }
 }

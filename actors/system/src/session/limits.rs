@@ -63,6 +63,7 @@ pub(crate) fn check_output(node: &Node, client: &Client) -> bool {
 }
 
 /// Memory of a client's buffers.
+#[inline(always)]
 fn buffers_of(client: &Client) -> u64 {
     (client.incoming.memory() + client.reply.capacity() + client.transaction_memory()) as u64
 }
@@ -74,6 +75,7 @@ fn memory_of(client: &Client, buffers: u64) -> u64 {
 }
 
 /// Updates the client's share of the total client memory.
+#[inline(always)]
 fn measure(node: &Node, client: &Client) {
     let shared = &client.shared;
     if shared.close_asap.load(Relaxed) {
@@ -85,6 +87,12 @@ fn measure(node: &Node, client: &Client) {
     if max == 0 && buffers.abs_diff(shared.measured_buffers.load(Relaxed)) < COUNTED_STEP / 2 {
         return;
     }
+    recount(node, client, buffers, max);
+}
+
+#[inline(never)]
+fn recount(node: &Node, client: &Client, buffers: u64, max: i64) {
+    let shared = &client.shared;
     shared.measured_buffers.store(buffers, Relaxed);
     let memory = memory_of(client, buffers);
     let step = if max > 0 { 1 } else { COUNTED_STEP };
@@ -115,6 +123,7 @@ pub(crate) fn check_arrived(node: &Node, client: &mut Client) -> bool {
 }
 
 /// Publishes an idle client's figures. Returns whether its query buffer is within the limit.
+#[inline(always)]
 pub(crate) fn check_buffers(node: &Node, client: &mut Client) -> bool {
     let (pending, queued) = (client.incoming.pending_bytes(), client.transaction_memory());
     let shared = &client.shared;

@@ -2,6 +2,7 @@
 
 use super::{reply_value, reply_value_or_null};
 use crate::context::Context;
+use crate::values::string::StringValue;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
@@ -10,7 +11,10 @@ use simurgh_protocol::{Args, CommandError};
 pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     match cx.lookup_inline(&key) {
-        (Some(entry), reply) => reply_value(reply, entry.string()?),
+        (Some(entry), reply) => match entry.string()? {
+            StringValue::Bytes(bytes) => reply.bulk_inline(bytes),
+            number @ StringValue::Int(_) => reply_value(reply, number),
+        },
         (None, reply) => reply.null(),
     }
     Ok(())

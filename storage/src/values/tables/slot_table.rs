@@ -24,11 +24,13 @@ use crate::primitives::key_hash::tag_of;
 use crate::primitives::prefetch::{CACHE_LINE, prefetch};
 use crate::values::entry::Entry;
 use crate::values::tables::element::Element;
+use compare::{equal_bytes, same_bytes};
 use std::alloc::{Layout, alloc_zeroed, dealloc, handle_alloc_error};
 use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
 use std::ptr::NonNull;
 
+mod compare;
 mod walk;
 pub(crate) use walk::Elements;
 
@@ -82,19 +84,10 @@ impl Bucket {
         if !self.is_chained() { std::ptr::null_mut() } else { self.words[WAYS - 1] as *mut Bucket }
     }
 
-    /// The used ways whose tag is `tag`, as bits 0..7. All seven are compared in one word: a byte of `differences` is zero where a
-    /// tag agrees, and only such a byte has its high bit set in `zeros` (the test of Mycroft, exact for the lowest such byte and
-    /// above it wrong only towards "agrees", which the full comparison of hash and key corrects).
-    #[inline]
+    /// The used ways whose tag may be `tag`, as bits 0..7.
+    #[inline(always)]
     fn matches(&self, tag: u8) -> u8 {
-        const LOW: u64 = 0x0101_0101_0101_0101;
-        const HIGH: u64 = 0x8080_8080_8080_8080;
-        /// Gathers the high bits of eight bytes into one.
-        const GATHER: u64 = 0x0102_0408_1020_4080;
-        let differences = u64::from_le_bytes(self.head) ^ (LOW * u64::from(tag));
-        let zeros = differences.wrapping_sub(LOW) & !differences & HIGH;
-        let found = ((zeros >> 7).wrapping_mul(GATHER) >> 56) as u8;
-        found & self.used()
+        equal_bytes(u64::from_le_bytes(self.head), tag) & self.used()
     }
 }
 
@@ -272,7 +265,7 @@ impl<E: Element> SlotTable<E> {
     }
 
     /// Finds the element of a key.
-    #[inline]
+    #[inline(always)]
     pub fn find(&self, hash: u64, key: &[u8]) -> Option<BucketPosition<E>> {
         if self.buckets.is_null() {
             return None;
@@ -292,7 +285,7 @@ impl<E: Element> SlotTable<E> {
                     prefetch(((word & ADDRESS) as *const u8).wrapping_add(CACHE_LINE));
                 }
                 // SAFETY: `matches` names used words only, which hold live elements by the ownership rule.
-                if word >> 48 == hash & 0xffff && E::key(unsafe { E::view(element_of(word)) }) == key {
+                if word >> 48 == hash & 0xffff && same_bytes(E::key(unsafe { E::view(element_of(word)) }), key) {
                     return Some(BucketPosition { bucket: NonNull::new(at)?, way: way as u8, element: PhantomData });
                 }
             }

@@ -1,0 +1,149 @@
+//! A connection's reads and writes, and the limits on how much it reads ahead.
+
+use super::{BLOCKED_INPUT_MAX, Connection, ConnectionEvent};
+use crate::session::buffers::{lend_buffers, read_room, take_buffers_back};
+use crate::session::limits;
+use simurgh_kernel::time;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+/// The most room that is made at once for an argument still being received: memory follows what has arrived.
+const READ_ROOM_MAX: usize = 1 << 20;
+/// How long a connection reads nothing when the disk has fallen behind.
+const CONGESTED: Duration = Duration::from_millis(5);
+/// Input that is taken from a client whose output waits. Many clients send all of a pipeline before they read the first reply: if
+/// nothing were read meanwhile, both would wait for each other.
+const PAUSED_INPUT_MAX: usize = 32 << 20;
+/// Reply buffers above this are given back once they are empty.
+const REPLY_KEPT: usize = 64 * 1024;
+
+/// Room for a read of at least about `least` bytes. A large argument gets room for all that it lacks and for nothing else, so that its client
+/// is counted with what it sends; but not for more than has come already, as long as that is much.
+fn make_room(buffer: &mut Vec<u8>, missing: usize, least: usize) {
+    let free = buffer.capacity() - buffer.len();
+    if missing > least {
+        let wanted = missing.min(buffer.len().max(READ_ROOM_MAX));
+        if free < wanted / 4 {
+            buffer.reserve_exact(wanted);
+        }
+    } else if free < least / 4 && (missing == 0 || free < missing) {
+        buffer.reserve(least);
+    }
+}
+
+impl Connection {
+    /// Sends what may be sent. Ready with `true` when everything has gone and the connection is to close.
+    #[inline(always)]
+    pub(super) fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, ()>> {
+        loop {
+            let client = self.client.as_mut().expect("the caller has looked");
+            let sendable = client.sendable();
+            if sendable == 0 {
+                if client.output.holds.is_empty() {
+                    limits::check_output(&self.node, client);
+                    return Poll::Ready(Ok(client.pending.close.is_some()));
+                }
+                ready!(client.poll_hold(cx.waker()));
+                continue;
+            }
+            if client.takes_leave_with(sendable) {
+                // Whoever has the last reply finds no trace of its client, on whichever core.
+                self.node.forget_client(&self.shared);
+            }
+            match self.stream.poll_write_some(cx, client.unsent(sendable)) {
+                Poll::Pending => {
+                    client.free_sent_output();
+                    return if limits::check_output(&self.node, client) { Poll::Pending } else { Poll::Ready(Err(())) };
+                }
+                Poll::Ready(Ok(count)) if count > 0 => {
+                    client.sent(count);
+                    self.out_total += count as u64;
+                    self.shared.net_output.store(self.out_total, Relaxed);
+                    self.node.stats.total_net_output_bytes.add(count as u64);
+                    self.node.stats.total_writes_processed.add(1);
+                    let is_idle = client.reply.is_empty() && client.reply.buffer().capacity() > REPLY_KEPT;
+                    if is_idle && !self.node.debug.keeps_reply_buffers.load(Relaxed) {
+                        *client.reply.buffer() = Vec::new();
+                    }
+                    client.publish_output();
+                }
+                Poll::Ready(_) => return Poll::Ready(Err(())),
+            }
+        }
+    }
+
+    #[inline(always)]
+    pub(super) fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<ConnectionEvent> {
+        let client = self.client.as_mut().expect("the caller has looked");
+        if client.pending.close.is_some() || self.at_end {
+            return Poll::Pending;
+        }
+        if self.node.store.is_congested() {
+            // Nobody tells when that is over: it is looked at again after a moment.
+            let rest = self.rest.get_or_insert_with(|| Box::pin(time::sleep(CONGESTED)));
+            if rest.as_mut().poll(cx).is_ready() {
+                self.rest = None;
+                cx.waker().wake_by_ref();
+            }
+            return Poll::Pending;
+        }
+        if client.must_pause() && client.incoming.pending_bytes() >= PAUSED_INPUT_MAX {
+            return Poll::Pending;
+        }
+        if client.pending.blocked.is_some() && client.incoming.pending_bytes() >= BLOCKED_INPUT_MAX {
+            return Poll::Pending;
+        }
+        if client.incoming.buffer.capacity() == 0 {
+            lend_buffers(client);
+        }
+        let least = read_room(client);
+        let incoming = &mut *client.incoming;
+        let missing = incoming.wanted_room();
+        make_room(&mut incoming.buffer, missing, least);
+        match self.stream.poll_read_into(cx, &mut incoming.buffer) {
+            Poll::Pending => {
+                take_buffers_back(client);
+                client.publish_input();
+                Poll::Pending
+            }
+            // While the disk takes no writes, replies may wait for ever, and clients that give up must not pile up.
+            Poll::Ready(Ok(0)) if client.output_waiting() > 0 && !self.node.store.log.refuses() => {
+                self.at_end = true;
+                Poll::Ready(ConnectionEvent::Resume)
+            }
+            Poll::Ready(Ok(0)) | Poll::Ready(Err(_)) => Poll::Ready(ConnectionEvent::Broken),
+            Poll::Ready(Ok(count)) => {
+                self.node.stats.total_net_input_bytes.add(count as u64);
+                self.node.stats.total_reads_processed.add(1);
+                // Nobody else counts here.
+                let total = self.shared.net_input.load(Relaxed) + count as u64;
+                self.shared.net_input.store(total, Relaxed);
+                Poll::Ready(ConnectionEvent::Read)
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_argument_gets_room_for_itself_and_for_little_else() {
+        const LEAST: usize = 16 * 1024;
+        let (mut buffer, length) = (Vec::with_capacity(LEAST), 220_000_usize);
+        while buffer.len() < length {
+            let come = buffer.len();
+            make_room(&mut buffer, if come == 0 { 0 } else { length - come }, LEAST);
+            let read = (buffer.capacity() - come).min(30_000);
+            assert!(read > 0);
+            buffer.resize(come + read, b'v');
+        }
+        assert_eq!(buffer.capacity(), length);
+        // Who announces much is not believed before it comes.
+        let mut buffer = vec![b'v'; LEAST];
+        make_room(&mut buffer, 500 << 20, LEAST);
+        assert!(buffer.capacity() <= LEAST + READ_ROOM_MAX);
+    }
+}

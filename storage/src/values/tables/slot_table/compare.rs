@@ -1,0 +1,47 @@
+//! The two comparisons of every lookup: all tags of a bucket at once, and the key.
+
+/// The bytes of `word` that equal `byte`, one bit each.
+#[cfg(target_arch = "x86_64")]
+#[inline(always)]
+pub(super) fn equal_bytes(word: u64, byte: u8) -> u8 {
+    use std::arch::x86_64::{_mm_cmpeq_epi8, _mm_cvtsi64_si128, _mm_movemask_epi8, _mm_set1_epi8};
+    // SAFETY: these need SSE2, which every x86-64 processor has.
+    unsafe { _mm_movemask_epi8(_mm_cmpeq_epi8(_mm_cvtsi64_si128(word as i64), _mm_set1_epi8(byte as i8))) as u8 }
+}
+
+/// The bytes of `word` that may equal `byte`, one bit each. This is Mycroft's test for zero bytes: above the first equal byte
+/// it may report too many, which the comparison of hash and key corrects.
+#[cfg(not(target_arch = "x86_64"))]
+#[inline(always)]
+pub(super) fn equal_bytes(word: u64, byte: u8) -> u8 {
+    const LOW: u64 = 0x0101_0101_0101_0101;
+    /// Gathers the low bits of eight bytes into the highest byte.
+    const GATHER: u64 = 0x0102_0408_1020_4080;
+    let differences = word ^ (LOW * u64::from(byte));
+    let zeros = ((differences.wrapping_sub(LOW) & !differences) >> 7) & LOW;
+    (zeros.wrapping_mul(GATHER) >> 56) as u8
+}
+
+/// `one == other`, without a call for the common lengths of keys: two overlapping pieces cover 8 to 32 bytes.
+#[inline(always)]
+pub(super) fn same_bytes(one: &[u8], other: &[u8]) -> bool {
+    #[inline(always)]
+    fn same_ends<const N: usize>(one: &[u8], other: &[u8]) -> bool {
+        one.first_chunk::<N>() == other.first_chunk() && one.last_chunk::<N>() == other.last_chunk()
+    }
+    one.len() == other.len()
+        && match one.len() {
+            8..=16 => same_ends::<8>(one, other),
+            17..=32 => same_ends::<16>(one, other),
+            _ => one == other,
+        }
+}
+
+#[test]
+fn keys_that_differ_in_any_byte_are_told_apart() {
+    for length in 1..40 {
+        let key = vec![7; length];
+        assert!(same_bytes(&key, &key.clone()) && !same_bytes(&key, &key[1..]));
+        assert!((0..length).all(|at| !same_bytes(&key, &[&key[..at], &[8], &key[at + 1..]].concat())));
+    }
+}
