@@ -45,7 +45,7 @@ pub struct SimArguments {
 /// How to call it.
 pub const USAGE: &str = "cargo sim -- run --seeds A..B | replay SEED [--trace] | shrink SEED | check-replay A..B | mutants A..B | canaries A..B
     | score A..B | regressions
-    [--scenario node | toy | mutant-NAME | flawed-NAME | canary-NAME] [--jobs N] [--without PART,PART]";
+    [--scenario node | toy | replication | replication-NAME | mutant-NAME | flawed-NAME | canary-NAME] [--jobs N] [--without PART,PART]";
 
 /// Reads the words after the program's name.
 pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArguments> {

@@ -23,7 +23,7 @@ pub fn apply(options: &mut TimelineOptions) {
         Scenario::Canary(mistake) => shows_in_toy(mistake),
         Scenario::Flawed(_) => "ledger rewriter power always",
         Scenario::Leaking(_) => "expiry teller bank kills busy-shards",
-        Scenario::Toy => return,
+        Scenario::Toy | Scenario::Replication(_) => return,
         Scenario::Node => {
             if let Some((_, parts)) = regressions().find(|(seed, _)| *seed == options.seed) {
                 add_all(options, parts);

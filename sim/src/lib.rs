@@ -21,6 +21,8 @@ pub mod operator;
 pub mod options;
 pub mod random;
 #[cfg(madsim)]
+pub mod replication;
+#[cfg(madsim)]
 pub mod runner;
 pub mod scenario;
 #[cfg(madsim)]

@@ -129,7 +129,9 @@ impl ServerMachine {
         self.world.trace.note("server", "starts");
         let (machine, is_planted) = (self.world.server, self.world.options.is_planted);
         self.task = Some(match self.world.options.scenario {
-            Scenario::Node | Scenario::Mutant(_) | Scenario::Leaking(_) => self.start_node(disk, None),
+            Scenario::Node | Scenario::Mutant(_) | Scenario::Leaking(_) | Scenario::Replication(_) => {
+                self.start_node(disk, None)
+            }
             Scenario::Flawed(flaw) => self.start_node(disk, is_planted.then_some(flaw)),
             Scenario::Toy => machine.spawn(crate::toy::run(disk, address, mode, None)),
             Scenario::Canary(mistake) => {

@@ -15,6 +15,9 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         SimTask::Replay(seed) => runner::one(seed, plan.scenario, &plan.without, arguments.trace)?,
         SimTask::Shrink(seed) => shrink::shrink(seed, plan)?,
         SimTask::Regressions => campaign::run(campaign::regressions(), &plan)?,
+        SimTask::Mutants(seeds) if scenario == Scenario::Replication(None) => {
+            campaign::mutants(&seeds, Scenario::with_replication_mistakes(), &plan)?
+        }
         SimTask::Mutants(seeds) => campaign::mutants(&seeds, planted, &plan)?,
         SimTask::Canaries(seeds) => campaign::mutants(&seeds, planted.filter(|scenario| !scenario.is_node()), &plan)?,
         SimTask::CheckReplay(seeds) => twice::check(&seeds, &plan)?,

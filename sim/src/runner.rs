@@ -12,9 +12,9 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::options::{Scenario, TimelineOptions};
 use crate::tally::{self, TimelineTally};
-use crate::timeline;
 use crate::trace::Trace;
 use crate::world::Finding;
+use crate::{replication, timeline};
 
 /// The prefix of the output line with a timeline's tally.
 pub const TALLY: &str = "tally ";
@@ -66,16 +66,22 @@ pub fn one(seed: u64, scenario: Scenario, without: &[String], print: bool) -> an
     for part in without {
         options.without(part)?;
     }
-    println!("{options}");
+    let is_group = matches!(scenario, Scenario::Replication(_));
+    if is_group {
+        options.network = Default::default();
+    } else {
+        println!("{options}");
+    }
     match scenario {
         Scenario::Mutant(mistake) => rehearsal::plant(options.is_planted.then_some(mistake)),
         Scenario::Leaking(leak) => rehearsal::leak(leak),
-        Scenario::Node | Scenario::Flawed(_) | Scenario::Toy | Scenario::Canary(_) => {}
+        Scenario::Replication(Some(mistake)) if options.is_planted => mistake.plant(),
+        Scenario::Node | Scenario::Replication(_) | Scenario::Flawed(_) | Scenario::Toy | Scenario::Canary(_) => {}
     }
     let trace = Trace::new(print);
     let (noted, network) = (trace.clone(), options.network.clone());
     let (mut findings, lasted_ms) = simulation::run(seed, network, || async move {
-        let findings = timeline::run(options, noted).await;
+        let findings = if is_group { replication::run(seed, noted).await } else { timeline::run(options, noted).await };
         (findings, time::monotonic_ns() / 1_000_000)
     });
     findings.extend(errors.unexplained().map(|line| (Finding::Broken, format!("an error was logged: {line}"))));
@@ -159,7 +165,10 @@ impl Write for LogLine {
             print!("{line}");
         }
         // Skipping a record is only a warning, but every record of a timeline is one that must replay.
-        if line.trim_start().starts_with("ERROR") || line.contains("failed on replay") {
+        if line.trim_start().starts_with("ERROR")
+            || line.contains("failed on replay")
+            || line.contains("is down: protocol error")
+        {
             self.errors.0.lock().unwrap_or_else(PoisonError::into_inner).push(line.trim().to_owned());
         }
         Ok(bytes.len())

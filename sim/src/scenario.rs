@@ -20,6 +20,8 @@ pub enum Scenario {
     Toy,
     /// The toy, with one planted mistake that the judges must find.
     Canary(ToyMistake),
+    /// Several nodes that replicate, with or without a planted mistake.
+    Replication(Option<rehearsal::ReplicationMistake>),
 }
 
 /// A mistake that a node makes with its files.
@@ -86,6 +88,11 @@ pub const MISTAKES: [(ToyMistake, &str); 11] = [
 ];
 
 impl Scenario {
+    /// Every scenario with a mistake in replication.
+    pub fn with_replication_mistakes() -> impl Iterator<Item = Self> {
+        rehearsal::ReplicationMistake::ALL.iter().map(|(mistake, _)| Self::Replication(Some(*mistake)))
+    }
+
     /// Every scenario with a planted mistake.
     pub fn with_mistakes() -> impl Iterator<Item = Self> {
         let mutants = rehearsal::Mistake::ALL.iter().map(|(mistake, _)| Self::Mutant(*mistake));
@@ -101,7 +108,7 @@ impl Scenario {
     /// Whether a whole node runs.
     pub fn is_node(self) -> bool {
         match self {
-            Self::Node | Self::Mutant(_) | Self::Flawed(_) | Self::Leaking(_) => true,
+            Self::Node | Self::Mutant(_) | Self::Flawed(_) | Self::Leaking(_) | Self::Replication(_) => true,
             Self::Toy | Self::Canary(_) => false,
         }
     }
@@ -111,7 +118,11 @@ impl FromStr for Scenario {
     type Err = anyhow::Error;
 
     fn from_str(word: &str) -> anyhow::Result<Self> {
-        let known = [Self::Node, Self::Toy].into_iter().chain(Self::with_mistakes()).chain(Self::leaking());
+        let known = [Self::Node, Self::Toy, Self::Replication(None)]
+            .into_iter()
+            .chain(Self::with_replication_mistakes())
+            .chain(Self::with_mistakes())
+            .chain(Self::leaking());
         known
             .into_iter()
             .find(|scenario| scenario.to_string() == word)
@@ -123,6 +134,12 @@ impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Node => f.write_str("node"),
+            Self::Replication(mistake) => {
+                match rehearsal::ReplicationMistake::ALL.iter().find(|(known, _)| Some(*known) == *mistake) {
+                    Some((_, name)) => write!(f, "replication-{name}"),
+                    None => f.write_str("replication"),
+                }
+            }
             Self::Toy => f.write_str("toy"),
             Self::Mutant(mistake) => {
                 let named = rehearsal::Mistake::ALL.iter().find(|(known, _)| known == mistake);

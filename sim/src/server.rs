@@ -10,7 +10,7 @@ use simurgh_protocol::config::{ConfigKey, ConfigSource, ConfigValues, Given};
 use simurgh_system::{Node, NodeOptions};
 
 use crate::busy;
-use crate::options::{DurabilityMode, TimelineOptions};
+use crate::options::DurabilityMode;
 use crate::random::SeededRandom;
 use crate::world::SimWorld;
 
@@ -63,7 +63,7 @@ pub async fn run(disk: Arc<dyn Disk>, world: SimWorld, persistence: PersistenceS
     let options = &world.options;
     let mut signals = Signals::catch()?;
     let started = Node::start(NodeOptions {
-        settings: settings(options, persistence),
+        settings: persistence_settings(options.threads, options.shards, persistence),
         config_file: None,
         disk,
         allocator: None,
@@ -81,9 +81,10 @@ pub async fn run(disk: Arc<dyn Disk>, world: SimWorld, persistence: PersistenceS
     }
 }
 
-fn settings(options: &TimelineOptions, persistence: PersistenceSettings) -> ConfigValues {
+/// The settings of a simulated node.
+pub fn persistence_settings(threads: u64, shards: u64, persistence: PersistenceSettings) -> ConfigValues {
     let mut settings = ConfigValues::default();
-    let (threads, shards) = (options.threads.to_string(), options.shards.to_string());
+    let (threads, shards) = (threads.to_string(), shards.to_string());
     for (key, value) in [
         (ConfigKey::Bind, "0.0.0.0"),
         (ConfigKey::ProtectedMode, "no"),

@@ -112,7 +112,8 @@ pub struct Server {
     pub address: SocketAddr,
     program: Program,
     folder: PathBuf,
-    options: Vec<String>,
+    /// The arguments of the next launch.
+    pub options: Vec<String>,
     /// The command line in front of the program.
     wrapper: Vec<String>,
     failing_disk: Option<PathBuf>,

@@ -8,7 +8,7 @@ use simurgh_kernel::disk::PlainDisk;
 use simurgh_protocol::config::ConfigValues;
 use simurgh_storage::Shard;
 use simurgh_storage::rdb::check::RdbCheck;
-use simurgh_system::offline::{Held, RecoveryError, load_snapshot};
+use simurgh_system::offline::{OfflineData, RecoveryError, load_snapshot};
 use std::fs::File;
 use std::io::{Read, Write};
 use std::path::Path;
@@ -43,7 +43,7 @@ pub fn check_rdb(path: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
 }
 
 /// Prints what the server's loader made of files; whether a server would start on them.
-pub fn tell_loaded(loaded: Result<Held, RecoveryError>, out: &mut impl Write) -> anyhow::Result<bool> {
+pub fn tell_loaded(loaded: Result<OfflineData, RecoveryError>, out: &mut impl Write) -> anyhow::Result<bool> {
     let held = match loaded {
         Ok(held) => held,
         Err(RecoveryError::Databases { databases, .. }) => {

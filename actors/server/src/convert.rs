@@ -14,7 +14,7 @@ use simurgh_storage::aof::manifest::{BaseFormat, Manifest};
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::rdb::value::{kind_of, version_of};
 use simurgh_storage::rdb::write::{Access, RdbOrigin, RdbWriter};
-use simurgh_system::offline::{Held, load_log, load_snapshot};
+use simurgh_system::offline::{OfflineData, load_log, load_snapshot};
 use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::path::Path;
@@ -75,7 +75,7 @@ fn to_log(source: &Path, target: &Path, out: &mut impl Write) -> anyhow::Result<
     Ok(true)
 }
 
-fn to_rdb(held: &Held, target: &Path, is_version_9: bool, out: &mut impl Write) -> anyhow::Result<bool> {
+fn to_rdb(held: &OfflineData, target: &Path, is_version_9: bool, out: &mut impl Write) -> anyhow::Result<bool> {
     ensure!(
         !is_version_9 || held.libraries.is_empty(),
         "RDB version 9 cannot hold functions. Run FUNCTION FLUSH first"
@@ -93,7 +93,7 @@ fn to_rdb(held: &Held, target: &Path, is_version_9: bool, out: &mut impl Write) 
 }
 
 /// Writes all shards into a file; how many keys that was.
-fn write_rdb(held: &Held, file: File, is_version_9: bool) -> anyhow::Result<usize> {
+fn write_rdb(held: &OfflineData, file: File, is_version_9: bool) -> anyhow::Result<usize> {
     let shards = held.shards.as_slice();
     let mut version = simurgh_storage::rdb::VERSION_WRITTEN;
     let databases = shards.first().map_or(0, Shard::databases);

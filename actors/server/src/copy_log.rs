@@ -8,7 +8,7 @@ use anyhow::{Context as _, ensure};
 use simurgh_kernel::core;
 use simurgh_kernel::disk::{Disk, PlainDisk};
 use simurgh_storage::aof::until::Until;
-use simurgh_system::offline::{self, Copied, CopyError, date_of};
+use simurgh_system::offline::{self, CopyError, FinishedCopy, date_of};
 use std::io::Write;
 use std::path::Path;
 
@@ -41,7 +41,7 @@ fn copy_steadily(
     to: &AofFolder,
     until: Option<Until>,
     out: &mut impl Write,
-) -> anyhow::Result<Copied> {
+) -> anyhow::Result<FinishedCopy> {
     let (source, target) = (PlainDisk::new(&from.path), PlainDisk::new(&to.path));
     let (mut tries, mut last_damage) = (0, None);
     loop {

@@ -20,7 +20,7 @@ pub(crate) struct Debugged {
 }
 
 /// One version of the configuration, in each form that readers need.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Live {
     /// By name and as text: CONFIG GET, SET and REWRITE.
     pub settings: ConfigValues,

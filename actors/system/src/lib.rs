@@ -7,6 +7,7 @@
 //! | `lifecycle` | start, stop, supervision, the timer |
 //! | `session` | the listener and connection actors, their buffers and limits |
 //! | `commands` | commands about clients and the server |
+//! | `replication` | the links to replicas and to a primary, changes of role |
 //! | `execution` | `admit`, `execute`, `commit`; batches, waiting commands, running scripts, eviction |
 //! | `client` | the state of one connection: requests, replies, transaction |
 //! | `node` | the state that all connections share |
@@ -32,6 +33,7 @@ mod node;
 mod observers;
 mod persistence;
 mod registry;
+mod replication;
 mod scripting;
 mod session;
 mod shards;

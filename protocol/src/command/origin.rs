@@ -9,6 +9,8 @@ pub enum Origin {
     Transaction,
     /// `redis.call`. Memory and disk are checked up to the script's first write.
     Script,
+    /// A command from this replica's primary. No limit refuses it, and no key expires while it runs.
+    Primary,
     /// A record of the append-only file. It is never refused, and no key expires while it runs.
     Replay,
     /// Expiry by the timer, or eviction.

@@ -18,6 +18,7 @@ mod events;
 mod memory;
 mod packing;
 mod redis_conf;
+mod replication;
 mod rewrite;
 mod row;
 mod settings;
@@ -34,6 +35,7 @@ pub use packing::Packing;
 pub use redis_conf::{
     Applied, ConfigLine, ConfigReader, INCLUDE_DEPTH_MAX, LINES_MAX, LineError, ReadFiles, VARIABLE_PREFIX, read_lines,
 };
+pub use replication::{HostPort, ReplicationConfig};
 pub use rewrite::rewrite;
 pub use row::{Bounds, ConfigEffect, ConfigKind, ConfigRow, ConfigSupport, Mutability, TextRule};
 pub use settings::{ConfigChange, ConfigSource, ConfigValues, Given, SetError};

@@ -43,7 +43,7 @@ pub enum ConfigEffect {
     SetFsync,
     /// Timestamps in the append-only file begin or end.
     SetTimestamps,
-    /// Clients beyond the new limit are closed.
+    /// Clients and replicas beyond the new limit are closed, and the replication backlog is trimmed.
     LimitClients,
     /// The log shows more or fewer lines.
     SetLogLevel,

@@ -25,7 +25,6 @@ const PORT: Bounds = Bounds::new(0, 65535);
 const THRESHOLD: Bounds = Bounds::new(-1, i64::MAX);
 
 const NO_CLUSTER: &str = "cluster mode is not built yet";
-const NO_REPLICATION: &str = "replication is not built yet";
 const NO_TYPE: &str = "this data type is not built yet";
 const NO_DEFRAG: &str = "memory is not defragmented";
 const NO_RDMA: &str = "RDMA is not supported";
@@ -126,7 +125,7 @@ rows! {
     /// The mark of sockets, for packet filters.
     SocketMarkId => integer("socket-mark-id", "0", Bounds::unsigned(0, u32::MAX as i64)).start_only().refused("sockets are not marked; set it to 0 and filter packets by port, user or cgroup");
     /// The address that outgoing connections start from.
-    BindSourceAddr => text("bind-source-addr", "").no_meaning(NO_REPLICATION);
+    BindSourceAddr => text("bind-source-addr", "").no_meaning("the system chooses the source address of outgoing connections");
     /// Accept multipath TCP.
     Mptcp => switch("mptcp", "no").own_start_only().no_meaning(NO_MPTCP);
     /// Use multipath TCP between replicas.
@@ -198,7 +197,7 @@ rows! {
     /// The options of SHUTDOWN that SIGTERM stands for.
     ShutdownOnSigterm => special("shutdown-on-sigterm", "default", ConfigKind::Flags(SHUTDOWN));
     /// How many seconds a shutdown waits for replicas.
-    ShutdownTimeout => integer("shutdown-timeout", "10", COUNT).no_meaning(NO_REPLICATION);
+    ShutdownTimeout => integer("shutdown-timeout", "10", COUNT);
     /// Which warnings about the system are not given.
     IgnoreWarnings => text("ignore-warnings", "").no_meaning("the warnings that it silences do not exist");
     /// Adjust the scores of the kernel's out-of-memory killer.
@@ -349,7 +348,7 @@ rows! {
     /// Wait so many microseconds for each key that is loaded, or, below 0, one for so many keys: for tests.
     KeyLoadDelay => integer("key-load-delay", "0", Bounds::new(i32::MIN as i64, INT_MAX)).hidden();
     /// Remove snapshots that replication left.
-    RdbDelSyncFiles => switch("rdb-del-sync-files", "no").no_meaning(NO_REPLICATION);
+    RdbDelSyncFiles => switch("rdb-del-sync-files", "no").no_meaning("the temporary file of a full sync is always deleted");
     /// Sync a snapshot in steps.
     RdbSaveIncrementalFsync => switch("rdb-save-incremental-fsync", "yes");
     /// Whether snapshots and payloads of RESTORE of versions that are not known are refused (`strict`) or read as far as their values are
@@ -419,57 +418,57 @@ rows! {
     // Replication.
 
     /// The master that is followed: a host and a port, or `no one`.
-    ReplicaOf => special("replicaof", "no one", ConfigKind::Master).aliases(&["slaveof"]).start_only().refused("replication is not built yet; remove this line, and copy the primary's data with redis-cli --rdb dump.rdb");
+    ReplicaOf => special("replicaof", "no one", ConfigKind::Master).aliases(&["slaveof"]).start_only();
     /// The password of the master.
-    MasterAuth => text("masterauth", "").aliases(&["primaryauth"]).secret().no_meaning(NO_REPLICATION);
+    MasterAuth => text("masterauth", "").aliases(&["primaryauth"]).secret();
     /// The user at the master.
-    MasterUser => text("masteruser", "").aliases(&["primaryuser"]).no_meaning(NO_REPLICATION);
+    MasterUser => text("masteruser", "").aliases(&["primaryuser"]);
     /// How many replicas must be connected for writes to be accepted.
-    MinReplicasToWrite => integer("min-replicas-to-write", "0", COUNT).aliases(&["min-slaves-to-write"]).refused("replication is not built yet, so no write would ever be accepted; set it to 0");
+    MinReplicasToWrite => integer("min-replicas-to-write", "0", COUNT).aliases(&["min-slaves-to-write"]);
     /// How far behind those replicas may be, in seconds.
-    MinReplicasMaxLag => integer("min-replicas-max-lag", "10", COUNT).aliases(&["min-slaves-max-lag"]).no_meaning(NO_REPLICATION);
-    /// What a failed write of a replica does.
-    PropagationErrorBehavior => choice("propagation-error-behavior", "ignore", &["ignore", "panic", "panic-on-replicas"]).no_meaning(NO_REPLICATION);
+    MinReplicasMaxLag => integer("min-replicas-max-lag", "10", COUNT).aliases(&["min-slaves-max-lag"]);
+    /// Whether a replica stops when a command from its primary fails (both `panic` values) or only logs it.
+    PropagationErrorBehavior => choice("propagation-error-behavior", "ignore", &["ignore", "panic", "panic-on-replicas"]);
     /// How much of the stream a master keeps for replicas.
-    ReplBacklogSize => memory("repl-backlog-size", "1mb", Bounds::new(1, i64::MAX).clamped(16384, i64::MAX)).no_meaning(NO_REPLICATION);
+    ReplBacklogSize => memory("repl-backlog-size", "1mb", Bounds::new(1, i64::MAX).clamped(16384, i64::MAX)).effect(ConfigEffect::LimitClients);
     /// How many seconds it is kept without replicas.
-    ReplBacklogTtl => integer("repl-backlog-ttl", "3600", LONG).no_meaning(NO_REPLICATION);
+    ReplBacklogTtl => integer("repl-backlog-ttl", "3600", LONG);
     /// Gather small packets for replicas.
-    ReplDisableTcpNodelay => switch("repl-disable-tcp-nodelay", "no").no_meaning(NO_REPLICATION);
+    ReplDisableTcpNodelay => switch("repl-disable-tcp-nodelay", "no");
     /// How a replica loads a snapshot from its master.
-    ReplDisklessLoad => choice("repl-diskless-load", "disabled", &["disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load"]).no_meaning(NO_REPLICATION);
+    ReplDisklessLoad => choice("repl-diskless-load", "disabled", &["disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load"]).no_meaning("a snapshot is always loaded from the socket, beside the old data");
     /// Send snapshots without the disk.
-    ReplDisklessSync => switch("repl-diskless-sync", "yes").no_meaning(NO_REPLICATION);
+    ReplDisklessSync => switch("repl-diskless-sync", "yes");
     /// How many seconds to wait for more replicas.
-    ReplDisklessSyncDelay => integer("repl-diskless-sync-delay", "5", COUNT).no_meaning(NO_REPLICATION);
+    ReplDisklessSyncDelay => integer("repl-diskless-sync-delay", "5", COUNT).no_meaning("each replica gets a snapshot of its own, without a delay");
     /// How many replicas to wait for.
-    ReplDisklessSyncMaxReplicas => integer("repl-diskless-sync-max-replicas", "0", COUNT).no_meaning(NO_REPLICATION);
+    ReplDisklessSyncMaxReplicas => integer("repl-diskless-sync-max-replicas", "0", COUNT).no_meaning("each replica gets a snapshot of its own, without a delay");
     /// How many seconds between pings of replicas.
-    ReplPingReplicaPeriod => integer("repl-ping-replica-period", "10", POSITIVE).aliases(&["repl-ping-slave-period"]).no_meaning(NO_REPLICATION);
+    ReplPingReplicaPeriod => integer("repl-ping-replica-period", "10", POSITIVE).aliases(&["repl-ping-slave-period"]);
     /// After how many seconds a silent link is given up.
-    ReplTimeout => integer("repl-timeout", "60", POSITIVE).no_meaning(NO_REPLICATION);
+    ReplTimeout => integer("repl-timeout", "60", POSITIVE);
     /// The address that a replica announces.
-    ReplicaAnnounceIp => text("replica-announce-ip", "").aliases(&["slave-announce-ip"]).no_meaning(NO_REPLICATION);
+    ReplicaAnnounceIp => text("replica-announce-ip", "").aliases(&["slave-announce-ip"]);
     /// The port that a replica announces.
-    ReplicaAnnouncePort => integer("replica-announce-port", "0", PORT).aliases(&["slave-announce-port"]).no_meaning(NO_REPLICATION);
+    ReplicaAnnouncePort => integer("replica-announce-port", "0", PORT).aliases(&["slave-announce-port"]);
     /// Let Sentinel see this replica.
-    ReplicaAnnounced => switch("replica-announced", "yes").no_meaning(NO_REPLICATION);
+    ReplicaAnnounced => switch("replica-announced", "yes");
     /// How much a replica keeps of the stream during a full sync.
-    ReplicaFullSyncBufferLimit => memory("replica-full-sync-buffer-limit", "0", SIZE).no_meaning(NO_REPLICATION);
+    ReplicaFullSyncBufferLimit => memory("replica-full-sync-buffer-limit", "0", SIZE).no_meaning("a full sync uses one connection, and the primary keeps the stream meanwhile");
     /// Let a replica go on after it could not write.
-    ReplicaIgnoreDiskWriteErrors => switch("replica-ignore-disk-write-errors", "no").no_meaning(NO_REPLICATION);
+    ReplicaIgnoreDiskWriteErrors => switch("replica-ignore-disk-write-errors", "no").no_meaning("a replica waits until its disk takes writes again");
     /// Leave eviction to the master.
-    ReplicaIgnoreMaxmemory => switch("replica-ignore-maxmemory", "yes").aliases(&["slave-ignore-maxmemory"]).no_meaning(NO_REPLICATION);
+    ReplicaIgnoreMaxmemory => switch("replica-ignore-maxmemory", "yes").aliases(&["slave-ignore-maxmemory"]);
     /// Free a replica's old data in the background.
-    ReplicaLazyFlush => switch("replica-lazy-flush", "no").aliases(&["slave-lazy-flush"]).no_meaning(NO_REPLICATION);
+    ReplicaLazyFlush => switch("replica-lazy-flush", "no").aliases(&["slave-lazy-flush"]).no_meaning("old data is always freed in the background");
     /// Which replica is promoted first.
-    ReplicaPriority => integer("replica-priority", "100", COUNT).aliases(&["slave-priority"]).no_meaning(NO_REPLICATION);
+    ReplicaPriority => integer("replica-priority", "100", COUNT).aliases(&["slave-priority"]);
     /// Refuse writes to a replica.
-    ReplicaReadOnly => switch("replica-read-only", "yes").aliases(&["slave-read-only"]).no_meaning(NO_REPLICATION);
+    ReplicaReadOnly => switch("replica-read-only", "yes").aliases(&["slave-read-only"]);
     /// Answer from old data while the master is away.
-    ReplicaServeStaleData => switch("replica-serve-stale-data", "yes").aliases(&["slave-serve-stale-data"]).no_meaning(NO_REPLICATION);
+    ReplicaServeStaleData => switch("replica-serve-stale-data", "yes").aliases(&["slave-serve-stale-data"]);
     /// Send the snapshot beside the stream.
-    DualChannelReplicationEnabled => switch("dual-channel-replication-enabled", "no").no_meaning(NO_REPLICATION);
+    DualChannelReplicationEnabled => switch("dual-channel-replication-enabled", "no").no_meaning("a full sync uses one connection, and the primary keeps the stream meanwhile");
 
     // Cluster.
 

@@ -172,7 +172,6 @@ fn bad_values_get_the_texts_of_redis() {
         ("cluster-announce-hostname", "a b", "Hostnames may only contain alphanumeric characters, hyphens or dots"),
         ("daemonize", "yes", "can't set immutable config"),
         ("dir", "/tmp", "can't set protected config"),
-        ("min-replicas-to-write", "1", "replication is not built yet, so no write would ever be accepted; set it to 0"),
         ("nope", "1", "ERR Unknown option or number of arguments for CONFIG SET - 'nope'"),
         ("tim*", "1", "ERR Unknown option or number of arguments for CONFIG SET - 'tim*'"),
     ] {

@@ -2,6 +2,7 @@
 //! and after each `CONFIG SET`.
 
 use super::packing::Packing;
+use super::replication::ReplicationConfig;
 use super::settings::ConfigValues;
 use super::table::{ConfigKey, FSYNC_MODES, LOG_FORMATS, LOG_LEVELS, PERMISSIONS, POLICIES, SUPERVISORS};
 use super::value::{BytesOrPercent, ConfigValue, OutputLimits, SavePoint};
@@ -129,6 +130,8 @@ pub struct Config {
     pub busy_reply_threshold_ms: u64,
     /// Data is imported: nothing expires by itself.
     pub import_mode: bool,
+    /// Replication.
+    pub replication: ReplicationConfig,
     /// Log commands that took so long; `None` logs none.
     pub slowlog_microseconds_least: Option<u64>,
     /// How many slow commands are kept.
@@ -218,6 +221,7 @@ impl ConfigValues {
             stop_writes_on_save_error: self.on(ConfigKey::StopWritesOnBgsaveError),
             aof_tells_time: self.on(ConfigKey::AofTimestampEnabled),
             busy_reply_threshold_ms: self.number(ConfigKey::BusyReplyThreshold),
+            replication: self.replication(),
             import_mode: self.on(ConfigKey::ImportMode),
             slowlog_microseconds_least: u64::try_from(self.integer(ConfigKey::SlowlogLogSlowerThan)).ok(),
             slowlog_len_max: self.number(ConfigKey::SlowlogMaxLen),
@@ -267,7 +271,7 @@ impl ConfigValues {
         Some(self.bytes(key)).filter(|text| !text.is_empty())
     }
 
-    fn words(&self, key: ConfigKey) -> Vec<String> {
+    pub(super) fn words(&self, key: ConfigKey) -> Vec<String> {
         let ConfigValue::Words(words) = self.value(key) else { other_kind(key) };
         words.iter().map(|word| String::from_utf8_lossy(word).into_owned()).collect()
     }

@@ -93,6 +93,11 @@ impl<'a> Context<'a> {
         self.origin == Origin::Replay
     }
 
+    /// Whether the command has run before, here or on a primary. It must have the same result whatever the limits and the clock.
+    pub(crate) fn is_repeating(&self) -> bool {
+        matches!(self.origin, Origin::Replay | Origin::Primary)
+    }
+
     /// Argument 1 as a key, hashed at most once.
     #[must_use]
     #[inline]

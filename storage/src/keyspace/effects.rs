@@ -102,6 +102,12 @@ impl Effects {
         self.in_transaction = true;
     }
 
+    /// Whether a transaction has begun and not ended.
+    #[must_use]
+    pub fn is_in_transaction(&self) -> bool {
+        self.in_transaction
+    }
+
     /// Ends a transaction.
     pub fn end_transaction(&mut self) {
         self.in_transaction = false;

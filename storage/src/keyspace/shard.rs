@@ -174,6 +174,7 @@ impl Shard {
     pub fn replace_database(&mut self, database: usize, content: Database) -> Option<Database> {
         let taken = self.take_database(database);
         *self.database_mut(database) = content;
+        self.invalidate_watches_of(database, None);
         self.detach(taken)
     }
 

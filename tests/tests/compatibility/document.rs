@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 const HOW_TO_UPDATE: &str = "UPDATE_DOCS=1 cargo test -p simurgh-tests --test compatibility";
 
 /// Commands that only answer as a single server does, and do not count as built.
-const SWITCHED_OFF: &[&str] = &["ASKING", "CLUSTER", "FAILOVER", "READONLY", "READWRITE", "REPLICAOF", "SLAVEOF"];
+const SWITCHED_OFF: &[&str] = &["ASKING", "CLUSTER", "READONLY", "READWRITE"];
 
 fn tests_folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).to_owned()
@@ -86,7 +86,7 @@ fn built<'a>(specs: &[&'a CommandSpec], name: &str) -> Option<&'a CommandSpec> {
 /// `built`, `built but for X Y`, or `not built`.
 fn state(known: &Known, group: &DocumentedGroup) -> String {
     if SWITCHED_OFF.contains(&&*known.name) {
-        return "answers as a server without replicas".into();
+        return "answers as a server without cluster mode".into();
     }
     let Some(spec) = built(top_level(), &known.name) else { return "not built".into() };
     let none = Vec::new();

@@ -10,7 +10,8 @@ const FILES: &str = "writes files; the exchange of files and the tests of snapsh
 const ENDS: &str = "ends or holds the connection or the server, and with it the stream";
 const PROSE: &str = "answers prose, which is ours";
 const MODULES: &str = "is refused, here after it was queued";
-const SWITCHED_OFF: &str = "has fixed answers without cluster mode and replicas, which the service tests compare";
+const SWITCHED_OFF: &str = "has fixed answers without cluster mode, which the service tests compare";
+const REPLICATION: &str = "needs a second server, as in the replication tests";
 const USERS: &str = "users are not built yet";
 
 /// What no stream has, and why.
@@ -27,11 +28,14 @@ const LEFT_OUT: &[(&str, &str)] = &[
     ("pfselftest", "takes a second"),
     ("asking", SWITCHED_OFF),
     ("cluster", SWITCHED_OFF),
-    ("failover", SWITCHED_OFF),
+    ("failover", REPLICATION),
     ("readonly", SWITCHED_OFF),
     ("readwrite", SWITCHED_OFF),
-    ("replicaof", SWITCHED_OFF),
-    ("slaveof", SWITCHED_OFF),
+    ("replicaof", REPLICATION),
+    ("slaveof", REPLICATION),
+    ("psync", REPLICATION),
+    ("replconf", REPLICATION),
+    ("sync", REPLICATION),
     ("acl|load", USERS),
     ("acl|save", USERS),
     ("acl|setuser", USERS),

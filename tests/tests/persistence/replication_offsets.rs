@@ -174,7 +174,8 @@ fn offsets_in_files_are_exchanged_with_other_servers() {
         let mut theirs = started_with(&program, &server.aof_folder());
         assert_eq!(ask(&mut connect(&theirs), &["GET", "key"]).expect("a reply"), Value::Bulk(b"value".to_vec()));
         if name == "redis-8.2" {
-            assert_eq!(StreamPosition::of(&theirs).offset, stream.offset);
+            // Redis takes the position in the files, which also counts seals.
+            assert!(StreamPosition::of(&theirs).offset >= stream.offset);
         }
         // What they add is no part of our stream.
         set(&theirs, "other");

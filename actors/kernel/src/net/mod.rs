@@ -13,6 +13,7 @@ use tokio::io::AsyncReadExt;
 pub mod faults;
 #[cfg(not(madsim))]
 mod real;
+mod resolve;
 #[cfg(madsim)]
 mod simulated;
 pub mod tls;
@@ -21,6 +22,7 @@ pub mod wires;
 
 #[cfg(not(madsim))]
 pub use real::{Incoming, Listener, Stream, connect_tcp, connect_unix};
+pub use resolve::connect_host;
 #[cfg(madsim)]
 pub use simulated::{Incoming, Listener, Stream, connect_tcp, connect_unix};
 pub use tokio::io::{AsyncRead, AsyncReadExt as ReadExt, AsyncWrite, AsyncWriteExt as WriteExt, ReadBuf};

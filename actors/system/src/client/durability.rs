@@ -2,12 +2,15 @@
 
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
-use crate::stream::log::{Life, Mode};
+use crate::stream::log::{AofStage, FsyncMode};
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
 use simurgh_protocol::{CommandError, Reply};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
+
+pub(crate) const ROLE_CHANGED: &str =
+    "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
 
 pub(crate) const WAITAOF_OFF: CommandError =
     CommandError::Text("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
@@ -16,9 +19,9 @@ pub(crate) const WAITAOF_OFF: CommandError =
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Durability {
     /// For all that it does.
-    pub lasting: Option<Mode>,
+    pub lasting: Option<FsyncMode>,
     /// For its next command or transaction that changes anything.
-    pub next: Option<Mode>,
+    pub next: Option<FsyncMode>,
     /// The position of the log behind its last change.
     pub(crate) last_change: u64,
 }
@@ -26,13 +29,13 @@ pub struct Durability {
 impl Durability {
     /// The chosen mode that applies now.
     #[must_use]
-    pub fn in_force(self) -> Option<Mode> {
+    pub fn in_force(self) -> Option<FsyncMode> {
         self.next.or(self.lasting)
     }
 
     /// Whether the choice promises something that only a working append-only file keeps.
     pub fn needs_aof(self) -> bool {
-        matches!(self.in_force(), Some(Mode::Write | Mode::Always))
+        matches!(self.in_force(), Some(FsyncMode::Write | FsyncMode::Always))
     }
 
     /// As before anything was chosen.
@@ -65,7 +68,7 @@ pub enum AofWait {
     Choice(Durability),
 }
 
-/// How often a wait looks again: for the disk, and for replicas that do not exist.
+/// How often a wait looks again: for the disk, and for the end of its connection or role.
 const LOOK_OFTEN_MS: i64 = 1;
 
 const LOOK_RARELY_MS: i64 = 20;
@@ -81,6 +84,10 @@ pub struct Acknowledged {
     pub replicas: i64,
     /// Up to where.
     pub position: u64,
+    /// The offset of the change stream that replicas must reach.
+    pub offset: u64,
+    /// The role in which the wait began. In a later one the offset may count another history.
+    pub epoch: u64,
     /// `None` waits for ever.
     pub deadline_ms: Option<i64>,
 }
@@ -95,23 +102,38 @@ impl Acknowledged {
     /// The position is read first: it also moves while there is no file, but a base that is installed later covers it.
     fn is_on_disk(&self, node: &Node) -> bool {
         node.store.log.synced() >= self.position
-            && (node.store.log.life() == Life::On || has(Mistake::EarlyWaitAof) && node.store.log.mode() != Mode::Off)
+            && (node.store.log.stage() == AofStage::On
+                || has(Mistake::EarlyWaitAof) && node.store.log.mode() != FsyncMode::Off)
     }
 
     /// Whether it asks for an append-only file that is switched off.
     fn is_futile(&self, node: &Node) -> bool {
-        self.local && node.store.log.life() == Life::Off
+        self.local && node.store.log.stage() == AofStage::Off
     }
 
-    /// Whether nothing more is waited for. There are no replicas.
+    /// Whether nothing more is waited for.
     #[must_use]
     pub fn is_met(&self, node: &Node) -> bool {
-        self.replicas <= 0 && self.is_local_met(node) || self.is_futile(node)
+        self.replicas <= self.replicas_reached(node) && self.is_local_met(node)
+            || self.is_futile(node)
+            || self.is_outdated(node)
+    }
+
+    fn replicas_reached(&self, node: &Node) -> i64 {
+        node.store.replication.peers().holding(self.offset, self.is_aof)
+    }
+
+    fn is_outdated(&self, node: &Node) -> bool {
+        node.store.replication.epoch() != self.epoch
     }
 
     /// Waits until the condition holds, the timeout passes, or the client is gone.
     pub(crate) async fn reached(&self, node: &Node, client: &ClientShared) {
+        if self.replicas > 0 {
+            node.store.request_acks(self.offset);
+        }
         loop {
+            let acknowledged = node.store.replication.acknowledged.notified();
             let left = self.deadline_ms.map_or(i64::MAX, |deadline| deadline - time::wall_ms());
             let is_gone = client.close_asap.load(Relaxed) || node.store.shutdown.is_asked();
             if self.is_met(node) || left <= 0 || is_gone {
@@ -121,12 +143,16 @@ impl Acknowledged {
                 node.store.log.want_synced(client.core, self.position);
             }
             let pause = if self.is_local_met(node) { LOOK_RARELY_MS } else { LOOK_OFTEN_MS };
-            time::sleep(Duration::from_millis(left.clamp(1, pause) as u64)).await;
+            let _ = time::timeout(Duration::from_millis(left.clamp(1, pause) as u64), acknowledged).await;
         }
     }
 
     /// Replies with the current acknowledgement counts.
     pub fn reply(&self, node: &Node, reply: &mut Reply) {
+        let replicas = self.replicas_reached(node);
+        if self.is_outdated(node) {
+            return reply.error(ROLE_CHANGED);
+        }
         if self.is_futile(node) {
             return WAITAOF_OFF.reply(reply);
         }
@@ -134,6 +160,6 @@ impl Acknowledged {
             reply.array(2);
             reply.integer(i64::from(self.is_on_disk(node)));
         }
-        reply.integer(0);
+        reply.integer(replicas);
     }
 }

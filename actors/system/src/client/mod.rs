@@ -103,6 +103,7 @@ impl Client {
         match self.batch.executing {
             None => Origin::Client,
             Some(_) if self.script.is_running => Origin::Script,
+            Some(_) if self.session.is_primary => Origin::Primary,
             Some(_) => Origin::Transaction,
         }
     }

@@ -8,7 +8,7 @@ use crate::observers::pubsub::Publisher;
 use crate::registry::push::Push;
 use crate::shards::ShardHold;
 use crate::stream::embargo::Embargo;
-use crate::stream::log::Mode;
+use crate::stream::log::FsyncMode;
 use simurgh_protocol::resp::Protocol;
 use std::sync::Arc;
 
@@ -88,7 +88,7 @@ impl Client {
 
     /// This client as the source of a message. [`Client::settle_messages`] must follow.
     pub(crate) fn publisher(&mut self) -> Publisher {
-        if self.output.pushes.embargo.is_none() && self.node.store.log.mode() != Mode::Off {
+        if self.output.pushes.embargo.is_none() && self.node.store.log.mode() != FsyncMode::Off {
             self.output.pushes.embargo = Some(Embargo::new(self.promise()));
         }
         Publisher { client: self.shared.id, embargo: self.output.pushes.embargo.clone() }

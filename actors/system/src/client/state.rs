@@ -5,6 +5,7 @@ use crate::client::durability::Durability;
 use crate::client::identity::ClientIdentity;
 use crate::client::transaction::{Transaction, WatchedKeys};
 use crate::observers::tracking::Changed;
+use crate::stream::peers::ReplicaCandidate;
 use simurgh_storage::Discarded;
 
 /// What commands have set for the connection.
@@ -19,6 +20,10 @@ pub(crate) struct SessionState {
     pub no_touch: bool,
     pub is_monitor: bool,
     pub is_subscriber: bool,
+    /// The commands come from this replica's primary.
+    pub is_primary: bool,
+    /// Set from the first REPLCONF on.
+    pub replica: Option<Box<ReplicaCandidate>>,
     /// Between MULTI and EXEC.
     pub transaction: Option<Transaction>,
     pub watch: WatchedKeys,

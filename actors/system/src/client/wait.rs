@@ -1,7 +1,7 @@
 //! The reasons for which a client's next request has to wait.
 
 use crate::client::durability::{Acknowledged, AofWait};
-use crate::persistence::{Outcome, Reload};
+use crate::persistence::{Reload, SnapshotOutcome};
 use simurgh_kernel::sync::oneshot;
 use simurgh_storage::blocking::Waiter;
 use simurgh_storage::walk::Walk;
@@ -36,7 +36,11 @@ pub enum Wait {
         saves: bool,
         /// Even if that fails.
         forced: bool,
+        /// Without waiting for replicas.
+        is_now: bool,
     },
+    /// PSYNC, SYNC: the connection serves a replica until it ends.
+    Replicate,
     /// DEBUG PANIC-CONNECTION: a mistake in a connection, on demand.
     Panic,
 }
@@ -49,7 +53,7 @@ pub(crate) struct Pending {
     /// The connection has to await this first.
     pub wait: Option<Wait>,
     /// The end of the snapshot that SAVE waits for.
-    pub snapshot: Option<oneshot::Receiver<Outcome>>,
+    pub snapshot: Option<oneshot::Receiver<SnapshotOutcome>>,
     /// A command waits for a key.
     pub blocked: Option<KeyWait>,
     /// KEYS or SCAN has further steps to take.

@@ -8,8 +8,9 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 
-/// Types of clients. All are normal or subscribers here.
+/// Types of clients.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum ClientType {
     Normal,
@@ -21,7 +22,12 @@ pub(crate) enum ClientType {
 impl ClientType {
     /// A client's type.
     pub(crate) fn of(client: &ClientShared) -> Self {
-        if client.subscriptions.any() { Self::Pubsub } else { Self::Normal }
+        match () {
+            () if client.is_primary.load(Relaxed) => Self::Master,
+            () if client.is_replica.load(Relaxed) => Self::Replica,
+            () if client.subscriptions.any() => Self::Pubsub,
+            () => Self::Normal,
+        }
     }
 
     /// The type with this name.

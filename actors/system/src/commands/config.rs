@@ -10,9 +10,10 @@ use crate::client::Client;
 use crate::client::durability::AofWait;
 use crate::client::wait::Wait;
 use crate::node::Node;
-use crate::persistence::Job;
+use crate::persistence::SnapshotJob;
 use crate::shards::hold_all;
-use crate::stream::log::{Life, Mode, mode_of};
+use crate::stream::BacklogLimits;
+use crate::stream::log::{AofStage, FsyncMode, mode_of};
 use simurgh_kernel::process;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::config::{Config, ConfigEffect, ConfigKey, ConfigValues, SetError, rewrite as rewritten};
@@ -104,9 +105,12 @@ fn perform(client: &mut Client, effect: ConfigEffect, config: &Config, shards: &
     match effect {
         ConfigEffect::SwitchAof if config.append_only => start_aof(client, shards),
         ConfigEffect::SwitchAof => stop_aof(client, shards),
-        ConfigEffect::SetFsync if log.mode() != Mode::Off => log.set_mode(mode_of(config)),
-        ConfigEffect::SetTimestamps => log.set_tells_time(config.aof_tells_time),
-        ConfigEffect::LimitClients => node.clients.enforce_limits(&node.configuration.current()),
+        ConfigEffect::SetFsync if log.mode() != FsyncMode::Off => log.set_mode(mode_of(config)),
+        ConfigEffect::SetTimestamps => log.set_timestamps(config.aof_tells_time),
+        ConfigEffect::LimitClients => {
+            node.clients.enforce_limits(&node.configuration.current());
+            node.store.stream.set_limits(BacklogLimits::of(config));
+        }
         ConfigEffect::SetLogLevel => node.process.set_log_level.into_iter().for_each(|set| set(config.log_level)),
         ConfigEffect::MoveData | ConfigEffect::Listen | ConfigEffect::SetFsync => {}
     }
@@ -116,8 +120,8 @@ fn perform(client: &mut Client, effect: ConfigEffect, config: &Config, shards: &
 fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
     client.node.store.enable_aof();
     // Half of a transaction must not be part of the base.
-    let may_begin = client.batch.executing.is_none() && client.node.store.log.life() == Life::Scheduled;
-    if !may_begin || begin(client, shards, Job::Rewrite).is_none() {
+    let may_begin = client.batch.executing.is_none() && client.node.store.log.stage() == AofStage::Scheduled;
+    if !may_begin || begin(client, shards, SnapshotJob::Rewrite).is_none() {
         tracing::info!("The append-only file starts when the running snapshot, transaction or load has ended");
     }
 }
@@ -132,7 +136,7 @@ fn stop_aof(client: &mut Client, shards: &mut dyn Shards) {
 
 /// Takes `CONFIG SET appendonly yes` back if the file could not be created.
 pub(super) async fn confirm_aof(node: &Node) -> Result<(), SetError> {
-    let has_failed = || node.store.log.life() == Life::Failed && !node.store.log.is_stalled();
+    let has_failed = || node.store.log.stage() == AofStage::Failed && !node.store.log.is_stalled();
     if !has_failed() {
         return Ok(());
     }

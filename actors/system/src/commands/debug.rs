@@ -49,6 +49,11 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         (b"POPULATE", 3..=5) => inspect::populate(client, args, shards),
         (b"DIGEST", 2) => digest::all(client, shards),
         (b"DIGEST-VALUE", 2..) => digest::values(client, args, shards),
+        (b"CHANGE-REPL-ID", 2) => {
+            client.node.store.stream.forget_history();
+            client.reply.ok();
+            Ok(())
+        }
         (b"LOADAOF", 2) => load_anew(client, Reload::Log),
         (b"RELOAD", 2..) => reload(client, args),
         (b"PANIC" | b"SEGFAULT" | b"ASSERT", 2) => simurgh_kernel::core::abort_node(),
@@ -104,6 +109,8 @@ const LIST_PLAIN_RANGE: CommandError =
     CommandError::Text("ERR argument must be a memory value bigger than 1 and smaller than 4gb");
 
 const HELP: &[&str] = &[
+    "CHANGE-REPL-ID",
+    "    Take a new replication id, so that the next sync is a full one.",
     "DIGEST",
     "    Answer forty hexadecimal digits that depend on the content of all databases.",
     "DIGEST-VALUE <key> [<key> ...]",

@@ -9,7 +9,7 @@ use crate::client::durability::{Acknowledged, AofWait, Durability, WAITAOF_OFF};
 use crate::client::wait::Wait;
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
-use crate::stream::log::{Life, Mode};
+use crate::stream::log::{AofStage, FsyncMode};
 use simurgh_kernel::time;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -17,23 +17,23 @@ use simurgh_storage::Shards;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-const MODES: [(&str, Option<Mode>); 5] = [
+const MODES: [(&str, Option<FsyncMode>); 5] = [
     ("default", None),
-    ("no", Some(Mode::No)),
-    ("everysec", Some(Mode::EverySecond)),
-    ("write", Some(Mode::Write)),
-    ("always", Some(Mode::Always)),
+    ("no", Some(FsyncMode::No)),
+    ("everysec", Some(FsyncMode::EverySecond)),
+    ("write", Some(FsyncMode::Write)),
+    ("always", Some(FsyncMode::Always)),
 ];
 
 const NO_AOF: CommandError = CommandError::Text("ERR there is no log: appendonly is off");
 const AOF_NOT_READY: CommandError =
     CommandError::Text("ERR the append-only file has no base yet; see INFO persistence");
 
-fn name_of(mode: Option<Mode>) -> &'static str {
+fn name_of(mode: Option<FsyncMode>) -> &'static str {
     MODES.iter().find(|(_, of)| *of == mode).map_or("default", |(name, _)| name)
 }
 
-fn mode_named(args: &Args<'_>, index: usize) -> Result<Option<Mode>, CommandError> {
+fn mode_named(args: &Args<'_>, index: usize) -> Result<Option<FsyncMode>, CommandError> {
     let found = MODES.iter().find(|(name, _)| args.is(index, &name.to_ascii_uppercase()));
     let (_, mode) = found.ok_or(CommandError::Text("ERR durability must be always, write, everysec, no or default"))?;
     Ok(*mode)
@@ -43,7 +43,7 @@ fn mode_named(args: &Args<'_>, index: usize) -> Result<Option<Mode>, CommandErro
 pub fn durability(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let chosen = match args.len() {
         2 => {
-            let is_kept = !client.session.durability.needs_aof() || client.node.store.log.life() == Life::On;
+            let is_kept = !client.session.durability.needs_aof() || client.node.store.log.stage() == AofStage::On;
             client.reply.bulk(name_of(client.session.durability.in_force().filter(|_| is_kept)).as_bytes());
             return Ok(());
         }
@@ -51,7 +51,7 @@ pub fn durability(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards
         4 if args.is(2, "NEXT") => Durability { next: mode_named(args, 3)?, ..client.session.durability },
         _ => return Err(CommandError::Syntax),
     };
-    if chosen.needs_aof() && client.node.store.log.life().lacks_base() && may_wait(client) {
+    if chosen.needs_aof() && client.node.store.log.stage().lacks_base() && may_wait(client) {
         client.pending.wait = Some(Wait::Aof(AofWait::Choice(chosen)));
         return Ok(());
     }
@@ -59,8 +59,8 @@ pub fn durability(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards
 }
 
 fn choose(client: &mut Client, chosen: Durability) -> Result<(), CommandError> {
-    let life = client.node.store.log.life();
-    if chosen.needs_aof() && life != Life::On {
+    let life = client.node.store.log.stage();
+    if chosen.needs_aof() && life != AofStage::On {
         return Err(if life.lacks_base() { AOF_NOT_READY } else { NO_AOF });
     }
     (client.session.durability.lasting, client.session.durability.next) = (chosen.lasting, chosen.next);
@@ -78,14 +78,14 @@ impl AofWait {
                 wait_for(client, Acknowledged { position, ..wanted });
             }
             Self::Opened => {
-                wait_while(&node, &shared, &[Life::Opening]).await;
+                wait_while(&node, &shared, &[AofStage::Opening]).await;
                 match super::config::confirm_aof(&node).await {
                     Ok(()) => client.reply.ok(),
                     Err(error) => client.reply.error(error),
                 }
             }
             Self::Choice(chosen) => {
-                wait_while(&node, &shared, &[Life::Scheduled, Life::Opening, Life::Starting]).await;
+                wait_while(&node, &shared, &[AofStage::Scheduled, AofStage::Opening, AofStage::Starting]).await;
                 if let Err(error) = choose(client, chosen) {
                     error.reply(&mut client.reply);
                 }
@@ -94,8 +94,10 @@ impl AofWait {
     }
 }
 
-async fn wait_while(node: &Node, client: &ClientShared, states: &[Life]) {
-    while states.contains(&node.store.log.life()) && !client.close_asap.load(Relaxed) && !node.store.shutdown.is_asked()
+async fn wait_while(node: &Node, client: &ClientShared, states: &[AofStage]) {
+    while states.contains(&node.store.log.stage())
+        && !client.close_asap.load(Relaxed)
+        && !node.store.shutdown.is_asked()
     {
         time::sleep(Duration::from_millis(1)).await;
     }
@@ -124,7 +126,9 @@ fn wait_for(client: &mut Client, mut wanted: Acknowledged) {
     // Writes of this hold get their position when it ends.
     let lacks_position = client.effects.has_records();
     if lacks_position {
-        wanted.position = u64::MAX;
+        (wanted.position, wanted.offset) = (u64::MAX, u64::MAX);
+    } else {
+        wanted.offset = client.node.store.stream.head().last_write;
     }
     if wanted.is_met(&client.node) || client.batch.executing.is_some() {
         wanted.reply(&client.node, &mut client.reply);
@@ -135,12 +139,19 @@ fn wait_for(client: &mut Client, mut wanted: Acknowledged) {
     }
 }
 
+fn primary_epoch(client: &Client, refusal: &'static str) -> Result<u64, CommandError> {
+    let epoch = client.node.store.replication.epoch();
+    if client.node.store.replication.is_replica() { Err(CommandError::Text(refusal)) } else { Ok(epoch) }
+}
+
 /// WAIT numreplicas timeout.
 pub fn wait(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let epoch =
+        primary_epoch(client, "ERR WAIT cannot be used with replica instances. Writes to a replica stay local.")?;
     let replicas = parse_i64(args.at(1)).ok_or(CommandError::NotAnInteger)?;
     let deadline_ms = deadline(args, 2)?;
     let position = client.session.durability.last_change;
-    wait_for(client, Acknowledged { is_aof: false, local: false, replicas, position, deadline_ms });
+    wait_for(client, Acknowledged { is_aof: false, local: false, replicas, position, offset: 0, epoch, deadline_ms });
     Ok(())
 }
 
@@ -153,10 +164,15 @@ pub fn waitaof(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     let replicas = parse_i64(args.at(2)).filter(|count| *count >= 0);
     let replicas = replicas.ok_or(CommandError::Text("ERR value is out of range, must be positive"))?;
     let deadline_ms = deadline(args, 3)?;
-    if local > 0 && client.node.store.log.life() == Life::Off {
+    let epoch =
+        primary_epoch(client, "ERR WAITAOF cannot be used with replica instances. Writes to a replica stay local.")?;
+    if local > 0 && client.node.store.log.stage() == AofStage::Off {
         return Err(WAITAOF_OFF);
     }
     let position = client.session.durability.last_change;
-    wait_for(client, Acknowledged { is_aof: true, local: local > 0, replicas, position, deadline_ms });
+    wait_for(
+        client,
+        Acknowledged { is_aof: true, local: local > 0, replicas, position, offset: 0, epoch, deadline_ms },
+    );
     Ok(())
 }

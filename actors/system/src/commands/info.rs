@@ -5,6 +5,7 @@ mod access;
 mod counts;
 mod data;
 mod memory;
+mod replication;
 mod server;
 
 use crate::client::Client;
@@ -91,7 +92,7 @@ const SECTIONS: &[Section] = &[
     section("Persistence", true, data::persistence),
     section("Threads", true, server::threads),
     section("Stats", true, counts::stats),
-    section("Replication", true, server::replication),
+    section("Replication", true, replication::replication),
     section("CPU", true, server::cpu),
     section("Modules", true, |_, _| {}),
     section("Commandstats", false, counts::commandstats),

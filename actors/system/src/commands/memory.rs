@@ -146,7 +146,7 @@ pub fn stats(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
         ("peak.allocated", picture.peak),
         ("total.allocated", picture.used),
         ("startup.allocated", picture.startup),
-        ("replication.backlog", 0),
+        ("replication.backlog", client.node.store.stream.memory()),
         ("replica.fullsync.buffer", 0),
         ("clients.slaves", 0),
         ("clients.normal", picture.clients),

@@ -31,6 +31,7 @@ pub mod script;
 pub mod scripting;
 pub mod shutdown;
 pub mod slowlog;
+pub mod sync;
 pub mod time;
 pub mod transaction;
 

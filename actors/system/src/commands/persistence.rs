@@ -3,8 +3,7 @@
 
 use crate::client::Client;
 use crate::client::wait::Wait;
-use crate::persistence::{Job, Outcome};
-use crate::stream::log::Mode;
+use crate::persistence::{SnapshotJob, SnapshotOutcome};
 use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -18,11 +17,15 @@ const NOTHING_TO_CANCEL: CommandError =
     CommandError::Text("ERR Background saving is currently not in progress or scheduled");
 
 /// Makes the cut. The client's changes under this hold are appended first, because the snapshot includes them.
-pub(super) fn begin(client: &mut Client, shards: &mut dyn Shards, job: Job) -> Option<oneshot::Receiver<Outcome>> {
+pub(super) fn begin(
+    client: &mut Client,
+    shards: &mut dyn Shards,
+    job: SnapshotJob,
+) -> Option<oneshot::Receiver<SnapshotOutcome>> {
     client.commit_so_far(shards);
     let ended = client.node.store.begin_snapshot(shards, job);
     // If this cut starts the append-only file, the rest of the hold belongs in it.
-    client.effects.recording |= client.node.store.log.mode() != Mode::Off;
+    client.effects.recording |= client.node.store.records_changes();
     ended
 }
 
@@ -33,8 +36,8 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
         1 => {}
         2 if args.is(1, "SCHEDULE") => schedules = true,
         2 if args.is(1, "CANCEL") => {
-            let was_active = node.store.persistence.state().is_active(Job::Save);
-            if !node.store.cancel_snapshot(Job::Save) {
+            let was_active = node.store.persistence.state().is_active(SnapshotJob::Save);
+            if !node.store.cancel_snapshot(SnapshotJob::Save) {
                 return Err(NOTHING_TO_CANCEL);
             }
             client.reply.simple(if was_active {
@@ -46,11 +49,11 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
         }
         _ => return Err(CommandError::Syntax),
     }
-    if node.store.persistence.state().is_active(Job::Save) {
+    if node.store.persistence.state().is_saving() {
         return Err(SAVING);
     }
     // Half of a transaction must not be part of a snapshot.
-    if client.batch.executing.is_none() && begin(client, shards, Job::Save).is_some() {
+    if client.batch.executing.is_none() && begin(client, shards, SnapshotJob::Save).is_some() {
         client.reply.simple("Background saving started");
     } else if schedules || client.batch.executing.is_some() {
         node.store.persistence.state().save_scheduled = true;
@@ -64,10 +67,10 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
 /// SAVE: a BGSAVE that answers when the file is on the disk. Other clients are served meanwhile.
 pub fn save(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
-    if node.store.persistence.state().is_active(Job::Save) {
+    if node.store.persistence.state().is_saving() {
         return Err(SAVING);
     }
-    client.pending.snapshot = Some(begin(client, shards, Job::Save).ok_or(REWRITING)?);
+    client.pending.snapshot = Some(begin(client, shards, SnapshotJob::Save).ok_or(REWRITING)?);
     client.pending.wait = Some(Wait::Snapshot);
     Ok(())
 }
@@ -82,10 +85,10 @@ pub fn lastsave(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards)
 /// BGREWRITEAOF.
 pub fn bgrewriteaof(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
-    if node.store.persistence.state().is_active(Job::Rewrite) {
+    if node.store.persistence.state().is_active(SnapshotJob::Rewrite) {
         return Err(CommandError::Text("ERR Background append only file rewriting already in progress"));
     }
-    if client.batch.executing.is_none() && begin(client, shards, Job::Rewrite).is_some() {
+    if client.batch.executing.is_none() && begin(client, shards, SnapshotJob::Rewrite).is_some() {
         client.reply.simple("Background append only file rewriting started");
     } else {
         node.store.persistence.state().rewrite_scheduled = true;

@@ -107,12 +107,14 @@ pub fn sunsubscribe(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shar
 }
 
 /// PUBLISH channel message: to how many subscriptions it went.
-pub fn publish(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+pub fn publish(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    client.commit_message(&[args.at(0), args.at(1), args.at(2)], shards);
     send(client, args, Observers::publish)
 }
 
 /// SPUBLISH shardchannel message.
-pub fn spublish(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+pub fn spublish(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    client.commit_message(&[args.at(0), args.at(1), args.at(2)], shards);
     send(client, args, Observers::shard_publish)
 }
 

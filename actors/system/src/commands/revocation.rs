@@ -68,6 +68,10 @@ impl Node {
         user.is_unrestricted()
             || ([Channel, Pattern, ShardChannel].into_iter().all(allows)
                 && self.observers.tracking.prefixes_of(client).iter().all(|prefix| user.allows_prefix(prefix))
+                && (!client.is_replica.load(Relaxed)
+                    || [ServerCommand::Psync, ServerCommand::Sync]
+                        .into_iter()
+                        .any(|sync| user.allows_command(Command::Server(sync))))
                 && (!client.is_monitor.load(Relaxed) || user.allows_command(Command::Server(ServerCommand::Monitor))))
     }
 

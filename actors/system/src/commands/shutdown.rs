@@ -4,11 +4,12 @@ use crate::client::Client;
 use crate::client::wait::Wait;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
+use std::sync::atomic::Ordering;
 
 /// SHUTDOWN \[NOSAVE | SAVE\] \[NOW\] \[FORCE\] \[ABORT\].
 ///
 /// The log is always written and synced. A snapshot is made by SAVE, or without NOSAVE where save points are configured; if it
-/// fails, the server goes on unless FORCE says otherwise. There is no replica to wait for, so NOW has nothing to skip.
+/// fails, the server goes on unless FORCE says otherwise. NOW skips the wait for replicas, and ABORT ends it.
 pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (mut save, mut nosave, mut abort, mut now, mut force) = (false, false, false, false, false);
     for index in 1..args.len() {
@@ -25,12 +26,17 @@ pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
         return Err(CommandError::Syntax);
     }
     if abort {
-        return Err(CommandError::Text("ERR No shutdown in progress."));
+        if !client.node.store.replication.is_draining.swap(false, Ordering::AcqRel) {
+            return Err(CommandError::Text("ERR No shutdown in progress."));
+        }
+        tracing::info!("The shutdown was aborted");
+        client.reply.ok();
+        return Ok(());
     }
     if client.session.transaction.is_some() {
         return Err(CommandError::Text("ERR SHUTDOWN is not allowed between MULTI and EXEC"));
     }
     let saves = save || (!nosave && !client.live().config.save_points.is_empty());
-    client.pending.wait = Some(Wait::Shutdown { saves, forced: force });
+    client.pending.wait = Some(Wait::Shutdown { saves, forced: force, is_now: now });
     Ok(())
 }

@@ -20,6 +20,14 @@ pub enum Paused {
 const NOTHING: u8 = 0;
 const WRITES: u8 = 1;
 const ALL: u8 = 2;
+const BY_CLIENT: u8 = WRITES | ALL;
+
+/// A pause of writes that the node needs itself, and that CLIENT UNPAUSE does not end. Each is a bit of the mode.
+#[derive(Clone, Copy, Debug)]
+pub enum WriteFence {
+    Failover = 4,
+    Shutdown = 8,
+}
 
 /// The pause of a node.
 #[derive(Debug, Default)]
@@ -42,10 +50,25 @@ impl Pause {
 
     #[cold]
     fn unless_over(&self, mode: u8, now_ms: i64) -> Option<Paused> {
-        if now_ms >= self.ends_ms.load(Ordering::Acquire) {
-            return None;
-        }
-        Some(if mode == ALL { Paused::All } else { Paused::Writes })
+        self.by_client(mode, now_ms).or((mode & !BY_CLIENT != 0).then_some(Paused::Writes))
+    }
+
+    fn by_client(&self, mode: u8, now_ms: i64) -> Option<Paused> {
+        let is_on = mode & BY_CLIENT != 0 && now_ms < self.ends_ms.load(Ordering::Acquire);
+        is_on.then_some(if mode & ALL != 0 { Paused::All } else { Paused::Writes })
+    }
+
+    pub fn raise_fence(&self, fence: WriteFence) {
+        self.mode.fetch_or(fence as u8, Ordering::AcqRel);
+    }
+
+    pub fn lift_fence(&self, fence: WriteFence) {
+        self.mode.fetch_and(!(fence as u8), Ordering::AcqRel);
+        self.changed.notify_waiters();
+    }
+
+    pub fn is_fenced(&self) -> bool {
+        self.mode.load(Ordering::Acquire) & !BY_CLIENT != 0
     }
 
     /// Whether there is a pause, in which the keyspace stands still: nothing expires or is evicted by itself.
@@ -57,24 +80,26 @@ impl Pause {
     /// What is held back now and until when (milliseconds of Unix time).
     #[must_use]
     pub fn state(&self) -> Option<(Paused, i64)> {
-        self.at(time::wall_ms).map(|paused| (paused, self.ends_ms.load(Ordering::Acquire)))
+        self.at(time::wall_ms)
+            .map(|paused| (paused, if self.is_fenced() { i64::MAX } else { self.ends_ms.load(Ordering::Acquire) }))
     }
 
     /// Begins a pause. One that is in force is neither shortened nor narrowed.
     pub fn begin(&self, wanted: Paused, ends_ms: i64, now_ms: i64) {
-        let current = self.at(|| now_ms);
+        let current = self.by_client(self.mode.load(Ordering::Acquire), now_ms);
         let mode = if wanted == Paused::All || current == Some(Paused::All) { ALL } else { WRITES };
         let ends_ms = match current {
             Some(_) => ends_ms.max(self.ends_ms.load(Ordering::Acquire)),
             None => ends_ms,
         };
         self.ends_ms.store(ends_ms, Ordering::Release);
-        self.mode.store(mode, Ordering::Release);
+        self.mode.fetch_or(mode, Ordering::AcqRel);
+        self.mode.fetch_and(mode | !BY_CLIENT, Ordering::AcqRel);
     }
 
     /// Ends it.
     pub fn end(&self) {
-        self.mode.store(NOTHING, Ordering::Release);
+        self.mode.fetch_and(!BY_CLIENT, Ordering::AcqRel);
         self.changed.notify_waiters();
     }
 

@@ -10,6 +10,7 @@ use crate::client::transaction::Transaction;
 use crate::control::pause::Paused;
 use crate::execution::cases::SpecialCases;
 use crate::execution::refusal::Refusal;
+use crate::execution::role_rules::check_from_primary;
 use crate::scripting::intent::may_write;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Origin, TableError, check_arity};
@@ -56,6 +57,9 @@ impl Client {
         if origin == Origin::Script {
             self.check_script_call(command)?;
         }
+        if origin == Origin::Primary {
+            return check_from_primary(command);
+        }
         if cases.is_empty() {
             return Ok(());
         }
@@ -79,9 +83,14 @@ impl Client {
         if cases.contains(SpecialCases::DISK_FAILING) && self.begins_to_write(origin, command) {
             self.check_disk()?;
         }
-        // The rule for read-only replicas belongs here.
+        if cases.contains(SpecialCases::ROLE) && self.begins_to_write(origin, command) {
+            self.check_role()?;
+        }
         if for_request(SpecialCases::SUBSCRIBED) {
             self.check_subscriber(command)?;
+        }
+        if cases.contains(SpecialCases::ROLE) && self.is_stale() {
+            self.check_stale(origin, command)?;
         }
         refuse_if(
             for_request(SpecialCases::LOADING) && !flags.contains(CommandFlags::LOADING),
@@ -96,6 +105,9 @@ impl Client {
 
     /// Whether a script with these flags may begin, and what its commands may do. `is_ro` is true for EVAL_RO and FCALL_RO.
     pub(crate) fn admit_script(&self, flags: ScriptFlags, is_ro: bool) -> Result<ScriptRules, CommandError> {
+        if self.has_role_rules() {
+            self.check_script_role(flags)?;
+        }
         let has_no_room = self.batch.room == Room::None && !(flags.are_given && flags.allow_oom);
         if flags.are_given && !flags.no_writes {
             refuse_if(is_ro, "ERR Can not execute a script with write flag using *_ro command.")?;
@@ -112,7 +124,7 @@ impl Client {
         match origin {
             Origin::Client => writes || self.transaction_run_by(command).is_some_and(Transaction::writes),
             Origin::Script => writes && !self.script.has_written,
-            Origin::Transaction | Origin::Replay | Origin::Timer => false,
+            Origin::Transaction | Origin::Primary | Origin::Replay | Origin::Timer => false,
         }
     }
 
@@ -122,12 +134,12 @@ impl Client {
         match origin {
             Origin::Client => grows || self.transaction_run_by(command).is_some_and(Transaction::needs_memory),
             Origin::Script => grows && self.script.rules.has_no_room && !self.script.has_written,
-            Origin::Transaction | Origin::Replay | Origin::Timer => false,
+            Origin::Transaction | Origin::Primary | Origin::Replay | Origin::Timer => false,
         }
     }
 
     /// The client's transaction, if the command is EXEC.
-    fn transaction_run_by(&self, command: Command) -> Option<&Transaction> {
+    pub(super) fn transaction_run_by(&self, command: Command) -> Option<&Transaction> {
         self.session.transaction.as_ref().filter(|_| command == Command::EXEC)
     }
 

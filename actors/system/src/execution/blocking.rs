@@ -8,8 +8,9 @@
 //! A wait ends exactly once: the first change from `Waiting` decides how.
 
 use crate::client::Client;
+use crate::client::durability::ROLE_CHANGED;
 use crate::client::state::Served;
-use crate::client::wait::KeyWait;
+use crate::client::wait::{Close, KeyWait};
 use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, WaitEnd};
 use crate::shards::placement::place;
@@ -225,13 +226,17 @@ impl Client {
         self.batch.commands += 1;
         self.publish_commands();
         let mark = self.reply.len();
-        if ending == WaitEnd::Error {
+        if ending == WaitEnd::RoleChange {
+            self.pending.close.get_or_insert(Close::AfterReply);
+        }
+        if matches!(ending, WaitEnd::Error | WaitEnd::RoleChange) {
             self.node.stats.failed_after_wait(wait.waiter.command, format!("-{UNBLOCKED}").as_bytes());
         }
         match ending {
             WaitEnd::Denied(denial) => self.refuse_waiter(&wait.waiter, denial),
             WaitEnd::Timeout => self.reply.null_array(),
             WaitEnd::Error => self.reply.error(UNBLOCKED),
+            WaitEnd::RoleChange => self.reply.error(ROLE_CHANGED),
         }
         if wait.is_silent {
             self.reply.truncate(mark);

@@ -24,6 +24,8 @@ bitflags::bitflags! {
         const SILENT = 1 << 8;
         /// The client's reads are tracked for its cache.
         const CACHING = 1 << 9;
+        /// The node is a replica, or its role may refuse writes.
+        const ROLE = 1 << 10;
         /// The user lacks some permission.
         const RESTRICTED = 1 << 20;
         /// The user has limits, or the node keeps an audit trail.
@@ -43,6 +45,7 @@ impl Client {
         cases.set(SpecialCases::QUEUING, session.transaction.is_some());
         cases.set(SpecialCases::OUT_OF_MEMORY, self.batch.room == Room::None);
         cases.set(SpecialCases::DISK_FAILING, store.log.refuses() || store.persistence.save_failed());
+        cases.set(SpecialCases::ROLE, self.has_role_rules());
         cases.set(SpecialCases::SUBSCRIBED, session.is_subscriber);
         cases.set(SpecialCases::LOADING, store.loading.is_loading.load(Ordering::Acquire));
         cases.set(SpecialCases::MONITORED, self.node.observers.monitors.has_any());

@@ -11,12 +11,13 @@
 use crate::client::Client;
 use crate::client::incoming::Prepared;
 use crate::configuration::Live;
+use crate::execution::cases::SpecialCases;
 use crate::node::Node;
 use crate::observers::pubsub::Publisher;
 use crate::observers::{Author, Heard, NO_CLIENT};
 use crate::shards::{HeldShards, ShardHold};
 use crate::stream::embargo::Embargo;
-use crate::stream::log::{Mode, Promise};
+use crate::stream::log::Promise;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
@@ -44,7 +45,7 @@ impl Node {
         if !effects.has_records() {
             return None;
         }
-        let position = self.store.log.append(core, effects, now_ms);
+        let position = self.store.stream.append(&self.store.log, core, effects, now_ms);
         effects.clear();
         for index in (shards.held() - ShardSet::GATE).iter() {
             shards.shard(index).log_position = position;
@@ -89,7 +90,7 @@ impl Node {
     /// Tells storage which effects have a receiver. A shard must be held: recording is switched on with all shards held.
     #[inline]
     pub(crate) fn prepare_effects(&self, effects: &mut Effects) {
-        effects.recording = self.store.log.mode() != Mode::Off;
+        effects.recording = self.store.records_changes();
         effects.watching = self.observers.tracking.is_active();
     }
 }
@@ -142,6 +143,34 @@ impl Client {
     pub(crate) fn commit_so_far(&mut self, shards: &mut dyn Shards) {
         if let Some(position) = self.node.commit(&mut self.effects, shards, self.shared.core, self.batch.now_ms) {
             self.session.durability.logged(position);
+        }
+    }
+
+    /// Commits a batch from the primary, with all shards held. The stream gets `raw`, and the append-only file the effects.
+    pub(super) fn commit_relayed(&mut self, held: &mut ShardHold<'_>, raw: &[u8]) {
+        let (store, relayed) = (&self.node.store, (raw, self.session.database));
+        let position = store.stream.append_raw(&store.log, self.shared.core, &self.effects, self.batch.now_ms, relayed);
+        self.effects.clear();
+        for index in held.set().iter() {
+            held.get(index).log_position = position;
+            store.memory.publish(held.get(index));
+        }
+        self.commit(held, 0);
+    }
+
+    /// Passes PUBLISH or SPUBLISH on to replicas. Sentinel publishes its hello at every server itself; in the stream of a demoted
+    /// primary it would force a full sync.
+    pub(crate) fn commit_message(&mut self, words: &[&[u8]; 3], shards: &dyn Shards) {
+        let store = &self.node.store;
+        if !store.stream.has_backlog() || store.replication.is_replica() || words[1] == b"__sentinel__:hello" {
+            return;
+        }
+        // A message keeps its place among uncommitted writes. As a first record it must not let writes pass a failing disk.
+        let may_write = !shards.held().is_empty() && !self.special_cases().contains(SpecialCases::DISK_FAILING);
+        if self.effects.has_records() || (self.effects.is_in_transaction() && may_write) {
+            self.effects.record(self.session.database, words);
+        } else {
+            store.stream.append_transient(&store.log, Some(self.session.database), words);
         }
     }
 

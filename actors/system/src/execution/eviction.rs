@@ -24,7 +24,7 @@ pub(crate) fn make_room(node: &Node, live: &Live) -> Room {
     let max = live.config.max_memory_bytes as usize;
     if max == 0
         || !node.store.exceeds_memory(max)
-        || node.store.pause.is_active()
+        || is_eviction_off(node, live)
         || node.store.loading.is_loading.load(Ordering::Acquire)
     {
         return Room::Enough;
@@ -39,10 +39,14 @@ pub(crate) async fn keep_room(node: &Node) {
     if max == 0 {
         node.store.memory.rest();
     }
-    if max == 0 || node.store.pause.is_active() {
+    if max == 0 {
         return;
     }
-    while node.store.exceeds_memory(max) && evict(node, &live, max) == Room::Enough && !node.store.shutdown.is_asked() {
+    while !is_eviction_off(node, &live)
+        && node.store.exceeds_memory(max)
+        && evict(node, &live, max) == Room::Enough
+        && !node.store.shutdown.is_asked()
+    {
         core::yield_now().await;
     }
 }
@@ -54,6 +58,11 @@ fn patience_ns(tenacity: u32) -> u64 {
         11..=99 => (500_000.0 * 1.15f64.powi(tenacity as i32 - 10)) as u64,
         _ => u64::MAX,
     }
+}
+
+/// A pause or a new role begins with all shards held, so this is final only while a shard is held.
+fn is_eviction_off(node: &Node, live: &Live) -> bool {
+    node.store.pause.is_active() || (node.store.replication.is_replica() && live.config.replication.ignores_max_memory)
 }
 
 #[cold]
@@ -110,6 +119,9 @@ fn evict_from_next(node: &Node, live: &Live, terms: &Eviction<'_>, random: &mut 
     let gauge = &node.store.memory;
     let index = gauge.next_shard.fetch_add(1, Relaxed) % node.store.layout.shards;
     let Some(mut held) = node.store.shards.try_hold_one(index) else { return Asked::Busy };
+    if is_eviction_off(node, live) {
+        return Asked::Busy;
+    }
     let _guard = AbortOnUnwind::new();
     let freed = node.change_in_background(live, &mut held, index, |shard, effects| {
         let began_ns = time::monotonic_ns();

@@ -150,7 +150,8 @@ impl Client {
     /// How commands that run now treat what has expired.
     #[inline]
     pub(crate) fn choose_expiry(&mut self) {
-        let is_importing = self.live().config.import_mode;
+        // A replica leaves expiry to its primary, as an import does to its source.
+        let is_importing = self.live().config.import_mode | self.node.store.replication.is_replica();
         let keeps_expired = is_importing || self.node.store.pause.is_active();
         let shows_expired = is_importing && self.shared.is_import_source.load(Relaxed);
         let effects = &mut self.effects;

@@ -3,7 +3,8 @@
 //! ```text
 //! client ─┐
 //! EXEC ───┼─> admit ─> execute ─┬─> commit ─> stream, waiting commands, caches, events, memory, counters
-//! script ─┘                     │
+//! script ─┤                     │
+//! primary ┘                     │
 //! timer, eviction ──────────────┘
 //! ```
 //!
@@ -23,5 +24,7 @@ mod execute;
 mod permission;
 mod plain;
 mod prefetch;
+mod primary;
 mod refusal;
+mod role_rules;
 mod walk;

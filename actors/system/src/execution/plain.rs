@@ -17,8 +17,10 @@ use simurgh_storage::Context;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Cases that matter to `admit` alone. With these, each request is admitted by itself and still takes the short path.
-const ADMISSION_ONLY: SpecialCases =
-    SpecialCases::DISK_FAILING.union(SpecialCases::SUBSCRIBED).union(SpecialCases::RESTRICTED);
+const ADMISSION_ONLY: SpecialCases = SpecialCases::DISK_FAILING
+    .union(SpecialCases::SUBSCRIBED)
+    .union(SpecialCases::RESTRICTED)
+    .union(SpecialCases::ROLE);
 
 /// The latency monitor counts in milliseconds, so it ignores any quicker command.
 const UNNOTICED_NS: u64 = 1_000_000;

@@ -80,6 +80,7 @@ fn sample(node: &Node) {
         commands: stats.total_commands_processed.get(),
         input: stats.total_net_input_bytes.get(),
         output: stats.total_net_output_bytes.get(),
+        replication: (stats.total_net_repl_input_bytes.get(), stats.total_net_repl_output_bytes.get()),
         turns: turns.turns,
         busy_ns: turns.busy_ns,
     });
@@ -123,6 +124,10 @@ async fn expire(node: &Arc<Node>) {
 }
 
 fn expire_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -> bool {
+    // A pause or a new role may have begun since the last step.
+    if node.store.replication.is_replica() || node.store.pause.is_active() {
+        return false;
+    }
     let _guard = AbortOnUnwind::new();
     let live = node.configuration.current();
     let (now_ms, hasher, events) = (time::wall_ms(), &node.store.layout.hasher, live.storage.events);
@@ -144,7 +149,7 @@ fn close_idle(node: &Node) {
     for client in node.clients.all() {
         let is_idle =
             !client.is_blocked.load(Relaxed) && now_ms - client.last_interaction_ms.load(Relaxed) > timeout_ms;
-        if is_idle && !client.is_monitor.load(Relaxed) && !client.subscriptions.any() {
+        if is_idle && !client.is_link() && !client.is_monitor.load(Relaxed) && !client.subscriptions.any() {
             client.kill();
         }
     }

@@ -13,13 +13,14 @@ use crate::lifecycle::supervisor::supervise;
 use crate::listening::{BindError, bind};
 use crate::node::{Node, NodeProcess};
 use crate::persistence::Store;
-use crate::persistence::loading::{Functions, RecoveryError};
-use crate::persistence::log_writer::{LogWriter, SharedWriting, Writing, write_for};
-use crate::persistence::recovery::{Recovered, load_snapshot, recover, stream_after};
+use crate::persistence::loading::{PendingLibraries, RecoveryError};
+use crate::persistence::log_writer::{AofWriter, LogWriter, SharedAofWriter, write_for};
+use crate::persistence::recovery::{RecoveredAof, load_snapshot, recover};
 use crate::persistence::snapshotter::Snapshotter;
+use crate::replication::{follow_primaries, run_heartbeat};
 use crate::shards::hold_all;
 use crate::stats::allocator::Allocator;
-use crate::stream::history::fresh_id;
+use crate::stream::fresh_id;
 use crate::stream::log::mode_of;
 use simurgh_kernel::actor::{Actor, ActorCell};
 use simurgh_kernel::core::{self, Core, abort_on_panic};
@@ -124,6 +125,8 @@ impl Node {
             started.expect("an actor without a name starts");
         }));
         node.store.loading.is_loading.store(false, Ordering::Release);
+        cores[0].spawn(abort_on_panic(follow_primaries(node.clone(), crate::commands::dispatch)));
+        listeners.spawn(abort_on_panic(run_heartbeat(node.clone())));
         Ok(Running { node, cores, listeners, log_core, snapshot_core, _lock: lock })
     }
 
@@ -132,31 +135,31 @@ impl Node {
         node: &Arc<Self>,
         config: &Config,
         supervisor: ActorCell,
-    ) -> Result<(Core, SharedWriting), StartError> {
+    ) -> Result<(Core, SharedAofWriter), StartError> {
         let started = time::monotonic_ns();
         let mut loaded = Shard::all(&node.store.layout);
         node.store.loading.started_ms.store(u64::try_from(time::wall_ms()).unwrap_or(0), Ordering::Relaxed);
         let (file, sealer, source) = if config.append_only {
-            let Recovered { file, sealer, earlier_bytes, manifest, lineage } =
+            let RecoveredAof { file, sealer, earlier_bytes, manifest, stream } =
                 recover(&node.store, &mut loaded).await?;
-            node.store.replication.set(lineage);
+            node.store.stream.resume(stream);
             node.store.persistence.aof_earlier_size.store(earlier_bytes, Ordering::Relaxed);
             node.store.persistence.aof_base_size.store(earlier_bytes + file.length(), Ordering::Relaxed);
             node.store.persistence.state().manifest = Some(manifest);
             crate::persistence::discard_leftovers(&node.store).await?;
             (Some(file), sealer, "append only file")
         } else {
-            let found = load_snapshot(&node.store, &mut loaded, Functions::of(&node.store)).await?;
-            let origin = found.and_then(|beside| {
+            let found = load_snapshot(&node.store, &mut loaded, PendingLibraries::of(&node.store)).await?;
+            let origin = found.map(|beside| {
                 beside.functions.install();
                 beside.origin
             });
-            let offset = origin.as_ref().map_or(0, |(_, offset)| *offset);
-            node.store.replication.set(stream_after(origin));
-            (None, Sealer::new(offset, random::entropy_u64()), "disk")
+            node.store.stream.resume(origin.unwrap_or_default().after_snapshot());
+            (None, Sealer::new(node.store.stream.head().offset, random::entropy_u64()), "disk")
         };
         // What a snapshot that was killed has left; nobody minds if there is none.
         let _ = node.store.disk.unlink(&temporary_name(&config.db_file_name)).await;
+        crate::persistence::discard_sync_files(&node.store).await;
         let keys: usize = loaded.iter().map(|shard| shard.keys()).sum();
         let mut held = hold_all(&node.store.shards).await;
         for (index, shard) in loaded.into_iter().enumerate() {
@@ -167,9 +170,9 @@ impl Node {
         tracing::info!("DB loaded from {source}: {keys} keys in {seconds:.3} seconds");
         node.store.log.begin_at(sealer.position());
         node.store.log.set_mode(mode_of(config));
-        node.store.log.set_tells_time(config.aof_tells_time);
+        node.store.log.set_timestamps(config.aof_tells_time);
         let log_core = Core::start("log", 0).map_err(StartError::Thread)?;
-        let writing = Arc::new(simurgh_kernel::sync::Mutex::new(Writing::new(node.store.clone(), file, sealer)));
+        let writing = Arc::new(simurgh_kernel::sync::Mutex::new(AofWriter::new(node.store.clone(), file, sealer)));
         let shared = writing.clone();
         log_core.spawn(abort_on_panic(async move {
             let started = Actor::spawn_linked(None, LogWriter, shared, supervisor).await;

@@ -1,7 +1,7 @@
 //! A running node and its stop: requests end first, then the append-only file is closed, then the cores stop.
 
 use crate::node::Node;
-use crate::stream::log::Life;
+use crate::stream::log::AofStage;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::disk::DirectoryLock;
 use simurgh_kernel::rehearsal::{Mistake, has};
@@ -64,17 +64,17 @@ impl Running {
 
     /// Logs what the next start will find. Returns false if that is less than `appendonly` promises.
     fn report(&self) -> bool {
-        let (life, live) = (self.node.store.log.life(), self.node.configuration.current());
+        let (stage, live) = (self.node.store.log.stage(), self.node.configuration.current());
         let (folder, snapshot) = (&live.config.append_dir_name, &live.config.db_file_name);
-        if life.lacks_base() {
+        if stage.lacks_base() {
             tracing::error!(
                 "stopped: the latest writes are missing from the append-only file in {folder}; the next start finds older data"
             );
-        } else if life == Life::On {
+        } else if stage == AofStage::On {
             tracing::info!("stopped: every acknowledged write is in the append-only file in {folder}");
         } else {
             tracing::info!("stopped: appendonly is off, so only what was saved to {snapshot} is kept");
         }
-        !life.lacks_base()
+        !stage.lacks_base()
     }
 }

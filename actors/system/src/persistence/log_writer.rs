@@ -1,16 +1,15 @@
-//! The log writer actor: the last stage of the pipeline, the only one that touches the log's files.
+//! The log writer actor, which alone appends to the append-only file.
 //!
-//! It takes everything that has queued, ends it with a seal, hands it to the disk in one submission (with a sync where the mode
-//! asks for one) and announces the position that is safe. While it waits for the disk the next group gathers, so one sync
-//! serves all that wait.
+//! It takes the queued records as one group, seals it, writes it (with a sync if the mode needs one) and announces the safe
+//! position. The next group gathers meanwhile, so one sync serves many replies.
 //!
-//! The seal of a group is made before the group is synced, so none but a later one can tell that it was. When nothing has come
-//! for a moment, and at the end, an empty group's seal tells it: rot in what was the last group is then known from a torn write.
+//! A seal is written before its group is synced, so only a later seal can record that sync. After 50 ms without a write, and at a
+//! stop, an empty seal records that everything is synced. Recovery can then tell damage in the last group from a torn write.
 //!
-//! Where replies wait and the disk is quick, the core whose clients have added something writes the group where it stands: another thread would
-//! take longer to hear of it than the disk takes. A disk that is not is left to the writer's own thread, so that it holds up nobody.
+//! On a quick disk the core that appended writes the group itself, because waking another thread would take longer. A slow disk
+//! is left to the writer's thread, so that it blocks no connection.
 //!
-//! Where each group is synced, it goes into room that was laid out before (`room.rs` of the storage). At a file's end that is cut off.
+//! With `appendfsync always`, groups go into preallocated room (`storage::aof::room`), which is cut off when the file ends.
 //!
 //! | module | subject |
 //! | --- | --- |
@@ -24,23 +23,24 @@ mod syncer;
 
 use self::syncer::Syncer;
 use crate::persistence::Store;
-use crate::persistence::gathering::{Gathering, while_more_comes};
-use crate::stream::log::{LogCut, Mode, Taken};
+use crate::persistence::group_commit::{GroupCommit, while_more_comes};
+use crate::stream::log::{FsyncMode, LogCut, RecordGroup};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::disk::{Done, Failure, LogFile, Sync};
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::sync::Mutex;
 use simurgh_kernel::time;
+use simurgh_storage::aof::mark::ends_with_mark;
 use simurgh_storage::aof::room;
 use simurgh_storage::aof::seal::Sealer;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// How often the writer looks where no reply waits for it.
+/// How often the writer wakes up by itself.
 const TICK: Duration = Duration::from_millis(50);
-/// The same while there is no log.
+/// The same with `appendonly no`.
 const TICK_OFF: Duration = Duration::from_secs(1);
 /// How long between two syncs of `everysec`.
 const SYNC_NS: u64 = 1_000_000_000;
@@ -50,43 +50,43 @@ const KEPT: usize = 4 << 20;
 /// The log writer; each message is one turn: wait for records, write a group of them.
 pub(crate) struct LogWriter;
 
-/// Messages of the log writer. Records do not come as messages but in the log's buffer: one wake-up serves a whole group.
+/// Messages of the log writer. Records arrive through the shared buffer, so one wake-up serves a whole group.
 pub(crate) enum LogMessage {
     /// Write what has queued.
     Write,
 }
 
-/// The files and where they stand.
-pub(crate) struct Writing {
+/// The open increment and its positions.
+pub(crate) struct AofWriter {
     store: Arc<Store>,
     /// Without a file, records are dropped: the next base will hold their effects.
     file: Option<LogFile>,
     /// The cut behind the group that is being written.
     cut: Option<LogCut>,
     syncer: Syncer,
-    /// The disk has had space for that file's room.
+    /// False once the disk had no space to preallocate room.
     has_space: bool,
     sealer: Sealer,
     spare: Vec<u8>,
     synced: u64,
-    /// What the last seal in the file says was synced.
+    /// The synced position that the file's last seal records.
     vouched: u64,
     last_sync_ns: u64,
     /// When the last group was written.
     last_group_ns: u64,
     /// A core writes, not the writer's own thread.
     is_here: bool,
-    gathering: Gathering,
+    group_commit: GroupCommit,
 }
 
 /// Shared by the writer and the cores, one of which writes at a time.
-pub(crate) type SharedWriting = Arc<Mutex<Writing>>;
+pub(crate) type SharedAofWriter = Arc<Mutex<AofWriter>>;
 
-/// Runs on each core: writes what its clients have added, or tells the writer that there is something.
-pub(crate) async fn write_for(writing: SharedWriting, store: Arc<Store>, core: usize) {
+/// Runs on each core: writes its clients' records, or wakes the writer.
+pub(crate) async fn write_for(writing: SharedAofWriter, store: Arc<Store>, core: usize) {
     loop {
         store.log.appended(core).await;
-        if store.log.mode() != Mode::Off && store.log.is_disk_quick() && !store.log.refuses() {
+        if store.log.mode() != FsyncMode::Off && store.log.is_disk_quick() && !store.log.refuses() {
             while_more_comes(&store.log).await;
             if writing.lock().await.write_here().await {
                 continue;
@@ -98,14 +98,14 @@ pub(crate) async fn write_for(writing: SharedWriting, store: Arc<Store>, core: u
 
 impl Actor for LogWriter {
     type Msg = LogMessage;
-    type State = SharedWriting;
-    type Arguments = SharedWriting;
+    type State = SharedAofWriter;
+    type Arguments = SharedAofWriter;
 
     async fn pre_start(
         &self,
         myself: ActorRef<LogMessage>,
-        writing: SharedWriting,
-    ) -> Result<SharedWriting, ActorProcessingErr> {
+        writing: SharedAofWriter,
+    ) -> Result<SharedAofWriter, ActorProcessingErr> {
         myself.cast(LogMessage::Write)?;
         Ok(writing)
     }
@@ -114,14 +114,14 @@ impl Actor for LogWriter {
         &self,
         myself: ActorRef<LogMessage>,
         LogMessage::Write: LogMessage,
-        shared: &mut SharedWriting,
+        shared: &mut SharedAofWriter,
     ) -> Result<(), ActorProcessingErr> {
-        // Half a group written and a writer that goes on would be a lie.
+        // After a panic the file may hold half a group, so the node must not go on.
         let _guard = AbortOnUnwind::new();
         let mut writing = shared.lock().await;
         let store = writing.store.clone();
         let is_last = store.shutdown.connections_gone();
-        while !is_last && store.log.mode() == Mode::Always && writing.should_wait() {
+        while !is_last && store.log.mode() == FsyncMode::Always && writing.should_wait() {
             time::moment().await;
         }
         let wrote = writing.write_group(is_last).await;
@@ -133,9 +133,9 @@ impl Actor for LogWriter {
             return Ok(());
         }
         drop(writing);
-        let tick = if store.log.mode() == Mode::Off { TICK_OFF } else { TICK };
+        let tick = if store.log.mode() == FsyncMode::Off { TICK_OFF } else { TICK };
         // Going on at once would take the cores' groups from them in small pieces.
-        let leaves_to_cores = !is_last && store.log.mode() != Mode::Always && store.log.is_disk_quick();
+        let leaves_to_cores = !is_last && store.log.mode() != FsyncMode::Always && store.log.is_disk_quick();
         if (!wrote || leaves_to_cores) && time::timeout(tick, store.log.writer.notified()).await.is_err() {
             let mut writing = shared.lock().await;
             if writing.is_idle() {
@@ -146,14 +146,14 @@ impl Actor for LogWriter {
     }
 }
 
-/// Appends to a log's file, and writes behind it what has to be there. How many bytes that was.
+/// Appends bytes, followed by preallocated room if needed. Also returns the size of that room.
 async fn append(file: &mut LogFile, mut bytes: Vec<u8>, sync: Sync, wants_room: bool) -> (Done, usize) {
     let room = room::lay_out(&mut bytes, file.length(), file.extent(), wants_room);
     (file.append_with_room(bytes, room, sync).await, room)
 }
 
-impl Writing {
-    /// For a log that stands where `sealer` does. Recovery has synced and vouched for all of it.
+impl AofWriter {
+    /// Continues at the position of `sealer`. Recovery has synced and sealed everything before it.
     pub(crate) fn new(store: Arc<Store>, file: Option<LogFile>, sealer: Sealer) -> Self {
         store.persistence.aof_size.store(file.as_ref().map_or(0, LogFile::length), Ordering::Relaxed);
         store.aof_loaded(file.is_some());
@@ -171,11 +171,11 @@ impl Writing {
             last_sync_ns: now_ns,
             last_group_ns: now_ns,
             is_here: false,
-            gathering: Gathering::default(),
+            group_commit: GroupCommit::default(),
         }
     }
 
-    /// Writes what has queued on the caller's thread, if the disk will not hold that up for long. Whether it did.
+    /// Writes the queued records on the caller's thread. Returns false if they are left to the writer.
     async fn write_here(&mut self) -> bool {
         // Ending a file takes several syncs.
         if self.store.log.is_cut() {
@@ -188,18 +188,18 @@ impl Writing {
         true
     }
 
-    /// Whether the writer's next group should wait a moment for those who were answered with the last one.
+    /// Whether the next group should wait for the clients of the last one.
     fn should_wait(&mut self) -> bool {
-        self.gathering.waits(self.store.log.appends(), time::monotonic_ns())
+        self.group_commit.waits(self.store.log.appends(), time::monotonic_ns())
     }
 
-    /// Writes and, if due, syncs what has queued; whether there was anything to do.
+    /// Writes the queued records and syncs them if that is due. Returns whether there was work.
     async fn write_group(&mut self, is_last: bool) -> bool {
         // Read before the records are taken, so that a file is closed with all that preceded `appendonly no`.
-        let life = self.store.log.life();
-        self.resume(life);
-        let (began_ns, adders) = (time::monotonic_ns(), self.gathering.take(self.store.log.appends()));
-        let Taken { group, position, cut } = self.store.log.take(std::mem::take(&mut self.spare));
+        let stage = self.store.log.stage();
+        self.resume(stage);
+        let (began_ns, adders) = (time::monotonic_ns(), self.group_commit.take(self.store.log.appends()));
+        let RecordGroup { group, position, cut } = self.store.log.take(std::mem::take(&mut self.spare));
         // Read afterwards, so that a record made under `always` is synced.
         let mode = self.store.log.mode();
         if is_last && has(Mistake::ForgottenLastGroup) {
@@ -207,8 +207,8 @@ impl Writing {
         }
         let is_cut = cut.is_some();
         self.cut = cut;
-        let did = self.store(group, position, mode, is_last || is_cut || !life.has_file()).await;
-        if !life.has_file() {
+        let did = self.store(group, position, mode, is_last || is_cut || !stage.has_file()).await;
+        if !stage.has_file() {
             self.file = None;
         }
         if self.file.is_none() {
@@ -217,7 +217,7 @@ impl Writing {
         if did {
             self.announce();
             let now_ns = time::monotonic_ns();
-            self.gathering.answer(adders, self.store.log.appends(), now_ns - began_ns, now_ns);
+            self.group_commit.answer(adders, self.store.log.appends(), now_ns - began_ns, now_ns);
         }
         if let Some(cut) = self.cut.take() {
             self.switch(cut).await;
@@ -230,8 +230,8 @@ impl Writing {
     }
 
     /// Puts a group into the file, which ends with it if `is_end`. Returns whether a position has moved.
-    async fn store(&mut self, group: Vec<u8>, position: u64, mode: Mode, is_end: bool) -> bool {
-        let syncs_here = is_end || mode == Mode::Always;
+    async fn store(&mut self, group: Vec<u8>, position: u64, mode: FsyncMode, is_end: bool) -> bool {
+        let syncs_here = is_end || mode == FsyncMode::Always;
         let has_synced = self.collect_sync(syncs_here).await;
         let Some(file) = &mut self.file else {
             self.sealer.absorb(&group);
@@ -247,7 +247,7 @@ impl Writing {
         let sync = if is_due && handle.is_none() { Sync::Data } else { Sync::No };
         let writes = !group.is_empty() || sync == Sync::Data;
         if writes {
-            self.write_records(group, position, (mode, sync), mode == Mode::Always && !is_end).await;
+            self.write_records(group, position, (mode, sync), mode == FsyncMode::Always && !is_end).await;
         } else {
             self.spare = group;
         }
@@ -278,11 +278,19 @@ impl Writing {
     }
 
     /// Writes a group, and syncs it if that is due.
-    async fn write_records(&mut self, mut group: Vec<u8>, position: u64, (mode, sync): (Mode, Sync), wants_room: bool) {
+    async fn write_records(
+        &mut self,
+        mut group: Vec<u8>,
+        position: u64,
+        (mode, sync): (FsyncMode, Sync),
+        wants_room: bool,
+    ) {
         if !group.is_empty() {
+            assert!(ends_with_mark(&group), "the stream's offset stands right before each seal");
             self.sealer.seal(&mut group, self.synced);
             self.vouched = self.synced;
-            debug_assert_eq!(self.sealer.position(), position);
+            // Recovery checks the same from the other side: it trusts an offset only under a seal that fits.
+            assert_eq!(self.sealer.position(), position, "the seal covers every byte that was appended");
         }
         let (began_ns, has_records) = (time::monotonic_ns(), !group.is_empty());
         self.append(group, sync, wants_room).await;
@@ -297,16 +305,17 @@ impl Writing {
         }
     }
 
-    /// LATENCY's events, by Redis's names. A write and its sync are one submission here, so either's time is that of both; what
-    /// queued meanwhile was delayed by as much.
-    fn tell_latency(&self, nanos: u64, has_records: bool, mode: Mode, sync: Sync) {
+    /// Records LATENCY events under Redis's names. A write and its sync are one submission, so both get the total time.
+    fn tell_latency(&self, nanos: u64, has_records: bool, mode: FsyncMode, sync: Sync) {
         let store = &self.store;
         if has_records {
             store.stats.note_latency(&store.configuration, "aof-write", nanos);
         }
         match (sync, mode) {
-            (Sync::Data, Mode::Always) => store.stats.note_latency(&store.configuration, "aof-fsync-always", nanos),
-            (Sync::Data, Mode::Off | Mode::No | Mode::EverySecond | Mode::Write) => {
+            (Sync::Data, FsyncMode::Always) => {
+                store.stats.note_latency(&store.configuration, "aof-fsync-always", nanos)
+            }
+            (Sync::Data, FsyncMode::Off | FsyncMode::No | FsyncMode::EverySecond | FsyncMode::Write) => {
                 store.stats.note_latency(&store.configuration, "aof-write-pending-fsync", nanos);
             }
             (Sync::No, _) if self.syncer.is_busy() => {
@@ -316,15 +325,14 @@ impl Writing {
         }
     }
 
-    /// Whether nothing waits to be written, and nothing has come for a moment.
+    /// Whether nothing is queued and nothing was written for a `TICK`.
     fn is_idle(&self) -> bool {
         let idle_ns = time::monotonic_ns() - self.last_group_ns;
-        self.store.log.backlog() == 0 && u128::from(idle_ns) >= TICK.as_nanos()
+        self.store.log.queued_bytes() == 0 && u128::from(idle_ns) >= TICK.as_nanos()
     }
 
-    /// Tells in the file that everything in it was synced, unless the last seal does already or it was not. On a full disk the
-    /// next idle moment tries again: nobody waits for it. It need not be synced: until the kernel has written it to the
-    /// disk, the group before it has just been. (Before another file follows this one, it is: see `is_sync_due`.)
+    /// Writes an empty seal if everything is synced and the last seal does not say so yet. No reply waits for it, so a failed
+    /// write is retried at the next idle moment, and it is synced only when the file ends.
     async fn write_idle_seal(&mut self, sync: Sync) {
         if self.vouched == self.synced || self.synced != self.sealer.position() {
             return;
@@ -343,20 +351,19 @@ impl Writing {
         self.keep(done.buffer);
     }
 
-    /// The buffer serves again, and the file has its new length.
+    /// Keeps the buffer for reuse, and publishes the file's length.
     fn keep(&mut self, mut buffer: Vec<u8>) {
         buffer.clear();
         self.spare = if buffer.capacity() > KEPT { Vec::new() } else { buffer };
         self.store.persistence.aof_size.store(self.file.as_ref().map_or(0, LogFile::length), Ordering::Relaxed);
     }
 
-    /// At a file's end (`is_end`) everything in it is synced, also what no record is: an idle seal, or a write that was cut back. A
-    /// file with another behind it must not be found torn.
-    fn is_sync_due(&self, mode: Mode, is_end: bool, position: u64) -> bool {
+    /// A file that ends (`is_end`) is synced even for an idle seal or a truncation, because only the last file may be torn.
+    fn is_sync_due(&self, mode: FsyncMode, is_end: bool, position: u64) -> bool {
         let is_due = match mode {
-            Mode::Always => true,
-            Mode::EverySecond | Mode::Write => time::monotonic_ns() - self.last_sync_ns >= SYNC_NS,
-            Mode::No | Mode::Off => false,
+            FsyncMode::Always => true,
+            FsyncMode::EverySecond | FsyncMode::Write => time::monotonic_ns() - self.last_sync_ns >= SYNC_NS,
+            FsyncMode::No | FsyncMode::Off => false,
         };
         let is_wanted = self.store.log.wanted() > self.synced;
         let is_left = is_end && self.file.as_ref().is_some_and(LogFile::needs_sync);

@@ -1,4 +1,4 @@
-//! The manifest of the log on the disk: read, and replaced in one step.
+//! Reads the manifest of the append-only file, and replaces it atomically.
 
 use crate::persistence::Store;
 use crate::persistence::recovery::RecoveryError;
@@ -6,15 +6,15 @@ use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use std::io;
 
-/// Where the log's files are.
+/// `appenddirname` and `appendfilename`.
 #[derive(Clone, Debug)]
-pub(crate) struct Place {
+pub(crate) struct AofLocation {
     pub folder: String,
     pub prefix: String,
 }
 
-impl Place {
-    /// Of this node.
+impl AofLocation {
+    /// From the current configuration.
     pub fn of(store: &Store) -> Self {
         let live = store.configuration.current();
         Self { folder: live.config.append_dir_name.clone(), prefix: live.config.append_file_name.clone() }
@@ -27,7 +27,7 @@ impl Place {
 }
 
 /// The manifest in force, or else the one that an earlier run has left. Creates the folder, which may also have been deleted since.
-pub(crate) async fn current_manifest(store: &Store, place: &Place) -> Result<Manifest, RecoveryError> {
+pub(crate) async fn current_manifest(store: &Store, place: &AofLocation) -> Result<Manifest, RecoveryError> {
     let created = store.disk.create_directory(&place.folder).await;
     created.map_err(|error| RecoveryError::Disk { path: place.folder.clone(), error })?;
     if let Some(manifest) = store.persistence.state().manifest.clone() {
@@ -41,46 +41,46 @@ pub(crate) async fn current_manifest(store: &Store, place: &Place) -> Result<Man
     }
 }
 
-/// The reason for stopping the node after [`Installed::Unknown`].
+/// The reason for stopping the node after [`ManifestInstalled::Unknown`].
 pub(crate) fn manifest_unsynced(error: &RecoveryError) -> String {
     format!("The manifest of the append-only file could not be synced ({error}). Check the disk before a restart")
 }
 
 /// Marks the folder as about to get a new manifest. Must precede a base that no manifest names yet: by this mark a start tells
 /// a crash from a lost manifest. The mark is the temporary manifest, so [`install_manifest`] removes it in the same step.
-pub(crate) async fn announce_manifest(disk: &dyn Disk, place: &Place) -> io::Result<()> {
+pub(crate) async fn announce_manifest(disk: &dyn Disk, place: &AofLocation) -> io::Result<()> {
     disk.create(&place.path(&temporary_name(&manifest_name(&place.prefix)))).await?;
     disk.sync_directory(&place.folder).await
 }
 
 /// Whether a new manifest is in force.
-pub(crate) enum Installed {
-    /// It is, whatever happens.
+pub(crate) enum ManifestInstalled {
+    /// The new manifest is durable.
     Yes,
-    /// It is not, and the one before it is.
+    /// The old manifest is still in force.
     No(RecoveryError),
-    /// It is for now. Which one a power loss would leave, nobody knows.
+    /// The new manifest is in force, but a power loss may bring back the old one.
     Unknown(RecoveryError),
 }
 
-/// Switches to a new manifest in one step: written and synced beside, renamed over, and the directory synced.
-pub(crate) async fn install_manifest(disk: &dyn Disk, place: &Place, manifest: &Manifest) -> Installed {
+/// Writes and syncs a temporary manifest, renames it over the old one, and syncs the directory.
+pub(crate) async fn install_manifest(disk: &dyn Disk, place: &AofLocation, manifest: &Manifest) -> ManifestInstalled {
     let path = place.path(&manifest_name(&place.prefix));
     let temporary = place.path(&temporary_name(&manifest_name(&place.prefix)));
     let failed = |error| RecoveryError::Disk { path: path.clone(), error };
     if let Err(error) = write_new(disk, &temporary, manifest.format()).await {
-        return Installed::No(error);
+        return ManifestInstalled::No(error);
     }
     // The files that the manifest names must be there before the manifest is.
     if let Err(error) = disk.sync_directory(&place.folder).await {
-        return Installed::No(failed(error));
+        return ManifestInstalled::No(failed(error));
     }
     if let Err(error) = disk.rename(&temporary, &path).await {
-        return Installed::No(failed(error));
+        return ManifestInstalled::No(failed(error));
     }
     match disk.sync_directory(&place.folder).await {
-        Ok(()) => Installed::Yes,
-        Err(error) => Installed::Unknown(failed(error)),
+        Ok(()) => ManifestInstalled::Yes,
+        Err(error) => ManifestInstalled::Unknown(failed(error)),
     }
 }
 

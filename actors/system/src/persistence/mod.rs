@@ -1,14 +1,14 @@
-//! Snapshots and rewrites of the log: when one begins, what is known of those that ended, and who waits for them.
+//! Persistence: the append-only file, snapshots, rewrites and recovery. This file begins and cancels snapshots.
 //!
 //! ```text
 //! BGSAVE, SAVE, BGREWRITEAOF, CONFIG SET    hold all shards and cut where they stand ──┐
 //! save points, growth of the log, SCHEDULE  the snapshotter takes all shards and cuts ─┴─> snapshotter writes
 //! ```
 //!
-//! At most one is under way. What it is made of is in `storage::snapshot`; the actor that writes it is [`snapshotter`].
+//! At most one snapshot runs at a time. `storage::snapshot` encodes it, and [`snapshotter`] writes it.
 
 mod append_only;
-mod gathering;
+mod group_commit;
 pub(crate) mod loading;
 pub(crate) mod log_writer;
 mod manifest_file;
@@ -22,31 +22,36 @@ pub(crate) mod snapshotter;
 mod state;
 mod stop;
 mod store;
+mod transfer;
 
 pub(crate) use manifest_file::{
-    Installed, Place, announce_manifest, current_manifest, install_manifest, manifest_unsynced, write_new,
+    AofLocation, ManifestInstalled, announce_manifest, current_manifest, install_manifest, manifest_unsynced, write_new,
 };
+pub(crate) use output::SnapshotTarget;
 pub use reload::Reload;
 pub(crate) use rewrite::discard_leftovers;
-pub(crate) use state::{Active, State};
+pub(crate) use state::{ActiveSnapshot, PersistenceState};
 pub use store::Store;
+pub(crate) use transfer::{SyncTransfer, discard_sync_files, keyless_snapshot, sync_file_name};
 
-use crate::stream::log::{Event, Mode, Switched, mode_of};
+use crate::stream::StreamHead;
+use crate::stream::log::{AofEvent, FsyncMode, NextIncrement, mode_of};
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::{rehearsal, time};
 use simurgh_storage::Shards;
-use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotFormat, SnapshotPlan};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// What a snapshot is for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Job {
+pub(crate) enum SnapshotJob {
     /// The file that `dbfilename` names.
     Save,
-    /// A new base for the log.
+    /// A new base for the append-only file.
     Rewrite,
+    /// A full sync of a replica.
+    FullSync,
 }
 
 /// Why a snapshot or a rewrite failed.
@@ -61,24 +66,27 @@ pub(crate) enum SnapshotError {
 }
 
 /// How a snapshot ended.
-pub(crate) type Outcome = Result<(), SnapshotError>;
+pub(crate) type SnapshotOutcome = Result<(), SnapshotError>;
 
 /// A snapshot that has begun: the cut is made, nothing is written.
-pub(crate) struct Begun {
-    pub active: Arc<Active>,
+pub(crate) struct PendingSnapshot {
+    pub active: Arc<ActiveSnapshot>,
     pub hints: Vec<DatabaseSizeHint>,
-    /// The texts of libraries of functions at the cut; who changes them holds all shards, too.
+    /// The source of each function library at the cut.
     pub libraries: Vec<Arc<[u8]>>,
-    /// Position of the log at the cut.
+    /// The position of the append-only file at the cut.
     pub position: Option<u64>,
-    /// The id of the stream of changes that the log is, and the database that it has chosen there.
-    pub stream: (ReplicationId, u32),
+    /// Where the change stream stood at the cut, if it counts changes.
+    pub stream: Option<StreamHead>,
+    /// Other servers share that stream.
+    pub is_replicated: bool,
+    pub transfer: Option<SyncTransfer>,
     /// Changes of the keyspace before the cut.
     pub changes: u64,
-    /// The log goes on in a new file from the cut on: tells which, when it does.
-    pub switch: Option<oneshot::Receiver<Result<Switched, String>>>,
-    /// Who waits for the end.
-    pub ended: oneshot::Sender<Outcome>,
+    /// Yields the increment that takes the records after the cut.
+    pub switch: Option<oneshot::Receiver<Result<NextIncrement, String>>>,
+    /// Reports the outcome.
+    pub ended: oneshot::Sender<SnapshotOutcome>,
 }
 
 /// Snapshots and rewrites of a node.
@@ -92,8 +100,8 @@ pub struct Persistence {
     pub(crate) aof_base_size: AtomicU64,
     /// Notified when the log writer has closed its file for good.
     pub(crate) log_closed: Notify,
-    state: Mutex<State>,
-    begun: Mutex<Option<Begun>>,
+    state: Mutex<PersistenceState>,
+    begun: Mutex<Option<PendingSnapshot>>,
     /// Wakes the snapshotter.
     pub(crate) wake: Notify,
     save_failed: AtomicBool,
@@ -111,13 +119,13 @@ impl std::fmt::Debug for Persistence {
 }
 
 impl Persistence {
-    /// What is known.
-    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+    /// Locks the state.
+    pub(crate) fn state(&self) -> MutexGuard<'_, PersistenceState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The snapshot that has begun, for who writes it.
-    fn take_begun(&self) -> Option<Begun> {
+    /// Takes the snapshot that waits for the snapshotter.
+    fn take_begun(&self) -> Option<PendingSnapshot> {
         self.begun.lock().unwrap_or_else(PoisonError::into_inner).take()
     }
 
@@ -144,30 +152,43 @@ impl Persistence {
 }
 
 impl Store {
-    /// Cuts, and leaves the rest to the snapshotter. All shards are held. Nothing if a snapshot is under way; who waits for the end
-    /// gets it otherwise.
-    pub(crate) fn begin_snapshot(&self, shards: &mut dyn Shards, job: Job) -> Option<oneshot::Receiver<Outcome>> {
-        let (begun, waits) = self.cut(shards, job)?;
-        *self.persistence.begun.lock().unwrap_or_else(PoisonError::into_inner) = Some(begun);
-        self.persistence.wake.notify_one();
+    /// Makes the cut and wakes the snapshotter. All shards are held. Returns `None` if another snapshot is running.
+    pub(crate) fn begin_snapshot(
+        &self,
+        shards: &mut dyn Shards,
+        job: SnapshotJob,
+    ) -> Option<oneshot::Receiver<SnapshotOutcome>> {
+        let (begun, waits) = self.cut(shards, job, None)?;
+        self.hand_to_snapshotter(begun);
         Some(waits)
     }
 
-    /// Cuts: what the shards hold now is the snapshot. All of them are held. Nothing if one is under way.
-    fn cut(&self, shards: &mut dyn Shards, job: Job) -> Option<(Begun, oneshot::Receiver<Outcome>)> {
+    fn hand_to_snapshotter(&self, begun: PendingSnapshot) {
+        *self.persistence.begun.lock().unwrap_or_else(PoisonError::into_inner) = Some(begun);
+        self.persistence.wake.notify_one();
+    }
+
+    /// Fixes the current contents of the shards as the snapshot. Returns `None` if another snapshot is running.
+    fn cut(
+        &self,
+        shards: &mut dyn Shards,
+        job: SnapshotJob,
+        transfer: Option<SyncTransfer>,
+    ) -> Option<(PendingSnapshot, oneshot::Receiver<SnapshotOutcome>)> {
         let live = self.configuration.current();
         let mut state = self.persistence.state();
         if state.active.is_some() {
             return None;
         }
         let format = match job {
-            Job::Rewrite if !live.config.aof_use_rdb_preamble => SnapshotFormat::Commands,
-            Job::Rewrite | Job::Save => SnapshotFormat::Rdb,
+            SnapshotJob::Rewrite if !live.config.aof_use_rdb_preamble => SnapshotFormat::Commands,
+            SnapshotJob::Rewrite | SnapshotJob::Save | SnapshotJob::FullSync => SnapshotFormat::Rdb,
         };
         let (now_ms, policy) = (time::wall_ms(), live.config.max_memory_policy);
         let keeps_access = policy.is_lfu() || policy.is_lru();
         let access = keeps_access.then_some((live.storage.access, now_ms));
         let mut plan = SnapshotPlan::new(format, access, live.config.rdb_compression, &self.layout.hasher);
+        plan.dialect = transfer.as_ref().map_or(plan.dialect, |transfer| transfer.dialect);
         if rehearsal::is_on() {
             // Simulated collections are small.
             plan = plan.with_large_bytes(0);
@@ -178,29 +199,51 @@ impl Store {
             shards.shard(index).begin_snapshot(&plan);
         }
         let keys_total = hints.iter().map(|hint| hint.keys).sum();
-        let active = Arc::new(Active { job, plan, began_ms: now_ms, keys_total });
-        let starts_log = job == Job::Rewrite && self.log.advance(Event::Cut).lacks_base();
-        if starts_log {
-            // What was changed without a log is no part of the stream.
-            self.replication.begin_anew();
-            // From here on every change is recorded: nobody is in the middle of one.
-            self.log.set_mode(mode_of(&live.config));
-        }
-        let is_logged = self.log.mode() != Mode::Off;
-        let position = is_logged.then(|| self.log.end());
-        let stream = (self.replication.lineage().id, self.log.database());
-        let switch = (job == Job::Rewrite && is_logged).then(|| self.log.cut(starts_log, active.plan.clone()));
+        let active = Arc::new(ActiveSnapshot { job, plan, began_ms: now_ms, keys_total });
+        let switch =
+            if job == SnapshotJob::Rewrite { self.switch_increment(&active.plan, mode_of(&live.config)) } else { None };
+        let position = (self.log.mode() != FsyncMode::Off).then(|| self.log.end());
+        let stream = self.records_changes().then(|| transfer.as_ref().map_or_else(|| self.stream.head(), |it| it.head));
         let (ended, waits) = oneshot::channel();
         state.active = Some(active.clone());
         self.persistence.is_active.store(true, Ordering::Release);
         state.began(job, now_ms);
         let libraries = self.scripting.libraries().all().map(|library| library.source.clone().into()).collect();
-        let begun =
-            Begun { active, hints, libraries, position, stream, changes: self.stats.changes.get(), switch, ended };
+        let begun = PendingSnapshot {
+            active,
+            hints,
+            libraries,
+            position,
+            stream,
+            is_replicated: self.stream.has_backlog(),
+            transfer,
+            changes: self.stats.changes.get(),
+            switch,
+            ended,
+        };
         Some((begun, waits))
     }
 
-    /// How much there is in each database.
+    /// Makes records go on in a new increment, if `appendonly` is on.
+    fn switch_increment(
+        &self,
+        plan: &Arc<SnapshotPlan>,
+        mode: FsyncMode,
+    ) -> Option<oneshot::Receiver<Result<NextIncrement, String>>> {
+        let starts = self.log.advance(AofEvent::Cut).lacks_base();
+        let switch = (starts || self.log.mode() != FsyncMode::Off).then(|| self.log.cut(starts, plan.clone()));
+        if starts {
+            if !self.stream.has_backlog() {
+                // The offset has not counted the changes so far.
+                self.stream.forget_history();
+            }
+            // Only after the cut: a file that lacks changes must not get the stream's current offset.
+            self.log.set_mode(mode);
+        }
+        switch
+    }
+
+    /// The size of each database.
     fn hints(&self, shards: &mut dyn Shards) -> Vec<DatabaseSizeHint> {
         let mut hints = Vec::new();
         for number in 0..self.layout.databases {
@@ -216,12 +259,11 @@ impl Store {
         hints
     }
 
-    /// All databases were emptied. A snapshot of what there was would bring it back, so it is given up; who counts on snapshots gets
-    /// one of nothing as soon as may be (Redis writes it before it answers).
+    /// After FLUSHALL: cancels a running save, which would bring the data back, and schedules a new one if there are save points.
     pub(crate) fn flushed_all(&self) {
         let has_save_points = !self.configuration.current().config.save_points.is_empty();
         let mut state = self.persistence.state();
-        if let Some(active) = state.active.as_ref().filter(|active| active.job == Job::Save) {
+        if let Some(active) = state.active.as_ref().filter(|active| active.job == SnapshotJob::Save) {
             active.plan.cancel();
         }
         if has_save_points {
@@ -230,12 +272,13 @@ impl Store {
         }
     }
 
-    /// Gives up the snapshot that is under way, if it is for `job`; whether there was one. What was scheduled is forgotten.
-    pub(crate) fn cancel_snapshot(&self, job: Job) -> bool {
+    /// Cancels a running or scheduled snapshot of this kind. Returns whether there was one.
+    pub(crate) fn cancel_snapshot(&self, job: SnapshotJob) -> bool {
         let mut state = self.persistence.state();
         let scheduled = match job {
-            Job::Save => std::mem::take(&mut state.save_scheduled),
-            Job::Rewrite => std::mem::take(&mut state.rewrite_scheduled),
+            SnapshotJob::Save => std::mem::take(&mut state.save_scheduled),
+            SnapshotJob::Rewrite => std::mem::take(&mut state.rewrite_scheduled),
+            SnapshotJob::FullSync => false,
         };
         match &state.active {
             Some(active) if active.job == job => {

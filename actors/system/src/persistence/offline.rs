@@ -3,11 +3,11 @@
 mod copy;
 
 pub use crate::persistence::recovery::RecoveryError;
-pub use copy::{Copied, CopyError, copy_log, date_of};
+pub use copy::{CopyError, FinishedCopy, copy_log, date_of};
 
 use crate::persistence::loading::{Loader, disk_error};
 use crate::persistence::recovery::Strays;
-use crate::persistence::{Place, Store};
+use crate::persistence::{AofLocation, Store};
 use simurgh_kernel::core;
 use simurgh_kernel::disk::Disk;
 use simurgh_protocol::config::{Config, ConfigValues};
@@ -18,14 +18,14 @@ use std::sync::Arc;
 /// A tool does not know the server's `databases`, so it has more than are in common use.
 const DATABASES: u16 = 1024;
 
-/// What files hold.
+/// The contents of loaded files.
 #[derive(Debug)]
-pub struct Held {
+pub struct OfflineData {
     /// All shards.
     pub shards: Vec<Shard>,
     /// The texts of the libraries of functions.
     pub libraries: Vec<Vec<u8>>,
-    /// What was skipped.
+    /// The warnings about skipped commands and keys.
     pub warnings: Vec<String>,
 }
 
@@ -38,7 +38,7 @@ pub async fn load_log(
     disk: Arc<dyn Disk>,
     folder: &str,
     manifest: &Manifest,
-) -> Result<Held, RecoveryError> {
+) -> Result<OfflineData, RecoveryError> {
     let store = idle_store(settings, disk)?;
     let mut loader = Loader::start(&store, Shard::all(&store.layout)).await?;
     loader.load_all(manifest, |name| format!("{folder}/{name}")).await?;
@@ -49,7 +49,11 @@ pub async fn load_log(
 ///
 /// # Errors
 /// [`RecoveryError`].
-pub async fn load_snapshot(settings: ConfigValues, disk: Arc<dyn Disk>, path: &str) -> Result<Held, RecoveryError> {
+pub async fn load_snapshot(
+    settings: ConfigValues,
+    disk: Arc<dyn Disk>,
+    path: &str,
+) -> Result<OfflineData, RecoveryError> {
     let length = disk.length(path).await.map_err(disk_error(path))?;
     let store = idle_store(settings, disk)?;
     let mut loader = Loader::start(&store, Shard::all(&store.layout)).await?;
@@ -67,7 +71,7 @@ pub async fn check_folder(
     manifest: &Manifest,
     shown: String,
 ) -> Result<(), RecoveryError> {
-    let place = Place { folder: ".".to_owned(), prefix: prefix.to_owned() };
+    let place = AofLocation { folder: ".".to_owned(), prefix: prefix.to_owned() };
     Strays::find(disk, &place, manifest).await?.check(manifest, shown)
 }
 
@@ -77,7 +81,7 @@ fn idle_store(settings: ConfigValues, disk: Arc<dyn Disk>) -> Result<Arc<Store>,
     Store::new(settings, &config, disk, None, core::available_cores()).map(Arc::new).map_err(RecoveryError::Thread)
 }
 
-async fn finish(loader: Loader<'_>) -> Result<Held, RecoveryError> {
+async fn finish(loader: Loader<'_>) -> Result<OfflineData, RecoveryError> {
     let loaded = loader.finish().await?;
-    Ok(Held { shards: loaded.shards, libraries: loaded.functions.sources(), warnings: loaded.warnings })
+    Ok(OfflineData { shards: loaded.shards, libraries: loaded.functions.sources(), warnings: loaded.warnings })
 }

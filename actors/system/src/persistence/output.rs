@@ -1,22 +1,52 @@
-//! The file that a snapshot goes to: written beside, in pieces, each at most as fast as the disk takes it.
+//! Where the bytes of a snapshot go: a file or a replica's link. The snapshot advances only as fast as they are taken.
 
-use super::{Begun, Job, SnapshotError};
+use super::{PendingSnapshot, SnapshotError, SnapshotJob};
 use crate::persistence::Store;
 use simurgh_kernel::disk::{LogFile, Sync};
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::time;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::rdb::write::{RdbOrigin, Replicated};
-use simurgh_storage::snapshot::{SnapshotFile, SnapshotHeader, SnapshotPiece};
+use simurgh_storage::snapshot::{RdbDialect, SnapshotFile, SnapshotHeader, SnapshotPiece};
 
-/// A piece is written when it has so many bytes.
+/// The size of a piece.
 pub(super) const PIECE: usize = 64 << 10;
-/// Bytes after which the file is synced, so that the end of it all has little left to wait for.
+/// The file is synced after this many bytes, which keeps the final sync short.
 const SYNCED_BYTES: u64 = 4 << 20;
 
-/// A snapshot's file.
-pub(super) struct Output {
-    path: String,
-    file: LogFile,
+/// The destination of a snapshot.
+pub(crate) enum SnapshotTarget {
+    File(String),
+    Link(mpsc::Sender<Vec<u8>>),
+}
+
+enum OpenTarget<'a> {
+    File(&'a str, LogFile),
+    Link(&'a mpsc::Sender<Vec<u8>>),
+}
+
+impl OpenTarget<'_> {
+    /// Returns an empty buffer for the next piece.
+    async fn append(&mut self, bytes: Vec<u8>, sync: Sync, whole: &mut FileChecksum) -> Result<Vec<u8>, SnapshotError> {
+        match self {
+            Self::File(path, file) => {
+                whole.absorb(&bytes);
+                let done = file.append(bytes, sync).await;
+                done.result.map_err(|failure| failed(path, failure))?;
+                Ok(done.buffer)
+            }
+            Self::Link(link) => {
+                link.send(bytes).await.map_err(|_| SnapshotError::Cancelled)?;
+                Ok(Vec::with_capacity(PIECE))
+            }
+        }
+    }
+}
+
+/// A snapshot that is being written.
+pub(super) struct SnapshotOutput<'a> {
+    target: OpenTarget<'a>,
     frame: SnapshotFile,
     pub piece: SnapshotPiece,
     whole: FileChecksum,
@@ -24,43 +54,28 @@ pub(super) struct Output {
     syncs_on_the_way: bool,
 }
 
-impl Output {
-    /// Begins the file at `path`.
-    pub async fn create(store: &Store, path: String, begun: &Begun) -> Result<Self, SnapshotError> {
+impl<'a> SnapshotOutput<'a> {
+    /// Opens the target and writes what precedes the keys.
+    pub async fn create(
+        store: &Store,
+        target: &'a SnapshotTarget,
+        begun: &PendingSnapshot,
+    ) -> Result<Self, SnapshotError> {
         let live = store.configuration.current();
-        let file = store.disk.create(&path).await.map_err(|error| failed(&path, error))?;
-        let (job, (id, database)) = (begun.active.job, &begun.stream);
-        let origin = RdbOrigin {
-            version: &live.config.advertised_version,
-            created_s: u64::try_from(time::wall_ms() / 1000).unwrap_or(0),
-            used_memory_bytes: store.memory.used() as u64,
-            is_aof_base: job == Job::Rewrite,
-            replicated: begun.position.map(|offset| Replicated { id: id.as_str(), offset, database: *database }),
+        let mut target = match target {
+            SnapshotTarget::File(path) => {
+                OpenTarget::File(path, store.disk.create(path).await.map_err(|error| failed(path, error))?)
+            }
+            SnapshotTarget::Link(link) => OpenTarget::Link(link),
         };
-        let mut piece = SnapshotPiece::default();
-        let format = begun.active.plan.format;
-        let front = SnapshotHeader {
-            origin: &origin,
-            log_position: begun.position,
-            libraries: &begun.libraries,
-            hints: &begun.hints,
+        let syncs_on_the_way = match begun.active.job {
+            SnapshotJob::Save | SnapshotJob::FullSync => live.config.rdb_incremental_sync,
+            SnapshotJob::Rewrite => live.config.aof_rewrite_incremental_sync,
         };
-        let frame = SnapshotFile::begin(&mut piece.bytes, format, &front);
-        let syncs_on_the_way = match job {
-            Job::Save => live.config.rdb_incremental_sync,
-            Job::Rewrite => live.config.aof_rewrite_incremental_sync,
-        };
-        let mut output = Self {
-            path,
-            file,
-            frame,
-            piece: SnapshotPiece::default(),
-            whole: FileChecksum::default(),
-            unsynced: 0,
-            syncs_on_the_way,
-        };
-        output.append(piece.bytes, Sync::No).await?;
-        Ok(output)
+        let (mut header, mut whole) = (Vec::new(), FileChecksum::default());
+        let frame = write_header(store, begun, &mut header);
+        target.append(header, Sync::No, &mut whole).await?;
+        Ok(Self { target, frame, piece: SnapshotPiece::default(), whole, unsynced: 0, syncs_on_the_way })
     }
 
     /// Writes the keys in the piece.
@@ -70,34 +85,57 @@ impl Output {
         }
         let bytes = std::mem::take(&mut self.piece.bytes);
         self.frame.absorb(&bytes);
-        let is_due = self.syncs_on_the_way && self.unsynced + bytes.len() as u64 >= SYNCED_BYTES;
-        let buffer = self.append(bytes, if is_due { Sync::Data } else { Sync::No }).await?;
-        self.piece.bytes = buffer;
+        self.unsynced += bytes.len() as u64;
+        let mut sync = Sync::No;
+        if self.syncs_on_the_way && self.unsynced >= SYNCED_BYTES {
+            (sync, self.unsynced) = (Sync::Data, 0);
+        }
+        self.piece.bytes = self.target.append(bytes, sync, &mut self.whole).await?;
         Ok(())
     }
 
-    /// Ends the file, with everything on the disk; what all of it is.
+    /// Ends the snapshot. For a file, syncs it and returns its length and checksum.
     pub async fn end(mut self, sums: bool) -> Result<FileChecksum, SnapshotError> {
         self.write().await?;
         let mut bytes = Vec::new();
-        let Self { path, mut file, frame, mut whole, .. } = self;
-        frame.end(&mut bytes, sums);
-        whole.absorb(&bytes);
-        let done = file.append(bytes, Sync::Data).await;
-        done.result.map_err(|failure| failed(&path, failure))?;
-        Ok(whole)
-    }
-
-    async fn append(&mut self, bytes: Vec<u8>, sync: Sync) -> Result<Vec<u8>, SnapshotError> {
-        self.unsynced = if sync == Sync::Data { 0 } else { self.unsynced + bytes.len() as u64 };
-        self.whole.absorb(&bytes);
-        let done = self.file.append(bytes, sync).await;
-        done.result.map_err(|failure| failed(&self.path, failure))?;
-        Ok(done.buffer)
+        self.frame.end(&mut bytes, sums);
+        self.target.append(bytes, Sync::Data, &mut self.whole).await?;
+        Ok(self.whole)
     }
 }
 
-/// The disk has refused.
+/// The auxiliary fields of a snapshot that is written now.
+pub(super) fn describe<'a>(store: &Store, version: &'a str) -> RdbOrigin<'a> {
+    let created_s = u64::try_from(time::wall_ms() / 1000).unwrap_or(0);
+    RdbOrigin {
+        version,
+        created_s,
+        used_memory_bytes: store.memory.used() as u64,
+        is_aof_base: false,
+        replicated: None,
+    }
+}
+
+fn write_header(store: &Store, begun: &PendingSnapshot, out: &mut Vec<u8>) -> SnapshotFile {
+    let (live, plan) = (store.configuration.current(), &begun.active.plan);
+    let mut origin = describe(store, &live.config.advertised_version);
+    origin.is_aof_base = begun.active.job == SnapshotJob::Rewrite;
+    origin.replicated = begun.stream.as_ref().map(|head| {
+        let database = if ReplicationMistake::NoSelectAfterCut.is_planted() { 0 } else { head.database };
+        Replicated { id: head.lineage.id.as_str(), offset: head.offset, database }
+    });
+    let front = SnapshotHeader {
+        origin: &origin,
+        log_position: begun.position,
+        is_replicated: begun.is_replicated,
+        is_for_valkey: plan.dialect == RdbDialect::Valkey,
+        libraries: &begun.libraries,
+        hints: &begun.hints,
+    };
+    SnapshotFile::begin(out, plan.format, &front)
+}
+
+/// An error of the disk.
 pub(super) fn failed(path: &str, error: impl ToString) -> SnapshotError {
     SnapshotError::Disk { path: path.to_owned(), error: error.to_string() }
 }

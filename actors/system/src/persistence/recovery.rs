@@ -1,4 +1,4 @@
-//! Start-up: from the files of the log back to the keyspace, and to a file that can be appended to.
+//! Recovery: loads the append-only files and opens the last one for appending.
 //!
 //! ```text
 //! appendonlydir/appendonly.aof.manifest      which files, in which order
@@ -6,9 +6,8 @@
 //! appendonlydir/appendonly.aof.1.incr.aof    everything since
 //! ```
 //!
-//! `loading` reads the files; records are applied by the same handlers that clients use. A torn tail of the last file is cut by
-//! the rules of `storage::aof::replay` with a warning; damage anywhere else stops the start, with the byte and what to do.
-//! Nothing on the disk changes before all data was read, so the server that wrote a refused folder still starts on it.
+//! A torn tail of the last file is cut with a warning (`storage::aof::replay`). Any other damage stops the start. Nothing on the
+//! disk changes before all data was read, so the server that wrote a refused folder still starts on it.
 
 mod adopt;
 mod strays;
@@ -18,15 +17,16 @@ pub use crate::persistence::loading::RecoveryError;
 pub(crate) use crate::persistence::loading::disk_error;
 pub(crate) use strays::Strays;
 
-use crate::persistence::loading::{Functions, Loaded, Loader, PIECE};
-use crate::persistence::{Installed, Place, Store, announce_manifest, install_manifest, write_new};
-use crate::stream::history::fresh_id;
-use adopt::Source;
+use crate::persistence::loading::StreamOrigin;
+use crate::persistence::loading::{LoadedData, Loader, PIECE, PendingLibraries};
+use crate::persistence::{AofLocation, ManifestInstalled, Store, announce_manifest, install_manifest, write_new};
+use crate::stream::{StreamStart, fresh_id};
+use adopt::BaseSource;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
 use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
 use simurgh_kernel::{random, time};
 use simurgh_storage::Shard;
-use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
+use simurgh_storage::aof::lineage::Lineage;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, manifest_name};
 use simurgh_storage::aof::record;
 use simurgh_storage::aof::replay::AofEnd;
@@ -36,85 +36,63 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// The log, ready to go on.
-pub(crate) struct Recovered {
+/// The append-only file, ready for new records.
+pub(crate) struct RecoveredAof {
     pub file: LogFile,
     pub sealer: Sealer,
     /// Bytes of the files before that one.
     pub earlier_bytes: u64,
-    /// The files, as the disk has them.
+    /// The manifest as it is on the disk.
     pub manifest: Manifest,
-    /// What its stream of changes is called from here on.
-    pub lineage: Lineage,
+    pub stream: StreamStart,
 }
 
-/// What was found in the files.
-struct Found {
-    /// Where the log stands by its seals.
+/// How the loaded files end.
+struct LoadedEnd {
+    /// Position and checksum by the last seal.
     sealer: Option<Sealer>,
-    /// What its last file was found to be.
+    /// How the last file ends.
     end: Option<AofEnd>,
-    /// Where in somebody's stream of changes the base stands.
-    origin: Option<(ReplicationId, u64)>,
+    origin: StreamOrigin,
 }
 
-impl Found {
+impl LoadedEnd {
     /// Whether the last file ends with a seal of ours.
     fn is_continued(&self) -> bool {
         self.end.is_some_and(|end| end.sealer.is_some())
     }
 
-    /// Where the log goes on. One without seals stands where its manifest says, as Redis counts; one that begins with a snapshot,
-    /// where that does.
+    /// Where new records begin. Without seals, that is the offset in the manifest, or else in the snapshot.
     fn sealer(&self, manifest: &Manifest) -> Sealer {
         let offset = || match manifest.increments().last() {
             Some(last) => {
                 let kept = self.end.map_or(0, |end| end.keep);
                 last.end_offset.or_else(|| Some(last.start_offset?.saturating_add(kept))).unwrap_or(0)
             }
-            None => self.origin.as_ref().map_or(0, |(_, offset)| *offset),
+            None => self.origin.offset.unwrap_or(0),
         };
         self.sealer.unwrap_or_else(|| Sealer::new(offset(), random::entropy_u64()))
     }
-
-    /// What the stream of changes is called from here on.
-    fn lineage(self, manifest: &Manifest, position: u64) -> Lineage {
-        match (manifest.increments().last(), manifest.lineage.clone()) {
-            (Some(last), Some(lineage)) if self.is_continued() => {
-                lineage.resumed(last.end_offset, position, fresh_id())
-            }
-            (Some(_), _) => Lineage::new(fresh_id()),
-            (None, _) => stream_after(self.origin),
-        }
-    }
 }
 
-/// A new stream, which goes on from that of a snapshot.
-pub(crate) fn stream_after(origin: Option<(ReplicationId, u64)>) -> Lineage {
-    match origin {
-        Some((id, offset)) => Lineage::after(fresh_id(), id, offset),
-        None => Lineage::new(fresh_id()),
-    }
-}
-
-/// Loads the keyspace and opens the log.
-pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Result<Recovered, RecoveryError> {
-    let (live, disk, place) = (store.configuration.current(), store.disk.as_ref(), Place::of(store));
+/// Loads the keyspace and opens the append-only file.
+pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Result<RecoveredAof, RecoveryError> {
+    let (live, disk, place) = (store.configuration.current(), store.disk.as_ref(), AofLocation::of(store));
     let snapshot = &live.config.db_file_name;
     let mut manifest = read_manifest(disk, &place).await?;
     let strays = Strays::find(disk, &place, &manifest).await?;
     let folder = format!("{}/{}", String::from_utf8_lossy(&live.config.dir).trim_end_matches('/'), place.folder);
     strays.check(&manifest, folder)?;
-    let source = Source::find(disk, &place, snapshot, &mut manifest).await?;
+    let source = BaseSource::find(disk, &place, snapshot, &mut manifest).await?;
     let path_of = |name: &str| source.path(&place, name);
     let total = bytes_of(disk, manifest.data_files(), path_of).await?;
     store.loading.total_bytes.store(total, Ordering::Relaxed);
     let mut loader = Loader::start(store, std::mem::take(shards)).await?;
     match (&source, manifest.base()) {
-        (Source::Snapshot(path), Some(base)) => loader.load(path.clone(), base, false).await?,
+        (BaseSource::Snapshot(path), Some(base)) => loader.load(path.clone(), base, false).await?,
         _ => loader.load_all(&manifest, path_of).await?,
     }
-    let Loaded { shards: loaded, sealer, end, functions, origin, whole, .. } = loader.finish().await?;
+    let LoadedData { shards: loaded, sealer, end, functions, origin, whole, .. } = loader.finish().await?;
     *shards = loaded;
     functions.install();
 
@@ -127,14 +105,21 @@ pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Resu
     if end.is_some_and(|end| end.has_timestamps) {
         store.log.continue_timestamps();
     }
-    let recovered = open(store, manifest.clone(), &place, Found { sealer, end, origin }).await?;
+    let recovered = open(store, manifest.clone(), &place, LoadedEnd { sealer, end, origin }).await?;
     // This may rename the snapshot, which the next start still needs until `open` has made the manifest durable.
-    unused::beside_log(disk, &place, snapshot, &manifest, sealer.map(|sealer| sealer.position())).await?;
+    unused::beside_log(
+        disk,
+        &place,
+        snapshot,
+        &manifest,
+        sealer.map(|sealer| (sealer.position(), recovered.stream.lineage)),
+    )
+    .await?;
     Ok(recovered)
 }
 
 /// The manifest on the disk, or one without files.
-async fn read_manifest(disk: &dyn Disk, place: &Place) -> Result<Manifest, RecoveryError> {
+async fn read_manifest(disk: &dyn Disk, place: &AofLocation) -> Result<Manifest, RecoveryError> {
     let path = place.path(&manifest_name(&place.prefix));
     match disk.read(&path).await {
         Ok(bytes) => Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error }),
@@ -165,24 +150,23 @@ async fn cut(disk: &dyn Disk, path: &str, end: &AofEnd) -> Result<(), RecoveryEr
     Ok(())
 }
 
-/// What a snapshot has beside the keys.
-pub(crate) struct Beside {
+/// The contents of a snapshot other than keys.
+pub(crate) struct SnapshotExtras {
     /// Libraries, not installed yet.
-    pub functions: Functions,
-    /// Where in somebody's stream of changes it stands.
-    pub origin: Option<(ReplicationId, u64)>,
+    pub functions: PendingLibraries,
+    pub origin: StreamOrigin,
 }
 
-/// Loads the keyspace from the file that `dbfilename` names, if there is one. What it has of functions joins `functions`.
+/// Loads the file that `dbfilename` names, if it exists. Its libraries are added to `functions`.
 pub(crate) async fn load_snapshot(
     store: &Arc<Store>,
     shards: &mut Vec<Shard>,
-    functions: Functions,
-) -> Result<Option<Beside>, RecoveryError> {
+    functions: PendingLibraries,
+) -> Result<Option<SnapshotExtras>, RecoveryError> {
     let path = store.configuration.current().config.db_file_name.clone();
     let length = length_of(store.disk.as_ref(), &path).await?;
     if store.loading.is_loading.load(Ordering::Acquire) {
-        unused::beside_snapshot(store.disk.as_ref(), &Place::of(store), length.map(|_| path.as_str())).await;
+        unused::beside_snapshot(store.disk.as_ref(), &AofLocation::of(store), length.map(|_| path.as_str())).await;
     }
     let Some(length) = length else { return Ok(None) };
     tracing::info!(file = %path, bytes = length, "reading");
@@ -195,10 +179,10 @@ pub(crate) async fn load_snapshot(
     loader.load_rdb(&path, length).await?;
     let loaded = loader.finish().await?;
     *shards = loaded.shards;
-    Ok(Some(Beside { functions: loaded.functions, origin: loaded.origin }))
+    Ok(Some(SnapshotExtras { functions: loaded.functions, origin: loaded.origin }))
 }
 
-/// The length of files of the log together; those that are missing are found when they are loaded.
+/// The total length of the files. Missing files are reported later, by the loader.
 async fn bytes_of(
     disk: &dyn Disk,
     files: impl Iterator<Item = &ManifestFile>,
@@ -241,12 +225,17 @@ pub(crate) async fn copy_file(
     }
 }
 
-/// Opens the last increment for appending, or begins the log when there is none.
-async fn open(store: &Store, mut manifest: Manifest, place: &Place, found: Found) -> Result<Recovered, RecoveryError> {
+/// Opens the last increment for appending, or creates the first files.
+async fn open(
+    store: &Store,
+    mut manifest: Manifest,
+    place: &AofLocation,
+    found: LoadedEnd,
+) -> Result<RecoveredAof, RecoveryError> {
     let (disk, folder, prefix) = (store.disk.as_ref(), place.folder.as_str(), place.prefix.as_str());
     let (is_continued, end, sealer) = (found.is_continued(), found.end, found.sealer(&manifest));
     let follows_foreign = found.sealer.is_none() && manifest.increments().len() > 1;
-    let lineage = found.lineage(&manifest, sealer.position());
+    let mut stream = found.origin.after_files(&manifest, sealer.position(), is_continued);
     if let Some(last) = manifest.increments().last() {
         let path = place.path(&last.name);
         let mut file = disk.append(&path).await.map_err(disk_error(&path))?;
@@ -265,8 +254,8 @@ async fn open(store: &Store, mut manifest: Manifest, place: &Place, found: Found
         }
         let earlier = manifest.data_files().filter(|file| file.name != last.name);
         let earlier_bytes = bytes_of(disk, earlier, |name| place.path(name)).await?;
-        let lineage = go_on_as(disk, place, &mut manifest, lineage).await?;
-        return Ok(Recovered { file, sealer, earlier_bytes, manifest, lineage });
+        stream.lineage = go_on_as(disk, place, &mut manifest, stream.lineage).await?;
+        return Ok(RecoveredAof { file, sealer, earlier_bytes, manifest, stream });
     }
     if manifest.base().is_none() {
         let (format, bytes) = empty_base(store);
@@ -283,43 +272,42 @@ async fn open(store: &Store, mut manifest: Manifest, place: &Place, found: Found
     let mut file = disk.create(&path).await.map_err(disk_error(&path))?;
     write_start(&mut file, &sealer, &path).await?;
     manifest.push_increment(increment).map_err(|_| RecoveryError::Name { path: path.clone() })?;
-    manifest.lineage = Some(lineage.clone());
+    manifest.lineage = Some(stream.lineage);
     match install_manifest(disk, place, &manifest).await {
-        Installed::Yes => Ok(Recovered { file, sealer, earlier_bytes, manifest, lineage }),
-        Installed::No(error) | Installed::Unknown(error) => Err(error),
+        ManifestInstalled::Yes => Ok(RecoveredAof { file, sealer, earlier_bytes, manifest, stream }),
+        ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) => Err(error),
     }
 }
 
-/// Names the stream of changes in the manifest, and that it has no end any more, before anything joins it. Where the disk refuses
-/// that, it goes by a name which is on no disk, so that nobody takes it up again who was not there.
+/// Stores the stream's id in the manifest and clears the record of an orderly stop. If the disk refuses, the stream gets an id
+/// that is stored nowhere, so a later start cannot reuse it.
 async fn go_on_as(
     disk: &dyn Disk,
-    place: &Place,
+    place: &AofLocation,
     manifest: &mut Manifest,
     lineage: Lineage,
 ) -> Result<Lineage, RecoveryError> {
     let before = manifest.clone();
-    manifest.lineage = Some(lineage.clone());
+    manifest.lineage = Some(lineage);
     manifest.set_end(None);
     if *manifest == before {
         return Ok(lineage);
     }
     match install_manifest(disk, place, manifest).await {
-        Installed::Yes => Ok(lineage),
-        Installed::No(error) => {
+        ManifestInstalled::Yes => Ok(lineage),
+        ManifestInstalled::No(error) => {
             tracing::warn!(%error, "the manifest cannot be written: the replication id will change again at the next start");
             let lineage = Lineage { id: fresh_id(), ..lineage };
-            manifest.lineage = Some(lineage.clone());
+            manifest.lineage = Some(lineage);
             Ok(lineage)
         }
-        Installed::Unknown(error) => Err(error),
+        ManifestInstalled::Unknown(error) => Err(error),
     }
 }
 
-/// Makes what the life before left behind as safe as it looks. It may be in the kernel's cache alone: that life may have been
-/// killed before a sync, or have stopped because one failed, after which the kernel takes what it never wrote for written.
-/// So what no seal says was synced is written again and synced, and then a seal says so, if the last does not: or a torn write
-/// behind it could not be told from damage to it. (That last seal is written again, too: nobody vouches for it.)
+/// Makes the unsynced tail of the previous run durable. After a kill it may be only in the page cache, and after a failed sync
+/// the kernel wrongly treats it as written. So the tail is rewritten and synced, and then a seal records that. Without the seal,
+/// a later torn write could not be told from damage to this tail.
 async fn settle(disk: &dyn Disk, file: &mut LogFile, path: &str, end: &AofEnd) -> Result<(), RecoveryError> {
     let mut offset = end.synced;
     if offset < end.keep {
@@ -360,7 +348,7 @@ pub(crate) async fn append_all(file: &mut LogFile, bytes: Vec<u8>, path: &str) -
         .map_err(|failure| disk_error(path)(io::Error::other(failure.to_string())))
 }
 
-/// The base of a log that begins with nothing.
+/// The base of an empty data set.
 fn empty_base(store: &Store) -> (BaseFormat, Vec<u8>) {
     let live = store.configuration.current();
     let mut bytes = Vec::new();

@@ -1,9 +1,9 @@
-//! DEBUG RELOAD and DEBUG LOADAOF: the keyspace made anew from the disk, with every shard held.
+//! DEBUG RELOAD and DEBUG LOADAOF: loads the keyspace from the disk again, with all shards held.
 
-use super::Job;
+use super::SnapshotJob;
 use super::snapshotter::{self, AllHeld};
 use crate::persistence::Store;
-use crate::persistence::loading::{Functions, Loaded, Loader};
+use crate::persistence::loading::{LoadedData, Loader, PendingLibraries};
 use crate::persistence::recovery::{RecoveryError, disk_error, load_snapshot};
 use crate::scripting::functions::Collision;
 use crate::shards::hold_all;
@@ -13,18 +13,18 @@ use simurgh_storage::{Discarded, Shard};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// What DEBUG makes anew from the disk.
+/// The source of a reload.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Reload {
-    /// The log that is being written.
+    /// The current append-only file.
     Log,
     /// The last snapshot.
     Snapshot {
-        /// One is made first.
+        /// Save it first.
         saves: bool,
-        /// What there is goes; otherwise the snapshot is added to it.
+        /// Drop the current data; otherwise the snapshot is added to it.
         flushes: bool,
-        /// Keys and libraries that are in both are replaced; otherwise it is an error that there are any.
+        /// Replace keys and libraries that exist already; otherwise they are an error.
         merges: bool,
     },
 }
@@ -35,8 +35,9 @@ pub(crate) async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), Rec
         store.finish_base().await;
     }
     let mut held = loop {
-        store.cancel_snapshot(Job::Save);
-        store.cancel_snapshot(Job::Rewrite);
+        store.cancel_snapshot(SnapshotJob::Save);
+        store.cancel_snapshot(SnapshotJob::FullSync);
+        store.cancel_snapshot(SnapshotJob::Rewrite);
         let held = hold_all(&store.shards).await;
         if store.persistence.state().active.is_none() {
             break held;
@@ -69,9 +70,9 @@ async fn reload_snapshot(
     merges: bool,
 ) -> Result<(), RecoveryError> {
     let functions = match (flushes, merges) {
-        (true, _) => Functions::of(store),
-        (false, true) => Functions::beside(store, Collision::Replace),
-        (false, false) => Functions::beside(store, Collision::Refuse),
+        (true, _) => PendingLibraries::of(store),
+        (false, true) => PendingLibraries::beside(store, Collision::Replace),
+        (false, false) => PendingLibraries::beside(store, Collision::Refuse),
     };
     let mut loaded = Shard::all(&store.layout);
     let beside = load_snapshot(store, &mut loaded, functions).await?.ok_or(RecoveryError::NoSnapshot)?;
@@ -84,8 +85,8 @@ async fn reload_snapshot(
     Ok(())
 }
 
-/// What was loaded takes the place of what there was.
-fn replace(store: &Arc<Store>, held: &mut AllHeld<'_>, loaded: Vec<Shard>) {
+/// Replaces the current data with the loaded shards.
+pub(super) fn replace(store: &Arc<Store>, held: &mut AllHeld<'_>, loaded: Vec<Shard>) {
     for (index, mut shard) in loaded.into_iter().enumerate() {
         for database in 0..store.layout.databases {
             let content = shard.take_database(database);
@@ -95,7 +96,7 @@ fn replace(store: &Arc<Store>, held: &mut AllHeld<'_>, loaded: Vec<Shard>) {
     }
 }
 
-/// What was loaded joins what there is: all of it, or nothing where a key is in both and may not be replaced.
+/// Adds the loaded keys. Without `merges`, adds nothing if any of them exists.
 fn add(store: &Arc<Store>, held: &mut AllHeld<'_>, loaded: Vec<Shard>, merges: bool) -> Result<(), RecoveryError> {
     let (databases, hasher) = (0..store.layout.databases, &store.layout.hasher);
     for (index, shard) in loaded.iter().enumerate().filter(|_| !merges) {
@@ -122,7 +123,7 @@ async fn reload_log(store: &Arc<Store>) -> Result<Vec<Shard>, RecoveryError> {
     let config = store.configuration.current();
     let (folder, prefix) = (&config.config.append_dir_name, &config.config.append_file_name);
     let path = format!("{folder}/{}", manifest_name(prefix));
-    if store.log.safe() < end || store.log.life().lacks_base() {
+    if store.log.safe() < end || store.log.stage().lacks_base() {
         return Err(disk_error(folder)(std::io::Error::other("the append-only file lacks the latest writes")));
     }
     let bytes = store.disk.read(&path).await.map_err(disk_error(&path))?;
@@ -132,7 +133,7 @@ async fn reload_log(store: &Arc<Store>) -> Result<Vec<Shard>, RecoveryError> {
         // Nothing may be cut: the writer has the file open, and what it has written is whole.
         loader.load(format!("{folder}/{}", file.name), file, false).await?;
     }
-    let Loaded { shards, functions, .. } = loader.finish().await?;
+    let LoadedData { shards, functions, .. } = loader.finish().await?;
     functions.install();
     Ok(shards)
 }

@@ -1,10 +1,10 @@
-//! The snapshotter actor: writes what a cut has left to write, and begins what is due by itself.
+//! The snapshotter actor: writes snapshots, and starts the ones that are due.
 //!
-//! It enters one shard at a time, writes a bounded number of its entries into a piece, lets go, hands the piece to the disk, and goes
-//! on only when the disk has it. Whatever happens to the file, the visit goes to its end: no shard is left in a snapshot.
+//! It holds one shard at a time, encodes a bounded number of keys, releases the shard and writes the piece. After a failure the
+//! visit still runs to its end, so that no shard stays in a snapshot.
 
-use super::output::{Output, PIECE, failed};
-use super::{Begun, Job, Outcome, SnapshotError, schedule};
+use super::output::{PIECE, SnapshotOutput, failed};
+use super::{PendingSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, SnapshotTarget, schedule};
 use crate::persistence::Store;
 use crate::shards::{HeldShards, ShardHold, hold_all, hold_set};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
@@ -19,13 +19,13 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-/// How often it looks whether something is due.
+/// How often the schedule is checked.
 const TICK: Duration = Duration::from_millis(100);
 /// What one visit to a shard does at most: a fraction of a millisecond.
 const STEP: StepBudget = StepBudget { bytes: PIECE, entries: 512 };
 /// How long it waits for a collection that is on its way to being freed.
 const PAUSE: Duration = Duration::from_millis(1);
-/// What lies handed over in all shards is taken from them when it has so many bytes.
+/// Values that writers have handed over are collected from all shards once they reach this size.
 const HANDED_BYTES_MAX: u64 = 1 << 20;
 
 /// The snapshotter; each message is one turn: write a snapshot that has begun, or wait for one.
@@ -33,7 +33,7 @@ pub(crate) struct Snapshotter;
 
 /// Messages of the snapshotter.
 pub(crate) enum SnapshotMessage {
-    /// Look what there is to do.
+    /// Do the next piece of work.
     Turn,
 }
 
@@ -58,7 +58,7 @@ impl Actor for Snapshotter {
         store: &mut Arc<Store>,
     ) -> Result<(), ActorProcessingErr> {
         if let Some(begun) = store.persistence.take_begun() {
-            // Whoever waits for it is told, and INFO.
+            // The outcome has already been logged and reported.
             let _ = perform(store, begun, None).await;
         } else if let Some(job) = due(store) {
             let mut held = hold_all(&store.shards).await;
@@ -71,8 +71,8 @@ impl Actor for Snapshotter {
     }
 }
 
-/// What is to begin by itself now.
-fn due(store: &Store) -> Option<Job> {
+/// The snapshot that should start now.
+fn due(store: &Store) -> Option<SnapshotJob> {
     if store.shutdown.is_asked() || store.loading.is_loading.load(Ordering::Acquire) {
         return None;
     }
@@ -86,24 +86,29 @@ fn due(store: &Store) -> Option<Job> {
     if is_stopping {
         return None;
     }
-    if schedule::is_base_due(store.log.life(), &state.rewrites, time::wall_ms()) {
-        return Some(Job::Rewrite);
+    if schedule::is_base_due(store.log.stage(), &state.rewrites, time::wall_ms()) {
+        return Some(SnapshotJob::Rewrite);
     }
     schedule::due(&state, &live.config, store.stats.changes.get(), log_bytes, time::wall_ms())
 }
 
-/// Writes a snapshot that has begun, and tells how it went.
-async fn perform(store: &Arc<Store>, mut begun: Begun, mut held: Option<&mut AllHeld<'_>>) -> Outcome {
+/// Writes a snapshot whose cut is made, and reports the outcome.
+async fn perform(
+    store: &Arc<Store>,
+    mut begun: PendingSnapshot,
+    mut held: Option<&mut AllHeld<'_>>,
+) -> SnapshotOutcome {
     let (job, plan) = (begun.active.job, begun.active.plan.clone());
     tracing::info!(keys = begun.active.keys_total, "{} started", title(job));
     let outcome = match job {
-        Job::Save => save(store, &begun, held.as_deref_mut()).await,
-        Job::Rewrite => super::rewrite::rewrite(store, &mut begun).await,
+        SnapshotJob::Save => save(store, &begun, held.as_deref_mut()).await,
+        SnapshotJob::Rewrite => super::rewrite::rewrite(store, &mut begun).await,
+        SnapshotJob::FullSync => super::transfer::send(store, &mut begun).await,
     };
     if outcome.is_err() {
         plan.cancel();
         let mut nothing = SnapshotPiece::default();
-        let mut visitor = Visitor::new(store, &plan, held);
+        let mut visitor = SnapshotVisitor::new(store, &plan, held);
         while visitor.step(&mut nothing).await {
             core::yield_now().await;
         }
@@ -113,8 +118,9 @@ async fn perform(store: &Arc<Store>, mut begun: Begun, mut held: Option<&mut All
             tracing::info!(keys = plan.keys(), held_bytes = plan.peak_bytes(), "{} terminated with success", title(job))
         }
         Err(SnapshotError::Cancelled) => tracing::warn!("{} was given up", title(job)),
+        Err(_) if job == SnapshotJob::FullSync => {}
         Err(error) => {
-            let command = if job == Job::Save { "BGSAVE" } else { "BGREWRITEAOF" };
+            let command = if job == SnapshotJob::Save { "BGSAVE" } else { "BGREWRITEAOF" };
             tracing::error!(
                 "{} failed: {error}. Check the data folder's space and permissions, then run {command}",
                 title(job)
@@ -129,55 +135,56 @@ async fn perform(store: &Arc<Store>, mut begun: Begun, mut held: Option<&mut All
         state.saves.is_ok
     };
     store.persistence.set_save_failed(!is_ok);
-    // Nobody may be waiting.
+    // BGSAVE keeps no receiver.
     let _ = begun.ended.send(outcome.clone());
     outcome
 }
 
-/// Makes a snapshot while the caller holds all shards, and so nothing else happens: DEBUG RELOAD.
-pub(crate) async fn save_held(store: &Arc<Store>, held: &mut AllHeld<'_>) -> Outcome {
-    match store.cut(&mut HeldShards(held), Job::Save) {
+/// Saves while the caller holds all shards, for DEBUG RELOAD.
+pub(crate) async fn save_held(store: &Arc<Store>, held: &mut AllHeld<'_>) -> SnapshotOutcome {
+    match store.cut(&mut HeldShards(held), SnapshotJob::Save, None) {
         Some((begun, _)) => perform(store, begun, Some(held)).await,
         None => Err(SnapshotError::Cancelled),
     }
 }
 
-fn title(job: Job) -> &'static str {
+fn title(job: SnapshotJob) -> &'static str {
     match job {
-        Job::Save => "Background saving",
-        Job::Rewrite => "Background AOF rewrite",
+        SnapshotJob::Save => "Background saving",
+        SnapshotJob::Rewrite => "Background AOF rewrite",
+        SnapshotJob::FullSync => "Background RDB transfer",
     }
 }
 
 /// Writes the file that `dbfilename` names.
-async fn save(store: &Arc<Store>, begun: &Begun, held: Option<&mut AllHeld<'_>>) -> Outcome {
+async fn save(store: &Arc<Store>, begun: &PendingSnapshot, held: Option<&mut AllHeld<'_>>) -> SnapshotOutcome {
     let live = store.configuration.current();
     let name = &live.config.db_file_name;
     let temporary = temporary_name(name);
-    let written = write(store, &temporary, begun, held).await;
+    let written = write(store, &SnapshotTarget::File(temporary.clone()), begun, held).await;
     let renamed = match written {
         Ok(_) => store.disk.rename(&temporary, name).await.map_err(|error| failed(name, error)),
         Err(error) => Err(error),
     };
     if renamed.is_err() {
-        // It may not even be there.
+        // The file may not exist.
         let _ = store.disk.unlink(&temporary).await;
         return renamed;
     }
     store.disk.sync_directory("").await.map_err(|error| failed(name, error))
 }
 
-/// Writes the snapshot to a new file at `path`, and syncs it; what all of it is.
+/// Writes the snapshot to `target`. For a file, returns its length and checksum.
 pub(super) async fn write(
     store: &Arc<Store>,
-    path: &str,
-    begun: &Begun,
+    target: &SnapshotTarget,
+    begun: &PendingSnapshot,
     held: Option<&mut AllHeld<'_>>,
 ) -> Result<FileChecksum, SnapshotError> {
     let sums = store.configuration.current().config.rdb_checksum;
     let plan = &begun.active.plan;
-    let mut output = Output::create(store, path.to_owned(), begun).await?;
-    let mut visitor = Visitor::new(store, plan, held);
+    let mut output = SnapshotOutput::create(store, target, begun).await?;
+    let mut visitor = SnapshotVisitor::new(store, plan, held);
     let mut keys = 0;
     while visitor.step(&mut output.piece).await {
         if plan.is_cancelled() {
@@ -192,40 +199,43 @@ pub(super) async fn write(
     if plan.is_cancelled() {
         return Err(SnapshotError::Cancelled);
     }
+    // The cut checks the same from the other side: it finds no shard still in a snapshot.
+    assert_eq!(plan.keys(), begun.active.keys_total, "a snapshot has each key of its cut exactly once");
     output.end(sums).await
 }
 
-/// `rdb-key-save-delay`: what the keys that were written since the last time have to take, until the setting changes.
+/// Sleeps `rdb-key-save-delay` for each key since the last call, or until that setting changes.
 async fn linger(store: &Store, plan: &SnapshotPlan, keys: &mut u64) {
     let new = plan.keys() - std::mem::replace(keys, plan.keys());
     let begin_ns = time::monotonic_ns();
     while !plan.is_cancelled() && !store.shutdown.is_asked() && !store.persistence.hurries.load(Ordering::Relaxed) {
-        let owed_us = match store.configuration.current().config.rdb_key_save_delay {
+        let pause_us = match store.configuration.current().config.rdb_key_save_delay {
             0 => return,
             delay @ 1.. => new.saturating_mul(delay.unsigned_abs()),
             delay => new / delay.unsigned_abs(),
         };
-        let owed = Duration::from_micros(owed_us).saturating_sub(Duration::from_nanos(time::monotonic_ns() - begin_ns));
-        if owed.is_zero() {
+        let pause =
+            Duration::from_micros(pause_us).saturating_sub(Duration::from_nanos(time::monotonic_ns() - begin_ns));
+        if pause.is_zero() {
             return;
         }
-        time::sleep(owed.min(TICK)).await;
+        time::sleep(pause.min(TICK)).await;
     }
 }
 
-/// All shards, held by one.
+/// A hold of all shards.
 pub(crate) type AllHeld<'a> = ShardHold<'a>;
 
-/// A walk through what a snapshot has not seen.
-struct Visitor<'a, 'h> {
+/// Visits the keys that a snapshot has not written yet.
+struct SnapshotVisitor<'a, 'h> {
     store: &'a Arc<Store>,
     plan: &'a SnapshotPlan,
-    /// The shards, if whoever walks holds them anyway.
+    /// The shards, if the caller holds them already.
     held: Option<&'a mut AllHeld<'h>>,
     tour: Tour,
 }
 
-impl<'a, 'h> Visitor<'a, 'h> {
+impl<'a, 'h> SnapshotVisitor<'a, 'h> {
     fn new(store: &'a Arc<Store>, plan: &'a SnapshotPlan, held: Option<&'a mut AllHeld<'h>>) -> Self {
         Self { store, plan, held, tour: Tour::new(store.layout.shards) }
     }
@@ -241,7 +251,7 @@ impl<'a, 'h> Visitor<'a, 'h> {
         }
     }
 
-    /// Takes a step; whether there is more to do.
+    /// Takes a step. Returns whether there is more to do.
     async fn step(&mut self, piece: &mut SnapshotPiece) -> bool {
         if self.plan.visit_orphans(STEP, piece) {
             return true;

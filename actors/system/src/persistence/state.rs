@@ -1,22 +1,22 @@
-//! What is known of snapshots and rewrites, for INFO and for those who decide when the next one begins.
+//! The state and history of snapshots and rewrites, for INFO and the schedule.
 
-use super::{Job, Outcome, SnapshotError};
+use super::{SnapshotError, SnapshotJob, SnapshotOutcome};
 use simurgh_storage::aof::manifest::Manifest;
 use simurgh_storage::snapshot::SnapshotPlan;
 use std::sync::Arc;
 
 /// The snapshot under way.
 #[derive(Debug)]
-pub(crate) struct Active {
-    pub job: Job,
+pub(crate) struct ActiveSnapshot {
+    pub job: SnapshotJob,
     pub plan: Arc<SnapshotPlan>,
     pub began_ms: i64,
     pub keys_total: u64,
 }
 
-/// What is known of all snapshots of one kind.
+/// The history of one kind of snapshot.
 #[derive(Debug)]
-pub(crate) struct Record {
+pub(crate) struct SnapshotHistory {
     /// The last one succeeded, or there was none.
     pub is_ok: bool,
     /// How long it took; -1 before the first.
@@ -31,51 +31,54 @@ pub(crate) struct Record {
     pub held_bytes: u64,
 }
 
-impl Default for Record {
+impl Default for SnapshotHistory {
     fn default() -> Self {
         Self { is_ok: true, seconds: -1, tried_ms: 0, count: 0, failures: 0, held_bytes: 0 }
     }
 }
 
-/// What is known.
+/// Running, scheduled and past snapshots.
 #[derive(Debug, Default)]
-pub(crate) struct State {
-    /// What is under way.
-    pub active: Option<Arc<Active>>,
-    /// A snapshot is to begin when nothing else is under way.
+pub(crate) struct PersistenceState {
+    /// The running snapshot.
+    pub active: Option<Arc<ActiveSnapshot>>,
+    /// A save starts as soon as no snapshot is running.
     pub save_scheduled: bool,
-    /// A rewrite is.
+    /// The same for a rewrite.
     pub rewrite_scheduled: bool,
-    /// The files of the log, as the manifest on the disk has them; nothing while there is no log.
+    /// The manifest as it is on the disk, once it was read or written.
     pub manifest: Option<Manifest>,
-    pub saves: Record,
-    pub rewrites: Record,
+    pub saves: SnapshotHistory,
+    pub rewrites: SnapshotHistory,
+    full_syncs: SnapshotHistory,
     /// When the last snapshot was finished, in seconds of Unix time; at first, when the node started.
     pub last_save_s: i64,
     /// Changes of the keyspace that the last snapshot holds.
     pub changes_saved: u64,
 }
 
-impl State {
-    /// What is known of snapshots of this kind.
-    pub fn record(&mut self, job: Job) -> &mut Record {
+impl PersistenceState {
+    /// The history of this kind of snapshot.
+    pub fn record(&mut self, job: SnapshotJob) -> &mut SnapshotHistory {
         match job {
-            Job::Save => &mut self.saves,
-            Job::Rewrite => &mut self.rewrites,
+            SnapshotJob::Save => &mut self.saves,
+            SnapshotJob::Rewrite => &mut self.rewrites,
+            SnapshotJob::FullSync => &mut self.full_syncs,
         }
     }
 
-    /// One has begun.
-    pub fn began(&mut self, job: Job, now_ms: i64) {
+    /// Notes the start of a snapshot.
+    pub fn began(&mut self, job: SnapshotJob, now_ms: i64) {
         match job {
-            Job::Save => self.save_scheduled = false,
-            Job::Rewrite => self.rewrite_scheduled = false,
+            SnapshotJob::Save => self.save_scheduled = false,
+            SnapshotJob::Rewrite => self.rewrite_scheduled = false,
+            SnapshotJob::FullSync => {}
         }
         self.record(job).tried_ms = now_ms;
     }
 
-    /// The one under way has ended.
-    pub fn ended(&mut self, outcome: &Outcome, now_ms: i64, changes: u64) {
+    /// Notes the end of the running snapshot.
+    pub fn ended(&mut self, outcome: &SnapshotOutcome, now_ms: i64, changes: u64) {
         let Some(active) = self.active.take() else { return };
         let record = self.record(active.job);
         record.seconds = (now_ms - active.began_ms).max(0) / 1000;
@@ -85,12 +88,12 @@ impl State {
                 record.is_ok = true;
                 record.failures = 0;
                 record.count += 1;
-                if active.job == Job::Save {
+                if active.job == SnapshotJob::Save {
                     self.last_save_s = now_ms / 1000;
                     self.changes_saved = changes;
                 }
             }
-            // Who gives one up knows of it.
+            // A cancellation is not a failure.
             Err(SnapshotError::Cancelled) => {}
             Err(SnapshotError::Disk { .. } | SnapshotError::Switch(_)) => {
                 record.is_ok = false;
@@ -99,13 +102,18 @@ impl State {
         }
     }
 
-    /// The files of the log, unless they are about to change.
+    /// The manifest, unless a rewrite is about to replace it.
     pub fn manifest_at_rest(&self) -> Option<Manifest> {
-        if self.is_active(Job::Rewrite) { None } else { self.manifest.clone() }
+        if self.is_active(SnapshotJob::Rewrite) { None } else { self.manifest.clone() }
     }
 
-    /// Whether one for `job` is under way.
-    pub fn is_active(&self, job: Job) -> bool {
+    /// Whether a snapshot other than a rewrite is under way: `rdb_bgsave_in_progress`.
+    pub fn is_saving(&self) -> bool {
+        self.is_active(SnapshotJob::Save) || self.is_active(SnapshotJob::FullSync)
+    }
+
+    /// Whether a snapshot of this kind is running.
+    pub fn is_active(&self, job: SnapshotJob) -> bool {
         self.active.as_ref().is_some_and(|active| active.job == job)
     }
 }

@@ -1,9 +1,10 @@
 //! What SHUTDOWN and signals write before the node may stop: the append-only file's first base, and the final snapshot.
 
-use super::{Job, Place};
-use crate::control::pause::Paused;
+use super::{AofLocation, SnapshotJob};
+use crate::control::pause::{Paused, WriteFence};
 use crate::persistence::Store;
 use crate::shards::{HeldShards, hold_all};
+use crate::stream::peers::seconds_since;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
@@ -18,7 +19,7 @@ impl Store {
         let key = if signal == Signal::Interrupt { ConfigKey::ShutdownOnSigint } else { ConfigKey::ShutdownOnSigterm };
         let says = |flag| live.settings.has_flag(key, flag);
         let saves = says("save") || (!says("nosave") && !live.config.save_points.is_empty());
-        let stops = self.prepare_stop(saves, says("force")).await;
+        let stops = self.prepare_stop(saves, says("force"), says("now")).await;
         if stops {
             self.shutdown.ask();
         }
@@ -26,11 +27,58 @@ impl Store {
     }
 
     /// Writes what a stop needs. Returns false if that failed and the node must go on serving.
-    pub async fn prepare_stop(&self, saves: bool, forced: bool) -> bool {
+    pub async fn prepare_stop(&self, saves: bool, forced: bool, is_now: bool) -> bool {
         // A snapshot of a keyspace that is still loading would replace the data with nothing.
         if self.loading.is_loading.load(Ordering::Acquire) {
             return true;
         }
+        if is_now {
+            // Ends the wait of another stop.
+            self.replication.is_draining.store(false, Ordering::Release);
+        }
+        let stops = (is_now || self.drain_to_replicas().await) && self.write_last_files(saves, forced).await;
+        if !stops {
+            self.pause.lift_fence(WriteFence::Shutdown);
+        }
+        stops
+    }
+
+    /// Holds back writes, and waits up to `shutdown-timeout` until replicas have the whole stream. They can then continue after
+    /// the restart. Returns false after SHUTDOWN ABORT. The caller lifts the fence if the node does not stop.
+    async fn drain_to_replicas(&self) -> bool {
+        let seconds = self.configuration.current().config.replication.shutdown_seconds;
+        if seconds == 0 || self.replication.is_replica() || self.replication.peers().replicas.is_empty() {
+            return true;
+        }
+        let _alone = self.persistence.stopping.lock().await;
+        self.replication.is_draining.store(true, Ordering::Release);
+        self.pause.raise_fence(WriteFence::Shutdown);
+        let began_ns = time::monotonic_ns();
+        // Writes under way end first. A script that does not end must not prevent the stop.
+        drop(time::timeout(Duration::from_secs(1), hold_all(&self.shards)).await);
+        if self.has_lagging_replica() {
+            tracing::info!("Waiting for replicas before shutting down");
+            self.request_acks(self.stream.head().offset);
+        }
+        while self.replication.is_draining.load(Ordering::Acquire) {
+            if !self.has_lagging_replica() || self.shutdown.is_asked() {
+                break;
+            }
+            if seconds_since(began_ns) >= seconds {
+                tracing::warn!("Stopping although a replica lacks the latest writes after shutdown-timeout seconds");
+                break;
+            }
+            time::sleep(Duration::from_millis(5)).await;
+        }
+        self.replication.is_draining.swap(false, Ordering::AcqRel)
+    }
+
+    fn has_lagging_replica(&self) -> bool {
+        let offset = self.stream.head().offset;
+        self.replication.peers().online().any(|replica| replica.acknowledges && replica.applied < offset)
+    }
+
+    async fn write_last_files(&self, saves: bool, forced: bool) -> bool {
         if forced {
             self.shutdown.force();
         } else if !self.base_before_stop().await {
@@ -41,11 +89,11 @@ impl Store {
 
     async fn base_before_stop(&self) -> bool {
         // After a sync on a full disk the old files hold all but the last writes, so the stop is not refused.
-        if !self.log.life().lacks_base() || self.log.is_stalled() || has(Mistake::StopWithoutBase) {
+        if !self.log.stage().lacks_base() || self.log.is_stalled() || has(Mistake::StopWithoutBase) {
             return true;
         }
         let _alone = self.persistence.stopping.lock().await;
-        let folder = Place::of(self).folder;
+        let folder = AofLocation::of(self).folder;
         tracing::info!("Finishing the first base of the append-only file in {folder} before exiting");
         let is_finished = self.finish_base().await;
         if !is_finished {
@@ -64,10 +112,11 @@ impl Store {
         tracing::info!("Saving the final snapshot to {name} before exiting");
         self.pause.begin(Paused::Writes, i64::MAX, time::wall_ms());
         let ended = loop {
-            self.cancel_snapshot(Job::Save);
-            self.cancel_snapshot(Job::Rewrite);
+            self.cancel_snapshot(SnapshotJob::Save);
+            self.cancel_snapshot(SnapshotJob::FullSync);
+            self.cancel_snapshot(SnapshotJob::Rewrite);
             let mut held = hold_all(&self.shards).await;
-            if let Some(ended) = self.begin_snapshot(&mut HeldShards(&mut held), Job::Save) {
+            if let Some(ended) = self.begin_snapshot(&mut HeldShards(&mut held), SnapshotJob::Save) {
                 break ended;
             }
             drop(held);

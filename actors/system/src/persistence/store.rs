@@ -4,14 +4,15 @@ use crate::configuration::Configuration;
 use crate::control::pause::Pause;
 use crate::control::shutdown::Shutdown;
 use crate::persistence::Persistence;
-use crate::persistence::loading::Loading;
+use crate::persistence::loading::LoadProgress;
 use crate::scripting::Scripting;
 use crate::shards::ShardMailboxes;
 use crate::shards::gauge::Gauge;
 use crate::stats::Stats;
 use crate::stats::allocator::Allocator;
-use crate::stream::history::Replication;
-use crate::stream::log::{CONGESTED_BYTES, Log};
+use crate::stream::log::{AofLog, CONGESTED_BYTES, FsyncMode};
+use crate::stream::peers::Replication;
+use crate::stream::{BacklogLimits, ChangeStream};
 use simurgh_kernel::core::{self, Core};
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::mailbox::Mailboxes;
@@ -36,12 +37,13 @@ pub struct Store {
     /// The numbers of shards and databases, and the hash that places keys.
     pub(crate) layout: Layout,
     pub(crate) memory: Gauge,
-    pub(crate) log: Log,
+    pub(crate) stream: ChangeStream,
+    pub(crate) log: AofLog,
     pub(crate) replication: Replication,
     /// The data folder.
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) persistence: Persistence,
-    pub(crate) loading: Loading,
+    pub(crate) loading: LoadProgress,
     pub(crate) pause: Pause,
     /// The request to stop.
     pub shutdown: Shutdown,
@@ -80,11 +82,12 @@ impl Store {
             shards: Mailboxes::new(Shard::all(&layout), capacity, spins),
             layout,
             memory: Gauge::new(shards, allocator),
-            log: Log::new(cores),
-            replication: Replication::new(),
+            log: AofLog::new(cores),
+            stream: ChangeStream::new(BacklogLimits::of(config)),
+            replication: Replication::new(config.replication.primary.clone()),
             disk,
             persistence: Persistence::default(),
-            loading: Loading { is_loading: AtomicBool::new(true), ..Loading::default() },
+            loading: LoadProgress { is_loading: AtomicBool::new(true), ..LoadProgress::default() },
             pause: Pause::default(),
             shutdown: Shutdown::default(),
             scripting: Arc::new(Scripting::new(seed)),
@@ -95,19 +98,33 @@ impl Store {
         })
     }
 
+    /// Whether changes are encoded, for the append-only file or for replicas. This is switched on with all shards held.
+    #[inline]
+    pub(crate) fn records_changes(&self) -> bool {
+        self.log.mode() != FsyncMode::Off || self.stream.has_backlog()
+    }
+
+    /// Asks replicas to acknowledge now, unless such a request already follows `offset`.
+    pub(crate) fn request_acks(&self, offset: u64) {
+        let has_replicas = !self.replication.peers().replicas.is_empty();
+        if has_replicas && self.replication.asked_at.fetch_max(offset + 1, Ordering::AcqRel) <= offset {
+            self.stream.append_transient(&self.log, None, &[b"REPLCONF", b"GETACK", b"*"]);
+        }
+    }
+
     /// Whether more than `max` bytes are in use.
     #[inline]
     pub(crate) fn exceeds_memory(&self, max: usize) -> bool {
-        self.memory.is_over(&self.shards, &self.log, max)
+        self.memory.is_over(&self.shards, || self.log.memory() + self.stream.memory(), max)
     }
 
-    /// Whether the log or a snapshot has fallen so far behind that nothing more should be read from clients.
+    /// Whether the append-only file or a snapshot is so far behind that connections should stop reading.
     #[must_use]
     pub fn is_congested(&self) -> bool {
-        self.log.backlog() > CONGESTED_BYTES || self.persistence.handed_bytes() > CONGESTED_BYTES as u64
+        self.log.queued_bytes() > CONGESTED_BYTES || self.persistence.handed_bytes() > CONGESTED_BYTES as u64
     }
 
-    /// Frees what was taken out of databases, off the path.
+    /// Frees removed values on another thread.
     pub(crate) fn discard(self: &Arc<Self>, discarded: Vec<Discarded>) {
         let objects = discarded.iter().map(Discarded::objects).sum::<usize>() as u64;
         self.stats.lazyfree_pending.fetch_add(objects, Ordering::Relaxed);
@@ -119,7 +136,7 @@ impl Store {
         });
     }
 
-    /// The node cannot go on: it stops here rather than acknowledge what may be lost. Recovery goes by what is on the disk.
+    /// Stops the node, so that it acknowledges nothing that may be lost.
     pub(crate) async fn fail(&self, why: &str) -> ! {
         tracing::error!("{why}; the server stops, so that nothing is acknowledged that may not be on the disk");
         core::abort_node()

@@ -14,6 +14,8 @@ pub enum WaitEnd {
     Timeout,
     /// CLIENT UNBLOCK with ERROR.
     Error,
+    /// The node has become a replica.
+    RoleChange,
     /// Its user has lost the permission for the command.
     Denied(Denial),
 }

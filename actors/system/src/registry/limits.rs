@@ -85,7 +85,8 @@ impl Clients {
     #[cold]
     pub(crate) fn evict_clients(&self, max: i64) {
         let mut candidates = self.all();
-        candidates.retain(|shared| !shared.no_evict.load(Relaxed) && !shared.close_asap.load(Relaxed));
+        candidates
+            .retain(|shared| !shared.no_evict.load(Relaxed) && !shared.is_link() && !shared.close_asap.load(Relaxed));
         // By powers of two, so that two of about the same size go in the order of their coming.
         candidates.sort_by_key(|shared| std::cmp::Reverse(shared.counted_memory.load(Relaxed).max(1).ilog2()));
         for shared in candidates {

@@ -49,6 +49,8 @@ fn last_command(client: &ClientShared) -> &'static str {
 pub(crate) fn flags(client: &ClientShared) -> String {
     let flags: String = [
         ('O', client.is_monitor.load(Relaxed)),
+        ('S', client.is_replica.load(Relaxed)),
+        ('M', client.is_primary.load(Relaxed)),
         ('P', client.subscriptions.any()),
         ('x', client.multi.load(Relaxed) >= 0),
         ('b', client.waits()),

@@ -11,6 +11,7 @@ use simurgh_storage::blocking::Waiter;
 use std::sync::atomic::Ordering::{self, Relaxed};
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Poll, Waker};
 
 /// Texts that a client has set.
 #[derive(Clone, Debug, Default)]
@@ -75,6 +76,10 @@ pub struct ClientShared {
     /// The client follows redirects (CLIENT CAPA REDIRECT).
     pub may_redirect: AtomicBool,
     pub is_monitor: AtomicBool,
+    /// The connection is a link to a replica.
+    pub is_replica: AtomicBool,
+    /// The connection is the link to the primary.
+    pub is_primary: AtomicBool,
     /// The client is in a blocking command.
     pub is_blocked: AtomicBool,
     /// The command that it waits in.
@@ -127,6 +132,8 @@ impl ClientShared {
             no_touch: AtomicBool::new(false),
             is_import_source: AtomicBool::new(false),
             may_redirect: AtomicBool::new(false),
+            is_replica: AtomicBool::new(false),
+            is_primary: AtomicBool::new(false),
             is_monitor: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
             waiter: Mutex::default(),
@@ -192,6 +199,17 @@ impl ClientShared {
 
     pub(crate) fn user_name(&self) -> Vec<u8> {
         self.user().as_deref().map_or(DEFAULT_USER, AclUser::name).to_vec()
+    }
+
+    /// Whether the connection is a link of replication, which neither `timeout` nor `maxmemory-clients` closes.
+    pub(crate) fn is_link(&self) -> bool {
+        self.is_replica.load(Relaxed) || self.is_primary.load(Relaxed)
+    }
+
+    /// For a link, which needs no other message: ready once it is told to close.
+    pub(crate) fn poll_killed(&self, waker: &Waker) -> Poll<()> {
+        while self.inbox.take(waker, false).is_some() {}
+        if self.close_asap.load(Relaxed) { Poll::Ready(()) } else { Poll::Pending }
     }
 
     /// How the command logs name the client.

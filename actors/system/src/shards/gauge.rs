@@ -14,7 +14,6 @@
 
 use crate::shards::ShardMailboxes;
 use crate::stats::allocator::Allocator;
-use crate::stream::log::Log;
 use simurgh_kernel::time;
 use simurgh_storage::Shard;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
@@ -111,17 +110,17 @@ impl Gauge {
 
     /// Whether more than `max` is in use, as far as can be told within `READING_KEPT_NS`.
     #[inline]
-    pub(crate) fn is_over(&self, shards: &ShardMailboxes, log: &Log, max: usize) -> bool {
+    pub(crate) fn is_over(&self, shards: &ShardMailboxes, buffers: impl FnOnce() -> usize, max: usize) -> bool {
         let now = time::monotonic_ns();
         if now.wrapping_sub(self.read_at_ns.load(Ordering::Relaxed)) > READING_KEPT_NS || !self.is_primed() {
-            self.read(shards, log, now);
+            self.read(shards, buffers(), now);
         }
         self.used() > max
     }
 
     /// Asks the allocator; first of all every shard, where it is the first time.
     #[cold]
-    fn read(&self, shards: &ShardMailboxes, log: &Log, now: u64) {
+    fn read(&self, shards: &ShardMailboxes, buffers: usize, now: u64) {
         if !self.is_primed() {
             let mut all = true;
             for index in 0..shards.count() {
@@ -134,7 +133,7 @@ impl Gauge {
         }
         self.read_at_ns.store(now, Ordering::Relaxed);
         if let Some(allocated) = self.allocated_bytes() {
-            let counted = self.keyspace.load(Ordering::Relaxed) + log.memory();
+            let counted = self.keyspace.load(Ordering::Relaxed) + buffers;
             self.rest.store(allocated as i64 - counted as i64, Ordering::Relaxed);
             self.peak.fetch_max(allocated, Ordering::Relaxed);
         }

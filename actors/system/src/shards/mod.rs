@@ -102,6 +102,10 @@ async fn wait(tries: &mut u32) {
 pub(crate) struct NoShards;
 
 impl Shards for NoShards {
+    fn held(&self) -> ShardSet {
+        ShardSet::EMPTY
+    }
+
     fn shard(&mut self, index: usize) -> &mut Shard {
         panic!("shard {index} is used by a command whose row says that it needs none")
     }

@@ -116,6 +116,11 @@ pub struct Stats {
     pub acl_access_denied_tls_cert: Counter,
     pub client_query_buffer_limit_disconnections: Counter,
     pub client_output_buffer_limit_disconnections: Counter,
+    pub sync_full: Counter,
+    pub sync_partial_ok: Counter,
+    pub sync_partial_err: Counter,
+    pub total_net_repl_input_bytes: Counter,
+    pub total_net_repl_output_bytes: Counter,
     pub unexpected_error_replies: Counter,
     /// Changes of the keyspace since the start: `rdb_changes_since_last_save`.
     pub changes: BusyCounter,
@@ -170,6 +175,11 @@ impl Stats {
             &self.acl_access_denied_tls_cert,
             &self.client_query_buffer_limit_disconnections,
             &self.client_output_buffer_limit_disconnections,
+            &self.sync_full,
+            &self.sync_partial_ok,
+            &self.sync_partial_err,
+            &self.total_net_repl_input_bytes,
+            &self.total_net_repl_output_bytes,
             &self.unexpected_error_replies,
             &self.lazyfreed_objects,
         ] {

@@ -19,6 +19,8 @@ pub struct Sample {
     pub input: u64,
     /// Bytes that had been sent.
     pub output: u64,
+    /// Bytes received from the primary, and sent to replicas.
+    pub replication: (u64, u64),
     /// Turns of the cores' loops that had ended.
     pub turns: u64,
     /// Nanoseconds that those had taken.
@@ -34,6 +36,8 @@ pub struct Rates {
     pub input_kib: f64,
     /// Kibibytes sent.
     pub output_kib: f64,
+    /// The same two for replication.
+    pub replication_kib: (f64, f64),
     /// Turns of the cores' loops.
     pub turns: u64,
     /// Microseconds that one of those took.
@@ -94,6 +98,10 @@ impl Samples {
                 turns: per_second(first.turns, last.turns) as u64,
                 turn_us: busy_ns.checked_div(turns).unwrap_or(0) / 1000,
                 commands: per_second(first.commands, last.commands) as u64,
+                replication_kib: (
+                    per_second(first.replication.0, last.replication.0) / 1024.0,
+                    per_second(first.replication.1, last.replication.1) / 1024.0,
+                ),
                 input_kib: per_second(first.input, last.input) / 1024.0,
                 output_kib: per_second(first.output, last.output) / 1024.0,
             }
@@ -131,13 +139,15 @@ mod tests {
                 commands: count * 50,
                 input: count * 2048,
                 output: 0,
+                replication: (0, count * 1024),
                 turns: count * 10,
                 busy_ns: count * 70_000,
             };
             samples.take(sample);
             samples.take(Sample { at_ms: second * 1000 + 1, ..Sample::default() });
         }
-        let expected = Rates { commands: 50, input_kib: 2.0, output_kib: 0.0, turns: 10, turn_us: 7 };
+        let expected =
+            Rates { commands: 50, input_kib: 2.0, output_kib: 0.0, replication_kib: (0.0, 1.0), turns: 10, turn_us: 7 };
         assert_eq!(samples.rates(), expected);
     }
 

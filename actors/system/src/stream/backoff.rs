@@ -1,6 +1,6 @@
-//! Ever fewer tries of what keeps being in vain.
+//! Exponential backoff, counted in turns.
 
-/// How many turns go without a try: each try in vain doubles them, up to `MOST`.
+/// The number of turns to skip. Each failure doubles it, up to `MOST`.
 #[derive(Debug)]
 pub(crate) struct Backoff<const MOST: u32> {
     left: u32,
@@ -14,22 +14,22 @@ impl<const MOST: u32> Default for Backoff<MOST> {
 }
 
 impl<const MOST: u32> Backoff<MOST> {
-    /// Whether this turn is one for a try.
+    /// Whether the next attempt is due.
     pub fn is_over(&self) -> bool {
         self.left == 0
     }
 
-    /// A turn has gone without a try.
+    /// Skips a turn.
     pub fn pass(&mut self) {
         self.left = self.left.saturating_sub(1);
     }
 
-    /// A try was in vain.
+    /// Notes a failed attempt.
     pub fn fail(&mut self) {
         (self.left, self.next) = (self.next, (self.next * 2).min(MOST));
     }
 
-    /// It has paid.
+    /// Notes a successful attempt.
     pub fn succeed(&mut self) {
         *self = Self::default();
     }

@@ -1,6 +1,19 @@
-//! The stream of changes: records in the order in which they ran, and the positions that replies wait for.
+//! The change stream, and the buffer of the append-only file that follows it.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `change_stream` | id, offset, `append`, `append_raw`, `subscribe` |
+//! | `subscribers` | the backlog and its readers |
+//! | `peers` | the node's role, its primary and its replicas |
+//! | `log` | records on their way to the append-only file, and the positions that replies wait for |
+//! | `embargo` | the position that a message waits for |
 
 pub mod backoff;
+mod change_stream;
 pub mod embargo;
-pub mod history;
 pub mod log;
+pub mod peers;
+mod subscribers;
+
+pub(crate) use change_stream::{ChangeStream, StreamHead, StreamStart, fresh_id};
+pub(crate) use subscribers::{BacklogLimits, StreamSubscription, SubscriptionEnd};

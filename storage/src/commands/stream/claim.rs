@@ -193,7 +193,7 @@ pub fn xclaim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     let min_idle = read_min_idle(args.at(4), "ERR Invalid min-idle-time argument for XCLAIM")?;
     let mut options = XclaimOptions::read(args, now_ms)?;
     // A replay keeps the recorded time. A client's time must be between 0 and now.
-    options.delivered_ms = options.delivered_ms.filter(|at| cx.is_replaying() || (0..=now_ms).contains(at));
+    options.delivered_ms = options.delivered_ms.filter(|at| cx.is_repeating() || (0..=now_ms).contains(at));
     let done = edit_replying(cx, &key, |stream, reply| {
         let Stream { entries, groups } = stream;
         groups.edit(group, |group| claim(entries, group, name, &options, min_idle, now_ms, reply))

@@ -93,7 +93,7 @@ fn edit_with_group<'c>(cx: &'c mut Context<'_>, key: &Key<'_>, group: &[u8]) -> 
 /// `XGROUP CREATE key group id|$ [MKSTREAM] [ENTRIESREAD entries-read]`.
 pub fn xgroup_create(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let options = XgroupOptions::read(args, true)?;
-    let (key, replaying) = (cx.key(args.at(2)), cx.is_replaying());
+    let (key, replaying) = (cx.key(args.at(2)), cx.is_repeating());
     let last = cx.edit::<Stream>(&key)?.map(|stream| stream.entries.last_id);
     if last.is_none() && !options.creates_stream {
         return Err(NO_STREAM);
@@ -127,7 +127,7 @@ pub fn xgroup_create(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Comman
 /// `XGROUP SETID key group id|$ [ENTRIESREAD entries-read]`.
 pub fn xgroup_setid(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let options = XgroupOptions::read(args, false)?;
-    let (key, replaying) = (cx.key(args.at(2)), cx.is_replaying());
+    let (key, replaying) = (cx.key(args.at(2)), cx.is_repeating());
     let mut stream = edit_with_group(cx, &key, args.at(3))?;
     if args.len() > 7 {
         return Err(UNKNOWN_SETID);

@@ -154,7 +154,7 @@ impl TrimOptions {
 
     /// The trimming that the options ask for.
     pub(super) fn trim(&self, cx: &Context<'_>) -> Result<Option<Trim>, CommandError> {
-        let limit = if cx.is_replaying() {
+        let limit = if cx.is_repeating() {
             // A replayed trim was within its limit when it first ran.
             0
         } else if self.is_approximate {
@@ -165,7 +165,7 @@ impl TrimOptions {
             0
         };
         let references = self.references.unwrap_or_default();
-        let (is_approximate, is_replayed) = (self.is_approximate, cx.is_replaying());
+        let (is_approximate, is_replayed) = (self.is_approximate, cx.is_repeating());
         Ok(self.bound.map(|bound| Trim { bound, is_approximate, limit, references, is_replayed }))
     }
 

@@ -58,6 +58,12 @@ impl StreamMark {
     }
 }
 
+/// Whether the last line of a group is a mark.
+#[must_use]
+pub fn ends_with_mark(group: &[u8]) -> bool {
+    memchr::memrchr(b'#', group).is_some_and(|line| StreamMark::parse(&group[line..]).is_some())
+}
+
 /// Whether a line that the end of the file has cut can be a mark.
 pub(super) fn is_cut_mark(cut: &[u8]) -> bool {
     cut.starts_with(PREFIX) || PREFIX.starts_with(cut)

@@ -185,6 +185,19 @@ pub(crate) fn write_valkey_hash(out: &mut Vec<u8>, entry: EntryRef<'_>, access: 
     true
 }
 
+/// Appends a stream as Redis 7.0 reads it, whole or up to its first node. Returns false for any other value.
+pub(crate) fn write_redis_7_stream(out: &mut Vec<u8>, entry: EntryRef<'_>, access: Access, is_whole: bool) -> bool {
+    let Some(collection) = entry.collection() else { return false };
+    let Collection::Stream(stream) = &*collection else { return false };
+    let mut out = write_head(out, entry, value::kind::STREAM_LISTPACKS_2, access, false);
+    if is_whole {
+        value::stream::write_as(&mut out, stream, false);
+    } else {
+        value::write_front(&mut out, &collection);
+    }
+    true
+}
+
 fn write_head<'a>(out: &'a mut Vec<u8>, entry: EntryRef<'_>, kind: u8, access: Access, compresses: bool) -> Sink<'a> {
     if let Some(expire_at_ms) = entry.expires_at() {
         out.push(opcode::EXPIRE_MS);

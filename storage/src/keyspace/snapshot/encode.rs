@@ -1,16 +1,16 @@
 //! How a snapshot writes a key: as in an RDB file, or as the command that makes it (`aof-use-rdb-preamble no`).
 
 use crate::formats::rdb::dump::dump;
-use crate::formats::rdb::write::{Access, write_front, write_key, write_valkey_hash};
+use crate::formats::rdb::write::{Access, write_front, write_key, write_redis_7_stream, write_valkey_hash};
 use crate::values::access::{AccessPolicy, idle_seconds};
 use crate::values::entry::EntryRef;
-use crate::values::handover::{SnapshotFormat, SnapshotPlan};
+use crate::values::handover::{RdbDialect, SnapshotFormat, SnapshotPlan};
 use simurgh_protocol::resp::encode_command;
 
 /// Appends a key with its value.
 pub(super) fn entry(out: &mut Vec<u8>, plan: &SnapshotPlan, entry: EntryRef<'_>) {
     match plan.format {
-        SnapshotFormat::Rdb if plan.is_for_valkey && write_valkey_hash(out, entry, access_of(plan, entry), true) => {}
+        SnapshotFormat::Rdb if write_in_dialect(out, plan, entry, true) => {}
         SnapshotFormat::Rdb => write_key(out, entry, access_of(plan, entry), plan.compresses),
         SnapshotFormat::Commands => command(out, entry),
     }
@@ -20,8 +20,7 @@ pub(super) fn entry(out: &mut Vec<u8>, plan: &SnapshotPlan, entry: EntryRef<'_>)
 pub(super) fn around(plan: &SnapshotPlan, entry: EntryRef<'_>) -> (Vec<u8>, Vec<u8>) {
     let (mut front, mut tail) = (Vec::new(), Vec::new());
     match (plan.format, entry.expires_at()) {
-        (SnapshotFormat::Rdb, _)
-            if plan.is_for_valkey && write_valkey_hash(&mut front, entry, access_of(plan, entry), false) => {}
+        (SnapshotFormat::Rdb, _) if write_in_dialect(&mut front, plan, entry, false) => {}
         (SnapshotFormat::Rdb, _) => write_front(&mut front, entry, access_of(plan, entry)),
         (SnapshotFormat::Commands, None) => {}
         (SnapshotFormat::Commands, Some(at)) => {
@@ -30,6 +29,15 @@ pub(super) fn around(plan: &SnapshotPlan, entry: EntryRef<'_>) -> (Vec<u8>, Vec<
         }
     }
     (front, tail)
+}
+
+/// Appends a value that the snapshot's reader needs in another form. Returns false for any other value.
+fn write_in_dialect(out: &mut Vec<u8>, plan: &SnapshotPlan, entry: EntryRef<'_>, is_whole: bool) -> bool {
+    match plan.dialect {
+        RdbDialect::Default => false,
+        RdbDialect::Redis7 => write_redis_7_stream(out, entry, access_of(plan, entry), is_whole),
+        RdbDialect::Valkey => write_valkey_hash(out, entry, access_of(plan, entry), is_whole),
+    }
 }
 
 fn access_of(plan: &SnapshotPlan, entry: EntryRef<'_>) -> Access {

@@ -1,8 +1,8 @@
 //! The header, trailer and checksum of a snapshot file.
 
-use crate::formats::rdb::VERSION_WRITTEN;
 use crate::formats::rdb::value::VERSION_OF_FIELD_EXPIRY;
 use crate::formats::rdb::write::{RdbOrigin, RdbWriter};
+use crate::formats::rdb::{VALKEY_VERSIONS, VERSION_WRITTEN};
 use crate::values::handover::SnapshotFormat;
 use simurgh_protocol::resp::encode_command;
 use std::sync::Arc;
@@ -27,6 +27,10 @@ pub struct SnapshotHeader<'a> {
     pub origin: &'a RdbOrigin<'a>,
     /// Position of the log at the cut.
     pub log_position: Option<u64>,
+    /// Whether other servers share the change stream, so that a restart may continue it.
+    pub is_replicated: bool,
+    /// Whether expiring fields are written as Valkey reads them.
+    pub is_for_valkey: bool,
     /// The texts of libraries of functions.
     pub libraries: &'a [Arc<[u8]>],
     /// How much there is in each database.
@@ -52,10 +56,14 @@ impl SnapshotFile {
             return Self { writer: None };
         }
         let expires_fields = front.hints.iter().any(|hint| hint.hashes_expiring > 0);
-        let version = if expires_fields { VERSION_OF_FIELD_EXPIRY } else { VERSION_WRITTEN };
+        let newer = if front.is_for_valkey { *VALKEY_VERSIONS.start() } else { VERSION_OF_FIELD_EXPIRY };
+        let version = if expires_fields { newer } else { VERSION_WRITTEN };
         let mut writer = RdbWriter::begin_as(out, front.origin, version);
         if let Some(position) = front.log_position {
             writer.aux(out, b"simurgh-log-position", position.to_string().as_bytes());
+        }
+        if front.is_replicated {
+            writer.aux(out, b"simurgh-replicated", b"1");
         }
         front.libraries.iter().for_each(|source| writer.library(out, source));
         for hint in front.hints.iter().filter(|hint| hint.keys > 0) {

@@ -3,7 +3,7 @@
 use super::encode;
 use crate::values::collection::Collection;
 use crate::values::entry::EntryRef;
-use crate::values::handover::{Handover, SnapshotFormat, SnapshotPlan};
+use crate::values::handover::{Handover, RdbDialect, SnapshotFormat, SnapshotPlan};
 use std::sync::Arc;
 
 /// Whether a snapshot sees an entry in steps.
@@ -28,7 +28,7 @@ pub(super) fn begin(entry: &mut crate::values::entry::Entry, plan: &Arc<Snapshot
     let Some(mut collection) = entry.take_collection() else { return };
     let mut record = Handover::new(plan, database, front, collection.len());
     record.form.key = key;
-    record.form.is_for_valkey = plan.is_for_valkey;
+    record.form.is_for_valkey = plan.dialect == RdbDialect::Valkey;
     record.end_with(|out| out.extend_from_slice(&tail));
     collection.begin_handover(record);
     entry.put_collection(collection);

@@ -24,7 +24,7 @@ mod large_tests;
 #[cfg(test)]
 mod tests;
 
-pub use crate::values::handover::{SnapshotFormat, SnapshotPiece, SnapshotPlan, StepBudget};
+pub use crate::values::handover::{RdbDialect, SnapshotFormat, SnapshotPiece, SnapshotPlan, StepBudget};
 pub use cursor::{Stop, Tour};
 pub(crate) use cut::DatabaseCut;
 pub use file::{DatabaseSizeHint, SnapshotFile, SnapshotHeader};

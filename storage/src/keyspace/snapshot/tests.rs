@@ -153,7 +153,14 @@ impl RunningSnapshot {
         }
         fixture.shards.iter_mut().for_each(|shard| shard.begin_snapshot(&plan));
         let mut bytes = Vec::new();
-        let front = SnapshotHeader { origin: &origin, log_position: Some(1), libraries: &[], hints: &hints };
+        let front = SnapshotHeader {
+            origin: &origin,
+            log_position: Some(1),
+            is_replicated: false,
+            is_for_valkey: false,
+            libraries: &[],
+            hints: &hints,
+        };
         let file = SnapshotFile::begin(&mut bytes, format, &front);
         Self {
             plan,

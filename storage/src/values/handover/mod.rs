@@ -9,6 +9,6 @@ mod record;
 pub(crate) use piece::write_command;
 pub use piece::{SnapshotFormat, SnapshotPiece, StepBudget};
 pub(crate) use plan::SnapshotMemory;
-pub use plan::SnapshotPlan;
+pub use plan::{RdbDialect, SnapshotPlan};
 pub use record::{ElementFormat, SnapshotElement};
 pub(crate) use record::{Handover, HandoverSlot, Stepwise, is_writing, save_all};

@@ -19,8 +19,8 @@ pub struct SnapshotPlan {
     pub access: Option<(AccessPolicy, i64)>,
     /// Strings are compressed.
     pub compresses: bool,
-    /// Hashes with expiring fields are written as Valkey reads them.
-    pub is_for_valkey: bool,
+    /// The server that must be able to read it.
+    pub dialect: RdbDialect,
     /// How keys are hashed.
     pub(crate) hasher: KeyHasher,
     /// A collection of at least this many bytes is written in steps.
@@ -49,6 +49,17 @@ impl std::fmt::Debug for SnapshotPlan {
     }
 }
 
+/// Which forms of the RDB format a snapshot uses where servers differ.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum RdbDialect {
+    /// The oldest form of Redis that loses nothing.
+    Default,
+    /// Streams omit when each consumer was last active, which Redis 7.0 cannot read.
+    Redis7,
+    /// Hashes with expiring fields are in Valkey 9's form.
+    Valkey,
+}
+
 impl SnapshotPlan {
     /// A plan for a snapshot that is about to begin.
     #[must_use]
@@ -62,7 +73,7 @@ impl SnapshotPlan {
             format,
             access,
             compresses,
-            is_for_valkey: false,
+            dialect: RdbDialect::Default,
             hasher: hasher.clone(),
             large_bytes: LARGE_BYTES,
             is_cancelled: AtomicBool::new(false),

@@ -10,7 +10,7 @@ use super::handover::StepProgress;
 use super::id::StreamId;
 use crate::codec::length::write_length;
 use crate::codec::string::Sink;
-use crate::values::handover::{Handover, HandoverSlot, SnapshotMemory, SnapshotPiece, SnapshotPlan};
+use crate::values::handover::{Handover, HandoverSlot, RdbDialect, SnapshotMemory, SnapshotPiece, SnapshotPlan};
 use crate::values::stream::encode::{consumers_have_active, write_consumer_head, write_group_head, write_pending};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::Bound;
@@ -192,7 +192,7 @@ fn write_list<T>(
 impl Groups {
     /// A snapshot begins with them; `front` stands before them.
     pub(super) fn begin_handover(&mut self, plan: &Arc<SnapshotPlan>, mut front: Vec<u8>) {
-        let has_active = consumers_have_active(self);
+        let has_active = plan.dialect != RdbDialect::Redis7 && consumers_have_active(self);
         write_length(&mut front, self.len() as u64);
         let mut left = VecDeque::with_capacity(self.len());
         for (name, group) in self.by_name.iter_mut() {

@@ -2,7 +2,7 @@
 
 use super::memory::percent;
 use super::{InfoSource, Lines};
-use crate::persistence::Job;
+use crate::persistence::SnapshotJob;
 use simurgh_storage::{Database, KeySizes};
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
@@ -20,7 +20,7 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
     let is_loading = node.store.loading.is_loading.load(Acquire);
     lines.field("loading", u8::from(is_loading));
-    lines.field("async_loading", 0);
+    lines.field("async_loading", u8::from(node.store.replication.peers().is_receiving_snapshot()));
     let state = node.store.persistence.state();
     let active = state.active.clone();
     let (held, peak) = active.as_ref().map_or((0, 0), |active| (active.plan.held_bytes(), active.plan.peak_bytes()));
@@ -38,11 +38,11 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     };
     let status = |is_ok| if is_ok { "ok" } else { "err" };
     lines.field("rdb_changes_since_last_save", node.stats.changes.get().saturating_sub(state.changes_saved));
-    lines.field("rdb_bgsave_in_progress", u8::from(state.is_active(Job::Save)));
+    lines.field("rdb_bgsave_in_progress", u8::from(state.is_saving()));
     lines.field("rdb_last_save_time", state.last_save_s);
     lines.field("rdb_last_bgsave_status", status(state.saves.is_ok));
     lines.field("rdb_last_bgsave_time_sec", state.saves.seconds);
-    lines.field("rdb_current_bgsave_time_sec", seconds_of(Job::Save));
+    lines.field("rdb_current_bgsave_time_sec", seconds_of(SnapshotJob::Save));
     lines.field("rdb_saves", state.saves.count);
     lines.field("rdb_last_cow_size", state.saves.held_bytes);
     lines.field("rdb_last_load_keys_expired", node.store.loading.keys_expired.load(Relaxed));
@@ -50,11 +50,11 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("aof_enabled", u8::from(live.config.append_only));
     lines.field(
         "aof_rewrite_in_progress",
-        u8::from(state.is_active(Job::Rewrite) || node.store.log.life().lacks_base()),
+        u8::from(state.is_active(SnapshotJob::Rewrite) || node.store.log.stage().lacks_base()),
     );
     lines.field("aof_rewrite_scheduled", u8::from(state.rewrite_scheduled));
     lines.field("aof_last_rewrite_time_sec", state.rewrites.seconds);
-    lines.field("aof_current_rewrite_time_sec", seconds_of(Job::Rewrite));
+    lines.field("aof_current_rewrite_time_sec", seconds_of(SnapshotJob::Rewrite));
     lines.field("aof_last_bgrewrite_status", status(state.rewrites.is_ok));
     lines.field("aof_rewrites", state.rewrites.count);
     lines.field("aof_rewrites_consecutive_failures", state.rewrites.failures);
@@ -64,7 +64,7 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     if live.config.append_only {
         let (size, backlog) = (
             node.store.persistence.aof_earlier_size.load(Relaxed) + node.store.persistence.aof_size.load(Relaxed),
-            node.store.log.backlog(),
+            node.store.log.queued_bytes(),
         );
         lines.field("aof_current_size", size);
         lines.field("aof_base_size", node.store.persistence.aof_base_size.load(Relaxed));

@@ -36,11 +36,13 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     excess(lines, ["allocator_rss_ratio", "allocator_rss_bytes"], mapped, active);
     excess(lines, ["rss_overhead_ratio", "rss_overhead_bytes"], resident, mapped);
     excess(lines, ["mem_fragmentation_ratio", "mem_fragmentation_bytes"], resident, used);
-    lines.zeros(&["mem_not_counted_for_evict", "mem_replication_backlog", "mem_total_replication_buffers"]);
+    for name in ["mem_not_counted_for_evict", "mem_replication_backlog", "mem_total_replication_buffers"] {
+        lines.field(name, node.store.stream.memory());
+    }
     lines.zeros(&["mem_replica_full_sync_buffer", "mem_clients_slaves"]);
     lines.field("mem_clients_normal", node.clients.counts.buffer_bytes.load(Relaxed));
     lines.field("mem_cluster_links", 0);
-    lines.field("mem_aof_buffer", node.store.log.backlog());
+    lines.field("mem_aof_buffer", node.store.log.queued_bytes());
     lines.field("mem_allocator", node.store.memory.allocator_name());
     lines.zeros(&["mem_overhead_db_hashtable_rehashing", "active_defrag_running"]);
     lines.field("lazyfree_pending_objects", node.stats.lazyfree_pending.load(Relaxed));

@@ -1,4 +1,4 @@
-//! INFO server, clients, replication, cpu, cluster.
+//! INFO server, clients, cpu, cluster.
 
 use super::{InfoSource, Lines};
 use simurgh_kernel::{process, time};
@@ -72,32 +72,6 @@ pub(super) fn threads(source: &mut InfoSource<'_>, lines: &mut Lines) {
         let served = source.node.clients.count_on(core);
         lines.field(&format!("io_thread_{core}"), format_args!("clients={served}"));
     }
-}
-
-pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
-    lines.field("role", "master");
-    lines.field("connected_slaves", 0);
-    lines.field("master_failover_state", "no-failover");
-    let lineage = source.node.store.replication.lineage();
-    lines.field("master_replid", lineage.id.as_str());
-    match lineage.before {
-        Some((id, offset)) => {
-            lines.field("master_replid2", id.as_str());
-            lines.field("master_repl_offset", source.node.store.log.end());
-            lines.field("second_repl_offset", offset);
-        }
-        None => {
-            lines.field("master_replid2", "0".repeat(40));
-            lines.field("master_repl_offset", source.node.store.log.end());
-            lines.field("second_repl_offset", -1);
-        }
-    }
-    lines.zeros(&[
-        "repl_backlog_active",
-        "repl_backlog_size",
-        "repl_backlog_first_byte_offset",
-        "repl_backlog_histlen",
-    ]);
 }
 
 pub(super) fn cpu(source: &mut InfoSource<'_>, lines: &mut Lines) {

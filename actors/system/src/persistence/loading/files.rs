@@ -1,15 +1,14 @@
-//! Reads the files of a log, or a single snapshot, and hands what is in them to the workers. Nothing on the disk is changed.
+//! Reads append-only files or a snapshot and hands their contents to the workers. Changes nothing on the disk.
 
-use super::scripts::Scripts;
-use super::{Crew, Ground, RecoveryError, disk_error};
+use super::origin::StreamOrigin;
+use super::scripts::ReplayedScripts;
+use super::{LoadContext, RecoveryError, WorkerPool, disk_error};
 use crate::persistence::Store;
 use crate::scripting::functions::{Collision, Libraries, LoadTimeLimit};
 use crate::scripting::replay::replay_function;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::command::{Command, Lookup, check_arity};
-use simurgh_protocol::number::parse_i64;
 use simurgh_storage::Shard;
-use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::replay::{AofEnd, AofRecord, PrecedingFile, Replay, ReplayError, ReplayOptions};
 use simurgh_storage::aof::seal::Sealer;
@@ -22,27 +21,27 @@ use std::time::Duration;
 
 /// Bytes that are read at once.
 pub(crate) const PIECE: usize = 1 << 20;
-/// How often a line tells how far loading has come.
+/// The interval between progress lines.
 const TELL_NS: u64 = 5_000_000_000;
 /// How often a long `key-load-delay` is looked at again.
 const TICK: Duration = Duration::from_millis(10);
-/// The fewest bytes that a key takes in a file: how many are said to follow is believed as far as there is room for them.
+/// The smallest key in a file. It bounds the announced number of keys by the file's length.
 const KEY_BYTES_MIN: u64 = 4;
 
-/// Libraries of functions, as they come.
-pub(crate) struct Functions {
+/// The function libraries that are being loaded.
+pub(crate) struct PendingLibraries {
     store: Arc<Store>,
     libraries: Libraries,
     collision: Collision,
 }
 
-impl Functions {
-    /// Of a node.
+impl PendingLibraries {
+    /// Starts without libraries.
     pub fn of(store: &Arc<Store>) -> Self {
         Self { store: store.clone(), libraries: Libraries::default(), collision: Collision::Refuse }
     }
 
-    /// Of a node, beside those that it has.
+    /// Starts with the libraries that the store has.
     pub fn beside(store: &Arc<Store>, collision: Collision) -> Self {
         Self { store: store.clone(), libraries: store.scripting.libraries().clone(), collision }
     }
@@ -65,93 +64,90 @@ impl Functions {
     }
 }
 
-/// What came of loading.
-pub(crate) struct Loaded {
+/// The result of loading.
+pub(crate) struct LoadedData {
     pub shards: Vec<Shard>,
-    /// Where the log stands.
+    /// Position and checksum at the end of the last file.
     pub sealer: Option<Sealer>,
-    /// What its last file was found to be.
+    /// How the last file ends.
     pub end: Option<AofEnd>,
-    pub functions: Functions,
-    /// Where in somebody's stream of changes a snapshot stands.
-    pub origin: Option<(ReplicationId, u64)>,
+    pub functions: PendingLibraries,
+    pub origin: StreamOrigin,
     /// Length and sum of the last file.
     pub whole: FileChecksum,
-    /// What was skipped, as it was logged.
+    /// The warnings about skipped commands and keys.
     pub warnings: Vec<String>,
 }
 
 /// Applies files to shards.
 pub(crate) struct Loader<'a> {
-    crew: Crew,
+    pool: WorkerPool,
     store: &'a Arc<Store>,
-    ground: Arc<Ground>,
-    scripts: Scripts,
+    context: Arc<LoadContext>,
+    scripts: ReplayedScripts,
     /// Bytes of the files that are loaded.
     done_bytes: u64,
     told_ns: u64,
-    /// Keys of a snapshot whose time had come by then are left out; in a log's base they stay, for the log goes on from all of it.
+    /// Keys that expired before this time are left out. Not set for a base, because later records may use them.
     pub expired_before_ms: Option<i64>,
     /// What comes before the next file.
     before: PrecedingFile,
-    /// What was read of the file that is loaded.
+    /// Length and checksum of the current file so far.
     read: FileChecksum,
-    /// What the last file of records was found to be.
+    /// How the last file of records ends.
     end: Option<AofEnd>,
-    /// What a snapshot says of the stream of changes: its id, and the offset there.
-    stream: (Option<ReplicationId>, Option<u64>),
-    /// What becomes of libraries of functions.
-    pub functions: Functions,
-    delay: Delay,
+    origin: StreamOrigin,
+    /// The libraries loaded so far.
+    pub functions: PendingLibraries,
+    delay: LoadDelay,
 }
 
 /// `key-load-delay`, which may change while a node loads.
-struct Delay {
+struct LoadDelay {
     /// The generation of the configuration that it was read from.
     generation: u64,
     /// Microseconds for each key, or, below 0, keys for each microsecond.
     value: i64,
-    /// Keys since the last pause of those that share a microsecond.
+    /// Keys since the last pause, for a negative value.
     keys: u64,
 }
 
 impl<'a> Loader<'a> {
     /// Begins to load into `shards`.
     pub async fn start(store: &'a Arc<Store>, shards: Vec<Shard>) -> Result<Self, RecoveryError> {
-        let ground = Ground::of(store);
-        let config = &ground.live.config;
+        let context = LoadContext::of(store);
+        let config = &context.live.config;
         let workers = if config.threads == 0 { core::available_cores() } else { config.threads as usize };
-        let mut crew = Crew::start(&ground, workers)?;
-        crew.deal_out(shards).await?;
+        let mut pool = WorkerPool::start(&context, workers)?;
+        pool.deal_out(shards).await?;
         Ok(Self {
-            crew,
+            pool,
             store,
-            ground,
-            scripts: Scripts::default(),
+            context,
+            scripts: ReplayedScripts::default(),
             done_bytes: 0,
             told_ns: time::monotonic_ns(),
             expired_before_ms: None,
             before: PrecedingFile::Unknown,
             read: FileChecksum::default(),
             end: None,
-            stream: (None, None),
-            functions: Functions::of(store),
-            delay: Delay { generation: u64::MAX, value: 0, keys: 0 },
+            origin: StreamOrigin::default(),
+            functions: PendingLibraries::of(store),
+            delay: LoadDelay { generation: u64::MAX, value: 0, keys: 0 },
         })
     }
 
-    /// What was loaded.
-    pub async fn finish(mut self) -> Result<Loaded, RecoveryError> {
-        let shards = self.crew.gather().await?;
-        let warnings = self.ground.skipped.warnings();
+    /// Waits for the workers and returns the result.
+    pub async fn finish(mut self) -> Result<LoadedData, RecoveryError> {
+        let shards = self.pool.gather().await?;
+        let warnings = self.context.skipped.warnings();
         warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
-        let (id, offset) = self.stream;
-        Ok(Loaded {
+        Ok(LoadedData {
             shards,
             sealer: self.before.sealer(),
             end: self.end,
             functions: self.functions,
-            origin: id.zip(offset),
+            origin: self.origin,
             whole: self.read,
             warnings,
         })
@@ -195,7 +191,7 @@ impl<'a> Loader<'a> {
         self.read = FileChecksum::default();
         let front = disk.read_range(&path, 0, 16).await.map_err(disk_error(&path))?;
         let mut offset = 0;
-        // What is neither a snapshot nor records gets its error from the snapshot's reader.
+        // For a file of unknown format, the snapshot reader has the better error.
         let is_misnamed = file.name.ends_with(".rdb") && !matches!(front.first(), Some(b'*' | b'#'));
         if is_rdb(&front) || is_misnamed || compressor(&front).is_some() {
             offset = self.load_rdb(&path, length).await?;
@@ -203,7 +199,7 @@ impl<'a> Loader<'a> {
         if offset < length || file.kind == FileKind::Increment {
             self.load_records(&path, file.kind, offset..length, is_last).await?;
         }
-        self.crew.flush().await?;
+        self.pool.flush().await?;
         self.done_bytes += length;
         match file.whole {
             Some(written) if written != self.read => Err(RecoveryError::NotWhole { path, found: self.read, written }),
@@ -211,69 +207,81 @@ impl<'a> Loader<'a> {
         }
     }
 
-    /// Loads an RDB file of `length` bytes, or the part of a log file that is one; returns where it ends.
+    /// Loads an RDB file of `length` bytes, or an RDB preamble. Returns where it ends.
     pub async fn load_rdb(&mut self, path: &str, length: u64) -> Result<u64, RecoveryError> {
-        self.crew.resume().await?;
-        let mut reader = RdbReader::new();
-        if self.ground.live.config.rdb_any_version {
-            reader.take_any_version();
-        }
-        let shared: Arc<str> = path.into();
-        let failed = |error| RecoveryError::Base { path: path.to_owned(), error };
-        let (mut read, mut keys, mut expired) = (0, 0, 0);
+        let (mut reader, shared, mut read) = (self.begin_rdb().await?, path.into(), 0);
         while !reader.is_ended() {
             let piece = self.store.disk.read_range(path, read, PIECE).await.map_err(disk_error(path))?;
             self.read.absorb(&piece);
             read += piece.len() as u64;
-            let is_all = piece.is_empty();
-            if is_all {
-                reader.finish();
-            }
-            reader.feed(&piece);
-            while let Some(item) = reader.next_raw(simurgh_storage::LENGTH_MAX).map_err(failed)? {
-                match item {
-                    RawItem::Key(raw) if self.is_expired(raw.expire_at_ms) => expired += 1,
-                    RawItem::Key(raw) => {
-                        keys += 1;
-                        self.crew.insert(&raw, &shared).await?;
-                        self.linger().await;
-                    }
-                    RawItem::Other(item) => self.take(&item, path, length).await?,
-                }
-            }
-            if is_all && !reader.is_ended() {
-                return Err(failed(ReadError::Truncated(reader.offset())));
-            }
+            self.feed_rdb(&mut reader, &piece, &shared, length).await?;
             self.progress(read).await?;
         }
-        self.store.loading.keys_loaded.fetch_add(keys, Ordering::Relaxed);
-        self.store.loading.keys_expired.fetch_add(expired, Ordering::Relaxed);
         Ok(reader.offset())
     }
 
-    fn is_expired(&self, expire_at_ms: Option<i64>) -> bool {
-        matches!((expire_at_ms, self.expired_before_ms), (Some(at), Some(now)) if at <= now)
+    /// The reader for a snapshot that begins now.
+    pub async fn begin_rdb(&mut self) -> Result<RdbReader, RecoveryError> {
+        self.pool.resume().await?;
+        let mut reader = RdbReader::new();
+        if self.context.live.config.rdb_any_version {
+            reader.take_any_version();
+        }
+        Ok(reader)
     }
 
-    /// What stands beside the keys.
+    /// Loads the next piece of a snapshot of about `length` bytes. An empty piece is its end.
+    pub async fn feed_rdb(
+        &mut self,
+        reader: &mut RdbReader,
+        piece: &[u8],
+        path: &Arc<str>,
+        length: u64,
+    ) -> Result<(), RecoveryError> {
+        let failed = |error| RecoveryError::Base { path: path.to_string(), error };
+        let (mut keys, mut expired) = (0, 0);
+        if piece.is_empty() {
+            reader.finish();
+        }
+        reader.feed(piece);
+        while let Some(item) = reader.next_raw(simurgh_storage::LENGTH_MAX).map_err(failed)? {
+            match item {
+                RawItem::Key(raw) if self.is_expired(raw.expire_at_ms) => expired += 1,
+                RawItem::Key(raw) => {
+                    keys += 1;
+                    self.pool.insert(&raw, path).await?;
+                    self.linger().await;
+                }
+                RawItem::Other(item) => self.take(&item, path, length).await?,
+            }
+        }
+        self.store.loading.keys_loaded.fetch_add(keys, Ordering::Relaxed);
+        self.store.loading.keys_expired.fetch_add(expired, Ordering::Relaxed);
+        if piece.is_empty() && !reader.is_ended() { Err(failed(ReadError::Truncated(reader.offset()))) } else { Ok(()) }
+    }
+
+    /// Replicas may still have an expired key of a replicated snapshot, so it has to expire through the stream.
+    fn is_expired(&self, expire_at_ms: Option<i64>) -> bool {
+        matches!((expire_at_ms, self.expired_before_ms), (Some(at), Some(now)) if at <= now && !self.origin.is_replicated)
+    }
+
+    /// Handles an item that is not a key.
     async fn take(&mut self, item: &RdbItem<'_>, path: &str, length: u64) -> Result<(), RecoveryError> {
         match item {
             RdbItem::Resize { database, keys, .. } => {
                 let (database, keys) = (*database as usize, (*keys).min(length / KEY_BYTES_MIN));
-                if database < self.ground.layout.databases {
-                    self.crew.expect(database, keys as usize).await?;
+                if database < self.context.layout.databases {
+                    self.pool.expect(database, keys as usize).await?;
                 }
             }
             RdbItem::Library { source } => self.functions.take(source, path)?,
             RdbItem::ModuleAux { module } => {
-                tracing::warn!(file = path, %module, "what a module keeps beside the keys was skipped");
+                tracing::warn!(file = path, %module, "a module's auxiliary data was skipped");
             }
             RdbItem::Aux { name, value } => match name.as_ref() {
                 // A script that does not load is reported by the EVALSHA that needs it.
                 b"lua" => drop(self.scripts.load(value)),
-                b"repl-id" => self.stream.0 = ReplicationId::parse(value),
-                b"repl-offset" => self.stream.1 = parse_i64(value).and_then(|offset| u64::try_from(offset).ok()),
-                _ => {}
+                name => self.origin.note_aux(name, value),
             },
             RdbItem::Key { .. } | RdbItem::End => {}
         }
@@ -289,9 +297,10 @@ impl<'a> Loader<'a> {
     ) -> Result<(), RecoveryError> {
         let (offset, length) = (bytes.start, bytes.end);
         let mut replay = Replay::new(ReplayOptions {
-            load_truncated: self.ground.live.config.aof_load_truncated && is_last,
+            load_truncated: self.context.live.config.aof_load_truncated && is_last,
             offset,
             before: self.before,
+            backlog_bytes: self.context.live.config.replication.backlog_bytes as usize,
             ..ReplayOptions::default()
         });
         let shared: Arc<str> = path.into();
@@ -303,7 +312,7 @@ impl<'a> Loader<'a> {
             }
             RecoveryError::Log { path: path.to_owned(), error }
         };
-        let mut read = offset;
+        let (mut read, mut replayed) = (offset, 0);
         while read < length {
             let piece = self.store.disk.read_range(path, read, PIECE).await.map_err(disk_error(path))?;
             if piece.is_empty() {
@@ -316,13 +325,17 @@ impl<'a> Loader<'a> {
             replay.feed(&piece);
             while let Some(record) = replay.next_record().map_err(failed)? {
                 self.run(&record, &shared).await?;
+                replayed += 1;
             }
             self.progress(read).await?;
         }
         let end = replay.finish().map_err(failed)?;
         while let Some(record) = replay.next_record().map_err(failed)? {
             self.run(&record, &shared).await?;
+            replayed += 1;
         }
+        assert_eq!(replayed, end.records, "every record that is kept in {path} has been replayed");
+        self.origin.note_file(replay.into_mark(), end.records);
         if kind == FileKind::Increment {
             self.before = self.before.then(&end);
         }
@@ -340,20 +353,20 @@ impl<'a> Loader<'a> {
         let Lookup::Found(command) = self.store.configuration.renames.lookup_recorded(name, args.get(1)) else {
             return Err(unknown(record, path));
         };
-        let databases = self.ground.layout.databases;
+        let databases = self.context.layout.databases;
         if record.database as usize >= databases {
             return Err(RecoveryError::Databases { path: path.to_string(), offset, databases });
         }
         let failure = if check_arity(command.spec(), args.len()).is_err() {
             Some("ERR wrong number of arguments".to_owned())
         } else if let Command::Data(command) = command {
-            self.crew.run(command, args, record.database, offset, path).await?;
+            self.pool.run(command, args, record.database, offset, path).await?;
             None
         } else {
             self.run_here(command, record, path).await?
         };
         if let Some(error) = failure {
-            self.ground.skipped.command(command.spec().name, path, offset, error.as_bytes());
+            self.context.skipped.command(command.spec().name, path, offset, error.as_bytes());
         }
         self.linger().await;
         Ok(())
@@ -371,7 +384,7 @@ impl<'a> Loader<'a> {
             return Ok(applied.err().map(|error| error.to_string()));
         }
         Ok(match command.spec().name {
-            "eval" | "evalsha" => self.scripts.run(store, self.crew.all_shards().await?, args, record.database).err(),
+            "eval" | "evalsha" => self.scripts.run(store, self.pool.all_shards().await?, args, record.database).err(),
             "script|load" => self.scripts.load(args.at(2)).err(),
             "script|flush" => {
                 self.scripts.flush();
@@ -384,7 +397,7 @@ impl<'a> Loader<'a> {
         })
     }
 
-    /// What a key or a record has to take, until the setting changes.
+    /// Sleeps for `key-load-delay`, or until that setting changes.
     async fn linger(&mut self) {
         let store = self.store;
         let mut waited = Duration::ZERO;
@@ -392,9 +405,9 @@ impl<'a> Loader<'a> {
             let generation = store.configuration.generation();
             if generation != self.delay.generation {
                 let value = store.configuration.current().config.key_load_delay;
-                self.delay = Delay { generation, value, keys: 0 };
+                self.delay = LoadDelay { generation, value, keys: 0 };
             }
-            let owed_us = match self.delay.value {
+            let pause_us = match self.delay.value {
                 0 => return,
                 delay @ 1.. => delay.unsigned_abs(),
                 _ if !waited.is_zero() => return,
@@ -407,16 +420,16 @@ impl<'a> Loader<'a> {
                     1
                 }
             };
-            let owed = Duration::from_micros(owed_us).saturating_sub(waited).min(TICK);
-            if owed.is_zero() || self.store.shutdown.is_asked() {
+            let pause = Duration::from_micros(pause_us).saturating_sub(waited).min(TICK);
+            if pause.is_zero() || self.store.shutdown.is_asked() {
                 return;
             }
-            time::sleep(owed).await;
-            waited += owed;
+            time::sleep(pause).await;
+            waited += pause;
         }
     }
 
-    /// Tells how far it has come, and lets clients be answered; ends when the node is to stop.
+    /// Reports progress and yields to clients. Fails if the node is stopping.
     async fn progress(&mut self, read: u64) -> Result<(), RecoveryError> {
         let done = self.done_bytes + read;
         self.store.loading.read_bytes.store(done, Ordering::Relaxed);

@@ -7,27 +7,30 @@
 //!
 //! | file | what |
 //! | --- | --- |
-//! | `files` | reads files, checks sums, hands out what is in them, tells how far it has come |
-//! | `crew` | the workers as the reader sees them: batches, queues, and all shards in one hand when a record needs them |
+//! | `files` | reads files, checks sums, reports progress |
+//! | `pool` | the workers' batches and queues |
 //! | `worker` | builds entries, runs records |
+//! | `origin` | where the loaded data stands in the change stream |
 //! | `scripts` | runs the scripts that Redis before 7.0 wrote into its files |
 //! | `skipped` | counts commands that failed and keys that were empty |
 //! | `error` | why data does not load |
 //!
-//! A shard has one worker and a worker one queue, so a key's changes come in the order of the file. Queues are short: what is read
-//! ahead is bounded, and the disk waits for the slowest worker.
+//! Each shard has one worker and each worker one queue, so a key's changes keep the order of the file. Short queues bound the
+//! read-ahead.
 
-mod crew;
 mod error;
 mod files;
+mod origin;
+mod pool;
 mod scripts;
 mod skipped;
 mod worker;
 
-pub(crate) use crew::Crew;
 pub use error::RecoveryError;
 pub(crate) use error::disk_error;
-pub(crate) use files::{Functions, Loaded, Loader, PIECE};
+pub(crate) use files::{LoadedData, Loader, PIECE, PendingLibraries};
+pub(crate) use origin::StreamOrigin;
+pub(crate) use pool::WorkerPool;
 
 use crate::configuration::Live;
 use simurgh_storage::Layout;
@@ -36,7 +39,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 
 /// How far loading has come.
 #[derive(Debug, Default)]
-pub struct Loading {
+pub struct LoadProgress {
     pub is_loading: AtomicBool,
     pub started_ms: AtomicU64,
     pub read_bytes: AtomicU64,
@@ -45,22 +48,22 @@ pub struct Loading {
     pub keys_expired: AtomicU64,
 }
 
-/// What all who load need to know.
+/// What the reader and the workers share.
 #[derive(Debug)]
-pub(crate) struct Ground {
+pub(crate) struct LoadContext {
     /// Slots, shards, databases.
     pub layout: Layout,
     /// The configuration, as it was when loading began.
     pub live: Arc<Live>,
-    /// Where random numbers begin.
+    /// The seed of the workers' random numbers.
     pub seed: u64,
     /// What handlers read, without the limits on clients: those may have been lowered since a write was acknowledged.
     storage: simurgh_storage::HandlerSettings,
-    skipped: skipped::Skipped,
+    skipped: skipped::SkippedItems,
 }
 
-impl Ground {
-    /// Of a node.
+impl LoadContext {
+    /// Takes the store's current configuration.
     pub fn of(store: &crate::persistence::Store) -> Arc<Self> {
         let live = store.configuration.current();
         let storage =

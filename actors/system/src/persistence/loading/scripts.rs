@@ -3,7 +3,7 @@
 //! Those versions made a script repeatable, and so does this: random numbers start from a fixed seed, and replies without an order
 //! (SMEMBERS, for example) are sorted.
 
-use super::worker::Worker;
+use super::worker::LoadWorker;
 use crate::persistence::Store;
 use crate::scripting::{Engines, with_engine};
 use simurgh_kernel::time;
@@ -21,9 +21,9 @@ const UNORDERED: [&str; 7] = ["hkeys", "hvals", "keys", "sdiff", "sinter", "smem
 
 /// The scripts that the files have defined so far, by digest.
 #[derive(Default)]
-pub(super) struct Scripts(BTreeMap<String, Script>);
+pub(super) struct ReplayedScripts(BTreeMap<String, Script>);
 
-impl Scripts {
+impl ReplayedScripts {
     /// SCRIPT LOAD; returns the digest.
     pub fn load(&mut self, source: &[u8]) -> Result<String, String> {
         let digest = sha1_hex(source);
@@ -42,7 +42,7 @@ impl Scripts {
     pub fn run(
         &mut self,
         store: &Arc<Store>,
-        worker: &mut Worker,
+        worker: &mut LoadWorker,
         args: &Args<'_>,
         database: u32,
     ) -> Result<(), String> {
@@ -67,7 +67,7 @@ impl Scripts {
 
 /// The server as a replayed script sees it: data, and no clients.
 struct ReplayHost<'a> {
-    worker: &'a mut Worker,
+    worker: &'a mut LoadWorker,
     database: u32,
     databases: usize,
 }
@@ -75,7 +75,7 @@ struct ReplayHost<'a> {
 impl Host for ReplayHost<'_> {
     fn call(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
         let Lookup::Found(command) =
-            self.worker.ground.live.settings.renames().lookup_recorded(args.at(0), args.get(1))
+            self.worker.context.live.settings.renames().lookup_recorded(args.at(0), args.get(1))
         else {
             return Err("ERR Unknown Redis command called from script".into());
         };

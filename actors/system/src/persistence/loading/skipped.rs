@@ -9,13 +9,13 @@ const SHOWN_BYTES: usize = 200;
 
 /// Counts that all workers share.
 #[derive(Debug, Default)]
-pub(super) struct Skipped {
+pub(super) struct SkippedItems {
     /// For each command, how often it failed and one example.
     commands: Mutex<BTreeMap<&'static str, (u64, String)>>,
     empty_keys: AtomicU64,
 }
 
-impl Skipped {
+impl SkippedItems {
     pub fn command(&self, name: &'static str, path: &str, offset: u64, error: &[u8]) {
         let example = || {
             let error = error.strip_prefix(b"-").unwrap_or(error).trim_ascii_end();

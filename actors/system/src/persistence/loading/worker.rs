@@ -1,7 +1,7 @@
-//! A worker: builds entries and runs records for the shards that are its own.
+//! A loading worker: builds keys and runs records for its own shards.
 
-use super::crew::Failure;
-use super::{Ground, RecoveryError};
+use super::pool::WorkerFailure;
+use super::{LoadContext, RecoveryError};
 use simurgh_kernel::sync::{mpsc, oneshot};
 use simurgh_kernel::{core, time};
 use simurgh_protocol::command::{DataCommand, Origin};
@@ -12,40 +12,40 @@ use simurgh_storage::rdb::value::LoadOptions;
 use simurgh_storage::{Context, Effects, Key, Random, Shard, Shards};
 use std::sync::{Arc, PoisonError};
 
-/// How many entries ahead the memory is fetched that an insertion will touch.
+/// The prefetch distance, in keys.
 const AHEAD: usize = 12;
 
-/// What a worker is told to do.
-pub(super) enum Job {
-    /// Build this.
-    Build(Batch),
-    /// So many keys will come into a database, over all shards.
+/// A message to a worker.
+pub(super) enum WorkerMessage {
+    /// Apply this batch.
+    Build(LoadBatch),
+    /// Reserve room for this many keys, counted over all shards.
     Expect { database: usize, keys: usize },
     /// Hand the shards over.
     Lend(oneshot::Sender<Vec<Shard>>),
-    /// Here they are (again).
+    /// Take these shards.
     Return(Vec<Shard>),
 }
 
-/// Entries of a snapshot or records of a log, in order.
+/// Keys of a snapshot or records of an append-only file, in order.
 #[derive(Default)]
-pub(super) struct Batch {
+pub(super) struct LoadBatch {
     /// The file that they come from.
     pub path: Option<Arc<str>>,
     pub bytes: Vec<u8>,
-    pub entries: Vec<Entry>,
+    pub entries: Vec<BatchedKey>,
     pub ranges: Vec<Range>,
-    pub records: Vec<Record>,
+    pub records: Vec<BatchedRecord>,
 }
 
-impl Batch {
+impl LoadBatch {
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty() && self.records.is_empty()
     }
 }
 
-/// An entry: its key and its value lie in the batch one behind the other.
-pub(super) struct Entry {
+/// A key and its value, which are adjacent in the batch's bytes.
+pub(super) struct BatchedKey {
     pub hash: u64,
     pub start: usize,
     pub key: usize,
@@ -58,7 +58,7 @@ pub(super) struct Entry {
 }
 
 /// A record: its arguments are ranges of the batch.
-pub(super) struct Record {
+pub(super) struct BatchedRecord {
     pub command: DataCommand,
     pub database: u32,
     pub offset: u64,
@@ -66,64 +66,64 @@ pub(super) struct Record {
     pub arguments: std::ops::Range<usize>,
 }
 
-/// Shards of which a worker has each `stride`th.
-struct Share {
+/// Every `stride`th shard.
+struct WorkerShards {
     shards: Vec<Shard>,
     stride: usize,
 }
 
-impl Shards for Share {
+impl Shards for WorkerShards {
     fn shard(&mut self, index: usize) -> &mut Shard {
         &mut self.shards[index / self.stride]
     }
 }
 
 /// A worker.
-pub(super) struct Worker {
-    pub ground: Arc<Ground>,
-    share: Share,
+pub(super) struct LoadWorker {
+    pub context: Arc<LoadContext>,
+    share: WorkerShards,
     reply: Reply,
     effects: Effects,
     random: Random,
 }
 
-impl Worker {
+impl LoadWorker {
     /// One of `workers`.
-    pub fn new(ground: &Arc<Ground>, workers: usize) -> Self {
+    pub fn new(context: &Arc<LoadContext>, workers: usize) -> Self {
         Self {
-            ground: ground.clone(),
-            share: Share { shards: Vec::new(), stride: workers },
+            context: context.clone(),
+            share: WorkerShards { shards: Vec::new(), stride: workers },
             reply: Reply::default(),
             effects: Effects::default(),
-            random: Random::new(ground.seed),
+            random: Random::new(context.seed),
         }
     }
 
-    /// Takes the shards that are its own.
+    /// Takes its shards.
     pub fn take(&mut self, shards: Vec<Shard>) {
         self.share.shards = shards;
     }
 
-    /// Gives them up.
+    /// Returns its shards.
     pub fn into_shards(self) -> Vec<Shard> {
         self.share.shards
     }
 
     /// Works until the queue ends or something cannot be built.
-    pub async fn run(mut self, mut jobs: mpsc::Receiver<Job>, failure: Failure) {
+    pub async fn run(mut self, mut jobs: mpsc::Receiver<WorkerMessage>, failure: WorkerFailure) {
         while let Some(job) = jobs.recv().await {
             let done = match job {
-                Job::Build(batch) => self.build(&batch),
-                Job::Expect { database, keys } => {
+                WorkerMessage::Build(batch) => self.build(&batch),
+                WorkerMessage::Expect { database, keys } => {
                     self.expect(database, keys);
                     Ok(())
                 }
-                Job::Lend(answer) => {
-                    // Nobody waits for them if loading has ended meanwhile.
+                WorkerMessage::Lend(answer) => {
+                    // The receiver is gone if loading has ended meanwhile.
                     let _ = answer.send(std::mem::take(&mut self.share.shards));
                     Ok(())
                 }
-                Job::Return(shards) => {
+                WorkerMessage::Return(shards) => {
                     self.take(shards);
                     Ok(())
                 }
@@ -137,13 +137,13 @@ impl Worker {
     }
 
     fn expect(&mut self, database: usize, keys: usize) {
-        let all = self.ground.layout.shards.max(1);
+        let all = self.context.layout.shards.max(1);
         for shard in &mut self.share.shards {
             shard.database_mut(database).reserve(keys / all);
         }
     }
 
-    fn build(&mut self, batch: &Batch) -> Result<(), RecoveryError> {
+    fn build(&mut self, batch: &LoadBatch) -> Result<(), RecoveryError> {
         let Some(path) = &batch.path else { return Ok(()) };
         for (index, entry) in batch.entries.iter().enumerate() {
             if let Some(ahead) = batch.entries.get(index + AHEAD) {
@@ -158,17 +158,17 @@ impl Worker {
         Ok(())
     }
 
-    fn insert(&mut self, entry: &Entry, bytes: &[u8], path: &str) -> Result<(), RecoveryError> {
+    fn insert(&mut self, entry: &BatchedKey, bytes: &[u8], path: &str) -> Result<(), RecoveryError> {
         let (key, rest) = bytes[entry.start..].split_at(entry.key);
         let loading = LoadOptions {
-            packing: &self.ground.live.storage.packing,
-            hasher: &self.ground.layout.hasher,
+            packing: &self.context.live.storage.packing,
+            hasher: &self.context.layout.hasher,
             string_bytes_max: simurgh_storage::LENGTH_MAX,
         };
         let value = match build_value(entry.kind, &rest[..entry.value], entry.offset, &loading) {
             Ok(value) => value,
             Err(error) if error.is_empty_value() => {
-                self.ground.skipped.empty_key();
+                self.context.skipped.empty_key();
                 return Ok(());
             }
             Err(error) => return Err(RecoveryError::Base { path: path.to_owned(), error }),
@@ -183,16 +183,16 @@ impl Worker {
     }
 
     /// Runs a record as a command; one that fails is counted.
-    pub fn run_record(&mut self, record: &Record, args: &Args<'_>, path: &str) {
+    pub fn run_record(&mut self, record: &BatchedRecord, args: &Args<'_>, path: &str) {
         let mut reply = std::mem::take(&mut self.reply);
         if !self.execute(record.command, args, record.database, record.first_hash, &mut reply) {
-            self.ground.skipped.command(record.command.spec().name, path, record.offset, reply.bytes());
+            self.context.skipped.command(record.command.spec().name, path, record.offset, reply.bytes());
         }
         reply.truncate(0);
         self.reply = reply;
     }
 
-    /// Runs a command whose arity and database were checked; whether it succeeded.
+    /// Runs a command whose arity and database were checked. Returns whether it succeeded.
     pub fn execute(
         &mut self,
         command: DataCommand,
@@ -201,15 +201,15 @@ impl Worker {
         first_hash: Option<u64>,
         reply: &mut Reply,
     ) -> bool {
-        let ground = &self.ground;
+        let context = &self.context;
         let mut discarded = Vec::new();
         let mut cx = Context {
             reply,
             effects: &mut self.effects,
             database: database as usize,
             now_ms: time::wall_ms(),
-            settings: &ground.storage,
-            layout: &ground.layout,
+            settings: &context.storage,
+            layout: &context.layout,
             random: &mut self.random,
             first_hash,
             no_touch: false,

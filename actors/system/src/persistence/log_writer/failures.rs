@@ -4,9 +4,9 @@
 //! sync is never repeated, because the kernel may have dropped the pages and would report success (fsyncgate). If the disk is
 //! full, the file is abandoned and a rewrite replaces it from memory. Any other failed sync stops the node.
 
-use super::{Writing, append};
-use crate::persistence::{Job, Place};
-use crate::stream::log::{Event, Life};
+use super::{AofWriter, append};
+use crate::persistence::{AofLocation, SnapshotJob};
+use crate::stream::log::{AofEvent, AofStage};
 use simurgh_kernel::disk::{Failure, Sync};
 use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
 use simurgh_kernel::time;
@@ -19,7 +19,7 @@ const RETRY: Duration = Duration::from_millis(500);
 const RETRY_AT_STOP: Duration = Duration::from_millis(20);
 const TRIES_AT_STOP: u32 = 10;
 
-impl Writing {
+impl AofWriter {
     /// Appends a group. When this returns, the group is in the file or the writer has no file any more.
     pub(super) async fn append(&mut self, mut group: Vec<u8>, sync: Sync, wants_room: bool) {
         let mut tries_at_stop = 0;
@@ -45,7 +45,7 @@ impl Writing {
 
     /// Waits for the next attempt, or gives the file up if it is no longer needed or the node stops.
     async fn write_failed(&mut self, error: &io::Error, tries_at_stop: &mut u32) {
-        if !self.store.log.life().has_file() || *tries_at_stop == TRIES_AT_STOP {
+        if !self.store.log.stage().has_file() || *tries_at_stop == TRIES_AT_STOP {
             self.collect_sync(true).await;
             if let Some(file) = &mut self.file {
                 // What did fit may still reach the disk. No promise depends on it.
@@ -54,7 +54,7 @@ impl Writing {
             return self.abandon_file(error);
         }
         if !self.store.log.refuses() {
-            let folder = Place::of(&self.store).folder;
+            let folder = AofLocation::of(&self.store).folder;
             tracing::warn!(
                 "The append-only file in {folder} cannot be written: {error}. Write commands are refused until it can; \
                  free space or repair the disk"
@@ -71,10 +71,10 @@ impl Writing {
 
     /// Abandons the file after a failed sync, or stops the node.
     pub(super) async fn sync_failed(&mut self, failure: &Failure) {
-        let folder = Place::of(&self.store).folder;
+        let folder = AofLocation::of(&self.store).folder;
         match failure {
             _ if has(Mistake::SyncErrorIgnored) => {}
-            _ if !self.store.log.life().has_file() => {
+            _ if !self.store.log.stage().has_file() => {
                 tracing::warn!(
                     "The closed append-only file in {folder} may lack its last records ({failure}). Check the disk"
                 );
@@ -88,7 +88,7 @@ impl Writing {
                 self.abandon_file(error);
             }
             Failure::Write(_) | Failure::Sync(_) | Failure::Poisoned(_) => {
-                if self.store.log.backlog() > 0 {
+                if self.store.log.queued_bytes() > 0 {
                     reached(Point::SyncErrorInGroupCommit);
                 }
                 let why = format!(
@@ -102,19 +102,19 @@ impl Writing {
     /// Closes a file that may lack records. If replies depend on it, they wait for a new base.
     fn abandon_file(&mut self, error: &io::Error) {
         self.file = None;
-        let before = self.store.log.advance(Event::FileLost);
+        let before = self.store.log.advance(AofEvent::FileLost);
         if before.has_file() {
-            self.store.cancel_snapshot(Job::Rewrite);
+            self.store.cancel_snapshot(SnapshotJob::Rewrite);
         }
-        if before == Life::On {
+        if before == AofStage::On {
             self.store.log.set_stalled(true);
             self.refuse_writes(error);
         }
     }
 
     /// Ends a stall once a new base is installed or `appendonly` is off.
-    pub(super) fn resume(&mut self, life: Life) {
-        if self.store.log.is_stalled() && !life.lacks_base() {
+    pub(super) fn resume(&mut self, stage: AofStage) {
+        if self.store.log.is_stalled() && !stage.lacks_base() {
             self.store.log.set_stalled(false);
             self.accept_writes();
             self.announce();

@@ -3,9 +3,11 @@
 //! At a rewrite's cut the old increment is synced, and the new one takes records only once a manifest on the disk names it. The first
 //! increment after `appendonly yes` has a temporary name instead, until the rewrite installs it together with its base.
 
-use super::Writing;
-use crate::persistence::{Installed, Job, Place, current_manifest, install_manifest, manifest_unsynced, write_new};
-use crate::stream::log::{Event, Life, LogCut, Switched};
+use super::AofWriter;
+use crate::persistence::{
+    AofLocation, ManifestInstalled, SnapshotJob, current_manifest, install_manifest, manifest_unsynced, write_new,
+};
+use crate::stream::log::{AofEvent, AofStage, LogCut, NextIncrement};
 use simurgh_kernel::disk::LogFile;
 use simurgh_kernel::time;
 use simurgh_storage::aof::manifest::temporary_name;
@@ -15,7 +17,7 @@ use std::time::Duration;
 /// How long a stop waits for a cancelled rewrite to end.
 const PATIENCE_NS: u64 = 1_000_000_000;
 
-impl Writing {
+impl AofWriter {
     /// Goes on in a new file. If that fails, the old file is kept only if no change is missing from it.
     pub(super) async fn switch(&mut self, cut: LogCut) {
         if cut.starts {
@@ -27,15 +29,15 @@ impl Writing {
             Err("the previous increment was closed".to_owned())
         };
         if switched.is_ok() {
-            self.store.log.advance(Event::Opened);
+            self.store.log.advance(AofEvent::Opened);
         }
         // The rewrite is gone if the node stops.
         let _ = cut.answer.send(switched);
     }
 
-    async fn begin_file(&mut self, starts: bool) -> Result<Switched, String> {
+    async fn begin_file(&mut self, starts: bool) -> Result<NextIncrement, String> {
         let store = self.store.clone();
-        let place = Place::of(&store);
+        let place = AofLocation::of(&store);
         let mut manifest = current_manifest(&store, &place).await.map_err(|error| error.to_string())?;
         let increment = manifest.next_increment(&place.prefix, Some(self.sealer.position()));
         let path = if starts { place.path(&temporary_name(&increment.name)) } else { place.path(&increment.name) };
@@ -43,33 +45,32 @@ impl Writing {
         self.sealer.write_start(&mut start);
         let file = write_new(store.disk.as_ref(), &path, start).await.map_err(|error| error.to_string())?;
         if !starts {
-            manifest.lineage = Some(store.replication.lineage());
+            manifest.lineage = Some(store.stream.head().lineage);
             manifest.push_increment(increment.clone()).map_err(|fault| format!("{path}: {fault}"))?;
             match install_manifest(store.disk.as_ref(), &place, &manifest).await {
-                Installed::Yes => store.persistence.state().manifest = Some(manifest),
-                Installed::No(error) => {
+                ManifestInstalled::Yes => store.persistence.state().manifest = Some(manifest),
+                ManifestInstalled::No(error) => {
                     let _ = store.disk.unlink(&path).await;
                     return Err(error.to_string());
                 }
-                Installed::Unknown(error) => store.fail(&manifest_unsynced(&error)).await,
+                ManifestInstalled::Unknown(error) => store.fail(&manifest_unsynced(&error)).await,
             }
         }
         store.persistence.aof_earlier_size.fetch_add(self.file.as_ref().map_or(0, LogFile::length), Ordering::Relaxed);
         store.persistence.aof_size.store(file.length(), Ordering::Relaxed);
         (self.file, self.has_space) = (Some(file), true);
-        // The new file says where it begins, and all of that is on the disk.
+        // The new file's start line is synced, so it needs no idle seal.
         self.vouched = self.synced;
-        Ok(Switched { increment, is_named: !starts })
+        Ok(NextIncrement { increment, is_named: !starts })
     }
 
-    /// The log ends here in order. Its manifest says so, and the next start goes on with the same stream of changes; if it cannot be
-    /// written, or a rewrite is about to replace it, that start begins another one.
+    /// Records an orderly stop in the manifest. Without that record the next start treats the stop as a crash.
     pub(super) async fn close(&mut self) {
         let position = self.sealer.position();
-        if self.file.is_none() || self.synced != position || self.store.log.life() != Life::On {
+        if self.file.is_none() || self.synced != position || self.store.log.stage() != AofStage::On {
             return;
         }
-        self.store.cancel_snapshot(Job::Rewrite);
+        self.store.cancel_snapshot(SnapshotJob::Rewrite);
         let patience_ns = time::monotonic_ns() + PATIENCE_NS;
         let mut manifest = loop {
             if let Some(manifest) = self.store.persistence.state().manifest_at_rest() {
@@ -80,10 +81,11 @@ impl Writing {
             }
             time::sleep(Duration::from_millis(1)).await;
         };
+        manifest.lineage = Some(self.store.stream.head().lineage);
         manifest.set_end(Some(position));
-        match install_manifest(self.store.disk.as_ref(), &Place::of(&self.store), &manifest).await {
-            Installed::Yes => {}
-            Installed::No(error) | Installed::Unknown(error) => {
+        match install_manifest(self.store.disk.as_ref(), &AofLocation::of(&self.store), &manifest).await {
+            ManifestInstalled::Yes => {}
+            ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) => {
                 tracing::warn!(
                     "The orderly stop could not be noted in the manifest: {error}. No data is lost; the next start takes a new replication id"
                 );

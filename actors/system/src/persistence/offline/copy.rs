@@ -14,7 +14,7 @@ use simurgh_storage::aof::until::{CutPoint, CutPointFinder, Until};
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 
 /// A folder on a disk.
-type Folder<'a> = (&'a dyn Disk, &'a str);
+type DiskFolder<'a> = (&'a dyn Disk, &'a str);
 
 /// Why no copy was made.
 #[derive(Debug, thiserror::Error)]
@@ -52,7 +52,7 @@ pub fn date_of(second: u64) -> String {
 
 /// A finished copy.
 #[derive(Debug)]
-pub struct Copied {
+pub struct FinishedCopy {
     /// Its manifest, which the caller writes.
     pub manifest: Manifest,
     /// The position at its end, if the files have positions.
@@ -65,12 +65,12 @@ pub struct Copied {
 /// # Errors
 /// [`CopyError`]. A moment is refused before anything is written.
 pub async fn copy_log(
-    source: Folder<'_>,
-    target: Folder<'_>,
+    source: DiskFolder<'_>,
+    target: DiskFolder<'_>,
     manifest: &Manifest,
     until: Option<Until>,
-) -> Result<Copied, CopyError> {
-    let plan = Plan::make(source, manifest, until).await?;
+) -> Result<FinishedCopy, CopyError> {
+    let plan = CopyPlan::make(source, manifest, until).await?;
     if !has(Mistake::LateRestore) {
         plan.check(until)?;
     }
@@ -88,17 +88,17 @@ pub async fn copy_log(
     }
     // Without an end the copy gets a replication id of its own at its first start.
     kept.set_end(None);
-    kept.lineage.clone_from(&manifest.lineage);
-    Ok(Copied { manifest: kept, position: plan.position })
+    kept.lineage = manifest.lineage;
+    Ok(FinishedCopy { manifest: kept, position: plan.position })
 }
 
-fn path((_, folder): Folder<'_>, file: &ManifestFile) -> String {
+fn path((_, folder): DiskFolder<'_>, file: &ManifestFile) -> String {
     format!("{folder}/{}", file.name)
 }
 
 /// How much of the files a copy takes.
 #[derive(Default)]
-struct Plan {
+struct CopyPlan {
     /// When the base was written, if it says so.
     base_s: Option<u64>,
     /// Bytes of each increment, up to the one in which the moment lies.
@@ -110,8 +110,8 @@ struct Plan {
     may_be_later: bool,
 }
 
-impl Plan {
-    async fn make(source: Folder<'_>, manifest: &Manifest, until: Option<Until>) -> Result<Self, CopyError> {
+impl CopyPlan {
+    async fn make(source: DiskFolder<'_>, manifest: &Manifest, until: Option<Until>) -> Result<Self, CopyError> {
         let (mut plan, mut before) = (Self::default(), PrecedingFile::Unknown);
         if let Some(base) = manifest.base() {
             let path = path(source, base);

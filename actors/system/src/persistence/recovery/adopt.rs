@@ -2,13 +2,13 @@
 //! is moved into the folder, as Redis 7 does. Either is loaded where it lies, and becomes the base only afterwards.
 
 use super::{RecoveryError, copy_file, disk_error, length_of};
-use crate::persistence::{Installed, Place, announce_manifest, install_manifest};
+use crate::persistence::{AofLocation, ManifestInstalled, announce_manifest, install_manifest};
 use simurgh_kernel::disk::Disk;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
 use simurgh_storage::aof::whole::FileChecksum;
 
 /// Where the base lies.
-pub(super) enum Source {
+pub(super) enum BaseSource {
     /// In the folder of the append-only file, if there is one.
     Folder,
     /// In the data folder, as `appendfilename`.
@@ -17,11 +17,11 @@ pub(super) enum Source {
     Snapshot(String),
 }
 
-impl Source {
+impl BaseSource {
     /// Looks for the base, and enters it into a manifest that has no files. Changes nothing on the disk.
     pub async fn find(
         disk: &dyn Disk,
-        place: &Place,
+        place: &AofLocation,
         snapshot: &str,
         manifest: &mut Manifest,
     ) -> Result<Self, RecoveryError> {
@@ -43,8 +43,8 @@ impl Source {
         Ok(source)
     }
 
-    /// Where a file of the manifest lies before [`Source::adopt`].
-    pub fn path(&self, place: &Place, name: &str) -> String {
+    /// Where a file of the manifest lies before [`BaseSource::adopt`].
+    pub fn path(&self, place: &AofLocation, name: &str) -> String {
         match self {
             Self::Snapshot(path) => path.clone(),
             Self::SingleFile if name == place.prefix => name.to_owned(),
@@ -56,7 +56,7 @@ impl Source {
     pub async fn adopt(
         &self,
         disk: &dyn Disk,
-        place: &Place,
+        place: &AofLocation,
         manifest: &mut Manifest,
         loaded: FileChecksum,
     ) -> Result<(), RecoveryError> {
@@ -77,7 +77,7 @@ fn with_base(base: ManifestFile) -> Result<Manifest, RecoveryError> {
 
 async fn copy_snapshot(
     disk: &dyn Disk,
-    place: &Place,
+    place: &AofLocation,
     name: &str,
     loaded: FileChecksum,
 ) -> Result<ManifestFile, RecoveryError> {
@@ -93,10 +93,12 @@ async fn copy_snapshot(
 }
 
 /// The manifest comes first: after a crash between the two steps, the next start finishes the move.
-async fn move_single_file(disk: &dyn Disk, place: &Place, manifest: &Manifest) -> Result<(), RecoveryError> {
+async fn move_single_file(disk: &dyn Disk, place: &AofLocation, manifest: &Manifest) -> Result<(), RecoveryError> {
     let (name, path) = (place.prefix.as_str(), place.path(&place.prefix));
     tracing::info!("{name} is a single append-only file, as before Redis 7: it moves to {path} and becomes the base");
-    if let Installed::No(error) | Installed::Unknown(error) = install_manifest(disk, place, manifest).await {
+    if let ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) =
+        install_manifest(disk, place, manifest).await
+    {
         return Err(error);
     }
     disk.rename(name, &path).await.map_err(disk_error(&path))?;

@@ -5,7 +5,7 @@
 //! After a crash the files are set aside and the start goes on; otherwise it is refused.
 
 use super::{RecoveryError, disk_error};
-use crate::persistence::Place;
+use crate::persistence::AofLocation;
 use jiff::Timestamp;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::time;
@@ -31,7 +31,7 @@ pub(crate) struct Strays {
 
 impl Strays {
     /// Looks through the folder, which need not exist.
-    pub async fn find(disk: &dyn Disk, place: &Place, manifest: &Manifest) -> Result<Self, RecoveryError> {
+    pub async fn find(disk: &dyn Disk, place: &AofLocation, manifest: &Manifest) -> Result<Self, RecoveryError> {
         let names = match disk.list(&place.folder).await {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
             listed => listed.map_err(disk_error(&place.folder))?,
@@ -79,7 +79,7 @@ impl Strays {
     }
 
     /// Moves the files that may hold data to a dated folder, and deletes the others.
-    pub async fn set_aside(&self, disk: &dyn Disk, place: &Place) -> Result<(), RecoveryError> {
+    pub async fn set_aside(&self, disk: &dyn Disk, place: &AofLocation) -> Result<(), RecoveryError> {
         if self.files.is_empty() {
             return Ok(());
         }
@@ -120,7 +120,7 @@ fn is_newer(file: &ManifestFile, manifest: &Manifest) -> bool {
 }
 
 /// A dated ending that no name has yet, e.g. `.aside-20261224-230501`.
-async fn free_suffix(disk: &dyn Disk, place: &Place) -> Result<String, RecoveryError> {
+async fn free_suffix(disk: &dyn Disk, place: &AofLocation) -> Result<String, RecoveryError> {
     let mut names = disk.list("").await.map_err(disk_error(""))?;
     names.extend(disk.list(&place.folder).await.map_err(disk_error(&place.folder))?);
     let date = Timestamp::from_second(time::wall_ms() / 1000).unwrap_or_default().strftime("%Y%m%d-%H%M%S").to_string();
@@ -133,7 +133,7 @@ async fn free_suffix(disk: &dyn Disk, place: &Place) -> Result<String, RecoveryE
 }
 
 /// Returns the new path. The file is renamed in place if the folder beside cannot take it: a full disk, another file system.
-async fn move_aside(disk: &dyn Disk, place: &Place, name: &str, suffix: &str) -> io::Result<String> {
+async fn move_aside(disk: &dyn Disk, place: &AofLocation, name: &str, suffix: &str) -> io::Result<String> {
     let (path, folder) = (place.path(name), format!("{}{suffix}", place.folder));
     let beside = format!("{folder}/{name}");
     if disk.create_directory(&folder).await.is_ok() && disk.rename(&path, &beside).await.is_ok() {

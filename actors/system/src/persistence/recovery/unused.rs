@@ -4,18 +4,19 @@
 //! tell: a snapshot that an operator has just brought from another server is older than the empty append-only file beside it.
 
 use super::{RecoveryError, copy_file, disk_error, length_of};
-use crate::persistence::Place;
+use crate::persistence::AofLocation;
 use crate::persistence::loading::PIECE;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
+use simurgh_storage::aof::lineage::Lineage;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 use std::io;
 
 /// With `appendonly no`: warns of append-only files. `loaded` is the snapshot, if there is one.
-pub(super) async fn beside_snapshot(disk: &dyn Disk, place: &Place, loaded: Option<&str>) {
+pub(super) async fn beside_snapshot(disk: &dyn Disk, place: &AofLocation, loaded: Option<&str>) {
     let has_folder = disk.list(&place.folder).await.is_ok_and(|names| !names.is_empty());
     let has_single = disk.length(&place.prefix).await.is_ok();
     for (_, path) in [(has_folder, &place.folder), (has_single, &place.prefix)].into_iter().filter(|(has, _)| *has) {
@@ -27,20 +28,20 @@ pub(super) async fn beside_snapshot(disk: &dyn Disk, place: &Place, loaded: Opti
     }
 }
 
-/// With `appendonly yes`, after the files of `manifest` were loaded up to `position`: warns of other data, and keeps the snapshot.
+/// With `appendonly yes`, after the files of `manifest` were loaded up to `end`: warns of other data, and keeps the snapshot.
 pub(super) async fn beside_log(
     disk: &dyn Disk,
-    place: &Place,
+    place: &AofLocation,
     snapshot: &str,
     manifest: &Manifest,
-    position: Option<u64>,
+    end: Option<(u64, Lineage)>,
 ) -> Result<(), RecoveryError> {
-    let Place { folder, prefix } = place;
+    let AofLocation { folder, prefix } = place;
     warn_of_other_logs(disk, place).await?;
     if has(Mistake::StaleLogWins) {
         return Ok(());
     }
-    let kept = match uncontained(disk, snapshot, manifest, position).await {
+    let kept = match uncontained(disk, snapshot, manifest, end).await {
         Ok(Some(whole)) => keep(disk, snapshot, whole).await?,
         Ok(None) => {
             tracing::info!("{snapshot} is not needed: {folder}/{} has all its data", manifest_name(prefix));
@@ -64,7 +65,10 @@ pub(super) async fn beside_log(
     Ok(())
 }
 
-async fn warn_of_other_logs(disk: &dyn Disk, Place { folder, prefix }: &Place) -> Result<(), RecoveryError> {
+async fn warn_of_other_logs(
+    disk: &dyn Disk,
+    AofLocation { folder, prefix }: &AofLocation,
+) -> Result<(), RecoveryError> {
     if prefix != folder && length_of(disk, prefix).await?.is_some() {
         tracing::warn!(
             "{prefix} was not loaded; {folder} was. To load it instead: stop the server, move {folder} away and start again"
@@ -89,12 +93,12 @@ async fn uncontained(
     disk: &dyn Disk,
     snapshot: &str,
     manifest: &Manifest,
-    position: Option<u64>,
+    end: Option<(u64, Lineage)>,
 ) -> io::Result<Option<FileChecksum>> {
     let front = RdbAuxFields::read(&disk.read_range(snapshot, 0, FRONT_BYTES).await?);
-    if let (Some(id), Some(taken_at), Some(lineage)) = (&front.stream, front.position, &manifest.lineage)
-        && lineage.contains(id, taken_at)
-        && Some(taken_at) <= position
+    if let (Some(id), Some(offset), Some((position, lineage))) = (&front.stream, front.offset, end)
+        && manifest.lineage.iter().chain([&lineage]).any(|lineage| lineage.contains(id, offset))
+        && front.position.is_some_and(|taken_at| taken_at <= position)
     {
         return Ok(None);
     }

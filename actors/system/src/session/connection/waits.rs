@@ -2,8 +2,9 @@
 
 use super::{BLOCKED_INPUT_MAX, Connection, ConnectionEvent};
 use crate::client::durability::Acknowledged;
-use crate::client::wait::Wait;
+use crate::client::wait::{Close, Wait};
 use crate::persistence::Reload;
+use crate::replication::serve_replica;
 use simurgh_kernel::time;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -38,8 +39,9 @@ impl Connection {
             Wait::Acknowledged(wanted) => self.wait_until_acknowledged(wanted).await,
             Wait::Aof(wait) => wait.perform(self.client.as_mut().expect("a client waits at its connection")).await,
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
-            Wait::Shutdown { saves, forced } => {
-                if !self.node.store.prepare_stop(saves, forced).await {
+            Wait::Replicate => Box::pin(self.replicate()).await,
+            Wait::Shutdown { saves, forced, is_now } => {
+                if !self.node.store.prepare_stop(saves, forced, is_now).await {
                     if let Some(client) = &mut self.client {
                         client.reply.error("ERR Errors trying to SHUTDOWN. Check logs.");
                     }
@@ -53,6 +55,23 @@ impl Connection {
         }
     }
 
+    /// Sends the earlier replies, then hands the socket to the link until that ends.
+    async fn replicate(&mut self) {
+        let is_open = poll_fn(|cx| match self.shared.poll_killed(cx.waker()) {
+            Poll::Ready(()) => Poll::Ready(false),
+            Poll::Pending => self.poll_write(cx).map(|written| written == Ok(false)),
+        });
+        let is_open = is_open.await;
+        let Some(client) = &mut self.client else { return };
+        client.pending.close = Some(Close::Now);
+        if let Some(candidate) = client.session.replica.take().filter(|_| is_open) {
+            self.node.observers.forget(&self.shared);
+            let input =
+                client.incoming.buffer[client.incoming.buffer.len() - client.incoming.pending_bytes()..].to_vec();
+            serve_replica(&self.node, &self.shared, (&mut self.stream, input), *candidate).await;
+        }
+    }
+
     /// WAIT may last for ever, so earlier replies are sent meanwhile, and the end of the connection ends it.
     async fn wait_until_acknowledged(&mut self, wanted: Acknowledged) {
         let (node, shared) = (self.node.clone(), self.shared.clone());
@@ -61,7 +80,10 @@ impl Connection {
             Poll::Ready(()) => Poll::Ready(true),
             Poll::Pending => self.poll_end_of_input(cx).map(|()| false),
         });
-        if !is_reached.await {
+        shared.note_paused(true);
+        let is_reached = is_reached.await;
+        shared.note_paused(false);
+        if !is_reached {
             return self.close_after_replies().await;
         }
         if let Some(client) = &mut self.client {

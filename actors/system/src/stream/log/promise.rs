@@ -2,13 +2,13 @@
 
 use simurgh_protocol::config::{AppendFsync, Config};
 
-/// What a reply promises about the log.
+/// What a reply promises about the append-only file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
-pub enum Mode {
-    /// There is no log.
+pub enum FsyncMode {
+    /// `appendonly no`.
     Off = 0,
-    /// Written before the reply unless the disk refuses, synced when the kernel likes.
+    /// Written before the reply unless the disk refuses; the kernel decides when to sync.
     No = 1,
     /// Written before the reply unless the disk refuses, synced within about a second.
     EverySecond = 2,
@@ -18,7 +18,7 @@ pub enum Mode {
     Always = 4,
 }
 
-impl Mode {
+impl FsyncMode {
     pub(super) fn from_bits(bits: u8) -> Self {
         match bits {
             1 => Self::No,
@@ -30,7 +30,7 @@ impl Mode {
     }
 }
 
-/// What must have become of a record before a reply that tells of it may leave, weakest first.
+/// The state that a record must reach before a reply that depends on it is sent, weakest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Promise {
     /// Written, or refused by the disk: reads go on when the disk is full, as in Redis.
@@ -42,27 +42,27 @@ pub enum Promise {
 }
 
 impl Promise {
-    /// What a client is promised that chose a mode for itself; none if its replies need not wait. The stronger of the two counts.
+    /// The stronger of the server's mode and the client's choice. `None` if replies need not wait.
     #[must_use]
-    pub fn of(in_force: Mode, chosen: Option<Mode>) -> Option<Self> {
+    pub fn of(in_force: FsyncMode, chosen: Option<FsyncMode>) -> Option<Self> {
         match (in_force, chosen) {
-            (Mode::Off, _) => None,
-            (Mode::Always, _) | (_, Some(Mode::Always)) => Some(Self::Synced),
-            (Mode::Write, _) | (_, Some(Mode::Write)) => Some(Self::InForce),
-            (Mode::No | Mode::EverySecond, _) => Some(Self::Attempted),
+            (FsyncMode::Off, _) => None,
+            (FsyncMode::Always, _) | (_, Some(FsyncMode::Always)) => Some(Self::Synced),
+            (FsyncMode::Write, _) | (_, Some(FsyncMode::Write)) => Some(Self::InForce),
+            (FsyncMode::No | FsyncMode::EverySecond, _) => Some(Self::Attempted),
         }
     }
 }
 
 /// What replies promise, by `appendonly` and `appendfsync`.
-pub(crate) fn mode_of(config: &Config) -> Mode {
+pub(crate) fn mode_of(config: &Config) -> FsyncMode {
     if !config.append_only {
-        return Mode::Off;
+        return FsyncMode::Off;
     }
     match config.append_fsync {
-        AppendFsync::Always => Mode::Always,
-        AppendFsync::Write => Mode::Write,
-        AppendFsync::EverySecond => Mode::EverySecond,
-        AppendFsync::No => Mode::No,
+        AppendFsync::Always => FsyncMode::Always,
+        AppendFsync::Write => FsyncMode::Write,
+        AppendFsync::EverySecond => FsyncMode::EverySecond,
+        AppendFsync::No => FsyncMode::No,
     }
 }

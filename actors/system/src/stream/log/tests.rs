@@ -3,7 +3,7 @@
 use super::*;
 
 /// How many groups a core leaves to the writer after this.
-fn left(log: &Log) -> u32 {
+fn left(log: &AofLog) -> u32 {
     let mut count = 0;
     while !log.is_disk_quick() {
         log.note_disk(QUICK_NS * 5, false);
@@ -14,7 +14,7 @@ fn left(log: &Log) -> u32 {
 
 #[test]
 fn a_slow_disk_holds_up_a_core_ever_more_rarely_and_a_quick_one_is_found_again() {
-    let log = Log::new(1);
+    let log = AofLog::new(1);
     assert!(log.is_disk_quick());
     let mut seen = Vec::new();
     for _ in 0..12 {

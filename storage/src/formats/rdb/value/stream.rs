@@ -30,12 +30,15 @@ pub(super) fn kind_of(stream: &Stream) -> u8 {
 }
 
 pub(super) fn write(out: &mut Sink<'_>, stream: &Stream) {
+    write_as(out, stream, consumers_have_active(&stream.groups));
+}
+
+pub(crate) fn write_as(out: &mut Sink<'_>, stream: &Stream, has_active: bool) {
     let (entries, groups) = (&stream.entries, &stream.groups);
     write_length(out, entries.nodes().len() as u64);
     entries.nodes().iter().for_each(|(id, node)| write_node(out, *id, node));
     write_counters(out, entries);
     write_length(out, groups.len() as u64);
-    let has_active = consumers_have_active(groups);
     groups.iter().for_each(|(name, group)| write_group(out, name, group, has_active));
 }
 

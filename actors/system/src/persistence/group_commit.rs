@@ -1,24 +1,24 @@
-//! Who shares a sync: how long the log waits, before it writes a group, for those who are about to add to it.
+//! Group commit: how long the writer waits for more records before it writes a group.
 //!
-//! Clients that wait for the disk send their next requests when they are answered, a moment after the next group could have been taken. Taken
-//! at once, it has only those who came during the last sync, and so parts of all clients take turns with the disk, each sync serving one. A wait
-//! of a fraction of a sync lets all of them share it. Where nobody comes back so soon, less and less is waited.
+//! Clients send their next request just after their reply. If the next group is taken at once, they miss it, and each sync serves
+//! only part of the clients. Waiting a fraction of a sync lets all of them share one. When clients do not return that soon, the
+//! writer waits ever more rarely.
 //!
-//! Where the disk is quick there is no time to be idle in: a core goes on while more comes in, and writes when nothing does.
+//! On a quick disk nothing sleeps: a core keeps serving while records arrive, and writes when they stop.
 
 use crate::stream::backoff::Backoff;
-use crate::stream::log::{Log, QUICK_NS};
+use crate::stream::log::{AofLog, QUICK_NS};
 use simurgh_kernel::{core, time};
 
-/// Who comes back comes so soon after the one before.
+/// The longest expected gap between two returning clients.
 const GAP_NS: u64 = 250_000;
-/// At most so many groups go without a wait after waits in vain.
+/// The most groups that skip the wait after useless waits.
 const LEFT_MAX: u32 = 64;
-/// For how long a core goes on at most.
+/// The longest time that a core puts off its write.
 const COMING_NS: u64 = 500_000;
 
-/// Lets this core do everything that there is to do until nothing is added to the log any more, or for a moment.
-pub(crate) async fn while_more_comes(log: &Log) {
+/// Yields to this core's other tasks until they append nothing more, for at most `COMING_NS`.
+pub(crate) async fn while_more_comes(log: &AofLog) {
     let until_ns = time::monotonic_ns() + COMING_NS;
     let mut appends = log.appends();
     loop {
@@ -30,17 +30,17 @@ pub(crate) async fn while_more_comes(log: &Log) {
     }
 }
 
-/// What is known of the last group, and whether waiting has paid.
+/// The timing of the last group, and whether waiting has helped.
 #[derive(Debug, Default)]
-pub(crate) struct Gathering {
-    /// How often something had been added to the log when the last group was taken.
+pub(crate) struct GroupCommit {
+    /// The count of appends when the last group was taken.
     taken: u64,
-    /// The same when the last group was answered, and once everybody in it has come back.
+    /// The count when that group was answered, and the count once all its clients have returned.
     answered: u64,
     expected: u64,
     answered_ns: u64,
     took_ns: u64,
-    /// What had been added at the last look, and when the last of it came.
+    /// The count at the last check, and when it last grew.
     seen: u64,
     came_ns: u64,
     has_waited: bool,
@@ -48,13 +48,13 @@ pub(crate) struct Gathering {
     without: Backoff<LEFT_MAX>,
 }
 
-impl Gathering {
-    /// A group is taken when something has been added `appends` times; how often that was for this group.
+impl GroupCommit {
+    /// Returns the number of appends in the group that is taken now.
     pub fn take(&mut self, appends: u64) -> u64 {
         appends - std::mem::replace(&mut self.taken, appends)
     }
 
-    /// A group has been written and those who waited for it are answered.
+    /// Notes that a group was written and its replies were released.
     pub fn answer(&mut self, group: u64, appends: u64, took_ns: u64, now_ns: u64) {
         (self.answered, self.expected) = (appends, appends + group);
         (self.answered_ns, self.took_ns) = (now_ns, took_ns);
@@ -70,7 +70,7 @@ impl Gathering {
         if appends > self.seen {
             (self.seen, self.came_ns) = (appends, now_ns);
         }
-        // The first takes as long as a reply and a request; the others follow closely.
+        // The first client needs a round trip; the others follow closely.
         let gap_ns = if self.seen == self.answered { self.took_ns / 4 } else { GAP_NS };
         let is_late = now_ns >= self.answered_ns + self.took_ns / 2 || now_ns >= self.came_ns + gap_ns;
         if appends < self.expected && !is_late {
@@ -92,10 +92,10 @@ mod tests {
     const SYNC_NS: u64 = 4_000_000;
     const STEP_NS: u64 = 50_000;
 
-    /// Clients that send again `back_ns` after they are answered: how many a sync serves at last.
+    /// How many clients share a sync in the end, if each sends again `back_ns` after its reply.
     fn served(clients: u64, back_ns: u64) -> u64 {
-        let (mut gathering, mut now_ns, mut appends) = (Gathering::default(), 0, 1);
-        // When those come who do not wait for the disk.
+        let (mut group_commit, mut now_ns, mut appends) = (GroupCommit::default(), 0, 1);
+        // Arrival times of the clients that are not waiting for the disk.
         let mut coming: Vec<u64> = (1..clients).map(|client| client * 10_000).collect();
         let mut group = 0;
         for _ in 0..200 {
@@ -105,39 +105,39 @@ mod tests {
                 *appends += (before - coming.len()) as u64;
             };
             come(now_ns, &mut appends);
-            while gathering.waits(appends, now_ns) {
+            while group_commit.waits(appends, now_ns) {
                 now_ns += STEP_NS;
                 come(now_ns, &mut appends);
             }
-            group = gathering.take(appends);
+            group = group_commit.take(appends);
             if group == 0 {
                 now_ns += STEP_NS;
                 continue;
             }
             now_ns += SYNC_NS;
             come(now_ns, &mut appends);
-            gathering.answer(group, appends, SYNC_NS, now_ns);
+            group_commit.answer(group, appends, SYNC_NS, now_ns);
             coming.extend((0..group).map(|client| now_ns + back_ns + client * 10_000));
         }
         group
     }
 
     #[test]
-    fn all_who_come_back_soon_share_one_sync() {
+    fn clients_that_return_soon_share_one_sync() {
         assert_eq!(served(50, 200_000), 50);
         assert_eq!(served(1, 200_000), 1);
     }
 
     #[test]
-    fn who_does_not_come_back_is_waited_for_ever_more_rarely() {
-        let (mut gathering, mut waits, mut now_ns) = (Gathering::default(), 0, 0);
+    fn useless_waits_become_rare() {
+        let (mut group_commit, mut waits, mut now_ns) = (GroupCommit::default(), 0, 0);
         for _ in 0..1000 {
-            let group = gathering.take(10);
-            gathering.answer(group.max(10), 10, SYNC_NS, now_ns);
-            if gathering.waits(10, now_ns) {
+            let group = group_commit.take(10);
+            group_commit.answer(group.max(10), 10, SYNC_NS, now_ns);
+            if group_commit.waits(10, now_ns) {
                 waits += 1;
                 now_ns += SYNC_NS;
-                assert!(!gathering.waits(10, now_ns), "a quarter of a sync is enough");
+                assert!(!group_commit.waits(10, now_ns), "a quarter of a sync is enough");
             }
             now_ns += SYNC_NS;
         }
@@ -145,13 +145,13 @@ mod tests {
     }
 
     #[test]
-    fn a_quick_disk_and_a_client_after_a_pause_wait_for_nobody() {
-        let mut gathering = Gathering::default();
-        gathering.answer(10, 10, QUICK_NS / 2, 0);
-        assert!(!gathering.waits(10, 1));
-        gathering.answer(10, 10, SYNC_NS, 0);
-        assert!(!gathering.waits(11, SYNC_NS * 100));
-        gathering.answer(10, 20, SYNC_NS, SYNC_NS * 101);
-        assert!(gathering.waits(20, SYNC_NS * 101), "that was no wait in vain");
+    fn a_quick_disk_and_a_client_after_a_pause_cause_no_wait() {
+        let mut group_commit = GroupCommit::default();
+        group_commit.answer(10, 10, QUICK_NS / 2, 0);
+        assert!(!group_commit.waits(10, 1));
+        group_commit.answer(10, 10, SYNC_NS, 0);
+        assert!(!group_commit.waits(11, SYNC_NS * 100));
+        group_commit.answer(10, 20, SYNC_NS, SYNC_NS * 101);
+        assert!(group_commit.waits(20, SYNC_NS * 101), "that was no wait in vain");
     }
 }

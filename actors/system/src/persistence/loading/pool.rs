@@ -1,11 +1,11 @@
-//! The workers as the reader sees them.
+//! The pool of loading workers.
 //!
-//! Entries and records gather in a batch for each worker, which goes into its queue when it is large enough. What needs shards of
-//! several workers is run by the reader itself, when the workers have done all before it and handed their shards over; it keeps
-//! them for a while, as such records seldom come alone.
+//! Keys and records are batched for each worker. A record that needs the shards of several workers runs on the reader, after the
+//! workers have caught up and handed over their shards. The reader keeps them for a while, because such records usually come in
+//! runs.
 
-use super::worker::{Batch, Entry, Job, Record, Worker};
-use super::{Ground, RecoveryError};
+use super::worker::{BatchedKey, BatchedRecord, LoadBatch, LoadWorker, WorkerMessage};
+use super::{LoadContext, RecoveryError};
 use crate::shards::placement::place;
 use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_kernel::rehearsal::{Mistake, has};
@@ -18,7 +18,7 @@ use simurgh_storage::rdb::read::RawKey;
 use std::borrow::Cow;
 use std::sync::{Arc, Mutex, PoisonError};
 
-/// Bytes and items of a batch from which it is sent.
+/// A batch is sent when it reaches this many bytes or items.
 const BATCH_BYTES: usize = 256 << 10;
 const BATCH_ITEMS: usize = 4096;
 /// Batches that wait for a worker.
@@ -26,30 +26,30 @@ const QUEUE: usize = 4;
 /// How many records in a row must need one worker only before the workers get their shards back.
 const ALONE: u32 = 1000;
 
-/// What stopped a worker.
-pub(super) type Failure = Arc<Mutex<Option<RecoveryError>>>;
+/// The error that stopped a worker.
+pub(super) type WorkerFailure = Arc<Mutex<Option<RecoveryError>>>;
 
 /// The workers.
-pub(crate) struct Crew {
-    ground: Arc<Ground>,
+pub(crate) struct WorkerPool {
+    context: Arc<LoadContext>,
     cores: Vec<Core>,
-    queues: Vec<mpsc::Sender<Job>>,
+    queues: Vec<mpsc::Sender<WorkerMessage>>,
     /// The batch of each worker that is being filled.
-    batches: Vec<Batch>,
-    /// The shards of each worker, as bits.
+    batches: Vec<LoadBatch>,
+    /// The shards of each worker.
     masks: Vec<ShardSet>,
-    /// While the reader runs records itself: with all shards, and how many that need one worker may come until they go back.
-    alone: Option<(Worker, u32)>,
-    failure: Failure,
+    /// Set while the reader has all shards, with the number of one-worker records left before it returns them.
+    alone: Option<(LoadWorker, u32)>,
+    failure: WorkerFailure,
 }
 
-impl Crew {
-    /// Starts as many workers as there are processors, and shares the shards out.
-    pub fn start(ground: &Arc<Ground>, workers: usize) -> Result<Self, RecoveryError> {
-        let workers = workers.clamp(1, ground.layout.shards);
-        let failure = Failure::default();
-        let mut crew = Self {
-            ground: ground.clone(),
+impl WorkerPool {
+    /// Starts the workers, at most one for each shard.
+    pub fn start(context: &Arc<LoadContext>, workers: usize) -> Result<Self, RecoveryError> {
+        let workers = workers.clamp(1, context.layout.shards);
+        let failure = WorkerFailure::default();
+        let mut pool = Self {
+            context: context.clone(),
             cores: Vec::new(),
             queues: Vec::new(),
             batches: Vec::new(),
@@ -60,17 +60,17 @@ impl Crew {
         for index in 0..workers {
             let core = Core::start("load", index).map_err(RecoveryError::Thread)?;
             let (queue, jobs) = mpsc::channel(QUEUE);
-            let worker = Worker::new(ground, workers);
-            let failure = crew.failure.clone();
+            let worker = LoadWorker::new(context, workers);
+            let failure = pool.failure.clone();
             core.spawn(abort_on_panic(async move { worker.run(jobs, failure).await }));
-            crew.cores.push(core);
-            crew.queues.push(queue);
-            crew.batches.push(Batch::default());
+            pool.cores.push(core);
+            pool.queues.push(queue);
+            pool.batches.push(LoadBatch::default());
         }
-        for shard in 0..ground.layout.shards {
-            crew.masks[shard % workers].insert(shard);
+        for shard in 0..context.layout.shards {
+            pool.masks[shard % workers].insert(shard);
         }
-        Ok(crew)
+        Ok(pool)
     }
 
     /// Hands the shards to the workers.
@@ -81,7 +81,7 @@ impl Crew {
             shares[index % workers].push(shard);
         }
         for (index, share) in shares.into_iter().enumerate() {
-            self.send(index, Job::Return(share)).await?;
+            self.send(index, WorkerMessage::Return(share)).await?;
         }
         Ok(())
     }
@@ -95,7 +95,7 @@ impl Crew {
         for index in 0..self.queues.len() {
             self.send_batch(index).await?;
             let (answer, share) = oneshot::channel();
-            self.send(index, Job::Lend(answer)).await?;
+            self.send(index, WorkerMessage::Lend(answer)).await?;
             answers.push(share);
         }
         let mut shards = Vec::new();
@@ -106,7 +106,7 @@ impl Crew {
         Ok(shards)
     }
 
-    /// The workers have their shards, whatever the records before needed.
+    /// Returns the shards to the workers if the reader has them.
     pub async fn resume(&mut self) -> Result<(), RecoveryError> {
         if self.alone.is_some() {
             let shards = self.gather().await?;
@@ -116,13 +116,13 @@ impl Crew {
     }
 
     /// A worker with all shards, once everything sent before is done.
-    pub(super) async fn all_shards(&mut self) -> Result<&mut Worker, RecoveryError> {
-        let mut worker = Worker::new(&self.ground, 1);
+    pub(super) async fn all_shards(&mut self) -> Result<&mut LoadWorker, RecoveryError> {
+        let mut worker = LoadWorker::new(&self.context, 1);
         worker.take(self.gather().await?);
         Ok(&mut self.alone.insert((worker, ALONE)).0)
     }
 
-    /// Sends what has gathered, so that a batch holds items of one file only.
+    /// Sends the open batches, so that a batch holds items of one file only.
     pub async fn flush(&mut self) -> Result<(), RecoveryError> {
         for index in 0..self.queues.len() {
             self.send_batch(index).await?;
@@ -130,30 +130,30 @@ impl Crew {
         Ok(())
     }
 
-    /// So many keys will come into a database.
+    /// Reserves room for `keys` keys in a database.
     pub async fn expect(&mut self, database: usize, keys: usize) -> Result<(), RecoveryError> {
         for index in 0..self.queues.len() {
             self.send_batch(index).await?;
-            self.send(index, Job::Expect { database, keys }).await?;
+            self.send(index, WorkerMessage::Expect { database, keys }).await?;
         }
         Ok(())
     }
 
-    /// A key of a snapshot.
+    /// Queues a key of a snapshot.
     pub async fn insert(&mut self, raw: &RawKey<'_>, path: &Arc<str>) -> Result<(), RecoveryError> {
-        if raw.database as usize >= self.ground.layout.databases {
-            let databases = self.ground.layout.databases;
+        if raw.database as usize >= self.context.layout.databases {
+            let databases = self.context.layout.databases;
             return Err(RecoveryError::Databases { path: path.to_string(), offset: raw.offset, databases });
         }
-        let key = self.ground.layout.hasher.key(&raw.key);
-        let shard = self.ground.layout.shard_of(&key);
+        let key = self.context.layout.hasher.key(&raw.key);
+        let shard = self.context.layout.shard_of(&key);
         let index = shard % self.queues.len();
         let batch = &mut self.batches[index];
         batch.path.get_or_insert_with(|| path.clone());
         let start = batch.bytes.len();
         batch.bytes.extend_from_slice(&raw.key);
         batch.bytes.extend_from_slice(raw.value);
-        batch.entries.push(Entry {
+        batch.entries.push(BatchedKey {
             hash: key.hash,
             start,
             key: raw.key.len(),
@@ -170,7 +170,7 @@ impl Crew {
         Ok(())
     }
 
-    /// A command of the log.
+    /// Queues or runs a record.
     pub async fn run(
         &mut self,
         command: DataCommand,
@@ -179,11 +179,11 @@ impl Crew {
         offset: u64,
         path: &Arc<str>,
     ) -> Result<(), RecoveryError> {
-        let placement = place(Command::Data(command), args, &self.ground.layout);
+        let placement = place(Command::Data(command), args, &self.context.layout);
         let (first_hash, shards) = (placement.first_hash(), placement.shards());
         let index = shards.iter().next().unwrap_or(0) % self.queues.len();
         let has_one_worker = !shards.is_empty() && self.masks[index].covers(shards);
-        let record = Record { command, database, offset, first_hash, arguments: 0..args.len() };
+        let record = BatchedRecord { command, database, offset, first_hash, arguments: 0..args.len() };
         match &mut self.alone {
             Some((_, 0)) if has_one_worker => self.resume().await?,
             Some((worker, left)) => {
@@ -216,7 +216,7 @@ impl Crew {
             batch.ranges.push(Range { start, length: word.len() as u32 });
             batch.bytes.extend_from_slice(word);
         }
-        batch.records.push(Record { arguments: first..batch.ranges.len(), ..record });
+        batch.records.push(BatchedRecord { arguments: first..batch.ranges.len(), ..record });
         if batch.bytes.len() >= BATCH_BYTES || batch.records.len() >= BATCH_ITEMS {
             self.send_batch(index).await?;
         }
@@ -228,28 +228,28 @@ impl Crew {
             return Ok(());
         }
         let batch = std::mem::take(&mut self.batches[index]);
-        self.send(index, Job::Build(batch)).await
+        self.send(index, WorkerMessage::Build(batch)).await
     }
 
-    async fn send(&mut self, index: usize, job: Job) -> Result<(), RecoveryError> {
+    async fn send(&mut self, index: usize, job: WorkerMessage) -> Result<(), RecoveryError> {
         if self.queues[index].send(job).await.is_ok() { Ok(()) } else { Err(self.take_failure()) }
     }
 
-    /// Why a worker is gone.
+    /// The error of the worker that has ended.
     fn take_failure(&self) -> RecoveryError {
         let failure = self.failure.lock().unwrap_or_else(PoisonError::into_inner).take();
         failure.expect("a worker that ends while it has a queue says why")
     }
 }
 
-impl Drop for Crew {
-    /// The threads end when they have finished the batch that they are at.
+impl Drop for WorkerPool {
+    /// Each thread ends after its current batch.
     fn drop(&mut self) {
         self.cores.iter().for_each(Core::stop);
     }
 }
 
-/// A word of a record: as it is, unless a mistake about times to live is planted; nothing if it goes with the one before it.
+/// Returns the word unchanged, unless a planted mistake alters or drops an expiry.
 fn mistaken(is_time: bool, word: &[u8]) -> Option<Cow<'_, [u8]>> {
     if is_time && has(Mistake::ForgottenTimeToLive) {
         return None;

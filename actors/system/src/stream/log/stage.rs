@@ -1,4 +1,4 @@
-//! The life of the append-only file, as a state machine.
+//! The stages of the append-only file, as a state machine.
 //!
 //! ```text
 //! Off ──Enabled──> Scheduled ──Cut──> Opening ──Opened──> Starting ──BaseInstalled──> On
@@ -13,7 +13,7 @@ use simurgh_kernel::rehearsal::{Mistake, has};
 
 /// The state of the append-only file. A restart finds the current data in `On` only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Life {
+pub(crate) enum AofStage {
     /// The node is loading its data; `appendonly` takes effect afterwards.
     Loading,
     /// `appendonly no`.
@@ -32,7 +32,7 @@ pub(crate) enum Life {
 
 /// What changes the state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Event {
+pub(crate) enum AofEvent {
     /// Loading has ended, with or without an open increment.
     Loaded { has_file: bool },
     /// `CONFIG SET appendonly yes`.
@@ -53,20 +53,23 @@ pub(crate) enum Event {
     FileLost,
 }
 
-impl Life {
+impl AofStage {
     /// The state after `event`.
-    pub fn after(self, event: Event) -> Self {
+    pub fn after(self, event: AofEvent) -> Self {
         match (self, event) {
-            (Self::Loading, Event::Loaded { has_file: true }) | (Self::Starting, Event::BaseInstalled) => Self::On,
-            (Self::Loading, Event::Disabled) => self,
-            (Self::Loading, Event::Loaded { has_file: false }) | (_, Event::Disabled) => Self::Off,
-            (Self::Off, Event::Enabled) | (Self::Opening | Self::Starting, Event::RewriteCancelled) => Self::Scheduled,
-            (Self::Scheduled | Self::Failed, Event::Cut) => Self::Opening,
-            (Self::Opening, Event::Opened) => Self::Starting,
-            (Self::Opening | Self::Starting, Event::RewriteFailed) | (Self::Starting | Self::On, Event::FileLost) => {
-                Self::Failed
+            (Self::Loading, AofEvent::Loaded { has_file: true }) | (Self::Starting, AofEvent::BaseInstalled) => {
+                Self::On
             }
-            (Self::Scheduled, Event::BaseInstalled) if has(Mistake::StaleRewrite) => Self::On,
+            (Self::Loading, AofEvent::Disabled) => self,
+            (Self::Loading, AofEvent::Loaded { has_file: false }) | (_, AofEvent::Disabled) => Self::Off,
+            (Self::Off, AofEvent::Enabled) | (Self::Opening | Self::Starting, AofEvent::RewriteCancelled) => {
+                Self::Scheduled
+            }
+            (Self::Scheduled | Self::Failed, AofEvent::Cut) => Self::Opening,
+            (Self::Opening, AofEvent::Opened) => Self::Starting,
+            (Self::Opening | Self::Starting, AofEvent::RewriteFailed)
+            | (Self::Starting | Self::On, AofEvent::FileLost) => Self::Failed,
+            (Self::Scheduled, AofEvent::BaseInstalled) if has(Mistake::StaleRewrite) => Self::On,
             _ => self,
         }
     }
@@ -84,30 +87,30 @@ impl Life {
 
 #[cfg(all(test, not(madsim)))]
 mod tests {
-    use super::Event::{BaseInstalled, Cut, Disabled, Enabled, FileLost, Opened, RewriteCancelled, RewriteFailed};
+    use super::AofEvent::{BaseInstalled, Cut, Disabled, Enabled, FileLost, Opened, RewriteCancelled, RewriteFailed};
     use super::*;
 
-    fn after(life: Life, events: &[Event]) -> Life {
-        events.iter().copied().fold(life, Life::after)
+    fn after(stage: AofStage, events: &[AofEvent]) -> AofStage {
+        events.iter().copied().fold(stage, AofStage::after)
     }
 
     #[test]
     fn a_rewrite_from_before_a_switch_off_starts_nothing() {
-        for life in [Life::Opening, Life::Starting, Life::On] {
+        for stage in [AofStage::Opening, AofStage::Starting, AofStage::On] {
             for end in [BaseInstalled, RewriteCancelled, RewriteFailed] {
-                assert_eq!(after(life, &[Disabled, Enabled, Opened, end]), Life::Scheduled);
+                assert_eq!(after(stage, &[Disabled, Enabled, Opened, end]), AofStage::Scheduled);
             }
         }
     }
 
     #[test]
     fn a_lost_file_is_replaced_only_by_a_rewrite_that_begins_later() {
-        assert_eq!(after(Life::On, &[Cut, Opened, FileLost, BaseInstalled]), Life::Failed);
-        assert_eq!(after(Life::On, &[FileLost, Cut, Opened, BaseInstalled]), Life::On);
+        assert_eq!(after(AofStage::On, &[Cut, Opened, FileLost, BaseInstalled]), AofStage::Failed);
+        assert_eq!(after(AofStage::On, &[FileLost, Cut, Opened, BaseInstalled]), AofStage::On);
     }
 
     #[test]
     fn a_failed_rewrite_leaves_a_working_file_on() {
-        assert_eq!(after(Life::On, &[Cut, RewriteFailed]), Life::On);
+        assert_eq!(after(AofStage::On, &[Cut, RewriteFailed]), AofStage::On);
     }
 }

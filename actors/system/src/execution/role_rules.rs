@@ -1,0 +1,78 @@
+//! The admission rules of replication: what a replica refuses, and when a primary has too few replicas.
+
+use crate::client::Client;
+use simurgh_protocol::CommandError;
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin};
+use simurgh_scripting::ScriptFlags;
+use std::sync::atomic::Ordering::Relaxed;
+
+const READ_ONLY: CommandError = CommandError::Text("READONLY You can't write against a read only replica.");
+const NO_REPLICAS: CommandError = CommandError::Text("NOREPLICAS Not enough good replicas to write.");
+const LINK_DOWN: CommandError =
+    CommandError::Text("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.");
+const NO_BASE: CommandError = CommandError::Text("LOADING the append-only file is being rewritten after a full sync");
+
+/// A primary changes data, functions and scripts, and publishes. It cannot administer its replicas.
+pub(super) fn check_from_primary(command: Command) -> Result<(), CommandError> {
+    let is_allowed = matches!(command, Command::Data(_))
+        || (command.has(CommandTraits::REPLICATED) && !command.has(CommandTraits::RUNS_SCRIPT))
+        || matches!(command.spec().name, "multi" | "exec" | "select" | "ping" | "script|load" | "script|flush");
+    if is_allowed { Ok(()) } else { Err(CommandError::Text("ERR this command is not accepted from a primary")) }
+}
+
+impl Client {
+    /// Whether any rule of this file may refuse a command.
+    #[inline]
+    pub(super) fn has_role_rules(&self) -> bool {
+        let replication = &self.node.store.replication;
+        replication.is_replica()
+            | replication.awaits_base.load(Relaxed)
+            | (self.live.config.replication.replicas_min > 0)
+    }
+
+    /// Whether this node takes a write in its role.
+    #[cold]
+    pub(super) fn check_role(&self) -> Result<(), CommandError> {
+        let (store, config) = (&self.node.store, &self.live.config.replication);
+        if store.replication.is_replica() {
+            return if config.is_read_only { Err(READ_ONLY) } else { Ok(()) };
+        }
+        // A crash would bring back the data from before the sync, without this write.
+        if store.awaits_base() {
+            return Err(NO_BASE);
+        }
+        if store.replication.peers().good(config.lag_seconds_max) < config.replicas_min {
+            Err(NO_REPLICAS)
+        } else {
+            Ok(())
+        }
+    }
+
+    /// Whether `replica-serve-stale-data no` refuses reads now.
+    pub(super) fn is_stale(&self) -> bool {
+        !self.live.config.replication.serves_stale_data && self.node.store.replication.peers().is_link_down()
+    }
+
+    /// On a stale replica, refuses the commands that lack the flag `stale`. A transaction is judged as a whole.
+    #[cold]
+    pub(super) fn check_stale(&self, origin: Origin, command: Command) -> Result<(), CommandError> {
+        let queued = self.transaction_run_by(command).into_iter().flat_map(|transaction| transaction.commands());
+        let mut commands = queued.map(|(command, _)| command).chain([command]);
+        if origin == Origin::Transaction || commands.all(|command| command.spec().flags.contains(CommandFlags::STALE)) {
+            return Ok(());
+        }
+        Err(if origin == Origin::Script {
+            CommandError::Text("ERR Can not execute the command on a stale replica")
+        } else {
+            LINK_DOWN
+        })
+    }
+
+    /// The same rules for a script as a whole.
+    pub(super) fn check_script_role(&self, flags: ScriptFlags) -> Result<(), CommandError> {
+        if flags.are_given && !flags.no_writes {
+            self.check_role()?;
+        }
+        if self.is_stale() && !(flags.are_given && flags.allow_stale) { Err(LINK_DOWN) } else { Ok(()) }
+    }
+}

@@ -1,0 +1,108 @@
+//! Snapshots of a full sync: making one for a replica, and replacing the data with one from a primary.
+
+use super::loading::LoadedData;
+use super::output::{SnapshotTarget, describe};
+use super::{PendingSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, Store};
+use crate::shards::ShardHold;
+use crate::stream::StreamHead;
+use crate::stream::log::AofStage;
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_kernel::sync::oneshot;
+use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::rdb::write::RdbWriter;
+use simurgh_storage::snapshot::{RdbDialect, SnapshotPlan};
+use simurgh_storage::{Shard, Shards};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+const SYNC_FILE_PREFIX: &str = "temp-full-sync-";
+
+/// A snapshot for one replica.
+pub(crate) struct SyncTransfer {
+    pub target: SnapshotTarget,
+    /// Where the replica's stream begins.
+    pub head: StreamHead,
+    pub dialect: RdbDialect,
+}
+
+/// The temporary file for the replica with this client id.
+pub(crate) fn sync_file_name(client: u64) -> String {
+    format!("{SYNC_FILE_PREFIX}{client}.rdb")
+}
+
+/// Deletes the temporary files that a crash has left. A file that stays only takes space.
+pub(crate) async fn discard_sync_files(store: &Store) {
+    let names = store.disk.list("").await.unwrap_or_default();
+    for name in names.iter().filter(|name| name.starts_with(SYNC_FILE_PREFIX)) {
+        let _ = store.disk.unlink(name).await;
+    }
+}
+
+/// A snapshot without keys.
+pub(crate) fn keyless_snapshot(store: &Store, has_functions: bool) -> Vec<u8> {
+    let (live, mut bytes) = (store.configuration.current(), Vec::new());
+    let mut writer = RdbWriter::begin(&mut bytes, &describe(store, &live.config.advertised_version));
+    for library in store.scripting.libraries().all().filter(|_| has_functions) {
+        writer.library(&mut bytes, &library.source);
+    }
+    writer.end(&mut bytes);
+    bytes
+}
+
+/// The snapshotter's part.
+pub(super) async fn send(store: &Arc<Store>, begun: &mut PendingSnapshot) -> SnapshotOutcome {
+    let target = begun.transfer.take().ok_or(SnapshotError::Cancelled)?.target;
+    let written = super::snapshotter::write(store, &target, begun, None).await;
+    if let (SnapshotTarget::File(path), Err(_)) = (&target, &written) {
+        let _ = store.disk.unlink(path).await;
+    }
+    written.map(drop)
+}
+
+impl Store {
+    /// As [`Store::begin_snapshot`], for a replica.
+    pub(crate) fn begin_transfer(
+        &self,
+        shards: &mut dyn Shards,
+        transfer: SyncTransfer,
+    ) -> Option<(Arc<SnapshotPlan>, oneshot::Receiver<SnapshotOutcome>)> {
+        let (begun, ended) = self.cut(shards, SnapshotJob::FullSync, Some(transfer))?;
+        let plan = begun.active.plan.clone();
+        self.hand_to_snapshotter(begun);
+        Some((plan, ended))
+    }
+
+    /// Replaces the data with a primary's. The append-only file keeps the old data, and the old offset, until a new base is whole.
+    pub(crate) fn adopt_snapshot(
+        self: &Arc<Self>,
+        held: &mut ShardHold<'_>,
+        loaded: LoadedData,
+        id: ReplicationId,
+        offset: u64,
+    ) {
+        if self.log.stage() != AofStage::Off && !ReplicationMistake::StaleFile.is_planted() {
+            let _peers = self.replication.peers();
+            self.disable_aof();
+            self.enable_aof();
+            self.replication.awaits_base.store(true, Ordering::Release);
+        }
+        self.stream.restart_at(id, offset, loaded.origin.database);
+        self.stats.changes.add(1 + loaded.shards.iter().map(Shard::keys).sum::<usize>() as u64);
+        super::reload::replace(self, held, loaded.shards);
+        loaded.functions.install();
+        (0..self.layout.shards).for_each(|index| self.memory.publish(held.get(index)));
+        self.persistence.state().save_scheduled |= !self.configuration.current().config.save_points.is_empty();
+        self.persistence.wake.notify_one();
+    }
+
+    /// Whether the append-only file still holds the data from before a full sync.
+    pub(crate) fn awaits_base(&self) -> bool {
+        let awaits = &self.replication.awaits_base;
+        if awaits.load(Ordering::Acquire) {
+            // The lock keeps this from clearing the flag of a newer sync.
+            let _peers = self.replication.peers();
+            awaits.store(self.log.stage().lacks_base(), Ordering::Release);
+        }
+        awaits.load(Ordering::Acquire)
+    }
+}

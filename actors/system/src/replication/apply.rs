@@ -1,0 +1,118 @@
+//! Applies batches of a primary's commands, and decides when to acknowledge them.
+//!
+//! A batch holds all shards, so a snapshot or a change of role always finds the data exactly at the stream's offset.
+
+use super::LinkError;
+use crate::client::Client;
+use crate::shards::hold_all;
+use crate::stream::StreamHead;
+use crate::stream::log::AofStage;
+use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
+use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_kernel::time;
+use std::collections::VecDeque;
+use std::time::Duration;
+
+/// How many acknowledged offsets are remembered until the disk has synced them.
+const UNSYNCED_MAX: usize = 64;
+
+pub(super) struct StreamApplier {
+    client: Box<Client>,
+    epoch: u64,
+    /// An acknowledgement is due at once: after the sync, and after GETACK.
+    is_asked: bool,
+    /// The offset of the last such request. WAITAOF may wait for it, so its sync is reported at once too.
+    asked_offset: u64,
+    synced: Option<u64>,
+    unsynced: VecDeque<StreamHead>,
+}
+
+fn too_few_databases() -> LinkError {
+    LinkError::Refused("the primary uses a database that this server lacks. Raise the directive databases".to_owned())
+}
+
+impl StreamApplier {
+    pub fn new(client: Client, epoch: u64) -> Result<Self, LinkError> {
+        let mut client = Box::new(client);
+        (client.session.authenticated, client.session.is_primary) = (true, true);
+        if !ReplicationMistake::ForgottenDatabase.is_planted() {
+            client.session.database = client.node.store.stream.head().database as usize;
+        }
+        if client.session.database >= client.node.store.layout.databases {
+            return Err(too_few_databases());
+        }
+        Ok(Self { client, epoch, is_asked: true, asked_offset: 0, synced: None, unsynced: VecDeque::new() })
+    }
+
+    /// Returns false, and applies nothing, during CLIENT PAUSE or while the disk takes no more.
+    pub async fn apply(&mut self, commands: StreamCommands<'_>) -> Result<bool, LinkError> {
+        let (node, client) = (self.client.node.clone(), &mut self.client);
+        client.begin_primary_batch();
+        let mut held = hold_all(&node.store.shards).await;
+        node.check_epoch(self.epoch)?;
+        if node.store.pause.is_active() || node.store.log.refuses() || node.store.is_congested() {
+            return Ok(false);
+        }
+        let _guard = AbortOnUnwind::new();
+        client.begin_primary_hold();
+        for (args, raw) in commands.iter() {
+            if args.is(0, "REPLCONF") {
+                self.is_asked = true;
+            } else if !client.run_from_primary(&mut held, &args, raw) && args.is(0, "SELECT") {
+                // The next commands would change the wrong database.
+                node.store.stream.forget_history();
+                client.end_primary_batch(&mut held, &[]);
+                return Err(too_few_databases());
+            }
+            if ReplicationMistake::HalfTransaction.is_planted() {
+                drop(held);
+                time::sleep(Duration::from_millis(1)).await;
+                held = hold_all(&node.store.shards).await;
+            }
+        }
+        let is_dropped = ReplicationMistake::UncountedPing.is_planted() && commands.bytes == b"*1\r\n$4\r\nPING\r\n";
+        client.end_primary_batch(&mut held, if is_dropped { &[] } else { commands.bytes });
+        Ok(true)
+    }
+
+    /// Whether the primary may be waiting for a sync that is on its way.
+    pub fn awaits_sync(&self) -> bool {
+        self.unsynced.front().is_some_and(|head| head.offset <= self.asked_offset)
+    }
+
+    /// The acknowledgement to send now, if any. Like a reply, it waits for the append-only file.
+    pub async fn acknowledgement(&mut self, is_due: bool) -> Option<Vec<u8>> {
+        let is_awaited = self.awaits_sync();
+        if !(self.note_syncs() && is_awaited || self.is_asked || is_due) {
+            return None;
+        }
+        let store = self.client.node.store.clone();
+        let head = store.stream.head();
+        store.log.until_kept(self.client.shared.core, head.file_position).await;
+        if std::mem::take(&mut self.is_asked) {
+            self.asked_offset = head.offset;
+        }
+        self.unsynced.truncate(UNSYNCED_MAX - 1);
+        self.unsynced.push_back(head);
+        self.note_syncs();
+        Some(ReplicaReport { applied: Some(head.offset), synced: self.synced }.encode())
+    }
+
+    /// Returns whether more of the stream is on the disk than before.
+    fn note_syncs(&mut self) -> bool {
+        // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
+        let (log, before) = (&self.client.node.store.log, self.synced);
+        let (position, stage) = (log.synced(), log.stage());
+        while let Some(head) =
+            self.unsynced.pop_front_if(|head| stage == AofStage::On && head.file_position <= position)
+        {
+            self.synced = Some(head.offset);
+        }
+        if stage == AofStage::Off {
+            self.unsynced.clear();
+            self.synced = None;
+        }
+        self.synced > before
+    }
+}

@@ -1,0 +1,69 @@
+//! Replication: the links to replicas, the link to a primary, and changes of role. `docs/replication.md` has the promises.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `role` | promotion and demotion |
+//! | `replica_link` | a primary's connection to one replica |
+//! | `send_snapshot` | a full sync on that connection |
+//! | `heartbeat` | PINGs, the lifetime of the backlog |
+//! | `primary_link` | a replica's connection to its primary |
+//! | `receive_snapshot` | a full sync on that connection |
+//! | `apply` | batches of the primary's commands, and acknowledgements |
+//! | `failover` | FAILOVER |
+//!
+//! The role changes only while all shards are held, and each change starts a new epoch. The link to a primary checks its epoch
+//! while it holds the shards, so nothing from a former primary is applied after REPLICAOF has answered.
+
+mod apply;
+mod failover;
+mod heartbeat;
+mod primary_link;
+mod receive_snapshot;
+mod replica_link;
+mod role;
+mod send_snapshot;
+
+pub(crate) use heartbeat::run_heartbeat;
+pub(crate) use primary_link::follow_primaries;
+pub(crate) use replica_link::serve_replica;
+
+use crate::persistence::SnapshotError;
+use crate::persistence::loading::RecoveryError;
+use crate::stream::SubscriptionEnd;
+use simurgh_cluster::replication::PeerError;
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
+
+/// Why a link ended.
+#[derive(Debug, thiserror::Error)]
+enum LinkError {
+    #[error("the peer closed the connection")]
+    Closed,
+    #[error("this server closed the connection")]
+    Killed,
+    #[error("the peer made no progress for repl-timeout seconds")]
+    Timeout,
+    #[error("{0}")]
+    Refused(String),
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error(transparent)]
+    Peer(#[from] PeerError),
+    #[error(transparent)]
+    Subscription(#[from] SubscriptionEnd),
+    #[error("the snapshot failed: {0}")]
+    Snapshot(#[from] SnapshotError),
+    #[error(transparent)]
+    Load(#[from] RecoveryError),
+}
+
+/// The result of `work`, or nothing if `stop` is ready first.
+async fn unless<T>(stop: impl Future<Output = ()>, work: impl Future<Output = T>) -> Option<T> {
+    let (mut stop, mut work) = (pin!(stop), pin!(work));
+    poll_fn(|cx| match stop.as_mut().poll(cx) {
+        Poll::Ready(()) => Poll::Ready(None),
+        Poll::Pending => work.as_mut().poll(cx).map(Some),
+    })
+    .await
+}

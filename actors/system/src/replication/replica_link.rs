@@ -1,0 +1,264 @@
+//! A primary's connection to one replica, from PSYNC on.
+//!
+//! Bytes leave only when the append-only file keeps the same promise for them as for a reply, so a replica never shows a write
+//! that a crash of the primary would undo. Whatever the link waits for, it also reads acknowledgements and checks its limits.
+
+use super::LinkError;
+use crate::node::Node;
+use crate::registry::shared::ClientShared;
+use crate::stream::peers::{AttachedReplica, ReplicaCandidate, ReplicaStage, SyncRequest, seconds_since};
+use crate::stream::{StreamSubscription, SubscriptionEnd};
+use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
+use simurgh_kernel::net::{Address, AsyncWrite, Stream};
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_kernel::{core, time};
+use simurgh_protocol::config::HostPort;
+use simurgh_storage::snapshot::SnapshotPlan;
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+/// How often limits and timeouts are checked.
+const TICK: Duration = Duration::from_millis(100);
+/// A snapshot that holds this much for a slow replica is cancelled, well before clients would have to wait for it.
+const HANDED_BYTES_MAX: u64 = crate::stream::log::CONGESTED_BYTES as u64 / 2;
+
+pub(super) struct ReplicaLink<'a> {
+    pub node: &'a Arc<Node>,
+    pub client: &'a ClientShared,
+    pub profile: ReplicaProfile,
+    pub request: SyncRequest,
+    pub subscription: Option<StreamSubscription<'a>>,
+    /// The snapshot that advances only as fast as this replica reads.
+    pub snapshot: Option<Arc<SnapshotPlan>>,
+    pub has_acknowledged: bool,
+    socket: &'a mut Stream,
+    input: Vec<u8>,
+    tick: Pin<Box<dyn Future<Output = ()> + Send>>,
+    /// Since when the socket has taken nothing of a pending write.
+    writing_since_ns: Option<u64>,
+    over_soft_limit_since_ns: Option<u64>,
+}
+
+/// Serves a connection as a replica until it ends. `input` is what it has sent after its request.
+pub(crate) async fn serve_replica(
+    node: &Arc<Node>,
+    client: &ClientShared,
+    (socket, input): (&mut Stream, Vec<u8>),
+    ReplicaCandidate { profile, request }: ReplicaCandidate,
+) {
+    let address = attach(node, client, &profile, request);
+    let _ = socket.set_nodelay(!node.configuration.current().config.replication.gathers_packets);
+    let mut link = ReplicaLink {
+        node,
+        client,
+        profile,
+        request,
+        subscription: None,
+        snapshot: None,
+        has_acknowledged: false,
+        socket,
+        input,
+        tick: Box::pin(time::sleep(TICK)),
+        writing_since_ns: None,
+        over_soft_limit_since_ns: None,
+    };
+    let ended = link.run(&address).await;
+    node.store.replication.peers().alone_since_ns = time::monotonic_ns();
+    let Err(error) = ended else { return };
+    if matches!(error, LinkError::Subscription(SubscriptionEnd::TooSlow)) {
+        node.stats.client_output_buffer_limit_disconnections.add(1);
+    }
+    tracing::warn!("Connection with replica {address} lost: {error}");
+}
+
+fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request: SyncRequest) -> HostPort {
+    let host = profile.address.clone().unwrap_or_else(|| match &client.address.remote {
+        Address::Tcp(remote) => remote.ip().to_canonical().to_string(),
+        Address::Unix(path) => path.clone(),
+    });
+    let address = HostPort { host, port: profile.port };
+    let replica = AttachedReplica {
+        address: address.clone(),
+        stage: ReplicaStage::WaitsForSnapshot,
+        acknowledges: request != SyncRequest::Legacy,
+        applied: 0,
+        synced: None,
+        heard_ns: time::monotonic_ns(),
+    };
+    client.is_replica.store(true, Relaxed);
+    node.store.replication.peers().replicas.insert(client.id, replica);
+    tracing::info!("Replica {address} asks for synchronization");
+    address
+}
+
+impl Drop for ReplicaLink<'_> {
+    fn drop(&mut self) {
+        self.node.store.replication.peers().replicas.remove(&self.client.id);
+    }
+}
+
+impl ReplicaLink<'_> {
+    async fn run(&mut self, address: &HostPort) -> Result<(), LinkError> {
+        if self.try_continue().await? {
+            tracing::info!("Partial resynchronization request from {address} accepted");
+        } else {
+            self.node.stats.sync_full.add(1);
+            self.send_snapshot().await?;
+            tracing::info!("Synchronization with replica {address} succeeded");
+        }
+        if self.profile.snapshot_only { Ok(()) } else { self.send_stream().await }
+    }
+
+    /// Grants a partial resync if that is possible.
+    async fn try_continue(&mut self) -> Result<bool, LinkError> {
+        let SyncRequest::Continue(history) = self.request else { return Ok(false) };
+        self.subscription = history.and_then(|(id, offset)| self.node.store.stream.subscribe(&id, offset));
+        let Some(id) = self.subscription.as_ref().map(|subscription| subscription.head.lineage.id) else {
+            self.node.stats.sync_partial_err.add(1);
+            return Ok(false);
+        };
+        self.node.stats.sync_partial_ok.add(1);
+        self.set_stage(ReplicaStage::Online);
+        let line = if self.profile.reads_new_id { format!("+CONTINUE {id}\r\n") } else { "+CONTINUE\r\n".to_owned() };
+        self.write(line.as_bytes()).await?;
+        if ReplicationMistake::SelectAfterContinue.is_planted() {
+            self.write(b"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n").await?;
+        }
+        Ok(true)
+    }
+
+    async fn send_stream(&mut self) -> Result<(), LinkError> {
+        let (node, mut bytes) = (self.node, Vec::new());
+        if ReplicationMistake::NewlineInStream.is_planted() {
+            self.write(b"\n").await?;
+        }
+        loop {
+            let read = self.poll_with(|link, cx| {
+                link.subscription.as_ref().expect("a sync has subscribed").poll_read(cx.waker(), &mut bytes)
+            });
+            let position = read.await??;
+            self.wait(node.store.log.until_kept(self.client.core, position)).await?;
+            self.write(&bytes).await?;
+            // Lets this core's clients run, so that one write carries all their changes.
+            core::yield_now().await;
+        }
+    }
+
+    pub fn set_stage(&self, stage: ReplicaStage) {
+        self.update(|replica| replica.stage = stage);
+    }
+
+    /// Changes the replica's entry, and notes that it is alive.
+    fn update(&self, update: impl FnOnce(&mut AttachedReplica)) {
+        if let Some(replica) = self.node.store.replication.peers().replicas.get_mut(&self.client.id) {
+            replica.heard_ns = time::monotonic_ns();
+            update(replica);
+        }
+    }
+
+    pub async fn write(&mut self, mut bytes: &[u8]) -> Result<(), LinkError> {
+        while !bytes.is_empty() {
+            self.writing_since_ns = Some(time::monotonic_ns());
+            let count = self.poll_with(|link, cx| link.socket.poll_write_some(cx, bytes)).await??;
+            if count == 0 {
+                return Err(LinkError::Closed);
+            }
+            self.node.stats.total_net_repl_output_bytes.add(count as u64);
+            self.client.net_output.fetch_add(count as u64, Relaxed);
+            bytes = &bytes[count..];
+        }
+        self.poll_with(|link, cx| Pin::new(&mut *link.socket).poll_flush(cx)).await??;
+        self.writing_since_ns = None;
+        Ok(())
+    }
+
+    /// Waits for `future` while it watches the link.
+    pub async fn wait<T>(&mut self, future: impl Future<Output = T>) -> Result<T, LinkError> {
+        let mut future = pin!(future);
+        self.poll_with(|_, cx| future.as_mut().poll(cx)).await
+    }
+
+    /// The same for something that needs the link.
+    pub async fn poll_with<T>(
+        &mut self,
+        mut poll: impl FnMut(&mut Self, &mut Context<'_>) -> Poll<T>,
+    ) -> Result<T, LinkError> {
+        poll_fn(|cx| {
+            if self.client.poll_killed(cx.waker()).is_ready() {
+                return Poll::Ready(Err(LinkError::Killed));
+            }
+            self.read_reports(cx)?;
+            while self.tick.as_mut().poll(cx).is_ready() {
+                self.tick = Box::pin(time::sleep(TICK));
+                self.check_timeout()?;
+                self.check_limits()?;
+            }
+            poll(self, cx).map(Ok)
+        })
+        .await
+    }
+
+    fn read_reports(&mut self, cx: &mut Context<'_>) -> Result<(), LinkError> {
+        loop {
+            self.take_reports()?;
+            self.input.reserve(256);
+            match self.socket.poll_read_into(cx, &mut self.input)? {
+                Poll::Pending => return Ok(()),
+                Poll::Ready(0) => return Err(LinkError::Closed),
+                Poll::Ready(_) => self.client.last_interaction_ms.store(time::wall_ms(), Relaxed),
+            }
+        }
+    }
+
+    fn take_reports(&mut self) -> Result<(), PeerError> {
+        while let Some(report) = ReplicaReport::take(&mut self.input)? {
+            self.has_acknowledged |= report.applied.is_some();
+            self.update(|replica| {
+                replica.applied = replica.applied.max(report.applied.unwrap_or(0));
+                replica.synced = replica.synced.max(report.synced);
+            });
+            self.node.store.replication.acknowledged.notify_waiters();
+        }
+        Ok(())
+    }
+
+    /// An online replica must acknowledge. Any other reader must at least take bytes.
+    fn check_timeout(&self) -> Result<(), LinkError> {
+        let seconds = self.node.configuration.current().config.replication.timeout_seconds;
+        let since_ns = match self.node.store.replication.peers().replicas.get(&self.client.id) {
+            Some(replica) if replica.acknowledges && replica.stage == ReplicaStage::Online => Some(replica.heard_ns),
+            Some(_) | None => self.writing_since_ns,
+        };
+        if since_ns.is_some_and(|since_ns| seconds_since(since_ns) > seconds) {
+            Err(LinkError::Timeout)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn check_limits(&mut self) -> Result<(), LinkError> {
+        if let Some(plan) = &self.snapshot {
+            if plan.is_cancelled() {
+                return Err(crate::persistence::SnapshotError::Cancelled.into());
+            }
+            if plan.handed_bytes() > HANDED_BYTES_MAX {
+                let why = "it reads the snapshot too slowly for this rate of writes. Set repl-diskless-sync to no";
+                return Err(LinkError::Refused(why.to_owned()));
+            }
+        }
+        let behind = self.subscription.as_ref().map_or(Ok(0), StreamSubscription::behind)?;
+        let limit = self.node.configuration.current().config.client_output_buffer_limits.replica;
+        if limit.soft_bytes == 0 || behind < limit.soft_bytes {
+            self.over_soft_limit_since_ns = None;
+        } else if seconds_since(*self.over_soft_limit_since_ns.get_or_insert_with(time::monotonic_ns))
+            > limit.soft_seconds
+        {
+            return Err(SubscriptionEnd::TooSlow.into());
+        }
+        Ok(())
+    }
+}

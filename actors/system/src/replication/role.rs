@@ -1,0 +1,39 @@
+//! Promotion and demotion. All shards are held.
+
+use crate::node::Node;
+use crate::registry::inbox::WaitEnd;
+use simurgh_protocol::config::{ConfigKey, ConfigSource, Given, HostPort};
+use std::sync::PoisonError;
+
+impl Node {
+    /// Becomes a replica of `primary`. The link is made in the background.
+    pub(crate) fn follow(&self, primary: HostPort) {
+        tracing::info!("This server is now a replica of {primary}");
+        // Served on a replica, a waiting pop would change the data.
+        for client in self.clients.all() {
+            client.unblock(WaitEnd::RoleChange);
+        }
+        self.note_replicaof(&primary.host, &primary.port.to_string());
+        self.store.replication.set_primary(Some(primary));
+    }
+
+    /// Becomes a primary, unless it is one.
+    pub(crate) fn promote(&self) {
+        if self.store.replication.is_replica() {
+            self.note_replicaof("no", "one");
+            self.store.replication.set_primary(None);
+            self.store.stream.end_relay();
+            tracing::info!("This server is now a primary, with replication id {}", self.store.stream.head().lineage.id);
+        }
+    }
+
+    /// For CONFIG GET and CONFIG REWRITE.
+    fn note_replicaof(&self, host: &str, port: &str) {
+        let _alone = self.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        let (mut settings, words) = (self.configuration.current().settings.clone(), [host.into(), port.into()]);
+        settings
+            .put(ConfigKey::ReplicaOf, Given::Words(&words), ConfigSource::Client)
+            .expect("any host and a valid port are accepted");
+        self.configuration.replace(settings);
+    }
+}

@@ -1,0 +1,295 @@
+//! The change stream: the commands that replicas see, in the order in which they ran.
+//!
+//! Its offset counts exactly its own bytes. The append-only file gets the same changes but has positions of its own, because it
+//! also holds `#` lines and lacks PING and messages. Each group in the file ends with the stream's offset.
+//!
+//! The backlog starts with the first replica. An id can be continued only while there is a backlog: without one, and with
+//! `appendonly no`, changes are not even encoded.
+
+use super::log::{AofLog, FsyncMode};
+use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
+use simurgh_kernel::random;
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_protocol::resp::encode_command;
+use simurgh_storage::Effects;
+use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
+use simurgh_storage::aof::mark::StreamMark;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// A random id.
+pub(crate) fn fresh_id() -> ReplicationId {
+    ReplicationId::of([random::entropy_u64(), random::entropy_u64(), random::entropy_u64()])
+}
+
+/// Where the data that a start has loaded stands in the stream.
+#[derive(Debug)]
+pub(crate) struct StreamStart {
+    pub lineage: Lineage,
+    pub mark: StreamMark,
+    /// The stream's last bytes, as far as the append-only file had them.
+    pub backlog: Vec<u8>,
+}
+
+/// Where the stream stands.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct StreamHead {
+    pub lineage: Lineage,
+    pub offset: u64,
+    /// The offset after the last change or message. WAIT does not wait for the PINGs that follow it.
+    pub last_write: u64,
+    /// The position of the append-only file that holds every change up to `offset`.
+    pub file_position: u64,
+    /// The database that the stream has selected.
+    pub database: u32,
+}
+
+impl StreamHead {
+    fn at(lineage: Lineage, offset: u64, database: u32) -> Self {
+        Self { lineage, offset, last_write: offset, file_position: 0, database }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct StreamState {
+    pub head: StreamHead,
+    pub subscribers: Subscribers,
+    /// A new reader does not know the database yet.
+    must_select: bool,
+    /// The bytes come from a primary, so this node adds none of its own.
+    is_relay: bool,
+    /// The id was drawn at a restart, and no other node has seen it.
+    is_id_unused: bool,
+}
+
+impl StreamState {
+    fn mark(&self) -> StreamMark {
+        let StreamHead { lineage, offset, database, .. } = self.head;
+        StreamMark { offset, replicated: self.subscribers.has_backlog().then_some((lineage.id, database)) }
+    }
+
+    #[inline]
+    fn push(&mut self, bytes: &[u8]) {
+        self.head.offset += bytes.len() as u64;
+        self.subscribers.push(bytes, self.head.offset);
+    }
+
+    #[inline]
+    fn select(&mut self, database: usize) {
+        if std::mem::take(&mut self.must_select) || self.head.database != database as u32 {
+            self.head.database = database as u32;
+            self.push_command(&[b"SELECT", database.to_string().as_bytes()]);
+        }
+    }
+
+    fn push_command(&mut self, words: &[&[u8]]) {
+        let mut bytes = Vec::new();
+        encode_command(&mut bytes, words.iter().copied());
+        self.push(&bytes);
+    }
+
+    /// Hands changes to the append-only file. The stream's lock gives both the same order.
+    fn write(&mut self, log: &AofLog, core: usize, effects: &Effects, now_ms: i64) -> u64 {
+        if effects.has_records() && log.mode() != FsyncMode::Off {
+            self.head.file_position = log.append(core, effects, now_ms, self.mark(), !self.is_relay);
+        } else {
+            log.note_mark(self.mark());
+        }
+        self.head.file_position
+    }
+
+    /// Goes on under another id. Replicas learn it when they reconnect.
+    fn rename(&mut self, id: ReplicationId) {
+        self.head.lineage = Lineage::after(id, self.head.lineage.id, self.head.offset);
+        self.subscribers.end_all();
+    }
+}
+
+/// The change stream of a node.
+#[derive(Debug)]
+pub struct ChangeStream {
+    state: Mutex<StreamState>,
+    has_backlog: AtomicBool,
+}
+
+impl ChangeStream {
+    pub(crate) fn new(limits: BacklogLimits) -> Self {
+        let (head, subscribers) = (StreamHead::at(Lineage::new(fresh_id()), 0, 0), Subscribers::new(limits));
+        let state = StreamState { head, subscribers, must_select: true, is_relay: false, is_id_unused: false };
+        Self { state: Mutex::new(state), has_backlog: AtomicBool::new(false) }
+    }
+
+    pub(super) fn state(&self) -> MutexGuard<'_, StreamState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn head(&self) -> StreamHead {
+        self.state().head
+    }
+
+    /// Whether changes must be recorded for replicas. This becomes true only while all shards are held.
+    #[inline]
+    pub(crate) fn has_backlog(&self) -> bool {
+        self.has_backlog.load(Ordering::Acquire)
+    }
+
+    fn start_backlog(&self, state: &mut StreamState) {
+        state.subscribers.start_backlog(state.head.offset);
+        self.has_backlog.store(true, Ordering::Release);
+    }
+
+    /// Sets where the loaded data stands.
+    pub(crate) fn resume(&self, StreamStart { lineage, mark, backlog }: StreamStart) {
+        let mut state = self.state();
+        state.head = StreamHead::at(lineage, mark.offset, mark.replicated.map_or(0, |(_, database)| database));
+        if mark.replicated.is_some() {
+            state.is_id_unused = true;
+            state.head.offset -= backlog.len() as u64;
+            self.start_backlog(&mut state);
+            state.push(&backlog);
+        }
+    }
+
+    /// Adds what this node's commands changed, while their shards are held. Returns the position in the append-only file.
+    pub(crate) fn append(&self, log: &AofLog, core: usize, effects: &Effects, now_ms: i64) -> u64 {
+        let mut state = self.state();
+        if !state.is_relay {
+            for (database, bytes) in effects.runs() {
+                state.select(database);
+                state.push(bytes);
+            }
+            state.head.last_write = state.head.offset;
+        }
+        state.write(log, core, effects, now_ms)
+    }
+
+    /// Adds a primary's bytes verbatim; they leave `database` selected. The append-only file gets what they changed here.
+    pub(crate) fn append_raw(
+        &self,
+        log: &AofLog,
+        core: usize,
+        effects: &Effects,
+        now_ms: i64,
+        (bytes, database): (&[u8], usize),
+    ) -> u64 {
+        let mut state = self.state();
+        assert!(state.is_relay, "a primary's bytes enter only the stream of a replica");
+        state.push(bytes);
+        (state.head.database, state.head.last_write) = (database as u32, state.head.offset);
+        state.write(log, core, effects, now_ms)
+    }
+
+    /// Adds a command for replicas only: a message from a client in `database`, or without one, PING or GETACK.
+    pub(crate) fn append_transient(&self, log: &AofLog, database: Option<usize>, words: &[&[u8]]) {
+        let mut state = self.state();
+        if state.is_relay || !state.subscribers.has_backlog() {
+            return;
+        }
+        if ReplicationMistake::AnnotationInStream.is_planted() {
+            state.push(b"#TS:1\r\n");
+        }
+        if let Some(database) = database {
+            state.select(database);
+        }
+        state.push_command(words);
+        if database.is_some() {
+            state.head.last_write = state.head.offset;
+        }
+        log.note_mark(state.mark());
+    }
+
+    /// The bytes after `offset`, if history `id` is this stream's up to there and the backlog has them.
+    pub(crate) fn subscribe(&self, id: &ReplicationId, offset: u64) -> Option<StreamSubscription<'_>> {
+        let mut state = self.state();
+        let shared_up_to = if ReplicationMistake::EndlessSecondId.is_planted() { 0 } else { offset };
+        let cursor = state.head.lineage.contains(id, shared_up_to).then(|| state.subscribers.add(offset))??;
+        state.is_id_unused = false;
+        Some(StreamSubscription::new(self, cursor, state.head))
+    }
+
+    /// The bytes that follow a snapshot which is cut now. All shards are held.
+    pub(crate) fn subscribe_at_cut(&self, log: &AofLog) -> StreamSubscription<'_> {
+        let mut state = self.state();
+        if !state.subscribers.has_backlog() {
+            // Changes may have gone uncounted under the old id, or a copy of the data folder may use it too.
+            state.head.lineage = Lineage::new(fresh_id());
+            self.start_backlog(&mut state);
+        }
+        if state.head.offset == 0 && !state.is_relay && !ReplicationMistake::ZeroOffset.is_planted() {
+            // RedisShake never acknowledges offset 0, so it would not get the stream.
+            state.push_command(&[b"PING"]);
+        }
+        state.must_select |= !ReplicationMistake::NoSelectAfterCut.is_planted();
+        state.is_id_unused = false;
+        log.note_mark(state.mark());
+        let head = state.head;
+        StreamSubscription::new(self, state.subscribers.add(head.offset).expect("a backlog has its own end"), head)
+    }
+
+    /// Stops adding this node's changes. Returns what a primary may continue. All shards are held.
+    pub(crate) fn begin_relay(&self) -> Option<StreamHead> {
+        let mut state = self.state();
+        state.is_relay = true;
+        if std::mem::take(&mut state.is_id_unused)
+            && let Some((id, end)) = state.head.lineage.before
+            && end == state.head.offset + 1
+        {
+            state.head.lineage = Lineage::new(id);
+        }
+        state.subscribers.has_backlog().then_some(state.head)
+    }
+
+    /// Adds this node's changes again, under a new id. All shards are held.
+    pub(crate) fn end_relay(&self) {
+        let mut state = self.state();
+        (state.is_relay, state.must_select) = (false, true);
+        if !ReplicationMistake::PromotionKeepsId.is_planted() {
+            state.rename(fresh_id());
+        }
+    }
+
+    /// The primary continues the stream under `id`.
+    pub(crate) fn continue_as(&self, id: ReplicationId) {
+        let mut state = self.state();
+        if state.head.lineage.id != id {
+            state.rename(id);
+        }
+    }
+
+    /// A primary's snapshot has replaced the data. All shards are held.
+    pub(crate) fn restart_at(&self, id: ReplicationId, offset: u64, database: u32) {
+        let mut state = self.state();
+        state.head = StreamHead::at(Lineage::new(id), offset, database);
+        self.start_backlog(&mut state);
+    }
+
+    /// Takes an id that continues no other, so that every replica needs a full sync when it next connects.
+    pub(crate) fn forget_history(&self) {
+        self.state().head.lineage = Lineage::new(fresh_id());
+    }
+
+    /// Frees the backlog of a primary that has no subscribers. Returns whether it did.
+    pub(crate) fn free_backlog(&self) -> bool {
+        let mut state = self.state();
+        let is_freed = !state.is_relay && state.subscribers.free_backlog();
+        if is_freed {
+            self.has_backlog.store(false, Ordering::Release);
+            state.head.lineage = Lineage::new(fresh_id());
+        }
+        is_freed
+    }
+
+    pub(crate) fn set_limits(&self, limits: BacklogLimits) {
+        self.state().subscribers.set_limits(limits);
+    }
+
+    /// The offsets from which a replica can continue.
+    pub(crate) fn backlog_offsets(&self) -> Option<std::ops::RangeInclusive<u64>> {
+        self.state().subscribers.offsets()
+    }
+
+    /// Bytes of memory in the backlog.
+    pub(crate) fn memory(&self) -> usize {
+        if self.has_backlog() { self.state().subscribers.memory() } else { 0 }
+    }
+}

@@ -1,0 +1,200 @@
+//! A node's role in replication and its attached replicas, as commands and INFO read them.
+
+use simurgh_cluster::replication::ReplicaProfile;
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_kernel::sync::Notify;
+use simurgh_kernel::time;
+use simurgh_protocol::config::HostPort;
+use simurgh_storage::aof::lineage::ReplicationId;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Whole seconds since a reading of the monotonic clock.
+pub(crate) fn seconds_since(then_ns: u64) -> u64 {
+    time::monotonic_ns().saturating_sub(then_ns) / 1_000_000_000
+}
+
+/// What a connection asks for when it becomes a replica.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum SyncRequest {
+    /// SYNC: a snapshot and the stream, without offsets or acknowledgements.
+    Legacy,
+    /// `PSYNC ? -1`.
+    #[default]
+    Full,
+    /// PSYNC with an id and the bytes that the replica has, unless those are invalid.
+    Continue(Option<(ReplicationId, u64)>),
+}
+
+/// What a connection has said on its way to becoming a replica.
+#[derive(Debug, Default)]
+pub(crate) struct ReplicaCandidate {
+    pub profile: ReplicaProfile,
+    pub request: SyncRequest,
+}
+
+/// How far an attached replica has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ReplicaStage {
+    WaitsForSnapshot,
+    ReceivesFile,
+    Online,
+}
+
+/// A replica of this node.
+#[derive(Clone, Debug)]
+pub(crate) struct AttachedReplica {
+    pub address: HostPort,
+    pub stage: ReplicaStage,
+    /// False for readers that used SYNC.
+    pub acknowledges: bool,
+    /// The offset that it has applied.
+    pub applied: u64,
+    /// The offset that its append-only file has synced.
+    pub synced: Option<u64>,
+    pub heard_ns: u64,
+}
+
+/// How far the link to the primary has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum UpstreamStage {
+    Down,
+    Connecting,
+    Handshake,
+    /// A snapshot is arriving. A total of 0 is unknown.
+    Sync {
+        read: u64,
+        total: u64,
+    },
+    Connected,
+}
+
+/// The primary of this node.
+#[derive(Clone, Debug)]
+pub(crate) struct Upstream {
+    pub address: HostPort,
+    pub stage: UpstreamStage,
+    pub heard_ns: u64,
+    /// When the link was last up.
+    pub lost_ns: Option<u64>,
+    /// Bytes that were received and are not applied.
+    pub pending: u64,
+}
+
+/// A FAILOVER under way. It waits for a replica until this node has an upstream.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct FailoverOrder {
+    pub target: Option<HostPort>,
+    pub deadline_ns: Option<u64>,
+    pub is_forced: bool,
+    /// A PSYNC FAILOVER got no answer, so the target may be a primary already.
+    pub is_in_doubt: bool,
+}
+
+/// The peers of a node.
+#[derive(Debug, Default)]
+pub(crate) struct ReplicationPeers {
+    pub upstream: Option<Upstream>,
+    /// By client id.
+    pub replicas: BTreeMap<u64, AttachedReplica>,
+    pub failover: Option<FailoverOrder>,
+    /// When a replica last left, or this node was promoted.
+    pub alone_since_ns: u64,
+}
+
+impl ReplicationPeers {
+    pub fn online(&self) -> impl Iterator<Item = &AttachedReplica> {
+        self.replicas.values().filter(|replica| replica.stage == ReplicaStage::Online)
+    }
+
+    /// The replicas that count for `min-replicas-to-write`.
+    pub fn good(&self, lag_max_seconds: u64) -> u64 {
+        self.online().filter(|replica| seconds_since(replica.heard_ns) <= lag_max_seconds).count() as u64
+    }
+
+    /// How many replicas have applied the stream up to `offset`, or have it `on_disk`.
+    pub fn holding(&self, offset: u64, on_disk: bool) -> i64 {
+        let offset = if ReplicationMistake::WaitCountsLagging.is_planted() { 0 } else { offset };
+        let reached = self.online().filter_map(|replica| if on_disk { replica.synced } else { Some(replica.applied) });
+        // No sync begins at offset 0, so a replica at 0 has acknowledged nothing.
+        reached.filter(|&reached| reached >= offset.max(1)).count() as i64
+    }
+
+    pub fn is_receiving_snapshot(&self) -> bool {
+        matches!(self.upstream, Some(Upstream { stage: UpstreamStage::Sync { .. }, .. }))
+    }
+
+    pub fn is_link_down(&self) -> bool {
+        self.upstream.as_ref().is_some_and(|upstream| upstream.stage != UpstreamStage::Connected)
+    }
+}
+
+/// The replication state of a node.
+#[derive(Debug, Default)]
+pub struct Replication {
+    peers: Mutex<ReplicationPeers>,
+    is_replica: AtomicBool,
+    epoch: AtomicU64,
+    /// A snapshot has replaced the data, and the append-only file does not hold it yet.
+    pub(crate) awaits_base: AtomicBool,
+    /// A stop waits for replicas. SHUTDOWN ABORT clears it.
+    pub(crate) is_draining: AtomicBool,
+    /// A GETACK follows every offset below this.
+    pub(crate) asked_at: AtomicU64,
+    /// Wakes every waiter at a new epoch.
+    pub(crate) role_changed: Notify,
+    /// Wakes every waiter when a replica acknowledges.
+    pub(crate) acknowledged: Notify,
+    /// Wakes the heartbeat.
+    pub(crate) heartbeat: Notify,
+}
+
+impl Replication {
+    pub(crate) fn new(primary: Option<HostPort>) -> Self {
+        let replication = Self::default();
+        replication.set_primary(primary);
+        replication
+    }
+
+    pub(crate) fn peers(&self) -> MutexGuard<'_, ReplicationPeers> {
+        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    #[inline]
+    pub(crate) fn is_replica(&self) -> bool {
+        self.is_replica.load(Ordering::Acquire)
+    }
+
+    /// Counts the changes of role or primary.
+    pub(crate) fn epoch(&self) -> u64 {
+        self.epoch.load(Ordering::Acquire)
+    }
+
+    /// Starts a new epoch.
+    pub(crate) fn set_primary(&self, primary: Option<HostPort>) {
+        let (mut peers, now_ns) = (self.peers(), time::monotonic_ns());
+        self.is_replica.store(primary.is_some(), Ordering::Release);
+        let was_up = peers.upstream.is_some() && !peers.is_link_down();
+        let lost_ns = if was_up { Some(now_ns) } else { peers.upstream.as_ref().and_then(|old| old.lost_ns) };
+        peers.upstream = primary.map(|address| Upstream {
+            address,
+            stage: UpstreamStage::Down,
+            heard_ns: now_ns,
+            lost_ns,
+            pending: 0,
+        });
+        peers.alone_since_ns = now_ns;
+        self.asked_at.store(0, Ordering::Relaxed);
+        self.epoch.fetch_add(1, Ordering::AcqRel);
+        self.role_changed.notify_waiters();
+        self.heartbeat.notify_one();
+    }
+
+    /// Changes what is known of the primary, unless `epoch` is over.
+    pub(crate) fn update_upstream(&self, epoch: u64, update: impl FnOnce(&mut Upstream)) {
+        if let Some(upstream) = self.peers().upstream.as_mut().filter(|_| self.epoch() == epoch) {
+            update(upstream);
+        }
+    }
+}

@@ -1,0 +1,185 @@
+//! The readers of the change stream. The backlog keeps what the slowest one lacks, up to a limit; writers never wait.
+
+use super::change_stream::{ChangeStream, StreamHead};
+use simurgh_cluster::replication::Backlog;
+use simurgh_protocol::config::Config;
+use std::task::{Poll, Waker};
+
+/// Blocks of the backlog that one read copies while it holds the stream's lock.
+const READ_BLOCKS: usize = 8;
+
+/// How much of the stream stays in memory.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct BacklogLimits {
+    /// Bytes kept for replicas that reconnect.
+    kept: u64,
+    /// A subscription ends when it is further behind than this.
+    behind_max: u64,
+}
+
+impl BacklogLimits {
+    pub fn of(config: &Config) -> Self {
+        let (kept, hard) = (config.replication.backlog_bytes, config.client_output_buffer_limits.replica.hard_bytes);
+        Self { kept, behind_max: if hard == 0 { u64::MAX } else { hard.max(kept) } }
+    }
+}
+
+/// Why a subscription has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum SubscriptionEnd {
+    #[error("the replication id has changed")]
+    NewHistory,
+    #[error("it is further behind than client-output-buffer-limit allows. Raise the limit of the class 'replica'")]
+    TooSlow,
+}
+
+#[derive(Debug)]
+struct SubscriberCursor {
+    number: u64,
+    offset: Result<u64, SubscriptionEnd>,
+    waker: Option<Waker>,
+}
+
+impl SubscriberCursor {
+    fn wake(&mut self) {
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+}
+
+/// The backlog, and each reader's place in it.
+#[derive(Debug)]
+pub(super) struct Subscribers {
+    backlog: Option<Backlog>,
+    limits: BacklogLimits,
+    cursors: Vec<SubscriberCursor>,
+    added: u64,
+}
+
+impl Subscribers {
+    pub fn new(limits: BacklogLimits) -> Self {
+        Self { backlog: None, limits, cursors: Vec::new(), added: 0 }
+    }
+
+    pub fn has_backlog(&self) -> bool {
+        self.backlog.is_some()
+    }
+
+    pub fn offsets(&self) -> Option<std::ops::RangeInclusive<u64>> {
+        self.backlog.as_ref().map(Backlog::offsets)
+    }
+
+    pub fn memory(&self) -> usize {
+        self.backlog.as_ref().map_or(0, Backlog::memory)
+    }
+
+    pub fn set_limits(&mut self, limits: BacklogLimits) {
+        self.limits = limits;
+        self.trim();
+    }
+
+    pub fn start_backlog(&mut self, offset: u64) {
+        self.end_all();
+        self.backlog = Some(Backlog::new(offset));
+    }
+
+    pub fn free_backlog(&mut self) -> bool {
+        self.cursors.is_empty() && self.backlog.take().is_some()
+    }
+
+    pub fn end_all(&mut self) {
+        for cursor in &mut self.cursors {
+            cursor.offset = Err(SubscriptionEnd::NewHistory);
+            cursor.wake();
+        }
+    }
+
+    /// Adds a reader at `offset`, if the backlog reaches there. Returns its number.
+    pub fn add(&mut self, offset: u64) -> Option<u64> {
+        self.offsets().filter(|offsets| offsets.contains(&offset))?;
+        self.added += 1;
+        self.cursors.push(SubscriberCursor { number: self.added, offset: Ok(offset), waker: None });
+        Some(self.added)
+    }
+
+    /// Adds the bytes that end at offset `end`.
+    #[inline]
+    pub fn push(&mut self, bytes: &[u8], end: u64) {
+        let Some(backlog) = &mut self.backlog else { return };
+        backlog.push(bytes);
+        assert_eq!(*backlog.offsets().end(), end, "the backlog holds every byte that the offset counts");
+        for cursor in &mut self.cursors {
+            if cursor.offset.is_ok_and(|offset| end - offset > self.limits.behind_max) {
+                cursor.offset = Err(SubscriptionEnd::TooSlow);
+            }
+            cursor.wake();
+        }
+        self.trim();
+    }
+
+    fn trim(&mut self) {
+        if let Some(backlog) = &mut self.backlog {
+            let kept_from = backlog.offsets().end().saturating_sub(self.limits.kept);
+            backlog.trim(self.cursors.iter().filter_map(|cursor| cursor.offset.ok()).fold(kept_from, u64::min));
+        }
+    }
+
+    fn index_of(&self, number: u64) -> usize {
+        self.cursors
+            .iter()
+            .position(|cursor| cursor.number == number)
+            .expect("a cursor lives until its subscription is dropped")
+    }
+
+    fn poll_read(&mut self, number: u64, waker: &Waker, out: &mut Vec<u8>) -> Poll<Result<(), SubscriptionEnd>> {
+        let index = self.index_of(number);
+        let offset = self.cursors[index].offset?;
+        out.clear();
+        for block in self.backlog.iter().flat_map(|backlog| backlog.read(offset)).take(READ_BLOCKS) {
+            out.extend_from_slice(block);
+        }
+        if out.is_empty() {
+            self.cursors[index].waker = Some(waker.clone());
+            return Poll::Pending;
+        }
+        self.cursors[index].offset = Ok(offset + out.len() as u64);
+        self.trim();
+        Poll::Ready(Ok(()))
+    }
+}
+
+/// One reader of the stream.
+pub(crate) struct StreamSubscription<'a> {
+    stream: &'a ChangeStream,
+    number: u64,
+    /// Where the stream stood when the subscription began.
+    pub head: StreamHead,
+}
+
+impl<'a> StreamSubscription<'a> {
+    pub(super) fn new(stream: &'a ChangeStream, number: u64, head: StreamHead) -> Self {
+        Self { stream, number, head }
+    }
+
+    /// Replaces `out` with the next bytes. Returns a position of the append-only file that covers them.
+    pub fn poll_read(&self, waker: &Waker, out: &mut Vec<u8>) -> Poll<Result<u64, SubscriptionEnd>> {
+        let mut state = self.stream.state();
+        state.subscribers.poll_read(self.number, waker, out).map_ok(|()| state.head.file_position)
+    }
+
+    /// Bytes that are not read yet.
+    pub fn behind(&self) -> Result<u64, SubscriptionEnd> {
+        let state = self.stream.state();
+        let offset = state.subscribers.cursors[state.subscribers.index_of(self.number)].offset?;
+        Ok(state.head.offset - offset)
+    }
+}
+
+impl Drop for StreamSubscription<'_> {
+    fn drop(&mut self) {
+        let subscribers = &mut self.stream.state().subscribers;
+        subscribers.cursors.retain(|cursor| cursor.number != self.number);
+        subscribers.trim();
+    }
+}

@@ -1,0 +1,118 @@
+//! The settings of replication.
+
+use super::ConfigValues;
+use super::table::ConfigKey;
+
+/// Another server, by name or address.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HostPort {
+    /// A host name, or an IPv4 or IPv6 address.
+    pub host: String,
+    /// Its TCP port.
+    pub port: u16,
+}
+
+impl HostPort {
+    /// Whether both are written alike, apart from case.
+    #[must_use]
+    pub fn is_same(&self, other: &Self) -> bool {
+        self.port == other.port && self.host.eq_ignore_ascii_case(&other.host)
+    }
+}
+
+impl std::fmt::Display for HostPort {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "{}:{}", self.host, self.port)
+    }
+}
+
+/// One field for each directive.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ReplicationConfig {
+    /// `replicaof`.
+    pub primary: Option<HostPort>,
+    /// `masteruser`.
+    pub user: Option<Vec<u8>>,
+    /// `masterauth`.
+    pub password: Option<Vec<u8>>,
+    /// `min-replicas-to-write`, or 0 if `min-replicas-max-lag` switches it off.
+    pub replicas_min: u64,
+    /// `min-replicas-max-lag`.
+    pub lag_seconds_max: u64,
+    /// `propagation-error-behavior` is not `ignore`.
+    pub stops_on_error: bool,
+    /// `repl-backlog-size`.
+    pub backlog_bytes: u64,
+    /// `repl-backlog-ttl`; 0 is for ever.
+    pub backlog_seconds: u64,
+    /// `repl-disable-tcp-nodelay`.
+    pub gathers_packets: bool,
+    /// `repl-diskless-sync`.
+    pub is_diskless: bool,
+    /// `repl-ping-replica-period`.
+    pub ping_seconds: u64,
+    /// `repl-timeout`.
+    pub timeout_seconds: u64,
+    /// `shutdown-timeout`.
+    pub shutdown_seconds: u64,
+    /// `replica-announce-ip`.
+    pub announced_address: Option<Vec<u8>>,
+    /// `replica-announce-port`, or else the port that peers connect to.
+    pub announced_port: u16,
+    /// `replica-announced`.
+    pub is_announced: bool,
+    /// `replica-ignore-maxmemory`.
+    pub ignores_max_memory: bool,
+    /// `replica-priority`.
+    pub priority: u64,
+    /// `replica-read-only`.
+    pub is_read_only: bool,
+    /// `replica-serve-stale-data`.
+    pub serves_stale_data: bool,
+}
+
+impl ConfigValues {
+    pub(super) fn replication(&self) -> ReplicationConfig {
+        ReplicationConfig {
+            primary: self.primary(),
+            user: self.filled(ConfigKey::MasterUser),
+            password: self.filled(ConfigKey::MasterAuth),
+            replicas_min: if self.number::<u64>(ConfigKey::MinReplicasMaxLag) == 0 {
+                0
+            } else {
+                self.number(ConfigKey::MinReplicasToWrite)
+            },
+            lag_seconds_max: self.number(ConfigKey::MinReplicasMaxLag),
+            stops_on_error: self.text(ConfigKey::PropagationErrorBehavior) != b"ignore",
+            backlog_bytes: self.number(ConfigKey::ReplBacklogSize),
+            backlog_seconds: self.number(ConfigKey::ReplBacklogTtl),
+            gathers_packets: self.on(ConfigKey::ReplDisableTcpNodelay),
+            is_diskless: self.on(ConfigKey::ReplDisklessSync),
+            ping_seconds: self.number(ConfigKey::ReplPingReplicaPeriod),
+            timeout_seconds: self.number(ConfigKey::ReplTimeout),
+            shutdown_seconds: self.number(ConfigKey::ShutdownTimeout),
+            announced_address: self.filled(ConfigKey::ReplicaAnnounceIp),
+            announced_port: self.announced_port(),
+            is_announced: self.on(ConfigKey::ReplicaAnnounced),
+            ignores_max_memory: self.on(ConfigKey::ReplicaIgnoreMaxmemory),
+            priority: self.number(ConfigKey::ReplicaPriority),
+            is_read_only: self.on(ConfigKey::ReplicaReadOnly),
+            serves_stale_data: self.on(ConfigKey::ReplicaServeStaleData),
+        }
+    }
+
+    fn primary(&self) -> Option<HostPort> {
+        let [host, port] = self.words(ConfigKey::ReplicaOf).try_into().ok()?;
+        Some(HostPort { host, port: port.parse().ok()? })
+    }
+
+    fn announced_port(&self) -> u16 {
+        match self.number(ConfigKey::ReplicaAnnouncePort) {
+            0 if self.on(ConfigKey::TlsReplication) && self.number::<u16>(ConfigKey::TlsPort) != 0 => {
+                self.number(ConfigKey::TlsPort)
+            }
+            0 => self.number(ConfigKey::Port),
+            port => port,
+        }
+    }
+}

@@ -1,0 +1,113 @@
+//! What the clients of a replication timeline saw, and the judges that every observation passes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use crate::trace::Trace;
+use crate::world::Finding;
+
+/// One node at one instant, read in a transaction.
+#[derive(Debug)]
+pub struct Observation {
+    pub info: String,
+    pub digest: String,
+    /// Two keys to which each transaction of the writer appends its number.
+    pub journals: [String; 2],
+}
+
+impl Observation {
+    /// A field of INFO, or an empty text.
+    pub fn field(&self, name: &str) -> &str {
+        self.info.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(':')).unwrap_or("")
+    }
+
+    /// The stream's id and offset.
+    pub fn place(&self) -> (String, String) {
+        (self.field("master_replid").to_owned(), self.field("master_repl_offset").to_owned())
+    }
+
+    pub fn numbers(&self) -> impl Iterator<Item = u64> {
+        self.journals[0].split_whitespace().map(|word| word.parse().unwrap_or(0))
+    }
+
+    /// The digest leaves out keys that have expired by the node's own clock, so it is comparable only without any.
+    pub fn has_expiring_keys(&self) -> bool {
+        self.info.lines().any(|line| line.starts_with("db") && !line.contains(",expires=0"))
+    }
+}
+
+/// What the clients share.
+#[derive(Debug, Default)]
+pub struct GroupFacts {
+    pub findings: Vec<(Finding, String)>,
+    /// The node that the writer uses; none while it must rest.
+    pub writes_to: Option<usize>,
+    /// Counts the events that may lose acknowledged writes.
+    pub losses: u64,
+    /// The transactions that were sent and acknowledged since the last of them.
+    pub acknowledged: BTreeSet<u64>,
+    digests: BTreeMap<(String, String), String>,
+    /// The process that has written under each replication id.
+    owners: BTreeMap<String, String>,
+    /// The transaction before each one.
+    predecessors: BTreeMap<u64, u64>,
+}
+
+impl GroupFacts {
+    /// Something happens after which asynchronous replication promises nothing about earlier writes.
+    pub fn allow_loss(&mut self) {
+        self.losses += 1;
+        self.acknowledged.clear();
+    }
+
+    fn judge(&mut self, seen: &Observation) -> Result<(), &'static str> {
+        let check = |holds: bool, otherwise| if holds { Ok(()) } else { Err(otherwise) };
+        check(seen.journals[0] == seen.journals[1], "shows half of a transaction")?;
+        for (before, number) in [0].into_iter().chain(seen.numbers()).zip(seen.numbers()) {
+            check(
+                *self.predecessors.entry(number).or_insert(before) == before,
+                "holds no prefix of a primary's history",
+            )?;
+        }
+        if seen.field("repl_backlog_active") != "1" {
+            return Ok(());
+        }
+        if seen.field("role") == "master" {
+            let owner = self.owners.entry(seen.place().0).or_insert_with(|| seen.field("run_id").to_owned());
+            check(owner == seen.field("run_id"), "writes under the id of another process")?;
+        }
+        let is_same = seen.has_expiring_keys()
+            || *self.digests.entry(seen.place()).or_insert_with(|| seen.digest.clone()) == seen.digest;
+        check(is_same, "has other data than was seen at this offset before")
+    }
+}
+
+/// A handle to the facts and the trace.
+#[derive(Debug, Clone)]
+pub struct GroupHistory {
+    facts: Arc<Mutex<GroupFacts>>,
+    pub trace: Trace,
+}
+
+impl GroupHistory {
+    pub fn new(trace: Trace) -> Self {
+        Self { facts: Arc::default(), trace }
+    }
+
+    pub fn lock(&self) -> MutexGuard<'_, GroupFacts> {
+        self.facts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn find(&self, finding: Finding, what: String) {
+        self.trace.note("judge", &what);
+        self.lock().findings.push((finding, what));
+    }
+
+    pub fn judge(&self, node: usize, seen: &Observation) {
+        self.trace.note("observer", format_args!("node {node} at {:?}: {}", seen.place(), seen.digest));
+        let verdict = self.lock().judge(seen);
+        if let Err(what) = verdict {
+            self.find(Finding::Broken, format!("node {node} at {:?} {what}", seen.place()));
+        }
+    }
+}

@@ -1,0 +1,245 @@
+//! What happens to a group of nodes: crashes, cut links, failing disks, new topologies and failovers.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use simurgh_kernel::net::faults::Faults;
+use simurgh_kernel::net::wires;
+use simurgh_kernel::{core, time};
+use simurgh_protocol::resp::decode::Value;
+
+use super::clients::{call, client_of, observe, run_observer, run_writer, text};
+use super::history::{GroupHistory, Observation};
+use super::member::{GroupMember, address_of, host_and_port};
+use crate::disk::DiskFaults;
+use crate::options::Crash;
+use crate::random::SeededRandom;
+use crate::world::Finding;
+
+const STEPS: usize = 8;
+/// How often a healed group is read, 100 ms apart, before it counts as stuck.
+const SETTLE_ROUNDS: usize = 200;
+
+pub struct ReplicationGroup {
+    members: Vec<GroupMember>,
+    primary: usize,
+    history: GroupHistory,
+    random: SeededRandom,
+    network: Faults,
+}
+
+impl ReplicationGroup {
+    pub fn new(seed: u64, history: GroupHistory) -> Self {
+        let mut random = SeededRandom::of(seed, "replication");
+        let members = (0..2 + random.index(4)).map(|node| GroupMember::draw(node, &mut random)).collect();
+        let network = Faults {
+            latency_ns: 100_000..*random.pick(&[500_000, 5_000_000]),
+            window_bytes: 1024..*random.pick(&[2048, 65_536]),
+            reset_one_in: *random.pick(&[0, 40, 200]),
+            ..Faults::default()
+        };
+        Self { members, primary: 0, history, random, network }
+    }
+
+    pub async fn run(mut self) {
+        self.members[0].start().await;
+        if self.random.chance(4) {
+            self.sync_old_replica().await;
+        }
+        self.resume();
+        let seed = self.random.bits();
+        core::spawn(run_writer(self.history.clone(), self.members.len(), SeededRandom::of(seed, "writer")));
+        for node in 0..self.members.len() {
+            if node > 0 {
+                self.members[node].start().await;
+            }
+            core::spawn(run_observer(self.history.clone(), node, SeededRandom::of(seed, &node.to_string())));
+        }
+        for _ in 0..STEPS {
+            self.pause(300).await;
+            self.step().await;
+            self.resume();
+        }
+        self.settle().await;
+    }
+
+    async fn step(&mut self) {
+        let node = self.random.index(self.members.len());
+        match (self.random.below(11), self.members[node].parent) {
+            (0, _) => self.fail_disk(node).await,
+            (1, _) => self.change_files(node).await,
+            (2, _) => self.reconnect(node).await,
+            (3, Some(parent)) => self.partition(node, parent, 4000),
+            (4, Some(_)) => self.move_replica(node).await,
+            (5, Some(_)) => self.promote(node).await,
+            (6, Some(_)) => self.fail_over(node).await,
+            (7, Some(parent)) => self.count_replicas(node, parent).await,
+            _ => self.restart(node).await,
+        }
+    }
+
+    fn note(&self, node: usize, what: &str) {
+        self.history.trace.note("step", format_args!("node {node} {what}; the primary is {}", self.primary));
+    }
+
+    fn require(&self, holds: bool, otherwise: &str) {
+        if !holds {
+            self.history.find(Finding::Broken, otherwise.to_owned());
+        }
+    }
+
+    async fn pause(&mut self, ms_max: u64) {
+        time::sleep(Duration::from_millis(self.random.below(ms_max))).await;
+    }
+
+    /// Writes and faults of the network go on.
+    fn resume(&self) {
+        self.history.lock().writes_to = Some(self.primary);
+        wires::set_faults(self.network.clone());
+    }
+
+    async fn observe(&mut self, node: usize) -> Observation {
+        observe(&self.history, node, &mut self.members[node].client).await
+    }
+
+    /// Without writes and faults, all nodes must reach one offset and have every promised write. Returns the full syncs so far.
+    async fn settle(&mut self) -> u64 {
+        self.history.lock().writes_to = None;
+        wires::heal();
+        wires::set_faults(Faults { reset_one_in: 0, ..self.network.clone() });
+        for _ in 0..SETTLE_ROUNDS {
+            time::sleep(Duration::from_millis(100)).await;
+            let (promised, mut all) = (self.history.lock().acknowledged.clone(), Vec::new());
+            for node in 0..self.members.len() {
+                all.push(self.observe(node).await);
+            }
+            let is_level = |seen: &Observation| seen.place() == all[0].place() && !seen.has_expiring_keys();
+            if all.iter().all(|seen| is_level(seen) && seen.field("master_link_status") != "down") {
+                let held: BTreeSet<u64> = all[self.primary].numbers().collect();
+                self.require(promised.is_subset(&held), "an acknowledged write was lost");
+                return all.iter().filter_map(|seen| seen.field("sync_full").parse::<u64>().ok()).sum();
+            }
+        }
+        self.history.find(Finding::Stuck, "the nodes do not reach the same offset".into());
+        0
+    }
+
+    /// Asks the empty primary as Redis 7.0 would, and again when a hash has expiring fields.
+    async fn sync_old_replica(&mut self) {
+        let sync = || async { call(&mut client_of(0), "REPLCONF capa eof capa psync2;PSYNC ? -1").await };
+        let reply = sync().await;
+        self.require(!reply.is_ok_and(|reply| text(&reply).ends_with(" 0")), "a full sync began at offset 0");
+        self.members[0].ask("HSETEX session EX 1000 FIELDS 1 a b").await;
+        let reply = sync().await;
+        self.require(!matches!(reply, Ok(Value::Simple(_))), "an old replica got a snapshot that it cannot read");
+        self.members[0].ask("DEL session").await;
+    }
+
+    async fn restart(&mut self, node: usize) {
+        let crash = *self.random.pick(&[Crash::Kill, Crash::Power, Crash::Power, Crash::Shutdown, Crash::Wipe]);
+        self.note(node, &format!("ends by {crash:?} with {:?}", self.members[node].persistence));
+        if !self.members[node].stop(crash).await && node == self.primary {
+            self.history.lock().allow_loss();
+        }
+        self.pause(200).await;
+        self.members[node].start().await;
+    }
+
+    async fn fail_disk(&mut self, node: usize) {
+        self.note(node, "has a failing disk");
+        let faults = DiskFaults { write_fails_one_in: 5, stall_one_in: 4, stall_ms_max: 200, ..DiskFaults::default() };
+        self.members[node].platter.set_faults(faults);
+        self.pause(600).await;
+        self.members[node].platter.set_faults(DiskFaults::default());
+    }
+
+    async fn change_files(&mut self, node: usize) {
+        let command = *self.random.pick(&["BGREWRITEAOF", "BGSAVE"]);
+        self.note(node, command);
+        self.members[node].ask(command).await;
+        if self.random.chance(2) {
+            self.pause(100).await;
+            self.restart(node).await;
+        }
+    }
+
+    fn partition(&mut self, node: usize, parent: usize, ms_max: u64) {
+        self.note(node, "hears nothing from its primary");
+        let until_ns = time::monotonic_ns() + self.random.below(ms_max) * 1_000_000;
+        wires::cut(address_of(parent).ip(), address_of(node).ip(), until_ns);
+    }
+
+    /// A broken link costs no full sync.
+    async fn reconnect(&mut self, node: usize) {
+        let full_syncs = self.settle().await;
+        self.note(node, "drops its links");
+        self.history.lock().writes_to = Some(self.primary);
+        self.pause(100).await;
+        self.members[node].ask("CLIENT KILL TYPE replica;CLIENT KILL TYPE master").await;
+        self.pause(100).await;
+        let is_partial = self.settle().await == full_syncs;
+        self.require(is_partial, "a broken link led to a full sync");
+    }
+
+    async fn move_replica(&mut self, node: usize) {
+        let parent = self.random.index(self.members.len());
+        if std::iter::successors(Some(parent), |&above| self.members[above].parent).all(|above| above != node) {
+            self.note(node, &format!("follows {parent}"));
+            self.members[node].follow(Some(parent)).await;
+        }
+    }
+
+    /// As Sentinel does: for a while there are two primaries, and both take writes.
+    async fn promote(&mut self, node: usize) {
+        self.note(node, "is promoted");
+        self.members[node].follow(None).await;
+        self.pause(100).await;
+        let former = std::mem::replace(&mut self.primary, node);
+        self.history.lock().allow_loss();
+        self.resume();
+        self.pause(400).await;
+        self.members[former].follow(Some(node)).await;
+    }
+
+    /// FAILOVER to a replica that is behind loses nothing and costs no full sync.
+    async fn fail_over(&mut self, node: usize) {
+        let former = self.primary;
+        self.members[node].follow(Some(former)).await;
+        let full_syncs = self.settle().await;
+        self.note(node, "takes over");
+        self.history.lock().writes_to = Some(former);
+        let lag_ms = self.random.below(400);
+        self.members[node].ask(&format!("CLIENT PAUSE {lag_ms} WRITE")).await;
+        self.pause(200).await;
+        // The primary may not have noticed yet that an older link of this replica is dead.
+        while text(&self.members[former].ask(&format!("FAILOVER TO {}", host_and_port(Some(node)))).await) != "OK" {
+            self.pause(200).await;
+        }
+        while self.observe(former).await.field("master_failover_state") != "no-failover" {
+            self.pause(100).await;
+        }
+        (self.primary, self.members[node].parent, self.members[former].parent) = (node, None, Some(node));
+        let has_taken_over = self.observe(node).await.field("role") == "master";
+        self.require(has_taken_over, "FAILOVER was aborted");
+        let is_partial = self.settle().await == full_syncs;
+        self.require(is_partial, "FAILOVER led to a full sync");
+    }
+
+    /// WAIT counts only replicas that hold the write.
+    async fn count_replicas(&mut self, node: usize, parent: usize) {
+        self.partition(node, parent, 1500);
+        let token = self.random.bits().to_string();
+        let commands = format!("SET waited {token}");
+        if text(&self.members[self.primary].ask(&commands).await) != "OK" {
+            return;
+        }
+        let Ok(Value::Integer(counted)) = call(&mut self.members[self.primary].client, "WAIT 4 100").await else {
+            return;
+        };
+        let mut holding = 0;
+        for member in self.members.iter_mut().filter(|member| member.parent.is_some()) {
+            holding += i64::from(text(&member.ask("GET waited").await) == token);
+        }
+        self.require(counted <= holding, "WAIT counted a replica that lacks the write");
+    }
+}

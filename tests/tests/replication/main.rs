@@ -1,0 +1,10 @@
+//! Replication between running servers: ours, Redis and Valkey, in both directions.
+
+mod failover;
+mod group;
+mod peers;
+mod primary;
+mod proxy;
+mod replica;
+mod restarts;
+mod sentinel;

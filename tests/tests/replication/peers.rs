@@ -1,0 +1,139 @@
+//! Real servers as primary and as replica, with every data type, generated commands, and links cut at random bytes.
+
+use crate::group::{Peer, rounds};
+use crate::proxy::CuttingProxy;
+use simurgh_tests::everything::{Abilities, fill, same};
+use simurgh_tests::grammar::{CLIENTS, Dialect, GeneratedOperation, stream};
+use simurgh_tests::kit::{connect, wait_until};
+use std::sync::atomic::Ordering::SeqCst;
+
+/// Sends generated commands to the primary: those that `oracle` accepts, because a replica cannot know newer ones.
+fn write_generated(primary: &Peer, oracle: &Peer, seed: u64) {
+    let mut clients: Vec<_> = (0..CLIENTS).map(|_| (connect(&primary.server), connect(&oracle.server))).collect();
+    for operation in stream(seed, 1500, Dialect::Redis82) {
+        let GeneratedOperation::Command { client, arguments, .. } = operation else { continue };
+        let (primary, oracle) = &mut clients[client];
+        let is = |name: &&str| arguments[0].eq_ignore_ascii_case(name.as_bytes());
+        let is_transaction = ["MULTI", "EXEC", "DISCARD"].iter().any(is);
+        let may_wait = ["BL", "BR", "BZ", "WAIT"]
+            .iter()
+            .any(|start| arguments[0].to_ascii_uppercase().starts_with(start.as_bytes()));
+        if may_wait {
+            continue;
+        }
+        if is_transaction || simurgh_tests::everything::ask(oracle, &arguments).is_ok() {
+            primary.ask(&arguments).expect("a reply");
+        }
+    }
+}
+
+fn replicate(primary_name: &str, replica_name: &str, cuts: u64) {
+    let other = if primary_name == "ours" { replica_name } else { primary_name };
+    let (mut primary, mut replica) = (Peer::of(primary_name, "--repl-backlog-size 64mb"), Peer::of(replica_name, ""));
+    let (oracle, abilities) = (Peer::of(if primary_name == "ours" { other } else { "ours" }, ""), Abilities::of(other));
+    fill(&mut primary.client, abilities).unwrap();
+    let proxy = CuttingProxy::start(primary.server.address, 300);
+    replica.follow(proxy.port);
+    replica.catch_up(&mut primary);
+    same(&mut primary.client, &mut replica.client, abilities).unwrap();
+    assert_eq!(replica.ask("FUNCTION LIST").contains("everything"), abilities.functions);
+
+    primary.ask("FLUSHALL");
+    proxy.cuts.store(cuts, SeqCst);
+    for seed in (0..).take_while(|&seed| seed == 0 || proxy.cuts.load(SeqCst) > 0) {
+        write_generated(&primary, &oracle, seed);
+        primary.ask("SET not empty");
+        replica.catch_up(&mut primary);
+        same(&mut primary.client, &mut replica.client, abilities)
+            .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+    }
+    assert_eq!(replica.info("unexpected_error_replies"), "0");
+    assert_eq!(primary.info("sync_full"), "1");
+    assert!(primary.info("sync_partial_ok").parse::<u64>().unwrap() >= cuts);
+}
+
+macro_rules! both_ways {
+    ($($module:ident: $name:literal),+) => {$(
+        mod $module {
+            #[test]
+            fn is_followed_over_cut_links() {
+                super::replicate($name, "ours", super::rounds(25));
+            }
+
+            #[test]
+            fn follows_over_cut_links() {
+                super::replicate("ours", $name, super::rounds(25));
+            }
+
+            #[test]
+            fn swaps_roles_and_restarts_without_a_full_sync() {
+                super::swap_and_restart($name);
+            }
+        }
+    )+};
+}
+
+both_ways!(redis_7_0: "redis-7.0", redis_8_2: "redis-8.2", redis_8_8: "redis-8.8", valkey_9_1: "valkey-9.1");
+
+#[test]
+fn our_own_replica_follows_over_cut_links() {
+    replicate("ours", "ours", rounds(25));
+}
+
+fn swap_and_restart(name: &str) {
+    let (mut primary, mut replica) = (Peer::of(name, ""), Peer::ours("--appendonly yes"));
+    replica.follow(primary.port());
+    replica.catch_up(&mut primary);
+    for count in ["1", "2"] {
+        assert_eq!(primary.ask("INCR n"), count);
+        assert_eq!(primary.ask("WAIT 1 0"), "1");
+        for peer in [&mut primary, &mut replica] {
+            peer.ask("SHUTDOWN SAVE");
+            wait_until("the server stops", || !peer.server.is_alive());
+        }
+        primary.launch();
+        replica.server.options.extend(["--replicaof".into(), "127.0.0.1".into(), primary.port().to_string()]);
+        replica.launch();
+        replica.server.options.truncate(replica.server.options.len() - 3);
+        replica.catch_up(&mut primary);
+        assert_eq!(primary.ask("FAILOVER"), "OK");
+        primary.wait_for("role", "slave");
+        primary.catch_up(&mut replica);
+        assert_eq!([primary.info("sync_full"), replica.info("sync_full")], ["0", "0"]);
+        std::mem::swap(&mut primary, &mut replica);
+    }
+}
+
+#[test]
+fn a_replica_that_cannot_read_expiring_fields_keeps_its_data_and_is_told_the_key() {
+    let (mut primary, mut replica) = (Peer::ours(""), Peer::of("redis-7.0", ""));
+    primary.ask("HSETEX session EX 1000 FIELDS 1 a b");
+    replica.ask("SET old 1");
+    replica.follow(primary.port());
+    wait_until("the error names the key", || replica.server.has_logged("the hash 'session' in database 0"));
+    assert_eq!(replica.ask("GET old"), "1");
+    primary.ask("HPERSIST session FIELDS 1 a");
+    replica.catch_up(&mut primary);
+}
+
+#[test]
+fn redis_7_0_reads_a_large_stream_with_an_idle_consumer() {
+    let (mut primary, mut replica) = (Peer::ours(""), Peer::of("redis-7.0", ""));
+    primary.ask("EVAL \"for i=1,5000 do redis.call('XADD','big','*','f',string.rep('v',50)) end\" 0");
+    primary.ask("XGROUP CREATE big group 0");
+    primary.ask("XGROUP CREATECONSUMER big group idle");
+    replica.follow(primary.port());
+    replica.catch_up(&mut primary);
+    assert_eq!(replica.ask("XLEN big"), "5000");
+    assert!(replica.ask("XINFO CONSUMERS big group").starts_with("name idle"));
+}
+
+#[test]
+fn valkey_reads_a_large_hash_with_expiring_fields() {
+    let (mut primary, mut replica) = (Peer::ours(""), Peer::of("valkey-9.1", ""));
+    primary.ask("EVAL \"for i=1,5000 do redis.call('HSET','big',i,string.rep('v',50)) end\" 0");
+    primary.ask("HPEXPIREAT big 4000000000000 FIELDS 1 77");
+    replica.follow(primary.port());
+    replica.catch_up(&mut primary);
+    assert_eq!([replica.ask("HLEN big"), replica.ask("HPEXPIRETIME big FIELDS 2 77 78")], ["5000", "4000000000000 -1"]);
+}

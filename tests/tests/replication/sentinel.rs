@@ -1,0 +1,91 @@
+//! Redis's own Sentinel in charge of a primary and two replicas of ours.
+
+use crate::group::{Peer, rounds};
+use simurgh_tests::client::Client;
+use simurgh_tests::kit::{ask, wait_for_reply, wait_until};
+use simurgh_tests::server::{Program, free_address};
+use std::process::{Child, Command, Stdio};
+
+struct SentinelProcess(Child);
+
+impl Drop for SentinelProcess {
+    fn drop(&mut self) {
+        let _ = self.0.kill();
+        let _ = self.0.wait();
+    }
+}
+
+fn start_sentinel(program: &str, primary: &Peer) -> (SentinelProcess, Client) {
+    let address = free_address().unwrap();
+    let file = primary.server.folder().join(format!("sentinel-{}.conf", address.port()));
+    let settings = format!(
+        "port {}\nbind 127.0.0.1\nsentinel monitor main 127.0.0.1 {} 2\nsentinel down-after-milliseconds main 2000\n\
+         sentinel failover-timeout main 5000\n",
+        address.port(),
+        primary.port()
+    );
+    std::fs::write(&file, settings).unwrap();
+    let mut command = Command::new(Program::parse(program).unwrap().path().unwrap());
+    let process = SentinelProcess(command.arg(file).arg("--sentinel").stdout(Stdio::null()).spawn().unwrap());
+    wait_until("Sentinel listens", || Client::connect(address).is_ok());
+    let mut client = Client::connect(address).unwrap();
+    assert_eq!(ask(&mut client, "SENTINEL DEBUG info-period 200 publish-period 200 ping-period 200"), "OK");
+    (process, client)
+}
+
+/// Waits until every Sentinel names the same new primary, and moves that to the front.
+fn await_new_primary(sentinels: &mut [(SentinelProcess, Client)], peers: &mut [Peer]) {
+    wait_until("a new primary", || {
+        let named: Vec<_> =
+            sentinels.iter_mut().map(|(_, client)| ask(client, "SENTINEL GET-MASTER-ADDR-BY-NAME main")).collect();
+        let found =
+            (1..peers.len()).find(|&at| named.iter().all(|name| *name == format!("127.0.0.1 {}", peers[at].port())));
+        found.inspect(|&at| peers.swap(0, at)).is_some()
+    });
+}
+
+fn await_replicas([primary, replicas @ ..]: &mut [Peer; 3]) {
+    for replica in replicas {
+        wait_for_reply(&mut replica.client, "ROLE", &format!("slave 127.0.0.1 {} connected", primary.port()));
+        replica.assert_copy_of(primary);
+    }
+}
+
+#[test]
+fn sentinel_fails_over_on_request_and_after_a_kill() {
+    let options = "--appendonly yes --repl-ping-replica-period 1000";
+    let mut peers = [(); 3].map(|()| Peer::ours(options));
+    let port = peers[0].port();
+    peers[1..].iter_mut().for_each(|replica| replica.follow(port));
+    await_replicas(&mut peers);
+    let mut sentinels = ["redis-7.0", "redis-8.8", "redis-8.8"].map(|program| start_sentinel(program, &peers[0]));
+    for round in 0..rounds(2) {
+        for (_, client) in &mut sentinels {
+            wait_until("Sentinel knows its peers", || ask(client, "INFO sentinel").contains("slaves=2,sentinels=3"));
+        }
+        assert_eq!([peers[0].ask("INCR n"), peers[0].ask("WAIT 2 0")], [(round + 1).to_string(), "2".into()]);
+        peers.iter_mut().for_each(|peer| drop(peer.ask("CONFIG RESETSTAT")));
+        let is_manual = round % 2 == 0;
+        if is_manual {
+            wait_for_reply(&mut sentinels[0].1, "SENTINEL FAILOVER main", "OK")
+        } else {
+            peers[0].server.kill()
+        }
+        await_new_primary(&mut sentinels, &mut peers);
+        let following = format!("master_port:{}", peers[0].port());
+        for (at, peer) in peers.iter_mut().enumerate() {
+            if !peer.server.is_alive() {
+                peer.launch();
+            }
+            // Sentinel disconnects the clients of each server that it reconfigures.
+            wait_until("Sentinel has reconfigured the server", || {
+                peer.client = Client::connect(peer.server.address).unwrap();
+                let info = peer.client.ask(&["INFO", "replication"]);
+                info.is_ok_and(|info| at == 0 || simurgh_tests::kit::text(&info).contains(&following))
+            });
+            peer.client = Client::connect(peer.server.address).unwrap();
+        }
+        await_replicas(&mut peers);
+        assert_eq!([peers[0].ask("GET n"), peers[0].info("sync_full")], [(round + 1).to_string(), "0".into()]);
+    }
+}
