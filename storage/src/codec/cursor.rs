@@ -25,7 +25,7 @@ pub enum RdbFault {
     #[error("a score that is not a number")]
     Score,
     /// An element, field or name that stands twice.
-    #[error("an element that stands twice")]
+    #[error("a duplicate element")]
     Repeated,
     /// A piece of a module's data that is of no known kind.
     #[error("malformed module data")]

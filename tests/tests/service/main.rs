@@ -5,6 +5,7 @@ mod commands;
 mod data_folder;
 mod files;
 mod indexes;
+mod input_limits;
 mod limits;
 mod listening;
 mod memory_limits;

@@ -141,6 +141,7 @@ impl LuaEngine {
         known.raw_set("os", clock(&lua, &shared)?)?;
         random::add(&lua, &shared, &known)?;
         native::guard::count_arguments(&lua, &known)?;
+        native::guard::limit_repetition(&lua)?;
         let arguments = (
             missing(&lua)?,
             repair(&lua, &shared, false)?,

@@ -114,7 +114,7 @@ pub enum ManifestError {
     /// The lines are not those that were written.
     #[error(
         "The AOF manifest file is damaged or was edited: its lines sum to {found:016x}, and it says {expected:016x} \
-         (without the word simurgh-manifest and what follows it, it is taken as it is)"
+         (to accept it as it is, remove simurgh-manifest and its value)"
     )]
     Sum {
         /// The stated checksum.

@@ -29,7 +29,7 @@ pub enum UntilError {
         fault: RecordFault,
     },
     /// A line that does not end.
-    #[error("damaged at byte {0}: an annotation that does not end")]
+    #[error("damaged at byte {0}: an unterminated annotation")]
     Line(u64),
 }
 

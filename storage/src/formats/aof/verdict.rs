@@ -13,25 +13,25 @@ pub enum DamageReason {
     #[error("bad file format: {0}")]
     Format(RecordFault),
     /// An annotation that does not end.
-    #[error("bad file format: an annotation that does not end")]
+    #[error("bad file format: an unterminated annotation")]
     LongLine,
     /// A start or seal line that does not fit its own check.
     #[error("a damaged seal")]
     DamagedLine,
     /// A group that does not fit its seal.
-    #[error("the records from here on do not fit their checksum")]
+    #[error("the records from here on do not match their checksum")]
     Sum,
     /// A seal within a record, where a damaged length reached over it.
-    #[error("a record from here on reaches over a seal")]
+    #[error("a record from here on overlaps a seal")]
     SwallowedSeal,
     /// Room that was laid out for the log, and something behind it.
-    #[error("what was written here never reached the disk")]
+    #[error("the data written here never reached the disk")]
     Hole,
     /// A seal without a start.
     #[error("a seal, but no start line before it")]
     NoStart,
     /// A start line amid a group, or one that does not continue the preceding bytes.
-    #[error("a start line that does not continue the log")]
+    #[error("a start line that does not continue the preceding records")]
     StartMismatch,
     /// An annotation that is not ours, where our seal is to be expected.
     #[error("an unknown annotation where a seal should be")]
@@ -46,7 +46,7 @@ pub enum DamageReason {
     #[error("EXEC without MULTI")]
     ExecWithoutMulti,
     /// SELECT of something that is not a database's number.
-    #[error("SELECT of no valid database")]
+    #[error("SELECT of an invalid database")]
     Select,
 }
 

@@ -157,7 +157,7 @@ pub enum ReadError {
     #[error("can't handle RDB format version {0}")]
     Version(u16),
     /// A value of a type that is not built yet.
-    #[error("this file holds what is not built yet at byte {offset}: {name}")]
+    #[error("this file holds an unsupported type at byte {offset}: {name}")]
     Unsupported {
         /// Its name.
         name: &'static str,
@@ -165,7 +165,7 @@ pub enum ReadError {
         offset: u64,
     },
     /// A value of a module.
-    #[error("this file holds a value of module {module} at byte {offset}: modules are not built yet")]
+    #[error("this file holds a value of module {module} at byte {offset}: modules are not supported")]
     Module {
         /// Which.
         module: ModuleType,

@@ -1,4 +1,4 @@
-//! Checks that run before a function sees its arguments: their number, and whether the first is writable.
+//! Checks that run before a function sees its arguments: their number, their size, and whether the first is writable.
 //!
 //! `mlua` needs a reference slot for each argument and panics when it runs out. A script can pass more arguments than
 //! there are slots.
@@ -8,10 +8,11 @@
 
 use super::super::memory::REFERENCES_MAX;
 use super::push_bytes;
+use crate::MEMORY_MAX;
 use mlua::ffi::{
-    LUA_TNIL, lua_State, lua_concat, lua_error, lua_getmetatable, lua_gettop, lua_getupvalue, lua_insert, lua_isnumber,
-    lua_pop, lua_pushcclosure, lua_pushvalue, lua_rawget_, lua_settop, lua_tocfunction, lua_type, lua_upvalueindex,
-    luaL_where,
+    LUA_TNIL, LUA_TSTRING, lua_State, lua_concat, lua_error, lua_getmetatable, lua_gettop, lua_getupvalue, lua_insert,
+    lua_isnumber, lua_newuserdata, lua_objlen, lua_pop, lua_pushcclosure, lua_pushvalue, lua_rawget_, lua_settop,
+    lua_tocfunction, lua_tonumber, lua_type, lua_upvalueindex, luaL_where,
 };
 use mlua::{Function, Lua, Table, Value};
 use std::ffi::c_int;
@@ -88,5 +89,36 @@ unsafe extern "C-unwind" fn count(state: *mut lua_State) -> c_int {
             Some(original) => original(state),
             None => 0,
         }
+    }
+}
+
+/// Makes `string.rep` check the size of its result first. Lua's own would fill the whole memory limit, and cannot be killed.
+pub(in super::super) fn limit_repetition(lua: &Lua) -> mlua::Result<()> {
+    let strings: Table = lua.globals().raw_get("string")?;
+    let original: Function = strings.raw_get("rep")?;
+    // SAFETY: the closure runs in a protected call, with one value on its stack.
+    let limited: Function = unsafe { lua.exec_raw(original, |state| lua_pushcclosure(state, repeat, 1))? };
+    strings.raw_set("rep", limited)
+}
+
+/// The upvalue is Lua's own `string.rep`, which has none itself. Raises.
+unsafe extern "C-unwind" fn repeat(state: *mut lua_State) -> c_int {
+    // SAFETY: by the contract; nothing here is to be dropped, and one value is pushed at most.
+    unsafe {
+        if lua_type(state, 1) == LUA_TSTRING && lua_isnumber(state, 2) != 0 {
+            // Lua truncates the count to an int.
+            let count = usize::try_from(lua_tonumber(state, 2) as i64 as c_int).unwrap_or(0);
+            let length = lua_objlen(state, 1);
+            if length == 0 {
+                lua_settop(state, 1);
+                return 1;
+            }
+            if length.saturating_mul(count) > MEMORY_MAX {
+                // The allocator refuses this at once, with the error that the result would meet in the end.
+                lua_newuserdata(state, length.saturating_mul(count));
+                lua_pop(state, 1);
+            }
+        }
+        lua_tocfunction(state, lua_upvalueindex(1)).map_or(0, |original| original(state))
     }
 }

@@ -126,14 +126,14 @@ fn libraries_are_read_back() {
 #[test]
 fn refused_by_name_and_offset() {
     let after_header = |entry: &[u8]| read(&[b"REDIS0011", entry].concat(), 100).unwrap_err();
-    assert_eq!(after_header(b"\x06k").to_string(), "this file holds what is not built yet at byte 9: module value");
+    assert_eq!(after_header(b"\x06k").to_string(), "this file holds an unsupported type at byte 9: module value");
     assert_eq!(
         after_header(b"\xf6\x01x").to_string(),
-        "this file holds what is not built yet at byte 9: function library of a release candidate of Redis 7.0"
+        "this file holds an unsupported type at byte 9: function library of a release candidate of Redis 7.0"
     );
     assert_eq!(
         after_header(b"\x07\x01v\x81\xbd\xe7-\xa2\xbb\x1e\xb4\x00\x02").to_string(),
-        "this file holds a value of module vectorset at byte 9: modules are not built yet"
+        "this file holds a value of module vectorset at byte 9: modules are not supported"
     );
     assert_eq!(after_header(b"\xf3"), ReadError::Unsupported { name: "slot migration under way", offset: 9 });
     assert_eq!(after_header(b"\x63"), ReadError::Unknown { code: 0x63, offset: 9 });
