@@ -234,10 +234,10 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
 
     /// Releases `set`, and runs the jobs that wait for it.
     #[inline]
-    fn release(&self, mut set: ShardSet) {
+    fn release(&self, set: &mut ShardSet) {
         while let Some(index) = set.pop_first() {
             if !self.lane(index).release_if_unwanted() {
-                set |= self.hand_over(index);
+                *set |= self.hand_over(index);
             }
         }
     }
@@ -371,10 +371,8 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
     }
 
     /// Lets go of everything, and runs what waits for it; more can be taken again.
-    #[inline]
     pub fn let_go(&mut self) {
-        let set = self.end();
-        self.owner.release(set);
+        self.owner.release(&mut self.end());
     }
 
     /// Gives back what was borrowed, and returns the actors that are left to release.
@@ -415,9 +413,14 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
 }
 
 impl<S: Send, J: Job<S> + ?Sized> Drop for Held<'_, S, J> {
-    #[inline]
+    #[inline(always)]
     fn drop(&mut self) {
-        self.let_go();
+        if self.borrowed.is_empty() {
+            self.owner.occupancy.leave(&mut self.visits);
+            self.owner.release(&mut self.set);
+        } else {
+            self.let_go();
+        }
     }
 }
 

@@ -68,7 +68,7 @@ pub struct PeerAddress {
 impl Stream {
     /// Reads the available bytes into the spare capacity of `buffer`, growing it first when there is none, and returns
     /// how many bytes arrived; 0 is the end of the stream. The capacity is neither zeroed nor copied.
-    #[inline]
+    #[inline(always)]
     pub fn poll_read_into(&mut self, cx: &mut Context<'_>, buffer: &mut Vec<u8>) -> Poll<io::Result<usize>> {
         #[cfg(not(madsim))]
         if let Stream::Tcp(stream) = self
@@ -76,6 +76,11 @@ impl Stream {
         {
             return real::poll_receive(stream, cx, buffer);
         }
+        self.poll_read_buf(cx, buffer)
+    }
+
+    #[inline(never)]
+    fn poll_read_buf(&mut self, cx: &mut Context<'_>, buffer: &mut Vec<u8>) -> Poll<io::Result<usize>> {
         // The future holds two references and no state of its own, so recreating it for each poll costs nothing.
         let read = std::pin::pin!(self.read_buf(buffer));
         read.poll(cx)

@@ -220,7 +220,7 @@ impl Stream {
 impl Stream {
     /// Writes some of `bytes`, returning how many were taken. There is nearly always room, so that is tried before anything is
     /// prepared for waiting.
-    #[inline]
+    #[inline(always)]
     pub fn poll_write_some(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let written = match self {
             Stream::Tcp(stream) => {
@@ -238,7 +238,7 @@ impl Stream {
 
 /// Receives into the spare capacity of `buffer`. The direct system call saves the layers of `AsyncRead` and libc's handling
 /// of thread cancellation, which together cost as much as finding a key.
-#[inline]
+#[inline(always)]
 pub(super) fn poll_receive(stream: &TcpStream, cx: &mut Context<'_>, buffer: &mut Vec<u8>) -> Poll<io::Result<usize>> {
     loop {
         ready!(stream.poll_read_ready(cx))?;

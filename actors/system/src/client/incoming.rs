@@ -243,24 +243,33 @@ impl Incoming {
             if self.start == self.buffer.len() || self.requests.len() >= most {
                 return;
             }
-            match self.parser.next(&self.buffer, self.start, &mut self.ranges, limits) {
-                Ok(Progress::Incomplete) => return,
-                Ok(Progress::Request(request)) => {
-                    self.start = request.end;
-                    self.push(request, false, layout);
-                }
-                Ok(Progress::Inline { start, length, end }) => {
-                    self.start = end;
-                    let line = &self.buffer[start..start + length];
-                    match RequestParser::inline(line, &mut self.inline, &mut self.ranges) {
-                        Ok(Some(request)) => self.push(request, true, layout),
-                        Ok(None) => {}
-                        Err(error) => self.error = Some(error),
-                    }
-                }
-                Err(error) => self.error = Some(error),
+            if !self.parse_next(layout, limits) {
+                return;
             }
         }
+    }
+
+    /// Parses one request of any form. Returns false if more bytes are needed.
+    #[inline(never)]
+    fn parse_next(&mut self, layout: &Layout, limits: Limits) -> bool {
+        match self.parser.next(&self.buffer, self.start, &mut self.ranges, limits) {
+            Ok(Progress::Incomplete) => return false,
+            Ok(Progress::Request(request)) => {
+                self.start = request.end;
+                self.push(request, false, layout);
+            }
+            Ok(Progress::Inline { start, length, end }) => {
+                self.start = end;
+                let line = &self.buffer[start..start + length];
+                match RequestParser::inline(line, &mut self.inline, &mut self.ranges) {
+                    Ok(Some(request)) => self.push(request, true, layout),
+                    Ok(None) => {}
+                    Err(error) => self.error = Some(error),
+                }
+            }
+            Err(error) => self.error = Some(error),
+        }
+        true
     }
 
     /// Parses requests for as long as they repeat a recent command.

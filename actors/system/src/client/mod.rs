@@ -121,6 +121,7 @@ impl Client {
     }
 
     /// Parses the next batch from the read buffer.
+    #[inline]
     pub(crate) fn parse(&mut self) {
         self.refresh();
         let limits = self.limits();

@@ -6,6 +6,7 @@ use std::sync::atomic::Ordering::{self, Relaxed};
 
 impl Client {
     /// Updates the client's shared state. Called after each batch, and before a command reads that state.
+    #[inline(always)]
     pub(crate) fn publish(&self) {
         let shared = &self.shared;
         let relaxed = Ordering::Relaxed;
@@ -19,6 +20,7 @@ impl Client {
     }
 
     /// Updates the shared figures of the input buffer.
+    #[inline(always)]
     pub(crate) fn publish_input(&self) {
         let (shared, shown) = (&self.shared, self.incoming.shown_bytes());
         shared.query_buffer.store(shown as u64, Ordering::Relaxed);

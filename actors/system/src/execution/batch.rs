@@ -143,6 +143,7 @@ impl Client {
     }
 
     /// A batch has ended, or stops for a while: its next request may wait for ever, or never run.
+    #[inline(always)]
     pub(crate) fn end_batch(&mut self) {
         if !self.outbox.changed_keys.is_empty() {
             self.broadcast_changes();

@@ -27,7 +27,7 @@ use simurgh_storage::{Effects, Shard, Shards};
 impl Node {
     /// Appends the records to the stream, and marks the held shards with their position. Returns that position, if there
     /// were records. `core` is the core that will wait for it.
-    #[inline]
+    #[inline(always)]
     fn commit(
         &self,
         effects: &mut Effects,

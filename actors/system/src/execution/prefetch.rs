@@ -16,7 +16,7 @@ use simurgh_storage::BucketHint;
 /// Smaller batches take their shards request by request.
 const REQUESTS_LEAST: usize = 4;
 /// Keys whose loads overlap; more than a processor has under way at once.
-const PREFETCHED_TOGETHER: usize = 64;
+const PREFETCHED_TOGETHER: usize = u64::BITS as usize;
 
 impl Client {
     /// Runs as much of the batch as possible in one hold of idle shards. Never waits, and leaves scripts for later.
@@ -76,7 +76,18 @@ impl Client {
                     *hint = shard.database(database).prefetch_bucket(hash);
                 }
             }
-            hints.iter().zip(hashes).for_each(|(hint, &hash)| hint.prefetch_entry(hash));
+            // In a full table, up to a quarter of the keys lie in a chained bucket and need a further round.
+            let mut chained = 0u64;
+            for (index, (hint, &hash)) in hints.iter_mut().zip(hashes).enumerate() {
+                if let Some(next) = hint.prefetch_entry(hash) {
+                    (*hint, chained) = (next, chained | 1 << index);
+                }
+            }
+            while chained != 0 {
+                let index = chained.trailing_zeros() as usize;
+                chained &= chained - 1;
+                hints[index].prefetch_entry(hashes[index]);
+            }
         }
     }
 }

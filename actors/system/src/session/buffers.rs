@@ -46,6 +46,7 @@ pub(crate) fn lend_buffers(client: &mut Client) {
 }
 
 /// Takes the buffers back from a client that has nothing to execute, and the replies' too if they have been sent.
+#[inline(always)]
 pub(crate) fn take_buffers_back(client: &mut Client) {
     if !client.incoming.is_lent() || !client.incoming.is_at_rest() {
         return;

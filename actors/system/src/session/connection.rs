@@ -342,6 +342,7 @@ impl Connection {
 
     /// Nothing to execute: reports a protocol error, if that is what ended the stream, and gives the buffer back. Whether the
     /// connection lives on: its buffers may be too large.
+    #[inline(always)]
     fn rest(&mut self, mut client: Box<Client>) -> bool {
         if client.incoming.error.is_some()
             && let Some(error) = client.incoming.error.take()

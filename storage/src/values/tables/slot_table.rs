@@ -96,15 +96,21 @@ impl Bucket {
 pub struct BucketHint<'a>(Option<&'a Bucket>);
 
 impl BucketHint<'_> {
-    /// Begins to load the first element whose tag agrees with `hash`. This reads the bucket, so it should come a little later.
+    /// Begins to load the first element whose tag agrees with `hash`. If there is none, begins to load the next bucket of the
+    /// chain and returns it. This reads the bucket, so it should come a little later.
     #[inline]
-    pub fn prefetch_entry(self, hash: u64) {
-        let Some(bucket) = self.0 else { return };
+    pub fn prefetch_entry(self, hash: u64) -> Option<Self> {
+        let bucket = self.0?;
         if let Some(word) = bucket.words.get(bucket.matches(tag_of(hash)).trailing_zeros() as usize) {
             let entry = (word & ADDRESS) as *const u8;
             prefetch(entry);
             prefetch(entry.wrapping_add(CACHE_LINE));
+            return None;
         }
+        // SAFETY: by the bucket rule a bucket owns the next one, which is therefore borrowed with it.
+        let next = unsafe { bucket.next().as_ref() }?;
+        prefetch(std::ptr::from_ref(next).cast());
+        Some(Self(Some(next)))
     }
 }
 
