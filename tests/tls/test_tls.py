@@ -18,6 +18,7 @@ HERE = pathlib.Path(__file__).resolve().parent
 REPOSITORY = HERE.parent.parent
 ORACLES = pathlib.Path(os.environ.get("SIMURGH_ORACLES", REPOSITORY / ".oracles")).resolve()
 OURS = os.path.abspath(os.environ.get("SIMURGH_BINARY", REPOSITORY / "target/release/simurgh"))
+REDIS = ORACLES / "redis-8.8.0/redis-server"
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("SIMURGH_")}
 FILES = "--tls-cert-file server.crt --tls-key-file server.key --tls-ca-cert-file ca.crt"
 VERSIONS = [ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.TLSv1_3]
@@ -71,9 +72,9 @@ class Server:
         with self.connect() as connection:
             return connection.getpeercert(True) == ssl.PEM_cert_to_DER_cert(pathlib.Path(f"{name}.crt").read_text())
 
-    def client(self, identity="client", ca="ca.crt", **more):
+    def client(self, identity="client"):
         files = dict(ssl_certfile=f"{identity}.crt", ssl_keyfile=f"{identity}.key") if identity else {}
-        return redis.Redis("127.0.0.1", self.port, ssl=True, ssl_ca_certs=ca, socket_timeout=60, retry=None, **files, **more)
+        return redis.Redis("127.0.0.1", self.port, ssl=True, ssl_ca_certs="ca.crt", socket_timeout=60, retry=None, **files)
 
 
 @pytest.fixture(scope="session")
@@ -223,6 +224,31 @@ def test_an_unfinished_handshake_takes_a_place_and_can_be_killed(start):
         admin.client_kill_filter(_type="normal")
         silent.makefile("rb").read()
     wait_for(lambda: server.serves(context()))
+
+
+@pytest.mark.parametrize("programs", [(OURS, OURS), (OURS, REDIS), (REDIS, OURS)], ids=["ours", "to-redis", "from-redis"])
+def test_a_replica_follows_over_tls_until_its_user_is_deleted(start, programs):
+    primary = start("--user copier on >pw +psync +replconf +ping --repl-diskless-sync-delay 0", program=programs[0])
+    source, value = primary.client(), os.urandom(3_000_000)
+    source.set("before", value)
+    copy = start_replica(start, primary, "--masteruser copier --masterauth pw --user default on nopass %R~* +@all", programs[1]).client()
+    wait_for(lambda: copy.info()["master_link_status"] == "up")
+    source.set("after", value)
+    wait_for(lambda: copy.mget("before", "after") == [value, value])
+    source.acl_deluser("copier")
+    wait_for(lambda: copy.info()["master_link_status"] == "down")
+
+
+def test_a_replica_refuses_a_primary_of_an_unknown_authority(start):
+    replica = start_replica(start, start("--tls-cert-file stranger.crt --tls-key-file stranger.key"))
+    wait_for(lambda: "UnknownIssuer" in replica.output.read_text())
+
+
+def start_replica(start, primary, options="", program=OURS):
+    os.mkdir("replica")
+    names = {"cert": "server.crt", "key": "server.key", "ca-cert": "ca.crt", "client-cert": "client.crt", "client-key": "client.key"}
+    files = " ".join(f"--tls-{kind}-file ../{name}" for kind, name in names.items())
+    return start(f"--dir replica {files} --tls-replication yes --replicaof 127.0.0.1 {primary.port} {options}", program=program)
 
 
 def test_the_hardened_example_works_as_it_stands(start):

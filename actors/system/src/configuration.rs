@@ -2,12 +2,13 @@
 //!
 //! Readers keep an `Arc` and check an atomic version counter, so the data path takes no lock.
 
+use simurgh_protocol::acl::PrefixCounters;
 use simurgh_protocol::command::Renames;
 use simurgh_protocol::config::{Config, ConfigValues, MaxMemoryPolicy};
 use simurgh_storage::Class;
 use simurgh_storage::access::AccessPolicy;
 use simurgh_storage::rdb::dump::Trust;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// Settings that only DEBUG changes.
@@ -26,6 +27,10 @@ pub struct Live {
     pub settings: ConfigValues,
     /// By field.
     pub config: Config,
+    /// The prefixes of the users that have `maxmemory`.
+    pub prefixes: PrefixCounters,
+    /// The timer has counted the existing keys under them.
+    pub are_prefixes_counted: Arc<AtomicBool>,
     /// The settings for data commands.
     pub storage: simurgh_storage::HandlerSettings,
 }
@@ -43,7 +48,8 @@ impl Live {
             events: Class::of_letters(&config.notify_keyspace_events),
             trust: Trust { any_sum: debugged.any_sum, any_version: config.rdb_any_version },
         };
-        Self { settings, config, storage }
+        let prefixes = settings.users.prefix_counters();
+        Self { settings, config, are_prefixes_counted: Arc::new(prefixes.is_empty().into()), prefixes, storage }
     }
 }
 

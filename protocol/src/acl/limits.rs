@@ -1,9 +1,10 @@
 //! Limits of a user, and what its connections have used together.
 //!
 //! ```text
-//! ACL SETUSER app maxconnections=100 maxops=5000 maxbandwidth=10mb maxreply=1mb
+//! ACL SETUSER app ~app:* maxmemory=2gb maxconnections=100 maxops=5000 maxbandwidth=10mb maxreply=1mb
 //! ```
 
+use super::prefix_counter::PrefixCounter;
 use super::rule::RuleFault;
 use crate::config::memory_of;
 use crate::errors::CommandError;
@@ -18,16 +19,19 @@ enum UserLimit {
     Operations,
     Bandwidth,
     Reply,
+    Memory,
 }
 
 /// By [`UserLimit`].
-const NAMES: [&str; 4] = ["maxconnections", "maxops", "maxbandwidth", "maxreply"];
+const NAMES: [&str; 5] = ["maxconnections", "maxops", "maxbandwidth", "maxreply", "maxmemory"];
 
 /// The limits of a user. Clones count together.
 #[derive(Clone, Debug, Default)]
 pub struct UserLimits {
     /// By [`UserLimit`]; 0 is no limit.
-    values: [u64; 4],
+    values: [u64; 5],
+    /// With `maxmemory`: the prefixes of the keys that the user may write. None of them begins another.
+    pub(super) prefixes: Vec<Arc<PrefixCounter>>,
     pub(super) usage: Arc<UserUsage>,
 }
 
@@ -103,15 +107,51 @@ impl UserLimits {
     }
 
     /// What has been used, as `name=number`. Operations and bytes are counted while the user has a limit.
-    pub fn usage(&self) -> [String; 4] {
+    pub fn usage(&self) -> Vec<String> {
         let UserUsage { connections, operations, bytes, refusals } = &*self.usage;
-        [("connections", connections), ("ops", &operations.total), ("bytes", &bytes.total), ("refused", refusals)]
-            .map(|(name, count)| format!("{name}={}", count.load(Relaxed)))
+        let counts =
+            [("connections", connections), ("ops", &operations.total), ("bytes", &bytes.total), ("refused", refusals)];
+        let memory = self.has_memory_limit().then(|| format!("memory={}", self.memory()));
+        counts.iter().map(|(name, count)| format!("{name}={}", count.load(Relaxed))).chain(memory).collect()
+    }
+
+    pub(super) fn has_memory_limit(&self) -> bool {
+        self.values[UserLimit::Memory as usize] > 0
+    }
+
+    fn memory(&self) -> u64 {
+        self.prefixes.iter().map(|counter| counter.bytes() as u64).sum()
+    }
+
+    /// Sets the prefixes whose keys count towards `maxmemory`.
+    pub(super) fn count_under(&mut self, mut prefixes: Vec<&[u8]>) {
+        prefixes.sort_unstable();
+        prefixes.dedup_by(|longer, shorter| longer.starts_with(shorter));
+        self.prefixes = prefixes.into_iter().map(|prefix| Arc::new(PrefixCounter::new(prefix))).collect();
+    }
+
+    /// Continues the counts of an earlier version of the user.
+    pub(super) fn continue_from(&mut self, earlier: &Self) {
+        self.usage = earlier.usage.clone();
+        for counter in &mut self.prefixes {
+            if let Ok(at) = earlier.prefixes.binary_search_by(|known| known.prefix().cmp(counter.prefix())) {
+                *counter = earlier.prefixes[at].clone();
+            }
+        }
+    }
+
+    /// Refuses a command that needs memory while the user has none left. Counts nothing.
+    pub fn check_memory(&self) -> Result<(), CommandError> {
+        if self.memory() > self.values[UserLimit::Memory as usize] {
+            Err(self.error(UserLimit::Memory))
+        } else {
+            Ok(())
+        }
     }
 
     /// Whether there is any limit.
     pub fn is_set(&self) -> bool {
-        self.values != [0; 4]
+        self.values != [0; 5]
     }
 
     /// Counts one more connection, if there is room for it.

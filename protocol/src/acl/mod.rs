@@ -13,6 +13,7 @@ mod file;
 mod limits;
 mod password;
 mod pattern;
+mod prefix_counter;
 mod request;
 mod rule;
 mod selector;
@@ -24,6 +25,7 @@ mod tests;
 
 pub use denial::{Denial, DenialReason};
 pub use limits::{UserLimits, UserSeat};
+pub use prefix_counter::{PrefixCounter, PrefixCounters};
 pub use request::AclRequest;
 pub use rule::{AclError, RuleFault, without_password};
 pub use selector::ChannelDefault;

@@ -42,12 +42,26 @@ impl KeyRights {
     }
 }
 
+/// The first eight bytes as a number, padded with zeros. No pattern contains a zero, so the padding matches none.
+#[inline(always)]
+pub(super) fn head_of(name: &[u8]) -> u64 {
+    match name.first_chunk() {
+        Some(head) => u64::from_le_bytes(*head),
+        None => name.iter().rfold(0, |head, byte| head << 8 | u64::from(*byte)),
+    }
+}
+
 /// A pattern with the text that it was made from.
 #[derive(Clone, Debug)]
 pub(super) struct NamePattern {
     pub text: Box<[u8]>,
-    /// `None` for the usual form `prefix*`, which needs one comparison.
+    /// `None` for the usual form `prefix*`.
     glob: Option<Arc<Glob>>,
+    /// Up to eight literal bytes at the start, and their mask. One comparison with these rules out most names.
+    head: u64,
+    head_mask: u64,
+    /// The pattern is its head and a star.
+    is_short_prefix: bool,
 }
 
 impl NamePattern {
@@ -55,17 +69,33 @@ impl NamePattern {
         if !is_one_word(text) {
             return Err(RuleFault::Syntax);
         }
-        let is_prefix = matches!(text, [prefix @ .., b'*'] if !prefix.iter().any(|byte| b"*?[\\".contains(byte)));
-        Ok(Self { text: text.into(), glob: (!is_prefix).then(|| Arc::new(Glob::new(text))) })
+        let literal = text.split(|byte| b"*?[\\".contains(byte)).next().unwrap_or_default();
+        let is_prefix = &text[literal.len()..] == b"*";
+        Ok(Self {
+            text: text.into(),
+            glob: (!is_prefix).then(|| Arc::new(Glob::new(text))),
+            head: head_of(literal),
+            head_mask: head_of(&[0xff; 8][..literal.len().min(8)]),
+            is_short_prefix: is_prefix && literal.len() <= 8,
+        })
     }
 
-    #[inline]
+    /// The prefix of a pattern of the form `prefix*`.
+    pub fn prefix(&self) -> Option<&[u8]> {
+        self.text.strip_suffix(b"*").filter(|_| self.glob.is_none())
+    }
+
+    #[inline(never)]
     pub fn matches(&self, name: &[u8]) -> bool {
-        match (&self.glob, &*self.text) {
-            (Some(glob), _) => glob.matches(name),
-            (None, [first, rest @ .., _]) => name.first() == Some(first) && name[1..].starts_with(rest),
-            (None, _) => true,
-        }
+        self.glob
+            .as_ref()
+            .map_or_else(|| name.starts_with(&self.text[..self.text.len() - 1]), |glob| glob.matches(name))
+    }
+
+    /// The same, given the [`head_of`] the name.
+    #[inline(always)]
+    pub fn matches_with_head(&self, name: &[u8], head: u64) -> bool {
+        head & self.head_mask == self.head && (self.is_short_prefix || self.matches(name))
     }
 
     /// Whether every name that begins with `prefix` matches.

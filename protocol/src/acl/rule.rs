@@ -28,6 +28,8 @@ pub enum RuleFault {
     ArgumentOfSubcommand,
     #[error("The provided database ID is out of range")]
     DatabaseOutOfRange,
+    #[error("With maxmemory, every key pattern that allows writing must have the form prefix*")]
+    NotAPrefix,
 }
 
 /// Why a user was not created or changed.

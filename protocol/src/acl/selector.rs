@@ -2,7 +2,7 @@
 
 use super::commands::CommandRights;
 use super::denial::{Denial, DenialReason};
-use super::pattern::{KeyRights, NamePattern};
+use super::pattern::{KeyRights, NamePattern, head_of};
 use super::request::{AclRequest, channel_words, reaches_further};
 use super::rule::RuleFault;
 use crate::command::{Command, CommandSpec, ConnectionCommand, KeyFlags, KeyRange};
@@ -125,16 +125,26 @@ impl AclSelector {
         }
     }
 
-    #[inline]
+    #[inline(always)]
     pub fn allows_key(&self, key: &[u8], needed: KeyRights) -> bool {
         let Some(keys) = &self.keys else { return true };
-        keys.iter().any(|(granted, pattern)| pattern.matches(key) && granted.contains(needed))
+        let head = head_of(key);
+        keys.iter().any(|(granted, pattern)| pattern.matches_with_head(key, head) && granted.contains(needed))
     }
 
     /// Whether every key that begins with `prefix` may be read.
     pub fn allows_prefix(&self, prefix: &[u8]) -> bool {
         let Some(keys) = &self.keys else { return true };
         keys.iter().any(|(granted, pattern)| granted.contains(KeyRights::READ) && pattern.covers(prefix))
+    }
+
+    /// The prefixes of the keys that may be written. `None` if one of their patterns has another form.
+    pub fn writable_prefixes(&self) -> Option<Vec<&[u8]>> {
+        let Some(keys) = &self.keys else { return Some(vec![b""]) };
+        keys.iter()
+            .filter(|(granted, _)| granted.contains(KeyRights::WRITE))
+            .map(|(_, pattern)| pattern.prefix())
+            .collect()
     }
 
     /// A pattern of PSUBSCRIBE must be listed literally.

@@ -100,6 +100,13 @@ fn a_new_user_with_an_old_name_is_another_user() {
 
 proptest! {
     #[test]
+    fn the_head_of_a_pattern_changes_no_match(text in "a{0,9}[ab?*]{0,2}\\*?", name in "a{0,10}[ab\x00]{0,2}") {
+        let (text, name) = (text.as_bytes(), name.as_bytes());
+        let matches = pattern::NamePattern::parse(text).unwrap().matches_with_head(name, pattern::head_of(name));
+        prop_assert_eq!(matches, crate::glob::matches(text, name));
+    }
+
+    #[test]
     fn c15_any_accepted_rules_load_again_from_a_file(
         rules in prop::collection::vec(r#"\(?(~|%R~|%W~|&|>|\+select\||-@read|db=1)[a*()"' \\\n\x00]{0,3}\)?"#, 0..12),
     ) {

@@ -59,6 +59,11 @@ impl AclUser {
         for rule in rules_of(words)? {
             self.apply(&rule, channels).map_err(|fault| AclError::Rule(without_password(&rule), fault))?;
         }
+        let counted = std::iter::once(&self.first).chain(&self.others).filter(|_| self.limits.has_memory_limit());
+        let prefixes: Option<Vec<_>> = counted.map(AclSelector::writable_prefixes).collect();
+        self.limits.count_under(
+            prefixes.ok_or_else(|| AclError::Rule("maxmemory".to_owned(), RuleFault::NotAPrefix))?.concat(),
+        );
         for (remaining, spec) in self.remaining.iter_mut().zip((0..).map_while(Command::spec_at)) {
             *remaining = self.first.remaining_check(spec);
         }
@@ -137,7 +142,7 @@ impl AclUser {
     }
 
     /// A quick test that passes most allowed requests. After `false`, the `check` functions decide.
-    #[inline]
+    #[inline(always)]
     pub fn plainly_allows(&self, command: Command, args: &Args<'_>) -> bool {
         match self.remaining[command.index()] {
             RemainingCheck::FirstKey(needed) => self.first.allows_key(args.at(1), needed),

@@ -1,6 +1,7 @@
 //! All users of a server, by name.
 
 use super::password::PasswordHash;
+use super::prefix_counter::PrefixCounters;
 use super::rule::AclError;
 use super::selector::ChannelDefault;
 use super::user::AclUser;
@@ -48,6 +49,13 @@ impl AclUsers {
         self.0.values()
     }
 
+    /// The prefixes whose memory the keyspace has to count.
+    pub fn prefix_counters(&self) -> PrefixCounters {
+        let mut counters: Vec<_> = self.iter().flat_map(|user| user.limits.prefixes.iter().cloned()).collect();
+        counters.sort_by(|one, other| one.prefix().cmp(other.prefix()));
+        counters.into()
+    }
+
     /// The user that these credentials sign in. The password is hashed for unknown names too, which take as long that way.
     pub fn authenticate(&self, name: &[u8], password: &[u8]) -> Option<&Arc<AclUser>> {
         let hash = std::hint::black_box(PasswordHash::of(password));
@@ -85,7 +93,7 @@ impl AclUsers {
 
     fn insert(&mut self, mut user: AclUser) {
         if let Some(earlier) = self.get(user.name()) {
-            user.limits.usage = earlier.limits.usage.clone();
+            user.limits.continue_from(&earlier.limits);
         }
         Arc::make_mut(&mut self.0).insert(user.name.clone(), Arc::new(user));
     }

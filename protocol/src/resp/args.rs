@@ -39,6 +39,7 @@ impl<'a> Args<'a> {
     /// # Panics
     /// When there are fewer arguments: handlers check counts beyond the arity with [`Args::get`].
     #[must_use]
+    #[inline]
     pub fn at(&self, index: usize) -> &'a [u8] {
         self.slice(self.ranges[index])
     }
@@ -67,6 +68,7 @@ impl<'a> Args<'a> {
         self.get(index).is_some_and(|argument| argument.eq_ignore_ascii_case(word.as_bytes()))
     }
 
+    #[inline]
     fn slice(&self, range: Range) -> &'a [u8] {
         let start = range.start as usize;
         &self.buffer[start..start + range.length as usize]

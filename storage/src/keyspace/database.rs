@@ -7,6 +7,7 @@
 
 use crate::formats::rdb::value::LoadedValue;
 use crate::keyspace::key_sizes::{Bin, KeySizes, bin_of};
+use crate::keyspace::prefix_sizes::PrefixSizes;
 use crate::keyspace::snapshot::DatabaseCut;
 use crate::keyspace::tables::Tables;
 use crate::primitives::key_hash::{Key, slot_of};
@@ -49,6 +50,8 @@ pub struct Database {
     /// How many values are how large; none until the first key comes.
     sizes: Option<Box<KeySizes>>,
     pub(crate) bytes: usize,
+    /// None unless a user has a limit of memory.
+    pub(crate) prefix_sizes: Option<Box<PrefixSizes>>,
     /// The mark of entries that a snapshot does not want: all of them while there is none.
     pub(crate) snapshot_mark: bool,
     /// The snapshot that is being made.
@@ -190,7 +193,10 @@ impl Database {
         }
         let slot = key.slot() - self.slots.start;
         let expires_at = entry.view().expires_at();
-        self.bytes += entry.view().memory();
+        let memory = entry.view().memory();
+        if let Some(sizes) = &mut self.prefix_sizes {
+            sizes.resize(slot, key.bytes, (0, memory), false);
+        }
         self.recount(None, bin_of(entry.view()));
         if let Some(at) = entry.view().collection().and_then(|collection| collection.next_field_expiry()) {
             self.field_expiries.insert((at, key.hash));
@@ -198,7 +204,7 @@ impl Database {
         let table = self.tables.get_mut(slot);
         let before = table.bytes();
         table.insert(key.hash, entry);
-        self.bytes = self.bytes + table.bytes() - before;
+        self.bytes = self.bytes + memory + table.bytes() - before;
         self.len += 1;
         self.groups[slot / GROUP] += 1;
         if let Some(at) = expires_at {

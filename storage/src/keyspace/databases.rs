@@ -4,8 +4,10 @@
 //! expiries are in an index. Both are updated when another database is opened; commands that stay in one database pay nothing.
 
 use crate::keyspace::database::Database;
+use simurgh_protocol::acl::PrefixCounters;
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// Databases beyond Redis's default number begin sparse (`tables.rs`): where there are many, most are small.
 const DENSE: usize = 16;
@@ -27,6 +29,10 @@ pub(crate) struct Databases {
     /// Each database's first expiry, with its number.
     key_expiries: BTreeSet<(i64, usize)>,
     field_expiries: BTreeSet<(i64, usize)>,
+    /// The prefixes whose memory is counted.
+    prefixes: PrefixCounters,
+    /// The databases below this number have counted them.
+    prefixes_counted: usize,
 }
 
 /// When the first key and the first hash field of a database expire.
@@ -56,6 +62,8 @@ impl Databases {
             used: BTreeSet::from([0]),
             key_expiries: BTreeSet::new(),
             field_expiries: BTreeSet::new(),
+            prefixes: PrefixCounters::default(),
+            prefixes_counted: 0,
         }
     }
 
@@ -87,12 +95,36 @@ impl Databases {
 
     /// Takes a database's content, leaving it empty.
     pub fn take(&mut self, number: usize) -> Database {
+        // The caller may put content in its place that has not been counted.
+        self.prefixes_counted = 0;
         let fresh = self.fresh(number);
         std::mem::replace(self.get_mut(number), fresh)
     }
 
     fn fresh(&self, number: usize) -> Database {
-        if number < DENSE { Database::new(self.empty.slots()) } else { Database::sparse(self.empty.slots()) }
+        let mut fresh =
+            if number < DENSE { Database::new(self.empty.slots()) } else { Database::sparse(self.empty.slots()) };
+        fresh.follow_prefixes(&self.prefixes);
+        fresh
+    }
+
+    /// Counts about `budget` more keys by their prefixes, and returns whether all are counted.
+    pub fn count_prefixes(&mut self, prefixes: &PrefixCounters, mut budget: usize) -> bool {
+        if !Arc::ptr_eq(&self.prefixes, prefixes) {
+            (self.prefixes, self.prefixes_counted) = (prefixes.clone(), 0);
+        }
+        while let Some(parked) = self.parked.get_mut(self.prefixes_counted) {
+            let database =
+                if self.prefixes_counted == self.open_number { Some(&mut self.open) } else { parked.as_mut() };
+            if let Some(database) = database {
+                database.follow_prefixes(prefixes);
+                if !database.count_prefixes(&mut budget) {
+                    return false;
+                }
+            }
+            self.prefixes_counted += 1;
+        }
+        true
     }
 
     #[cold]

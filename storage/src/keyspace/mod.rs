@@ -11,6 +11,7 @@ mod key_map;
 pub(crate) mod key_sizes;
 pub(crate) mod notify;
 pub(crate) mod occupied;
+mod prefix_sizes;
 pub(crate) mod shard;
 pub mod snapshot;
 pub(crate) mod tables;

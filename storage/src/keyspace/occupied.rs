@@ -78,15 +78,21 @@ impl<'a> Occupied<'a> {
 
     fn change<R>(&mut self, with: impl FnOnce(&mut Entry) -> R) -> R {
         self.hand_over();
-        self.exchange(with)
+        self.exchange::<false, R>(with)
     }
 
     /// Changes the entry, or takes a part of it out that will be put back as it was.
-    fn exchange<R>(&mut self, with: impl FnOnce(&mut Entry) -> R) -> R {
+    fn exchange<const IS_LENT: bool, R>(&mut self, with: impl FnOnce(&mut Entry) -> R) -> R {
         let (before, bin_before) = (self.view().memory(), bin_of(self.view()));
         let result = self.change_uncounted(with);
         let (after, bin_after) = (self.view().memory(), bin_of(self.view()));
-        self.database.bytes = self.database.bytes + after - before;
+        if before != after {
+            self.database.bytes = self.database.bytes + after - before;
+        }
+        if let Some(sizes) = &mut self.database.prefix_sizes {
+            // SAFETY: the place is current, and the sizes refer to no table.
+            sizes.resize(self.slot, unsafe { self.place.view() }.key(), (before, after), IS_LENT);
+        }
         self.database.recount(bin_before, bin_after);
         result
     }
@@ -181,7 +187,7 @@ impl<'a> Occupied<'a> {
     /// Takes the collection out to be read, if there is one; the caller must put it back unchanged before the entry is
     /// used again.
     pub(crate) fn borrow_collection(&mut self) -> Option<Collection> {
-        let collection = self.exchange(Entry::take_collection)?;
+        let collection = self.exchange::<true, _>(Entry::take_collection)?;
         if let Some(at) = collection.next_field_expiry() {
             self.database.field_expiries.remove(&(at, self.hash));
         }
@@ -193,7 +199,7 @@ impl<'a> Occupied<'a> {
         if let Some(at) = collection.next_field_expiry() {
             self.database.field_expiries.insert((at, self.hash));
         }
-        self.exchange(|entry| entry.put_collection(collection));
+        self.exchange::<false, _>(|entry| entry.put_collection(collection));
     }
 
     /// Notes the access.
@@ -216,6 +222,9 @@ impl<'a> Occupied<'a> {
         // SAFETY: the place is current, and was found in the table of this slot.
         let entry = unsafe { table.remove(place) };
         database.bytes = database.bytes + table.bytes() - before - entry.view().memory();
+        if let Some(sizes) = &mut database.prefix_sizes {
+            sizes.resize(slot, entry.view().key(), (entry.view().memory(), 0), false);
+        }
         database.recount(bin_of(entry.view()), None);
         database.len -= 1;
         database.groups[slot / GROUP] -= 1;

@@ -204,7 +204,9 @@ impl Shard {
     /// Takes a database out of a shard that is not shared.
     pub fn take_database(&mut self, database: usize) -> Database {
         self.invalidate_watches_of(database, None);
-        self.databases.take(database)
+        let mut taken = self.databases.take(database);
+        taken.prefix_sizes = None;
+        taken
     }
 
     /// Whether any key is watched or awaited.

@@ -1,4 +1,4 @@
-//! The audit trail.
+//! What the audit trail records, how it rotates, and what happens when its file fails.
 
 use crate::site::Site;
 use crate::{ok, sign_in};

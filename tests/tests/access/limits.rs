@@ -2,8 +2,11 @@
 
 use crate::site::Site;
 use crate::{ok, sign_in};
+use simurgh_protocol::command::{Command, CommandFlags, Lookup, lookup};
 use simurgh_tests::client::Client;
+use simurgh_tests::grammar::{self, Dialect, GeneratedOperation};
 use simurgh_tests::kit::{ask, assert_has, wait_until};
+use simurgh_tests::random::SEED;
 
 fn start(limit: &str) -> (Site, Client, Client) {
     let mut site = Site::new("ours");
@@ -79,7 +82,61 @@ fn a_long_reply_is_refused_unless_it_carries_removed_data() {
 #[test]
 fn unknown_and_malformed_limits_are_refused() {
     let (_site, mut admin, _app) = start("");
-    for rule in ["maxmemory=1gb", "maxops", "maxops=", "maxops=-1", "maxreply=mb", "(maxops=1)"] {
+    for rule in ["maxkeys=1", "maxops", "maxops=", "maxops=-1", "maxreply=mb", "(maxops=1)"] {
         assert_has(&ask(&mut admin, &format!("ACL SETUSER app {rule}")), "Syntax error");
     }
+}
+
+fn memory_of_app(admin: &mut Client) -> u64 {
+    ask(admin, "ACL GETUSER app").rsplit_once(" memory=").unwrap().1.parse().unwrap()
+}
+
+#[test]
+fn a_user_is_refused_within_a_percent_of_its_memory_and_after_a_restart() {
+    const FULL: &str = "USERLIMIT maxmemory=1000000 is exceeded";
+    let options = "--user app on nopass ~app:* ~app:h* %R~other* +@all maxmemory=1m";
+    let mut site = Site::new("ours");
+    let (mut admin, mut app) = (site.start(options), sign_in(&site, "app"));
+    ask(&mut admin, "SETRANGE other 5000000 x");
+    ask(&mut admin, "EVAL \"for i=1,1000 do redis.call('set','app:'..i,'x') end\" 0");
+    wait_until("the first count", || ask(&mut admin, "INFO users").contains("memory_counting:0"));
+    let value = "v".repeat(1000);
+    let mut writes =
+        (0..1000).map(|n| if n % 2 == 0 { format!("SET app:{n} {value}") } else { format!("HSET app:h {n} {value}") });
+    assert!(writes.position(|request| ask(&mut app, &request) == FULL).unwrap() > 800);
+    assert!((1_000_000..1_010_000).contains(&memory_of_app(&mut admin)));
+    assert_has(&ask(&mut app, "EVAL \"redis.call('set','app:x',1)\" 0"), FULL);
+    assert_eq!(ask(&mut app, "HGET app:h 1"), value);
+    assert_eq!(ask(&mut admin, "SETRANGE app:more 50000 x"), "50001");
+    site.stop();
+    let (mut admin, mut app) = (site.start(options), sign_in(&site, "app"));
+    wait_until("the count", || memory_of_app(&mut admin) > 1_000_000);
+    ok(&mut admin, "ACL SETUSER app reset on nopass ~app:* +@all maxmemory=1m");
+    assert_eq!(ask(&mut app, "SET app:x 1"), FULL);
+    assert_eq!(ask(&mut app, "PEXPIRE app:h 1"), "1");
+    wait_until("the expiry", || ask(&mut app, "SET app:x 1") == "OK");
+    ok(&mut admin, "FLUSHALL ASYNC");
+    assert_eq!(memory_of_app(&mut admin), 0);
+    assert_has(&ask(&mut admin, "ACL SETUSER app (~*:suffix +set)"), "form prefix*");
+}
+
+#[test]
+fn the_count_of_memory_returns_to_zero_after_any_commands() {
+    let (_site, mut admin, mut app) = start("maxmemory=100gb");
+    wait_until("the first count", || ask(&mut admin, "INFO users").contains("memory_counting:0"));
+    for operation in grammar::stream(SEED, 10_000, Dialect::Redis82) {
+        let GeneratedOperation::Command { arguments, .. } = operation else { continue };
+        let Lookup::Found(command @ Command::Data(_)) = lookup(&arguments[0], arguments.get(1).map(Vec::as_slice))
+        else {
+            continue;
+        };
+        if command.spec().has_keys() && !command.spec().flags.contains(CommandFlags::BLOCKING) {
+            app.ask(&arguments).unwrap();
+        }
+    }
+    assert!(memory_of_app(&mut admin) > 0);
+    let delete =
+        "for d=0,15 do redis.call('select',d) for _,k in ipairs(redis.call('keys','*')) do redis.call('del',k) end end";
+    ask(&mut admin, &["EVAL", delete, "0"]);
+    wait_until("a count of zero", || memory_of_app(&mut admin) == 0);
 }

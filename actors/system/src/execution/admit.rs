@@ -75,8 +75,8 @@ impl Client {
         if cases.contains(SpecialCases::RESTRICTED) {
             self.check_permission(origin, command, args)?;
         }
-        if for_request(SpecialCases::METERED) {
-            self.check_rates(command)?;
+        if cases.contains(SpecialCases::METERED) {
+            self.check_limits(origin, command)?;
         }
         // The ownership of slots belongs here.
         refuse_if(cases.contains(SpecialCases::OUT_OF_MEMORY) && self.needs_memory(origin, command), OUT_OF_MEMORY)?;

@@ -106,11 +106,18 @@ impl Client {
             .filter(|limits| limits.is_set() && self.session.authenticated)
     }
 
-    /// Refuses a request while the user is over a rate. Commands such as MULTI and SELECT always pass: without them,
-    /// the requests behind them in a pipeline would mean something else.
-    pub(super) fn check_rates(&self, command: Command) -> Result<(), CommandError> {
+    /// Refuses a command while the user is over a limit. A transaction or script that has begun to write runs to its end.
+    pub(super) fn check_limits(&self, origin: Origin, command: Command) -> Result<(), CommandError> {
+        let Some(limits) = self.user_limits() else { return Ok(()) };
+        let queued = self.session.transaction.as_ref().filter(|_| command == Command::EXEC);
+        let grows =
+            command.spec().flags.contains(CommandFlags::DENYOOM) || queued.is_some_and(|queued| queued.needs_memory());
+        if grows && (origin == Origin::Client || (origin == Origin::Script && !self.script.has_written)) {
+            limits.check_memory()?;
+        }
+        // Without commands such as MULTI and SELECT, the requests behind them in a pipeline would mean something else.
         let is_exempt = command.spec().categories.intersects(Categories::TRANSACTION | Categories::CONNECTION);
-        self.user_limits().filter(|_| !is_exempt).map_or(Ok(()), |limits| limits.check_rates(time::monotonic_ns()))
+        if origin == Origin::Client && !is_exempt { limits.check_rates(time::monotonic_ns()) } else { Ok(()) }
     }
 
     /// Applies limits and the audit trail to a command whose reply begins at `mark`. Returns whether it still has succeeded.

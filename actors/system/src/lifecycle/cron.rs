@@ -1,6 +1,7 @@
 //! The timer actor: expires keys in bounded steps, closes idle clients, and enforces limits across clients.
 
 use crate::execution::eviction::keep_room;
+use crate::lifecycle::prefix_count::PrefixCount;
 use crate::node::Node;
 use crate::observers::NO_CLIENT;
 use crate::shards::ShardHold;
@@ -31,6 +32,7 @@ pub(crate) struct CronState {
     rounds: u64,
     /// The estimate of memory when the allocator was last asked.
     sampled_memory: usize,
+    prefix_count: PrefixCount,
 }
 
 impl Actor for Cron {
@@ -40,7 +42,7 @@ impl Actor for Cron {
 
     async fn pre_start(&self, myself: ActorRef<CronMessage>, node: Arc<Node>) -> Result<CronState, ActorProcessingErr> {
         myself.cast(CronMessage::Tick)?;
-        Ok(CronState { node, rounds: 0, sampled_memory: 0 })
+        Ok(CronState { node, rounds: 0, sampled_memory: 0, prefix_count: PrefixCount::default() })
     }
 
     async fn handle(
@@ -59,6 +61,7 @@ impl Actor for Cron {
             sample_memory(node, state.rounds.is_multiple_of(hz), &mut state.sampled_memory);
             expire(node).await;
             keep_room(node).await;
+            state.prefix_count.advance(node).await;
             node.clients.enforce_limits(&node.configuration.current());
             if node.observers.tracking.is_active() {
                 node.observers.shrink_table(&node.configuration.current().config, b"", NO_CLIENT);

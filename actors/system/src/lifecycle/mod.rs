@@ -3,6 +3,7 @@
 //! The binary and the simulator both call [`Node::start`]. They differ only in the disk and in the kernel's runtime.
 
 mod cron;
+mod prefix_count;
 mod stop;
 mod supervisor;
 

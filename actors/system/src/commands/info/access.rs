@@ -2,6 +2,7 @@
 
 use super::{InfoSource, Lines};
 use crate::node::Node;
+use std::sync::atomic::Ordering::Relaxed;
 
 pub(super) fn tls(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let loaded = source.node.tls.current().map(|tls| tls.context.certificates().clone()).unwrap_or_default();
@@ -16,6 +17,7 @@ pub(super) fn tls(source: &mut InfoSource<'_>, lines: &mut Lines) {
 /// One line for each user that has limits.
 pub(super) fn users(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let live = source.node.configuration.current();
+    lines.field("memory_counting", u8::from(!live.are_prefixes_counted.load(Relaxed)));
     for (number, user) in live.settings.users.iter().filter(|user| user.limits.is_set()).enumerate() {
         let name = String::from_utf8_lossy(user.name()).replace([',', '='], "_");
         let (limits, usage) = (user.limits.rules().join(","), user.limits.usage().join(","));
