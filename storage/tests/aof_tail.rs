@@ -1,5 +1,5 @@
 //! Exhaustive tests of a damaged tail: an append-only file written in `always` mode is cut at every byte of its last 64
-//! KiB, and every one of the 524,288 bits there is flipped (RELIABILITY D1, D2).
+//! KiB, and every one of the 524,288 bits there is flipped (D1, D2).
 //!
 //! Each trial clones a reader that stands at the front of the damaged group, so the megabytes before it are read once.
 

@@ -1,22 +1,22 @@
-//! Run-where-you-stand mailboxes: the state of an actor, and the jobs that wait for it.
+//! Mailboxes whose jobs run on the sender's thread. Each holds an actor's state and its queued jobs.
 //!
-//! A job for an idle actor is handled where its sender stands: same thread, arguments still borrowed, no queue and no wake-up.
-//! A job for a busy actor is queued, and whoever holds the actor runs it before letting go. A job for several actors takes
-//! them in ascending order and so is atomic over all of them without a coordinator:
+//! A job for an idle actor runs at once: same thread, arguments still borrowed, no queue and no wake-up. A job for a
+//! busy actor is queued, and the actor's holder runs it before releasing. A job for several actors takes them in
+//! ascending order and so is atomic over all of them without a coordinator:
 //!
 //! ```text
 //! state of a mailbox     IDLE ──hold──> HELD ──park──> QUEUED
 //!                          ^─────release──┘  ^─last popped─┘
 //! ```
 //!
-//! No deadlock: a job that waits in the queue of actor `i` holds only actors below `i`, and whoever holds `i` never waits for
-//! one below it. Before all others comes the gate, an actor without a state: jobs that may want more once they run, and then
-//! wait without letting go, come one by one through it.
+//! There is no deadlock: a job queued at actor `i` holds only actors below `i`, and the holder of `i` never waits for a
+//! lower one. The gate is a stateless actor that precedes all others. Jobs that may need more actors while running pass
+//! it one at a time.
 //!
-//! Such a job asks again and again for what it lacks, and [`Held::try_borrow`] keeps that from being a deadlock: a job that waits in
-//! the queue of an actor which one holds, directly or behind another that does, has not begun and cannot move before one lets
-//! go. So what it holds is nobody's, and may be used meanwhile. Whoever else holds something never waits for it to be given up.
-//! The queued job records that it has lent, so that [`Mailboxes::turn_away`] leaves it in place.
+//! Such a job retries until it has the missing actors, and [`Held::try_borrow`] prevents a deadlock. A job queued
+//! behind the borrower, directly or indirectly, cannot begin before the borrower releases, so its actors may be used
+//! meanwhile. All other holders finish without waiting. A lender is marked, so that [`Mailboxes::turn_away`] leaves it
+//! in place.
 //!
 //! Bounded: a sender has at most one job under way, and the queue refuses more than its capacity.
 //!
@@ -33,7 +33,7 @@ use simurgh_protocol::{SHARDS_MAX, ShardSet};
 use std::cell::UnsafeCell;
 use std::sync::atomic::{AtomicU64, Ordering};
 
-/// What is sent to one or several actors with state `S`.
+/// Work for one or several actors with state `S`.
 pub trait Job<S: Send>: Send {
     /// Handles the job; every actor it wants is held. It hands itself back to its sender by a way of its own.
     fn run(self: Box<Self>, held: &mut Held<'_, S, Self>);
@@ -63,11 +63,11 @@ pub struct Mailboxes<S, J: ?Sized> {
 // jobs move between threads, hence `J: Send`.
 unsafe impl<S: Send, J: Send + ?Sized> Sync for Mailboxes<S, J> {}
 
-/// What came of [`Mailboxes::enter`].
+/// The result of [`Mailboxes::enter`].
 pub enum Entered<'a, S: Send, J: Job<S> + ?Sized> {
     /// The actors are held: run the job here.
     Here(Held<'a, S, J>, Box<J>),
-    /// An actor was busy: the job will be run by whoever holds it.
+    /// An actor was busy, so its holder will run the job.
     Queued,
     /// An actor was busy and its queue full: try again later.
     Full(Box<J>),
@@ -95,7 +95,7 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         }
     }
 
-    /// How often a job has found an actor busy since the start, wrapping: whoever sees it unchanged is in nobody's way.
+    /// A wrapping count of jobs that found an actor busy. An unchanged count means that there was no contention.
     #[must_use]
     #[inline]
     pub fn collisions(&self) -> u32 {
@@ -147,10 +147,10 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         self.boxes[index].lane.hold().then(|| Held::new(self, ShardSet::one(index)))
     }
 
-    /// What [`Held::detach`] had taken, held again.
+    /// Turns the result of [`Held::detach`] back into a hold.
     ///
     /// # Panics
-    /// When it is of other mailboxes.
+    /// If `detached` belongs to other mailboxes.
     #[must_use]
     pub fn attach(&self, detached: Detached) -> Held<'_, S, J> {
         assert!(self.id == detached.owner, "what is attached is of these mailboxes");
@@ -312,7 +312,7 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         self.set - ShardSet::GATE
     }
 
-    /// The same with the gate, if that is held.
+    /// The held actors, including the gate.
     #[must_use]
     #[inline]
     pub fn set_with_gate(&self) -> ShardSet {
@@ -342,8 +342,8 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         is_taken
     }
 
-    /// Borrows what is held by jobs that cannot move before this hold ends, and takes of the rest what is idle. Whether all that
-    /// is wanted may be used now.
+    /// Borrows the actors of jobs queued behind this hold, and takes the idle ones. Returns whether all of `wanted` is
+    /// usable.
     pub fn try_borrow(&mut self, wanted: ShardSet) -> bool {
         for index in members(wanted - self.set) {
             self.try_extend(ShardSet::one(index));
@@ -353,16 +353,16 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         self.set.covers(wanted)
     }
 
-    /// The same hold without its borrow; this value holds nothing any more.
+    /// Moves the hold into a value without a lifetime, leaving `self` empty.
     pub fn detach(&mut self) -> Detached {
         let (set, borrowed) = (std::mem::take(&mut self.set), std::mem::take(&mut self.borrowed));
         Detached { owner: self.owner.id, set, borrowed, visits: std::mem::take(&mut self.visits) }
     }
 
-    /// Holds, besides, what was detached.
+    /// Adds a detached hold to this one.
     ///
     /// # Panics
-    /// When it is of other mailboxes.
+    /// If `detached` belongs to other mailboxes.
     pub fn absorb(&mut self, detached: Detached) {
         let mut other = self.owner.attach(detached);
         self.set |= std::mem::take(&mut other.set);

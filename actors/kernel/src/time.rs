@@ -1,6 +1,5 @@
-//! Clocks and sleeping. The monotonic clock measures durations and never steps; the wall clock says what a key's absolute
-//! expiry is compared with and may step. Both are read here and handed down as plain numbers, because the floors below
-//! never read a clock. In the simulator all of them are virtual and follow from the seed.
+//! Clocks and sleeping. The monotonic clock measures durations and never steps. The wall clock decides expiry and may
+//! step. The pure crates get both as plain numbers. In the simulator both are virtual.
 
 use std::time::Duration;
 
@@ -35,7 +34,7 @@ pub async fn sleep_until(deadline_ns: u64) {
     }
 }
 
-/// Stops the calling thread for some ten microseconds, where the timers of its core count in milliseconds. For a thread that serves nobody else.
+/// Blocks the thread for tens of microseconds, below the timer's resolution. Use it only on a thread without other tasks.
 pub async fn moment() {
     const MOMENT: Duration = Duration::from_micros(20);
     #[cfg(not(madsim))]
@@ -69,8 +68,8 @@ pub fn ticks_to_ns(start: u64, end: u64) -> u64 {
     source::ticks_to_ns(start, end)
 }
 
-/// Stops the calling thread for `duration`, with whatever it holds: DEBUG SLEEP. Whether it did: in the simulator, where all
-/// nodes share one thread, nothing may stop, and the caller sleeps instead.
+/// Blocks the thread for DEBUG SLEEP. Returns false in the simulator, where all nodes share one thread; the caller then
+/// sleeps instead.
 #[must_use]
 pub fn stand_still(duration: Duration) -> bool {
     source::stand_still(duration)
@@ -131,7 +130,7 @@ mod source {
 
 #[cfg(madsim)]
 mod source {
-    //! The simulation's virtual time. Wall clocks are each machine's own: off, drifting, stepping.
+    //! Virtual time. Each machine has its own wall clock, which may be offset, drift or step.
 
     use std::cell::RefCell;
     use std::collections::BTreeMap;
@@ -144,9 +143,9 @@ mod source {
     #[derive(Clone, Copy)]
     struct Clock {
         offset_us: i64,
-        /// Microseconds that it gains in a second.
+        /// Microseconds gained in each second.
         drift_ppm: i64,
-        /// When it was last set.
+        /// When the clock was last set.
         set_ns: u64,
     }
 
@@ -170,7 +169,7 @@ mod source {
         wall_us_of(madsim::plugin::node()) + leak_us
     }
 
-    /// The real machine's time within its second: what a clock that is not simulated would let in.
+    /// The microseconds of the real clock, for a planted leak of real time.
     #[cold]
     fn real_us() -> i64 {
         let uptime = std::fs::read_to_string("/proc/uptime").unwrap_or_default();

@@ -14,9 +14,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// Settings that only DEBUG changes.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Debugged {
-    /// From how many bytes on elements of lists are nodes of their own; none for what `list-max-listpack-size` means.
+    /// The size from which a list element gets its own node; `None` follows `list-max-listpack-size`.
     pub list_plain: Option<u64>,
-    /// RESTORE takes payloads whose sum is wrong.
+    /// RESTORE ignores the payload's checksum.
     pub any_sum: bool,
 }
 
@@ -25,7 +25,7 @@ pub(crate) struct Debugged {
 pub struct Live {
     /// By name and as text: CONFIG GET, SET and REWRITE.
     pub settings: ConfigValues,
-    /// By field.
+    /// The typed form.
     pub config: Config,
     /// The prefixes of the users that have `maxmemory`.
     pub prefixes: PrefixCounters,
@@ -42,7 +42,7 @@ impl Live {
         let storage = simurgh_storage::HandlerSettings {
             access: access_policy(&config),
             bulk_max: config.proto_max_bulk_bytes,
-            // Freeing is always done off the path.
+            // Flushed data is always freed in the background.
             lazy_flush: true,
             packing: config.packing.clone(),
             events: Class::of_letters(&config.notify_keyspace_events),
@@ -102,7 +102,7 @@ impl Configuration {
         self.generation.fetch_add(1, Ordering::Release);
     }
 
-    /// Sets what DEBUG sets.
+    /// Changes the DEBUG settings.
     pub(crate) fn debug(&self, set: impl FnOnce(&mut Debugged)) {
         let _alone = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
         set(&mut self.debugged.lock().unwrap_or_else(PoisonError::into_inner));

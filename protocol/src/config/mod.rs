@@ -1,5 +1,5 @@
-//! Configuration: one table of keys, from which the reading of redis.conf, flags and environment variables, `CONFIG GET`,
-//! `CONFIG SET`, `CONFIG REWRITE` and `docs/configuration.md` follow.
+//! Configuration. One table of keys drives redis.conf, options, environment variables, `CONFIG GET`, `CONFIG SET`,
+//! `CONFIG REWRITE` and `docs/configuration.md`.
 //!
 //! ```text
 //! redis.conf  --lines-->  +----------+  --config()-->   Config: plain fields for the code that needs them
@@ -8,8 +8,8 @@
 //! CONFIG SET  --change->  +----------+
 //! ```
 //!
-//! Everything is pure: files are read by a closure that the caller gives, and a change by `CONFIG SET` is a value that
-//! the node takes over once its side effects (a port, a folder) have succeeded.
+//! The module is pure. The caller supplies a closure to read files. `CONFIG SET` yields a value, which the node adopts
+//! after its side effects succeed.
 
 #[cfg(test)]
 mod document;

@@ -237,7 +237,7 @@ rows! {
     EnableDebugCommand => choice("enable-debug-command", "no", PERMISSIONS).start_only();
     /// Who may set protected keys by CONFIG SET: `no`, `yes` or `local`.
     EnableProtectedConfigs => choice("enable-protected-configs", "no", PERMISSIONS).start_only();
-    /// Who may load modules.
+    /// The connections that may load modules.
     EnableModuleCommand => choice("enable-module-command", "no", PERMISSIONS).start_only().no_meaning("there are no modules");
     /// A file of `user` lines, relative to `dir`, read at the start and by ACL LOAD, written by ACL SAVE.
     AclFile => text("aclfile", "").start_only();

@@ -1,5 +1,5 @@
-//! The configuration as the code wants it: one plain field for each key that works, made from [`ConfigValues`] at the start
-//! and after each `CONFIG SET`.
+//! The typed configuration: one plain field for each key that works, made from [`ConfigValues`] at the start and after
+//! each `CONFIG SET`.
 
 use super::packing::Packing;
 use super::replication::ReplicationConfig;
@@ -54,7 +54,7 @@ pub struct Config {
     pub syslog_ident: Option<Vec<u8>>,
     /// The facility in syslog, numbered as in RFC 5424.
     pub syslog_facility: u8,
-    /// Who is told when the server is ready.
+    /// The service manager to notify when the server is ready.
     pub supervised: Supervised,
     /// A file for the number of the process.
     pub pid_file: Option<Vec<u8>>,
@@ -62,19 +62,19 @@ pub struct Config {
     pub log_level: LogLevel,
     /// Where the log goes; `None` is standard output.
     pub log_file: Option<Vec<u8>>,
-    /// How a line of the log looks.
+    /// The format of log lines.
     pub log_format: LogFormat,
     /// How often a second periodic work runs, from 1 to 500.
     pub hz: u32,
     /// The version of Redis that INFO and HELLO name.
     pub advertised_version: String,
-    /// Who may use DEBUG.
+    /// The connections that may use DEBUG.
     pub enable_debug_command: Permission,
-    /// Who may set protected keys.
+    /// The connections that may set protected keys.
     pub enable_protected_configs: Permission,
     /// How much memory the data may use; 0 means no limit.
     pub max_memory_bytes: u64,
-    /// What goes when it is used up.
+    /// The eviction policy.
     pub max_memory_policy: MaxMemoryPolicy,
     /// How many keys are compared to find one to evict.
     pub max_memory_samples: u32,
@@ -126,7 +126,7 @@ pub struct Config {
     pub stop_writes_on_save_error: bool,
     /// `aof-timestamp-enabled`.
     pub aof_tells_time: bool,
-    /// After how many milliseconds others are told of a script that runs; 0 for never.
+    /// Milliseconds until a running script causes BUSY replies; 0 for never.
     pub busy_reply_threshold_ms: u64,
     /// Data is imported: nothing expires by itself.
     pub import_mode: bool,
@@ -152,7 +152,7 @@ pub struct Config {
     pub latency_tracking: bool,
     /// The percentiles that INFO latencystats gives.
     pub latency_percentiles: Vec<f64>,
-    /// The classes of keyspace events that are told, by their letters.
+    /// The letters of the enabled keyspace events.
     pub notify_keyspace_events: Vec<u8>,
     /// How many keys client tracking remembers; 0: any number.
     pub tracking_table_keys_max: u64,
@@ -349,7 +349,7 @@ chosen! {
 }
 
 chosen! {
-    /// What goes when the memory is used up.
+    /// The keys to evict when memory is full.
     MaxMemoryPolicy by POLICIES: [
         VolatileLru, VolatileLfu, VolatileRandom, VolatileTtl, AllkeysLru, AllkeysLfu, AllkeysRandom, NoEviction
     ] {
@@ -391,9 +391,9 @@ chosen! {
         Debug,
         /// Much, but not everything.
         Verbose,
-        /// What an operator wants to see.
+        /// Normal events.
         Notice,
-        /// What went wrong.
+        /// Problems only.
         Warning,
         /// Nothing.
         Nothing,
@@ -401,7 +401,7 @@ chosen! {
 }
 
 chosen! {
-    /// How a line of the log looks.
+    /// The format of log lines.
     LogFormat by LOG_FORMATS: [Text, Json, Text] {
         /// For people.
         Text,
@@ -425,11 +425,11 @@ chosen! {
 }
 
 chosen! {
-    /// Who may do something.
+    /// The connections that may use a protected feature.
     Permission by PERMISSIONS: [Nobody, Everybody, Local] {
-        /// Nobody.
+        /// No connection.
         Nobody,
-        /// Everybody.
+        /// All connections.
         Everybody,
         /// Connections from this machine.
         Local,

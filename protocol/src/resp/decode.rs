@@ -68,7 +68,7 @@ impl fmt::Display for Text<'_> {
 pub struct DecodeError {
     /// Offset of the offending byte.
     pub offset: usize,
-    /// What is wrong there.
+    /// Why the bytes are invalid.
     pub reason: &'static str,
 }
 

@@ -1,14 +1,14 @@
-//! The request parser: incremental, borrowing, and suspicious.
+//! The request parser: incremental, zero-copy, and safe on hostile input.
 //!
 //! ```text
 //! *3\r\n $3\r\nSET\r\n $1\r\nk\r\n $5\r\nhello\r\n      a multibulk request: what clients send
 //! SET k "hello"\r\n                                 an inline request: what people type
 //! ```
 //!
-//! The parser never copies an argument. It is given the same buffer again when more bytes have come and goes on where it
-//! stopped, so a large value that arrives in a thousand pieces is looked at once. Limits and error texts are Redis's
-//! (`networking.c` of the BSD-licensed releases; checked against 8.2.3): lengths are bounded before anything is reserved for
-//! them, and more tightly before a client has authenticated (CVE-2021-32675, CVE-2025-21605).
+//! The parser never copies an argument. It is given the same buffer again when more bytes have come and resumes where
+//! it stopped, so a large value that arrives in a thousand pieces is scanned only once. Limits and error texts are
+//! Redis's (`networking.c` of the BSD-licensed releases; checked against 8.2.3): lengths are bounded before anything is
+//! reserved for them, and more tightly before a client has authenticated (CVE-2021-32675, CVE-2025-21605).
 
 use super::args::{Args, Range};
 use super::small::{SMALL_BULK_MAX, small_request};
@@ -27,7 +27,7 @@ pub const ARGUMENT_MAX: usize = (1 << 31) - 1;
 /// Offsets are 32 bits wide, so no argument ends beyond this place in its buffer. The margin is for a header or a line end.
 const OFFSET_MAX: usize = u32::MAX as usize - 64;
 
-/// What bounds a request besides the protocol itself.
+/// The limits on a request.
 #[derive(Clone, Copy, Debug)]
 pub struct Limits {
     /// `proto-max-bulk-len`, in bytes.
@@ -62,7 +62,7 @@ pub enum ProtocolError {
     RequestTooBig,
 }
 
-/// A byte as it may stand inside an error line: those that would end the line are shown as a blank.
+/// A byte for an error line, with line ends replaced by a space.
 fn printable(byte: u8) -> char {
     if byte == b'\r' || byte == b'\n' || byte == 0 { ' ' } else { char::from(byte) }
 }
@@ -90,7 +90,7 @@ impl Request {
     }
 }
 
-/// What one call of [`RequestParser::next`] came to.
+/// The result of [`RequestParser::next`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Progress {
     /// A complete request; its arguments were appended to the ranges.
@@ -258,7 +258,7 @@ impl RequestParser {
         request
     }
 
-    /// How many bytes the argument being received still lacks: what the read buffer should have room for.
+    /// The missing bytes of the current argument, for sizing the read buffer.
     #[must_use]
     pub fn missing(&self, available: usize) -> usize {
         self.bulk.map_or(0, |length| (self.offset + length as usize + 2).saturating_sub(available))

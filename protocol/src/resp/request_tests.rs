@@ -141,7 +141,7 @@ proptest! {
     }
 }
 
-/// The short way reads what the long way reads, and leaves alone what it cannot.
+/// The fast path agrees with the general parser, and changes nothing when it declines.
 #[test]
 fn the_short_way_and_the_long_way_agree() {
     let requests: &[&[u8]] = &[

@@ -13,7 +13,7 @@ const IDLE: u8 = 0;
 const HELD: u8 = 1;
 const QUEUED: u8 = 2;
 
-/// A job in a queue: what it wants, and what it holds already.
+/// A queued job, with the actors that it wants and holds.
 pub(super) struct Parked<J: ?Sized> {
     pub job: Box<J>,
     pub wanted: ShardSet,
@@ -22,7 +22,7 @@ pub(super) struct Parked<J: ?Sized> {
     pub has_lent: bool,
 }
 
-/// What came of taking the rest of what a job wants.
+/// The result of acquiring a job's remaining actors.
 pub(super) enum Acquired<J: ?Sized> {
     All(Parked<J>),
     Waiting,

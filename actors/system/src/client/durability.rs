@@ -18,11 +18,11 @@ pub(crate) const WAITAOF_OFF: CommandError =
 /// A client's CLIENT DURABILITY settings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Durability {
-    /// For all that it does.
+    /// The mode for all of the client's commands.
     pub lasting: Option<FsyncMode>,
-    /// For its next command or transaction that changes anything.
+    /// The mode for its next command or transaction that writes.
     pub next: Option<FsyncMode>,
-    /// The position of the log behind its last change.
+    /// The log position after its last write.
     pub(crate) last_change: u64,
 }
 
@@ -38,12 +38,12 @@ impl Durability {
         matches!(self.in_force(), Some(FsyncMode::Write | FsyncMode::Always))
     }
 
-    /// As before anything was chosen.
+    /// Clears both choices.
     pub fn reset(&mut self) {
         (self.lasting, self.next) = (None, None);
     }
 
-    /// Something was logged in the middle of a hold, up to this position: WAITAOF waits for it.
+    /// Records a position that was logged in the middle of a hold, for WAITAOF.
     pub fn logged(&mut self, position: u64) {
         self.last_change = position;
     }
@@ -76,13 +76,13 @@ const LOOK_RARELY_MS: i64 = 20;
 /// The condition of WAIT or WAITAOF.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Acknowledged {
-    /// Whether the log here is asked about.
+    /// WAITAOF rather than WAIT.
     pub is_aof: bool,
     /// Whether the local disk must have the writes.
     pub local: bool,
-    /// How many replicas must have it.
+    /// The number of replicas required.
     pub replicas: i64,
-    /// Up to where.
+    /// The position that must be acknowledged.
     pub position: u64,
     /// The offset of the change stream that replicas must reach.
     pub offset: u64,

@@ -17,9 +17,9 @@ use std::sync::Arc;
 pub(crate) struct Pushes {
     /// Pushes to send after the current request's reply.
     aside: Vec<u8>,
-    /// The request under way has left something in the client's own inbox.
+    /// The current request has pushed to the client's own inbox.
     are_expected: bool,
-    /// Taken from the inbox; empty but for a moment, kept for its memory.
+    /// A scratch buffer for pushes from the inbox.
     taken: Vec<Push>,
     /// Of the messages that this client has published in the hold under way.
     embargo: Option<Arc<Embargo>>,
@@ -110,7 +110,7 @@ impl Client {
         embargo.settle(self.session.durability.last_change.max(read.unwrap_or(0)));
     }
 
-    /// A command of its own has left something in its inbox: it belongs right behind that command's reply.
+    /// Records that the current command pushed to its own client. That push must directly follow its reply.
     pub(crate) fn expect_pushes(&mut self) {
         self.output.pushes.are_expected = true;
     }

@@ -52,12 +52,12 @@ pub(crate) struct BatchState {
 /// Whether there is room for the next command.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Room {
-    /// Not looked at yet.
+    /// Not checked yet.
     #[default]
     Unknown,
-    /// Enough, or it is being made.
+    /// There is room, or eviction is making progress.
     Enough,
-    /// None, and no key may go.
+    /// Memory is full, and no key can be evicted.
     None,
 }
 
@@ -72,7 +72,7 @@ pub(crate) struct Outbox {
     pub discarded: Vec<Discarded>,
 }
 
-/// A reply for a client that waited, on its way once the log's position is known.
+/// A reply for a blocked client, held until its log position is known.
 #[derive(Debug)]
 pub(crate) struct Served {
     pub client: u64,
@@ -99,7 +99,7 @@ pub(crate) struct ScriptState {
 pub(crate) struct ScriptRules {
     /// The script may not write.
     pub reads_only: bool,
-    /// Memory is full, and the script has no leave to use more.
+    /// Memory is full, and the script may not use more.
     pub has_no_room: bool,
 }
 

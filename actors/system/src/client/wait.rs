@@ -17,7 +17,7 @@ pub enum Close {
     Now,
 }
 
-/// Something that a command asks of the connection's asynchronous part before the next request.
+/// Asynchronous work that the connection must finish before the next request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Wait {
     /// DEBUG SLEEP: blocks the whole core, as in Redis.
@@ -26,22 +26,22 @@ pub enum Wait {
     Reload(Reload),
     /// SAVE: the snapshot's end.
     Snapshot,
-    /// WAIT, WAITAOF: the log, or replicas, get as far as is wanted.
+    /// WAIT, WAITAOF: the acknowledgements of the disk or of replicas.
     Acknowledged(Acknowledged),
     /// A reply that depends on the append-only file.
     Aof(AofWait),
     /// SHUTDOWN: the node stops.
     Shutdown {
-        /// After a snapshot.
+        /// Save a snapshot first.
         saves: bool,
-        /// Even if that fails.
+        /// Stop even if saving fails.
         forced: bool,
         /// Without waiting for replicas.
         is_now: bool,
     },
     /// PSYNC, SYNC: the connection serves a replica until it ends.
     Replicate,
-    /// DEBUG PANIC-CONNECTION: a mistake in a connection, on demand.
+    /// DEBUG PANIC-CONNECTION: panics in the connection's task.
     Panic,
 }
 
@@ -60,7 +60,7 @@ pub(crate) struct Pending {
     pub walking: Option<Box<Walking>>,
 }
 
-/// The wait of a client.
+/// The state of a blocking command.
 #[derive(Debug)]
 pub(crate) struct KeyWait {
     pub waiter: Arc<Waiter>,
@@ -70,13 +70,13 @@ pub(crate) struct KeyWait {
     pub(crate) retries: bool,
 }
 
-/// A walk under way.
+/// A KEYS or SCAN in progress.
 #[derive(Debug)]
 pub(crate) struct Walking {
     pub walk: Walk,
     /// Time of its steps so far.
     pub nanos: u64,
-    /// The last position in the log of all shards that it has seen: what its reply must wait for.
+    /// The highest log position of the visited shards, which the reply waits for.
     pub seen_position: u64,
     /// The client has used its turn and must yield.
     pub is_paused: bool,

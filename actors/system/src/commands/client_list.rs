@@ -79,7 +79,7 @@ fn chosen(client: &Client, args: &Args<'_>) -> Result<Vec<Arc<ClientShared>>, Co
     let begins_with_ids = args.len() > 3 && args.is(2, "ID");
     let ids: Vec<i64> = args.from(3).map_while(parse_i64).collect();
     if begins_with_ids && ids.len() == args.len() - 3 {
-        // As many lines as numbers, and in their order.
+        // One line for each id, in the order given.
         return Ok(ids.iter().filter_map(|id| u64::try_from(*id).ok().and_then(|id| clients.get(id))).collect());
     }
     let filter = Filter::of_list(args, client.node.store.layout.databases)

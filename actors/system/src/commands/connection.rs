@@ -55,7 +55,7 @@ pub fn select(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
     Ok(())
 }
 
-/// RESET: as a connection that has just been made.
+/// RESET: restores the state of a new connection.
 pub fn reset(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     client.session.transaction = None;
     end_watch(client, shards);

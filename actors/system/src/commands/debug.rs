@@ -124,7 +124,7 @@ const HELP: &[&str] = &[
     "LISTPACK <key>",
     "    Write the elements of a packed value to the server's log.",
     "LOADAOF",
-    "    Write the log, forget the keys and load them from the log.",
+    "    Flush the append-only file and reload the keys from it.",
     "LOG <message>",
     "    Write a message to the server's log.",
     "OBJECT <key>",
@@ -132,21 +132,21 @@ const HELP: &[&str] = &[
     "PANIC",
     "    Stop the process at once.",
     "PANIC-CONNECTION",
-    "    Panic in this connection's task, which must cost nobody else anything.",
+    "    Panic in this connection's task. Other clients are not affected.",
     "STOP-SUPERVISOR",
     "    End the supervisor of the background tasks, which must stop the server.",
     "PAUSE-CRON <0|1>",
-    "    Stop what is done now and then, or go on with it.",
+    "    Pause or resume periodic work.",
     "POPULATE <count> [<prefix>] [<size>]",
     "    Make <count> keys named key:<number>, or <prefix>:<number>.",
     "PROTOCOL <type>",
     "    Answer a value of a type: string, integer, double, bignum, null, array, set, map, attrib, push, verbatim, true,",
     "    false.",
     "QUICKLIST-PACKED-THRESHOLD <size>",
-    "    From how many bytes on an element of a list is a node of its own; 0 for what list-max-listpack-size means.",
+    "    Set the size from which a list element gets its own node; 0 follows list-max-listpack-size.",
     "RELOAD [NOSAVE] [NOFLUSH] [MERGE]",
     "    Save a snapshot, forget the keys and functions and load them from it; or leave out the first, or the second, where",
-    "    what is in both is an error, or is replaced.",
+    "    a duplicate is an error unless MERGE is given.",
     "REPLYBUFFER RESIZING <0|1>",
     "    Whether a client gives the buffer of its replies back when they have been sent.",
     "SET-ACTIVE-EXPIRE <0|1>",
@@ -177,7 +177,7 @@ fn sleep(client: &mut Client, seconds: &[u8]) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// The keys are written to a snapshot, forgotten and loaded from it.
+/// Saves a snapshot and reloads the keys from it.
 fn reload(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
     let (mut saves, mut flushes, mut merges) = (true, true, false);
     for index in 2..args.len() {

@@ -1,5 +1,4 @@
-//! INFO: what the server is and does, as lines for people and tools. Only fields that mean something here are given; one that
-//! counts what does not exist yet is 0 where Redis's clients expect it.
+//! INFO. Fields without a meaning here are left out, or are 0 if Redis clients expect them.
 
 mod access;
 mod counts;
@@ -14,7 +13,7 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::{Shard, Shards};
 use std::fmt::{Display, Write as _};
 
-/// What a section is written from.
+/// The inputs of an INFO section.
 pub(super) struct InfoSource<'a> {
     pub node: &'a Node,
     /// All shards, held.
@@ -51,12 +50,12 @@ impl Lines {
         self.0.push_str("\r\n");
     }
 
-    /// Fields that count what does not exist here.
+    /// Writes 0 for fields that do not apply here.
     fn zeros(&mut self, names: &[&str]) {
         names.iter().for_each(|name| self.field(name, 0));
     }
 
-    /// A number of bytes, and the same for people.
+    /// Writes a size and its `_human` form.
     fn bytes(&mut self, name: &str, bytes: u64) {
         self.field(name, bytes);
         self.0.push_str(name);

@@ -207,7 +207,7 @@ pub fn stats(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
     Ok(())
 }
 
-/// MEMORY DOCTOR: what in these numbers deserves attention, in words.
+/// MEMORY DOCTOR: explains unusual memory figures.
 pub fn doctor(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let picture = look(client, shards);
     let text = diagnose(&picture);

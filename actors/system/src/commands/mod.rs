@@ -40,7 +40,7 @@ use simurgh_protocol::command::Command;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 
-/// A subcommand that there is not, or not with so many arguments.
+/// The error for an unknown subcommand or a wrong argument count.
 pub(crate) fn wrong_subcommand(args: &Args<'_>, container: &str) -> CommandError {
     let before = "ERR unknown subcommand or wrong number of arguments for '";
     CommandError::repeats(before, args.at(1), &format!("'. Try {container} HELP."))

@@ -64,7 +64,7 @@ fn end(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result<(
     Ok(())
 }
 
-/// Ends every subscription without a word, as RESET does.
+/// Ends every subscription without confirmations, for RESET.
 pub(crate) fn reset(client: &mut Client) {
     if client.session.is_subscriber {
         client.node.observers.pubsub.unsubscribe_all(&client.node.store.layout.hasher, &client.shared);
@@ -181,13 +181,13 @@ pub fn numpat(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -
 pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let lines = [
         "CHANNELS [<pattern>]",
-        "    List the channels that somebody listens to, or those that match <pattern>.",
+        "    List the channels that have subscribers, or those that match <pattern>.",
         "NUMPAT",
-        "    Count the patterns that somebody listens to.",
+        "    Count the patterns that have subscribers.",
         "NUMSUB [<channel> ...]",
         "    Count the subscribers of channels, those of patterns aside.",
         "SHARDCHANNELS [<pattern>]",
-        "    List the shard channels that somebody listens to, or those that match <pattern>.",
+        "    List the shard channels that have subscribers, or those that match <pattern>.",
         "SHARDNUMSUB [<shardchannel> ...]",
         "    Count the subscribers of shard channels.",
     ];

@@ -1,14 +1,14 @@
-//! CLIENT PAUSE: for a while, requests of all clients or those that write are held back.
+//! CLIENT PAUSE: holds back all requests, or all writes, until a deadline.
 //!
-//! The mode is one atomic that every request looks at; the rest is looked at only while it is set. CLIENT PAUSE holds all shards,
-//! and a write looks with its shards held, so once the pause has been answered no write is under way.
+//! Without a pause, the check is one atomic load. CLIENT PAUSE holds all shards, and a write checks with its shards
+//! held, so no write is running once the pause is answered.
 
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
 use std::sync::atomic::{AtomicI64, AtomicU8, Ordering};
 use std::time::Duration;
 
-/// What is held back.
+/// The requests that a pause holds back.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Paused {
     /// Requests that write.
@@ -38,7 +38,7 @@ pub struct Pause {
 }
 
 impl Pause {
-    /// What is held back at `now_ms`, which is asked for only when there is a pause.
+    /// The pause in force. `now_ms` is called only if one is set.
     #[inline]
     pub fn at(&self, now_ms: impl FnOnce() -> i64) -> Option<Paused> {
         let mode = self.mode.load(Ordering::Acquire);
@@ -71,13 +71,13 @@ impl Pause {
         self.mode.load(Ordering::Acquire) & !BY_CLIENT != 0
     }
 
-    /// Whether there is a pause, in which the keyspace stands still: nothing expires or is evicted by itself.
+    /// Whether a pause is set. Active expiry and eviction stop during one.
     #[must_use]
     pub fn is_active(&self) -> bool {
         self.at(time::wall_ms).is_some()
     }
 
-    /// What is held back now and until when (milliseconds of Unix time).
+    /// The current pause and its deadline, in milliseconds of Unix time.
     #[must_use]
     pub fn state(&self) -> Option<(Paused, i64)> {
         self.at(time::wall_ms)
@@ -97,19 +97,19 @@ impl Pause {
         self.mode.fetch_and(mode | !BY_CLIENT, Ordering::AcqRel);
     }
 
-    /// Ends it.
+    /// Ends the pause.
     pub fn end(&self) {
         self.mode.fetch_and(!BY_CLIENT, Ordering::AcqRel);
         self.changed.notify_waiters();
     }
 
-    /// Waits until there is none.
+    /// Waits until no pause is in force.
     pub async fn over(&self) {
         loop {
             let changed = self.changed.notified();
             let Some((_, ends_ms)) = self.state() else { return };
             let left_ms = u64::try_from(ends_ms - time::wall_ms()).unwrap_or(0).clamp(1, 1000);
-            // Waits in pieces: the clock of the wall may be set.
+            // Wait in steps, because the wall clock may be changed.
             let _ = time::timeout(Duration::from_millis(left_ms), changed).await;
         }
     }

@@ -155,7 +155,7 @@ impl Client {
         )?;
         refuse_if(
             flags.contains(CommandFlags::WRITE) && self.effects.memory() > SCRIPT_CHANGES_MAX,
-            "ERR the script has changed too much: what it changes must fit into 512 MiB of the log",
+            "ERR the script has changed too much: its changes must fit into 512 MiB",
         )
     }
 

@@ -16,7 +16,7 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// Replies that are made before an attempt to send them.
+/// Bytes of replies to build before trying to send.
 const OUTPUT_STEP: usize = 256 * 1024;
 
 const OUTPUT_STEP_UNAUTHENTICATED: usize = 1024;
@@ -122,7 +122,7 @@ fn stand_still(node: &Node, until_ns: u64) {
 }
 
 impl Client {
-    /// A batch begins: all of it runs at one time, with one state of the configuration.
+    /// Begins a batch. All its requests see the same time and configuration.
     pub(crate) fn begin_batch(&mut self) {
         let still_until_ns = self.node.debug.sleeps_until_ns.load(Relaxed);
         if still_until_ns > 0 {

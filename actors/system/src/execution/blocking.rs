@@ -32,7 +32,7 @@ fn shards_of_keys(node: &Node, waiter: &Waiter) -> ShardSet {
     waiter.keys.iter().map(|key| node.store.layout.shard_of(&node.store.layout.hasher.key(key))).collect()
 }
 
-/// A waiter waits for none of its keys any more; their shards are held.
+/// Removes a waiter from its keys' queues, whose shards are held.
 fn leave_queues(node: &Node, waiter: &Waiter, shards: &mut dyn Shards) {
     for key in &waiter.keys {
         let index = node.store.layout.shard_of(&node.store.layout.hasher.key(key));
@@ -41,12 +41,12 @@ fn leave_queues(node: &Node, waiter: &Waiter, shards: &mut dyn Shards) {
 }
 
 impl Client {
-    /// When the client gives up waiting, if it waits and does not wait forever.
+    /// The deadline of the client's blocking command, if any.
     pub(crate) fn wait_deadline(&self) -> Option<i64> {
         self.pending.blocked.as_ref().and_then(|wait| wait.waiter.deadline_ms)
     }
 
-    /// The command that has just run waits; its shards are held.
+    /// Blocks the client in the command that just ran, whose shards are held.
     pub(crate) fn begin_wait(
         &mut self,
         command: DataCommand,
@@ -144,7 +144,7 @@ impl Client {
         }
     }
 
-    /// Runs a waiting command; its reply, unless it has to wait on or has ended.
+    /// Runs a blocked command. Returns its reply, or `None` if it stays blocked or its wait has ended.
     fn run_waiting(&mut self, waiter: &Arc<Waiter>, held: &mut ShardHold<'_>) -> Option<Vec<u8>> {
         if !waiter.turn(WaiterState::Waiting, WaiterState::Served) {
             return None;
@@ -174,7 +174,7 @@ impl Client {
         Some(std::mem::take(reply.buffer()))
     }
 
-    /// A waiting command has run for so long, and its reply has so many bytes: COMMANDLOG.
+    /// Adds a served blocking command to COMMANDLOG.
     fn note_in_logs(&self, waiter: &Waiter, micros: u64, reply: u64) {
         let config = &self.live().config;
         let is_slow = config.slowlog_microseconds_least.is_some_and(|least| micros >= least);

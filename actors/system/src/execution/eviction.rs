@@ -13,12 +13,12 @@ use simurgh_storage::Random;
 use simurgh_storage::eviction::{Eviction, EvictionPolicy};
 use std::sync::atomic::Ordering::{self, Relaxed};
 
-/// Rounds over all shards, some of them busy and the others without a key to give, after which a pass ends.
+/// A pass ends after this many rounds in which every shard was busy or had no evictable key.
 const BUSY_ROUNDS: usize = 64;
 /// Keys evicted between two clock readings.
 const CLOCK_STEP: usize = 8;
 
-/// Looks whether there is room, and makes some. No shard may be held.
+/// Checks the memory limit and evicts keys if needed. No shard may be held.
 #[inline]
 pub(crate) fn make_room(node: &Node, live: &Live) -> Room {
     let max = live.config.max_memory_bytes as usize;

@@ -13,7 +13,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-/// Keys, and fields of hashes, that expire in one step, between two of which others get at the shard.
+/// Keys or hash fields to expire before the shard is released.
 const EXPIRE_STEP: usize = 64;
 /// Steps for one shard in one round, times `active-expire-effort`; more are due again at the next.
 const EXPIRE_STEPS: usize = 64;

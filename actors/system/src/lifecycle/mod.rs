@@ -36,7 +36,7 @@ use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// What a node is started with.
+/// The inputs for starting a node.
 pub struct NodeOptions {
     /// The configuration.
     pub settings: ConfigValues,
@@ -46,7 +46,7 @@ pub struct NodeOptions {
     pub disk: Arc<dyn Disk>,
     /// Changes how much the process logs.
     pub set_log_level: Option<fn(LogLevel)>,
-    /// The allocator, where there is one to ask. Without it the keyspace's count of bytes serves.
+    /// The allocator's statistics. Without them, only the keyspace's bytes count.
     pub allocator: Option<Allocator>,
 }
 
@@ -103,11 +103,11 @@ impl Node {
         let cores = Arc::new(cores.map_err(StartError::Thread)?);
         for core in cores.iter() {
             let (node, index) = (node.clone(), core.index());
-            // Without it replies that wait would wait for ever.
+            // Without the relay, held replies would never be released.
             core.spawn(abort_on_panic(async move { node.store.log.relay(index).await }));
         }
         let listeners = Core::start("listen", 0).map_err(StartError::Thread)?;
-        // Nobody has set it before.
+        // This is the only `set`, so it cannot fail.
         let _ = node.stats.turns.set(cores.iter().chain([&listeners]).map(Core::turns).collect());
         node.tls.replace(tls);
         let watched = node.clone();
@@ -158,7 +158,7 @@ impl Node {
             node.store.stream.resume(origin.unwrap_or_default().after_snapshot());
             (None, Sealer::new(node.store.stream.head().offset, random::entropy_u64()), "disk")
         };
-        // What a snapshot that was killed has left; nobody minds if there is none.
+        // Removes the temporary file of an interrupted snapshot, if there is one.
         let _ = node.store.disk.unlink(&temporary_name(&config.db_file_name)).await;
         crate::persistence::discard_sync_files(&node.store).await;
         let keys: usize = loaded.iter().map(|shard| shard.keys()).sum();

@@ -33,8 +33,8 @@ impl Running {
     /// Stops: no new connections, no more requests, everything in the log on the disk.
     async fn stop(self) -> bool {
         tracing::info!("stopping: no more requests");
-        // Listeners turn connections away from now on. They end last: with them goes the supervisor, and with that the log
-        // writer, which still has work to do.
+        // Listeners refuse connections from now on. Their core stops last, because it runs the supervisor, whose end
+        // would also end the log writer.
         for client in self.node.clients.all() {
             client.kill();
         }

@@ -52,7 +52,7 @@ pub(crate) struct LogWriter;
 
 /// Messages of the log writer. Records arrive through the shared buffer, so one wake-up serves a whole group.
 pub(crate) enum LogMessage {
-    /// Write what has queued.
+    /// Write the queued records.
     Write,
 }
 

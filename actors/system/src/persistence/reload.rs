@@ -29,7 +29,7 @@ pub enum Reload {
     },
 }
 
-/// Loads the keyspace anew, with every shard held.
+/// Reloads the keyspace, with every shard held.
 pub(crate) async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryError> {
     if source == Reload::Log {
         store.finish_base().await;
@@ -130,7 +130,7 @@ async fn reload_log(store: &Arc<Store>) -> Result<Vec<Shard>, RecoveryError> {
     let manifest = Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error })?;
     let mut loader = Loader::start(store, Shard::all(&store.layout)).await?;
     for file in manifest.data_files() {
-        // Nothing may be cut: the writer has the file open, and what it has written is whole.
+        // Never cut a tail here: the writer has the file open, and its groups are complete.
         loader.load(format!("{folder}/{}", file.name), file, false).await?;
     }
     let LoadedData { shards, functions, .. } = loader.finish().await?;

@@ -135,7 +135,7 @@ async fn forget_history(store: &Store, place: &AofLocation) {
         ManifestInstalled::No(error) => {
             tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them")
         }
-        // Both hold the same data set: the history is no part of it.
+        // Either manifest describes the same data, because history files are not loaded.
         ManifestInstalled::Unknown(error) => {
             tracing::warn!("The manifest may still list replaced files: {error}. The next start removes them");
             store.persistence.state().manifest = Some(manifest);

@@ -112,7 +112,7 @@ mod tests {
         assert_eq!(due(&state, &config, 0, (5000, 0), 0), None);
     }
 
-    /// D7: a rewrite that goes on failing does not fill the disk.
+    /// D7: a rewrite that keeps failing does not fill the disk.
     #[test]
     fn d7_rewrites_that_fail_become_rare() {
         for (failures, minutes) in [(2, 0), (3, 1), (4, 2), (8, 32), (9, 60), (1000, 60)] {

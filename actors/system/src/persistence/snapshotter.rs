@@ -21,9 +21,9 @@ use std::time::Duration;
 
 /// How often the schedule is checked.
 const TICK: Duration = Duration::from_millis(100);
-/// What one visit to a shard does at most: a fraction of a millisecond.
+/// The limit of one step, which takes a fraction of a millisecond.
 const STEP: StepBudget = StepBudget { bytes: PIECE, entries: 512 };
-/// How long it waits for a collection that is on its way to being freed.
+/// The wait for a collection that is about to be freed.
 const PAUSE: Duration = Duration::from_millis(1);
 /// Values that writers have handed over are collected from all shards once they reach this size.
 const HANDED_BYTES_MAX: u64 = 1 << 20;

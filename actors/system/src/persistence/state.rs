@@ -19,7 +19,7 @@ pub(crate) struct ActiveSnapshot {
 pub(crate) struct SnapshotHistory {
     /// The last one succeeded, or there was none.
     pub is_ok: bool,
-    /// How long it took; -1 before the first.
+    /// The duration of the last job; -1 before the first.
     pub seconds: i64,
     /// When the last one was begun, in milliseconds of Unix time.
     pub tried_ms: i64,

@@ -31,7 +31,7 @@ pub enum ConnectionMessage {
     UserChanged,
     /// A condition that the connection may wait for has changed.
     Look,
-    /// The reply of the command that it waited in; to be sent once the log is safe up to `position`.
+    /// The reply to a blocking command, to be sent once the log is safe up to `position`.
     Served {
         /// The reply.
         reply: Vec<u8>,
@@ -96,7 +96,7 @@ impl Inbox {
         result
     }
 
-    /// Bytes of pushes that the connection has not taken yet: what its output limit counts too.
+    /// The bytes of queued pushes, which count against the output limit.
     #[must_use]
     pub fn pushed(&self) -> usize {
         self.lock().pushed
@@ -130,7 +130,7 @@ impl Inbox {
         Some(std::mem::take(&mut state.messages))
     }
 
-    /// Takes the pushes; `into` is empty, and its memory serves for the next ones.
+    /// Swaps the queued pushes with the empty `into`, whose capacity is reused.
     pub(crate) fn take_pushes(&self, into: &mut Vec<Push>) {
         let mut state = self.lock();
         state.pushed = 0;

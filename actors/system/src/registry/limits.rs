@@ -28,7 +28,7 @@ pub(crate) fn output_limit(
     if is_subscriber || (is_monitor && is_unlimited) { limits.pubsub } else { normal }
 }
 
-/// Whether so much output has waited for so long; `since` is when it exceeded the soft limit, 0 if it does not.
+/// Whether pending output exceeds the limit. `since` is when it passed the soft limit, or 0.
 fn is_exceeded(limit: &OutputLimit, waiting: u64, since: &mut i64, now_ms: i64) -> bool {
     if limit.hard_bytes > 0 && waiting > limit.hard_bytes {
         return true;
@@ -55,7 +55,7 @@ pub(crate) fn clients_max(config: &Config) -> i64 {
 }
 
 impl Clients {
-    /// A client is closed for its output.
+    /// Records that a client is closed for exceeding its output limit.
     pub(crate) fn note_output_cut(&self, shared: &ClientShared) {
         reached(Point::OutputLimit);
         self.stats.client_output_buffer_limit_disconnections.add(1);
@@ -75,7 +75,7 @@ impl Clients {
         !exceeded
     }
 
-    /// The client has gone: so has its memory.
+    /// Subtracts a closed client's memory from the total.
     pub(crate) fn uncount_memory(&self, shared: &ClientShared) {
         let memory = shared.counted_memory.swap(0, Relaxed);
         self.memory.fetch_sub(memory as i64, Relaxed);
@@ -87,7 +87,7 @@ impl Clients {
         let mut candidates = self.all();
         candidates
             .retain(|shared| !shared.no_evict.load(Relaxed) && !shared.is_link() && !shared.close_asap.load(Relaxed));
-        // By powers of two, so that two of about the same size go in the order of their coming.
+        // Sizes are compared by powers of two, so that the older of two similar clients goes first.
         candidates.sort_by_key(|shared| std::cmp::Reverse(shared.counted_memory.load(Relaxed).max(1).ilog2()));
         for shared in candidates {
             if self.memory.load(Relaxed) <= max {
@@ -100,7 +100,7 @@ impl Clients {
         }
     }
 
-    /// The timer's part: soft limits run out without anything happening, and limits may have been lowered.
+    /// Called by the timer, because a soft limit can expire, or a limit be lowered, while a client is idle.
     pub(crate) fn enforce_limits(&self, live: &Live) {
         let max = clients_max(&live.config);
         if max > 0 && self.memory.load(Relaxed) > max {

@@ -111,7 +111,7 @@ pub(crate) fn write_line(out: &mut Vec<u8>, client: &ClientShared, argument_byte
     field("psub", &client.subscriptions.count(SubscriptionKind::Pattern));
     field("ssub", &client.subscriptions.count(SubscriptionKind::ShardChannel));
     field("multi", &client.multi.load(Relaxed));
-    // Once one has changed, there is nothing left to watch for.
+    // After a watched key has changed, no watches are reported.
     field("watch", &if client.has_watched_in_vain() { 0 } else { client.watch.load(Relaxed) });
     field("qbuf", &input);
     field("qbuf-free", &input_free);
@@ -134,7 +134,7 @@ pub(crate) fn write_line(out: &mut Vec<u8>, client: &ClientShared, argument_byte
     field("tot-net-in", &client.net_input.load(Relaxed));
     field("tot-net-out", &client.net_output.load(Relaxed));
     field("tot-cmds", &client.commands.load(Relaxed));
-    // The last field's blank is where the line ends.
+    // Remove the space after the last field.
     out.pop();
     out.push(b'\n');
 }

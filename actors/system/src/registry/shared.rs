@@ -55,13 +55,13 @@ pub struct ClientShared {
     /// Output that waits to be sent, in bytes.
     pub output: AtomicU64,
     pub output_capacity: AtomicU64,
-    /// The most that has waited.
+    /// The peak of `output`.
     pub output_peak: AtomicU64,
-    /// A request of its waits for the end of a pause.
+    /// A request is held back by CLIENT PAUSE.
     pub(super) is_paused: AtomicBool,
     /// This client's share of the total client memory.
     pub counted_memory: AtomicU64,
-    /// Memory of its buffers when its memory was last looked at; not a size of any when more than buffers may have changed.
+    /// The buffers' size at the last measurement, or an impossible size to force the next one.
     pub measured_buffers: AtomicU64,
     /// Since when more output waits than the soft limit allows, in milliseconds of Unix time; 0 while it does not.
     pub over_soft_since_ms: AtomicI64,
@@ -145,7 +145,7 @@ impl ClientShared {
         }
     }
 
-    /// Notes what becomes of the keys that the client watches; none if it watches none.
+    /// Publishes the flag that a change of a watched key sets; `None` without watches.
     pub(crate) fn note_watched(&self, flag: Option<WatchFlag>) {
         *self.watched.lock().unwrap_or_else(PoisonError::into_inner) = flag;
         self.recount();
@@ -223,13 +223,13 @@ impl ClientShared {
         self.recount();
     }
 
-    /// Ends the client's wait; whether it waited.
+    /// Cancels the client's blocking command. Returns whether there was one.
     pub(crate) fn stop_wait(&self) -> bool {
         let waiter = self.waiter.lock().unwrap_or_else(PoisonError::into_inner).clone();
         waiter.is_some_and(|waiter| waiter.end())
     }
 
-    /// Ends the client's wait for others; whether it waited.
+    /// Ends the client's blocking command on behalf of another client. Returns whether there was one.
     pub(crate) fn unblock(&self, ending: WaitEnd) -> bool {
         let ended = self.stop_wait();
         if ended {

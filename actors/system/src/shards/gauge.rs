@@ -1,16 +1,14 @@
-//! Memory: how much is in use, and what happens when it is too much.
+//! A cheap estimate of the memory in use.
 //!
-//! `maxmemory` is looked at before every command, so the answer must cost next to nothing. Asking the allocator takes
-//! microseconds; its answer is therefore kept for [`READING_KEPT_NS`], and what the keyspace has gained or given back since is
-//! added, from the exact count that every shard keeps and publishes when it has been written:
+//! `maxmemory` is checked before every command, but asking the allocator takes microseconds. So its reading is cached
+//! for [`READING_KEPT_NS`], and corrected by the exact size that each shard publishes after a write:
 //!
 //! ```text
 //! used  =  (allocated - keyspace - buffers of the log) at the last reading  +  keyspace now
 //! ```
 //!
-//! So a write is counted at once and to the byte, and all the rest (buffers of clients, queues) within milliseconds. What waits for
-//! the log is left out, as in Redis: evicting makes it longer. Where there is no allocator to ask (the simulator), the
-//! keyspace's count is all there is, and the same seed evicts the same keys.
+//! Writes count at once, and client buffers and queues within milliseconds. Queued log records are excluded, as in
+//! Redis, because eviction adds to them. The simulator counts only the keyspace, so the same seed evicts the same keys.
 
 use crate::shards::ShardMailboxes;
 use crate::stats::allocator::Allocator;
@@ -28,13 +26,13 @@ pub struct Gauge {
     published: Box<[AtomicUsize]>,
     /// Their sum.
     keyspace: AtomicUsize,
-    /// What is not keyspace, at the last reading.
+    /// The memory outside the keyspace at the last reading.
     rest: AtomicI64,
-    /// When that was.
+    /// The time of the last reading.
     read_at_ns: AtomicU64,
-    /// Every shard has published since there is a limit.
+    /// Every shard has published its size since the limit was set.
     is_primed: AtomicBool,
-    /// The shard that gives up a key next.
+    /// The next shard to evict from.
     pub(crate) next_shard: AtomicUsize,
     /// Passes of eviction so far: each draws from a generator of its own.
     pub(crate) passes: AtomicU64,
@@ -64,7 +62,7 @@ impl Gauge {
         }
     }
 
-    /// A shard that is held says how large it is.
+    /// Publishes the size of a held shard.
     #[inline]
     pub(crate) fn publish(&self, shard: &Shard) {
         let bytes = shard.bytes();
@@ -73,7 +71,7 @@ impl Gauge {
         let before = published.load(Ordering::Relaxed);
         if bytes != before {
             published.store(bytes, Ordering::Relaxed);
-            // The sum may wrap on its way, never at rest.
+            // The addition wraps to subtract; the total itself never does.
             self.keyspace.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
         }
     }
@@ -91,7 +89,7 @@ impl Gauge {
         self.peak.fetch_max(used, Ordering::Relaxed).max(used)
     }
 
-    /// There is no limit any more: shards need not publish.
+    /// Stops the publishing of sizes, because the limit was removed.
     pub(crate) fn rest(&self) {
         self.is_primed.store(false, Ordering::Relaxed);
     }
@@ -102,13 +100,13 @@ impl Gauge {
         self.allocator.map(|allocator| (allocator.allocated)())
     }
 
-    /// What allocates.
+    /// The allocator's name, for INFO.
     #[must_use]
     pub fn allocator_name(&self) -> &'static str {
         if self.allocator.is_some() { "jemalloc" } else { "libc" }
     }
 
-    /// Whether more than `max` is in use, as far as can be told within `READING_KEPT_NS`.
+    /// Whether more than `max` is in use, by a reading at most `READING_KEPT_NS` old.
     #[inline]
     pub(crate) fn is_over(&self, shards: &ShardMailboxes, buffers: impl FnOnce() -> usize, max: usize) -> bool {
         let now = time::monotonic_ns();
@@ -118,7 +116,7 @@ impl Gauge {
         self.used() > max
     }
 
-    /// Asks the allocator; first of all every shard, where it is the first time.
+    /// Takes a new reading from the allocator. The first reading also visits every shard.
     #[cold]
     fn read(&self, shards: &ShardMailboxes, buffers: usize, now: u64) {
         if !self.is_primed() {
@@ -149,7 +147,7 @@ mod tests {
     use super::*;
     use simurgh_storage::{Encoding, KeyHasher, Layout, StringValue};
 
-    /// C21: the sum is that of its parts, whatever is published in whatever order.
+    /// C21: the total equals the sum of the shards, in any order of publishing.
     #[test]
     fn c21_the_keyspace_is_the_sum_of_what_shards_publish() {
         let layout = Layout { shards: 4, databases: 2, hasher: KeyHasher::new(1) };

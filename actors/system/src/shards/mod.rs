@@ -61,7 +61,7 @@ impl Shards for HeldShards<'_, '_> {
     }
 }
 
-/// How often a busy shard is tried in turns with others before a moment's sleep: a script may hold it for long.
+/// Retries of a busy shard before sleeping, since a script may hold it for long.
 const TURNS: u32 = 64;
 const REST: Duration = Duration::from_micros(100);
 
@@ -92,7 +92,7 @@ pub(crate) async fn hold_all<S: Send, J: Job<S> + ?Sized>(mailboxes: &Mailboxes<
     held
 }
 
-/// Until the next of these tries, which are few at once: a script may hold a shard for long.
+/// Yields before the next retry, or sleeps after many retries.
 async fn wait(tries: &mut u32) {
     *tries += 1;
     if *tries < TURNS { yield_now().await } else { time::sleep(REST).await }
@@ -128,7 +128,7 @@ mod tests {
     #[test]
     fn taking_all_shards_does_not_block_a_script_that_wants_more() {
         let mailboxes = Mailboxes::<(), NoJob>::new(vec![(); 3], 8, 0);
-        // As a script comes that has named a key of shard 2 alone (see `scripting/reach.rs`).
+        // The hold of a script that declared only a key of shard 2.
         let mut script = mailboxes.try_hold(ShardSet::GATE | ShardSet::one(2)).expect("all are idle");
         let mut all = pin!(hold_all(&mailboxes));
         let mut cx = Context::from_waker(Waker::noop());

@@ -1,8 +1,8 @@
 //! How often each command ran and how long it took: INFO commandstats, errorstats and latencystats, LATENCY HISTOGRAM.
 //!
-//! Every thread counts in a lane of its own, so that counting is a load and a store on memory that nobody else writes (an atomic
-//! addition costs more than finding a small value); whoever reads adds up. Times go to a histogram whose buckets are 1/128 wide
-//! (two significant digits), made when a command first runs.
+//! Each thread counts in its own lane with a plain load and store, because an atomic addition costs more than a small
+//! lookup. Readers sum the lanes. A command's histogram is allocated at its first run, with buckets 1/128 wide (two
+//! significant digits).
 
 use simurgh_protocol::Reply;
 use simurgh_protocol::command::{Command, CommandSpec, top_level};
@@ -18,8 +18,7 @@ const STEPS: u64 = 128;
 const NANOS_MAX: u64 = 1_000_000_000;
 /// Number of buckets.
 const BUCKETS: usize = bucket_of(NANOS_MAX) + 1;
-/// How many codes of errors are told apart. More than that come from scripts that make them up: then none is, as in Redis, until
-/// CONFIG RESETSTAT.
+/// The most error codes that are counted. Scripts can invent more; counting then stops until CONFIG RESETSTAT, as in Redis.
 const CODES_MAX: usize = 128;
 /// A code has so many bytes at most, with the `-` before it.
 const CODE_BYTES_MAX: usize = 32;
@@ -55,7 +54,7 @@ impl Histogram {
         self.0.iter().sum()
     }
 
-    /// How many were at most as long as the bucket of `nanos` is.
+    /// The number of calls up to and including the bucket of `nanos`.
     fn count_to(&self, nanos: u64) -> u64 {
         self.0[..=bucket_of(nanos)].iter().sum()
     }
@@ -110,7 +109,7 @@ pub(crate) fn thread_number() -> usize {
     })
 }
 
-/// A place where one thread counts, or all those that came late.
+/// One thread's counters, or the shared ones of surplus threads.
 struct CommandLane<'a> {
     counters: &'a Counters,
     is_own: bool,
@@ -156,7 +155,7 @@ impl Drop for CallTally<'_> {
     }
 }
 
-/// What one lane knows of one command.
+/// One command's counters in one lane.
 #[derive(Debug, Default)]
 struct Counters {
     calls: AtomicU64,
@@ -166,23 +165,23 @@ struct Counters {
     times: OnceLock<Box<[AtomicU64]>>,
 }
 
-/// What is known of one command.
+/// One command's totals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CommandCount {
-    /// How often it ran.
+    /// Calls that ran.
     pub calls: u64,
     /// How long that took, in nanoseconds.
     pub nanos: u64,
-    /// How often it was refused before it ran.
+    /// Calls refused before they ran.
     pub rejected: u64,
-    /// How often it ran and answered an error.
+    /// Calls that ran and returned an error.
     pub failed: u64,
 }
 
 /// The counters of all commands.
 #[derive(Debug)]
 pub struct CommandStats {
-    /// The last one is shared by all threads that came late.
+    /// Threads beyond the expected number share the last lane.
     lanes: Vec<Box<[Counters]>>,
     errors: Mutex<ErrorCodes>,
 }
@@ -272,7 +271,7 @@ impl CommandStats {
         lane.add(&lane.counters.rejected, 1);
     }
 
-    /// An error was answered: in `line`, its code stands between a `-` and a blank. One without a code counts as `ERR`.
+    /// Counts an error reply by its code, the word after the `-`. A reply without a code counts as `ERR`.
     pub fn error(&self, line: &[u8]) {
         let begin = &line[..line.len().min(CODE_BYTES_MAX)];
         let code = begin.strip_prefix(b"-").and_then(|rest| Some(&rest[..rest.iter().position(|byte| *byte == b' ')?]));
@@ -287,7 +286,7 @@ impl CommandStats {
         errors.counts.iter().map(|(code, count)| (code.clone(), *count)).collect()
     }
 
-    /// What is known of each command that was ever called or refused.
+    /// The totals of each command that was called or refused.
     #[must_use]
     pub fn commands(&self) -> Vec<(&'static CommandSpec, CommandCount)> {
         let counts = (0..Command::COUNT).map(|index| (spec_of(index), self.count(index)));

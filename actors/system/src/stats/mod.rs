@@ -39,7 +39,7 @@ impl Counter {
     }
 }
 
-/// Lanes of a [`BusyCounter`]; the last is shared by all threads that came late.
+/// The lanes of a [`BusyCounter`]. Surplus threads share the last one.
 const LANES: usize = 16;
 
 /// A place where one thread counts, on a cache line of its own.
@@ -79,7 +79,7 @@ impl BusyCounter {
         self.sum().wrapping_sub(self.before.load(Ordering::Relaxed))
     }
 
-    /// Counts from nothing again.
+    /// Resets the count to zero.
     fn reset(&self) {
         self.before.store(self.sum(), Ordering::Relaxed);
     }
@@ -125,11 +125,11 @@ pub struct Stats {
     /// Changes of the keyspace since the start: `rdb_changes_since_last_save`.
     pub changes: BusyCounter,
     pub lazyfreed_objects: Counter,
-    /// Nanoseconds of the timer's rounds, with what others did while it let them.
+    /// Nanoseconds in the timer's rounds, including tasks that ran while it yielded.
     pub cron_ns: Counter,
     /// Nanoseconds that writing the log has taken.
     pub log_ns: Counter,
-    /// Objects that are being freed off the path.
+    /// Objects that are being freed in the background.
     pub lazyfree_pending: AtomicU64,
     /// Clients that queued at a busy shard. Only the simulator reads this, for coverage.
     pub queued_at_shard: Counter,
@@ -153,7 +153,7 @@ impl Stats {
         self.commands.error(line);
     }
 
-    /// A command that has waited ends with an error; that it ran has been counted when it began to wait.
+    /// Counts the failure of a blocked command. Its call was counted when it blocked.
     #[cold]
     pub(crate) fn failed_after_wait(&self, command: DataCommand, line: &[u8]) {
         self.count_error(line);

@@ -108,7 +108,7 @@ impl Samples {
         })
     }
 
-    /// Notes the memory in use; the most there ever was.
+    /// Records the memory in use and returns the peak.
     pub fn note_memory(&self, bytes: usize, time_s: i64) -> Peak {
         self.with(|state| {
             if bytes > state.peak.bytes {

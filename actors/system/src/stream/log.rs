@@ -39,7 +39,7 @@ pub(crate) const QUICK_NS: u64 = 1_000_000;
 /// The most groups that are left to the writer's thread before a core tries the disk again.
 const LEFT_MAX: u32 = 1024;
 
-/// What one core's connections wait for.
+/// The waiting connections of one core.
 #[derive(Default)]
 struct CoreWaiters {
     wakers: Mutex<Vec<(u64, Promise, Waker)>>,
@@ -141,7 +141,7 @@ impl AofLog {
         before
     }
 
-    /// What replies promise now.
+    /// The current mode.
     #[must_use]
     #[inline]
     pub fn mode(&self) -> FsyncMode {

@@ -129,7 +129,7 @@ pub(super) fn keysizes(source: &mut InfoSource<'_>, lines: &mut Lines) {
     }
 }
 
-/// The expiries of keys that are spread over those that have one.
+/// An evenly spaced sample of the expiry times.
 fn sampled_expiries(database: &Database, step: usize) -> impl Iterator<Item = i64> + '_ {
     (0..database.expiring()).step_by(step).filter_map(|rank| database.nth_expiring(rank)?.expires_at())
 }

@@ -18,7 +18,7 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let uptime_s = (source.now_ms - node.process.started_ms).max(0) / 1000;
     lines.field("redis_version", &config.advertised_version);
     lines.field("simurgh_version", env!("CARGO_PKG_VERSION"));
-    // As Redis has it where it was not built from a repository.
+    // Redis reports this when it was not built from a Git checkout.
     lines.field("redis_git_sha1", "00000000");
     lines.field("redis_git_dirty", 0);
     lines.field("redis_mode", "standalone");

@@ -1,8 +1,8 @@
 //! Bases and increments that the manifest does not name.
 //!
-//! A crash leaves such files, and so does an operator who loses the manifest or copies an old one over it. The temporary manifest
-//! tells the two apart: it exists from before a new base gets its name until a manifest names that base (`announce_manifest`).
-//! After a crash the files are set aside and the start goes on; otherwise it is refused.
+//! A crash leaves such files, and so does a lost or overwritten manifest. The temporary manifest tells the two apart:
+//! it exists from before a new base gets its name until a manifest names that base (`announce_manifest`). After a crash
+//! the files are set aside and the start goes on; otherwise it is refused.
 
 use super::{RecoveryError, disk_error};
 use crate::persistence::AofLocation;

@@ -48,7 +48,7 @@ impl Connection {
                     return;
                 }
                 self.node.store.shutdown.ask();
-                // The one who asked hears of the end by the connection's end; nothing of it is waited for.
+                // SHUTDOWN is answered by closing the connection, so the stop must not wait for this client.
                 self.node.forget_client(&self.shared);
                 self.node.store.shutdown.finished().await;
             }

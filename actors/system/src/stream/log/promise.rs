@@ -54,7 +54,7 @@ impl Promise {
     }
 }
 
-/// What replies promise, by `appendonly` and `appendfsync`.
+/// The mode from `appendonly` and `appendfsync`.
 pub(crate) fn mode_of(config: &Config) -> FsyncMode {
     if !config.append_only {
         return FsyncMode::Off;

@@ -1,4 +1,4 @@
-//! Every cut, every flipped bit and every kind of hole, with and without seals (RELIABILITY D1, D2, D14, D15).
+//! Every cut, every flipped bit and every kind of hole, with and without seals (D1, D2, D14, D15).
 
 use super::*;
 use crate::formats::aof::record::encode;

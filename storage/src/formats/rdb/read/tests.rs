@@ -1,4 +1,4 @@
-//! Files of real servers, every cut and every flipped bit (RELIABILITY D10).
+//! Files of real servers, every cut and every flipped bit (D10).
 
 use super::super::write::{RdbOrigin, RdbWriter};
 use super::*;
