@@ -50,7 +50,7 @@ pub(crate) struct PersistenceState {
     pub manifest: Option<Manifest>,
     pub saves: SnapshotHistory,
     pub rewrites: SnapshotHistory,
-    full_syncs: SnapshotHistory,
+    pub(super) full_syncs: SnapshotHistory,
     /// When the last snapshot was finished, in seconds of Unix time; at first, when the node started.
     pub last_save_s: i64,
     /// Changes of the keyspace that the last snapshot holds.
