@@ -201,10 +201,10 @@ fn names(out: &mut String, table: &CommandTable<'_>) {
     for name in &table.top {
         let spec = reference(table, name);
         let code = match containers.iter().position(|container| container == name) {
-            Some(number) => format!("Entry::Container({}, &{spec})", number + 1),
+            Some(number) => format!("NameTarget::Container({}, &{spec})", number + 1),
             None => {
                 let row = table.commands.iter().find(|row| row.name == *name).expect("not a container");
-                format!("Entry::Command({})", command(row).expect("it has a handler"))
+                format!("NameTarget::Command({})", command(row).expect("it has a handler"))
             }
         };
         names.push((0, name.to_string(), code));
@@ -216,7 +216,7 @@ fn names(out: &mut String, table: &CommandTable<'_>) {
             names.push((
                 container,
                 word.to_string(),
-                format!("Entry::Command({})", command(row).expect("it has a handler")),
+                format!("NameTarget::Command({})", command(row).expect("it has a handler")),
             ));
         }
     }

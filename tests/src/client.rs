@@ -18,7 +18,7 @@ pub struct Client {
 
 /// A reply as it was read, and the bytes that said it.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Reply {
+pub struct WireReply {
     /// What it means.
     pub value: Value,
     /// What was on the wire.
@@ -63,11 +63,11 @@ impl Client {
     }
 
     /// Reads one reply; nothing when the server has closed the connection.
-    pub fn read(&mut self) -> Result<Option<Reply>> {
+    pub fn read(&mut self) -> Result<Option<WireReply>> {
         loop {
             if let Some((value, length)) = resp::read_value(&self.unread)? {
                 let bytes = self.unread.drain(..length).collect();
-                return Ok(Some(Reply { value, bytes }));
+                return Ok(Some(WireReply { value, bytes }));
             }
             if !self.fill()? {
                 return Ok(None);

@@ -22,7 +22,7 @@ mod sorted_set;
 mod stream;
 mod valkey;
 
-use crate::random::Random;
+use crate::random::TestRandom;
 use crate::vocabulary::{FLOATS, INTEGERS, KEYS, NOT_FLOATS, NOT_INTEGERS, PATTERNS, SPANS_OVER};
 
 /// How many clients a stream has.
@@ -121,12 +121,12 @@ impl GeneratedOperation {
 /// A stream of about `length` operations that `seed` fixes.
 pub fn stream(seed: u64, length: usize, dialect: Dialect) -> Vec<GeneratedOperation> {
     let mut grammar =
-        CommandGenerator { random: Random::new(seed), dialect, client: 0, queueing: [false; CLIENTS], next: None };
+        CommandGenerator { random: TestRandom::new(seed), dialect, client: 0, queueing: [false; CLIENTS], next: None };
     (0..length).map(|_| grammar.operation()).collect()
 }
 
 struct CommandGenerator {
-    random: Random,
+    random: TestRandom,
     dialect: Dialect,
     client: usize,
     /// Which clients are between MULTI and EXEC, where replies are not compared one by one.

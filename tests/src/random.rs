@@ -6,12 +6,12 @@ pub const SEED: u64 = 2_000_000_000;
 
 /// A stream of numbers that its seed fixes.
 #[derive(Clone, Debug)]
-pub struct Random(u64);
+pub struct TestRandom(u64);
 
-impl Random {
+impl TestRandom {
     /// The stream of `seed`.
     pub fn new(seed: u64) -> Self {
-        Random(seed)
+        TestRandom(seed)
     }
 
     /// The next 64 bits.
@@ -45,7 +45,7 @@ mod tests {
 
     #[test]
     fn a_seed_fixes_the_stream() {
-        let mut random = Random::new(0);
+        let mut random = TestRandom::new(0);
         assert_eq!(random.bits(), 0xe220_a839_7b1d_cdaf, "the first output published for seed 0");
     }
 }

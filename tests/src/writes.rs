@@ -3,7 +3,7 @@
 //! A writer owns its keys and uses one connection. So the keys must hold all acknowledged writes, plus a prefix of the
 //! later ones.
 
-use crate::random::Random;
+use crate::random::TestRandom;
 use crate::resp::{Value, write_request};
 use std::collections::BTreeMap;
 
@@ -37,7 +37,7 @@ pub enum GeneratedWrite {
 
 impl GeneratedWrite {
     /// A random write to the keys of `writer`.
-    pub fn random(random: &mut Random, writer: usize) -> Self {
+    pub fn random(random: &mut TestRandom, writer: usize) -> Self {
         if random.one_in(8) {
             return GeneratedWrite::Together(
                 (0..=random.below(4)).map(|_| GeneratedWrite::single(random, writer)).collect(),
@@ -46,7 +46,7 @@ impl GeneratedWrite {
         GeneratedWrite::single(random, writer)
     }
 
-    fn single(random: &mut Random, writer: usize) -> Self {
+    fn single(random: &mut TestRandom, writer: usize) -> Self {
         let key = format!("{writer}:{}", random.below(KEYS));
         let length = if random.one_in(20) { 5000 } else { random.below(60) };
         let value: String = format!("{:x}-", random.bits()) + &"v".repeat(length as usize);

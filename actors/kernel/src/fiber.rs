@@ -91,17 +91,17 @@ fn go_on<R: Send + 'static>(mut coroutine: Coroutine<(), (), R>) -> Turn<R> {
 }
 
 impl<R: Send + 'static> Fiber<R> {
-    /// Goes on with it.
+    /// Runs the fiber until it ends or suspends again.
     ///
     /// # Panics
-    /// On another thread than it began on.
+    /// If called on another thread than the one that started the fiber.
     pub fn resume(self) -> Turn<R> {
         assert_eq!(self.home, std::thread::current().id(), "a fiber stays on its thread");
         go_on(ManuallyDrop::into_inner(self.coroutine))
     }
 }
 
-/// Leaves the fiber that runs, until it is resumed; whether there is one.
+/// Suspends the current fiber until it is resumed. Returns false outside a fiber.
 pub fn suspend() -> bool {
     let current = CURRENT.get();
     if current.is_null() {

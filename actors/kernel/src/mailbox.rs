@@ -35,7 +35,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 /// Work for one or several actors with state `S`.
 pub trait Job<S: Send>: Send {
-    /// Handles the job; every actor it wants is held. It hands itself back to its sender by a way of its own.
+    /// Runs the job with all its actors held. The job itself must notify its sender.
     fn run(self: Box<Self>, held: &mut Held<'_, S, Self>);
 }
 
@@ -55,7 +55,7 @@ pub struct Mailboxes<S, J: ?Sized> {
     boxes: Box<[Mailbox<S, J>]>,
     capacity: usize,
     spins: u32,
-    /// How often a job has found an actor busy. No part of the protocol between threads, so the model check has no eye on it.
+    /// How often a job found an actor busy. It is only a hint, so the model check ignores it.
     collisions: std::sync::atomic::AtomicU32,
 }
 
@@ -194,7 +194,7 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         }
     }
 
-    /// Takes what `parked` still lacks, the gate first and then in ascending order.
+    /// Takes the actors that `parked` lacks: the gate first, then in ascending order.
     #[inline]
     fn acquire(&self, mut parked: Parked<J>, capacity: usize) -> Acquired<J> {
         for index in members(parked.wanted - parked.held) {
@@ -270,7 +270,7 @@ fn precedes(held: ShardSet, index: usize) -> bool {
     members(held | ShardSet::one(index)).last() == Some(index)
 }
 
-/// A hold without the borrow of its mailboxes: it may travel with its job. Dropped, its actors stay held for ever.
+/// A hold without a lifetime, which can move with its job. Dropping it leaves its actors held for ever.
 #[derive(Debug)]
 #[must_use = "actors that are detached and not attached again stay held"]
 pub struct Detached {
@@ -370,7 +370,7 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         self.visits.absorb(&mut other.visits);
     }
 
-    /// Lets go of everything, and runs what waits for it; more can be taken again.
+    /// Releases all actors and runs their queued jobs. The hold can be reused.
     pub fn let_go(&mut self) {
         self.owner.release(&mut self.end());
     }

@@ -10,7 +10,7 @@ pub use replication::ReplicationMistake;
 /// Instructions in one slice of a simulated script. Short slices give as many turns as long ones, for less processor time.
 pub const SLICE: u32 = 2000;
 
-/// A mistake that can be planted in the node. What each one does is said where it is asked for.
+/// A mistake that can be planted in the node. Search for its name to find its effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Mistake {
     /// Replies do not wait for the log.
@@ -29,17 +29,17 @@ pub enum Mistake {
     ForgottenLastGroup,
     /// Two records of the log change places.
     SwappedRecords,
-    /// The records of a transaction are logged without what holds them together.
+    /// A transaction's records are logged without MULTI and EXEC.
     SplitTransaction,
     /// A torn tail is kept, and new records follow it.
     TailKept,
-    /// The tail is cut a byte too early: the last record with it.
+    /// Recovery cuts one byte too many, which loses the last record.
     TailCutTooFar,
     /// Recovery treats bytes in the kernel's cache as durable.
     Unsettled,
     /// Replay restarts each time to live.
     RelativeTimeToLive,
-    /// Replay forgets times to live: what had expired is back.
+    /// Replay drops times to live, so expired keys return.
     ForgottenTimeToLive,
     /// EXEC ignores changes to watched keys.
     MissedWatch,
@@ -137,7 +137,7 @@ impl Mistake {
 pub enum Point {
     /// Recovery cut a torn tail.
     TornTail,
-    /// Recovery wrote again what an earlier life had left unsynced.
+    /// Recovery rewrote bytes that the previous process left unsynced.
     Settled,
     /// A sync failed while more had queued behind it.
     SyncErrorInGroupCommit,
@@ -188,8 +188,7 @@ impl Point {
     ];
 }
 
-/// A way in which the real world gets into a simulated one, so that the same seed gives another timeline. Planted to prove that
-/// comparing two runs of a seed shows it.
+/// A planted source of nondeterminism. It proves that comparing two runs of a seed detects one.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Leak {
     /// Entropy is drawn from the operating system.

@@ -67,7 +67,7 @@ impl Machine {
         time::wall_us_of(self.id) / 1000
     }
 
-    /// Steps its wall clock by so many microseconds, and lets it gain so many in each second from then on.
+    /// Steps the machine's wall clock, and sets its drift in microseconds a second.
     pub fn step_clock(&self, step_us: i64, drift_ppm: i64) {
         time::step_clock(self.id, step_us, drift_ppm);
     }

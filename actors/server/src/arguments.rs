@@ -27,7 +27,7 @@ pub enum Start {
     Serve(Sources),
     /// Every value and where it came from.
     PrintConfig(Sources),
-    /// A list of what in the configuration has no effect or stops the start.
+    /// List the lines that have no effect or stop the start.
     CheckConfig(Sources),
     /// Something done to files, without a server.
     Tool(Tool),

@@ -18,7 +18,7 @@ use std::time::{SystemTime, UNIX_EPOCH};
 /// Bytes that are read at once.
 const PIECE: usize = 1 << 20;
 
-/// Reports on the file; whether it is good.
+/// Prints a report. Returns whether the file is intact.
 pub fn check_rdb(path: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
     let mut file = File::open(path).with_context(|| cannot("read", path))?;
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();

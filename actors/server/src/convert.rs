@@ -25,7 +25,7 @@ const PIECE: usize = 1 << 20;
 /// The Redis version written into converted files.
 const ADVERTISED: &str = "8.2.3";
 
-/// Converts; whether it could be done.
+/// Converts `source`. Returns whether that succeeded.
 pub fn convert(source: &Path, target: &Path, is_version_9: bool, out: &mut impl Write) -> anyhow::Result<bool> {
     ensure!(!target.exists(), "{} is there already. Name a target that does not exist yet", target.display());
     let is_log = source.is_dir() || name_of(source).ends_with(".manifest");

@@ -78,7 +78,7 @@ pub enum Lookup {
 
 /// A value in the lookup table.
 #[derive(Clone, Copy)]
-enum Entry {
+enum NameTarget {
     Command(Command),
     Container(u8, &'static CommandSpec),
 }
@@ -86,25 +86,27 @@ enum Entry {
 /// A place in the lookup table.
 struct Slot {
     name: Folded,
-    entry: Entry,
+    entry: NameTarget,
 }
 
 impl Slot {
     /// No name has this tag, so nothing is found here.
     const EMPTY: Slot =
-        Slot { name: Folded { head: 0, tail: 0, tag: u32::MAX }, entry: Entry::Container(0, &SPECS[0]) };
+        Slot { name: Folded { head: 0, tail: 0, tag: u32::MAX }, entry: NameTarget::Container(0, &SPECS[0]) };
 }
 
 /// Looks up a command and, for a container, its subcommand, ignoring case.
 #[inline]
 pub fn lookup(name: &[u8], subcommand: Option<&[u8]>) -> Lookup {
     match (find(0, name), subcommand) {
-        (Some(Entry::Command(command)), _) => Lookup::Found(command),
-        (Some(Entry::Container(number, _)), Some(word)) if let Some(Entry::Command(command)) = find(number, word) => {
+        (Some(NameTarget::Command(command)), _) => Lookup::Found(command),
+        (Some(NameTarget::Container(number, _)), Some(word))
+            if let Some(NameTarget::Command(command)) = find(number, word) =>
+        {
             Lookup::Found(command)
         }
-        (Some(Entry::Container(_, spec)), Some(_)) => Lookup::UnknownSubcommand(spec),
-        (Some(Entry::Container(_, spec)), None) => match spec.command {
+        (Some(NameTarget::Container(_, spec)), Some(_)) => Lookup::UnknownSubcommand(spec),
+        (Some(NameTarget::Container(_, spec)), None) => match spec.command {
             Some(command) => Lookup::Found(command),
             None => Lookup::MissingSubcommand(spec),
         },
@@ -132,13 +134,13 @@ pub fn lookup_full_name(name: &[u8]) -> Option<&'static CommandSpec> {
         None => (name, None),
     };
     match (find(0, container)?, word) {
-        (Entry::Command(command), None) => Some(command.spec()),
-        (Entry::Container(_, spec), None) => Some(spec),
-        (Entry::Container(number, _), Some(word)) => match find(number, word)? {
-            Entry::Command(command) => Some(command.spec()),
-            Entry::Container(..) => None,
+        (NameTarget::Command(command), None) => Some(command.spec()),
+        (NameTarget::Container(_, spec), None) => Some(spec),
+        (NameTarget::Container(number, _), Some(word)) => match find(number, word)? {
+            NameTarget::Command(command) => Some(command.spec()),
+            NameTarget::Container(..) => None,
         },
-        (Entry::Command(_), Some(_)) => None,
+        (NameTarget::Command(_), Some(_)) => None,
     }
 }
 
@@ -148,7 +150,7 @@ pub fn top_level() -> &'static [&'static CommandSpec] {
 }
 
 #[inline]
-fn find(container: u8, name: &[u8]) -> Option<Entry> {
+fn find(container: u8, name: &[u8]) -> Option<NameTarget> {
     let folded = fold(container, name);
     let home = place(folded, SEED, SLOTS.len());
     let slot = [home, (home + 1) % SLOTS.len()].into_iter().map(|at| &SLOTS[at]).find(|slot| slot.name == folded)?;
@@ -157,10 +159,10 @@ fn find(container: u8, name: &[u8]) -> Option<Entry> {
 
 /// Compares in full a name that is too long for its folded form.
 #[cold]
-fn is_long_name(entry: Entry, name: &[u8]) -> bool {
+fn is_long_name(entry: NameTarget, name: &[u8]) -> bool {
     let spec = match entry {
-        Entry::Command(command) => command.spec(),
-        Entry::Container(_, spec) => spec,
+        NameTarget::Command(command) => command.spec(),
+        NameTarget::Container(_, spec) => spec,
     };
     let word = spec.name.rsplit('|').next().unwrap_or_default();
     word.as_bytes().eq_ignore_ascii_case(name)

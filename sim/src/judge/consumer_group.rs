@@ -20,7 +20,7 @@ pub struct GroupDelivery {
 
 /// The operations of all clients.
 #[derive(Debug, Clone, Default)]
-pub struct GroupHistory {
+pub struct ConsumerHistory {
     /// How often an entry was sent.
     pub sent: usize,
     /// The added ids and their reply times, in reply order.
@@ -36,7 +36,7 @@ pub struct GroupHistory {
     reads: usize,
 }
 
-impl GroupHistory {
+impl ConsumerHistory {
     /// A read begins.
     pub fn reads_under_way(&mut self, invoked_ns: u64) -> (u64, usize) {
         self.reads += 1;
@@ -68,7 +68,7 @@ fn place(id: &str) -> Option<(u64, u64)> {
 }
 
 /// Judges a timeline in which nothing may be lost.
-pub fn judge(history: &GroupHistory, end: &FinalStream) -> Option<String> {
+pub fn judge(history: &ConsumerHistory, end: &FinalStream) -> Option<String> {
     let mut seen = BTreeSet::new();
     if let Some(twice) = history.delivered.iter().find(|delivery| !seen.insert(&delivery.id)) {
         return Some(format!("{} was delivered as new twice: {twice:?}", twice.id));
@@ -100,7 +100,7 @@ pub fn judge(history: &GroupHistory, end: &FinalStream) -> Option<String> {
     pending(history, end, &done)
 }
 
-fn pending(history: &GroupHistory, end: &FinalStream, done: &BTreeSet<&String>) -> Option<String> {
+fn pending(history: &ConsumerHistory, end: &FinalStream, done: &BTreeSet<&String>) -> Option<String> {
     let pending: BTreeSet<&String> = end.pending.iter().collect();
     if let Some(id) = pending.iter().find(|id| done.contains(*id)) {
         return Some(format!("{id} was acknowledged and is pending"));
@@ -124,8 +124,8 @@ fn pending(history: &GroupHistory, end: &FinalStream, done: &BTreeSet<&String>) 
 mod tests {
     use super::*;
 
-    fn history(delivered: &[&str], acknowledged: &[&str]) -> GroupHistory {
-        let mut history = GroupHistory { sent: 3, ..GroupHistory::default() };
+    fn history(delivered: &[&str], acknowledged: &[&str]) -> ConsumerHistory {
+        let mut history = ConsumerHistory { sent: 3, ..ConsumerHistory::default() };
         history.added = ["1-0", "2-0", "10-0"].map(|id| (id.to_owned(), 0)).to_vec();
         let delivery = |id: &&str| GroupDelivery { id: (*id).into(), invoked_ns: 0, ended_ns: 1 };
         history.delivered = delivered.iter().map(delivery).collect();

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use simurgh_kernel::core;
 use simurgh_kernel::disk::{Disk, Failure, LogFile, Sync};
-use simurgh_kernel::net::{Incoming, Listener, WriteExt};
+use simurgh_kernel::net::{AcceptedSocket, Listener, WriteExt};
 use simurgh_kernel::sync::watch;
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::{Value, decode};
@@ -176,7 +176,7 @@ impl Toy {
     }
 }
 
-async fn serve(toy: Arc<Toy>, incoming: Incoming) {
+async fn serve(toy: Arc<Toy>, incoming: AcceptedSocket) {
     let Ok(mut stream) = incoming.open() else { return };
     let (mut buffer, mut session) = (Vec::new(), ToySession::default());
     while stream.read_into(&mut buffer).await.is_ok_and(|length| length > 0) {

@@ -9,7 +9,7 @@ use simurgh_protocol::resp::decode::Value;
 
 use super::think;
 use crate::client::{SimClient, number};
-use crate::judge::consumer_group::{FinalStream, GroupDelivery, GroupHistory};
+use crate::judge::consumer_group::{ConsumerHistory, FinalStream, GroupDelivery};
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
 
@@ -18,15 +18,15 @@ const GROUP: &[u8] = b"crew";
 
 /// Records the operations of all clients.
 #[derive(Debug, Clone, Default)]
-pub struct GroupRecorder(Arc<Mutex<GroupHistory>>);
+pub struct GroupRecorder(Arc<Mutex<ConsumerHistory>>);
 
 impl GroupRecorder {
     /// Everything so far.
-    pub fn history(&self) -> GroupHistory {
+    pub fn history(&self) -> ConsumerHistory {
         self.lock().clone()
     }
 
-    fn lock(&self) -> MutexGuard<'_, GroupHistory> {
+    fn lock(&self) -> MutexGuard<'_, ConsumerHistory> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -16,7 +16,7 @@
 use anyhow::{Context, Result, bail};
 use simurgh_tests::client::Client;
 use simurgh_tests::outcome::report;
-use simurgh_tests::random::{Random, SEED};
+use simurgh_tests::random::{SEED, TestRandom};
 use simurgh_tests::resp::{Value, write_request};
 use simurgh_tests::server::{Program, Server, our_tool};
 use simurgh_tests::writes::{Contents, GeneratedWrite, SHARED_COUNTER, explain};
@@ -99,14 +99,14 @@ fn run(options: &KillLoopOptions) -> Result<(usize, usize)> {
     }
     let mut server = Server::start(&options.server, &words)?;
     let snapshots = Snapshots::default();
-    let mut random = Random::new(options.seed);
+    let mut random = TestRandom::new(options.seed);
     let mut writers: Vec<KillLoopWriter> =
         (0..options.writers).map(|number| KillLoopWriter::new(number, random.bits())).collect();
     let (mut counted, mut writes) = (0, 0);
     let acknowledged = AtomicUsize::new(0);
     for round in 0..options.rounds {
         let lives_ms = 20 + random.below(LIFE_MS_MAX);
-        let rewriter = (options.rewrites && !random.one_in(4)).then(|| Random::new(random.bits()));
+        let rewriter = (options.rewrites && !random.one_in(4)).then(|| TestRandom::new(random.bits()));
         let ended = std::thread::scope(|scope| {
             let address = server.address;
             for writer in &mut writers {
@@ -160,7 +160,7 @@ fn run(options: &KillLoopOptions) -> Result<(usize, usize)> {
 }
 
 /// Recovery may be cut short too, and then begins anew.
-fn killed_while_it_starts(server: &mut Server, random: &mut Random) -> Result<()> {
+fn killed_while_it_starts(server: &mut Server, random: &mut TestRandom) -> Result<()> {
     server.spawn()?;
     std::thread::sleep(Duration::from_millis(random.below(60)));
     server.kill();
@@ -176,7 +176,7 @@ struct Snapshots {
 
 impl Snapshots {
     /// Asks for one after the other until the connection ends.
-    fn ask_until_the_end(&self, address: SocketAddr, mut random: Random) {
+    fn ask_until_the_end(&self, address: SocketAddr, mut random: TestRandom) {
         let Ok(mut client) = Client::connect(address) else { return };
         loop {
             std::thread::sleep(Duration::from_millis(random.below(40)));
@@ -237,7 +237,7 @@ fn verify(address: SocketAddr, writers: &mut [KillLoopWriter], counted: u64) -> 
 
 struct KillLoopWriter {
     number: usize,
-    random: Random,
+    random: TestRandom,
     contents: Contents,
     unacknowledged: Vec<GeneratedWrite>,
     acknowledged_now: usize,
@@ -250,7 +250,7 @@ impl KillLoopWriter {
     fn new(number: usize, seed: u64) -> Self {
         KillLoopWriter {
             number,
-            random: Random::new(seed),
+            random: TestRandom::new(seed),
             contents: Contents::new(),
             unacknowledged: Vec::new(),
             acknowledged_now: 0,

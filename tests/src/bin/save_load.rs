@@ -8,7 +8,7 @@
 
 use anyhow::{Context, Result, bail};
 use simurgh_tests::client::Client;
-use simurgh_tests::random::Random;
+use simurgh_tests::random::TestRandom;
 use simurgh_tests::resp::Value;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -88,7 +88,7 @@ fn arguments() -> Result<SaveLoad> {
 /// One connection's requests until it is told to stop.
 fn send(load: &SaveLoad, number: u64, stop: &AtomicBool) -> Result<Vec<RequestTiming>> {
     let mut client = Client::connect(load.address)?;
-    let mut random = Random::new(number + 1);
+    let mut random = TestRandom::new(number + 1);
     let gap = Duration::from_secs(1) * u32::try_from(load.connections)? / u32::try_from(load.rate)?;
     let mut due = Instant::now() + gap * u32::try_from(number)? / u32::try_from(load.connections)?;
     let mut samples = Vec::new();

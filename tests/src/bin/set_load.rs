@@ -7,7 +7,7 @@
 use anyhow::{Result, bail, ensure};
 use mio::net::TcpStream;
 use mio::{Events, Interest, Poll, Token};
-use simurgh_tests::random::Random;
+use simurgh_tests::random::TestRandom;
 use std::io::{ErrorKind, Read, Write};
 use std::net::SocketAddr;
 use std::time::Instant;
@@ -23,7 +23,7 @@ struct LoadConnection {
 }
 
 struct SetLoad {
-    random: Random,
+    random: TestRandom,
     keys: u64,
     request: Vec<u8>,
 }
@@ -50,7 +50,7 @@ fn main() -> Result<()> {
     let address = SocketAddr::from(([127, 0, 0, 1], u16::try_from(argument("--port")?)?));
     let (count, requests) = (argument("--connections")?, argument("--requests")?);
     let request = [BEFORE_KEY, &[b'0'; KEY_BYTES], VALUE].concat();
-    let mut load = SetLoad { random: Random::new(1), keys: argument("--keys")?, request };
+    let mut load = SetLoad { random: TestRandom::new(1), keys: argument("--keys")?, request };
     let (mut poll, mut events) = (Poll::new()?, Events::with_capacity(1024));
     let mut connections = Vec::new();
     for number in 0..count {

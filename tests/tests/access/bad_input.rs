@@ -4,13 +4,13 @@ use crate::ok;
 use crate::site::Site;
 use simurgh_tests::client::Client;
 use simurgh_tests::kit::{ask, ask_ok};
-use simurgh_tests::random::{Random, SEED};
+use simurgh_tests::random::{SEED, TestRandom};
 use simurgh_tests::resp::Value;
 use simurgh_tests::server::our_tool;
 
 /// Copies of `bytes`, each with one byte changed.
 fn damaged(bytes: Vec<u8>) -> impl Iterator<Item = Vec<u8>> {
-    let mut random = Random::new(SEED);
+    let mut random = TestRandom::new(SEED);
     std::iter::repeat(bytes).map(move |mut copy| {
         let at = random.below(copy.len() as u64) as usize;
         copy[at] ^= 1 + random.below(255) as u8;

@@ -4,7 +4,7 @@ use crate::site::Site;
 use simurgh_protocol::command::{Argument, Categories, Command, CommandSpec, check_arity};
 use simurgh_tests::client::Client;
 use simurgh_tests::kit::{ask, read};
-use simurgh_tests::random::{Random, SEED};
+use simurgh_tests::random::{SEED, TestRandom};
 
 const USERS: usize = 1000;
 const REQUESTS_PER_USER: usize = 100;
@@ -14,7 +14,7 @@ const PLAIN_RULES: &str = "on off nopass resetpass >a >b allkeys resetkeys allch
     allcommands nocommands clearselectors reset +select|1 +get|A -migrate +client -config %R~* % +nope +@nope -get|a +config|get|a";
 
 struct RuleGenerator {
-    random: Random,
+    random: TestRandom,
     /// The commands that both servers have.
     commands: Vec<&'static CommandSpec>,
     is_valkey: bool,
@@ -103,7 +103,8 @@ fn compare_with(name: &str) {
     let known = ask(&mut theirs, "COMMAND LIST");
     let commands =
         (0..).map_while(Command::spec_at).filter(|spec| known.split(' ').any(|name| name == spec.name)).collect();
-    let mut generator = RuleGenerator { random: Random::new(SEED), commands, is_valkey: name.starts_with("valkey") };
+    let mut generator =
+        RuleGenerator { random: TestRandom::new(SEED), commands, is_valkey: name.starts_with("valkey") };
     let (mut differences, mut denied_keys) = (Vec::new(), 0);
     for _ in 0..USERS {
         let lines = generator.round();

@@ -1,6 +1,6 @@
 //! A proxy between a replica and its primary that cuts the link at random bytes.
 
-use simurgh_tests::random::Random;
+use simurgh_tests::random::TestRandom;
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
 use std::sync::Arc;
@@ -21,7 +21,7 @@ impl CuttingProxy {
         let (listener, cuts) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::new(AtomicU64::new(0)));
         let proxy = Self { port: listener.local_addr().unwrap().port(), cuts: cuts.clone() };
         std::thread::spawn(move || {
-            let mut random = Random::new(span);
+            let mut random = TestRandom::new(span);
             for replica in listener.incoming().flatten() {
                 let span = if random.one_in(4) { span * 8 } else { span };
                 let (budget, cuts) = (HANDSHAKE_BYTES + random.below(span), cuts.clone());

@@ -33,7 +33,7 @@ pub struct Turns {
 pub struct TurnsSoFar {
     /// Turns that have ended.
     pub turns: u64,
-    /// Nanoseconds of them all.
+    /// The total duration of all turns, in nanoseconds.
     pub busy_ns: u64,
     /// Nanoseconds of the longest.
     pub longest_ns: u64,

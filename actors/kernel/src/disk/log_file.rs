@@ -13,7 +13,7 @@ use std::task::{Context, Poll, ready};
 /// Whether an append must be durable before it is done.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Sync {
-    /// The kernel has it: survives the process, not the machine.
+    /// The append reaches the kernel. It survives a kill, but not a power loss.
     No,
     /// This append and all earlier ones survive a power loss.
     Data,
@@ -135,7 +135,7 @@ impl LogFile {
         self.extent
     }
 
-    /// Whether a power loss may still undo something of it that a sync would keep: bytes that were appended, or a cut.
+    /// Whether an append or a truncation has not been synced yet.
     pub fn needs_sync(&self) -> bool {
         self.unsynced && self.poison.is_none()
     }
@@ -207,7 +207,7 @@ impl LogFile {
         self.append_with_room(buffer, 0, sync).await
     }
 
-    /// Appends all but the last `room` bytes of `buffer`, which are written behind them. The next append goes over those.
+    /// Writes all of `buffer`, but its last `room` bytes are padding that the next append overwrites.
     pub async fn append_with_room(&mut self, buffer: Vec<u8>, room: usize, sync: Sync) -> Done {
         self.start_at(self.length, buffer, room, sync);
         std::future::poll_fn(|cx| self.poll_done(cx)).await

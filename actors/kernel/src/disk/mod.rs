@@ -82,7 +82,7 @@ pub trait Disk: Send + std::marker::Sync {
     /// Makes the names in a directory durable.
     fn sync_directory<'a>(&'a self, directory: &'a str) -> Operation<'a, ()>;
 
-    /// Creates a directory and those above it, durably; one that is there is left alone.
+    /// Durably creates a directory and its parents, unless they exist.
     fn create_directory<'a>(&'a self, directory: &'a str) -> Operation<'a, ()>;
 
     /// Takes a directory for one node alone; fails with [`io::ErrorKind::WouldBlock`] while another holds it.

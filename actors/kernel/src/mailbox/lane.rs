@@ -53,7 +53,7 @@ impl<J: ?Sized> Lane<J> {
         self.state.compare_exchange(IDLE, HELD, Ordering::Acquire, Ordering::Relaxed).is_ok()
     }
 
-    /// Queues a job, unless the mailbox has become idle: then it is held, and the job comes back.
+    /// Queues a job. If the mailbox has become idle, takes it and returns the job instead.
     pub fn park(&self, parked: Parked<J>, capacity: usize) -> Acquired<J> {
         let mut queue = self.queue();
         loop {

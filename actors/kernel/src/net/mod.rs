@@ -1,8 +1,8 @@
 //! Listeners and streams. A [`Stream`] is TCP, TLS or a Unix socket in production and a simulated TCP connection under madsim;
 //! it reads and writes through tokio's traits, and [`Stream::poll_read_into`] reads straight into a vector's spare room.
 //!
-//! An accepted connection arrives as [`Incoming`], not yet tied to an event loop, because the core that accepts is not the
-//! core that will serve it: send it there and [`Incoming::open`] it.
+//! An accepted connection arrives as [`AcceptedSocket`], not yet tied to an event loop, because the core that accepts is not the
+//! core that will serve it: send it there and [`AcceptedSocket::open`] it.
 
 use std::net::SocketAddr;
 use std::task::{Context, Poll};
@@ -21,10 +21,10 @@ pub mod tls;
 pub mod wires;
 
 #[cfg(not(madsim))]
-pub use real::{Incoming, Listener, Stream, connect_tcp, connect_unix};
+pub use real::{AcceptedSocket, Listener, Stream, connect_tcp, connect_unix};
 pub use resolve::connect_host;
 #[cfg(madsim)]
-pub use simulated::{Incoming, Listener, Stream, connect_tcp, connect_unix};
+pub use simulated::{AcceptedSocket, Listener, Stream, connect_tcp, connect_unix};
 pub use tokio::io::{AsyncRead, AsyncReadExt as ReadExt, AsyncWrite, AsyncWriteExt as WriteExt, ReadBuf};
 
 /// One end of a connection.
@@ -37,7 +37,7 @@ pub enum Address {
 }
 
 impl Address {
-    /// Whether the peer is on this machine: what protected mode asks.
+    /// Whether the peer is on this machine, for protected mode.
     pub fn is_local(&self) -> bool {
         match self {
             Address::Tcp(address) => address.ip().to_canonical().is_loopback(),

@@ -20,10 +20,10 @@ use super::{Address, PeerAddress};
 
 /// A listening socket. It belongs to the event loop of the core that first accepts from it.
 #[derive(Debug)]
-pub struct Listener(Kind);
+pub struct Listener(ListeningSocket);
 
 #[derive(Debug)]
-enum Kind {
+enum ListeningSocket {
     Tcp { socket: std::net::TcpListener, opened: OnceLock<TcpListener> },
     Unix { listener: UnixListener, path: String },
 }
@@ -39,7 +39,7 @@ impl Listener {
         }
         socket.bind(&address.into())?;
         socket.listen(clamp_backlog(backlog))?;
-        Ok(Self(Kind::Tcp { socket: socket.into(), opened: OnceLock::new() }))
+        Ok(Self(ListeningSocket::Tcp { socket: socket.into(), opened: OnceLock::new() }))
     }
 
     /// Listens on a Unix socket at `path`, replacing a socket left there by an earlier run. The permissions are set
@@ -55,23 +55,23 @@ impl Listener {
         }
         socket.listen(clamp_backlog(backlog))?;
         let listener = UnixListener::from_std(socket.into())?;
-        Ok(Self(Kind::Unix { listener, path: path.to_owned() }))
+        Ok(Self(ListeningSocket::Unix { listener, path: path.to_owned() }))
     }
 
     /// The next connection.
-    pub async fn accept(&self) -> io::Result<(Incoming, PeerAddress)> {
+    pub async fn accept(&self) -> io::Result<(AcceptedSocket, PeerAddress)> {
         match &self.0 {
-            Kind::Tcp { socket, opened } => {
+            ListeningSocket::Tcp { socket, opened } => {
                 let (stream, remote) = open(socket, opened)?.accept().await?;
                 let local = stream.local_addr()?;
                 let addresses = PeerAddress { remote: Address::Tcp(remote), local: Address::Tcp(local) };
-                Ok((Incoming(IncomingKind::Tcp(stream.into_std()?)), addresses))
+                Ok((AcceptedSocket(IncomingKind::Tcp(stream.into_std()?)), addresses))
             }
-            Kind::Unix { listener, path } => {
+            ListeningSocket::Unix { listener, path } => {
                 let (stream, _) = listener.accept().await?;
                 let end = Address::Unix(path.clone());
                 let addresses = PeerAddress { remote: end.clone(), local: end };
-                Ok((Incoming(IncomingKind::Unix(stream.into_std()?, path.clone())), addresses))
+                Ok((AcceptedSocket(IncomingKind::Unix(stream.into_std()?, path.clone())), addresses))
             }
         }
     }
@@ -79,24 +79,24 @@ impl Listener {
     /// The bound address, with the actual port if 0 was requested.
     pub fn local_address(&self) -> io::Result<Address> {
         match &self.0 {
-            Kind::Tcp { socket, .. } => Ok(Address::Tcp(socket.local_addr()?)),
-            Kind::Unix { path, .. } => Ok(Address::Unix(path.clone())),
+            ListeningSocket::Tcp { socket, .. } => Ok(Address::Tcp(socket.local_addr()?)),
+            ListeningSocket::Unix { path, .. } => Ok(Address::Unix(path.clone())),
         }
     }
 
     /// Stops a TCP listener and frees its address. Pending and later accepts fail.
     pub fn stop(&self) -> io::Result<()> {
         match &self.0 {
-            Kind::Tcp { socket, .. } => SockRef::from(socket).shutdown(Shutdown::Both),
-            Kind::Unix { .. } => Err(io::ErrorKind::Unsupported.into()),
+            ListeningSocket::Tcp { socket, .. } => SockRef::from(socket).shutdown(Shutdown::Both),
+            ListeningSocket::Unix { .. } => Err(io::ErrorKind::Unsupported.into()),
         }
     }
 
     /// Closes the listener, and removes the file of a Unix socket.
     pub fn close(self) -> io::Result<()> {
         match self.0 {
-            Kind::Tcp { .. } => Ok(()),
-            Kind::Unix { listener, path } => {
+            ListeningSocket::Tcp { .. } => Ok(()),
+            ListeningSocket::Unix { listener, path } => {
                 drop(listener);
                 remove_unix_socket(&path)
             }
@@ -131,7 +131,7 @@ fn clamp_backlog(backlog: u32) -> i32 {
 
 /// An accepted connection that no event loop owns yet.
 #[derive(Debug)]
-pub struct Incoming(IncomingKind);
+pub struct AcceptedSocket(IncomingKind);
 
 #[derive(Debug)]
 enum IncomingKind {
@@ -139,7 +139,7 @@ enum IncomingKind {
     Unix(std::os::unix::net::UnixStream, String),
 }
 
-impl Incoming {
+impl AcceptedSocket {
     /// Gives the connection to the core of the caller.
     pub fn open(self) -> io::Result<Stream> {
         Ok(match self.0 {

@@ -8,7 +8,7 @@ use std::task::{Context, Poll, Waker};
 
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::wires::{self, Listening, SharedWire, lock, wake};
+use super::wires::{self, SharedWire, SimListener, lock, wake};
 use super::{Address, PeerAddress};
 use crate::time;
 
@@ -34,7 +34,7 @@ impl Listener {
             }
             let id = network.next_id();
             let backlog = usize::try_from(backlog).unwrap_or(usize::MAX).max(1);
-            network.listening.insert(address, Listening { id, backlog, queue: Default::default(), waker: None });
+            network.listening.insert(address, SimListener { id, backlog, queue: Default::default(), waker: None });
             Ok(Self { address, id })
         });
         Ok(bound.expect("a task runs in a world")?)
@@ -46,11 +46,11 @@ impl Listener {
     }
 
     /// The next connection.
-    pub async fn accept(&self) -> io::Result<(Incoming, PeerAddress)> {
+    pub async fn accept(&self) -> io::Result<(AcceptedSocket, PeerAddress)> {
         std::future::poll_fn(|cx| self.poll_accept(cx)).await
     }
 
-    fn poll_accept(&self, cx: &mut Context<'_>) -> Poll<io::Result<(Incoming, PeerAddress)>> {
+    fn poll_accept(&self, cx: &mut Context<'_>) -> Poll<io::Result<(AcceptedSocket, PeerAddress)>> {
         let accepted = wires::with(|network| {
             let Some(own) = network.listening.get_mut(&self.address).filter(|listening| listening.id == self.id) else {
                 return Poll::Ready(Err(io::ErrorKind::NotConnected.into()));
@@ -61,7 +61,7 @@ impl Listener {
             };
             let [remote, local] = lock(&wire).ends;
             let addresses = PeerAddress { remote: Address::Tcp(remote), local: Address::Tcp(local) };
-            Poll::Ready(Ok((Incoming(Stream::new(wire, 1)), addresses)))
+            Poll::Ready(Ok((AcceptedSocket(Stream::new(wire, 1)), addresses)))
         });
         accepted.expect("a task runs in a world")
     }
@@ -98,9 +98,9 @@ impl Drop for Listener {
 
 /// An accepted connection.
 #[derive(Debug)]
-pub struct Incoming(Stream);
+pub struct AcceptedSocket(Stream);
 
-impl Incoming {
+impl AcceptedSocket {
     /// Gives the connection to the caller.
     pub fn open(self) -> io::Result<Stream> {
         Ok(self.0)
@@ -195,7 +195,7 @@ impl Stream {
         }
         self.armed = Some((at_ns, cx.waker().clone()));
         let left_ns = at_ns.saturating_sub(time::monotonic_ns());
-        // Polled once, it has set its timer, which outlives it.
+        // One poll registers the timer, which outlives the future.
         let mut sleep = std::pin::pin!(tokio::time::sleep(std::time::Duration::from_nanos(left_ns)));
         let _ = sleep.as_mut().poll(cx);
     }

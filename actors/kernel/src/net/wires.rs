@@ -165,7 +165,7 @@ pub(super) fn lock(wire: &SharedWire) -> MutexGuard<'_, Wire> {
 
 /// A listening socket.
 #[derive(Debug)]
-pub(super) struct Listening {
+pub(super) struct SimListener {
     /// Distinguishes this listener from a later one on the same address.
     pub id: u64,
     pub backlog: usize,
@@ -177,7 +177,7 @@ pub(super) struct Listening {
 /// Everything of a world.
 #[derive(Debug, Default)]
 pub(super) struct Network {
-    pub listening: BTreeMap<SocketAddr, Listening>,
+    pub listening: BTreeMap<SocketAddr, SimListener>,
     machines: BTreeMap<NodeId, IpAddr>,
     wires: Vec<Weak<Mutex<Wire>>>,
     /// Until when nothing goes from one address to another.
@@ -323,7 +323,7 @@ pub fn heal() {
     with(|network| network.cuts.clear());
 }
 
-/// Changes what goes wrong from here on.
+/// Replaces the fault rates.
 pub fn set_faults(faults: Faults) {
     with(|network| network.faults = faults);
 }

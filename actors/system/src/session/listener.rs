@@ -11,7 +11,7 @@ use crate::session::handshake::{handshake, needs_tls};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::Core;
 use simurgh_kernel::net::tls::CertificateFacts;
-use simurgh_kernel::net::{Address, Incoming, Listener, PeerAddress, Stream, WriteExt};
+use simurgh_kernel::net::{AcceptedSocket, Address, Listener, PeerAddress, Stream, WriteExt};
 use simurgh_kernel::time;
 use std::io;
 use std::ops::ControlFlow;
@@ -87,7 +87,7 @@ impl ListenerState {
 
     /// Hands a connection to the next core, or closes it before another is accepted. A burst of refused connections therefore
     /// takes one descriptor, and leaves those that are reserved for snapshots.
-    async fn admit(&mut self, incoming: Incoming, address: PeerAddress) {
+    async fn admit(&mut self, incoming: AcceptedSocket, address: PeerAddress) {
         let node = &self.node;
         let live = node.configuration.current();
         let (remote, is_tls) = (address.remote.clone(), needs_tls(&address.local, &live.config));
@@ -114,7 +114,7 @@ fn is_exhausted(error: &io::Error) -> bool {
 }
 
 /// Serves a connection on its core.
-async fn welcome(node: Arc<Node>, shared: Arc<ClientShared>, incoming: Incoming, is_tls: bool) {
+async fn welcome(node: Arc<Node>, shared: Arc<ClientShared>, incoming: AcceptedSocket, is_tls: bool) {
     let Ok(stream) = incoming.open() else { return node.clients.remove(shared.id) };
     let _ = stream.set_nodelay(true);
     let _ = stream.set_keepalive(node.configuration.current().config.tcp_keepalive_seconds);

@@ -10,7 +10,7 @@
 mod among;
 
 use anyhow::{Context, Result, bail};
-use simurgh_tests::client::{Client, Reply};
+use simurgh_tests::client::{Client, WireReply};
 use simurgh_tests::grammar::{CLIENTS, Compare, Dialect, GeneratedOperation, RequestWords, stream};
 use simurgh_tests::minimise::minimise;
 use simurgh_tests::outcome::report;
@@ -277,7 +277,7 @@ fn compare_batch(
     Ok(found)
 }
 
-fn show_reply(reply: &Option<Reply>) -> String {
+fn show_reply(reply: &Option<WireReply>) -> String {
     match reply {
         Some(reply) => {
             format!("{}   (bytes {})", show(&reply.value), quote(&reply.bytes[..reply.bytes.len().min(200)]))
@@ -286,7 +286,7 @@ fn show_reply(reply: &Option<Reply>) -> String {
     }
 }
 
-fn alike(compare: Compare, common_only: bool, ours: Option<&Reply>, oracle: Option<&Reply>) -> bool {
+fn alike(compare: Compare, common_only: bool, ours: Option<&WireReply>, oracle: Option<&WireReply>) -> bool {
     let (Some(ours), Some(oracle)) = (ours, oracle) else { return ours.is_none() && oracle.is_none() };
     if ours.bytes == oracle.bytes || common_only && in_common(&ours.value) == in_common(&oracle.value) {
         return true;
@@ -296,7 +296,7 @@ fn alike(compare: Compare, common_only: bool, ours: Option<&Reply>, oracle: Opti
         Compare::AnyOrder if common_only => members(&in_common(&ours.value)) == members(&in_common(&oracle.value)),
         Compare::AnyOrder => members(&ours.value).is_some_and(|all| Some(all) == members(&oracle.value)),
         Compare::Presence => {
-            let kind = |reply: &Reply| reply.bytes.first().filter(|kind| b"$*".contains(kind)).copied();
+            let kind = |reply: &WireReply| reply.bytes.first().filter(|kind| b"$*".contains(kind)).copied();
             kind(ours).is_some() && kind(ours) == kind(oracle) && ours.value != Value::Nil && oracle.value != Value::Nil
         }
         Compare::Seconds => close(&ours.value, &oracle.value, 1),

@@ -32,12 +32,12 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 const PARTS: usize = 64;
 
 /// Subscribers by client id, which is the order of delivery.
-type Subscribers = BTreeMap<u64, Arc<ClientShared>>;
+type ChannelSubscribers = BTreeMap<u64, Arc<ClientShared>>;
 
 /// Channels and their subscribers.
 #[derive(Debug)]
 struct Channels {
-    parts: Box<[Mutex<BTreeMap<ChannelName, Subscribers>>]>,
+    parts: Box<[Mutex<BTreeMap<ChannelName, ChannelSubscribers>>]>,
     /// The number of channels.
     count: AtomicUsize,
 }
@@ -49,7 +49,7 @@ impl Default for Channels {
 }
 
 impl Channels {
-    fn part(&self, hasher: &KeyHasher, name: &[u8]) -> MutexGuard<'_, BTreeMap<ChannelName, Subscribers>> {
+    fn part(&self, hasher: &KeyHasher, name: &[u8]) -> MutexGuard<'_, BTreeMap<ChannelName, ChannelSubscribers>> {
         let part = hasher.key(name).hash as usize % PARTS;
         self.parts[part].lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -62,7 +62,7 @@ impl Channels {
             return name;
         }
         let name: ChannelName = name.into();
-        part.insert(name.clone(), Subscribers::from([(client.id, client.clone())]));
+        part.insert(name.clone(), ChannelSubscribers::from([(client.id, client.clone())]));
         self.count.fetch_add(1, Relaxed);
         name
     }
@@ -93,7 +93,7 @@ impl Channels {
 #[derive(Debug)]
 struct Pattern {
     glob: Glob,
-    subscribers: Subscribers,
+    subscribers: ChannelSubscribers,
 }
 
 /// The subscribers of all channels and patterns.
@@ -168,7 +168,7 @@ impl PubSub {
     fn add_pattern(&self, name: &[u8], client: &Arc<ClientShared>) -> ChannelName {
         let mut patterns = self.patterns();
         let name = patterns.get_key_value(name).map_or_else(|| name.into(), |(name, _)| name.clone());
-        let new = || Pattern { glob: Glob::new(&name), subscribers: Subscribers::new() };
+        let new = || Pattern { glob: Glob::new(&name), subscribers: ChannelSubscribers::new() };
         patterns.entry(name.clone()).or_insert_with(new).subscribers.insert(client.id, client.clone());
         self.pattern_count.store(patterns.len(), Relaxed);
         name
@@ -284,7 +284,7 @@ impl Observers {
     fn tell(
         &self,
         config: &Config,
-        receivers: &Subscribers,
+        receivers: &ChannelSubscribers,
         push: &Push,
         sender: &Publisher,
         published: &mut Published,
