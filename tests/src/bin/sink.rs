@@ -24,6 +24,7 @@ fn main() -> anyhow::Result<()> {
     let (mut poll, mut events) = (Poll::new()?, Events::with_capacity(1024));
     poll.registry().register(&mut listener, LISTENER, Interest::READABLE)?;
     let mut connections: Vec<Option<SinkConnection>> = Vec::new();
+    let mut chunk = vec![0; 65536];
     loop {
         poll.poll(&mut events, None)?;
         for event in &events {
@@ -33,7 +34,7 @@ fn main() -> anyhow::Result<()> {
                     poll.registry().register(&mut stream, Token(connections.len()), Interest::READABLE)?;
                     connections.push(Some(SinkConnection { stream, input: Vec::new(), output: Vec::new() }));
                 }
-            } else if !connections[event.token().0].as_mut().is_some_and(SinkConnection::serve) {
+            } else if !connections[event.token().0].as_mut().is_some_and(|connection| connection.serve(&mut chunk)) {
                 connections[event.token().0] = None;
             }
         }
@@ -42,14 +43,17 @@ fn main() -> anyhow::Result<()> {
 
 impl SinkConnection {
     /// Answers what has come; false when the peer has gone.
-    fn serve(&mut self) -> bool {
-        let mut chunk = [0; 65536];
+    fn serve(&mut self, chunk: &mut [u8]) -> bool {
         loop {
-            match self.stream.read(&mut chunk) {
+            match self.stream.read(chunk) {
                 Ok(0) => return false,
                 Ok(length) => {
                     self.input.extend_from_slice(&chunk[..length]);
                     self.answer();
+                    // A short read has drained the socket, so a further call would find nothing.
+                    if length < chunk.len() {
+                        return self.flush();
+                    }
                 }
                 Err(error) if error.kind() == ErrorKind::WouldBlock => return self.flush(),
                 Err(_) => return false,

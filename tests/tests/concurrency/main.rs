@@ -7,6 +7,7 @@ mod failures;
 mod fixture;
 mod long_scripts;
 mod messages;
+mod pipelines;
 mod scripts;
 mod tracking;
 mod waiting;
