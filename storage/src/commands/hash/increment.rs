@@ -38,7 +38,9 @@ pub fn hincrbyfloat(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Command
     let (key, field, limits) = (cx.first_key(args), args.at(2), limits_of(cx));
     forget_expired(cx, &key, std::iter::once(field));
     let mut hash = cx.edit_or_create::<Hash>(&key)?;
-    let before = match hash.find(field) {
+    let row = hash.find(field);
+    let expires = row.as_ref().is_some_and(|row| row.expires_at.is_some());
+    let before = match row {
         Some(row) => {
             row.value.with_text(LongDouble::parse).ok_or(CommandError::Text("ERR hash value is not a float"))?
         }
@@ -50,7 +52,12 @@ pub fn hincrbyfloat(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Command
     drop(hash);
     cx.changed(&key);
     cx.notify(Class::HASH, "hincrbyfloat", &key);
-    cx.log_instead(&[b"HSETEX", key.bytes, b"KEEPTTL", b"FIELDS", b"1", field, text.as_bytes()]);
+    if expires {
+        cx.log_instead(&[b"HSETEX", key.bytes, b"KEEPTTL", b"FIELDS", b"1", field, text.as_bytes()]);
+    } else {
+        // Redis 7 has no HSETEX.
+        cx.log_instead(&[b"HSET", key.bytes, field, text.as_bytes()]);
+    }
     cx.reply.bulk(text.as_bytes());
     Ok(())
 }

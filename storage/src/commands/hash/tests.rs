@@ -35,7 +35,7 @@ fn relative_and_conditional_expiries_are_recorded_by_outcome() {
     check(
         &mut with_hash("HSET h f1 a f2 b f3 c f4 d n 5"),
         &[
-            (hincrbyfloat, "HINCRBYFLOAT h n 1.5", "$3 6.5", &["HSETEX h KEEPTTL FIELDS 1 n 6.5"]),
+            (hincrbyfloat, "HINCRBYFLOAT h n 1.5", "$3 6.5", &["HSET h n 6.5"]),
             (hincrby, "HINCRBY h m 2", ":2", &["HINCRBY h m 2"]),
             (hexpire, "HEXPIRE h 100 FIELDS 2 n nope", "*2 :1 :-2", &["HPEXPIREAT h 1100000 FIELDS 1 n"]),
             (hexpire, "HEXPIRE h 0 FIELDS 2 n nope", "*2 :2 :-2", &["HDEL h n"]),
