@@ -92,6 +92,17 @@ const SUBCOMMANDS: &[Subcommand] = &[
         example: "--to \"10 minutes ago\" /var/lib/redis /var/lib/redis-restored",
     },
     Subcommand {
+        name: "follow",
+        summary: "Copy a running server into an empty one, and say when it is safe to switch",
+        details: &[
+            "TARGET becomes a replica of SOURCE. Either may be Simurgh, Redis or Valkey.",
+            "Each is [redis://][[USER]:PASSWORD@]HOST[:PORT], without percent-encoding. REDISCLI_AUTH may hold the password.",
+            "TARGET must reach SOURCE under the same address. Run the command again to compare again.",
+            "It compares about 1000 random keys: type, size, whether they expire, and up to 1000 elements.",
+        ],
+        example: "redis://old.example:6379 127.0.0.1:6379",
+    },
+    Subcommand {
         name: "rebuild-manifest",
         summary: "Write a new manifest for the append-only files in a folder",
         details: &["Use it when the start is refused because the manifest is missing or older than the files.", FOLDER],

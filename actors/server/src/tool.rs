@@ -1,6 +1,7 @@
-//! The subcommands that work on data files: their arguments and dispatch.
+//! The subcommands that work on data files or running servers: their arguments and dispatch.
 
 pub mod folder;
+mod follow;
 mod moment;
 mod rebuild_manifest;
 
@@ -46,6 +47,13 @@ pub enum Tool {
         /// The moment up to which it is to go, as it was typed.
         until: Option<String>,
     },
+    /// Makes one running server the replica of another.
+    Follow {
+        /// The address of the server that has the data.
+        source: String,
+        /// The address of the empty server.
+        target: String,
+    },
     /// A new manifest for the files in a folder.
     RebuildManifest {
         /// The folder.
@@ -62,6 +70,7 @@ impl Tool {
             b"convert" => "convert [--rdb-version 9] SOURCE TARGET",
             b"backup" => "backup FOLDER TARGET",
             b"restore" => "restore --to MOMENT FOLDER TARGET",
+            b"follow" => "follow SOURCE TARGET",
             b"rebuild-manifest" => "rebuild-manifest FOLDER",
             _ => return None,
         })
@@ -85,6 +94,9 @@ impl Tool {
             }
             (b"convert", [b"--rdb-version"], [_, source, target]) if words[1] == b"9" => {
                 Self::Convert { source: source.clone(), target: target.clone(), is_version_9: true }
+            }
+            (b"follow", [], [source, target]) => {
+                Self::Follow { source: source.to_str()?.into(), target: target.to_str()?.into() }
             }
             (b"backup", [], [source, target]) => {
                 Self::Copy { source: source.clone(), target: target.clone(), until: None }
@@ -115,6 +127,7 @@ impl Tool {
                 let until = until.as_ref().map(|text| moment::parse(text, &jiff::ZonedDateTime::now())).transpose()?;
                 copy_log(source, target, until, out)
             }
+            Self::Follow { source, target } => follow::follow(source, target, out).map(|()| true),
             Self::RebuildManifest { folder } => rebuild_manifest::rebuild_manifest(folder, out),
         }
     }

@@ -1,0 +1,73 @@
+//! Reads a key in a form that is equal on every server, whatever its encoding.
+
+use super::remote::RemoteServer;
+use anyhow::Result;
+use simurgh_protocol::resp::decode::Value;
+
+/// Larger hashes and sets are compared by size only: they have no first elements.
+const UNORDERED_MAX: i64 = 1000;
+
+/// The type, whether the key expires, the size, and the first elements.
+#[derive(Debug, PartialEq)]
+pub struct KeySample {
+    kind: Value,
+    expires: bool,
+    size: Value,
+    elements: Vec<Value>,
+}
+
+impl KeySample {
+    /// The key may change its type meanwhile, so errors about its value are a part of the sample.
+    pub fn read(server: &mut RemoteServer, key: &[u8]) -> Result<Self> {
+        let kind = server.ask(&[b"TYPE", key])?;
+        let expires = matches!(server.ask(&[b"PTTL", key])?, Value::Integer(0..));
+        let name = if let Value::Simple(name) = &kind { name.as_slice() } else { b"" };
+        let (measure, read, row_length) = match name {
+            b"string" => ("STRLEN", "GETRANGE 0 65535", None),
+            b"list" => ("LLEN", "LRANGE 0 999", None),
+            b"zset" => ("ZCARD", "ZRANGE 0 999 WITHSCORES", None),
+            b"stream" => ("XLEN", "XRANGE - + COUNT 1000", None),
+            b"set" => ("SCARD", "SMEMBERS", Some(1)),
+            b"hash" => ("HLEN", "HGETALL", Some(2)),
+            _ => return Ok(Self { kind, expires, size: Value::Null, elements: Vec::new() }),
+        };
+        let size = server.exchange(&[measure.as_bytes(), key])?;
+        if row_length.is_some() && matches!(size, Value::Integer(size) if size > UNORDERED_MAX) {
+            return Ok(Self { kind, expires, size, elements: Vec::new() });
+        }
+        let mut words: Vec<&[u8]> = read.split(' ').map(str::as_bytes).collect();
+        words.insert(1, key);
+        let mut elements = match server.exchange(&words)? {
+            Value::Array(elements) => elements,
+            // The encoding and the cached count of a HyperLogLog are each server's own.
+            Value::Bulk(bytes) if bytes.starts_with(b"HYLL") => {
+                return Ok(Self {
+                    kind,
+                    expires,
+                    size: server.exchange(&[b"PFCOUNT", key, key])?,
+                    elements: Vec::new(),
+                });
+            }
+            other => vec![other],
+        };
+        if let Some(length) = row_length {
+            let mut rows: Vec<_> = elements.chunks(length).collect();
+            rows.sort_by_key(|row| bytes_of(&row[0]));
+            elements = rows.concat();
+        } else if name == b"zset" {
+            elements.iter_mut().skip(1).step_by(2).for_each(normalize_score);
+        }
+        Ok(Self { kind, expires, size, elements })
+    }
+}
+
+fn bytes_of(value: &Value) -> &[u8] {
+    if let Value::Bulk(bytes) = value { bytes } else { b"" }
+}
+
+/// Redis 7.0 prints more digits than later versions, and some encodings drop the sign of zero.
+fn normalize_score(score: &mut Value) {
+    if let Ok(number) = String::from_utf8_lossy(bytes_of(score)).parse::<f64>() {
+        *score = Value::Bulk((number + 0.0).to_string().into_bytes());
+    }
+}
