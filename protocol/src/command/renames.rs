@@ -9,7 +9,7 @@ use super::table::{Lookup, lookup, lookup_full_name, top_level};
 use crate::resp::{Args, Range};
 
 /// Commands of Redis that are not built. Hardened configurations disable them, which must not stop the start.
-const NOT_BUILT: &[&str] = &["migrate", "psync", "replconf", "restore-asking", "sync"];
+const NOT_BUILT: &[&str] = &["migrate"];
 
 /// The commands that are renamed or disabled.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -29,7 +29,6 @@ const MISSING: &[(&str, &str)] = &[
     ("cluster|syncslots", "cluster mode"),
     ("clusterscan", "cluster mode"),
     ("migrate", "cluster mode"),
-    ("restore-asking", "cluster mode"),
     ("vadd", "vector sets"),
     ("vcard", "vector sets"),
     ("vdim", "vector sets"),
@@ -47,6 +46,8 @@ const MISSING: &[(&str, &str)] = &[
 /// Fields of COMMAND INFO or DOCS that differ, with the reason. `name field`.
 const DIFFERENCES: &[(&str, &str)] = &[
     ("bgsave docs arguments", "CANCEL, of Valkey, works too"),
+    ("psync docs complexity", "Redis gives none"),
+    ("sync docs complexity", "Redis gives none"),
     ("msetex docs since", "Redis 8.4 had it before Valkey 9.1"),
     ("set docs arguments", "IFEQ and its kin, of Redis 8.10, work too"),
     ("set docs history", "they are of version 8.4"),

@@ -36,6 +36,7 @@ const LEFT_OUT: &[(&str, &str)] = &[
     ("psync", REPLICATION),
     ("replconf", REPLICATION),
     ("sync", REPLICATION),
+    ("restore-asking", "shares the code of RESTORE"),
     ("acl|load", USERS),
     ("acl|save", USERS),
     ("acl|setuser", USERS),

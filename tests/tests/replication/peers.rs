@@ -137,3 +137,13 @@ fn valkey_reads_a_large_hash_with_expiring_fields() {
     replica.catch_up(&mut primary);
     assert_eq!([replica.ask("HLEN big"), replica.ask("HPEXPIRETIME big FIELDS 2 77 78")], ["5000", "4000000000000 -1"]);
 }
+
+#[test]
+fn a_key_that_a_primary_got_by_restore_asking_reaches_our_replica() {
+    let mut primary = Peer::of("redis-8.2", "");
+    let mut replica = primary.replica("");
+    primary.ask("SET a 1");
+    assert_eq!(primary.ask("EVAL \"return redis.call('RESTORE-ASKING','b',0,redis.call('DUMP','a'))\" 0"), "OK");
+    replica.catch_up(&mut primary);
+    assert_eq!(replica.ask("GET b"), "1");
+}

@@ -59,9 +59,9 @@ pub fn durability(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards
 }
 
 fn choose(client: &mut Client, chosen: Durability) -> Result<(), CommandError> {
-    let life = client.node.store.log.stage();
-    if chosen.needs_aof() && life != AofStage::On {
-        return Err(if life.lacks_base() { AOF_NOT_READY } else { NO_AOF });
+    let stage = client.node.store.log.stage();
+    if chosen.needs_aof() && stage != AofStage::On {
+        return Err(if stage.lacks_base() { AOF_NOT_READY } else { NO_AOF });
     }
     (client.session.durability.lasting, client.session.durability.next) = (chosen.lasting, chosen.next);
     client.reply.ok();

@@ -33,10 +33,14 @@ impl Node {
             .map(|replica| replica.address.clone());
         drop(peers);
         let is_late = order.deadline_ns.is_some_and(|deadline_ns| time::monotonic_ns() >= deadline_ns);
-        match caught_up.or(order.target.filter(|_| is_late && order.is_forced)) {
-            Some(target) => self.follow(target),
-            None if is_late => self.abort_failover("no replica caught up before the timeout"),
-            None => self.store.request_acks(head.last_write),
+        match (caught_up, order.target) {
+            (Some(target), _) => self.follow(target),
+            (None, Some(target)) if is_late && order.is_forced => {
+                tracing::warn!("FAILOVER is forced although {target} has not caught up: the last writes may be lost");
+                self.follow(target);
+            }
+            (None, _) if is_late => self.abort_failover("no replica caught up before the timeout"),
+            (None, _) => self.store.request_acks(head.last_write),
         }
     }
 

@@ -38,6 +38,7 @@ fn relative_and_conditional_expiries_are_recorded_by_outcome() {
             (hincrbyfloat, "HINCRBYFLOAT h n 1.5", "$3 6.5", &["HSET h n 6.5"]),
             (hincrby, "HINCRBY h m 2", ":2", &["HINCRBY h m 2"]),
             (hexpire, "HEXPIRE h 100 FIELDS 2 n nope", "*2 :1 :-2", &["HPEXPIREAT h 1100000 FIELDS 1 n"]),
+            (hincrbyfloat, "HINCRBYFLOAT h n 1", "$3 7.5", &["HSETEX h KEEPTTL FIELDS 1 n 7.5"]),
             (hexpire, "HEXPIRE h 0 FIELDS 2 n nope", "*2 :2 :-2", &["HDEL h n"]),
             (hgetex, "HGETEX h PX 5 FIELDS 2 f1 zz", "*2 $1 a $-1", &["HPEXPIREAT h 1000005 FIELDS 1 f1"]),
             (hgetex, "HGETEX h PERSIST FIELDS 2 f1 f2", "*2 $1 a $1 b", &["HPERSIST h FIELDS 1 f1"]),

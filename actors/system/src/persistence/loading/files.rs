@@ -345,12 +345,11 @@ impl<'a> Loader<'a> {
 
     async fn run(&mut self, record: &AofRecord<'_>, path: &Arc<str>) -> Result<(), RecoveryError> {
         let (args, offset) = (&record.arguments, record.offset);
-        // Cluster nodes and replicas write these two.
+        // Replicas of Redis write this.
         if args.is(0, "REPLCONF") {
             return Ok(());
         }
-        let name = if args.is(0, "RESTORE-ASKING") { b"RESTORE" } else { args.at(0) };
-        let Lookup::Found(command) = self.store.configuration.renames.lookup_recorded(name, args.get(1)) else {
+        let Lookup::Found(command) = self.store.configuration.renames.lookup_recorded(args.at(0), args.get(1)) else {
             return Err(unknown(record, path));
         };
         let databases = self.context.layout.databases;
