@@ -178,7 +178,7 @@ fn without_secret(text: &[u8]) -> Vec<u8> {
     let name = text.split(|byte| byte.is_ascii_whitespace() || *byte == b'=').next().unwrap_or_default();
     let lower = String::from_utf8_lossy(name).to_ascii_lowercase();
     let looks_secret = lower == "user" || lower.contains("pas") || lower.ends_with("auth");
-    if ConfigKey::named(name).map_or(looks_secret, |key| key.row().secret) {
+    if name.len() < text.len() && ConfigKey::named(name).map_or(looks_secret, |key| key.row().secret) {
         [name, b" (redacted)"].concat()
     } else {
         text.to_vec()
