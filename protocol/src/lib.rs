@@ -13,6 +13,7 @@ pub mod number;
 pub mod quoted;
 pub mod resp;
 mod shard_set;
+pub mod shared_bytes;
 
 pub use errors::CommandError;
 pub use resp::{Args, Reply};

@@ -4,6 +4,11 @@
 //! with `HELLO`. Error and status lines are cleaned of bytes that would end them early, so that whatever a handler puts into
 //! one, the number of replies stays the number of requests (CVE-2025-67733).
 
+use crate::shared_bytes::SharedBytes;
+use std::collections::VecDeque;
+
+mod attachments;
+
 /// The version a client chose with `HELLO`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
@@ -21,6 +26,10 @@ pub struct Reply {
     /// Length from which on nobody will get it.
     end: usize,
     is_stopped: bool,
+    /// Large strings that are sent from their own buffers, each with the offset in `out` that it precedes.
+    attachments: VecDeque<(usize, SharedBytes)>,
+    attached_bytes: usize,
+    takes_attachments: bool,
 }
 
 impl Default for Reply {
@@ -33,7 +42,15 @@ impl Reply {
     /// An empty buffer.
     #[must_use]
     pub fn new(protocol: Protocol) -> Self {
-        Self { out: Vec::new(), protocol, end: usize::MAX, is_stopped: false }
+        Self {
+            out: Vec::new(),
+            protocol,
+            end: usize::MAX,
+            is_stopped: false,
+            attachments: VecDeque::new(),
+            attached_bytes: 0,
+            takes_attachments: false,
+        }
     }
 
     /// Whoever the replies are for is given up once they are longer than `end`: what would go on for very long may stop there.
@@ -91,7 +108,7 @@ impl Reply {
     /// Memory that the buffer holds, in bytes.
     #[must_use]
     pub fn capacity(&self) -> usize {
-        self.out.capacity()
+        self.out.capacity() + self.attached_bytes
     }
 
     /// Whether nothing has been written.
@@ -103,6 +120,9 @@ impl Reply {
     /// Takes back everything behind `length`: a reply that turned out different, or that `CLIENT REPLY` suppresses.
     pub fn truncate(&mut self, length: usize) {
         self.out.truncate(length);
+        if self.attached_bytes > 0 {
+            self.drop_attachments_after(length);
+        }
     }
 
     fn is_resp3(&self) -> bool {

@@ -9,6 +9,7 @@ impl Context<'_> {
     pub fn block(&mut self, block: BlockRequest, null: Null) {
         if self.origin == Origin::Client {
             self.effects.block = Some(block);
+            self.effects.has_unusual_reply = true;
             return;
         }
         match null {

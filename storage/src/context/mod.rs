@@ -321,7 +321,8 @@ impl<'a> Context<'a> {
         let entries = shard.database_mut(database);
         let Some(mut entry) = entries.occupied(key) else {
             let expires_at = if let Expiry::At(at) = expiry { Some(at) } else { None };
-            entries.insert(key, value, encoding, expires_at, policy.fresh(now_ms));
+            let (access, request) = (policy.fresh(now_ms), &self.effects.request);
+            entries.insert_entry(key, Entry::received(key.bytes, value, encoding, expires_at, access, request));
             self.changed(key);
             self.notify(Class::NEW, "new", key);
             return None;
@@ -340,7 +341,7 @@ impl<'a> Context<'a> {
         if !self.no_touch {
             access = policy.used(old_access, now_ms, || self.random.unit());
         }
-        let collection = entry.store(value, encoding, expires_at, access);
+        let collection = entry.store(value, encoding, expires_at, access, &self.effects.request);
         self.effects.change();
         invalidate_watches_in(shard, self.effects, database, key);
         let Some(collection) = collection else { return Some("string") };

@@ -8,6 +8,7 @@
 use crate::keyspace::blocking::{BlockRequest, ReadyKey};
 use crate::keyspace::notify::{Class, KeyspaceEvent};
 use simurgh_protocol::resp::encode_command;
+use simurgh_protocol::shared_bytes::RequestBuffer;
 use std::collections::VecDeque;
 
 /// A run of records that belong to one database.
@@ -40,6 +41,10 @@ pub struct Effects {
     pub ready: VecDeque<ReadyKey>,
     /// The command that ran has found nothing and wants to wait.
     pub block: Option<BlockRequest>,
+    /// A command has blocked or attached a string to its reply. The caller handles both and clears this.
+    pub has_unusual_reply: bool,
+    /// The read buffer of the latest large request.
+    pub request: RequestBuffer,
     bytes: Vec<u8>,
     runs: Vec<RecordRun>,
     records: usize,
@@ -169,7 +174,7 @@ impl Effects {
     #[must_use]
     #[inline]
     pub fn concern_others(&self) -> bool {
-        self.events.len() | self.touched.len() | self.ready.len() != 0 || self.block.is_some()
+        self.events.len() | self.touched.len() | self.ready.len() != 0 || self.has_unusual_reply
     }
 
     /// Notes a changed key for client-side caching.

@@ -11,6 +11,7 @@ use crate::values::collection::Collection;
 use crate::values::entry::{Encoding, Entry, EntryRef};
 use crate::values::string::StringValue;
 use crate::values::tables::slot_table::BucketPosition;
+use simurgh_protocol::shared_bytes::RequestBuffer;
 
 /// An entry that is there, to be read, changed or removed.
 pub struct Occupied<'a> {
@@ -105,9 +106,15 @@ impl<'a> Occupied<'a> {
 
     /// Replaces value and expiry; the access field stays.
     #[inline]
-    pub fn replace(&mut self, value: StringValue<'_>, encoding: Encoding, expires_at: Option<i64>) {
+    pub fn replace(
+        &mut self,
+        value: StringValue<'_>,
+        encoding: Encoding,
+        expires_at: Option<i64>,
+        request: &RequestBuffer,
+    ) {
         let before = self.view().expires_at();
-        self.change(|entry| entry.replace(value, encoding, expires_at));
+        self.change(|entry| entry.replace(value, encoding, expires_at, request));
         if before != expires_at {
             self.index_expiry(before, expires_at);
         }
@@ -121,6 +128,7 @@ impl<'a> Occupied<'a> {
         encoding: Encoding,
         expires_at: Option<i64>,
         access: u32,
+        request: &RequestBuffer,
     ) -> Option<Collection> {
         if let (StringValue::Bytes(bytes), None) = (value, expires_at)
             && self.view().is_plain(bytes.len())
@@ -129,7 +137,7 @@ impl<'a> Occupied<'a> {
             self.change_uncounted(|entry| entry.overwrite(bytes, encoding, access));
             return None;
         }
-        self.store_resized(value, encoding, expires_at, access)
+        self.store_resized(value, encoding, expires_at, access, request)
     }
 
     #[inline(never)]
@@ -139,10 +147,11 @@ impl<'a> Occupied<'a> {
         encoding: Encoding,
         expires_at: Option<i64>,
         access: u32,
+        request: &RequestBuffer,
     ) -> Option<Collection> {
         let is_collection = self.view().encoding() == Encoding::Collection;
         let collection = if is_collection { self.take_collection() } else { None };
-        self.replace(value, encoding, expires_at);
+        self.replace(value, encoding, expires_at, request);
         self.set_access(access);
         collection
     }

@@ -3,6 +3,5 @@
 pub(crate) mod key_hash;
 pub(crate) mod prefetch;
 pub(crate) mod random;
-pub(crate) mod simd;
 pub mod size_class;
 pub(crate) mod word_cipher;

@@ -4,11 +4,12 @@
 //! 0         4             8               12        12+key        12+key+value
 //! [ meta u32 ][ key_length u32 ][ value_length u32 ][ key bytes ][ value bytes ][ expiry i64, if bit 31 of key_length ]
 //! meta: bits 0..4 encoding, 4 snapshot mark, 8..32 access (LRU clock or LFU counter, as Redis keeps them)
-//! encoding: 0..3 of a string, 3..8 a collection's type
+//! encoding: 0..4 of a string, 4..9 a collection's type
 //! ```
 //!
 //! The value of a string is its bytes or eight bytes of integer; that of any other type is the word of a [`Collection`], which leads to
-//! everything else and is not aligned (`collection_word.rs`).
+//! everything else and is not aligned (`collection_word.rs`). A large string is a pointer to [`SharedBytes`], so that it can
+//! stay in the buffer that received it and be sent from there.
 //!
 //! One pointer leads from the table to everything a GET needs, and a key without an expiry pays nothing for those that
 //! have one. Allocations are whole size classes, so a value can change its length within the class without
@@ -17,7 +18,8 @@
 //! The `unsafe` code relies on two rules. The header is written only in this file, and every safe method leaves both true.
 //!
 //! * **Layout**: an [`Entry`] alone owns an allocation of `size_class(size())` bytes, whose first `size()` are initialised as above.
-//! * **Encoding**: the header names a collection type only while the value is the owning word of such a collection.
+//! * **Encoding**: the header names a collection type only while the value is the owning word of such a collection, and says
+//!   `Shared` only while the value is the owning pointer of a `Box<SharedBytes>`.
 #![allow(unsafe_code)]
 
 mod view;
@@ -28,6 +30,7 @@ use crate::primitives::size_class::size_class;
 use crate::values::collection::Collection;
 use crate::values::string::StringValue;
 use crate::values::string::encoding_beside;
+use simurgh_protocol::shared_bytes::{RequestBuffer, SHARED_BYTES_MIN, SharedBytes};
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error, realloc};
 use std::ptr::NonNull;
 
@@ -60,8 +63,10 @@ pub enum Encoding {
     Int = 1,
     /// A string of at most 44 bytes.
     Embstr = 2,
-    /// No string: the representation is the collection's own affair.
-    Collection = 3,
+    /// A large string outside the entry. Clients see it as `raw`.
+    Shared = 3,
+    /// A collection, which names its own representation.
+    Collection = 4,
 }
 
 impl Encoding {
@@ -70,6 +75,7 @@ impl Encoding {
             0 => Self::Raw,
             1 => Self::Int,
             2 => Self::Embstr,
+            3 => Self::Shared,
             _ => Self::Collection,
         }
     }
@@ -94,7 +100,24 @@ impl Entry {
     /// A new entry. Key and value must be at most [`LENGTH_MAX`] bytes long, which the parser's limits see to.
     #[must_use]
     pub fn new(key: &[u8], value: StringValue<'_>, encoding: Encoding, expires_at: Option<i64>, access: u32) -> Self {
-        assert!(key.len() <= LENGTH_MAX && value.stored_length() <= LENGTH_MAX, "an entry's parts are below 2 GiB");
+        Self::received(key, value, encoding, expires_at, access, RequestBuffer::NONE)
+    }
+
+    /// Like [`Entry::new`]; a large value may keep the `request` buffer instead of being copied.
+    pub(crate) fn received(
+        key: &[u8],
+        value: StringValue<'_>,
+        encoding: Encoding,
+        expires_at: Option<i64>,
+        access: u32,
+        request: &RequestBuffer,
+    ) -> Self {
+        assert!(key.len() <= LENGTH_MAX, "a key is below 2 GiB");
+        if let StringValue::Bytes(bytes) = value
+            && bytes.len() >= SHARED_BYTES_MIN
+        {
+            return Self::of_shared(key, request.share_or_copy(bytes), expires_at, access);
+        }
         let size = HEADER + key.len() + value.stored_length() + if expires_at.is_some() { EXPIRY } else { 0 };
         // SAFETY: `alloc` needs a size above zero, and `size_class` is at least 8.
         let base = unsafe { alloc(layout(size)) };
@@ -123,9 +146,51 @@ impl Entry {
         entry
     }
 
+    #[cold]
+    fn of_shared(key: &[u8], bytes: SharedBytes, expires_at: Option<i64>, access: u32) -> Self {
+        let mut entry = Self::new(key, StringValue::Int(0), Encoding::Int, expires_at, access);
+        entry.put_shared(bytes, expires_at);
+        entry
+    }
+
+    /// Replaces value and expiry.
+    #[cold]
+    fn put_shared(&mut self, bytes: SharedBytes, expires_at: Option<i64>) {
+        assert!(bytes.len() <= LENGTH_MAX, "a value is below 2 GiB");
+        self.replace(StringValue::Bytes(&[0; COLLECTION]), Encoding::Raw, expires_at, RequestBuffer::NONE);
+        let (offset, pointer) = (HEADER + self.view().key_length(), Box::into_raw(Box::new(bytes)));
+        // SAFETY: the value area is one word of plain bytes (see above), and gets the pointer before the header says so.
+        unsafe {
+            self.0.add(offset).cast::<*mut SharedBytes>().write_unaligned(pointer);
+            self.set_word(0, self.view().word(0) & !ENCODING | Encoding::Shared as u32);
+        }
+    }
+
+    /// Takes a shared string out, leaving a string of no meaning.
+    fn take_shared(&mut self) -> Option<SharedBytes> {
+        let pointer = self.view().shared_pointer()?;
+        self.set_string_encoding(Encoding::Raw);
+        // SAFETY: by the encoding rule the pointer owned a box. The entry has just given it up.
+        Some(*unsafe { Box::from_raw(pointer.as_ptr()) })
+    }
+
+    /// Frees a collection or a shared string.
+    #[inline]
+    fn drop_indirect(&mut self) {
+        if self.view().is_indirect() {
+            drop((self.take_collection(), self.take_shared()));
+        }
+    }
+
     /// A copy of an entry, under another key.
     #[must_use]
     pub fn copy_of(source: EntryRef<'_>, key: &[u8], access: u32) -> Self {
+        if let Some(bytes) = source.shared() {
+            // Copied now, so that `maxmemory` sees the growth at this command and not at a later write.
+            let mut copy = bytes.clone();
+            copy.make_mut();
+            return Self::of_shared(key, copy, source.expires_at(), access);
+        }
         match (source.collection(), source.string()) {
             (Some(collection), _) => Self::of_collection(key, (*collection).clone(), source.expires_at(), access),
             (None, Ok(value)) => Self::new(key, value, source.encoding(), source.expires_at(), access),
@@ -136,12 +201,14 @@ impl Entry {
     /// Renames the entry.
     #[must_use]
     pub fn under(mut self, key: &[u8]) -> Self {
-        let (collection, view) = (self.take_collection(), self.view());
+        let (collection, shared, view) = (self.take_collection(), self.take_shared(), self.view());
         let (expires_at, access) = (view.expires_at(), view.access());
-        let renamed = match (collection, view.string()) {
+        let renamed = match (collection, shared) {
             (Some(collection), _) => Self::of_collection(key, collection, expires_at, access),
-            (None, Ok(value)) => Self::new(key, value, view.encoding(), expires_at, access),
-            (None, Err(_)) => unreachable!("what holds no collection is a string"),
+            (None, Some(bytes)) => Self::of_shared(key, bytes, expires_at, access),
+            (None, None) => {
+                Self::new(key, view.string().expect("it is no collection"), view.encoding(), expires_at, access)
+            }
         };
         self.free();
         renamed
@@ -192,7 +259,7 @@ impl Entry {
 
     /// Frees the allocation, and a collection.
     pub(crate) fn free(mut self) {
-        drop(self.take_collection());
+        self.drop_indirect();
         let size = self.view().size();
         // SAFETY: by the layout rule this is the allocation's layout and `self`, consumed here, its only owner.
         unsafe { dealloc(self.0.as_ptr(), layout(size)) }
@@ -260,22 +327,32 @@ impl Entry {
 
     #[inline]
     fn set_string_encoding(&mut self, encoding: Encoding) {
-        assert!(encoding != Encoding::Collection, "only `put_collection` makes a collection");
+        assert!(!matches!(encoding, Encoding::Shared | Encoding::Collection), "bytes are never read as a pointer");
         // SAFETY: the lengths stay, and any bytes may be read as a string.
         unsafe { self.set_word(0, self.view().word(0) & !ENCODING | encoding as u32) }
     }
 
     /// Replaces the value; key, expiry and access field stay.
     pub fn set_value(&mut self, value: StringValue<'_>, encoding: Encoding) {
-        self.replace(value, encoding, self.view().expires_at());
+        self.replace(value, encoding, self.view().expires_at(), RequestBuffer::NONE);
     }
 
     /// Replaces value and expiry; key and access field stay.
-    pub fn replace(&mut self, value: StringValue<'_>, encoding: Encoding, expires_at: Option<i64>) {
+    pub fn replace(
+        &mut self,
+        value: StringValue<'_>,
+        encoding: Encoding,
+        expires_at: Option<i64>,
+        request: &RequestBuffer,
+    ) {
+        if let StringValue::Bytes(bytes) = value
+            && bytes.len() >= SHARED_BYTES_MIN
+        {
+            return self.put_shared(request.share_or_copy(bytes), expires_at);
+        }
         let (size, key_length, length) = (self.view().size(), self.view().key_length(), value.stored_length());
-        assert!(length <= LENGTH_MAX, "a value is below 2 GiB");
-        drop(self.take_collection());
-        // SAFETY: the collection is gone. Header, value and expiry are written for the new size; `length` was checked to fit.
+        self.drop_indirect();
+        // SAFETY: the value owns nothing now. Header, value and expiry are written for the new size; `length` was checked to fit.
         unsafe {
             self.reallocate(size, HEADER + key_length + length + if expires_at.is_some() { EXPIRY } else { 0 });
             self.set_string_encoding(encoding_beside(key_length, value, encoding, expires_at.is_some()));
@@ -314,6 +391,12 @@ impl Entry {
     /// Pads a byte string with zeros to `length`, and marks it `raw`.
     pub fn grow_value(&mut self, length: usize) {
         assert!(length <= LENGTH_MAX, "a value is below 2 GiB");
+        if let Some(mut pointer) = self.view().shared_pointer() {
+            // SAFETY: by the encoding rule the entry owns the box, and `&mut self` is exclusive.
+            let bytes = unsafe { pointer.as_mut() };
+            return bytes
+                .grow(length.checked_sub(bytes.len()).expect("a value does not shrink by growing"), size_class);
+        }
         let (old, expires_at) = (self.view().value_length(), self.view().expires_at());
         assert!(matches!(self.view().encoding(), Encoding::Raw | Encoding::Embstr), "only bytes grow");
         let added = length.checked_sub(old).expect("a value does not shrink by growing");
@@ -331,6 +414,10 @@ impl Entry {
     /// The bytes of a value that is not an integer, to be changed in place.
     pub fn value_bytes_mut(&mut self) -> &mut [u8] {
         let view = self.view();
+        if let Some(mut pointer) = view.shared_pointer() {
+            // SAFETY: by the encoding rule the entry owns the box, and the result borrows `self` exclusively.
+            return unsafe { pointer.as_mut() }.make_mut();
+        }
         assert!(matches!(view.encoding(), Encoding::Raw | Encoding::Embstr), "only bytes are edited");
         let (offset, length) = (HEADER + view.key_length(), view.value_length());
         // SAFETY: by the layout rule the value is initialised. It is no collection's word (checked above), and `&mut self` is exclusive.
@@ -352,7 +439,9 @@ impl Entry {
             self.restore_expiry(expires_at);
         }
         let view = self.view();
-        if let Ok(value) = view.string() {
+        if !view.is_indirect()
+            && let Ok(value) = view.string()
+        {
             let encoding = encoding_beside(view.key_length(), value, view.encoding(), expires_at.is_some());
             self.set_string_encoding(encoding);
         }
@@ -360,63 +449,4 @@ impl Entry {
 }
 
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parts_survive_every_change() {
-        let mut entry = Entry::new(b"key", StringValue::Bytes(b"hello"), Encoding::Embstr, None, 7);
-        entry.set_expiry(Some(-5));
-        entry.set_value(StringValue::Int(i64::MIN), Encoding::Int);
-        assert_eq!(entry.view().string().unwrap(), StringValue::Int(i64::MIN));
-        assert_eq!(entry.view().expires_at(), Some(-5));
-        entry.set_value(StringValue::Bytes(b""), Encoding::Embstr);
-        entry.grow_value(100);
-        entry.value_bytes_mut()[99] = b'x';
-        assert_eq!(entry.view().expires_at(), Some(-5));
-        entry.set_expiry(None);
-        let view = entry.view();
-        assert_eq!((view.key(), view.expires_at(), view.access()), (&b"key"[..], None, 7));
-        assert_eq!(view.string().unwrap(), StringValue::Bytes(&[&[0; 99][..], b"x"].concat()));
-        assert_eq!(view.encoding(), Encoding::Raw);
-        assert_eq!(view.size(), HEADER + 3 + 100);
-        entry.free();
-    }
-
-    #[test]
-    fn a_value_that_stays_in_its_size_class_stays_where_it_is() {
-        let mut entry = Entry::new(b"key", StringValue::Bytes(&[1; 40]), Encoding::Embstr, None, 0);
-        let base = entry.0;
-        for length in [34, 49, 40] {
-            entry.set_value(StringValue::Bytes(&vec![2; length]), Encoding::Raw);
-            assert_eq!((entry.0, entry.view().string().unwrap()), (base, StringValue::Bytes(&vec![2; length])));
-        }
-        entry.replace(StringValue::Int(-1), Encoding::Int, Some(i64::MAX));
-        assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (StringValue::Int(-1), Some(i64::MAX)));
-        entry.free();
-    }
-
-    #[test]
-    fn a_string_stays_a_string_whatever_encoding_is_asked_for() {
-        for encoding in [Encoding::Raw, Encoding::Int, Encoding::Embstr, Encoding::Collection] {
-            let mut entry = Entry::new(b"k", StringValue::Bytes(&[0x10; 8]), encoding, None, 0);
-            assert_eq!(entry.view().string().unwrap(), StringValue::Bytes(&[0x10; 8]));
-            entry.overwrite(&[0x20; 8], encoding, 0);
-            assert_eq!(entry.view().string().unwrap(), StringValue::Bytes(&[0x20; 8]));
-            entry.set_value(StringValue::Int(16), encoding);
-            assert_eq!(entry.view().string().unwrap(), StringValue::Int(16));
-            entry.free();
-        }
-    }
-
-    #[test]
-    fn growing_to_a_shorter_length_is_refused_before_anything_changes() {
-        let mut entry = Entry::new(b"k", StringValue::Bytes(&[1; 200]), Encoding::Raw, Some(5), 0);
-        assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| entry.grow_value(3))).is_err());
-        assert_eq!(
-            (entry.view().string().unwrap(), entry.view().expires_at()),
-            (StringValue::Bytes(&[1; 200]), Some(5))
-        );
-        entry.free();
-    }
-}
+mod tests;

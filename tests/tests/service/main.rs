@@ -6,6 +6,7 @@ mod data_folder;
 mod files;
 mod indexes;
 mod input_limits;
+mod large_values;
 mod limits;
 mod listening;
 mod memory_limits;

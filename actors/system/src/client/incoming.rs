@@ -9,6 +9,7 @@ use simurgh_protocol::resp::{Limits, Progress, ProtocolError, Range, Request, Re
 use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::Layout;
 use std::ops::{Deref, DerefMut};
+use std::sync::Arc;
 
 /// How many requests are parsed before they are executed.
 const BATCH_MAX: usize = 128;
@@ -21,8 +22,8 @@ const AHEAD_MAX: usize = 256;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Prepared {
     pub request: Request,
-    /// Its bytes lie in the inline buffer.
-    is_inline: bool,
+    /// Its bytes are in `large` if that is set, or else in `inline`, and not in the read buffer.
+    is_aside: bool,
     /// It runs a script.
     pub is_script: bool,
     pub found: Lookup,
@@ -42,6 +43,8 @@ pub(crate) struct Incoming {
     parser: RequestParser,
     ranges: Vec<Range>,
     inline: Vec<u8>,
+    /// The former read buffer, while its batch with a large argument runs (`large.rs`).
+    large: Option<Arc<Vec<u8>>>,
     requests: Vec<Prepared>,
     /// The hashes of the keys that the requests name, wherever they stand: their memory is fetched ahead.
     ahead: Vec<u64>,
@@ -76,6 +79,7 @@ impl Deref for LentIncoming {
             parser: RequestParser::new(),
             ranges: Vec::new(),
             inline: Vec::new(),
+            large: None,
             requests: Vec::new(),
             ahead: Vec::new(),
             next: 0,
@@ -129,7 +133,7 @@ impl Incoming {
 
     /// Whether nothing has been received that is not executed.
     pub fn is_at_rest(&self) -> bool {
-        self.buffer.is_empty() && self.peek().is_none() && self.error.is_none()
+        self.buffer.is_empty() && self.large.is_none() && self.peek().is_none() && self.error.is_none()
     }
 
     /// Whether a batch of several requests begins.
@@ -178,13 +182,18 @@ impl Incoming {
 
     #[inline]
     fn source(&self, prepared: &Prepared) -> &[u8] {
-        if prepared.is_inline { &self.inline } else { &self.buffer }
+        if prepared.is_aside {
+            std::hint::cold_path();
+            self.large.as_deref().unwrap_or(&self.inline)
+        } else {
+            &self.buffer
+        }
     }
 
     /// Bytes received but not executed.
     pub fn pending_bytes(&self) -> usize {
         match self.peek() {
-            Some(prepared) if !prepared.is_inline => self.buffer.len() - prepared.request.start,
+            Some(prepared) if !prepared.is_aside => self.buffer.len() - prepared.request.start,
             _ => self.buffer.len() - self.start,
         }
     }
@@ -197,7 +206,10 @@ impl Incoming {
 
     /// Memory that the incoming side holds, in bytes.
     pub fn memory(&self) -> usize {
-        self.buffer.capacity() + self.inline.capacity() + self.ranges.capacity() * size_of::<Range>()
+        self.large.as_ref().map_or(0, |large| large.capacity())
+            + self.buffer.capacity()
+            + self.inline.capacity()
+            + self.ranges.capacity() * size_of::<Range>()
     }
 
     /// Releases what has been executed. Only between batches.
@@ -209,6 +221,7 @@ impl Incoming {
         self.ahead.clear();
         self.ranges.clear();
         self.inline.clear();
+        self.large = None;
         self.next = 0;
         if self.start == self.buffer.len() {
             self.buffer.clear();
@@ -293,21 +306,21 @@ impl Incoming {
             let key = Args::new(&self.buffer, &self.ranges).at(request.args_from + 1);
             let placement = Placement::Key(place_key(key, layout, &mut |hash| self.ahead.push(hash)));
             let (found, plain) = (Lookup::Found(Command::Data(*command)), Some(*command));
-            self.requests.push(Prepared { request, is_inline: false, is_script: false, found, plain, placement });
+            self.requests.push(Prepared { request, is_aside: false, is_script: false, found, plain, placement });
         }
     }
 
     /// Looks up a request's command, places its keys, and adds it to the batch.
     #[inline(never)]
-    fn push(&mut self, request: Request, is_inline: bool, layout: &Layout) {
+    fn push(&mut self, request: Request, is_aside: bool, layout: &Layout) {
         if request.args_count == 0 {
             return;
         }
-        let source = if is_inline { &self.inline } else { &self.buffer };
+        let source = if is_aside { &self.inline } else { &self.buffer };
         let args = request.args(source, &self.ranges);
         let found = lookup(args.at(0), args.get(1));
         let mut prepared =
-            Prepared { request, is_inline, is_script: false, found, plain: None, placement: Placement::NOWHERE };
+            Prepared { request, is_aside, is_script: false, found, plain: None, placement: Placement::NOWHERE };
         if let Lookup::Found(command) = found {
             prepared.is_script = command.has(CommandTraits::RUNS_SCRIPT);
             prepared.placement = place_request(command, &args, layout, &mut |hash| {
@@ -317,7 +330,7 @@ impl Incoming {
             });
             if let Command::Data(data) = command
                 && request.canonical
-                && !is_inline
+                && !is_aside
                 && !command.has(CommandTraits::WALKS_KEYSPACE)
                 && check_arity(command.spec(), args.len()).is_ok()
             {
@@ -334,4 +347,5 @@ impl Incoming {
     }
 }
 
+mod large;
 mod renamed;

@@ -15,6 +15,7 @@ use crate::shards::ShardJob;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, Origin};
 use simurgh_protocol::resp::Limits;
+use simurgh_protocol::shared_bytes::SHARED_BYTES_MIN;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_storage::{Effects, Random, Shards};
 use std::any::Any;
@@ -129,6 +130,9 @@ impl Client {
             self.incoming.parse(&self.node.store.layout, limits);
         } else {
             self.incoming.parse_renamed(&self.node.store.layout, limits, &self.node.configuration.renames);
+        }
+        if self.incoming.buffer.len() >= SHARED_BYTES_MIN {
+            self.effects.request = self.incoming.share_buffer();
         }
         let (wide, layout) = (&self.node.scripting.wide, &self.node.store.layout);
         if wide.has_any() {

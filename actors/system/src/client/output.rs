@@ -8,10 +8,13 @@ use crate::client::reply_mode::ReplyMode;
 use crate::registry::limits::clients_max;
 use crate::stream::embargo::Embargo;
 use crate::stream::log::Promise;
+use simurgh_kernel::net::{AsyncWrite, Stream};
 use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
 use std::collections::VecDeque;
+use std::io::{self, IoSlice};
+use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 
 /// This many bytes fit into any empty socket buffer.
 const LAST_BYTES_MAX: usize = 4096;
@@ -77,7 +80,7 @@ impl Client {
     /// Whether so much output waits that nothing more may be executed until some of it is sent.
     #[inline]
     pub(crate) fn must_pause(&self) -> bool {
-        let waiting = self.reply.len() - self.output.sent;
+        let waiting = self.output_waiting();
         let is_too_much = waiting > OUTPUT_PAUSE && waiting > output_pause(self);
         if is_too_much {
             reached(Point::OutputPause);
@@ -94,7 +97,7 @@ impl Client {
 
     /// Bytes of replies that have not been sent.
     pub(crate) fn output_waiting(&self) -> usize {
-        self.reply.len() - self.output.sent
+        self.reply.len() - self.output.sent + self.reply.attached_bytes()
     }
 
     /// Marks the reply at `begin` as independent of the keyspace.
@@ -203,12 +206,29 @@ impl Client {
 
     /// Whether the next `count` bytes are the connection's last, and fit into one write.
     pub(crate) fn takes_leave_with(&self, count: usize) -> bool {
-        self.pending.close.is_some() && count <= LAST_BYTES_MAX && self.output.sent + count == self.reply.len()
+        self.pending.close.is_some() && count <= LAST_BYTES_MAX && count == self.output_waiting()
     }
 
-    /// The first `count` bytes that have not been sent.
-    pub(crate) fn unsent(&self, count: usize) -> &[u8] {
-        &self.reply.bytes()[self.output.sent..self.output.sent + count]
+    /// Writes some of the next `sendable` bytes and of the attachments among them. Returns the number written.
+    #[inline(always)]
+    pub(crate) fn poll_send(
+        &mut self,
+        stream: &mut Stream,
+        cx: &mut Context<'_>,
+        sendable: usize,
+    ) -> Poll<io::Result<usize>> {
+        let (start, end) = (self.output.sent, self.output.sent + sendable);
+        let (written, from_buffer) = if self.reply.attached_bytes() == 0 {
+            let written = ready!(stream.poll_write_some(cx, &self.reply.bytes()[start..end]))?;
+            (written, written)
+        } else {
+            std::hint::cold_path();
+            let written =
+                ready!(Pin::new(stream).poll_write_vectored(cx, &self.reply.slices(start, end).map(IoSlice::new)))?;
+            (written, self.reply.consume_slices(start, written))
+        };
+        self.sent(from_buffer);
+        Poll::Ready(Ok(written))
     }
 
     /// `count` more bytes of the replies have been sent.
@@ -218,7 +238,7 @@ impl Client {
             self.reply.buffer().clear();
         } else if self.output.sent > self.reply.len() / 2 {
             // Not sooner, or a large reply to a slow reader would be moved for every piece of it.
-            self.reply.buffer().drain(..self.output.sent);
+            self.reply.drop_sent(self.output.sent);
         } else {
             return;
         }

@@ -127,11 +127,15 @@ impl Client {
         (mark, succeeded): (usize, bool),
         shards: &mut dyn Shards,
     ) {
-        if let Command::Data(command) = command
-            && self.effects.block.is_some()
-            && let Some(block) = self.effects.block.take()
-        {
-            self.begin_wait(command, args, block, shards);
+        let mut attached = 0;
+        if std::mem::take(&mut self.effects.has_unusual_reply) {
+            attached = self.reply.attached_after(mark);
+            self.output.end = self.output.end.saturating_sub(attached);
+            if let Command::Data(command) = command
+                && let Some(block) = self.effects.block.take()
+            {
+                self.begin_wait(command, args, block, shards);
+            }
         }
         if !succeeded {
             self.node.stats.count_error(&self.reply.bytes()[mark.min(self.reply.len())..]);
@@ -143,7 +147,7 @@ impl Client {
         // A command begins where the one before it ended, so each reads the cycle counter once.
         let started = std::mem::replace(&mut self.batch.ticks, time::ticks());
         let request = raw.map_or_else(|| self.request_bytes(args), |raw| raw.len() as u64);
-        let sizes = Sizes { request, reply: self.reply.len().saturating_sub(mark) as u64 };
+        let sizes = Sizes { request, reply: (self.reply.len().saturating_sub(mark) + attached) as u64 };
         self.called(command, args, sizes, time::ticks_to_ns(started, self.batch.ticks), succeeded);
     }
 

@@ -127,7 +127,7 @@ impl Client {
         if let Some(limits) = self.user_limits() {
             // EXEC's commands have been counted one by one, and a script's commands do not cross the network.
             let is_traffic = command != Command::EXEC && self.origin() != Origin::Script;
-            let bytes = if is_traffic { encoded_bytes(args) + self.reply.len().saturating_sub(mark) } else { 0 };
+            let bytes = if is_traffic { encoded_bytes(args) + self.reply.size_from(mark) } else { 0 };
             limits.charge(bytes as u64, time::monotonic_ns());
         }
         if self.node.audit.as_ref().is_some_and(|trail| trail.covers(command)) {
@@ -139,7 +139,7 @@ impl Client {
     /// Replaces a reply that is too long by an error. The reply of a write stays: it may hold the only copy of popped data.
     fn limit_reply(&mut self, command: Command, mark: usize) -> bool {
         let limits = self.user_limits().filter(|_| command.spec().flags.contains(CommandFlags::READONLY));
-        let bytes = self.reply.len().saturating_sub(mark) as u64;
+        let bytes = self.reply.size_from(mark) as u64;
         let Some(Err(error)) = limits.map(|limits| limits.check_reply(bytes)) else { return true };
         self.reply.truncate(mark);
         error.reply(&mut self.reply);

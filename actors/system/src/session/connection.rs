@@ -53,6 +53,7 @@ pub(crate) async fn serve(
     certificate: Option<CertificateFacts>,
 ) {
     let mut client = Box::new(Client::new(node.clone(), shared.clone(), crate::commands::dispatch));
+    client.reply.allow_attachments();
     client.identify(certificate);
     let mut connection = Connection {
         node,

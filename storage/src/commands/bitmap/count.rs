@@ -2,7 +2,6 @@
 
 use super::range::{self, OffsetUnit};
 use crate::context::Context;
-use crate::primitives::simd::vectorised;
 use simurgh_protocol::{Args, CommandError};
 
 /// `BITCOUNT key [start end [BYTE | BIT]]`: the number of set bits, 0 when the key is not there.
@@ -35,11 +34,19 @@ fn count(bytes: &[u8], range: Option<(i64, i64, OffsetUnit)>) -> usize {
     ones(&bytes[first / 8..=last / 8]) - (head.count_ones() + tail.count_ones()) as usize
 }
 
+/// Counts with the best instructions that the processor has. Baseline x86-64 has none for it.
+#[allow(unsafe_code)]
 fn ones(bytes: &[u8]) -> usize {
-    vectorised(
-        #[inline(always)]
-        || ones_by_word(bytes),
-    )
+    #[cfg(target_arch = "x86_64")]
+    if is_x86_feature_detected!("avx2") && is_x86_feature_detected!("popcnt") {
+        #[target_feature(enable = "avx2,popcnt")]
+        fn with_avx2(bytes: &[u8]) -> usize {
+            ones_by_word(bytes)
+        }
+        // SAFETY: the function needs the two features that were just detected.
+        return unsafe { with_avx2(bytes) };
+    }
+    ones_by_word(bytes)
 }
 
 #[inline(always)]

@@ -2,33 +2,53 @@
 
 use super::estimate::VALUES;
 use super::{REGISTERS, Registers};
-use crate::primitives::simd::vectorised;
 
 /// The length of all registers.
 pub const BYTES: usize = REGISTERS * 6 / 8;
 
-/// Spreads four registers over four bytes. It works on bytes alone, so that loops over it are vectorised.
-#[inline(always)]
+/// Spreads four registers over four bytes.
 fn unpack([a, b, c]: [u8; 3]) -> [u8; 4] {
     [a & 63, (a >> 6 | b << 2) & 63, (b >> 4 | c << 4) & 63, c >> 2]
 }
 
-#[inline(always)]
 fn pack([a, b, c, d]: [u8; 4]) -> [u8; 3] {
     [a | b << 6, b >> 2 | c << 4, c >> 4 | d << 2]
 }
 
-/// Raises each register of `bytes` to that of `other`.
+/// Raises each register of `bytes` to that of `other`, without unpacking them.
+///
+/// Six bytes hold eight registers. Six of these lie within a 16-bit word, and the other two within a word at an odd offset.
 pub fn merge(bytes: &mut [u8], other: &[u8]) {
-    vectorised(
-        #[inline(always)]
-        || {
-            for (own, other) in bytes.as_chunks_mut().0.iter_mut().zip(other.as_chunks().0) {
-                let (a, b) = (unpack(*own), unpack(*other));
-                *own = pack([a[0].max(b[0]), a[1].max(b[1]), a[2].max(b[2]), a[3].max(b[3])]);
-            }
-        },
-    );
+    const EVEN: [Masks; 2] = [repeated([63, 63 << 2, 63 << 4]), repeated([63 << 6, 63 << 8, 63 << 10])];
+    const ODD: [Masks; 1] = [repeated([63 << 4, 63 << 6, 0])];
+    raise_masked(bytes, other, &EVEN);
+    raise_masked(&mut bytes[1..], &other[1..], &ODD);
+}
+
+/// The bits of one register in each of a block's words.
+type Masks = [u16; BLOCK_WORDS];
+/// A multiple of the layout's period and of a vector's length.
+const BLOCK_WORDS: usize = 384;
+
+const fn repeated(period: [u16; 3]) -> Masks {
+    let (mut masks, mut index) = ([0; BLOCK_WORDS], 0);
+    while index < BLOCK_WORDS {
+        masks[index] = period[index % 3];
+        index += 1;
+    }
+    masks
+}
+
+fn raise_masked<const N: usize>(bytes: &mut [u8], other: &[u8], masks: &[Masks; N]) {
+    let blocks = bytes.as_chunks_mut().0.chunks_mut(BLOCK_WORDS).zip(other.as_chunks().0.chunks(BLOCK_WORDS));
+    for (own, other) in blocks {
+        for index in 0..own.len().min(other.len()).min(BLOCK_WORDS) {
+            let (word, other) = (u16::from_le_bytes(own[index]), u16::from_le_bytes(other[index]));
+            let rise =
+                masks.iter().fold(0, |rise, mask| rise | (other & mask[index]).saturating_sub(word & mask[index]));
+            own[index] = word.wrapping_add(rise).to_le_bytes();
+        }
+    }
 }
 
 /// How many registers have each value.

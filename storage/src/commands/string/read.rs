@@ -3,7 +3,9 @@
 use super::{reply_value, reply_value_or_null};
 use crate::context::Context;
 use crate::values::string::StringValue;
+use simurgh_protocol::command::Origin;
 use simurgh_protocol::number::parse_i64;
+use simurgh_protocol::shared_bytes::SharedBytes;
 use simurgh_protocol::{Args, CommandError};
 
 /// `GET key`: the value, or null.
@@ -11,6 +13,11 @@ use simurgh_protocol::{Args, CommandError};
 pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     match cx.lookup_inline(&key) {
+        (Some(entry), _) if entry.is_indirect() => {
+            std::hint::cold_path();
+            let bytes = entry.shared().ok_or(CommandError::WrongType)?.clone();
+            reply_shared(cx, bytes);
+        }
         (Some(entry), reply) => match entry.string()? {
             StringValue::Bytes(bytes) => reply.bulk_inline(bytes),
             number @ StringValue::Int(_) => reply_value(reply, number),
@@ -18,6 +25,17 @@ pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
         (None, reply) => reply.null(),
     }
     Ok(())
+}
+
+/// Replies with a large string. It is copied unless a client asks directly: scripts read their replies, and EXEC checks the
+/// size of its own.
+#[cold]
+fn reply_shared(cx: &mut Context<'_>, bytes: SharedBytes) {
+    if cx.origin != Origin::Client {
+        return cx.reply.bulk(&bytes);
+    }
+    cx.reply.bulk_shared(bytes);
+    cx.effects.has_unusual_reply = true;
 }
 
 /// `MGET key [key ...]`: the values, each of them or null.

@@ -72,7 +72,7 @@ pub(super) fn is_cut_mark(cut: &[u8]) -> bool {
 /// The last mark of a file that a seal covers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct SealedMark {
-    /// What it says.
+    /// The mark's contents.
     pub mark: StreamMark,
     /// The position of the append-only file after its line.
     pub position: u64,

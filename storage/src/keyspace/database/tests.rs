@@ -3,6 +3,7 @@
 use super::*;
 use crate::primitives::key_hash::{KeyHasher, SLOTS};
 use crate::primitives::size_class::size_class;
+use simurgh_protocol::shared_bytes::RequestBuffer;
 
 #[test]
 fn keys_expire_in_time_order_and_within_the_limit() {
@@ -33,8 +34,17 @@ fn c21_memory_is_counted_exactly() {
                 0 => entry.set_expiry(Some(round as i64)),
                 1 => entry.set_value(StringValue::Bytes(&vec![1; round % 700]), Encoding::Raw),
                 2 => entry.set_expiry(None),
-                3 => entry.replace(StringValue::Int(3), Encoding::Int, (round % 2 == 0).then_some(7)),
-                4 => assert!(entry.store(StringValue::Bytes(&[b'v'; 9]), Encoding::Embstr, None, 1).is_none()),
+                3 => entry.replace(
+                    StringValue::Int(3),
+                    Encoding::Int,
+                    (round % 2 == 0).then_some(7),
+                    RequestBuffer::NONE,
+                ),
+                4 => assert!(
+                    entry
+                        .store(StringValue::Bytes(&[b'v'; 9]), Encoding::Embstr, None, 1, RequestBuffer::NONE)
+                        .is_none()
+                ),
                 _ => entry.remove(),
             }
         } else {

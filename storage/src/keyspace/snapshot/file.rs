@@ -7,7 +7,7 @@ use crate::values::handover::SnapshotFormat;
 use simurgh_protocol::resp::encode_command;
 use std::sync::Arc;
 
-/// How much of a database there is at the cut: a hint for whoever loads it.
+/// A database's size at the cut, so that a loader can reserve room.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct DatabaseSizeHint {
     /// Its number.
@@ -20,10 +20,10 @@ pub struct DatabaseSizeHint {
     pub hashes_expiring: u64,
 }
 
-/// What stands before the keys.
+/// The data written before the keys.
 #[derive(Clone, Copy, Debug)]
 pub struct SnapshotHeader<'a> {
-    /// Who writes, and when.
+    /// The writing server and the time.
     pub origin: &'a RdbOrigin<'a>,
     /// Position of the log at the cut.
     pub log_position: Option<u64>,

@@ -133,7 +133,7 @@ impl RunningSnapshot {
         Self::begin_with(fixture, format, usize::MAX)
     }
 
-    /// Begins one for which collections of at least so many bytes are large.
+    /// Begins a snapshot with the given threshold for large collections.
     pub fn begin_with(fixture: &mut Fixture, format: SnapshotFormat, large_bytes: usize) -> Self {
         let plan = SnapshotPlan::new(format, None, true, &fixture.layout.hasher).with_large_bytes(large_bytes);
         let plan = Arc::new(plan);
@@ -182,7 +182,7 @@ impl RunningSnapshot {
     /// Takes a step; whether there is more to do.
     pub fn step(&mut self, fixture: &mut Fixture) -> bool {
         if self.plan.is_cancelled() {
-            // Whatever the file stands in the midst of, nobody goes on with it.
+            // A partly written collection is abandoned.
             self.piece = SnapshotPiece::default();
         }
         if !self.plan.visit_orphans(self.step, &mut self.piece) {
@@ -264,7 +264,7 @@ const COMMANDS: &[&str] = &[
     "FLUSHALL ASYNC",
 ];
 
-/// What happens in a test.
+/// One step of a test.
 #[derive(Debug, Clone)]
 enum SnapshotAction {
     Command { line: String, database: usize },
@@ -292,7 +292,7 @@ fn action() -> impl Strategy<Value = SnapshotAction> {
     prop_oneof![12 => command, 1 => (1..20i64).prop_map(SnapshotAction::Time), 3 => Just(SnapshotAction::Step)]
 }
 
-/// Time passes, and what has expired goes.
+/// Advances the clock and removes expired data.
 pub(super) fn pass(fixture: &mut Fixture, ms: i64) {
     fixture.now_ms += ms;
     for shard in &mut fixture.shards {

@@ -5,6 +5,7 @@ use crate::primitives::size_class::size_class;
 use crate::values::collection_word::{CollectionRef, Type};
 use crate::values::string::StringValue;
 use simurgh_protocol::CommandError;
+use simurgh_protocol::shared_bytes::SharedBytes;
 use std::ptr::NonNull;
 
 /// A borrowed entry.
@@ -62,15 +63,33 @@ impl<'a> EntryRef<'a> {
     /// The value, if it is a string; the error is the client's.
     #[inline]
     pub fn string(&self) -> Result<StringValue<'a>, CommandError> {
+        if self.is_indirect() {
+            return self.shared().map(|bytes| StringValue::Bytes(bytes)).ok_or(CommandError::WrongType);
+        }
         // SAFETY: the range is one of the parts that `size()` adds up.
         let bytes = unsafe { self.slice(HEADER + self.key_length(), self.value_length()) };
-        match self.encoding() {
-            Encoding::Int => {
-                Ok(StringValue::Int(i64::from_ne_bytes(bytes.try_into().expect("an integer takes eight bytes"))))
-            }
-            Encoding::Raw | Encoding::Embstr => Ok(StringValue::Bytes(bytes)),
-            Encoding::Collection => Err(CommandError::WrongType),
+        if self.encoding() == Encoding::Int {
+            return Ok(StringValue::Int(i64::from_ne_bytes(bytes.try_into().expect("an integer takes eight bytes"))));
         }
+        Ok(StringValue::Bytes(bytes))
+    }
+
+    /// Whether the value is a pointer: to a collection or to a shared string.
+    #[inline]
+    pub(crate) fn is_indirect(&self) -> bool {
+        self.word(0) & ENCODING >= Encoding::Shared as u32
+    }
+
+    /// The value, if it is a shared string.
+    pub(crate) fn shared(&self) -> Option<&'a SharedBytes> {
+        // SAFETY: by the encoding rule the entry owns the box, and the entry stays unchanged for `'a`.
+        self.shared_pointer().map(|pointer| unsafe { pointer.as_ref() })
+    }
+
+    pub(super) fn shared_pointer(&self) -> Option<NonNull<SharedBytes>> {
+        (self.encoding() == Encoding::Shared).then_some(())?;
+        // SAFETY: by the encoding rule the value is such a pointer. It need not be aligned.
+        Some(unsafe { self.base.add(HEADER + self.key_length()).cast::<NonNull<SharedBytes>>().read_unaligned() })
     }
 
     /// The value, if it is no string.
@@ -105,7 +124,7 @@ impl<'a> EntryRef<'a> {
             (_, Some(collection)) => collection.encoding_name(),
             (Encoding::Int, None) => "int",
             (Encoding::Embstr, None) => "embstr",
-            (Encoding::Raw | Encoding::Collection, None) => "raw",
+            (Encoding::Raw | Encoding::Shared | Encoding::Collection, None) => "raw",
         }
     }
 
@@ -157,8 +176,13 @@ impl<'a> EntryRef<'a> {
     #[must_use]
     #[inline]
     pub fn memory(&self) -> usize {
-        let beyond =
-            if self.encoding() == Encoding::Collection { self.collection().map_or(0, |it| it.bytes()) } else { 0 };
-        size_class(self.size()) + beyond
+        size_class(self.size()) + if self.is_indirect() { self.indirect_bytes() } else { 0 }
+    }
+
+    fn indirect_bytes(&self) -> usize {
+        match self.collection() {
+            Some(collection) => collection.bytes(),
+            None => self.shared().map_or(0, |bytes| size_class(bytes.capacity())),
+        }
     }
 }

@@ -4,12 +4,17 @@ use super::{BLOCKED_INPUT_MAX, Connection, ConnectionEvent};
 use crate::session::buffers::{lend_buffers, read_room, take_buffers_back};
 use crate::session::limits;
 use simurgh_kernel::time;
+use simurgh_protocol::shared_bytes::SHARED_BYTES_MIN;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
-/// The most room that is made at once for an argument still being received: memory follows what has arrived.
+/// The room that an announced argument gets before any of it has arrived. From there the buffer doubles as it fills.
 const READ_ROOM_MAX: usize = 1 << 20;
+/// An argument gets all its room once the rest is at most this many times what has arrived, because each growth may copy.
+const BELIEVED_FACTOR: usize = 32;
+/// Room after a large argument for options such as `EX 60`, which would otherwise make the whole buffer move.
+const OPTIONS_ROOM: usize = 128;
 /// How long a connection reads nothing when the disk has fallen behind.
 const CONGESTED: Duration = Duration::from_millis(5);
 /// Input that is taken from a client whose output waits. Many clients send all of a pipeline before they read the first reply: if
@@ -18,14 +23,16 @@ const PAUSED_INPUT_MAX: usize = 32 << 20;
 /// Reply buffers above this are given back once they are empty.
 const REPLY_KEPT: usize = 64 * 1024;
 
-/// Room for a read of at least about `least` bytes. A large argument gets room for all that it lacks and for nothing else, so that its client
-/// is counted with what it sends; but not for more than has come already, as long as that is much.
+/// Makes room for a read of about `least` bytes. A large argument gets little more room than it needs, so that its buffer can
+/// become the stored value. Memory stays proportional to what has arrived.
 fn make_room(buffer: &mut Vec<u8>, missing: usize, least: usize) {
     let free = buffer.capacity() - buffer.len();
     if missing > least {
-        let wanted = missing.min(buffer.len().max(READ_ROOM_MAX));
+        let is_believed = missing / BELIEVED_FACTOR <= buffer.len();
+        let wanted = if is_believed { missing } else { missing.min(buffer.len().max(READ_ROOM_MAX)) };
         if free < wanted / 4 {
-            buffer.reserve_exact(wanted);
+            let ends_large = wanted == missing && buffer.len() + missing >= SHARED_BYTES_MIN;
+            buffer.reserve_exact(wanted + if ends_large { OPTIONS_ROOM } else { 0 });
         }
     } else if free < least / 4 && (missing == 0 || free < missing) {
         buffer.reserve(least);
@@ -51,13 +58,12 @@ impl Connection {
                 // Whoever has the last reply finds no trace of its client, on whichever core.
                 self.node.forget_client(&self.shared);
             }
-            match self.stream.poll_write_some(cx, client.unsent(sendable)) {
+            match client.poll_send(&mut self.stream, cx, sendable) {
                 Poll::Pending => {
                     client.free_sent_output();
                     return if limits::check_output(&self.node, client) { Poll::Pending } else { Poll::Ready(Err(())) };
                 }
                 Poll::Ready(Ok(count)) if count > 0 => {
-                    client.sent(count);
                     self.out_total += count as u64;
                     self.shared.net_output.store(self.out_total, Relaxed);
                     self.node.stats.total_net_output_bytes.add(count as u64);
@@ -140,7 +146,7 @@ mod tests {
             assert!(read > 0);
             buffer.resize(come + read, b'v');
         }
-        assert_eq!(buffer.capacity(), length);
+        assert_eq!(buffer.capacity(), length + OPTIONS_ROOM);
         // Who announces much is not believed before it comes.
         let mut buffer = vec![b'v'; LEAST];
         make_room(&mut buffer, 500 << 20, LEAST);

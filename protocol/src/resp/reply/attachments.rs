@@ -1,0 +1,116 @@
+//! Large strings that are part of a reply without being copied into its buffer.
+//!
+//! The buffer holds the bulk string's header and line end, and the attachment belongs between them. Offsets and
+//! [`Reply::len`] count the buffer alone, so an offset at a reply's boundary is never that of an attachment.
+
+use super::{Reply, write_header};
+use crate::shared_bytes::SharedBytes;
+
+impl Reply {
+    /// Allows attachments. The owner must then send with [`Reply::slices`] instead of [`Reply::bytes`].
+    pub fn allow_attachments(&mut self) {
+        self.takes_attachments = true;
+    }
+
+    /// A bulk string, attached if that is allowed and copied otherwise.
+    pub fn bulk_shared(&mut self, bytes: SharedBytes) {
+        if !self.takes_attachments || bytes.is_empty() {
+            return self.bulk(&bytes);
+        }
+        write_header(&mut self.out, b'$', bytes.len());
+        self.attached_bytes += bytes.len();
+        self.attachments.push_back((self.out.len(), bytes));
+        self.out.extend_from_slice(b"\r\n");
+    }
+
+    /// The unsent bytes of all attachments.
+    #[must_use]
+    #[inline]
+    pub fn attached_bytes(&self) -> usize {
+        self.attached_bytes
+    }
+
+    /// The attached bytes of the replies from `offset` on.
+    #[must_use]
+    pub fn attached_after(&self, offset: usize) -> usize {
+        self.attachments.iter().rev().take_while(|(at, _)| *at > offset).map(|(_, bytes)| bytes.len()).sum()
+    }
+
+    /// The bytes of the replies from `offset` on, attachments included.
+    #[must_use]
+    pub fn size_from(&self, offset: usize) -> usize {
+        self.out.len().saturating_sub(offset) + self.attached_after(offset)
+    }
+
+    #[cold]
+    pub(super) fn drop_attachments_after(&mut self, offset: usize) {
+        self.attached_bytes -= self.attached_after(offset);
+        self.attachments.truncate(self.attachments.partition_point(|(at, _)| *at <= offset));
+    }
+
+    /// The output from offset `sent` to `end` or to the second attachment, for one vectored write.
+    #[must_use]
+    pub fn slices(&self, sent: usize, end: usize) -> [&[u8]; 3] {
+        let mut attachments = self.attachments.iter().take_while(|(at, _)| *at < end);
+        let Some((at, bytes)) = attachments.next() else { return [&self.out[sent..end], &[], &[]] };
+        [&self.out[sent..*at], bytes, &self.out[*at..attachments.next().map_or(end, |(next, _)| *next)]]
+    }
+
+    /// Notes that `count` bytes of [`Reply::slices`] were written. Returns how many of them were the buffer's.
+    pub fn consume_slices(&mut self, sent: usize, count: usize) -> usize {
+        let Some((at, bytes)) = self.attachments.front_mut() else { return count };
+        let attached = count.saturating_sub(*at - sent).min(bytes.len());
+        bytes.advance(attached);
+        self.attached_bytes -= attached;
+        if bytes.is_empty() {
+            self.attachments.pop_front();
+        }
+        count - attached
+    }
+
+    /// Removes the first `sent` bytes from the buffer.
+    pub fn drop_sent(&mut self, sent: usize) {
+        self.out.drain(..sent);
+        self.attachments.iter_mut().for_each(|(at, _)| *at -= sent);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::shared_bytes::RequestBuffer;
+
+    fn write(reply: &mut Reply) {
+        for text in ["first", "dropped", "the second", "", "3"] {
+            let mark = reply.len();
+            reply.bulk_shared(RequestBuffer::NONE.share_or_copy(text.as_bytes()));
+            if text == "dropped" {
+                reply.truncate(mark);
+            }
+        }
+        reply.ok();
+    }
+
+    #[test]
+    fn writes_of_any_size_send_the_same_bytes_as_copying() {
+        let mut copied = Reply::default();
+        write(&mut copied);
+        for size in 1..40 {
+            let (mut reply, mut wire, mut sent) = (Reply::default(), Vec::new(), 0);
+            reply.allow_attachments();
+            write(&mut reply);
+            assert_eq!(reply.attached_bytes(), 16);
+            assert_eq!(reply.slices(0, 6).concat(), b"$5\r\nfirst\r\n", "later replies are held back");
+            while sent < reply.len() {
+                let offered = reply.slices(sent, reply.len()).concat();
+                let count = size.min(offered.len());
+                wire.extend_from_slice(&offered[..count]);
+                sent += reply.consume_slices(sent, count);
+                if sent > 7 {
+                    reply.drop_sent(std::mem::take(&mut sent));
+                }
+            }
+            assert_eq!((&wire[..], reply.attached_bytes()), (copied.bytes(), 0));
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Large strings in reference-counted buffers, so that a request, the keyspace and replies can use one copy.
+
+use std::ops::{Deref, Range};
+use std::sync::{Arc, Weak};
+
+/// Strings of at least this many bytes are shared. Shorter ones are cheaper to copy.
+pub const SHARED_BYTES_MIN: usize = 128 * 1024;
+
+/// A range of a shared buffer. A change copies the buffer first if another holder still uses it.
+#[derive(Clone, Debug)]
+pub struct SharedBytes {
+    buffer: Arc<Vec<u8>>,
+    range: Range<usize>,
+}
+
+impl SharedBytes {
+    /// The bytes allocated for the whole buffer.
+    #[must_use]
+    pub fn capacity(&self) -> usize {
+        self.buffer.capacity()
+    }
+
+    /// Drops the first `count` bytes from the range.
+    pub fn advance(&mut self, count: usize) {
+        assert!(count <= self.range.len(), "only bytes of the range are dropped");
+        self.range.start += count;
+    }
+
+    /// The bytes, to be changed.
+    pub fn make_mut(&mut self) -> &mut [u8] {
+        &mut Arc::make_mut(&mut self.buffer)[self.range.clone()]
+    }
+
+    /// Appends `count` zeros. `round_up` chooses the capacity for a size.
+    pub fn grow(&mut self, count: usize, round_up: fn(usize) -> usize) {
+        let buffer = Arc::make_mut(&mut self.buffer);
+        buffer.truncate(self.range.end);
+        self.range.end += count;
+        buffer.reserve_exact(round_up(self.range.end) - buffer.len());
+        buffer.resize(self.range.end, 0);
+    }
+}
+
+impl Deref for SharedBytes {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        &self.buffer[self.range.clone()]
+    }
+}
+
+/// The read buffer of a large request, which a stored value may keep. It does not keep the buffer alive by itself.
+#[derive(Debug, Default)]
+pub struct RequestBuffer(Weak<Vec<u8>>);
+
+impl RequestBuffer {
+    /// No buffer: every value is copied.
+    pub const NONE: &Self = &Self(Weak::new());
+
+    /// Offers `buffer` for as long as it lives.
+    #[must_use]
+    pub fn of(buffer: &Arc<Vec<u8>>) -> Self {
+        Self(Arc::downgrade(buffer))
+    }
+
+    /// Whether a value of `length` bytes wastes little enough of a buffer to keep it.
+    #[must_use]
+    pub fn is_worth_keeping(length: usize, buffer_bytes: usize) -> bool {
+        length >= SHARED_BYTES_MIN && length >= buffer_bytes - buffer_bytes / 16
+    }
+
+    /// Shares `bytes` if they are nearly all of this buffer, and copies them otherwise.
+    #[must_use]
+    pub fn share_or_copy(&self, bytes: &[u8]) -> SharedBytes {
+        if let Some(buffer) = self.0.upgrade()
+            && buffer.as_ptr_range().contains(&bytes.as_ptr())
+            && Self::is_worth_keeping(bytes.len(), buffer.capacity())
+        {
+            let start = bytes.as_ptr().addr() - buffer.as_ptr().addr();
+            return SharedBytes { buffer, range: start..start + bytes.len() };
+        }
+        SharedBytes { buffer: Arc::new(bytes.to_vec()), range: 0..bytes.len() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_a_value_that_fills_the_buffer_keeps_it() {
+        let buffer = Arc::new(vec![7; 2 * SHARED_BYTES_MIN]);
+        let other = buffer.to_vec();
+        for (bytes, is_kept) in [(&buffer[30..], true), (&buffer[SHARED_BYTES_MIN..], false), (&other[..], false)] {
+            let shared = RequestBuffer::of(&buffer).share_or_copy(bytes);
+            assert!(*shared == *bytes);
+            assert_eq!(shared.as_ptr() == bytes.as_ptr(), is_kept);
+        }
+    }
+
+    #[test]
+    fn a_change_spares_other_holders_and_never_reveals_bytes_after_the_range() {
+        let sent = SharedBytes { buffer: Arc::new(b"<abc>".to_vec()), range: 1..4 };
+        let mut stored = sent.clone();
+        stored.grow(2, |size| size);
+        stored.make_mut()[0] = b'x';
+        assert_eq!((&*sent, &*stored), (&b"abc"[..], &b"xbc\0\0"[..]));
+    }
+}

@@ -1,0 +1,81 @@
+//! Tests of entries: every part survives every change, and no bytes are read as a pointer.
+
+use super::*;
+
+#[test]
+fn parts_survive_every_change() {
+    let mut entry = Entry::new(b"key", StringValue::Bytes(b"hello"), Encoding::Embstr, None, 7);
+    entry.set_expiry(Some(-5));
+    entry.set_value(StringValue::Int(i64::MIN), Encoding::Int);
+    assert_eq!(entry.view().string().unwrap(), StringValue::Int(i64::MIN));
+    assert_eq!(entry.view().expires_at(), Some(-5));
+    entry.set_value(StringValue::Bytes(b""), Encoding::Embstr);
+    entry.grow_value(100);
+    entry.value_bytes_mut()[99] = b'x';
+    assert_eq!(entry.view().expires_at(), Some(-5));
+    entry.set_expiry(None);
+    let view = entry.view();
+    assert_eq!((view.key(), view.expires_at(), view.access()), (&b"key"[..], None, 7));
+    assert_eq!(view.string().unwrap(), StringValue::Bytes(&[&[0; 99][..], b"x"].concat()));
+    assert_eq!(view.encoding(), Encoding::Raw);
+    assert_eq!(view.size(), HEADER + 3 + 100);
+    entry.free();
+}
+
+#[test]
+fn a_value_that_stays_in_its_size_class_stays_where_it_is() {
+    let mut entry = Entry::new(b"key", StringValue::Bytes(&[1; 40]), Encoding::Embstr, None, 0);
+    let base = entry.0;
+    for length in [34, 49, 40] {
+        entry.set_value(StringValue::Bytes(&vec![2; length]), Encoding::Raw);
+        assert_eq!((entry.0, entry.view().string().unwrap()), (base, StringValue::Bytes(&vec![2; length])));
+    }
+    entry.replace(StringValue::Int(-1), Encoding::Int, Some(i64::MAX), RequestBuffer::NONE);
+    assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (StringValue::Int(-1), Some(i64::MAX)));
+    entry.free();
+}
+
+#[test]
+fn a_string_stays_a_string_whatever_encoding_is_asked_for() {
+    for encoding in [Encoding::Raw, Encoding::Int, Encoding::Embstr, Encoding::Collection] {
+        let mut entry = Entry::new(b"k", StringValue::Bytes(&[0x10; 8]), encoding, None, 0);
+        assert_eq!(entry.view().string().unwrap(), StringValue::Bytes(&[0x10; 8]));
+        entry.overwrite(&[0x20; 8], encoding, 0);
+        assert_eq!(entry.view().string().unwrap(), StringValue::Bytes(&[0x20; 8]));
+        entry.set_value(StringValue::Int(16), encoding);
+        assert_eq!(entry.view().string().unwrap(), StringValue::Int(16));
+        entry.free();
+    }
+}
+
+#[test]
+fn growing_to_a_shorter_length_is_refused_before_anything_changes() {
+    let mut entry = Entry::new(b"k", StringValue::Bytes(&[1; 200]), Encoding::Raw, Some(5), 0);
+    assert!(std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| entry.grow_value(3))).is_err());
+    assert_eq!((entry.view().string().unwrap(), entry.view().expires_at()), (StringValue::Bytes(&[1; 200]), Some(5)));
+    entry.free();
+}
+
+#[test]
+fn a_large_string_stays_in_its_request_buffer_until_a_change_meets_a_reader() {
+    let buffer = std::sync::Arc::new(vec![7; SHARED_BYTES_MIN + 40]);
+    let (value, request) = (StringValue::Bytes(&buffer[30..]), RequestBuffer::of(&buffer));
+    let mut entry = Entry::received(b"k", value, Encoding::Raw, None, 5, &request).under(b"other");
+    entry.set_expiry(Some(9));
+    assert_eq!(entry.view().shared().map(|bytes| bytes.as_ptr()), Some(buffer[30..].as_ptr()));
+    assert!(entry.view().memory() > buffer.len() && !entry.view().is_plain(8));
+    let copy = Entry::copy_of(entry.view(), b"copy", 0);
+    entry.grow_value(SHARED_BYTES_MIN + 12);
+    entry.value_bytes_mut()[0] = 1;
+    assert!(matches!(entry.view().string(), Ok(StringValue::Bytes([1, 7, .., 7, 0, 0]))));
+    assert_eq!((entry.view().expires_at(), entry.view().access(), entry.view().encoding_name()), (Some(9), 5, "raw"));
+    assert!(copy.view().string() == Ok(value));
+    copy.free();
+    for (value, holders) in [(value, 2), (StringValue::Bytes(b"12345678"), 1), (value, 2)] {
+        entry.replace(value, Encoding::Shared, None, &request);
+        assert!(entry.view().string() == Ok(value));
+        assert_eq!(std::sync::Arc::strong_count(&buffer), holders);
+    }
+    entry.free();
+    assert_eq!(std::sync::Arc::strong_count(&buffer), 1);
+}
