@@ -66,21 +66,36 @@ pub struct PeerAddress {
 }
 
 impl Stream {
-    /// Reads the available bytes into the spare capacity of `buffer`, growing it first when there is none, and returns
-    /// how many bytes arrived; 0 is the end of the stream. The capacity is neither zeroed nor copied.
-    #[inline(always)]
-    pub fn poll_read_into(&mut self, cx: &mut Context<'_>, buffer: &mut Vec<u8>) -> Poll<io::Result<usize>> {
+    /// Pending if a read would find nothing, or if the task has used up its turn. Only a plain TCP socket can tell that without
+    /// reading; any other stream is always ready.
+    #[inline]
+    #[cfg_attr(madsim, expect(unused_variables, reason = "a simulated stream is always ready"))]
+    pub fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         #[cfg(not(madsim))]
-        if let Stream::Tcp(stream) = self
-            && buffer.len() < buffer.capacity()
-        {
-            return real::poll_receive(stream, cx, buffer);
+        if let Self::Tcp(stream) = self {
+            return stream.poll_read_ready(cx);
         }
-        self.poll_read_buf(cx, buffer)
+        Poll::Ready(Ok(()))
     }
 
+    /// A cheaper [`Self::poll_read_into`] that never yields while bytes keep coming. The caller must ask
+    /// [`Self::poll_readable`] between two reads, or one peer could keep the core to itself.
+    #[inline(always)]
+    pub fn poll_receive(&mut self, cx: &mut Context<'_>, buffer: &mut Vec<u8>) -> Poll<io::Result<usize>> {
+        #[cfg(not(madsim))]
+        if let Self::Tcp(stream) = self
+            && buffer.len() < buffer.capacity()
+            && let Some(result) = real::receive(stream, buffer)
+        {
+            return Poll::Ready(result);
+        }
+        self.poll_read_into(cx, buffer)
+    }
+
+    /// Reads the available bytes into the spare capacity of `buffer`, growing it first when there is none, and returns
+    /// how many bytes arrived; 0 is the end of the stream. The capacity is neither zeroed nor copied.
     #[inline(never)]
-    fn poll_read_buf(&mut self, cx: &mut Context<'_>, buffer: &mut Vec<u8>) -> Poll<io::Result<usize>> {
+    pub fn poll_read_into(&mut self, cx: &mut Context<'_>, buffer: &mut Vec<u8>) -> Poll<io::Result<usize>> {
         // The future holds two references and no state of its own, so recreating it for each poll costs nothing.
         let read = std::pin::pin!(self.read_buf(buffer));
         read.poll(cx)

@@ -6,10 +6,11 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::pin::Pin;
 use std::sync::OnceLock;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::Duration;
 
 use rustix::buffer::spare_capacity;
+use rustix::io::Errno;
 use rustix::net::{RecvFlags, SendFlags, recv, send};
 use socket2::{Domain, SockAddr, SockRef, Socket, TcpKeepalive, Type};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
@@ -236,24 +237,19 @@ impl Stream {
     }
 }
 
-/// Receives into the spare capacity of `buffer`. The direct system call saves the layers of `AsyncRead` and libc's handling
-/// of thread cancellation, which together cost as much as finding a key.
+/// Receives into the spare capacity of `buffer`; `None` if nothing has arrived. The direct system call saves the layers of
+/// `AsyncRead` and libc's handling of thread cancellation, which together cost as much as finding a key.
 #[inline(always)]
-pub(super) fn poll_receive(stream: &TcpStream, cx: &mut Context<'_>, buffer: &mut Vec<u8>) -> Poll<io::Result<usize>> {
-    loop {
-        ready!(stream.poll_read_ready(cx))?;
-        let mut count = 0;
-        let result = stream.try_io(Interest::READABLE, || {
-            (count, _) = recv(stream, spare_capacity(buffer), RecvFlags::empty())?;
-            // A short read has drained the socket. `WouldBlock` clears its readiness, which saves the call that finds nothing.
-            if count > 0 && buffer.len() < buffer.capacity() { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
-        });
-        match result {
-            _ if count > 0 => return Poll::Ready(Ok(count)),
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {}
-            ended => return Poll::Ready(ended.map(|()| 0)),
-        }
-    }
+pub(super) fn receive(stream: &TcpStream, buffer: &mut Vec<u8>) -> Option<io::Result<usize>> {
+    let mut received = Err(Errno::AGAIN);
+    let _ = stream.try_io(Interest::READABLE, || {
+        received = recv(stream, spare_capacity(buffer), RecvFlags::empty()).map(|(count, _)| count);
+        // A short read has drained the socket too. `WouldBlock` clears its readiness, which saves the call that finds nothing.
+        let is_drained =
+            received.map_or_else(|error| error == Errno::AGAIN, |count| count > 0 && buffer.len() < buffer.capacity());
+        if is_drained { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
+    });
+    (received != Err(Errno::AGAIN)).then(|| Ok(received?))
 }
 
 impl AsyncRead for Stream {

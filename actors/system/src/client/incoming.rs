@@ -132,6 +132,7 @@ impl Incoming {
     }
 
     /// Whether nothing has been received that is not executed.
+    #[inline]
     pub fn is_at_rest(&self) -> bool {
         self.buffer.is_empty() && self.large.is_none() && self.peek().is_none() && self.error.is_none()
     }
@@ -146,12 +147,6 @@ impl Incoming {
     #[inline]
     pub fn advance(&mut self) {
         self.next += 1;
-    }
-
-    /// Whether everything received has been executed.
-    #[inline]
-    pub fn is_used_up(&self) -> bool {
-        self.peek().is_none() && self.start == self.buffer.len()
     }
 
     /// Moves on behind `count` requests.
@@ -191,6 +186,7 @@ impl Incoming {
     }
 
     /// Bytes received but not executed.
+    #[inline]
     pub fn pending_bytes(&self) -> usize {
         match self.peek() {
             Some(prepared) if !prepared.is_aside => self.buffer.len() - prepared.request.start,
@@ -199,12 +195,14 @@ impl Incoming {
     }
 
     /// Bytes of the query buffer as CLIENT LIST has them. When a large argument comes, Redis puts aside what stands before it.
+    #[inline]
     pub fn shown_bytes(&self) -> usize {
         let before = if self.peek().is_none() { self.parser.before_large_argument() } else { None };
         self.buffer.len() - before.map_or(0, |before| (self.start + before).min(self.buffer.len()))
     }
 
     /// Memory that the incoming side holds, in bytes.
+    #[inline]
     pub fn memory(&self) -> usize {
         self.large.as_ref().map_or(0, |large| large.capacity())
             + self.buffer.capacity()
@@ -242,6 +240,7 @@ impl Incoming {
     }
 
     /// How much room the next read should have.
+    #[inline]
     pub fn wanted_room(&self) -> usize {
         self.parser.missing(self.buffer.len() - self.start)
     }

@@ -121,6 +121,19 @@ impl Client {
         Limits { bulk_max, unauthenticated: !self.session.authenticated }
     }
 
+    /// Whether a request is ready to run. Parses the next batch once the last one is done.
+    #[inline]
+    pub(crate) fn has_request(&mut self) -> bool {
+        if self.incoming.is_lent() && self.incoming.peek().is_none() {
+            self.incoming.release();
+            if self.incoming.buffer.is_empty() {
+                return false;
+            }
+            self.parse();
+        }
+        self.incoming.peek().is_some()
+    }
+
     /// Parses the next batch from the read buffer.
     #[inline]
     pub(crate) fn parse(&mut self) {

@@ -35,7 +35,7 @@ bitflags::bitflags! {
 
 impl Client {
     /// The cases that apply now.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn special_cases(&self) -> SpecialCases {
         let (session, store) = (&self.session, &self.node.store);
         let mut cases = SpecialCases::empty();

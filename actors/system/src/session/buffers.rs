@@ -46,15 +46,16 @@ pub(crate) fn lend_buffers(client: &mut Client) {
 }
 
 /// Takes the buffers back from a client that has nothing to execute, and the replies' too if they have been sent.
-#[inline(always)]
+#[inline(never)]
 pub(crate) fn take_buffers_back(client: &mut Client) {
     if !client.incoming.is_lent() || !client.incoming.is_at_rest() {
-        return;
+        return client.publish_input();
     }
     let is_given_back = !client.node.debug.keeps_reply_buffers.load(Relaxed);
     let are_free = (client.reply.is_empty() && is_given_back) || has(Mistake::MixedReplies);
     let replies = if are_free { std::mem::take(client.reply.buffer()) } else { Vec::new() };
     let buffers = Buffers { incoming: std::mem::take(&mut client.incoming), replies };
+    client.publish_input();
     let bytes = buffers.incoming.memory() + buffers.replies.capacity();
     if buffers.incoming.buffer.capacity() >= READ_ROOM && bytes <= POOLED_BYTES_MAX {
         POOL.with_borrow_mut(|pool| {

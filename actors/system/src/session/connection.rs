@@ -61,6 +61,7 @@ pub(crate) async fn serve(
         stream,
         client: Some(client),
         at_end: false,
+        has_read: false,
         out_total: 0,
         is_killed: false,
         has_more: false,
@@ -103,6 +104,8 @@ struct Connection {
     client: Option<Box<Client>>,
     /// The peer has sent everything it will.
     at_end: bool,
+    /// The latest attempt to read brought bytes.
+    has_read: bool,
     out_total: u64,
     /// To be closed as soon as the client is here.
     is_killed: bool,
@@ -136,6 +139,17 @@ enum ConnectionEvent {
     Timeout,
 }
 
+/// How far [`Connection::execute`] has come.
+enum Executed {
+    /// Nothing more can run before the next event.
+    All,
+    UntilClose,
+    /// The core's other tasks should run first.
+    UntilOthersAreDue,
+    /// A command has left something to await.
+    UntilWait,
+}
+
 impl Connection {
     async fn run(&mut self) {
         loop {
@@ -166,8 +180,13 @@ impl Connection {
             if self.is_killed && self.client.is_some() {
                 return;
             }
-            if !self.execute().await {
-                return;
+            loop {
+                match self.execute() {
+                    Executed::All => break,
+                    Executed::UntilClose => return,
+                    Executed::UntilOthersAreDue => core::yield_now().await,
+                    Executed::UntilWait => Box::pin(self.perform_wait()).await,
+                }
             }
             if self.at_end && !self.has_requests_to_run() {
                 Box::pin(self.close_after_replies()).await;
@@ -219,10 +238,9 @@ impl Connection {
         if let Some(messages) = self.shared.inbox.take(cx.waker(), self.client.is_some()) {
             return Poll::Ready(ConnectionEvent::Messages(messages));
         }
-        if self.client.is_none() {
-            return Poll::Pending;
-        }
-        match self.poll_write(cx) {
+        let Some(client) = &self.client else { return Poll::Pending };
+        let has_output = !client.reply.is_empty() || !client.output.holds.is_empty() || client.pending.close.is_some();
+        match if has_output { self.poll_write(cx) } else { Poll::Pending } {
             Poll::Ready(Err(())) => return Poll::Ready(ConnectionEvent::Broken),
             Poll::Ready(Ok(true)) => return Poll::Ready(ConnectionEvent::Finished),
             Poll::Ready(Ok(false)) | Poll::Pending => {}
@@ -259,109 +277,52 @@ impl Connection {
         Poll::Ready(())
     }
 
-    /// Executes everything that can be executed; whether the connection lives on.
-    async fn execute(&mut self) -> bool {
-        if self.client.as_ref().is_some_and(|client| !limits::may_send(&self.node, client)) {
-            return false;
-        }
+    /// Parses and runs batches for as long as that needs no waiting.
+    #[inline(never)]
+    fn execute(&mut self) -> Executed {
         loop {
-            if self.has_more {
-                return true;
+            let Some(client) = self.client.as_deref_mut() else { return Executed::All };
+            if client.pending.close == Some(Close::Now) || !limits::may_send(&self.node, client) {
+                return Executed::UntilClose;
             }
-            let Some(mut client) = self.client.take() else { return true };
-            if client.pending.close == Some(Close::Now) || self.shared.close_asap.load(Relaxed) {
-                self.client = Some(client);
-                return false;
+            if client.pending.wait.is_some() {
+                return Executed::UntilWait;
             }
-            // A command that queued at a busy shard has left what is to be waited for.
-            if let Some(wait) = client.pending.wait.take() {
-                self.client = Some(client);
-                Box::pin(self.perform(wait)).await;
-                continue;
+            if self.has_more || client.pending.close.is_some() {
+                return Executed::All;
             }
-            let retries = client.shards_to_retry().is_some();
-            if client.pending.blocked.is_some() && !retries {
-                self.client = Some(client);
-                return true;
+            if self.shared.close_asap.load(Relaxed) {
+                return Executed::UntilClose;
             }
-            if client.must_pause() && !retries {
-                self.has_more = true;
-                self.client = Some(client);
-                return true;
-            }
-            if !retries && client.incoming.is_lent() && client.incoming.peek().is_none() {
-                client.incoming.release();
-                if !client.incoming.buffer.is_empty() {
-                    client.parse();
+            match client.pending.blocked.as_ref().map(|wait| wait.retries) {
+                Some(true) => {}
+                Some(false) => return Executed::All,
+                None if client.must_pause() => {
+                    self.has_more = true;
+                    return Executed::All;
                 }
-            }
-            if !retries && client.incoming.peek().is_none() {
-                return self.rest(client);
+                None if client.has_request() => {}
+                None => return rest(&self.node, client),
             }
             if client.incoming.peek().is_some_and(|next| client.is_held_back(&client.incoming, next)) {
-                self.client = Some(client);
                 self.wait_for_end_of_pause();
-                return true;
+                return Executed::All;
             }
-            match run_batch(&self.node, client) {
-                Ran::Away => return true,
-                Ran::Busy(mut client) => {
-                    client.end_batch();
-                    self.client = Some(client);
-                    core::yield_now().await;
+            match self.client.take().map(|client| run_batch(&self.node, client)) {
+                None | Some(Ran::Away) => return Executed::All,
+                Some(Ran::Busy(client)) => {
+                    self.client.insert(client).end_batch();
+                    return Executed::UntilOthersAreDue;
                 }
-                Ran::Here(mut client) => {
-                    let wait = client.pending.wait.take();
-                    if client.pending.close == Some(Close::Now) || !limits::may_send(&self.node, &client) {
-                        self.client = Some(client);
-                        return false;
-                    }
-                    let is_closing = client.pending.close.is_some();
-                    if is_closing {
-                        client.incoming.discard();
-                    }
-                    self.has_more = client.is_output_due();
-                    if wait.is_none()
-                        && client.may_continue()
-                        && client.incoming.is_lent()
-                        && client.incoming.is_used_up()
-                    {
-                        client.incoming.release();
-                        return self.rest(client) && !self.shared.close_asap.load(Relaxed);
-                    }
-                    self.client = Some(client);
-                    if let Some(wait) = wait {
-                        Box::pin(self.perform(wait)).await;
-                    }
-                    if is_closing {
-                        return true;
-                    }
-                }
+                Some(Ran::Here(client)) => self.has_more = self.client.insert(client).is_output_due(),
             }
         }
     }
 
-    /// Nothing to execute: reports a protocol error, if that is what ended the stream, and gives the buffer back. Whether the
-    /// connection lives on: its buffers may be too large.
-    #[inline(always)]
-    fn rest(&mut self, mut client: Box<Client>) -> bool {
-        if client.incoming.error.is_some()
-            && let Some(error) = client.incoming.error.take()
-        {
-            if !client.output.mode.is_silent() {
-                client.reply.error(error);
-            }
-            client.pending.close = Some(Close::AfterReply);
-            client.incoming.discard();
+    async fn perform_wait(&mut self) {
+        if let Some(wait) = self.client.as_mut().and_then(|client| client.pending.wait.take()) {
+            self.perform(wait).await;
         }
-        // Where all of them is counted, it is counted at rest. Otherwise they stay until it turns out that nothing more has come.
-        if limits::counts_all(&client) || client.incoming.memory() > BUFFERS_KEPT {
-            take_buffers_back(&mut client);
-        }
-        client.publish_input();
-        let may_stay = limits::check_buffers(&self.node, &mut client);
-        self.client = Some(client);
-        may_stay
     }
 
     /// The next request is held back: the connection stays where it is reached by messages and can send.
@@ -372,4 +333,23 @@ impl Connection {
             self.pause = Some(Box::pin(async move { node.store.pause.over().await }));
         }
     }
+}
+
+/// Nothing is left to execute. Reports a protocol error, if that ended the input, and checks the size of the buffers.
+#[inline]
+fn rest(node: &Node, client: &mut Client) -> Executed {
+    if let Some(error) = client.incoming.error {
+        if !client.output.mode.is_silent() {
+            client.reply.error(error);
+        }
+        client.pending.close = Some(Close::AfterReply);
+        client.incoming.discard();
+    }
+    // Under `maxmemory-clients` an idle client is measured without buffers. Otherwise they stay until a read finds nothing.
+    if limits::counts_all(client) || client.incoming.memory() > BUFFERS_KEPT {
+        take_buffers_back(client);
+    } else {
+        client.publish_input();
+    }
+    if limits::check_buffers(node, client) { Executed::All } else { Executed::UntilClose }
 }

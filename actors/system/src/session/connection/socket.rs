@@ -25,6 +25,7 @@ const REPLY_KEPT: usize = 64 * 1024;
 
 /// Makes room for a read of about `least` bytes. A large argument gets little more room than it needs, so that its buffer can
 /// become the stored value. Memory stays proportional to what has arrived.
+#[inline]
 fn make_room(buffer: &mut Vec<u8>, missing: usize, least: usize) {
     let free = buffer.capacity() - buffer.len();
     if missing > least {
@@ -41,7 +42,7 @@ fn make_room(buffer: &mut Vec<u8>, missing: usize, least: usize) {
 
 impl Connection {
     /// Sends what may be sent. Ready with `true` when everything has gone and the connection is to close.
-    #[inline(always)]
+    #[inline(never)]
     pub(super) fn poll_write(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, ()>> {
         loop {
             let client = self.client.as_mut().expect("the caller has looked");
@@ -73,6 +74,9 @@ impl Connection {
                         *client.reply.buffer() = Vec::new();
                     }
                     client.publish_output();
+                    if client.reply.is_empty() && client.output.holds.is_empty() {
+                        return Poll::Ready(Ok(client.pending.close.is_some()));
+                    }
                 }
                 Poll::Ready(_) => return Poll::Ready(Err(())),
             }
@@ -81,6 +85,17 @@ impl Connection {
 
     #[inline(always)]
     pub(super) fn poll_read(&mut self, cx: &mut Context<'_>) -> Poll<ConnectionEvent> {
+        if std::mem::take(&mut self.has_read) && self.stream.poll_readable(cx).is_pending() {
+            if let Some(client) = &mut self.client {
+                take_buffers_back(client);
+            }
+            return Poll::Pending;
+        }
+        self.poll_receive(cx)
+    }
+
+    #[inline(never)]
+    fn poll_receive(&mut self, cx: &mut Context<'_>) -> Poll<ConnectionEvent> {
         let client = self.client.as_mut().expect("the caller has looked");
         if client.pending.close.is_some() || self.at_end {
             return Poll::Pending;
@@ -107,10 +122,9 @@ impl Connection {
         let incoming = &mut *client.incoming;
         let missing = incoming.wanted_room();
         make_room(&mut incoming.buffer, missing, least);
-        match self.stream.poll_read_into(cx, &mut incoming.buffer) {
+        match self.stream.poll_receive(cx, &mut incoming.buffer) {
             Poll::Pending => {
                 take_buffers_back(client);
-                client.publish_input();
                 Poll::Pending
             }
             // While the disk takes no writes, replies may wait for ever, and clients that give up must not pile up.
@@ -120,6 +134,7 @@ impl Connection {
             }
             Poll::Ready(Ok(0)) | Poll::Ready(Err(_)) => Poll::Ready(ConnectionEvent::Broken),
             Poll::Ready(Ok(count)) => {
+                self.has_read = true;
                 self.node.stats.total_net_input_bytes.add(count as u64);
                 self.node.stats.total_reads_processed.add(1);
                 // Nobody else counts here.
