@@ -117,11 +117,20 @@ impl ReplicationGroup {
             if all.iter().all(|seen| is_level(seen) && seen.field("master_link_status") != "down") {
                 let held: BTreeSet<u64> = all[self.primary].numbers().collect();
                 self.require(promised.is_subset(&held), "an acknowledged write was lost");
-                return all.iter().filter_map(|seen| seen.field("sync_full").parse::<u64>().ok()).sum();
+                // A whole sync may have passed between two of those readings, so the count needs its own.
+                return self.count_full_syncs().await;
             }
         }
         self.history.find(Finding::Stuck, "the nodes do not reach the same offset".into());
         0
+    }
+
+    async fn count_full_syncs(&mut self) -> u64 {
+        let mut count = 0;
+        for node in 0..self.members.len() {
+            count += self.observe(node).await.field("sync_full").parse().unwrap_or(0);
+        }
+        count
     }
 
     /// Asks the empty primary as Redis 7.0 would, and again when a hash has expiring fields.
