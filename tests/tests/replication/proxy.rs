@@ -3,11 +3,18 @@
 use simurgh_tests::random::TestRandom;
 use std::io::{Read, Write};
 use std::net::{Shutdown, SocketAddr, TcpListener, TcpStream};
-use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
+use std::sync::{Arc, Mutex};
 
 /// The replies of a handshake fit into this, so every cut falls into the stream.
 const HANDSHAKE_BYTES: u64 = 200;
+
+/// How the last link began, and how many before it began the same way.
+#[derive(Default)]
+struct LinkProgress {
+    start: Vec<u8>,
+    repeats: u32,
+}
 
 pub struct CuttingProxy {
     pub port: u16,
@@ -16,17 +23,24 @@ pub struct CuttingProxy {
 }
 
 impl CuttingProxy {
-    /// A link is cut within `span` bytes. Some links last much longer, so that large commands get through.
+    /// A link is cut within `span` bytes. The span grows while the replica makes no progress, so large commands get through.
     pub fn start(primary: SocketAddr, span: u64) -> Self {
         let (listener, cuts) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::new(AtomicU64::new(0)));
         let proxy = Self { port: listener.local_addr().unwrap().port(), cuts: cuts.clone() };
         std::thread::spawn(move || {
             let mut random = TestRandom::new(span);
+            let progress = Arc::new(Mutex::new(LinkProgress::default()));
             for replica in listener.incoming().flatten() {
-                let span = if random.one_in(4) { span * 8 } else { span };
-                let (budget, cuts) = (HANDSHAKE_BYTES + random.below(span), cuts.clone());
+                let span = span << (2 * progress.lock().unwrap().repeats).min(20);
+                let (budget, cuts, progress) = (HANDSHAKE_BYTES + random.below(span), cuts.clone(), progress.clone());
                 std::thread::spawn(move || {
-                    let _ = forward(&replica, primary, budget as usize, &cuts);
+                    if let Ok(start) = forward(&replica, primary, budget as usize, &cuts) {
+                        let mut progress = progress.lock().unwrap();
+                        *progress = LinkProgress {
+                            repeats: if start == progress.start { progress.repeats + 1 } else { 0 },
+                            start,
+                        };
+                    }
                     let _ = replica.shutdown(Shutdown::Both);
                 });
             }
@@ -35,7 +49,13 @@ impl CuttingProxy {
     }
 }
 
-fn forward(mut replica: &TcpStream, primary: SocketAddr, mut budget: usize, cuts: &AtomicU64) -> std::io::Result<()> {
+/// Returns the first bytes that the primary sent.
+fn forward(
+    mut replica: &TcpStream,
+    primary: SocketAddr,
+    mut budget: usize,
+    cuts: &AtomicU64,
+) -> std::io::Result<Vec<u8>> {
     let mut primary = TcpStream::connect(primary)?;
     replica.set_nodelay(true)?;
     primary.set_nodelay(true)?;
@@ -44,16 +64,17 @@ fn forward(mut replica: &TcpStream, primary: SocketAddr, mut budget: usize, cuts
         let _ = std::io::copy(&mut from, &mut to);
         to.shutdown(Shutdown::Both)
     });
-    let mut buffer = vec![0; 64 << 10];
+    let (mut buffer, mut start) = (vec![0; 64 << 10], Vec::new());
     while let count @ 1.. = primary.read(&mut buffer)? {
+        start.extend_from_slice(&buffer[..count.min(HANDSHAKE_BYTES as usize - start.len())]);
         if cuts.load(SeqCst) > 0 {
             if count > budget {
                 let _ = cuts.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1));
-                return replica.write_all(&buffer[..budget]);
+                return replica.write_all(&buffer[..budget]).map(|()| start);
             }
             budget -= count;
         }
         replica.write_all(&buffer[..count])?;
     }
-    Ok(())
+    Ok(start)
 }

@@ -60,8 +60,10 @@ fn sentinel_fails_over_on_request_and_after_a_kill() {
     await_replicas(&mut peers);
     let mut sentinels = ["redis-7.0", "redis-8.8", "redis-8.8"].map(|program| start_sentinel(program, &peers[0]));
     for round in 0..rounds(2) {
+        // The address changes when a Sentinel has ended its failover. Overlapping failovers can leave Sentinels disagreeing.
+        let settled = format!("address={},slaves=2,sentinels=3", peers[0].server.address);
         for (_, client) in &mut sentinels {
-            wait_until("Sentinel knows its peers", || ask(client, "INFO sentinel").contains("slaves=2,sentinels=3"));
+            wait_until("Sentinel knows its peers", || ask(client, "INFO sentinel").contains(&settled));
         }
         assert_eq!([peers[0].ask("INCR n"), peers[0].ask("WAIT 2 0")], [(round + 1).to_string(), "2".into()]);
         peers.iter_mut().for_each(|peer| drop(peer.ask("CONFIG RESETSTAT")));
