@@ -30,7 +30,7 @@ const NO_DEFRAG: &str = "memory is not defragmented";
 const NO_RDMA: &str = "RDMA is not supported";
 const NO_MPTCP: &str = "connections use ordinary TCP";
 const NO_FORK: &str = "there is no child process";
-const ALWAYS_LAZY: &str = "large values are always freed off the path of commands";
+const ALWAYS_LAZY: &str = "large values are always freed in the background";
 const USE_TASKSET: &str = "threads are not bound to cores; start the server under taskset or a cpuset";
 const COPIES: &str = "a value is always copied into its reply";
 
@@ -120,7 +120,7 @@ rows! {
     ProtoMaxBulkLen => memory("proto-max-bulk-len", "512mb", Bounds::new(1 << 20, i64::MAX));
     /// How much of an unfinished request a client may have outstanding.
     ClientQueryBufferLimit => memory("client-query-buffer-limit", "1gb", Bounds::unsigned(1 << 20, i64::MAX));
-    /// How much output may wait for a client before it is cut: class (normal, replica, pubsub), hard limit, soft limit, seconds.
+    /// How much output may wait for a client before it is disconnected: class (normal, replica, pubsub), hard limit, soft limit, seconds.
     ClientOutputBufferLimit => special("client-output-buffer-limit", "normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60", ConfigKind::OutputLimits).effect(ConfigEffect::LimitClients);
     /// The mark of sockets, for packet filters.
     SocketMarkId => integer("socket-mark-id", "0", Bounds::unsigned(0, u32::MAX as i64)).start_only().refused("sockets are not marked; set it to 0 and filter packets by port, user or cgroup");
@@ -164,15 +164,15 @@ rows! {
     Dir => text("dir", "./").protected().effect(ConfigEffect::MoveData);
     /// Go to the background, unless systemd supervises the server. The pid file then defaults to `/var/run/redis.pid`.
     Daemonize => switch("daemonize", "no").start_only();
-    /// The service manager that is told when the server is ready; `upstart` is refused.
+    /// The service manager to notify when the server is ready; `upstart` is refused.
     Supervised => choice("supervised", "no", SUPERVISORS).start_only();
-    /// A file that holds the number of the process while it runs, relative to `dir`.
+    /// A file that holds the process id while the server runs, relative to `dir`.
     PidFile => text("pidfile", "").start_only();
     /// How much is logged: `debug`, `verbose`, `notice`, `warning` or `nothing`.
     LogLevel => choice("loglevel", "notice", LOG_LEVELS).effect(ConfigEffect::SetLogLevel);
     /// The file that the log is written to, relative to `dir`; empty means standard output. It is created again after `mv`.
     LogFile => text("logfile", "").start_only();
-    /// How a line of the log looks: `text` for people or `json` for machines.
+    /// The format of log lines.
     LogFormat => choice("log-format", "text", LOG_FORMATS).own_start_only();
     /// How a time looks in the log.
     LogTimestampFormat => choice("log-timestamp-format", "legacy", &["legacy", "iso8601", "milliseconds"]).no_meaning("the log writes ISO 8601 times");
@@ -233,9 +233,9 @@ rows! {
 
     /// The password of the default user; empty asks for none.
     RequirePass => text("requirepass", "").secret();
-    /// Who may use DEBUG: `no`, `yes`, or only connections from this machine (`local`).
+    /// The connections that may use DEBUG: `no`, `yes`, or only connections from this machine (`local`).
     EnableDebugCommand => choice("enable-debug-command", "no", PERMISSIONS).start_only();
-    /// Who may set protected keys by CONFIG SET: `no`, `yes` or `local`.
+    /// The connections that may set protected keys by CONFIG SET: `no`, `yes` or `local`.
     EnableProtectedConfigs => choice("enable-protected-configs", "no", PERMISSIONS).start_only();
     /// The connections that may load modules.
     EnableModuleCommand => choice("enable-module-command", "no", PERMISSIONS).start_only().no_meaning("there are no modules");
@@ -266,7 +266,7 @@ rows! {
 
     /// How much memory the data may use; 0 means no limit.
     MaxMemory => memory("maxmemory", "0", SIZE).effect(ConfigEffect::LimitClients);
-    /// What goes when the memory is used up.
+    /// The keys to evict when memory is full.
     MaxMemoryPolicy => choice("maxmemory-policy", "noeviction", POLICIES);
     /// How many keys are compared to find one to evict.
     MaxMemorySamples => integer("maxmemory-samples", "5", Bounds::new(1, 64));
@@ -321,7 +321,7 @@ rows! {
     AppendFileName => special("appendfilename", "appendonly.aof", ConfigKind::Text(TextRule::FileName)).start_only();
     /// The folder of the append-only files, below dir.
     AppendDirName => special("appenddirname", "appendonlydir", ConfigKind::Text(TextRule::FolderName)).start_only();
-    /// Start although the end of the append-only file is cut, and cut it off.
+    /// Start even if the append-only file ends in an incomplete record, and cut that record off.
     AofLoadTruncated => switch("aof-load-truncated", "yes");
     /// Begin a rewritten append-only file with a snapshot.
     AofUseRdbPreamble => switch("aof-use-rdb-preamble", "yes");

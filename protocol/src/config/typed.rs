@@ -411,7 +411,7 @@ chosen! {
 }
 
 chosen! {
-    /// The service manager that is told when the server is ready.
+    /// The service manager to notify when the server is ready.
     Supervised by SUPERVISORS: [Upstart, Systemd, Auto, No] {
         /// By stopping itself.
         Upstart,

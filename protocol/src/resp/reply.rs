@@ -1,8 +1,7 @@
 //! The reply writer: appends RESP2 or RESP3 straight to the connection's output buffer.
 //!
-//! A handler says what it means (`map`, `null`, `double`), and the writer picks the form for the protocol the client chose
-//! with `HELLO`. Error and status lines are cleaned of bytes that would end them early, so that whatever a handler puts into
-//! one, the number of replies stays the number of requests (CVE-2025-67733).
+//! A handler writes types (`map`, `null`, `double`), and the writer picks their form for the client's protocol. Line
+//! ends are removed from error and status lines, so that one reply can never become two (CVE-2025-67733).
 
 use crate::shared_bytes::SharedBytes;
 use std::collections::VecDeque;
@@ -12,7 +11,7 @@ mod attachments;
 /// The version a client chose with `HELLO`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Protocol {
-    /// What every connection starts with.
+    /// The protocol of a new connection.
     Resp2,
     /// With maps, sets, doubles, booleans, nulls and pushes.
     Resp3,
@@ -23,7 +22,7 @@ pub enum Protocol {
 pub struct Reply {
     out: Vec<u8>,
     protocol: Protocol,
-    /// Length from which on nobody will get it.
+    /// The length beyond which the output will be discarded.
     end: usize,
     is_stopped: bool,
     /// Large strings that are sent from their own buffers, each with the offset in `out` that it precedes.
@@ -53,7 +52,7 @@ impl Reply {
         }
     }
 
-    /// Whoever the replies are for is given up once they are longer than `end`: what would go on for very long may stop there.
+    /// Sets the length at which the client will be disconnected, so that a very long reply can stop early.
     pub fn give_up_at(&mut self, end: usize) {
         self.end = end;
     }
@@ -88,7 +87,7 @@ impl Reply {
         self.protocol = protocol;
     }
 
-    /// What has been written.
+    /// The bytes written so far.
     #[must_use]
     pub fn bytes(&self) -> &[u8] {
         &self.out
@@ -99,7 +98,7 @@ impl Reply {
         &mut self.out
     }
 
-    /// Length in bytes of what has been written.
+    /// The number of bytes written.
     #[must_use]
     pub fn len(&self) -> usize {
         self.out.len()

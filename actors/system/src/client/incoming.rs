@@ -1,7 +1,7 @@
 //! A connection's incoming side: the read buffer, and the requests parsed from it but not yet executed.
 //!
-//! A batch is parsed as a whole before any of it runs, so that keys can be hashed and their memory fetched ahead. Inline
-//! requests are rewritten as multibulk ones into a buffer beside, so that everything behind sees one form.
+//! A whole batch is parsed before it runs, so that its keys can be hashed and prefetched. Inline requests are rewritten
+//! as multibulk in a second buffer, so later stages see one form.
 
 use crate::shards::placement::{Placement, place_key, place_request};
 use simurgh_protocol::command::{Command, CommandTraits, DataCommand, Lookup, check_arity, lookup};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 const BATCH_MAX: usize = 128;
 /// Before AUTH, requests are parsed one at a time: the limits for the next depend on whether this one signs in.
 const BATCH_UNAUTHENTICATED: usize = 1;
-/// So many keys of a batch are fetched ahead: what was asked for must still be in the cache when its turn comes.
+/// The most keys to prefetch. More would leave the cache before they are used.
 const AHEAD_MAX: usize = 256;
 
 /// A parsed request and what could be found out about it without its shard.
@@ -24,7 +24,7 @@ pub(crate) struct Prepared {
     pub request: Request,
     /// Its bytes are in `large` if that is set, or else in `inline`, and not in the read buffer.
     is_aside: bool,
-    /// It runs a script.
+    /// The request runs a script.
     pub is_script: bool,
     pub found: Lookup,
     /// The command, if it can take the short path: a data command in the encoder's form, with the right number of
@@ -36,7 +36,7 @@ pub(crate) struct Prepared {
 /// The incoming side.
 #[derive(Debug, Default)]
 pub(crate) struct Incoming {
-    /// What was received and not yet released.
+    /// Received bytes that are not released yet.
     pub buffer: Vec<u8>,
     /// Where the next request begins.
     start: usize,
@@ -46,17 +46,17 @@ pub(crate) struct Incoming {
     /// The former read buffer, while its batch with a large argument runs (`large.rs`).
     large: Option<Arc<Vec<u8>>>,
     requests: Vec<Prepared>,
-    /// The hashes of the keys that the requests name, wherever they stand: their memory is fetched ahead.
+    /// The hashes of all keys in the batch, for prefetching.
     ahead: Vec<u64>,
     /// The next request to be executed.
     next: usize,
     /// The heads of the two latest plain commands with one key. A request with such a head needs no lookup.
     recent: [Option<(RequestHead, DataCommand)>; 2],
-    /// What ended the stream, to be reported once everything before it has been executed.
+    /// A protocol error, reported after the requests before it have run.
     pub error: Option<ProtocolError>,
 }
 
-/// The incoming side while a client has one; one at rest has none, and it reads as empty. A word, so that it is cheap to hand on.
+/// The input buffers of an active client. An idle client has none, which reads as empty. Boxed, so that moving it is cheap.
 #[derive(Debug, Default)]
 pub(crate) struct LentIncoming(Option<Box<Incoming>>);
 
@@ -121,7 +121,7 @@ impl Incoming {
         }
     }
 
-    /// Gives those requests all shards that `is_wide` says need them.
+    /// Assigns all shards to the requests that `is_wide` selects.
     pub fn widen(&mut self, layout: &Layout, is_wide: impl Fn(&Args<'_>) -> bool) {
         for at in self.next..self.requests.len() {
             let prepared = self.requests[at];
@@ -131,7 +131,7 @@ impl Incoming {
         }
     }
 
-    /// Whether nothing has been received that is not executed.
+    /// Whether all received input has been executed.
     #[inline]
     pub fn is_at_rest(&self) -> bool {
         self.buffer.is_empty() && self.large.is_none() && self.peek().is_none() && self.error.is_none()
@@ -143,7 +143,7 @@ impl Incoming {
         self.next == 0 && self.requests.len() > 1
     }
 
-    /// Moves on behind the next request.
+    /// Advances past the next request.
     #[inline]
     pub fn advance(&mut self) {
         self.next += 1;
@@ -194,7 +194,7 @@ impl Incoming {
         }
     }
 
-    /// Bytes of the query buffer as CLIENT LIST has them. When a large argument comes, Redis puts aside what stands before it.
+    /// The query buffer's size for CLIENT LIST. Like Redis, it excludes the bytes before a large argument.
     #[inline]
     pub fn shown_bytes(&self) -> usize {
         let before = if self.peek().is_none() { self.parser.before_large_argument() } else { None };
@@ -210,7 +210,7 @@ impl Incoming {
             + self.ranges.capacity() * size_of::<Range>()
     }
 
-    /// Releases what has been executed. Only between batches.
+    /// Frees the bytes of executed requests. Call it only between batches.
     #[inline(always)]
     pub fn release(&mut self) {
         debug_assert!(self.next >= self.requests.len());

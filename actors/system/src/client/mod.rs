@@ -153,7 +153,7 @@ impl Client {
         }
     }
 
-    /// Looks whether there is a newer configuration.
+    /// Adopts a newer configuration, if there is one.
     #[inline]
     pub(crate) fn refresh(&mut self) {
         let generation = self.node.configuration.generation();

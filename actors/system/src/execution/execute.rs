@@ -151,7 +151,7 @@ impl Client {
         self.called(command, args, sizes, time::ticks_to_ns(started, self.batch.ticks), succeeded);
     }
 
-    /// How commands that run now treat what has expired.
+    /// Sets how the next commands treat expired keys.
     #[inline]
     pub(crate) fn choose_expiry(&mut self) {
         // A replica leaves expiry to its primary, as an import does to its source.
@@ -163,7 +163,7 @@ impl Client {
             (keeps_expired, is_importing, shows_expired);
     }
 
-    /// Gives a command what it may use.
+    /// Builds the context for a data command.
     pub fn with_context<R>(
         &mut self,
         shards: &mut dyn Shards,

@@ -71,7 +71,7 @@ pub(crate) async fn serve(
         ended_wait: None,
         early: Vec::new(),
     };
-    // Gone before its socket is, so that whoever sees the end finds no trace of it.
+    // Unregisters before the socket closes, so a peer that sees the close finds the client unlisted.
     let registered = Registered { node: connection.node.clone(), shared: connection.shared.clone() };
     connection.run().await;
     if let Some(mut client) = connection.client.take() {
@@ -93,37 +93,37 @@ async fn leave_shards(node: &Node, mut client: Box<Client>) {
     }
 }
 
-/// Something that is ready later.
+/// A boxed timer future.
 type Timer = Pin<Box<dyn Future<Output = ()> + Send>>;
 
 struct Connection {
     node: Arc<Node>,
     shared: Arc<ClientShared>,
     stream: Stream,
-    /// Away while it is in the queue of a shard.
+    /// `None` while the client is queued at a shard.
     client: Option<Box<Client>>,
-    /// The peer has sent everything it will.
+    /// The peer has closed its sending side.
     at_end: bool,
     /// The latest attempt to read brought bytes.
     has_read: bool,
     out_total: u64,
     /// To be closed as soon as the client is here.
     is_killed: bool,
-    /// Execution has stopped until what waits has been sent.
+    /// Execution is paused until pending output is sent.
     has_more: bool,
     /// The end of the pause that the next request waits for.
     pause: Option<Timer>,
     /// The time at which the client gives up waiting for a key, and the timer for it.
     timeout: Option<(i64, Timer)>,
-    /// The end of a rest from reading, which the disk needs.
+    /// The end of a pause in reading while the disk catches up.
     rest: Option<Timer>,
-    /// A wait that has ended and lies with its shards still.
+    /// An ended wait that is still queued in its shards.
     ended_wait: Option<Arc<Waiter>>,
     /// Messages about the client's wait that came while it was away.
     early: Vec<ConnectionMessage>,
 }
 
-/// What a connection has waited for.
+/// The event that woke a connection.
 enum ConnectionEvent {
     /// Bytes were read.
     Read,
@@ -133,7 +133,7 @@ enum ConnectionEvent {
     Broken,
     /// Everything has been sent and the connection is to close.
     Finished,
-    /// What execution had stopped for is over.
+    /// Execution may continue.
     Resume,
     /// The client has waited for a key for as long as it wanted to.
     Timeout,
@@ -176,7 +176,7 @@ impl Connection {
             if let Some(waiter) = self.ended_wait.take() {
                 self.node.forget_waiter(&waiter).await;
             }
-            // A client that is away is waited for: its watches are to be ended.
+            // Wait for a queued client to return, because its watches must be ended.
             if self.is_killed && self.client.is_some() {
                 return;
             }
@@ -210,7 +210,7 @@ impl Connection {
         }
     }
 
-    /// Takes a message. What its client's wait has come to is kept for a client that is away, to try again by itself say.
+    /// Handles a message. The result of a wait is kept while the client is away, for example during a retry.
     fn accept(&mut self, message: ConnectionMessage) {
         match (message, &mut self.client) {
             (ConnectionMessage::Back(job), _) => {
@@ -325,7 +325,7 @@ impl Connection {
         }
     }
 
-    /// The next request is held back: the connection stays where it is reached by messages and can send.
+    /// Waits for the end of a pause, while still receiving messages and sending replies.
     fn wait_for_end_of_pause(&mut self) {
         if self.pause.is_none() {
             let node = self.node.clone();

@@ -90,7 +90,7 @@ pub(crate) struct Loader<'a> {
     told_ns: u64,
     /// Keys that expired before this time are left out. Not set for a base, because later records may use them.
     pub expired_before_ms: Option<i64>,
-    /// What comes before the next file.
+    /// The file that the next one must continue.
     before: PrecedingFile,
     /// Length and checksum of the current file so far.
     read: FileChecksum,

@@ -56,7 +56,7 @@ impl Connection {
                 continue;
             }
             if client.takes_leave_with(sendable) {
-                // Whoever has the last reply finds no trace of its client, on whichever core.
+                // Unregister first, so that the client is unlisted on every core once its last reply arrives.
                 self.node.forget_client(&self.shared);
             }
             match client.poll_send(&mut self.stream, cx, sendable) {
@@ -101,7 +101,7 @@ impl Connection {
             return Poll::Pending;
         }
         if self.node.store.is_congested() {
-            // Nobody tells when that is over: it is looked at again after a moment.
+            // No event marks the end of congestion, so poll.
             let rest = self.rest.get_or_insert_with(|| Box::pin(time::sleep(CONGESTED)));
             if rest.as_mut().poll(cx).is_ready() {
                 self.rest = None;
@@ -162,7 +162,7 @@ mod tests {
             buffer.resize(come + read, b'v');
         }
         assert_eq!(buffer.capacity(), length + OPTIONS_ROOM);
-        // Who announces much is not believed before it comes.
+        // An announced length must not reserve memory before its bytes arrive.
         let mut buffer = vec![b'v'; LEAST];
         make_room(&mut buffer, 500 << 20, LEAST);
         assert!(buffer.capacity() <= LEAST + READ_ROOM_MAX);
