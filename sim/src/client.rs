@@ -5,7 +5,7 @@ use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use simurgh_kernel::net::{ReadExt, Stream, WriteExt, connect_tcp};
+use simurgh_kernel::net::{NetStream, ReadExt, WriteExt, connect_tcp};
 use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::{Value, decode};
 use simurgh_protocol::resp::encode_command;
@@ -27,7 +27,7 @@ pub struct SimClient {
     address: SocketAddr,
     /// Selected on every connection.
     database: u64,
-    stream: Option<Stream>,
+    stream: Option<NetStream>,
     incoming: Vec<u8>,
     /// Requests that were sent and not answered.
     under_way: u64,
@@ -170,12 +170,12 @@ impl SimClient {
 
 /// Whether a fault keeps everything from being delivered, which only the simulated network can tell.
 #[cfg(madsim)]
-fn is_silent(stream: &Stream) -> bool {
+fn is_silent(stream: &NetStream) -> bool {
     stream.is_silent()
 }
 
 #[cfg(not(madsim))]
-fn is_silent(_stream: &Stream) -> bool {
+fn is_silent(_stream: &NetStream) -> bool {
     false
 }
 

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! # GETSET: the old string out, the new one in.       a comment
-//! @oracle redis-8.10                                  who was asked, when it is not redis-8.2
+//! @oracle redis-8.10                                  the recorded server, if not redis-8.2
 //! @options --maxclients 5                             how the server is started, when that matters
 //!
 //! == replaces a string                                a case: an empty server, new connections

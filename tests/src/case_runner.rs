@@ -1,8 +1,8 @@
 //! Runs cases over sockets, in RESP2 and RESP3, and records a server's replies in the case file.
 
 use crate::case_file::{CaseAction, CaseArgument, CaseFile, CaseOutcome, CaseStep, RecordedCase};
-use crate::client::Client;
-use crate::resp::{self, Value};
+use crate::client::TestClient;
+use crate::resp::{self, RespValue};
 use crate::text::show;
 use anyhow::{Context, Result, bail};
 use std::collections::BTreeMap;
@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 #[derive(Clone, Debug, PartialEq)]
 pub enum Observed {
     /// A reply.
-    Reply(Value),
+    Reply(RespValue),
     /// The connection was closed.
     Closed,
     /// Nothing was read, as the case says.
@@ -133,15 +133,15 @@ const BLOCKING_MAX: Duration = Duration::from_secs(10);
 struct CaseRun {
     resp: u8,
     /// A connection of its own for looking at the server.
-    observer: Client,
-    clients: BTreeMap<String, Client>,
+    observer: TestClient,
+    clients: BTreeMap<String, TestClient>,
     kept: BTreeMap<String, Vec<u8>>,
 }
 
 impl CaseRun {
     /// Empties the server and connects every client of the case, so that no step has a connection as a side effect.
     fn begin(address: SocketAddr, file: &CaseFile, case: &RecordedCase, resp: u8) -> Result<Self> {
-        let mut first = Client::connect(address)?;
+        let mut first = TestClient::connect(address)?;
         if let Some(password) = file.password() {
             first.ask(&["AUTH", password])?;
         }
@@ -149,7 +149,7 @@ impl CaseRun {
         let mut clients = BTreeMap::new();
         for step in &case.steps {
             if !clients.contains_key(&step.client) {
-                clients.insert(step.client.clone(), Client::connect_as(address, resp)?);
+                clients.insert(step.client.clone(), TestClient::connect_as(address, resp)?);
             }
         }
         Ok(CaseRun { resp, observer: first, clients, kept: BTreeMap::new() })
@@ -220,10 +220,10 @@ impl CaseRun {
     }
 }
 
-fn text_of(value: &Value) -> Vec<u8> {
+fn text_of(value: &RespValue) -> Vec<u8> {
     match value {
-        Value::Bulk(text) | Value::Simple(text) | Value::Verbatim(text) => text.clone(),
-        Value::Integer(number) => number.to_string().into_bytes(),
+        RespValue::Bulk(text) | RespValue::Simple(text) | RespValue::Verbatim(text) => text.clone(),
+        RespValue::Integer(number) => number.to_string().into_bytes(),
         other => show(other).into_bytes(),
     }
 }

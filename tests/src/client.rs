@@ -1,6 +1,6 @@
 //! A blocking client that keeps the bytes of each reply, for comparing servers to the byte.
 
-use crate::resp::{self, Value};
+use crate::resp::{self, RespValue};
 use anyhow::{Context, Result, bail};
 use std::io::{ErrorKind, Read, Write};
 use std::net::{SocketAddr, TcpStream};
@@ -11,7 +11,7 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// One connection.
 #[derive(Debug)]
-pub struct Client {
+pub struct TestClient {
     stream: TcpStream,
     unread: Vec<u8>,
 }
@@ -20,26 +20,26 @@ pub struct Client {
 #[derive(Clone, Debug, PartialEq)]
 pub struct WireReply {
     /// What it means.
-    pub value: Value,
+    pub value: RespValue,
     /// What was on the wire.
     pub bytes: Vec<u8>,
 }
 
-impl Client {
+impl TestClient {
     /// Connects in RESP2.
     pub fn connect(address: SocketAddr) -> Result<Self> {
         let stream = TcpStream::connect(address).with_context(|| format!("no server at {address}"))?;
         stream.set_nodelay(true)?;
         stream.set_read_timeout(Some(REPLY_TIMEOUT))?;
-        Ok(Client { stream, unread: Vec::new() })
+        Ok(TestClient { stream, unread: Vec::new() })
     }
 
     /// Connects and speaks `resp`, 2 or 3, without a trace in the replies.
     pub fn connect_as(address: SocketAddr, resp: u8) -> Result<Self> {
-        let mut client = Client::connect(address)?;
+        let mut client = TestClient::connect(address)?;
         if resp == 3 {
             match client.ask(&["HELLO", "3"])? {
-                Value::Map(_) => {}
+                RespValue::Map(_) => {}
                 other => bail!("HELLO 3 answered {other:?}"),
             }
         }
@@ -52,7 +52,7 @@ impl Client {
     }
 
     /// Sends one request and reads its reply.
-    pub fn ask<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<Value> {
+    pub fn ask<A: AsRef<[u8]>>(&mut self, arguments: &[A]) -> Result<RespValue> {
         let mut request = Vec::new();
         resp::write_request(&mut request, arguments);
         self.send(&request)?;

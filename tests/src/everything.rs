@@ -3,8 +3,8 @@
 //! The data is written by commands, so each server encodes it in its own way. [`VARIANTS`] changes the encoding
 //! thresholds to get different files.
 
-use crate::client::Client;
-use crate::resp::Value;
+use crate::client::TestClient;
+use crate::resp::RespValue;
 use anyhow::{Result, bail};
 use std::collections::BTreeMap;
 
@@ -54,7 +54,7 @@ impl Abilities {
 }
 
 /// Fills the server.
-pub fn fill(client: &mut Client, abilities: Abilities) -> Result<()> {
+pub fn fill(client: &mut TestClient, abilities: Abilities) -> Result<()> {
     for database in ["0", "3", "15"] {
         ask(client, &["SELECT", database])?;
         strings(client)?;
@@ -73,9 +73,9 @@ pub fn fill(client: &mut Client, abilities: Abilities) -> Result<()> {
 }
 
 /// A request that must not be answered with an error.
-pub fn ask<A: AsRef<[u8]>>(client: &mut Client, words: &[A]) -> Result<Value> {
+pub fn ask<A: AsRef<[u8]>>(client: &mut TestClient, words: &[A]) -> Result<RespValue> {
     match client.ask(words)? {
-        Value::Error(text) => {
+        RespValue::Error(text) => {
             let request: Vec<_> = words.iter().map(|word| String::from_utf8_lossy(word.as_ref())).collect();
             bail!("{request:?}: {}", String::from_utf8_lossy(&text))
         }
@@ -95,7 +95,7 @@ fn noise(length: usize, seed: u64) -> Vec<u8> {
     (0..length).map(next).collect()
 }
 
-fn strings(client: &mut Client) -> Result<()> {
+fn strings(client: &mut TestClient) -> Result<()> {
     let numbers = ["0", "-1", "127", "-129", "32768", "-2147483648", "2147483648", "9223372036854775807", "007", "1.5"];
     for (index, number) in numbers.iter().enumerate() {
         ask(client, &[b"SET".as_slice(), format!("number:{index}").as_bytes(), number.as_bytes()])?;
@@ -116,7 +116,7 @@ fn strings(client: &mut Client) -> Result<()> {
     Ok(())
 }
 
-fn lists(client: &mut Client) -> Result<()> {
+fn lists(client: &mut TestClient) -> Result<()> {
     for (key, count, length) in [("few", 3, 3), ("many", 700, 10), ("long", 5, 9000), ("mixed", 40, 600)] {
         for number in 0..count {
             let element =
@@ -127,7 +127,7 @@ fn lists(client: &mut Client) -> Result<()> {
     Ok(())
 }
 
-fn sets(client: &mut Client) -> Result<()> {
+fn sets(client: &mut TestClient) -> Result<()> {
     for (key, from, step) in [("int16", 0, 1), ("int32", 100_000, 7), ("int64", 1 << 40, 3), ("many-ints", -5, 11)] {
         let count = if key == "many-ints" { 1500 } else { 5 };
         for number in 0..count {
@@ -142,7 +142,7 @@ fn sets(client: &mut Client) -> Result<()> {
     Ok(())
 }
 
-fn sorted_sets(client: &mut Client) -> Result<()> {
+fn sorted_sets(client: &mut TestClient) -> Result<()> {
     let scores = ["0", "-1", "1.5", "inf", "-inf", "3.0000000000000004", "1e300", "-7", "17179869184", "0.1"];
     for (key, count, length) in [("few", 10, 4), ("many", 300, 12), ("long", 4, 900)] {
         for number in 0..count {
@@ -156,7 +156,7 @@ fn sorted_sets(client: &mut Client) -> Result<()> {
     Ok(())
 }
 
-fn hashes(client: &mut Client, abilities: Abilities) -> Result<()> {
+fn hashes(client: &mut TestClient, abilities: Abilities) -> Result<()> {
     for (key, count, length) in [("few", 4, 5), ("many", 600, 20), ("long", 3, 3000)] {
         for number in 0..count {
             let (key, field) = (format!("hash:{key}"), format!("field:{number}"));
@@ -173,7 +173,7 @@ fn hashes(client: &mut Client, abilities: Abilities) -> Result<()> {
     Ok(())
 }
 
-fn streams(client: &mut Client) -> Result<()> {
+fn streams(client: &mut TestClient) -> Result<()> {
     for (key, count) in [("few", 3), ("many", 350)] {
         let key = format!("stream:{key}");
         for number in 1..=count {
@@ -196,8 +196,8 @@ fn streams(client: &mut Client) -> Result<()> {
 }
 
 /// What a key holds, as text that is the same on every server that holds the same.
-fn contents_of(client: &mut Client, key: &[u8], abilities: Abilities) -> Result<Vec<String>> {
-    let Value::Simple(kind) = ask(client, &[b"TYPE".as_slice(), key])? else { bail!("TYPE gives a word") };
+fn contents_of(client: &mut TestClient, key: &[u8], abilities: Abilities) -> Result<Vec<String>> {
+    let RespValue::Simple(kind) = ask(client, &[b"TYPE".as_slice(), key])? else { bail!("TYPE gives a word") };
     let kind = String::from_utf8(kind)?;
     let mut all = match kind.as_str() {
         "string" => texts(&ask(client, &[b"GET".as_slice(), key])?),
@@ -213,10 +213,10 @@ fn contents_of(client: &mut Client, key: &[u8], abilities: Abilities) -> Result<
 }
 
 /// The strings and numbers in a reply, in order.
-fn texts(value: &Value) -> Vec<String> {
+fn texts(value: &RespValue) -> Vec<String> {
     match value {
-        Value::Array(items) => items.iter().flat_map(texts).collect(),
-        Value::Bulk(text) | Value::Simple(text) => vec![text.escape_ascii().to_string()],
+        RespValue::Array(items) => items.iter().flat_map(texts).collect(),
+        RespValue::Bulk(text) | RespValue::Simple(text) => vec![text.escape_ascii().to_string()],
         other => vec![format!("{other:?}")],
     }
 }
@@ -232,21 +232,21 @@ fn scored(pairs: &[String]) -> Result<Vec<String>> {
     pairs.collect()
 }
 
-fn fields(client: &mut Client, key: &[u8], abilities: Abilities) -> Result<Vec<String>> {
-    let Value::Array(items) = ask(client, &[b"HGETALL".as_slice(), key])? else { bail!("HGETALL gives an array") };
+fn fields(client: &mut TestClient, key: &[u8], abilities: Abilities) -> Result<Vec<String>> {
+    let RespValue::Array(items) = ask(client, &[b"HGETALL".as_slice(), key])? else { bail!("HGETALL gives an array") };
     let mut all = Vec::new();
     for pair in items.chunks(2) {
-        let [Value::Bulk(field), value] = pair else { bail!("HGETALL gives pairs") };
+        let [RespValue::Bulk(field), value] = pair else { bail!("HGETALL gives pairs") };
         let expiry = match abilities.field_expiry {
             true => ask(client, &[b"HPEXPIRETIME".as_slice(), key, b"FIELDS", b"1", field])?,
-            false => Value::Array(vec![Value::Integer(-1)]),
+            false => RespValue::Array(vec![RespValue::Integer(-1)]),
         };
         all.push(format!("{} {:?} {:?}", field.escape_ascii(), texts(value), texts(&expiry)));
     }
     Ok(sorted(all))
 }
 
-fn stream(client: &mut Client, key: &[u8]) -> Result<Vec<String>> {
+fn stream(client: &mut TestClient, key: &[u8]) -> Result<Vec<String>> {
     let mut all = texts(&ask(client, &[b"XRANGE".as_slice(), key, b"-", b"+"])?);
     let info = texts(&ask(client, &[b"XINFO".as_slice(), b"STREAM", key])?);
     for name in ["length", "last-generated-id", "max-deleted-entry-id", "entries-added", "groups"] {
@@ -259,7 +259,7 @@ fn stream(client: &mut Client, key: &[u8]) -> Result<Vec<String>> {
         if let Ok(pending) = ask(client, &request) {
             all.extend(texts(&pending));
             let consumers = ask(client, &[b"XINFO".as_slice(), b"CONSUMERS", key, group.as_bytes()])?;
-            let Value::Array(consumers) = consumers else { bail!("XINFO CONSUMERS gives an array") };
+            let RespValue::Array(consumers) = consumers else { bail!("XINFO CONSUMERS gives an array") };
             for consumer in consumers {
                 // Its name and what it holds; how long it has been idle goes on.
                 all.extend(texts(&consumer).into_iter().take(4));
@@ -271,13 +271,13 @@ fn stream(client: &mut Client, key: &[u8]) -> Result<Vec<String>> {
 }
 
 /// What all databases hold, by database and key.
-pub fn contents(client: &mut Client, abilities: Abilities) -> Result<BTreeMap<String, Vec<String>>> {
+pub fn contents(client: &mut TestClient, abilities: Abilities) -> Result<BTreeMap<String, Vec<String>>> {
     let mut all = BTreeMap::new();
     for database in 0..16 {
         ask(client, &["SELECT", &database.to_string()])?;
-        let Value::Array(keys) = ask(client, &["KEYS", "*"])? else { bail!("KEYS gives an array") };
+        let RespValue::Array(keys) = ask(client, &["KEYS", "*"])? else { bail!("KEYS gives an array") };
         for key in keys {
-            let Value::Bulk(key) = key else { bail!("a key is a string") };
+            let RespValue::Bulk(key) = key else { bail!("a key is a string") };
             let holds = contents_of(client, &key, abilities)?;
             all.insert(format!("{database}/{}", key.escape_ascii()), holds);
         }
@@ -287,7 +287,7 @@ pub fn contents(client: &mut Client, abilities: Abilities) -> Result<BTreeMap<St
 }
 
 /// Whether two servers hold the same, as far as both can tell; an error names keys that differ.
-pub fn same(one: &mut Client, other: &mut Client, abilities: Abilities) -> Result<()> {
+pub fn same(one: &mut TestClient, other: &mut TestClient, abilities: Abilities) -> Result<()> {
     let (ours, theirs) = (contents(one, abilities)?, contents(other, abilities)?);
     if ours.is_empty() {
         bail!("there is nothing to compare");

@@ -1,10 +1,10 @@
 //! The client kit for tests of a running server: start, connect, ask, wait. Every function panics on failure.
 //!
 //! Replies come back as text, so a check is one line: `assert_eq!(ask(&mut client, "INCR n"), "1")`.
-//! Use [`Client::ask`] when the RESP type of a reply matters.
+//! Use [`TestClient::ask`] when the RESP type of a reply matters.
 
-use crate::client::Client;
-use crate::resp::{Value, write_request};
+use crate::client::TestClient;
+use crate::resp::{RespValue, write_request};
 use crate::server::{Program, Server, our_tool};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
@@ -73,14 +73,14 @@ pub fn start_program(name: &str, options: &[&str]) -> Server {
 
 /// Connects in RESP2.
 #[track_caller]
-pub fn connect(server: &Server) -> Client {
-    Client::connect(server.address).expect("the server listens")
+pub fn connect(server: &Server) -> TestClient {
+    TestClient::connect(server.address).expect("the server listens")
 }
 
 /// Connects in RESP3.
 #[track_caller]
-pub fn connect_resp3(server: &Server) -> Client {
-    Client::connect_as(server.address, 3).expect("the server listens")
+pub fn connect_resp3(server: &Server) -> TestClient {
+    TestClient::connect_as(server.address, 3).expect("the server listens")
 }
 
 /// Opens a bare socket, for tests that split requests or stop reading.
@@ -94,55 +94,57 @@ pub fn connect_raw(address: SocketAddr) -> TcpStream {
 
 /// Sends a request without reading its reply.
 #[track_caller]
-pub fn send(client: &mut Client, request: impl ToRequest) {
+pub fn send(client: &mut TestClient, request: impl ToRequest) {
     client.send(&request.to_request()).expect("the connection is open");
 }
 
 /// Sends several requests in one write.
 #[track_caller]
-pub fn send_pipeline(client: &mut Client, requests: &[&[&str]]) {
+pub fn send_pipeline(client: &mut TestClient, requests: &[&[&str]]) {
     let bytes: Vec<u8> = requests.iter().flat_map(ToRequest::to_request).collect();
     client.send(&bytes).expect("the connection is open");
 }
 
 /// The next reply as [`text`], or `closed` at the end of the connection.
 #[track_caller]
-pub fn read(client: &mut Client) -> String {
+pub fn read(client: &mut TestClient) -> String {
     client.read().expect("a reply").map_or_else(|| "closed".to_owned(), |reply| text(&reply.value))
 }
 
 /// Sends a request and [`read`]s the reply.
 #[track_caller]
-pub fn ask(client: &mut Client, request: &(impl ToRequest + ?Sized)) -> String {
+pub fn ask(client: &mut TestClient, request: &(impl ToRequest + ?Sized)) -> String {
     send(client, request);
     read(client)
 }
 
 /// As [`ask`], but an error reply or a closed connection fails the test.
 #[track_caller]
-pub fn ask_ok(client: &mut Client, request: &(impl ToRequest + ?Sized)) -> String {
+pub fn ask_ok(client: &mut TestClient, request: &(impl ToRequest + ?Sized)) -> String {
     send(client, request);
     let reply = client.read().expect("a reply").expect("the connection is open").value;
-    assert!(!matches!(reply, Value::Error(_)), "{}: {}", request.to_request().escape_ascii(), text(&reply));
+    assert!(!matches!(reply, RespValue::Error(_)), "{}: {}", request.to_request().escape_ascii(), text(&reply));
     text(&reply)
 }
 
 /// A reply without its types. Items are joined by spaces, an error has no `-`, and a null is `Nil`.
-pub fn text(value: &Value) -> String {
-    let join = |items: Vec<&Value>| items.into_iter().map(text).collect::<Vec<_>>().join(" ");
+pub fn text(value: &RespValue) -> String {
+    let join = |items: Vec<&RespValue>| items.into_iter().map(text).collect::<Vec<_>>().join(" ");
     match value {
-        Value::Simple(bytes) | Value::Error(bytes) | Value::Bulk(bytes) => String::from_utf8_lossy(bytes).into(),
-        Value::Verbatim(bytes) => String::from_utf8_lossy(&bytes["txt:".len()..]).into(),
-        Value::Integer(number) => number.to_string(),
-        Value::Array(items) | Value::Set(items) | Value::Push(items) => join(items.iter().collect()),
-        Value::Map(pairs) => join(pairs.iter().flat_map(|(key, value)| [key, value]).collect()),
+        RespValue::Simple(bytes) | RespValue::Error(bytes) | RespValue::Bulk(bytes) => {
+            String::from_utf8_lossy(bytes).into()
+        }
+        RespValue::Verbatim(bytes) => String::from_utf8_lossy(&bytes["txt:".len()..]).into(),
+        RespValue::Integer(number) => number.to_string(),
+        RespValue::Array(items) | RespValue::Set(items) | RespValue::Push(items) => join(items.iter().collect()),
+        RespValue::Map(pairs) => join(pairs.iter().flat_map(|(key, value)| [key, value]).collect()),
         other => format!("{other:?}"),
     }
 }
 
 /// Whether no reply arrives for a moment.
 #[track_caller]
-pub fn is_silent(client: &mut Client) -> bool {
+pub fn is_silent(client: &mut TestClient) -> bool {
     !client.has_reply(SILENCE).expect("the connection is open")
 }
 
@@ -157,13 +159,13 @@ pub fn info_field<'a>(info: &'a str, name: &str) -> &'a str {
 
 /// A field of INFO.
 #[track_caller]
-pub fn info(client: &mut Client, name: &str) -> String {
+pub fn info(client: &mut TestClient, name: &str) -> String {
     info_field(&ask(client, "INFO everything"), name).to_owned()
 }
 
 /// A numeric field of INFO.
 #[track_caller]
-pub fn info_number(client: &mut Client, name: &str) -> u64 {
+pub fn info_number(client: &mut TestClient, name: &str) -> u64 {
     info(client, name).parse().expect("a number")
 }
 
@@ -179,19 +181,19 @@ pub fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {
 
 /// Waits until a field of INFO has this value.
 #[track_caller]
-pub fn wait_for_info(client: &mut Client, name: &str, value: &str) {
+pub fn wait_for_info(client: &mut TestClient, name: &str, value: &str) {
     wait_until(&format!("{name}:{value}"), || info(client, name) == value);
 }
 
 /// Repeats a request until its reply begins with `prefix`.
 #[track_caller]
-pub fn wait_for_reply(client: &mut Client, request: &(impl ToRequest + ?Sized), prefix: &str) {
+pub fn wait_for_reply(client: &mut TestClient, request: &(impl ToRequest + ?Sized), prefix: &str) {
     wait_until(&format!("the reply {prefix}"), || ask(client, request).starts_with(prefix));
 }
 
 /// Sends BGSAVE or BGREWRITEAOF and waits until the job has ended, with or without success.
 #[track_caller]
-pub fn run_background_job(client: &mut Client, command: &str) {
+pub fn run_background_job(client: &mut TestClient, command: &str) {
     ask_ok(client, command);
     wait_until(command, || {
         let info = ask(client, "INFO persistence");

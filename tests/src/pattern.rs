@@ -6,7 +6,7 @@
 //! [:1, ...]         these, then whatever
 //! ```
 
-use crate::resp::Value;
+use crate::resp::RespValue;
 use crate::text::unquote;
 use anyhow::{Context, Result, bail};
 
@@ -14,7 +14,7 @@ use anyhow::{Context, Result, bail};
 #[derive(Clone, Debug, PartialEq)]
 pub enum ReplyPattern {
     /// Exactly this.
-    Exactly(Value),
+    Exactly(RespValue),
     /// Whatever it is.
     Anything,
     /// An integer between the two, both included.
@@ -47,7 +47,7 @@ impl ReplyPattern {
     pub fn parse(text: &str) -> Result<Self> {
         let text = text.trim();
         if let Some(error) = text.strip_prefix('-').filter(|rest| !rest.starts_with('"')) {
-            return Ok(ReplyPattern::Exactly(Value::Error(error.as_bytes().to_vec())));
+            return Ok(ReplyPattern::Exactly(RespValue::Error(error.as_bytes().to_vec())));
         }
         let mut reader = PatternParser { text };
         let pattern = reader.pattern().with_context(|| format!("in the expectation {text:?}"))?;
@@ -58,12 +58,12 @@ impl ReplyPattern {
     }
 
     /// Whether `value` is what was expected.
-    pub fn matches(&self, value: &Value) -> bool {
+    pub fn matches(&self, value: &RespValue) -> bool {
         match self {
             ReplyPattern::Exactly(expected) => expected == value,
             ReplyPattern::Anything => true,
             ReplyPattern::Between(low, high) => {
-                matches!(value, Value::Integer(n) if (low..=high).contains(&n))
+                matches!(value, RespValue::Integer(n) if (low..=high).contains(&n))
             }
             ReplyPattern::Glob(glob) => text_of(value).is_some_and(|text| glob_matches(glob, text)),
             ReplyPattern::Rest => false,
@@ -77,28 +77,32 @@ impl ReplyPattern {
     }
 }
 
-fn text_of(value: &Value) -> Option<&[u8]> {
+fn text_of(value: &RespValue) -> Option<&[u8]> {
     match value {
-        Value::Simple(text) | Value::Error(text) | Value::Bulk(text) | Value::BulkError(text) => Some(text),
+        RespValue::Simple(text) | RespValue::Error(text) | RespValue::Bulk(text) | RespValue::BulkError(text) => {
+            Some(text)
+        }
         // After `txt:`, so that one glob serves both protocols.
-        Value::Verbatim(text) => text.get(4..),
-        Value::Double(text) | Value::BigNumber(text) => Some(text.as_bytes()),
-        Value::Integer(_) | Value::Nil | Value::NilArray | Value::Boolean(_) => None,
-        Value::Array(_) | Value::Map(_) | Value::Set(_) | Value::Push(_) => None,
+        RespValue::Verbatim(text) => text.get(4..),
+        RespValue::Double(text) | RespValue::BigNumber(text) => Some(text.as_bytes()),
+        RespValue::Integer(_) | RespValue::Nil | RespValue::NilArray | RespValue::Boolean(_) => None,
+        RespValue::Array(_) | RespValue::Map(_) | RespValue::Set(_) | RespValue::Push(_) => None,
     }
 }
 
-fn members_of(kind: AggregateKind, value: &Value) -> Option<Vec<&Value>> {
+fn members_of(kind: AggregateKind, value: &RespValue) -> Option<Vec<&RespValue>> {
     match (kind, value) {
-        (AggregateKind::Array, Value::Array(items))
-        | (AggregateKind::Set, Value::Set(items))
-        | (AggregateKind::Push, Value::Push(items)) => Some(items.iter().collect()),
-        (AggregateKind::Map, Value::Map(pairs)) => Some(pairs.iter().flat_map(|(key, value)| [key, value]).collect()),
+        (AggregateKind::Array, RespValue::Array(items))
+        | (AggregateKind::Set, RespValue::Set(items))
+        | (AggregateKind::Push, RespValue::Push(items)) => Some(items.iter().collect()),
+        (AggregateKind::Map, RespValue::Map(pairs)) => {
+            Some(pairs.iter().flat_map(|(key, value)| [key, value]).collect())
+        }
         _ => None,
     }
 }
 
-fn match_in_order(patterns: &[ReplyPattern], members: &[&Value]) -> bool {
+fn match_in_order(patterns: &[ReplyPattern], members: &[&RespValue]) -> bool {
     let (patterns, members) = match patterns.split_last() {
         Some((ReplyPattern::Rest, begin)) if begin.len() <= members.len() => (begin, &members[..begin.len()]),
         _ => (patterns, members),
@@ -106,9 +110,9 @@ fn match_in_order(patterns: &[ReplyPattern], members: &[&Value]) -> bool {
     members.len() == patterns.len() && patterns.iter().zip(members).all(|(p, v)| p.matches(v))
 }
 
-fn match_in_any_order(kind: AggregateKind, patterns: &[ReplyPattern], members: &[&Value]) -> bool {
+fn match_in_any_order(kind: AggregateKind, patterns: &[ReplyPattern], members: &[&RespValue]) -> bool {
     let width = if kind == AggregateKind::Map { 2 } else { 1 };
-    let mut left: Vec<&[&Value]> = members.chunks(width).collect();
+    let mut left: Vec<&[&RespValue]> = members.chunks(width).collect();
     if patterns.len() != members.len() {
         return false;
     }
@@ -154,10 +158,10 @@ impl<'a> PatternParser<'a> {
         }
         for (word, pattern) in [
             ("...", ReplyPattern::Rest),
-            ("nil-array", ReplyPattern::Exactly(Value::NilArray)),
-            ("nil", ReplyPattern::Exactly(Value::Nil)),
-            ("#t", ReplyPattern::Exactly(Value::Boolean(true))),
-            ("#f", ReplyPattern::Exactly(Value::Boolean(false))),
+            ("nil-array", ReplyPattern::Exactly(RespValue::NilArray)),
+            ("nil", ReplyPattern::Exactly(RespValue::Nil)),
+            ("#t", ReplyPattern::Exactly(RespValue::Boolean(true))),
+            ("#f", ReplyPattern::Exactly(RespValue::Boolean(false))),
             ("*", ReplyPattern::Anything),
             (":*", ReplyPattern::Between(i64::MIN, i64::MAX)),
         ] {
@@ -172,7 +176,7 @@ impl<'a> PatternParser<'a> {
     fn by_first_byte(&mut self) -> Result<ReplyPattern> {
         let first = self.text.chars().next().context("an expectation is missing")?;
         if first == '"' {
-            return Ok(ReplyPattern::Exactly(Value::Bulk(self.quoted()?)));
+            return Ok(ReplyPattern::Exactly(RespValue::Bulk(self.quoted()?)));
         }
         if "[~>{".contains(first) {
             let (kind, members) = self.aggregate()?;
@@ -180,13 +184,13 @@ impl<'a> PatternParser<'a> {
         }
         self.text = self.text.get(1..).context("not ASCII")?;
         Ok(ReplyPattern::Exactly(match first {
-            '+' if self.text.starts_with('"') => Value::Simple(self.quoted()?),
-            '+' => Value::Simple(self.word().as_bytes().to_vec()),
-            '-' => Value::Error(self.quoted()?),
-            '!' => Value::BulkError(self.quoted()?),
-            '=' => Value::Verbatim(self.quoted()?),
-            ',' => Value::Double(self.word().to_owned()),
-            '(' => Value::BigNumber(self.word().to_owned()),
+            '+' if self.text.starts_with('"') => RespValue::Simple(self.quoted()?),
+            '+' => RespValue::Simple(self.word().as_bytes().to_vec()),
+            '-' => RespValue::Error(self.quoted()?),
+            '!' => RespValue::BulkError(self.quoted()?),
+            '=' => RespValue::Verbatim(self.quoted()?),
+            ',' => RespValue::Double(self.word().to_owned()),
+            '(' => RespValue::BigNumber(self.word().to_owned()),
             ':' => return self.integer(),
             _ => bail!("{first:?} begins no reply"),
         }))
@@ -196,7 +200,7 @@ impl<'a> PatternParser<'a> {
         let word = self.word();
         match word.split_once("..") {
             Some((low, high)) => Ok(ReplyPattern::Between(low.parse()?, high.parse()?)),
-            None => Ok(ReplyPattern::Exactly(Value::Integer(word.parse()?))),
+            None => Ok(ReplyPattern::Exactly(RespValue::Integer(word.parse()?))),
         }
     }
 
@@ -261,21 +265,25 @@ mod tests {
     use super::*;
     use crate::text::show;
 
-    fn bulk(text: &str) -> Value {
-        Value::Bulk(text.as_bytes().to_vec())
+    fn bulk(text: &str) -> RespValue {
+        RespValue::Bulk(text.as_bytes().to_vec())
     }
 
     #[test]
     fn what_is_shown_is_what_is_expected() {
-        let long = Value::Array((0..100).map(Value::Integer).collect());
-        let map = Value::Map(vec![(bulk("a"), long.clone()), (bulk("b"), Value::Set(vec![]))]);
+        let long = RespValue::Array((0..100).map(RespValue::Integer).collect());
+        let map = RespValue::Map(vec![(bulk("a"), long.clone()), (bulk("b"), RespValue::Set(vec![]))]);
         let values = [
-            Value::Simple(b"OK".to_vec()),
-            Value::Simple(b"a b".to_vec()),
-            Value::Error(b"ERR a, [b]".to_vec()),
-            Value::Array(vec![Value::Error(b"ERR a".to_vec()), Value::Double("-1.5e3".into()), Value::NilArray]),
-            Value::Push(vec![bulk("a"), Value::Nil]),
-            Value::BigNumber("12".into()),
+            RespValue::Simple(b"OK".to_vec()),
+            RespValue::Simple(b"a b".to_vec()),
+            RespValue::Error(b"ERR a, [b]".to_vec()),
+            RespValue::Array(vec![
+                RespValue::Error(b"ERR a".to_vec()),
+                RespValue::Double("-1.5e3".into()),
+                RespValue::NilArray,
+            ]),
+            RespValue::Push(vec![bulk("a"), RespValue::Nil]),
+            RespValue::BigNumber("12".into()),
             map,
             long,
         ];
@@ -283,7 +291,7 @@ mod tests {
             let text = show(&value);
             let pattern = ReplyPattern::parse(&text).unwrap();
             assert!(pattern.matches(&value), "{text}");
-            assert!(!pattern.matches(&Value::Integer(7)), "{text}");
+            assert!(!pattern.matches(&RespValue::Integer(7)), "{text}");
         }
     }
 
@@ -291,15 +299,19 @@ mod tests {
     fn patterns_match_what_they_say_and_no_more() {
         for (pattern, yes, no) in [
             ("*", bulk("x"), None),
-            (":*", Value::Integer(-3), Some(bulk("3"))),
-            (":1..3", Value::Integer(3), Some(Value::Integer(4))),
+            (":*", RespValue::Integer(-3), Some(bulk("3"))),
+            (":1..3", RespValue::Integer(3), Some(RespValue::Integer(4))),
             ("glob \"a*c*\"", bulk("abcd"), Some(bulk("bac"))),
             ("glob \"a*a\"", bulk("aa"), Some(bulk("a"))),
-            ("[:1, ...]", Value::Array(vec![Value::Integer(1), Value::Nil]), Some(Value::Array(vec![]))),
+            (
+                "[:1, ...]",
+                RespValue::Array(vec![RespValue::Integer(1), RespValue::Nil]),
+                Some(RespValue::Array(vec![])),
+            ),
             (
                 "any-order [:1, :2]",
-                Value::Array(vec![Value::Integer(2), Value::Integer(1)]),
-                Some(Value::Array(vec![])),
+                RespValue::Array(vec![RespValue::Integer(2), RespValue::Integer(1)]),
+                Some(RespValue::Array(vec![])),
             ),
         ] {
             let pattern = ReplyPattern::parse(pattern).unwrap();

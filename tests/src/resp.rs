@@ -5,7 +5,7 @@ use anyhow::{Context, Result, bail};
 
 /// One reply, with its type as it was on the wire.
 #[derive(Clone, Debug, PartialEq)]
-pub enum Value {
+pub enum RespValue {
     /// `+OK`
     Simple(Vec<u8>),
     /// `-ERR ...`
@@ -19,13 +19,13 @@ pub enum Value {
     /// `*-1`, RESP2 only.
     NilArray,
     /// `*2`
-    Array(Vec<Value>),
+    Array(Vec<RespValue>),
     /// `%1`, in the order of the wire.
-    Map(Vec<(Value, Value)>),
+    Map(Vec<(RespValue, RespValue)>),
     /// `~2`
-    Set(Vec<Value>),
+    Set(Vec<RespValue>),
     /// `>2`
-    Push(Vec<Value>),
+    Push(Vec<RespValue>),
     /// `,1.5`, as it was written.
     Double(String),
     /// `#t`
@@ -50,7 +50,7 @@ pub fn write_request<A: AsRef<[u8]>>(out: &mut Vec<u8>, arguments: &[A]) {
 }
 
 /// Reads one reply from the front of `bytes`: the value and its length, or nothing when bytes are missing.
-pub fn read_value(bytes: &[u8]) -> Result<Option<(Value, usize)>> {
+pub fn read_value(bytes: &[u8]) -> Result<Option<(RespValue, usize)>> {
     let Some(line_end) = bytes.windows(2).position(|pair| pair == b"\r\n") else {
         return Ok(None);
     };
@@ -59,23 +59,23 @@ pub fn read_value(bytes: &[u8]) -> Result<Option<(Value, usize)>> {
     let start = line_end + 2;
     let whole = |value| Ok(Some((value, start)));
     match kind {
-        b'+' => whole(Value::Simple(line.to_vec())),
-        b'-' => whole(Value::Error(line.to_vec())),
-        b':' => whole(Value::Integer(number(line)?)),
-        b'_' if line.is_empty() => whole(Value::Nil),
-        b',' => whole(Value::Double(text(line)?)),
-        b'(' => whole(Value::BigNumber(text(line)?)),
-        b'#' if line == b"t" || line == b"f" => whole(Value::Boolean(line == b"t")),
+        b'+' => whole(RespValue::Simple(line.to_vec())),
+        b'-' => whole(RespValue::Error(line.to_vec())),
+        b':' => whole(RespValue::Integer(number(line)?)),
+        b'_' if line.is_empty() => whole(RespValue::Nil),
+        b',' => whole(RespValue::Double(text(line)?)),
+        b'(' => whole(RespValue::BigNumber(text(line)?)),
+        b'#' if line == b"t" || line == b"f" => whole(RespValue::Boolean(line == b"t")),
         b'$' | b'=' | b'!' => read_blob(kind, number(line)?, bytes, start),
-        b'*' if number(line)? == -1 => whole(Value::NilArray),
+        b'*' if number(line)? == -1 => whole(RespValue::NilArray),
         b'*' | b'~' | b'>' | b'%' => read_aggregate(kind, number(line)?, bytes, start),
         _ => bail!("not a RESP type: {:?}", String::from_utf8_lossy(&bytes[..line_end])),
     }
 }
 
-fn read_blob(kind: u8, length: i64, bytes: &[u8], start: usize) -> Result<Option<(Value, usize)>> {
+fn read_blob(kind: u8, length: i64, bytes: &[u8], start: usize) -> Result<Option<(RespValue, usize)>> {
     if length == -1 && kind == b'$' {
-        return Ok(Some((Value::Nil, start)));
+        return Ok(Some((RespValue::Nil, start)));
     }
     let end = start + usize::try_from(length).context("a negative length")?;
     if bytes.len() < end + 2 {
@@ -86,14 +86,14 @@ fn read_blob(kind: u8, length: i64, bytes: &[u8], start: usize) -> Result<Option
     }
     let body = bytes[start..end].to_vec();
     let value = match kind {
-        b'=' => Value::Verbatim(body),
-        b'!' => Value::BulkError(body),
-        _ => Value::Bulk(body),
+        b'=' => RespValue::Verbatim(body),
+        b'!' => RespValue::BulkError(body),
+        _ => RespValue::Bulk(body),
     };
     Ok(Some((value, end + 2)))
 }
 
-fn read_aggregate(kind: u8, count: i64, bytes: &[u8], start: usize) -> Result<Option<(Value, usize)>> {
+fn read_aggregate(kind: u8, count: i64, bytes: &[u8], start: usize) -> Result<Option<(RespValue, usize)>> {
     let count = usize::try_from(count).context("a negative count")?;
     let values = if kind == b'%' { count * 2 } else { count };
     let mut items = Vec::new();
@@ -108,12 +108,12 @@ fn read_aggregate(kind: u8, count: i64, bytes: &[u8], start: usize) -> Result<Op
     Ok(Some((aggregate(kind, items), at)))
 }
 
-fn aggregate(kind: u8, items: Vec<Value>) -> Value {
+fn aggregate(kind: u8, items: Vec<RespValue>) -> RespValue {
     match kind {
-        b'~' => Value::Set(items),
-        b'>' => Value::Push(items),
-        b'%' => Value::Map(items.chunks_exact(2).map(|pair| (pair[0].clone(), pair[1].clone())).collect()),
-        _ => Value::Array(items),
+        b'~' => RespValue::Set(items),
+        b'>' => RespValue::Push(items),
+        b'%' => RespValue::Map(items.chunks_exact(2).map(|pair| (pair[0].clone(), pair[1].clone())).collect()),
+        _ => RespValue::Array(items),
     }
 }
 
@@ -138,9 +138,9 @@ mod tests {
         }
         let (value, length) = read_value(wire).unwrap().unwrap();
         assert_eq!(length, wire.len());
-        let Value::Array(items) = value else { panic!("an array") };
-        assert_eq!(items[3], Value::Bulk(b"a\r\n".to_vec()));
-        assert_eq!(items[6], Value::Map(vec![(Value::Integer(1), Value::Boolean(true))]));
+        let RespValue::Array(items) = value else { panic!("an array") };
+        assert_eq!(items[3], RespValue::Bulk(b"a\r\n".to_vec()));
+        assert_eq!(items[6], RespValue::Map(vec![(RespValue::Integer(1), RespValue::Boolean(true))]));
     }
 
     #[test]

@@ -1,7 +1,7 @@
 //! Servers under test: ours, or an oracle from `tests/oracles/install`, each in a folder of its own.
 
-use crate::client::Client;
-use crate::resp::Value;
+use crate::client::TestClient;
+use crate::resp::RespValue;
 use anyhow::{Context, Result, bail};
 use std::net::{SocketAddr, TcpListener, TcpStream};
 use std::path::{Path, PathBuf};
@@ -257,10 +257,10 @@ impl Server {
     }
 
     fn answers_ping(&self) -> bool {
-        match Client::connect(self.address).and_then(|mut client| client.ask(&["PING"])) {
-            Ok(Value::Simple(text)) => text == b"PONG",
+        match TestClient::connect(self.address).and_then(|mut client| client.ask(&["PING"])) {
+            Ok(RespValue::Simple(text)) => text == b"PONG",
             // A password is set, which says the same: it is not loading any more.
-            Ok(Value::Error(text)) => text.starts_with(b"NOAUTH"),
+            Ok(RespValue::Error(text)) => text.starts_with(b"NOAUTH"),
             _ => false,
         }
     }
@@ -299,7 +299,7 @@ impl Server {
 
     /// Asks it to end with SHUTDOWN, and waits until the process is gone.
     pub fn shut_down(&mut self) -> Result<()> {
-        Client::connect(self.address)?.send(b"SHUTDOWN NOSAVE\r\n")?;
+        TestClient::connect(self.address)?.send(b"SHUTDOWN NOSAVE\r\n")?;
         let begin = Instant::now();
         while self.is_alive() {
             if begin.elapsed() > START_TIMEOUT {

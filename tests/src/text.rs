@@ -7,7 +7,7 @@
 //! (123              big number             ~["a"]  >["a"]    set, push         ="txt:a" verbatim
 //! ```
 
-use crate::resp::Value;
+use crate::resp::RespValue;
 use anyhow::{Context, Result, bail};
 
 /// The longest text of an aggregate that stays on one line.
@@ -83,9 +83,9 @@ fn unescape(source: &[u8], bytes: &mut Vec<u8>) -> Result<usize> {
 }
 
 /// `value` as text, on several lines when it is long.
-pub fn show(value: &Value) -> String {
+pub fn show(value: &RespValue) -> String {
     match value {
-        Value::Error(text) if is_plain(text) => format!("-{}", String::from_utf8_lossy(text)),
+        RespValue::Error(text) if is_plain(text) => format!("-{}", String::from_utf8_lossy(text)),
         _ => show_nested(value, 0),
     }
 }
@@ -94,37 +94,38 @@ fn is_plain(text: &[u8]) -> bool {
     !text.ends_with(b" ") && text.iter().all(|byte| matches!(byte, b' '..=b'~'))
 }
 
-fn show_nested(value: &Value, depth: usize) -> String {
+fn show_nested(value: &RespValue, depth: usize) -> String {
     match value {
-        Value::Simple(text) if text.iter().all(u8::is_ascii_alphanumeric) && !text.is_empty() => {
+        RespValue::Simple(text) if text.iter().all(u8::is_ascii_alphanumeric) && !text.is_empty() => {
             format!("+{}", String::from_utf8_lossy(text))
         }
-        Value::Simple(text) => format!("+{}", quote(text)),
-        Value::Error(text) => format!("-{}", quote(text)),
-        Value::BulkError(text) => format!("!{}", quote(text)),
-        Value::Integer(number) => format!(":{number}"),
-        Value::Bulk(text) => quote(text),
-        Value::Verbatim(text) => format!("={}", quote(text)),
-        Value::Nil => "nil".into(),
-        Value::NilArray => "nil-array".into(),
-        Value::Double(text) => format!(",{text}"),
-        Value::Boolean(true) => "#t".into(),
-        Value::Boolean(false) => "#f".into(),
-        Value::BigNumber(text) => format!("({text}"),
-        Value::Array(items) => show_items("[", items, "]", depth),
-        Value::Set(items) => show_items("~[", items, "]", depth),
-        Value::Push(items) => show_items(">[", items, "]", depth),
-        Value::Map(pairs) => show_map(pairs, depth),
+        RespValue::Simple(text) => format!("+{}", quote(text)),
+        RespValue::Error(text) => format!("-{}", quote(text)),
+        RespValue::BulkError(text) => format!("!{}", quote(text)),
+        RespValue::Integer(number) => format!(":{number}"),
+        RespValue::Bulk(text) => quote(text),
+        RespValue::Verbatim(text) => format!("={}", quote(text)),
+        RespValue::Nil => "nil".into(),
+        RespValue::NilArray => "nil-array".into(),
+        RespValue::Double(text) => format!(",{text}"),
+        RespValue::Boolean(true) => "#t".into(),
+        RespValue::Boolean(false) => "#f".into(),
+        RespValue::BigNumber(text) => format!("({text}"),
+        RespValue::Array(items) => show_items("[", items, "]", depth),
+        RespValue::Set(items) => show_items("~[", items, "]", depth),
+        RespValue::Push(items) => show_items(">[", items, "]", depth),
+        RespValue::Map(pairs) => show_map(pairs, depth),
     }
 }
 
-fn show_items(open: &str, items: &[Value], close: &str, depth: usize) -> String {
+fn show_items(open: &str, items: &[RespValue], close: &str, depth: usize) -> String {
     lay_out(open, items.iter().map(|item| show_nested(item, depth + 1)).collect(), close, depth)
 }
 
-fn show_map(pairs: &[(Value, Value)], depth: usize) -> String {
-    let show_pair =
-        |(key, value): &(Value, Value)| format!("{} => {}", show_nested(key, depth + 1), show_nested(value, depth + 1));
+fn show_map(pairs: &[(RespValue, RespValue)], depth: usize) -> String {
+    let show_pair = |(key, value): &(RespValue, RespValue)| {
+        format!("{} => {}", show_nested(key, depth + 1), show_nested(value, depth + 1))
+    };
     lay_out("{", pairs.iter().map(show_pair).collect(), "}", depth)
 }
 
@@ -154,8 +155,12 @@ mod tests {
 
     #[test]
     fn types_show() {
-        let value = Value::Array(vec![Value::Nil, Value::Error(b"ERR a".to_vec()), Value::Double("1.5".into())]);
+        let value = RespValue::Array(vec![
+            RespValue::Nil,
+            RespValue::Error(b"ERR a".to_vec()),
+            RespValue::Double("1.5".into()),
+        ]);
         assert_eq!(show(&value), r#"[nil, -"ERR a", ,1.5]"#);
-        assert_eq!(show(&Value::Error(b"ERR a".to_vec())), "-ERR a");
+        assert_eq!(show(&RespValue::Error(b"ERR a".to_vec())), "-ERR a");
     }
 }

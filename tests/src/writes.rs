@@ -4,7 +4,7 @@
 //! later ones.
 
 use crate::random::TestRandom;
-use crate::resp::{Value, write_request};
+use crate::resp::{RespValue, write_request};
 use std::collections::BTreeMap;
 
 /// The counter that every writer counts up.
@@ -120,17 +120,19 @@ impl GeneratedWrite {
     }
 
     /// Whether `reply`, the last one of this write, says that it was done.
-    pub fn is_done(&self, reply: &Value) -> bool {
+    pub fn is_done(&self, reply: &RespValue) -> bool {
         match self {
-            GeneratedWrite::Together(writes) => matches!(reply, Value::Array(replies) if replies.len() == writes.len()),
+            GeneratedWrite::Together(writes) => {
+                matches!(reply, RespValue::Array(replies) if replies.len() == writes.len())
+            }
             GeneratedWrite::Set(..) | GeneratedWrite::SetAll(_) => {
-                matches!(reply, Value::Simple(text) if text == b"OK")
+                matches!(reply, RespValue::Simple(text) if text == b"OK")
             }
             GeneratedWrite::Append(..)
             | GeneratedWrite::Count(_)
             | GeneratedWrite::Delete(_)
             | GeneratedWrite::CountShared => {
-                matches!(reply, Value::Integer(_))
+                matches!(reply, RespValue::Integer(_))
             }
         }
     }

@@ -9,18 +9,18 @@
 //! | [`bank`] | transfers in MULTI/EXEC | the sum never changes |
 //! | [`scripts`] | the same by scripts and functions, some of them long, and killed | the sum never changes, promised libraries are there |
 //! | [`expiry`] | keys with a time to live | none gone early, none there late, the moment never moves, what died stays dead |
-//! | [`queue`] | items pushed to lists, waited for and taken or moved | each taken once, in order, by who came first; none lost |
+//! | [`queue`] | items pushed to lists, waited for and taken or moved | each taken once, in order, by the longest waiter; none lost |
 //! | [`kinds`] | changes of a client's own keys of every type, in and out of MULTI | a prefix of the changes is there |
 //! | [`append`] | transactions and scripts that append to lists and read them | one order of all of them explains every reply |
-//! | [`mirror`] | one change of several types at once, by all clients | whoever looks finds them equal |
+//! | [`mirror`] | one change of several types at once, by all clients | every read finds them equal |
 //! | [`rewriter`] | snapshots and rewrites of the log | what the others find |
 //! | [`groups`] | entries of a stream, shared out among the consumers of a group | each delivered and acknowledged once, none lost, ids rise |
-//! | [`tracking`] | what readers keep of keys that others write | who keeps an old value is told |
+//! | [`tracking`] | cached reads of keys that others write | every stale value is invalidated |
 //! | [`pubsub`] | numbered messages, and keyspace events | heard in order, once, none invented, none missed between others |
 //! | [`witness`] | subscribers and readers that learn of other clients' writes | no crash undoes what they have learned |
-//! | [`echo`] | pipelines of every size, on connections that live shortly | as many replies as requests, in order, everybody's own |
+//! | [`echo`] | pipelines of every size, on short-lived connections | as many replies as requests, in order, each to its own client |
 //! | [`doomed`] | connections whose task panics | they end, and nothing behind the panic happens |
-//! | [`slow`] | replies of megabytes to a reader who takes his time | all of it, and the server holds no more than its limit |
+//! | [`slow`] | replies of megabytes to a slow reader | all of it, and the server holds no more than its limit |
 //!
 //! To add one: a file here, a row in [`ALL`], and its history in [`Histories`] if it is judged in the end.
 

@@ -4,9 +4,9 @@
 //! every encoding, as a payload of DUMP and as an RDB file of one key; and the files of a short log.
 
 use anyhow::{Context as _, Result, bail};
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::everything::{Abilities, VARIANTS, ask, fill};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::{Program, Server};
 use std::path::{Path, PathBuf};
 
@@ -46,14 +46,16 @@ fn write(folder: &Path, target: &str, name: &str, bytes: &[u8]) -> Result<usize>
 }
 
 fn values(server: &Server, prefix: &str, name: &str, folder: &Path) -> Result<usize> {
-    let mut client = Client::connect(server.address)?;
+    let mut client = TestClient::connect(server.address)?;
     let functions = name != "ours";
     fill(&mut client, Abilities { functions, ..Abilities::of(name) })?;
-    let Value::Array(keys) = ask(&mut client, &["KEYS", "*"])? else { bail!("KEYS gives an array") };
+    let RespValue::Array(keys) = ask(&mut client, &["KEYS", "*"])? else { bail!("KEYS gives an array") };
     let mut count = 0;
     for (index, key) in keys.iter().enumerate() {
-        let Value::Bulk(key) = key else { bail!("a key is a string") };
-        let Value::Bulk(payload) = ask(&mut client, &[b"DUMP".as_slice(), key])? else { bail!("DUMP gives a string") };
+        let RespValue::Bulk(key) = key else { bail!("a key is a string") };
+        let RespValue::Bulk(payload) = ask(&mut client, &[b"DUMP".as_slice(), key])? else {
+            bail!("DUMP gives a string")
+        };
         let body = &payload[..payload.len() - FOOTER];
         let name = format!("{prefix}-{index}");
         count += write(folder, "dump_restore", &name, body)?;

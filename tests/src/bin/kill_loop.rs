@@ -14,10 +14,10 @@
 //! without persistence, and the loss must be detected.
 
 use anyhow::{Context, Result, bail};
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::outcome::report;
 use simurgh_tests::random::{SEED, TestRandom};
-use simurgh_tests::resp::{Value, write_request};
+use simurgh_tests::resp::{RespValue, write_request};
 use simurgh_tests::server::{Program, Server, our_tool};
 use simurgh_tests::writes::{Contents, GeneratedWrite, SHARED_COUNTER, explain};
 use std::net::SocketAddr;
@@ -177,13 +177,13 @@ struct Snapshots {
 impl Snapshots {
     /// Asks for one after the other until the connection ends.
     fn ask_until_the_end(&self, address: SocketAddr, mut random: TestRandom) {
-        let Ok(mut client) = Client::connect(address) else { return };
+        let Ok(mut client) = TestClient::connect(address) else { return };
         loop {
             std::thread::sleep(Duration::from_millis(random.below(40)));
             let request = random.pick(&["BGREWRITEAOF", "BGREWRITEAOF", "BGSAVE"]);
             let Ok(reply) = client.ask(&[request]) else { return };
             self.asked.fetch_add(1, Relaxed);
-            if matches!(&reply, Value::Simple(text) if text.ends_with(b"started")) {
+            if matches!(&reply, RespValue::Simple(text) if text.ends_with(b"started")) {
                 self.begun.fetch_add(1, Relaxed);
             }
         }
@@ -209,10 +209,10 @@ fn look_at_files(server: &Server) -> Result<()> {
 
 /// Compares what is there with what each writer may expect; gives the value of the shared counter.
 fn verify(address: SocketAddr, writers: &mut [KillLoopWriter], counted: u64) -> Result<u64> {
-    let mut client = Client::connect(address)?;
+    let mut client = TestClient::connect(address)?;
     let shared = match client.ask(&["GET", SHARED_COUNTER])? {
-        Value::Bulk(text) => String::from_utf8(text)?.parse()?,
-        Value::Nil => 0,
+        RespValue::Bulk(text) => String::from_utf8(text)?.parse()?,
+        RespValue::Nil => 0,
         other => bail!("the counter is {other:?}"),
     };
     let sure: u64 = writers.iter().map(|writer| writer.shared_counts_now).sum();
@@ -230,7 +230,7 @@ fn verify(address: SocketAddr, writers: &mut [KillLoopWriter], counted: u64) -> 
     }
     let expected = keys + usize::from(shared > 0);
     match client.ask(&["DBSIZE"])? {
-        Value::Integer(size) if size == expected as i64 => Ok(shared),
+        RespValue::Integer(size) if size == expected as i64 => Ok(shared),
         other => bail!("{expected} keys are known, DBSIZE says {other:?}"),
     }
 }
@@ -263,7 +263,7 @@ impl KillLoopWriter {
     fn write_until_the_end(&mut self, address: SocketAddr, acknowledged: &AtomicUsize) {
         self.acknowledged_now = 0;
         self.shared_counts_now = 0;
-        if let Ok(mut client) = Client::connect(address) {
+        if let Ok(mut client) = TestClient::connect(address) {
             while self.write_batch(&mut client).is_some() {
                 acknowledged.store(1, Relaxed);
             }
@@ -271,7 +271,7 @@ impl KillLoopWriter {
     }
 
     /// Sends a batch and reads what comes; nothing when the connection has ended.
-    fn write_batch(&mut self, client: &mut Client) -> Option<()> {
+    fn write_batch(&mut self, client: &mut TestClient) -> Option<()> {
         let batch: Vec<GeneratedWrite> =
             (0..=self.random.below(BATCH_MAX)).map(|_| GeneratedWrite::random(&mut self.random, self.number)).collect();
         let mut bytes = Vec::new();
@@ -280,19 +280,19 @@ impl KillLoopWriter {
         self.unacknowledged.extend(batch);
         client.send(&bytes).ok()?;
         for count in replies {
-            let mut last = Value::Nil;
+            let mut last = RespValue::Nil;
             for _ in 0..count {
                 last = client.read().ok()??.value;
             }
             self.acknowledge(&last);
         }
-        if let Value::Bulk(text) = client.read().ok()??.value {
+        if let RespValue::Bulk(text) = client.read().ok()??.value {
             self.counter_seen = String::from_utf8_lossy(&text).parse().unwrap_or(0);
         }
         Some(())
     }
 
-    fn acknowledge(&mut self, reply: &Value) {
+    fn acknowledge(&mut self, reply: &RespValue) {
         let write = self.unacknowledged.remove(0);
         assert!(write.is_done(reply), "{write:?} was answered with {reply:?}");
         write.apply(&mut self.contents);
@@ -301,14 +301,14 @@ impl KillLoopWriter {
     }
 
     /// Finds the contents that the server came back with among those that are allowed, and goes on from them.
-    fn settle(&mut self, client: &mut Client) -> Result<usize> {
+    fn settle(&mut self, client: &mut TestClient) -> Result<usize> {
         let mut found = Contents::new();
         let mut keys: Vec<String> = (0..12).map(|n| format!("{}:{n}", self.number)).collect();
         keys.extend((0..3).map(|n| format!("{}:n{n}", self.number)));
         for key in keys {
-            let Value::Bulk(value) = client.ask(&["GET", &key])? else { continue };
+            let RespValue::Bulk(value) = client.ask(&["GET", &key])? else { continue };
             let at = match client.ask(&["PEXPIRETIME", &key])? {
-                Value::Integer(at) => u64::try_from(at).ok(),
+                RespValue::Integer(at) => u64::try_from(at).ok(),
                 other => bail!("PEXPIRETIME {key}: {other:?}"),
             };
             found.insert(key, (String::from_utf8(value)?, at));

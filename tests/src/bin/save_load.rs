@@ -7,9 +7,9 @@
 //! that was due in it.
 
 use anyhow::{Context, Result, bail};
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::random::TestRandom;
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
@@ -87,7 +87,7 @@ fn arguments() -> Result<SaveLoad> {
 
 /// One connection's requests until it is told to stop.
 fn send(load: &SaveLoad, number: u64, stop: &AtomicBool) -> Result<Vec<RequestTiming>> {
-    let mut client = Client::connect(load.address)?;
+    let mut client = TestClient::connect(load.address)?;
     let mut random = TestRandom::new(number + 1);
     let gap = Duration::from_secs(1) * u32::try_from(load.connections)? / u32::try_from(load.rate)?;
     let mut due = Instant::now() + gap * u32::try_from(number)? / u32::try_from(load.connections)?;
@@ -107,7 +107,7 @@ fn send(load: &SaveLoad, number: u64, stop: &AtomicBool) -> Result<Vec<RequestTi
         } else {
             client.ask(&["GET", &key])?
         };
-        if let Value::Error(text) = reply {
+        if let RespValue::Error(text) = reply {
             bail!("refused: {text:?}");
         }
         let at = Instant::now();
@@ -119,7 +119,7 @@ fn send(load: &SaveLoad, number: u64, stop: &AtomicBool) -> Result<Vec<RequestTi
 
 /// Lets the load run at rest, then begins the job as often as asked; when that was.
 fn watch(load: &SaveLoad) -> Result<(Window, Vec<Window>)> {
-    let mut client = Client::connect(load.address)?;
+    let mut client = TestClient::connect(load.address)?;
     std::thread::sleep(Duration::from_millis(500));
     let begin = Instant::now();
     std::thread::sleep(load.rest);
@@ -127,7 +127,7 @@ fn watch(load: &SaveLoad) -> Result<(Window, Vec<Window>)> {
     let mut jobs = Vec::new();
     for _ in 0..load.repeat {
         let begin = Instant::now();
-        if let Value::Error(text) = client.ask(&[&load.job])? {
+        if let RespValue::Error(text) = client.ask(&[&load.job])? {
             bail!("{} is refused: {text:?}", load.job);
         }
         while is_under_way(&mut client)? {
@@ -142,8 +142,8 @@ fn watch(load: &SaveLoad) -> Result<(Window, Vec<Window>)> {
     Ok((rest, jobs))
 }
 
-fn is_under_way(client: &mut Client) -> Result<bool> {
-    let Value::Bulk(info) = client.ask(&["INFO", "persistence"])? else { bail!("INFO is not text") };
+fn is_under_way(client: &mut TestClient) -> Result<bool> {
+    let RespValue::Bulk(info) = client.ask(&["INFO", "persistence"])? else { bail!("INFO is not text") };
     let info = String::from_utf8_lossy(&info);
     Ok(["rdb_bgsave_in_progress:1", "aof_rewrite_in_progress:1", "aof_rewrite_scheduled:1"]
         .iter()

@@ -2,10 +2,10 @@
 
 use crate::ok;
 use crate::site::Site;
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok};
 use simurgh_tests::random::{SEED, TestRandom};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::our_tool;
 
 /// Copies of `bytes`, each with one byte changed.
@@ -18,8 +18,8 @@ fn damaged(bytes: Vec<u8>) -> impl Iterator<Item = Vec<u8>> {
     })
 }
 
-fn bulk(client: &mut Client, request: &[&str]) -> Vec<u8> {
-    let Value::Bulk(bytes) = client.ask(request).unwrap() else { panic!("{request:?} has no bulk reply") };
+fn bulk(client: &mut TestClient, request: &[&str]) -> Vec<u8> {
+    let RespValue::Bulk(bytes) = client.ask(request).unwrap() else { panic!("{request:?} has no bulk reply") };
     bytes
 }
 
@@ -95,7 +95,7 @@ fn c25_the_body_of_an_http_request_does_not_run() {
     let mut site = Site::new("ours");
     let mut client = site.start("");
     for head in ["POST / HTTP/1.1", "PUT / HTTP/1.1\r\nHost: localhost"] {
-        let mut browser = Client::connect(site.address).unwrap();
+        let mut browser = TestClient::connect(site.address).unwrap();
         browser.send(format!("{head}\r\n\r\nSET a 1\r\n").as_bytes()).unwrap();
         while browser.read().unwrap().is_some() {}
     }

@@ -2,7 +2,7 @@
 
 use crate::site::Site;
 use simurgh_protocol::command::{Argument, Categories, Command, CommandSpec, check_arity};
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, read};
 use simurgh_tests::random::{SEED, TestRandom};
 
@@ -91,7 +91,7 @@ impl RuleGenerator {
     }
 }
 
-fn answers(client: &mut Client, lines: &[String]) -> Vec<String> {
+fn answers(client: &mut TestClient, lines: &[String]) -> Vec<String> {
     client.send((lines.join("\r\n") + "\r\n").as_bytes()).unwrap();
     // Valkey has dropped this flag.
     lines.iter().map(|_| read(client).replace(" sanitize-payload", "")).collect()

@@ -2,10 +2,10 @@
 
 use crate::ok;
 use crate::site::{Site, both, program};
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, assert_has};
 
-fn users(client: &mut Client) -> String {
+fn users(client: &mut TestClient) -> String {
     ask(client, "ACL LIST").replace(" sanitize-payload", "")
 }
 

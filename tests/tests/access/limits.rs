@@ -3,12 +3,12 @@
 use crate::site::Site;
 use crate::{ok, sign_in};
 use simurgh_protocol::command::{Command, CommandFlags, Lookup, lookup};
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::grammar::{self, Dialect, GeneratedOperation};
 use simurgh_tests::kit::{ask, assert_has, wait_until};
 use simurgh_tests::random::SEED;
 
-fn start(limit: &str) -> (Site, Client, Client) {
+fn start(limit: &str) -> (Site, TestClient, TestClient) {
     let mut site = Site::new("ours");
     let admin = site.start(&format!("--user app on nopass ~* &* +@all {limit}"));
     let app = sign_in(&site, "app");
@@ -31,7 +31,7 @@ fn a_connection_over_the_limit_signs_in_once_another_has_left() {
 fn a_full_default_user_does_not_lock_others_out() {
     let (site, mut admin, _app) = start("");
     ok(&mut admin, "ACL SETUSER default maxconnections=1");
-    let mut late = Client::connect(site.address).unwrap();
+    let mut late = TestClient::connect(site.address).unwrap();
     assert_has(&ask(&mut late, "PING"), "NOAUTH");
     ok(&mut late, "AUTH app any");
 }
@@ -87,7 +87,7 @@ fn unknown_and_malformed_limits_are_refused() {
     }
 }
 
-fn memory_of_app(admin: &mut Client) -> u64 {
+fn memory_of_app(admin: &mut TestClient) -> u64 {
     ask(admin, "ACL GETUSER app").rsplit_once(" memory=").unwrap().1.parse().unwrap()
 }
 

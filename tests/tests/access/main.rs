@@ -11,19 +11,19 @@ mod secrets;
 #[allow(dead_code, reason = "shared with the tests of the service")]
 mod site;
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::ask;
 use site::Site;
 
 /// A new connection, signed in as a `nopass` user.
 #[track_caller]
-fn sign_in(site: &Site, user: &str) -> Client {
-    let mut client = Client::connect(site.address).unwrap();
+fn sign_in(site: &Site, user: &str) -> TestClient {
+    let mut client = TestClient::connect(site.address).unwrap();
     ok(&mut client, &format!("AUTH {user} any"));
     client
 }
 
 #[track_caller]
-fn ok(client: &mut Client, request: &str) {
+fn ok(client: &mut TestClient, request: &str) {
     assert_eq!(ask(client, request), "OK", "{request}");
 }

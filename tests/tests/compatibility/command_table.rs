@@ -3,9 +3,9 @@
 //!
 //! Deliberate differences are listed with their reasons. An obsolete entry fails the test.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{start, start_program, text};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::{Server, has_oracle};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -60,13 +60,13 @@ const PROSE: &[&str] = &["summary", "complexity", "notes"];
 type Facts = BTreeMap<String, String>;
 
 struct CommandCatalog {
-    client: Client,
+    client: TestClient,
     names: BTreeSet<String>,
 }
 
 impl CommandCatalog {
     fn of(server: &Server) -> Self {
-        let mut client = Client::connect_as(server.address, 3).expect("it speaks RESP3");
+        let mut client = TestClient::connect_as(server.address, 3).expect("it speaks RESP3");
         let list = client.ask(&["COMMAND", "LIST"]).expect("a reply");
         // Redis writes the names of vector sets in capitals.
         let names = items(&list).iter().map(|name| text(name).to_lowercase()).collect();
@@ -77,8 +77,8 @@ impl CommandCatalog {
         let info = self.client.ask(&["COMMAND", "INFO", name]).expect("a reply");
         let docs = self.client.ask(&["COMMAND", "DOCS", name]).expect("a reply");
         let mut facts = info_facts(&items(&info)[0]);
-        let Value::Map(named) = &docs else { panic!("COMMAND DOCS {name}: {docs:?}") };
-        let [(own, Value::Map(fields))] = &named[..] else { panic!("COMMAND DOCS {name}: {docs:?}") };
+        let RespValue::Map(named) = &docs else { panic!("COMMAND DOCS {name}: {docs:?}") };
+        let [(own, RespValue::Map(fields))] = &named[..] else { panic!("COMMAND DOCS {name}: {docs:?}") };
         assert_eq!(text(own), name);
         facts.extend(fields.iter().map(|(field, value)| docs_fact(&text(field), value)));
         facts
@@ -86,9 +86,9 @@ impl CommandCatalog {
 }
 
 /// The items of an array or a set.
-fn items(value: &Value) -> &[Value] {
+fn items(value: &RespValue) -> &[RespValue] {
     match value {
-        Value::Array(items) | Value::Set(items) => items,
+        RespValue::Array(items) | RespValue::Set(items) => items,
         other => panic!("neither array nor set: {other:?}"),
     }
 }
@@ -99,29 +99,29 @@ fn in_order(mut texts: Vec<String>) -> String {
 }
 
 /// A value as text: sets and maps in order, prose as dots.
-fn canonical(value: &Value) -> String {
+fn canonical(value: &RespValue) -> String {
     match value {
-        Value::Set(items) => format!("~[{}]", in_order(items.iter().map(canonical).collect())),
-        Value::Array(items) => format!("[{}]", items.iter().map(canonical).collect::<Vec<_>>().join(", ")),
-        Value::Map(fields) => {
-            let field = |(name, value): &(Value, Value)| {
+        RespValue::Set(items) => format!("~[{}]", in_order(items.iter().map(canonical).collect())),
+        RespValue::Array(items) => format!("[{}]", items.iter().map(canonical).collect::<Vec<_>>().join(", ")),
+        RespValue::Map(fields) => {
+            let field = |(name, value): &(RespValue, RespValue)| {
                 let name = text(name);
                 let value = if PROSE.contains(&name.as_str()) { "...".into() } else { canonical(value) };
                 format!("{name}: {value}")
             };
             format!("{{{}}}", in_order(fields.iter().map(field).collect()))
         }
-        Value::Integer(number) => number.to_string(),
+        RespValue::Integer(number) => number.to_string(),
         other => text(other),
     }
 }
 
-fn info_facts(info: &Value) -> Facts {
+fn info_facts(info: &RespValue) -> Facts {
     const FIELDS: [&str; 10] =
         ["name", "arity", "flags", "first key", "last key", "step", "categories", "tips", "key specs", "subcommands"];
     let values = items(info);
     assert_eq!(values.len(), FIELDS.len(), "{info:?}");
-    let fact = |(field, value): (&&str, &Value)| {
+    let fact = |(field, value): (&&str, &RespValue)| {
         // What a container holds is in the list of names, and compared there.
         let text = match *field {
             "subcommands" if items(value).is_empty() => "none".into(),
@@ -133,7 +133,7 @@ fn info_facts(info: &Value) -> Facts {
     FIELDS.iter().zip(values).map(fact).collect()
 }
 
-fn docs_fact(field: &str, value: &Value) -> (String, String) {
+fn docs_fact(field: &str, value: &RespValue) -> (String, String) {
     let text = match field {
         field if PROSE.contains(&field) => "...".into(),
         // A sentence about commands and words of their grammar, which are marked; the rest of it is prose.
@@ -214,13 +214,13 @@ fn command_replies_without_names_cover_the_whole_table() {
     let mut table = CommandCatalog::of(&server);
     let tops: BTreeSet<String> = table.names.iter().map(|name| top(name).to_owned()).collect();
     let count = table.client.ask(&["COMMAND", "COUNT"]).expect("a reply");
-    assert_eq!(count, Value::Integer(i64::try_from(tops.len()).expect("few")));
+    assert_eq!(count, RespValue::Integer(i64::try_from(tops.len()).expect("few")));
     for words in [&["COMMAND"][..], &["COMMAND", "INFO"]] {
         let all = table.client.ask(words).expect("a reply");
         let told: BTreeSet<String> = items(&all).iter().map(|info| text(&items(info)[0])).collect();
         assert_eq!(told, tops, "{words:?}");
     }
     let docs = table.client.ask(&["COMMAND", "DOCS"]).expect("a reply");
-    let Value::Map(docs) = docs else { panic!("{docs:?}") };
+    let RespValue::Map(docs) = docs else { panic!("{docs:?}") };
     assert_eq!(docs.iter().map(|(name, _)| text(name)).collect::<BTreeSet<_>>(), tops);
 }

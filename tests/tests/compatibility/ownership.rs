@@ -1,15 +1,15 @@
 //! `cluster::Ownership` and hash slots, compared with a real cluster of two Redis 8.2 servers.
 
 use simurgh_cluster::{ClusterHealth, HashSlot, MemberAddress, Ownership, RoutedRequest, SlotAccess};
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, connect, start_program, text, wait_for_reply, wait_until};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::{Server, free_address};
 
 /// A real cluster member, and our table for the same view.
 struct ComparedMember {
     server: Server,
-    client: Client,
+    client: TestClient,
     id: String,
     bus_port: String,
     table: Ownership,
@@ -61,7 +61,7 @@ impl ComparedMember {
         let mut client = connect(&self.server);
         ask_ok(&mut client, before);
         match &client.ask(&command.split(' ').collect::<Vec<_>>()).unwrap() {
-            reply @ Value::Error(error) if !error.starts_with(b"WRONGTYPE") => Err(text(reply)),
+            reply @ RespValue::Error(error) if !error.starts_with(b"WRONGTYPE") => Err(text(reply)),
             _ => Ok(()),
         }
     }

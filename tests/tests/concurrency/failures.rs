@@ -1,8 +1,8 @@
 //! Failures that need a real process: no free descriptors, split requests, clients that vanish while they wait, and panics.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask_ok, connect, connect_raw, start, wait_until};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
 use std::time::{Duration, Instant};
@@ -18,7 +18,7 @@ fn without_descriptors_other_clients_go_on() {
     let mut slowest = Duration::ZERO;
     for _ in 0..200 {
         let begin = Instant::now();
-        assert_eq!(client.ask(&["PING"]).expect("a reply amid the storm"), Value::Simple(b"PONG".to_vec()));
+        assert_eq!(client.ask(&["PING"]).expect("a reply amid the storm"), RespValue::Simple(b"PONG".to_vec()));
         slowest = slowest.max(begin.elapsed());
         std::thread::sleep(Duration::from_millis(2));
     }
@@ -29,7 +29,7 @@ fn without_descriptors_other_clients_go_on() {
         drop(TcpStream::connect(server.address).expect("it listens"));
     }
     let mut late = connect(&server);
-    assert_eq!(late.ask(&["PING"]).expect("a reply after the storm"), Value::Simple(b"PONG".to_vec()));
+    assert_eq!(late.ask(&["PING"]).expect("a reply after the storm"), RespValue::Simple(b"PONG".to_vec()));
 }
 
 /// Requests of every kind after each other, the last of which ends the connection.
@@ -98,7 +98,7 @@ fn a_pipeline_split_at_any_byte_is_answered_as_if_it_were_whole() {
 fn clients_that_disconnect_while_queued_at_a_shard_are_removed() {
     let server = start(&["--appendonly", "no", "--threads", "2", "--shards", "2"]);
     let address = server.address;
-    let mut client = Client::connect(address).expect("it listens");
+    let mut client = TestClient::connect(address).expect("it listens");
     for key in 0..100 {
         let words: Vec<String> = (0..2000).map(|index| format!("key:{key}:{}", index / 2)).collect();
         let request: Vec<&str> = std::iter::once("MSET").chain(words.iter().map(String::as_str)).collect();
@@ -107,17 +107,17 @@ fn clients_that_disconnect_while_queued_at_a_shard_are_removed() {
     let end = Instant::now() + Duration::from_secs(3);
     let vanished = std::thread::scope(|scope| {
         for pattern in ["nothing*", "*nothing"] {
-            let mut busy = Client::connect(address).expect("it listens");
+            let mut busy = TestClient::connect(address).expect("it listens");
             // Send a command first, because the killer targets clients that have sent none.
             busy.ask(&["PING"]).expect("a reply");
             scope.spawn(move || {
                 while Instant::now() < end {
-                    assert_eq!(busy.ask(&["KEYS", pattern]).expect("a reply"), Value::Array(Vec::new()));
+                    assert_eq!(busy.ask(&["KEYS", pattern]).expect("a reply"), RespValue::Array(Vec::new()));
                 }
             });
         }
         scope.spawn(move || {
-            let mut killer = Client::connect(address).expect("it listens");
+            let mut killer = TestClient::connect(address).expect("it listens");
             while Instant::now() < end {
                 for id in doomed_ids(&mut killer) {
                     killer.ask(&["CLIENT", "KILL", "ID", &id]).expect("a reply");
@@ -134,10 +134,10 @@ fn clients_that_disconnect_while_queued_at_a_shard_are_removed() {
     });
     assert!(vanished > 20, "{vanished} clients");
     wait_until("the closed connections are gone", || clients(&mut client) == 1);
-    assert_eq!(client.ask(&["DBSIZE"]).expect("a reply"), Value::Integer(100_001));
+    assert_eq!(client.ask(&["DBSIZE"]).expect("a reply"), RespValue::Integer(100_001));
 }
 
-fn clients(client: &mut Client) -> usize {
+fn clients(client: &mut TestClient) -> usize {
     ask_ok(client, "CLIENT LIST").lines().count()
 }
 
@@ -150,15 +150,15 @@ fn a_client_is_unlisted_before_its_quit_is_answered() {
     std::thread::scope(|scope| {
         for _ in 0..8 {
             scope.spawn(move || {
-                let mut other = Client::connect(address).expect("it listens");
+                let mut other = TestClient::connect(address).expect("it listens");
                 for _ in 0..1000 {
-                    let mut leaving = Client::connect(address).expect("it listens");
-                    let Value::Integer(id) = leaving.ask(&["CLIENT", "ID"]).expect("a reply") else {
+                    let mut leaving = TestClient::connect(address).expect("it listens");
+                    let RespValue::Integer(id) = leaving.ask(&["CLIENT", "ID"]).expect("a reply") else {
                         panic!("no number")
                     };
-                    assert_eq!(leaving.ask(&["QUIT"]).expect("a reply"), Value::Simple(b"OK".to_vec()));
+                    assert_eq!(leaving.ask(&["QUIT"]).expect("a reply"), RespValue::Simple(b"OK".to_vec()));
                     let left = other.ask(&["CLIENT", "LIST", "ID", &id.to_string()]).expect("a reply");
-                    assert_eq!(left, Value::Bulk(Vec::new()));
+                    assert_eq!(left, RespValue::Bulk(Vec::new()));
                 }
             });
         }
@@ -166,7 +166,7 @@ fn a_client_is_unlisted_before_its_quit_is_answered() {
 }
 
 /// The ids of clients that were about to do what those do that vanish.
-fn doomed_ids(client: &mut Client) -> Vec<String> {
+fn doomed_ids(client: &mut TestClient) -> Vec<String> {
     let list = ask_ok(client, "CLIENT LIST");
     let doomed =
         list.lines().filter(|line| ["incr", "mget", "NULL"].iter().any(|name| line.contains(&format!(" cmd={name} "))));
@@ -180,7 +180,7 @@ fn after_a_panic_in_a_connection_sigterm_ends_the_process() {
         let options = ["--appendonly", "yes", "--enable-debug-command", "yes", "--threads", threads];
         let mut server = start(&options);
         let mut other = connect(&server);
-        assert_eq!(other.ask(&["SET", "before", "1"]).expect("a reply"), Value::Simple(b"OK".to_vec()));
+        assert_eq!(other.ask(&["SET", "before", "1"]).expect("a reply"), RespValue::Simple(b"OK".to_vec()));
         for _ in 0..4 {
             let mut doomed = connect(&server);
             doomed.ask(&["WATCH", "before"]).expect("a reply");
@@ -188,13 +188,13 @@ fn after_a_panic_in_a_connection_sigterm_ends_the_process() {
             while let Ok(Some(_)) = doomed.read() {}
         }
         assert!(server.has_logged("a client asked for it"), "nothing panicked: {}", server.log());
-        assert_eq!(other.ask(&["INCR", "before"]).expect("the others go on"), Value::Integer(2));
+        assert_eq!(other.ask(&["INCR", "before"]).expect("the others go on"), RespValue::Integer(2));
         let status = server.terminate().expect("it ends");
         assert!(status.success(), "{status}: {}", server.log());
         server.launch().expect("it comes back");
         let mut client = connect(&server);
-        assert_eq!(client.ask(&["GET", "before"]).expect("a reply"), Value::Bulk(b"2".to_vec()));
-        assert_eq!(client.ask(&["EXISTS", "during", "after"]).expect("a reply"), Value::Integer(1));
+        assert_eq!(client.ask(&["GET", "before"]).expect("a reply"), RespValue::Bulk(b"2".to_vec()));
+        assert_eq!(client.ask(&["EXISTS", "during", "after"]).expect("a reply"), RespValue::Integer(1));
     }
 }
 
@@ -202,8 +202,8 @@ fn after_a_panic_in_a_connection_sigterm_ends_the_process() {
 /// read in the same pipeline, which has so many requests `behind` them.
 fn counted_during_keys(address: SocketAddr, behind: usize) -> i64 {
     let is_over = std::sync::atomic::AtomicBool::new(false);
-    let mut other = Client::connect(address).expect("it listens");
-    let mut walker = Client::connect(address).expect("it listens");
+    let mut other = TestClient::connect(address).expect("it listens");
+    let mut walker = TestClient::connect(address).expect("it listens");
     other.ask(&["SET", "counter", "0"]).expect("a reply");
     std::thread::scope(|scope| {
         scope.spawn(|| {
@@ -215,11 +215,11 @@ fn counted_during_keys(address: SocketAddr, behind: usize) -> i64 {
         walker.send(pipeline.as_bytes()).expect("it reads");
         let mut read = || walker.read().expect("a reply").expect("a reply").value;
         let (before, none, after) = (read(), read(), read());
-        (0..behind).for_each(|_| assert_eq!(read(), Value::Simple(b"PONG".to_vec())));
+        (0..behind).for_each(|_| assert_eq!(read(), RespValue::Simple(b"PONG".to_vec())));
         is_over.store(true, std::sync::atomic::Ordering::Relaxed);
-        assert_eq!(none, Value::Array(Vec::new()));
+        assert_eq!(none, RespValue::Array(Vec::new()));
         let number = |value| match value {
-            Value::Bulk(text) => String::from_utf8(text).expect("text").parse::<i64>().expect("a number"),
+            RespValue::Bulk(text) => String::from_utf8(text).expect("text").parse::<i64>().expect("a number"),
             other => panic!("the counter is {other:?}"),
         };
         number(after) - number(before)

@@ -1,6 +1,6 @@
 //! A server with many shards, and ways to keep a script running until the test lets it go on.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, connect_resp3, is_silent, read, send_pipeline, start, wait_until};
 use simurgh_tests::server::Server;
 
@@ -18,7 +18,7 @@ pub fn wait_for_pause(server: &Server, name: &str) {
 
 /// Lets a paused script go on, as long as the returned client lives.
 #[must_use]
-pub fn resume(server: &Server, name: &str) -> Client {
+pub fn resume(server: &Server, name: &str) -> TestClient {
     let mut client = connect_resp3(server);
     assert_eq!(ask(&mut client, &["SUBSCRIBE", name]), format!("subscribe {name} 1"));
     client

@@ -1,8 +1,8 @@
 //! Scripts that run long or exceed limits, while other clients need service.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ToRequest, ask, connect, read, send, start, text, wait_for_reply, wait_until};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use std::time::Duration;
 
 /// The scripts whose replies are compared with Redis 8.2's, each in both protocols (`tests/cases`).
@@ -82,7 +82,7 @@ fn a_transaction_with_scripts_takes_turns_too() {
     wait_for_reply(&mut client, &["SCRIPT", "KILL"], "OK");
     (0..4).for_each(|_| assert!(["OK", "QUEUED"].contains(&read(&mut script).as_str())));
     let reply = script.read().expect("a reply").expect("no end").value;
-    let Value::Array(parts) = reply else { panic!("{reply:?}") };
+    let RespValue::Array(parts) = reply else { panic!("{reply:?}") };
     let parts: Vec<String> = parts.iter().map(text).collect();
     assert!(parts[0] == "OK" && parts[1].starts_with(KILLED) && parts[2] == "2", "{parts:?}");
 }
@@ -151,9 +151,9 @@ const C5_SOURCES: [&str; 10] = [
 fn line_ends_in_script_errors_and_statuses_cannot_split_a_reply() {
     let server = start(&[]);
     for (resp, source) in [2, 3].into_iter().flat_map(|resp| C5_SOURCES.map(|source| (resp, source))) {
-        let mut client = Client::connect_as(server.address, resp).expect("it listens");
+        let mut client = TestClient::connect_as(server.address, resp).expect("it listens");
         let reply = client.ask(&["EVAL", source, "1", "k"]).expect("a reply");
-        if !matches!(reply, Value::Bulk(_)) {
+        if !matches!(reply, RespValue::Bulk(_)) {
             assert!(!text(&reply).contains(['\r', '\n', '\0']), "{source}: {reply:?}");
         }
         assert_eq!(ask(&mut client, &["ECHO", "still here"]), "still here", "{source}");
@@ -182,7 +182,7 @@ fn a_script_changes_nothing_for_others() {
         ask(&mut client, &["EVAL", source, "0"]);
         let probe = "return {('ab'):rep(2), #string, tostring(type(KEYS)), redis.call('echo', ARGV[1]), tostring(1)}";
         let reply = client.ask(&["EVAL", probe, "1", "k", "v"]).expect("a reply");
-        let Value::Array(parts) = reply else { panic!("{source}: {reply:?}") };
+        let RespValue::Array(parts) = reply else { panic!("{source}: {reply:?}") };
         let parts: Vec<String> = parts.iter().map(text).collect();
         assert_eq!(parts, ["abab", "0", "table", "v", "1"], "{source}");
     }
@@ -238,7 +238,7 @@ fn undeclared_keys_are_reached_without_a_deadlock_and_without_being_seen_half_do
     let movers: Vec<_> = (0..4usize)
         .map(|mover| {
             std::thread::spawn(move || {
-                let mut client = Client::connect(address).expect("it listens");
+                let mut client = TestClient::connect(address).expect("it listens");
                 for step in 0..300usize {
                     let (from, to) = (name(mover * 7 + step), name(mover * 5 + step * 11 + 1));
                     // Each time another text: what has been learned of one script says nothing of it.
@@ -250,15 +250,15 @@ fn undeclared_keys_are_reached_without_a_deadlock_and_without_being_seen_half_do
                         [["EVAL", &source, "1", &from, &to].to_request(), ["GET", &from].to_request()].concat();
                     client.send(&pipelined).expect("it is sent");
                     let reply = client.read().expect("a reply").expect("no end").value;
-                    assert_eq!(reply, Value::Integer((mover * 1000 + step) as i64));
+                    assert_eq!(reply, RespValue::Integer((mover * 1000 + step) as i64));
                     client.read().expect("a reply").expect("no end");
                 }
             })
         })
         .collect();
-    let sum = |client: &mut Client| -> i64 {
+    let sum = |client: &mut TestClient| -> i64 {
         let words: Vec<&str> = ["MGET"].into_iter().chain(names.iter().map(String::as_str)).collect();
-        let Value::Array(values) = client.ask(&words).expect("a reply") else { panic!("MGET") };
+        let RespValue::Array(values) = client.ask(&words).expect("a reply") else { panic!("MGET") };
         values.iter().map(|value| text(value).parse::<i64>().expect("a number")).sum()
     };
     while !movers.iter().all(std::thread::JoinHandle::is_finished) {
@@ -273,7 +273,7 @@ fn undeclared_keys_are_reached_without_a_deadlock_and_without_being_seen_half_do
 fn blocked_clients_are_served_when_the_script_ends() {
     let server = start(&["--shards", "8"]);
     let mut client = connect(&server);
-    let mut waiting: Vec<Client> = (0..3).map(|_| connect(&server)).collect();
+    let mut waiting: Vec<TestClient> = (0..3).map(|_| connect(&server)).collect();
     for (at, other) in waiting.iter_mut().enumerate() {
         send(other, ["BLPOP", "list", "elsewhere", "30"]);
         wait_for_reply(&mut client, &["INFO", "clients"], "");
@@ -285,8 +285,8 @@ fn blocked_clients_are_served_when_the_script_ends() {
     let source = "redis.call('rpush', KEYS[1], 'a', 'b') redis.call('rpush', 'elsewhere', 'c') \
                   redis.call('lset', KEYS[1], 0, 'A') return redis.call('llen', KEYS[1])";
     assert_eq!(ask(&mut client, &["EVAL", source, "1", "list"]), "2");
-    let first = |client: &mut Client| match client.read().expect("a reply").expect("no end").value {
-        Value::Array(parts) => text(&parts[1]),
+    let first = |client: &mut TestClient| match client.read().expect("a reply").expect("no end").value {
+        RespValue::Array(parts) => text(&parts[1]),
         other => panic!("{other:?}"),
     };
     let got: Vec<String> = waiting.iter_mut().map(first).collect();
@@ -323,7 +323,7 @@ fn a_pause_of_writes_holds_scripts_back_unless_they_say_that_they_do_not_write()
     for words in runs {
         assert_eq!(ask(&mut client, words), "1", "{words:?}");
     }
-    let mut others: Vec<Client> = held.iter().map(|_| connect(&server)).collect();
+    let mut others: Vec<TestClient> = held.iter().map(|_| connect(&server)).collect();
     for (other, words) in others.iter_mut().zip(held) {
         send(other, words);
     }
@@ -407,7 +407,7 @@ fn keys_and_libraries_are_not_removed_under_a_running_script() {
             assert_eq!(ask(&mut client, &["SET", "x", "1"]), "OK");
             send(&mut script, call);
             // At once, before the script counts as slow, and again when it does.
-            let mut others: Vec<Client> = (0..2).map(|_| connect(&server)).collect();
+            let mut others: Vec<TestClient> = (0..2).map(|_| connect(&server)).collect();
             send(&mut others[0], taker);
             wait_for_reply(&mut client, &["GET", "x"], "BUSY");
             send(&mut others[1], taker);

@@ -1,12 +1,12 @@
 //! Runs of data commands take a short path. Inside a run, each request must still be checked, counted and answered by itself.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{
     ask, assert_has, connect, info, info_field, info_number, read, send_pipeline, start, start_program,
 };
 
 /// Sends the requests, separated by `;`, in one write, and returns their replies.
-fn pipeline(client: &mut Client, requests: &str) -> Vec<String> {
+fn pipeline(client: &mut TestClient, requests: &str) -> Vec<String> {
     let words: Vec<Vec<&str>> = requests.split_terminator(';').map(|line| line.split_whitespace().collect()).collect();
     send_pipeline(client, &words.iter().map(Vec::as_slice).collect::<Vec<_>>());
     words.iter().map(|_| read(client)).collect()
@@ -19,7 +19,7 @@ fn a_change_of_state_applies_to_the_next_request_as_in_redis() {
         CONFIG SET maxmemory 1; GET a; SET a 9; GET a; SET a 9; MULTI; SAVE; DISCARD; \
         SUBSCRIBE c; SET a 9; GET a; UNSUBSCRIBE; CONFIG SET maxmemory 0; SET a 9; GET a; \
         ACL SETUSER default resetkeys ~a; GET a; GET b; GET a; ACL SETUSER default ~*; GET b";
-    let observe = |mut client: Client| {
+    let observe = |mut client: TestClient| {
         let mut seen = pipeline(&mut client, requests);
         let counts = ask(&mut client, &["INFO", "commandstats"]);
         for name in ["cmdstat_get", "cmdstat_set", "cmdstat_incr"] {

@@ -1,11 +1,11 @@
 //! A client-side cache hears of every change of a key that it has read.
 
 use crate::fixture::{PAUSE, key_apart_from, resume, start_threaded, wait_for_pause};
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, connect_resp3, read, send_pipeline};
 use std::time::Duration;
 
-fn assert_invalidated(cache: &mut Client, key: &str) {
+fn assert_invalidated(cache: &mut TestClient, key: &str) {
     assert!(cache.has_reply(Duration::from_secs(20)).expect("the connection is open"), "{key} stays in the cache");
     assert_eq!(read(cache), format!("invalidate {key}"));
 }

@@ -1,9 +1,9 @@
 //! Crashes of the real binary. The recovered data must be a prefix of the writes that includes everything acknowledged
 //! or read.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{connect, start};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::Server;
 use std::net::SocketAddr;
 use std::thread::{JoinHandle, sleep};
@@ -14,11 +14,11 @@ fn start_in_mode(mode: &str, further: &[&str]) -> Server {
     start(&options)
 }
 
-fn number(client: &mut Client, words: &[&str]) -> Option<u64> {
+fn number(client: &mut TestClient, words: &[&str]) -> Option<u64> {
     match client.ask(words).ok()? {
-        Value::Integer(number) => u64::try_from(number).ok(),
-        Value::Bulk(text) => String::from_utf8(text).ok()?.parse().ok(),
-        Value::Nil => Some(0),
+        RespValue::Integer(number) => u64::try_from(number).ok(),
+        RespValue::Bulk(text) => String::from_utf8(text).ok()?.parse().ok(),
+        RespValue::Nil => Some(0),
         _ => None,
     }
 }
@@ -26,7 +26,7 @@ fn number(client: &mut Client, words: &[&str]) -> Option<u64> {
 /// Asks the same again and again until the server is gone; the greatest number that came back, with when it came.
 fn keep_asking(address: SocketAddr, words: [&'static str; 2]) -> JoinHandle<Vec<(Instant, u64)>> {
     std::thread::spawn(move || {
-        let mut client = Client::connect(address).expect("it listens");
+        let mut client = TestClient::connect(address).expect("it listens");
         std::iter::from_fn(|| number(&mut client, &words)).map(|number| (Instant::now(), number)).collect()
     })
 }
@@ -80,7 +80,7 @@ fn everysec_recovers_a_recent_prefix_of_the_writes() {
     let mut server = start_in_mode("everysec", &[]);
     let address = server.address;
     let writer = std::thread::spawn(move || {
-        let mut client = Client::connect(address).expect("it listens");
+        let mut client = TestClient::connect(address).expect("it listens");
         let mut done = Vec::new();
         while number(&mut client, &["INCR", "one"]).is_some() && number(&mut client, &["INCR", "other"]).is_some() {
             done.push(Instant::now());

@@ -2,11 +2,11 @@
 //! docs/durability.md has it. Errors come from a library before libc, a full disk from a file system of two megabytes where that may be
 //! mounted. Files that cannot grow are in `full_disk.rs`.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::everything::ask;
 use simurgh_tests::failing_disk::shim;
 use simurgh_tests::kit::{connect, info, run_background_job, wait_until};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::{Program, Server};
 use std::io::Read;
 use std::process::{Child, Command, Stdio};
@@ -18,19 +18,19 @@ const EROFS: &str = "30";
 const MISCONF_LOG: &[u8] = b"MISCONF Errors writing to the AOF file";
 const MISCONF_SAVE: &[u8] = b"MISCONF Redis is configured to save RDB snapshots";
 
-fn start_on_failing_disk(options: &[&str]) -> (Server, Client) {
+fn start_on_failing_disk(options: &[&str]) -> (Server, TestClient) {
     let server =
         Server::start_on_failing_disk(&Program::Ours, options, &shim().expect("a library")).expect("it starts");
     let client = connect(&server);
     (server, client)
 }
 
-fn set(client: &mut Client, key: usize) -> Value {
+fn set(client: &mut TestClient, key: usize) -> RespValue {
     client.ask(&["SET", &format!("key:{key}"), "value"]).expect("a reply")
 }
 
-fn is_refused(reply: &Value, how: &[u8]) -> bool {
-    matches!(reply, Value::Error(text) if text.starts_with(how))
+fn is_refused(reply: &RespValue, how: &[u8]) -> bool {
+    matches!(reply, RespValue::Error(text) if text.starts_with(how))
 }
 
 /// Writes to a log that cannot be written are refused, reads go on, and it comes back by itself.
@@ -38,23 +38,23 @@ fn is_refused(reply: &Value, how: &[u8]) -> bool {
 fn a_log_that_cannot_be_written_refuses_writes_until_it_can() {
     for errno in [EIO, EROFS] {
         let (mut server, mut client) = start_on_failing_disk(&["--appendonly", "yes", "--appendfsync", "everysec"]);
-        assert_eq!(set(&mut client, 0), Value::Simple(b"OK".to_vec()));
+        assert_eq!(set(&mut client, 0), RespValue::Simple(b"OK".to_vec()));
         server.fail(&format!("write {errno}")).expect("it is told");
         let mut taken = 1;
         wait_until("a refusal", || {
             let reply = set(&mut client, taken);
-            taken += usize::from(reply == Value::Simple(b"OK".to_vec()));
+            taken += usize::from(reply == RespValue::Simple(b"OK".to_vec()));
             is_refused(&reply, MISCONF_LOG)
         });
         assert_eq!(info(&mut client, "aof_last_write_status"), "err");
-        assert_eq!(ask(&mut client, &["GET", "key:0"]).expect("reads go on"), Value::Bulk(b"value".to_vec()));
+        assert_eq!(ask(&mut client, &["GET", "key:0"]).expect("reads go on"), RespValue::Bulk(b"value".to_vec()));
         server.fail("").expect("it is told");
         wait_until("the way back", || !is_refused(&set(&mut client, taken), MISCONF_LOG));
         assert_eq!(info(&mut client, "aof_last_write_status"), "ok");
         server.terminate().expect("it ends");
         server.launch().expect("it comes back");
         let mut client = connect(&server);
-        assert_eq!(ask(&mut client, &["DBSIZE"]).expect("a reply"), Value::Integer(taken as i64 + 1));
+        assert_eq!(ask(&mut client, &["DBSIZE"]).expect("a reply"), RespValue::Integer(taken as i64 + 1));
     }
 }
 
@@ -64,14 +64,14 @@ fn info_answers_while_replies_wait_for_the_disk() {
     for mode in ["always", "write"] {
         let (server, mut client) = start_on_failing_disk(&["--appendonly", "yes", "--appendfsync", mode]);
         let mut writer = connect(&server);
-        assert_eq!(set(&mut writer, 0), Value::Simple(b"OK".to_vec()));
+        assert_eq!(set(&mut writer, 0), RespValue::Simple(b"OK".to_vec()));
         server.fail(&format!("write {EIO}")).expect("it is told");
         writer.send(b"SET key:1 value\r\n").expect("it is sent");
         wait_until("the failure", || info(&mut client, "aof_last_write_status") == "err");
         assert!(is_refused(&set(&mut client, 2), MISCONF_LOG), "{mode}");
         server.fail("").expect("it is told");
         let reply = writer.read().expect("a reply").expect("it is still open");
-        assert_eq!(reply.value, Value::Simple(b"OK".to_vec()), "{mode}: what waited fits now");
+        assert_eq!(reply.value, RespValue::Simple(b"OK".to_vec()), "{mode}: what waited fits now");
         wait_until("the way back", || info(&mut client, "aof_last_write_status") == "ok");
     }
 }
@@ -82,9 +82,9 @@ fn a_failed_sync_ends_the_server_before_it_acknowledges_anything() {
     for mode in ["always", "everysec"] {
         let (mut server, mut client) = start_on_failing_disk(&["--appendonly", "yes", "--appendfsync", mode]);
         for key in 0..10 {
-            assert_eq!(set(&mut client, key), Value::Simple(b"OK".to_vec()));
+            assert_eq!(set(&mut client, key), RespValue::Simple(b"OK".to_vec()));
         }
-        assert!(matches!(ask(&mut client, &["WAITAOF", "1", "0", "10000"]), Ok(Value::Array(_))));
+        assert!(matches!(ask(&mut client, &["WAITAOF", "1", "0", "10000"]), Ok(RespValue::Array(_))));
         server.fail(&format!("sync {EIO}")).expect("it is told");
         let reply = client.ask(&["SET", "key:10", "value"]);
         assert!(mode != "always" || reply.is_err(), "a sync failed, and this was acknowledged: {reply:?}");
@@ -92,7 +92,7 @@ fn a_failed_sync_ends_the_server_before_it_acknowledges_anything() {
         server.fail("").expect("it is told");
         server.launch().expect("it comes back");
         let mut client = connect(&server);
-        let Ok(Value::Integer(keys)) = client.ask(&["DBSIZE"]) else { panic!("a number") };
+        let Ok(RespValue::Integer(keys)) = client.ask(&["DBSIZE"]) else { panic!("a number") };
         assert!((10..=11).contains(&keys), "{mode}: {keys}");
     }
 }
@@ -102,7 +102,7 @@ fn a_failed_sync_ends_the_server_before_it_acknowledges_anything() {
 #[test]
 fn a_rewrite_syncs_the_seal_of_an_idle_moment() {
     let (mut server, mut client) = start_on_failing_disk(&["--appendonly", "yes", "--appendfsync", "always"]);
-    assert_eq!(set(&mut client, 0), Value::Simple(b"OK".to_vec()));
+    assert_eq!(set(&mut client, 0), RespValue::Simple(b"OK".to_vec()));
     let log = server.folder().join("appendonlydir/appendonly.aof.1.incr.aof");
     wait_until("two seals", || {
         let bytes = std::fs::read(&log).expect("it is there");
@@ -114,7 +114,7 @@ fn a_rewrite_syncs_the_seal_of_an_idle_moment() {
     server.fail("").expect("it is told");
     server.launch().expect("it comes back");
     let mut client = connect(&server);
-    assert_eq!(ask(&mut client, &["DBSIZE"]).expect("a reply"), Value::Integer(1));
+    assert_eq!(ask(&mut client, &["DBSIZE"]).expect("a reply"), RespValue::Integer(1));
 }
 
 /// Without descriptors, without the right to write, on a disk that became read-only, with a rename that fails: a snapshot fails and
@@ -124,26 +124,26 @@ fn failed_snapshots_and_rewrites_keep_the_old_files() {
     for how in [format!("open {EMFILE}"), format!("open {EACCES}"), format!("open {EROFS}"), format!("rename {EIO}")] {
         let (mut server, mut client) =
             start_on_failing_disk(&["--appendonly", "yes", "--appendfsync", "always", "--save", "3600 1000000"]);
-        assert_eq!(set(&mut client, 0), Value::Simple(b"OK".to_vec()));
+        assert_eq!(set(&mut client, 0), RespValue::Simple(b"OK".to_vec()));
         run_background_job(&mut client, "BGSAVE");
         let before = std::fs::read(server.folder().join("dump.rdb")).expect("it is there");
         server.fail(&how).expect("it is told");
         run_background_job(&mut client, "BGREWRITEAOF");
         assert_eq!(info(&mut client, "aof_last_bgrewrite_status"), "err", "{how}");
-        assert_eq!(set(&mut client, 1), Value::Simple(b"OK".to_vec()), "{how}: the log goes on");
+        assert_eq!(set(&mut client, 1), RespValue::Simple(b"OK".to_vec()), "{how}: the log goes on");
         run_background_job(&mut client, "BGSAVE");
         assert_eq!(info(&mut client, "rdb_last_bgsave_status"), "err", "{how}");
         assert!(is_refused(&set(&mut client, 2), MISCONF_SAVE), "{how}");
         assert_eq!(std::fs::read(server.folder().join("dump.rdb")).expect("it is there"), before, "{how}");
         server.fail("").expect("it is told");
         run_background_job(&mut client, "BGSAVE");
-        assert_eq!(set(&mut client, 2), Value::Simple(b"OK".to_vec()), "{how}: the way back");
+        assert_eq!(set(&mut client, 2), RespValue::Simple(b"OK".to_vec()), "{how}: the way back");
         run_background_job(&mut client, "BGREWRITEAOF");
         assert_eq!(info(&mut client, "aof_last_bgrewrite_status"), "ok", "{how}");
         server.kill();
         server.launch().expect("it comes back");
         let mut client = connect(&server);
-        assert_eq!(ask(&mut client, &["DBSIZE"]).expect("a reply"), Value::Integer(3), "{how}");
+        assert_eq!(ask(&mut client, &["DBSIZE"]).expect("a reply"), RespValue::Integer(3), "{how}");
     }
 }
 
@@ -160,7 +160,7 @@ fn an_unwritable_append_only_file_fails_the_start_and_is_named() {
     server.fail("").expect("it is told");
     server.launch().expect("it starts");
     let mut client = connect(&server);
-    assert_eq!(ask(&mut client, &["DBSIZE"]).expect("a reply"), Value::Integer(1));
+    assert_eq!(ask(&mut client, &["DBSIZE"]).expect("a reply"), RespValue::Integer(1));
 }
 
 /// A file system of 2 MiB in a mount namespace, which needs no privileges. A shell keeps the namespace alive.
@@ -213,7 +213,7 @@ fn a_full_file_system_refuses_writes_until_space_is_freed() {
     let mut acknowledged = 0;
     wait_until("a refusal", || {
         let reply = client.ask(&["SET", &format!("key:{acknowledged}"), &value]).expect("a reply");
-        acknowledged += usize::from(reply == Value::Simple(b"OK".to_vec()));
+        acknowledged += usize::from(reply == RespValue::Simple(b"OK".to_vec()));
         is_refused(&reply, MISCONF_LOG)
     });
     assert_eq!(info(&mut client, "aof_last_write_status"), "err");
@@ -222,15 +222,15 @@ fn a_full_file_system_refuses_writes_until_space_is_freed() {
     assert_eq!(info(&mut client, "aof_rewrite_in_progress"), "1");
     std::fs::remove_file(disk.path("others")).expect("it is there");
     wait_until("the way back", || ask(&mut client, &["SET", "last", "1"]).is_ok());
-    assert!(matches!(ask(&mut client, &["WAITAOF", "1", "0", "10000"]), Ok(Value::Array(_))));
+    assert!(matches!(ask(&mut client, &["WAITAOF", "1", "0", "10000"]), Ok(RespValue::Array(_))));
     wait_until("the end of the rewrite", || info(&mut client, "aof_rewrite_in_progress") == "0");
     server.kill();
     server.launch().expect("it comes back");
     let mut client = connect(&server);
-    assert_eq!(ask(&mut client, &["DBSIZE"]).expect("a reply"), Value::Integer(acknowledged as i64 + 1));
+    assert_eq!(ask(&mut client, &["DBSIZE"]).expect("a reply"), RespValue::Integer(acknowledged as i64 + 1));
     for key in 0..acknowledged {
         let length = ask(&mut client, &["STRLEN", &format!("key:{key}")]).expect("a reply");
-        assert_eq!(length, Value::Integer(10_000), "key:{key} of {acknowledged} was acknowledged");
+        assert_eq!(length, RespValue::Integer(10_000), "key:{key} of {acknowledged} was acknowledged");
     }
     drop(server);
 }

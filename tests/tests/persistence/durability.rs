@@ -1,13 +1,13 @@
 //! Durability for a single client: CLIENT DURABILITY and WAITAOF.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::everything::ask;
 use simurgh_tests::kit::{connect, info_number, start};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::Server;
 use std::time::{Duration, Instant};
 
-fn start_in_mode(mode: &str) -> (Server, Client) {
+fn start_in_mode(mode: &str) -> (Server, TestClient) {
     let server = start(&["--appendonly", "yes", "--appendfsync", mode]);
     let client = connect(&server);
     (server, client)
@@ -22,8 +22,8 @@ fn last_seal(server: &Server) -> (u64, u64) {
     (fields.next().unwrap_or(0), fields.next().unwrap_or(0))
 }
 
-fn pair(local: i64, replicas: i64) -> Value {
-    Value::Array(vec![Value::Integer(local), Value::Integer(replicas)])
+fn pair(local: i64, replicas: i64) -> RespValue {
+    RespValue::Array(vec![RespValue::Integer(local), RespValue::Integer(replicas)])
 }
 
 #[test]
@@ -61,7 +61,7 @@ fn client_durability_holds_replies_until_their_writes_are_on_disk() {
     for mode in ["no", "everysec", "write"] {
         let (server, mut client) = start_in_mode(mode);
         ask(&mut client, &["CLIENT", "DURABILITY", "always"]).expect("it is known");
-        assert_eq!(ask(&mut client, &["CLIENT", "DURABILITY"]).expect("a reply"), Value::Bulk(b"always".to_vec()));
+        assert_eq!(ask(&mut client, &["CLIENT", "DURABILITY"]).expect("a reply"), RespValue::Bulk(b"always".to_vec()));
         for round in 0..10 {
             ask(&mut client, &["SET", "key", &round.to_string()]).expect("it is taken");
             // What the reply told of was on the disk when it came.
@@ -84,23 +84,23 @@ fn client_durability_inside_multi_ends_with_the_transaction() {
     }
     let synced = info_number(&mut client, "aof_synced_position");
     assert_eq!(synced, info_number(&mut client, "aof_position"), "the transaction is on the disk");
-    assert_eq!(ask(&mut client, &["CLIENT", "DURABILITY"]).expect("a reply"), Value::Bulk(b"default".to_vec()));
+    assert_eq!(ask(&mut client, &["CLIENT", "DURABILITY"]).expect("a reply"), RespValue::Bulk(b"default".to_vec()));
     for (request, text) in [
         (&["CLIENT", "DURABILITY", "sometimes"][..], "ERR durability must be always, write, everysec, no or default"),
         (&["CLIENT", "DURABILITY", "a", "b"], "ERR syntax error"),
     ] {
-        assert_eq!(client.ask(request).expect("a reply"), Value::Error(text.as_bytes().to_vec()));
+        assert_eq!(client.ask(request).expect("a reply"), RespValue::Error(text.as_bytes().to_vec()));
     }
     ask(&mut client, &["CLIENT", "DURABILITY", "write"]).expect("it is known");
     ask(&mut client, &["RESET"]).expect("it is known");
-    assert_eq!(ask(&mut client, &["CLIENT", "DURABILITY"]).expect("a reply"), Value::Bulk(b"default".to_vec()));
+    assert_eq!(ask(&mut client, &["CLIENT", "DURABILITY"]).expect("a reply"), RespValue::Bulk(b"default".to_vec()));
 }
 
 #[test]
 fn client_durability_needs_the_append_only_file() {
     let server = start(&["--appendonly", "no"]);
     let mut client = connect(&server);
-    let refusal = Value::Error(b"ERR there is no log: appendonly is off".to_vec());
+    let refusal = RespValue::Error(b"ERR there is no log: appendonly is off".to_vec());
     assert_eq!(client.ask(&["CLIENT", "DURABILITY", "always"]).expect("a reply"), refusal);
     ask(&mut client, &["CLIENT", "DURABILITY", "no"]).expect("that promises nothing");
 }

@@ -1,6 +1,6 @@
 //! A server on a disk that fails or hangs on request, with one connection.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::failing_disk::shim;
 use simurgh_tests::kit::{ask, ask_ok, connect, wait_until};
 use simurgh_tests::server::{Program, Server};
@@ -8,7 +8,7 @@ use simurgh_tests::server::{Program, Server};
 /// A server on a disk that fails on request, and a connection to it.
 pub struct DiskFixture {
     pub server: Server,
-    pub client: Client,
+    pub client: TestClient,
 }
 
 impl DiskFixture {
@@ -41,7 +41,7 @@ impl DiskFixture {
     }
 
     /// Sends requests in one piece on a new connection.
-    pub fn send(&self, requests: &[&str]) -> Client {
+    pub fn send(&self, requests: &[&str]) -> TestClient {
         let mut client = connect(&self.server);
         client.send((requests.join("\r\n") + "\r\n").as_bytes()).expect("it is sent");
         client

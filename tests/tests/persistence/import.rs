@@ -1,13 +1,13 @@
 //! Import mode keeps expired keys over a restart and evicts nothing, because the source may still change those keys.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, connect, run_background_job, start, wait_until};
 use simurgh_tests::server::Server;
 use std::time::Duration;
 
 const IMPORTING: [&str; 6] = ["--import-mode", "yes", "--appendonly", "yes", "--appendfsync", "always"];
 
-fn source(server: &Server) -> Client {
+fn source(server: &Server) -> TestClient {
     let mut client = connect(server);
     assert_eq!(ask(&mut client, &["CLIENT", "IMPORT-SOURCE", "ON"]), "OK");
     client

@@ -1,9 +1,9 @@
 //! A snapshot equals the append-only file up to its position. A substituted base and a changed manifest are refused.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::everything::ask;
 use simurgh_tests::kit::{connect, run_background_job, start};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::{Server, our_tool};
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -46,7 +46,7 @@ fn a_good_base_in_the_place_of_another_is_refused() {
     std::fs::write(&base, right).expect("it can be written");
     assert!(our_tool(&["check-aof", &manifest]).0);
     server.launch().expect("with the right one it starts");
-    assert_eq!(ask(&mut connect(&server), &["GET", "balance"]).expect("a reply"), Value::Bulk(b"50".to_vec()));
+    assert_eq!(ask(&mut connect(&server), &["GET", "balance"]).expect("a reply"), RespValue::Bulk(b"50".to_vec()));
 }
 
 /// One bit makes the increment history, which is deleted at the start.
@@ -63,11 +63,11 @@ fn a_changed_manifest_is_refused_and_no_file_is_deleted() {
     assert!(server.aof_folder().join("appendonly.aof.1.incr.aof").exists());
     std::fs::write(&path, text).expect("it can be written");
     server.launch().expect("with the right one it starts");
-    assert_eq!(ask(&mut connect(&server), &["GET", "key"]).expect("a reply"), Value::Bulk(b"value".to_vec()));
+    assert_eq!(ask(&mut connect(&server), &["GET", "key"]).expect("a reply"), RespValue::Bulk(b"value".to_vec()));
 }
 
 /// Changes to all kinds of keys, of which the outcome depends on all that came before.
-fn change(client: &mut Client, writer: usize, number: usize) {
+fn change(client: &mut TestClient, writer: usize, number: usize) {
     let (key, element) = (format!("{}:{writer}", number % 7), number.to_string());
     let request: &[&str] = match number % 7 {
         0 => &["INCRBY", &key, &element],
@@ -99,7 +99,7 @@ fn position_of(dump: &Path) -> String {
     number.to_string()
 }
 
-fn digest(options: &[&str], place: impl FnOnce(&Path)) -> Value {
+fn digest(options: &[&str], place: impl FnOnce(&Path)) -> RespValue {
     let mut server = start(options);
     server.terminate().expect("it ends");
     let _ = std::fs::remove_dir_all(server.aof_folder());
@@ -118,7 +118,7 @@ fn a_snapshot_is_the_log_up_to_its_position() {
         for writer in 0..4 {
             let stop = &stop;
             scope.spawn(move || {
-                let mut client = Client::connect(address).expect("it listens");
+                let mut client = TestClient::connect(address).expect("it listens");
                 (0..)
                     .take_while(|_| !stop.load(Ordering::Relaxed))
                     .for_each(|number| change(&mut client, writer, number));

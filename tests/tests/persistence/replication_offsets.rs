@@ -4,7 +4,7 @@
 use simurgh_tests::everything::ask;
 use simurgh_tests::failing_disk::shim;
 use simurgh_tests::kit::{ask_ok, connect, info_field, start};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::{Program, Server, our_tool};
 use std::path::Path;
 
@@ -38,7 +38,7 @@ impl StreamPosition {
 }
 
 fn set(server: &Server, key: &str) {
-    assert_eq!(ask(&mut connect(server), &["SET", key, "value"]).expect("a reply"), Value::Simple(b"OK".to_vec()));
+    assert_eq!(ask(&mut connect(server), &["SET", key, "value"]).expect("a reply"), RespValue::Simple(b"OK".to_vec()));
 }
 
 fn copy_folder(from: &Path, to: &Path) {
@@ -172,7 +172,7 @@ fn offsets_in_files_are_exchanged_with_other_servers() {
     for name in ["redis-8.2", "redis-7.0", "valkey-9.1"] {
         let program = Program::parse(name).expect("a name");
         let mut theirs = started_with(&program, &server.aof_folder());
-        assert_eq!(ask(&mut connect(&theirs), &["GET", "key"]).expect("a reply"), Value::Bulk(b"value".to_vec()));
+        assert_eq!(ask(&mut connect(&theirs), &["GET", "key"]).expect("a reply"), RespValue::Bulk(b"value".to_vec()));
         if name == "redis-8.2" {
             // Redis takes the position in the files, which also counts seals.
             assert!(StreamPosition::of(&theirs).offset >= stream.offset);
@@ -187,7 +187,7 @@ fn offsets_in_files_are_exchanged_with_other_servers() {
         // Redis 8 has written the manifest anew, without our id.
         assert!(found.id != stream.id, "{name}: {found:?}");
         assert!(name == "redis-8.2" || found.goes_on_from(&stream), "{name}: {stream:?}, {found:?}");
-        assert_eq!(ask(&mut connect(&back), &["GET", "other"]).expect("a reply"), Value::Bulk(b"value".to_vec()));
+        assert_eq!(ask(&mut connect(&back), &["GET", "other"]).expect("a reply"), RespValue::Bulk(b"value".to_vec()));
     }
 }
 

@@ -3,7 +3,7 @@
 
 use simurgh_storage::aof::room;
 use simurgh_tests::kit::{connect, start, wait_until};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::Server;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -43,7 +43,7 @@ fn server_with_a_burst(mode: &str) -> Server {
     let mut client = connect(&server);
     for key in ["a", "b", "c"] {
         let reply = client.ask(&[b"SET".as_slice(), key.as_bytes(), VALUE]).expect("a reply");
-        assert_eq!(reply, Value::Simple(b"OK".to_vec()));
+        assert_eq!(reply, RespValue::Simple(b"OK".to_vec()));
     }
     server
 }

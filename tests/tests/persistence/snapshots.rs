@@ -1,11 +1,11 @@
 //! Snapshots and rewrites on the real binary: the exact cut, failures, and leftover files.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, connect, start, wait_for_info};
 use simurgh_tests::server::{Program, Server};
 use std::time::{Duration, Instant};
 
-fn start_connected(options: &[&str]) -> (Server, Client) {
+fn start_connected(options: &[&str]) -> (Server, TestClient) {
     let server = start(options);
     let client = connect(&server);
     (server, client)

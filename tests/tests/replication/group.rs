@@ -1,13 +1,13 @@
 //! Servers that follow each other.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, connect, info_field, start_program, wait_until};
 use simurgh_tests::server::Server;
 
 /// A server and a connection to it.
 pub struct Peer {
     pub server: Server,
-    pub client: Client,
+    pub client: TestClient,
 }
 
 impl Peer {

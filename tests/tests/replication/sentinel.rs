@@ -1,7 +1,7 @@
 //! Redis's own Sentinel in charge of a primary and two replicas of ours.
 
 use crate::group::{Peer, rounds};
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, wait_for_reply, wait_until};
 use simurgh_tests::server::{Program, free_address};
 use std::process::{Child, Command, Stdio};
@@ -15,7 +15,7 @@ impl Drop for SentinelProcess {
     }
 }
 
-fn start_sentinel(program: &str, primary: &Peer) -> (SentinelProcess, Client) {
+fn start_sentinel(program: &str, primary: &Peer) -> (SentinelProcess, TestClient) {
     let address = free_address().unwrap();
     let file = primary.server.folder().join(format!("sentinel-{}.conf", address.port()));
     let settings = format!(
@@ -27,14 +27,14 @@ fn start_sentinel(program: &str, primary: &Peer) -> (SentinelProcess, Client) {
     std::fs::write(&file, settings).unwrap();
     let mut command = Command::new(Program::parse(program).unwrap().path().unwrap());
     let process = SentinelProcess(command.arg(file).arg("--sentinel").stdout(Stdio::null()).spawn().unwrap());
-    wait_until("Sentinel listens", || Client::connect(address).is_ok());
-    let mut client = Client::connect(address).unwrap();
+    wait_until("Sentinel listens", || TestClient::connect(address).is_ok());
+    let mut client = TestClient::connect(address).unwrap();
     assert_eq!(ask(&mut client, "SENTINEL DEBUG info-period 200 publish-period 200 ping-period 200"), "OK");
     (process, client)
 }
 
 /// Waits until every Sentinel names the same new primary, and moves that to the front.
-fn await_new_primary(sentinels: &mut [(SentinelProcess, Client)], peers: &mut [Peer]) {
+fn await_new_primary(sentinels: &mut [(SentinelProcess, TestClient)], peers: &mut [Peer]) {
     wait_until("a new primary", || {
         let named: Vec<_> =
             sentinels.iter_mut().map(|(_, client)| ask(client, "SENTINEL GET-MASTER-ADDR-BY-NAME main")).collect();
@@ -81,11 +81,11 @@ fn sentinel_fails_over_on_request_and_after_a_kill() {
             }
             // Sentinel disconnects the clients of each server that it reconfigures.
             wait_until("Sentinel has reconfigured the server", || {
-                peer.client = Client::connect(peer.server.address).unwrap();
+                peer.client = TestClient::connect(peer.server.address).unwrap();
                 let info = peer.client.ask(&["INFO", "replication"]);
                 info.is_ok_and(|info| at == 0 || simurgh_tests::kit::text(&info).contains(&following))
             });
-            peer.client = Client::connect(peer.server.address).unwrap();
+            peer.client = TestClient::connect(peer.server.address).unwrap();
         }
         await_replicas(&mut peers);
         assert_eq!([peers[0].ask("GET n"), peers[0].info("sync_full")], [(round + 1).to_string(), "0".into()]);

@@ -1,7 +1,7 @@
 //! Open files, `hz`, and memory that goes back to the system.
 
 use crate::site::{Site, both};
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, assert_has, info_number, read, wait_until};
 
 #[test]
@@ -9,7 +9,7 @@ fn the_limit_of_open_files_is_raised() {
     for mut site in both() {
         site.wrap(&["prlimit", "--nofile=100:"]);
         assert_eq!(info_number(&mut site.start("--maxclients 150"), "maxclients"), 150);
-        let mut clients: Vec<Client> = (0..140).map(|_| Client::connect(site.address).unwrap()).collect();
+        let mut clients: Vec<TestClient> = (0..140).map(|_| TestClient::connect(site.address).unwrap()).collect();
         assert!(clients.iter_mut().all(|client| ask(client, "PING") == "PONG"));
     }
 }
@@ -24,7 +24,7 @@ fn maxclients_is_lowered_and_a_full_server_still_saves() {
         let most = info_number(&mut client, "maxclients");
         assert!((20..=128).contains(&most), "{most}");
         assert_has(&ask(&mut client, "CONFIG SET maxclients 10000"), &format!("clients, try with {most}"));
-        let mut others: Vec<Client> = (1..most + 50).map(|_| Client::connect(site.address).unwrap()).collect();
+        let mut others: Vec<TestClient> = (1..most + 50).map(|_| TestClient::connect(site.address).unwrap()).collect();
         let (admitted, refused) = others.split_at_mut(most as usize - 1);
         assert!(admitted.iter_mut().all(|client| ask(client, "PING") == "PONG"));
         assert!(refused.iter_mut().all(|client| read(client) == "ERR max number of clients reached"));

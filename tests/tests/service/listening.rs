@@ -1,11 +1,11 @@
 //! Changing `port` and `bind` at run time.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{connect, start};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use std::net::{SocketAddr, TcpListener, TcpStream};
 
-const OK: fn() -> Value = || Value::Simple(b"OK".to_vec());
+const OK: fn() -> RespValue = || RespValue::Simple(b"OK".to_vec());
 
 fn free_port() -> (TcpListener, String) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a free port");
@@ -17,14 +17,14 @@ fn at(port: &str) -> SocketAddr {
     format!("127.0.0.1:{port}").parse().expect("an address")
 }
 
-fn config(client: &mut Client, words: &[&str]) -> Value {
+fn config(client: &mut TestClient, words: &[&str]) -> RespValue {
     let words: Vec<&str> = ["CONFIG", "SET"].iter().chain(words).copied().collect();
     client.ask(&words).expect("a reply")
 }
 
 /// The reply to CONFIG SET, as Redis 8.2.3 has it, when an address cannot be bound.
-fn refused(key: &str, why: &str) -> Value {
-    Value::Error(format!("ERR CONFIG SET failed (possibly related to argument '{key}') - {why}").into_bytes())
+fn refused(key: &str, why: &str) -> RespValue {
+    RespValue::Error(format!("ERR CONFIG SET failed (possibly related to argument '{key}') - {why}").into_bytes())
 }
 
 #[test]
@@ -42,12 +42,15 @@ fn port_and_bind_change_while_clients_stay() {
     let (_listener, occupied) = free_port();
     config(&mut client, &["maxclients", "500", "port", &occupied]);
     let shown = client.ask(&["CONFIG", "GET", "maxclients"]).expect("a reply");
-    assert_ne!(shown, Value::Array(vec![Value::Bulk(b"maxclients".to_vec()), Value::Bulk(b"500".to_vec())]));
+    assert_ne!(
+        shown,
+        RespValue::Array(vec![RespValue::Bulk(b"maxclients".to_vec()), RespValue::Bulk(b"500".to_vec())])
+    );
 
     assert_eq!(config(&mut client, &["port", &taken]), OK());
     assert!(TcpStream::connect(server.address).is_err(), "the old port is given up");
-    let mut second = Client::connect(at(&taken)).expect("it listens at the new port");
-    assert_eq!(client.ask(&["PING"]).expect("a reply"), Value::Simple(b"PONG".to_vec()), "who was connected stays");
+    let mut second = TestClient::connect(at(&taken)).expect("it listens at the new port");
+    assert_eq!(client.ask(&["PING"]).expect("a reply"), RespValue::Simple(b"PONG".to_vec()), "who was connected stays");
 
     for wrong in ["999.9.9.9", "203.0.113.5"] {
         assert_eq!(config(&mut second, &["bind", wrong]), refused("bind", "Failed to bind to specified addresses."));
@@ -55,10 +58,10 @@ fn port_and_bind_change_while_clients_stay() {
     }
     for bind in ["* -::*", "127.0.0.1 -203.0.113.5", "*", "127.0.0.1"] {
         assert_eq!(config(&mut second, &["bind", bind]), OK(), "{bind}");
-        assert!(Client::connect(at(&taken)).is_ok(), "{bind}");
+        assert!(TestClient::connect(at(&taken)).is_ok(), "{bind}");
     }
     assert_eq!(config(&mut second, &["bind", "-203.0.113.5"]), OK());
     assert!(TcpStream::connect(at(&taken)).is_err(), "nothing is listened on");
     assert_eq!(config(&mut second, &["bind", "127.0.0.1"]), OK());
-    assert!(Client::connect(at(&taken)).is_ok());
+    assert!(TestClient::connect(at(&taken)).is_ok());
 }

@@ -1,8 +1,8 @@
 //! Memory and buffer limits, with clients that misbehave.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{connect, connect_raw, start, wait_until};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::Server;
 use std::io::{Read, Write};
 use std::net::TcpStream;
@@ -26,15 +26,15 @@ fn is_closed(stream: &mut TcpStream) -> bool {
     }
 }
 
-fn clients(client: &mut Client) -> usize {
+fn clients(client: &mut TestClient) -> usize {
     match client.ask(&["CLIENT", "LIST"]).expect("a reply") {
-        Value::Bulk(list) => list.iter().filter(|byte| **byte == b'\n').count(),
+        RespValue::Bulk(list) => list.iter().filter(|byte| **byte == b'\n').count(),
         other => panic!("CLIENT LIST is {other:?}"),
     }
 }
 
-fn is_oom(value: &Value) -> bool {
-    matches!(value, Value::Error(text) if text.starts_with(b"OOM command not allowed when used memory > 'maxmemory'."))
+fn is_oom(value: &RespValue) -> bool {
+    matches!(value, RespValue::Error(text) if text.starts_with(b"OOM command not allowed when used memory > 'maxmemory'."))
 }
 
 #[test]
@@ -78,10 +78,10 @@ fn a_stalled_subscriber_is_disconnected_and_blocks_no_publisher() {
         receivers.push(client.ask(&["PUBLISH", "news", &message]).expect("a reply"));
         // The other one reads, and hears everything.
         let heard = reader.read().expect("a message").expect("no end");
-        assert!(matches!(&heard.value, Value::Array(words) if words.len() == 3), "a message");
+        assert!(matches!(&heard.value, RespValue::Array(words) if words.len() == 3), "a message");
     }
-    assert_eq!(receivers.first(), Some(&Value::Integer(2)));
-    assert_eq!(receivers.last(), Some(&Value::Integer(1)));
+    assert_eq!(receivers.first(), Some(&RespValue::Integer(2)));
+    assert_eq!(receivers.last(), Some(&RespValue::Integer(1)));
     assert!(is_closed(&mut slow));
 }
 
@@ -116,13 +116,16 @@ fn a_value_of_2_gib_is_refused_and_the_server_goes_on() {
     let mut client = connect(&server);
     for line in ["SETBIT k 17179869176 1", "SETRANGE k 2147483647 x", "BITFIELD k SET u8 17179869176 1"] {
         let reply = client.ask(&line.split(' ').collect::<Vec<_>>()).expect("a reply");
-        assert!(matches!(&reply, Value::Error(text) if text.starts_with(b"ERR string exceeds")), "{line}: {reply:?}");
+        assert!(
+            matches!(&reply, RespValue::Error(text) if text.starts_with(b"ERR string exceeds")),
+            "{line}: {reply:?}"
+        );
     }
     let (mut stream, mut reply) = (stream(&server), String::new());
     stream.write_all(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$2147483648\r\n").expect("it reads");
     stream.read_to_string(&mut reply).expect("it answers and closes");
     assert_eq!(reply, "-ERR Protocol error: invalid bulk length\r\n");
-    assert_eq!(client.ask(&["DBSIZE"]).expect("a reply"), Value::Integer(0));
+    assert_eq!(client.ask(&["DBSIZE"]).expect("a reply"), RespValue::Integer(0));
 }
 
 #[test]
@@ -133,11 +136,11 @@ fn without_eviction_commands_that_need_memory_are_refused() {
     let mut set = |key: usize| client.ask(&["SET", &key.to_string(), &value]).expect("a reply");
     let refused = (0..1000).find(|key| is_oom(&set(*key))).expect("ten megabytes do not fit into six");
     assert!(refused > 100, "{refused}");
-    assert!(matches!(client.ask(&["GET", "1"]).expect("a reply"), Value::Bulk(_)));
+    assert!(matches!(client.ask(&["GET", "1"]).expect("a reply"), RespValue::Bulk(_)));
     client.ask(&["MULTI"]).expect("a reply");
     assert!(is_oom(&client.ask(&["SET", "a", "b"]).expect("a reply")));
     let executed = client.ask(&["EXEC"]).expect("a reply");
-    assert!(matches!(executed, Value::Error(text) if text.starts_with(b"EXECABORT")));
+    assert!(matches!(executed, RespValue::Error(text) if text.starts_with(b"EXECABORT")));
 }
 
 #[test]
@@ -148,9 +151,9 @@ fn with_eviction_nothing_is_refused() {
     let value = "x".repeat(10_000);
     for key in 0..2000 {
         let reply = client.ask(&["SET", &key.to_string(), &value]).expect("a reply");
-        assert!(!matches!(reply, Value::Error(_)), "{key}: {reply:?}");
+        assert!(!matches!(reply, RespValue::Error(_)), "{key}: {reply:?}");
     }
-    let Value::Integer(keys) = client.ask(&["DBSIZE"]).expect("a reply") else { panic!("DBSIZE is a number") };
+    let RespValue::Integer(keys) = client.ask(&["DBSIZE"]).expect("a reply") else { panic!("DBSIZE is a number") };
     assert!((100..600).contains(&keys), "{keys} keys of ten kilobytes in six megabytes");
 }
 
@@ -169,8 +172,8 @@ fn a_pause_of_writes_holds_eviction_back_too() {
         client.ask(&["GET", &key.to_string()]).expect("a reply");
         std::thread::sleep(Duration::from_millis(5));
     }
-    assert_eq!(client.ask(&["DBSIZE"]).expect("a reply"), Value::Integer(1000));
+    assert_eq!(client.ask(&["DBSIZE"]).expect("a reply"), RespValue::Integer(1000));
     client.ask(&["CLIENT", "UNPAUSE"]).expect("a reply");
     client.ask(&["GET", "1"]).expect("a reply");
-    wait_until("a key is evicted", || client.ask(&["DBSIZE"]).expect("a reply") != Value::Integer(1000));
+    wait_until("a key is evicted", || client.ask(&["DBSIZE"]).expect("a reply") != RespValue::Integer(1000));
 }

@@ -1,7 +1,7 @@
 //! Signals, the background, the log, and what scripts read from the binary.
 
 use crate::site::{Site, both};
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, assert_has, info_number, is_silent, send, wait_for_reply, wait_until};
 use simurgh_tests::server::our_tool;
 use std::os::unix::net::UnixDatagram;
@@ -82,7 +82,7 @@ fn syslog_gets_the_log_with_name_and_facility() {
 }
 
 /// Stops a daemon, also when the test fails.
-struct Daemon(Client);
+struct Daemon(TestClient);
 
 impl Drop for Daemon {
     fn drop(&mut self) {
@@ -151,7 +151,7 @@ fn sigterm_with_save_points_waits_for_a_script_until_the_operator_ends_it() {
     {
         for mut site in both() {
             let mut script = site.start("--busy-reply-threshold 10");
-            let mut operator = Client::connect(site.address).unwrap();
+            let mut operator = TestClient::connect(site.address).unwrap();
             send(&mut script, ["EVAL", &format!("{body} while true do end"), "0"]);
             wait_for_reply(&mut operator, "GET key", "BUSY");
             site.signal("TERM");

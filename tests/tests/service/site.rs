@@ -1,6 +1,6 @@
 //! A working folder and a server started in it. Only the address is preset, so that defaults can be tested.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::failing_disk::shim;
 use simurgh_tests::kit::{assert_has, wait_until};
 use simurgh_tests::server::{HARNESS_VARIABLES, Program, free_address};
@@ -77,14 +77,14 @@ impl Site {
 
     /// Starts the server and connects as soon as its port is open.
     #[track_caller]
-    pub fn start(&mut self, arguments: &str) -> Client {
+    pub fn start(&mut self, arguments: &str) -> TestClient {
         // Another process may take the port between the look for it and its use.
         for _ in 0..3 {
             self.address = free_address().unwrap();
             self.spawn(arguments);
             let mut client = None;
             wait_until("the port", || {
-                client = Client::connect(self.address).ok();
+                client = TestClient::connect(self.address).ok();
                 client.is_some() || self.status().is_some_and(|status| !status.success())
             });
             match client {

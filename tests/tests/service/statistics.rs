@@ -1,7 +1,7 @@
 //! The figures of INFO, LATENCY and CLIENT match the server's files and clients.
 
 use simurgh_storage::aof::room;
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, connect, info_number, start, wait_for_info, wait_until};
 use simurgh_tests::server::Server;
 
@@ -59,7 +59,7 @@ fn slow_writes_and_syncs_of_the_log_are_events() {
 }
 
 /// A new client, and its address as the server shows it.
-fn connect_with_address(server: &Server) -> (Client, String) {
+fn connect_with_address(server: &Server) -> (TestClient, String) {
     let mut client = connect(server);
     let line = ask(&mut client, "CLIENT INFO");
     (client, line.split(' ').find_map(|field| field.strip_prefix("addr=")).expect("an address").to_owned())

@@ -1,9 +1,9 @@
 //! The tools `backup`, `restore` and `convert`.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::everything::{Abilities, ask, contents, fill, same};
 use simurgh_tests::kit::{connect, start, tool};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::{Program, Server, our_tool};
 use std::path::Path;
 use std::time::Duration;
@@ -26,7 +26,7 @@ fn started_with(log: &Path) -> Server {
     server
 }
 
-fn get(server: &Server, key: &str) -> Value {
+fn get(server: &Server, key: &str) -> RespValue {
     ask(&mut connect(server), &["GET", key]).expect("a reply")
 }
 
@@ -42,7 +42,7 @@ fn a_backup_of_a_running_server_is_sound_and_holds_what_was_acknowledged() {
     ask(&mut client, &["SET", "before", "1"]).expect("it is taken");
     let address = server.address;
     let writer = std::thread::spawn(move || {
-        let mut client = Client::connect(address).expect("it listens");
+        let mut client = TestClient::connect(address).expect("it listens");
         for number in 0..5000 {
             ask(&mut client, &["SET", "meanwhile", &number.to_string()]).expect("it is taken");
         }
@@ -52,8 +52,8 @@ fn a_backup_of_a_running_server_is_sound_and_holds_what_was_acknowledged() {
         let copy = server.folder().join(format!("copy-{round}"));
         tool_on(&["backup"], &[&server.aof_folder(), &copy]);
         let restored = started_with(&copy);
-        assert_eq!(get(&restored, "before"), Value::Bulk(b"1".to_vec()));
-        assert_eq!(get(&restored, "round"), Value::Bulk(round.to_string().into_bytes()));
+        assert_eq!(get(&restored, "before"), RespValue::Bulk(b"1".to_vec()));
+        assert_eq!(get(&restored, "round"), RespValue::Bulk(round.to_string().into_bytes()));
     }
     writer.join().expect("it wrote");
 }
@@ -82,8 +82,8 @@ fn a_log_is_restored_as_it_was_at_a_second_and_at_a_position() {
         let copy = server.folder().join(name);
         tool_on(&["restore", "--to", &moment], &[&server.aof_folder(), &copy]);
         let restored = started_with(&copy);
-        assert_eq!(get(&restored, "key"), Value::Bulk(expected.into()), "{name}");
-        assert_eq!(get(&restored, "other") == Value::Nil, expected == "early", "{name}: a transaction was cut");
+        assert_eq!(get(&restored, "key"), RespValue::Bulk(expected.into()), "{name}");
+        assert_eq!(get(&restored, "other") == RespValue::Nil, expected == "early", "{name}: a transaction was cut");
     }
     let target = server.folder().join("too-early").to_string_lossy().into_owned();
     let source = server.aof_folder().to_string_lossy().into_owned();

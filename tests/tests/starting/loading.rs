@@ -1,9 +1,9 @@
 //! Replies, signals and SHUTDOWN while data is loading.
 
-use simurgh_tests::client::Client;
+use simurgh_tests::client::TestClient;
 use simurgh_tests::everything::ask;
 use simurgh_tests::kit::{connect, info_field, start};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::server::Server;
 use std::io::Write;
 use std::time::{Duration, Instant};
@@ -13,7 +13,7 @@ const KEYS: u32 = 4_000_000;
 const MANIFEST: &str = "file appendonly.aof.1.base.rdb seq 1 type b\n";
 
 /// A server that has begun to load many keys.
-fn loading() -> (Server, Client) {
+fn loading() -> (Server, TestClient) {
     let mut server = start(&["--appendonly", "yes"]);
     server.terminate().expect("it ends");
     let log = server.folder().join("appendonlydir");
@@ -32,7 +32,7 @@ fn loading() -> (Server, Client) {
     server.spawn().expect("it starts");
     let begin = Instant::now();
     let client = loop {
-        match Client::connect(server.address) {
+        match TestClient::connect(server.address) {
             Ok(client) => break client,
             Err(error) => assert!(begin.elapsed() < Duration::from_secs(20), "{error}"),
         }
@@ -50,10 +50,10 @@ fn field(info: &str, name: &str) -> u64 {
 fn clients_are_told_of_loading_and_a_signal_ends_it_at_once() {
     let (mut server, mut client) = loading();
     for request in [&["PING"][..], &["GET", "a"], &["SET", "a", "b"], &["DBSIZE"]] {
-        let expected = Value::Error(b"LOADING Redis is loading the dataset in memory".to_vec());
+        let expected = RespValue::Error(b"LOADING Redis is loading the dataset in memory".to_vec());
         assert_eq!(client.ask(request).expect("a reply"), expected, "{request:?}");
     }
-    let Value::Bulk(info) = ask(&mut client, &["INFO", "persistence"]).expect("it is allowed") else {
+    let RespValue::Bulk(info) = ask(&mut client, &["INFO", "persistence"]).expect("it is allowed") else {
         panic!("a text")
     };
     let info = String::from_utf8(info).expect("text");
@@ -81,5 +81,5 @@ fn shutdown_ends_loading_too_and_the_next_start_has_everything() {
     }
     server.launch().expect("it loads");
     let keys = ask(&mut connect(&server), &["DBSIZE"]).expect("a number");
-    assert_eq!(keys, Value::Integer(i64::from(KEYS)));
+    assert_eq!(keys, RespValue::Integer(i64::from(KEYS)));
 }

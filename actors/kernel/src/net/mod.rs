@@ -1,5 +1,5 @@
-//! Listeners and streams. A [`Stream`] is TCP, TLS or a Unix socket in production and a simulated TCP connection under madsim;
-//! it reads and writes through tokio's traits, and [`Stream::poll_read_into`] reads straight into a vector's spare room.
+//! Listeners and streams. A [`NetStream`] is TCP, TLS or a Unix socket in production and a simulated TCP connection under madsim;
+//! it reads and writes through tokio's traits, and [`NetStream::poll_read_into`] reads straight into a vector's spare room.
 //!
 //! An accepted connection arrives as [`AcceptedSocket`], not yet tied to an event loop, because the core that accepts is not the
 //! core that will serve it: send it there and [`AcceptedSocket::open`] it.
@@ -21,10 +21,10 @@ pub mod tls;
 pub mod wires;
 
 #[cfg(not(madsim))]
-pub use real::{AcceptedSocket, Listener, Stream, connect_tcp, connect_unix};
+pub use real::{AcceptedSocket, Listener, NetStream, connect_tcp, connect_unix};
 pub use resolve::connect_host;
 #[cfg(madsim)]
-pub use simulated::{AcceptedSocket, Listener, Stream, connect_tcp, connect_unix};
+pub use simulated::{AcceptedSocket, Listener, NetStream, connect_tcp, connect_unix};
 pub use tokio::io::{AsyncRead, AsyncReadExt as ReadExt, AsyncWrite, AsyncWriteExt as WriteExt, ReadBuf};
 
 /// One end of a connection.
@@ -65,7 +65,7 @@ pub struct PeerAddress {
     pub local: Address,
 }
 
-impl Stream {
+impl NetStream {
     /// Pending if a read would find nothing, or if the task has used up its turn. Only a plain TCP socket can tell that without
     /// reading; any other stream is always ready.
     #[inline]
@@ -101,7 +101,7 @@ impl Stream {
         read.poll(cx)
     }
 
-    /// [`Stream::poll_read_into`] as a future; safe to drop when it has not finished.
+    /// [`NetStream::poll_read_into`] as a future; safe to drop when it has not finished.
     pub async fn read_into(&mut self, buffer: &mut Vec<u8>) -> io::Result<usize> {
         self.read_buf(buffer).await
     }

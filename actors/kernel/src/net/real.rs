@@ -142,17 +142,17 @@ enum IncomingKind {
 
 impl AcceptedSocket {
     /// Gives the connection to the core of the caller.
-    pub fn open(self) -> io::Result<Stream> {
+    pub fn open(self) -> io::Result<NetStream> {
         Ok(match self.0 {
-            IncomingKind::Tcp(stream) => Stream::Tcp(TcpStream::from_std(stream)?),
-            IncomingKind::Unix(stream, path) => Stream::Unix(UnixStream::from_std(stream)?, path),
+            IncomingKind::Tcp(stream) => NetStream::Tcp(TcpStream::from_std(stream)?),
+            IncomingKind::Unix(stream, path) => NetStream::Unix(UnixStream::from_std(stream)?, path),
         })
     }
 }
 
 /// A connection.
 #[derive(Debug)]
-pub enum Stream {
+pub enum NetStream {
     /// Over the internet protocols.
     Tcp(TcpStream),
     /// Over a Unix socket, with its path.
@@ -162,31 +162,31 @@ pub enum Stream {
 }
 
 /// Connects to an internet address.
-pub async fn connect_tcp(address: SocketAddr) -> io::Result<Stream> {
-    Ok(Stream::Tcp(TcpStream::connect(address).await?))
+pub async fn connect_tcp(address: SocketAddr) -> io::Result<NetStream> {
+    Ok(NetStream::Tcp(TcpStream::connect(address).await?))
 }
 
 /// Connects to a Unix socket.
-pub async fn connect_unix(path: &str) -> io::Result<Stream> {
-    Ok(Stream::Unix(UnixStream::connect(path).await?, path.to_owned()))
+pub async fn connect_unix(path: &str) -> io::Result<NetStream> {
+    Ok(NetStream::Unix(UnixStream::connect(path).await?, path.to_owned()))
 }
 
-impl Stream {
+impl NetStream {
     /// Sends small segments at once (a Unix socket always does).
     pub fn set_nodelay(&self, on: bool) -> io::Result<()> {
         match self {
-            Stream::Tcp(stream) => stream.set_nodelay(on),
-            Stream::Tls(stream) => stream.socket().set_nodelay(on),
-            Stream::Unix(..) => Ok(()),
+            NetStream::Tcp(stream) => stream.set_nodelay(on),
+            NetStream::Tls(stream) => stream.socket().set_nodelay(on),
+            NetStream::Unix(..) => Ok(()),
         }
     }
 
     /// Probes a silent peer after `seconds`, then three times at a third of that; 0 switches probing off.
     pub fn set_keepalive(&self, seconds: u32) -> io::Result<()> {
         let socket = match self {
-            Stream::Tcp(stream) => SockRef::from(stream),
-            Stream::Tls(stream) => SockRef::from(stream.socket()),
-            Stream::Unix(..) => return Ok(()),
+            NetStream::Tcp(stream) => SockRef::from(stream),
+            NetStream::Tls(stream) => SockRef::from(stream.socket()),
+            NetStream::Unix(..) => return Ok(()),
         };
         socket.set_keepalive(seconds > 0)?;
         if seconds == 0 {
@@ -202,33 +202,33 @@ impl Stream {
     /// The peer's end.
     pub fn remote_address(&self) -> io::Result<Address> {
         match self {
-            Stream::Tcp(stream) => Ok(Address::Tcp(stream.peer_addr()?)),
-            Stream::Tls(stream) => Ok(Address::Tcp(stream.socket().peer_addr()?)),
-            Stream::Unix(_, path) => Ok(Address::Unix(path.clone())),
+            NetStream::Tcp(stream) => Ok(Address::Tcp(stream.peer_addr()?)),
+            NetStream::Tls(stream) => Ok(Address::Tcp(stream.socket().peer_addr()?)),
+            NetStream::Unix(_, path) => Ok(Address::Unix(path.clone())),
         }
     }
 
     /// Our end.
     pub fn local_address(&self) -> io::Result<Address> {
         match self {
-            Stream::Tcp(stream) => Ok(Address::Tcp(stream.local_addr()?)),
-            Stream::Tls(stream) => Ok(Address::Tcp(stream.socket().local_addr()?)),
-            Stream::Unix(_, path) => Ok(Address::Unix(path.clone())),
+            NetStream::Tcp(stream) => Ok(Address::Tcp(stream.local_addr()?)),
+            NetStream::Tls(stream) => Ok(Address::Tcp(stream.socket().local_addr()?)),
+            NetStream::Unix(_, path) => Ok(Address::Unix(path.clone())),
         }
     }
 }
 
-impl Stream {
+impl NetStream {
     /// Writes some of `bytes`, returning how many were taken. There is nearly always room, so that is tried before anything is
     /// prepared for waiting.
     #[inline(always)]
     pub fn poll_write_some(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let written = match self {
-            Stream::Tcp(stream) => {
+            NetStream::Tcp(stream) => {
                 stream.try_io(Interest::WRITABLE, || Ok(send(&*stream, bytes, SendFlags::NOSIGNAL)?))
             }
-            Stream::Unix(stream, _) => stream.try_write(bytes),
-            Stream::Tls(stream) => return stream.poll_write(cx, bytes),
+            NetStream::Unix(stream, _) => stream.try_write(bytes),
+            NetStream::Tls(stream) => return stream.poll_write(cx, bytes),
         };
         match written {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Pin::new(self).poll_write(cx, bytes),
@@ -252,24 +252,24 @@ pub(super) fn receive(stream: &TcpStream, buffer: &mut Vec<u8>) -> Option<io::Re
     (received != Err(Errno::AGAIN)).then(|| Ok(received?))
 }
 
-impl AsyncRead for Stream {
+impl AsyncRead for NetStream {
     #[inline]
     fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {
-            Stream::Tcp(stream) => Pin::new(stream).poll_read(cx, into),
-            Stream::Unix(stream, _) => Pin::new(stream).poll_read(cx, into),
-            Stream::Tls(stream) => stream.poll_read(cx, into),
+            NetStream::Tcp(stream) => Pin::new(stream).poll_read(cx, into),
+            NetStream::Unix(stream, _) => Pin::new(stream).poll_read(cx, into),
+            NetStream::Tls(stream) => stream.poll_read(cx, into),
         }
     }
 }
 
-impl AsyncWrite for Stream {
+impl AsyncWrite for NetStream {
     #[inline]
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         match self.get_mut() {
-            Stream::Tcp(stream) => Pin::new(stream).poll_write(cx, bytes),
-            Stream::Unix(stream, _) => Pin::new(stream).poll_write(cx, bytes),
-            Stream::Tls(stream) => stream.poll_write(cx, bytes),
+            NetStream::Tcp(stream) => Pin::new(stream).poll_write(cx, bytes),
+            NetStream::Unix(stream, _) => Pin::new(stream).poll_write(cx, bytes),
+            NetStream::Tls(stream) => stream.poll_write(cx, bytes),
         }
     }
 
@@ -279,16 +279,16 @@ impl AsyncWrite for Stream {
         slices: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
         match self.get_mut() {
-            Stream::Tcp(stream) => Pin::new(stream).poll_write_vectored(cx, slices),
-            Stream::Unix(stream, _) => Pin::new(stream).poll_write_vectored(cx, slices),
-            Stream::Tls(stream) => {
+            NetStream::Tcp(stream) => Pin::new(stream).poll_write_vectored(cx, slices),
+            NetStream::Unix(stream, _) => Pin::new(stream).poll_write_vectored(cx, slices),
+            NetStream::Tls(stream) => {
                 stream.poll_write(cx, slices.iter().find(|slice| !slice.is_empty()).map_or(&[], |slice| slice))
             }
         }
     }
 
     fn is_write_vectored(&self) -> bool {
-        !matches!(self, Stream::Tls(_))
+        !matches!(self, NetStream::Tls(_))
     }
 
     fn poll_flush(self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<io::Result<()>> {
@@ -297,9 +297,9 @@ impl AsyncWrite for Stream {
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         match self.get_mut() {
-            Stream::Tcp(stream) => Pin::new(stream).poll_shutdown(cx),
-            Stream::Unix(stream, _) => Pin::new(stream).poll_shutdown(cx),
-            Stream::Tls(stream) => stream.poll_shutdown(cx),
+            NetStream::Tcp(stream) => Pin::new(stream).poll_shutdown(cx),
+            NetStream::Unix(stream, _) => Pin::new(stream).poll_shutdown(cx),
+            NetStream::Tls(stream) => stream.poll_shutdown(cx),
         }
     }
 }

@@ -1,11 +1,11 @@
 //! Outgoing connections to a host that is given by name or address.
 
-use super::{Stream, connect_tcp};
+use super::{NetStream, connect_tcp};
 use std::io;
 use std::net::SocketAddr;
 
 /// Connects to the first address of `host` that accepts.
-pub async fn connect_host(host: &str, port: u16) -> io::Result<Stream> {
+pub async fn connect_host(host: &str, port: u16) -> io::Result<NetStream> {
     let mut failure = io::Error::new(io::ErrorKind::NotFound, "the host has no address");
     for address in resolve(host, port).await? {
         match connect_tcp(address).await {

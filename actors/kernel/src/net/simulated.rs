@@ -61,7 +61,7 @@ impl Listener {
             };
             let [remote, local] = lock(&wire).ends;
             let addresses = PeerAddress { remote: Address::Tcp(remote), local: Address::Tcp(local) };
-            Poll::Ready(Ok((AcceptedSocket(Stream::new(wire, 1)), addresses)))
+            Poll::Ready(Ok((AcceptedSocket(NetStream::new(wire, 1)), addresses)))
         });
         accepted.expect("a task runs in a world")
     }
@@ -98,18 +98,18 @@ impl Drop for Listener {
 
 /// An accepted connection.
 #[derive(Debug)]
-pub struct AcceptedSocket(Stream);
+pub struct AcceptedSocket(NetStream);
 
 impl AcceptedSocket {
     /// Gives the connection to the caller.
-    pub fn open(self) -> io::Result<Stream> {
+    pub fn open(self) -> io::Result<NetStream> {
         Ok(self.0)
     }
 }
 
 /// A connection.
 #[derive(Debug)]
-pub struct Stream {
+pub struct NetStream {
     wire: SharedWire,
     side: usize,
     /// The deadline and waker of the armed timer.
@@ -117,7 +117,7 @@ pub struct Stream {
 }
 
 /// Connects to an internet address.
-pub async fn connect_tcp(address: SocketAddr) -> io::Result<Stream> {
+pub async fn connect_tcp(address: SocketAddr) -> io::Result<NetStream> {
     let machine = madsim::plugin::node();
     let in_world = "a task runs in a world";
     let own = wires::with(|network| network.address_of(machine)).expect(in_world).ok_or(io::ErrorKind::NotConnected)?;
@@ -140,7 +140,7 @@ pub async fn connect_tcp(address: SocketAddr) -> io::Result<Stream> {
             let listening = network.listening.get_mut(&address).expect("looked up just now");
             listening.queue.push_back(wire.clone());
             wake(&mut listening.waker);
-            Some(Some(Stream::new(wire, 0)))
+            Some(Some(NetStream::new(wire, 0)))
         });
         let Some(met) = met.expect(in_world) else {
             time::sleep_until(time::monotonic_ns() + CONNECT_RETRY_NS).await;
@@ -153,11 +153,11 @@ pub async fn connect_tcp(address: SocketAddr) -> io::Result<Stream> {
 }
 
 /// There are no Unix sockets in the simulation.
-pub async fn connect_unix(_path: &str) -> io::Result<Stream> {
+pub async fn connect_unix(_path: &str) -> io::Result<NetStream> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
-impl Stream {
+impl NetStream {
     fn new(wire: SharedWire, side: usize) -> Self {
         Self { wire, side, armed: None }
     }
@@ -201,20 +201,20 @@ impl Stream {
     }
 }
 
-impl Drop for Stream {
+impl Drop for NetStream {
     fn drop(&mut self) {
         wires::with(|network| lock(&self.wire).close(network, self.side));
     }
 }
 
-impl Stream {
+impl NetStream {
     /// Writes some of `bytes`, returning how many were taken.
     pub fn poll_write_some(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         Pin::new(self).poll_write(cx, bytes)
     }
 }
 
-impl AsyncRead for Stream {
+impl AsyncRead for NetStream {
     fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
         let (side, shared, now_ns) = (self.side, self.wire.clone(), time::monotonic_ns());
         let mut wire = lock(&shared);
@@ -259,7 +259,7 @@ impl AsyncRead for Stream {
     }
 }
 
-impl AsyncWrite for Stream {
+impl AsyncWrite for NetStream {
     fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let (side, shared, now_ns) = (self.side, self.wire.clone(), time::monotonic_ns());
         let mut wire = lock(&shared);

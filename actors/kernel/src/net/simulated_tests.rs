@@ -5,7 +5,7 @@ use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use super::faults::Faults;
-use super::{Listener, ReadExt, Stream, WriteExt, connect_tcp, wires};
+use super::{Listener, NetStream, ReadExt, WriteExt, connect_tcp, wires};
 use crate::simulation::{Machine, run};
 use crate::time;
 
@@ -25,7 +25,7 @@ fn milliseconds() -> u64 {
 }
 
 /// Runs a client against a server that handles connections with `serve`.
-fn with_server<S, C>(seed: u64, faults: Faults, serve: impl FnOnce(Stream) -> S + Send + 'static, client: C)
+fn with_server<S, C>(seed: u64, faults: Faults, serve: impl FnOnce(NetStream) -> S + Send + 'static, client: C)
 where
     S: Future<Output = ()> + Send + 'static,
     C: AsyncFnOnce(Machine),
@@ -166,7 +166,7 @@ fn a_cut_holds_up_one_direction_until_it_heals() {
 
 #[test]
 fn resets_silence_and_hanging_connects_are_told_from_each_other() {
-    let echo = |mut stream: Stream| async move {
+    let echo = |mut stream: NetStream| async move {
         let mut bytes = [0; 1];
         while stream.read_exact(&mut bytes).await.is_ok() {}
     };

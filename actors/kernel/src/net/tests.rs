@@ -7,7 +7,7 @@ fn loopback() -> SocketAddr {
     "127.0.0.1:0".parse().unwrap()
 }
 
-async fn pair(listener: &Listener) -> (Stream, Stream, PeerAddress) {
+async fn pair(listener: &Listener) -> (NetStream, NetStream, PeerAddress) {
     let client = match listener.local_address().unwrap() {
         Address::Tcp(address) => connect_tcp(address).await.unwrap(),
         Address::Unix(path) => connect_unix(&path).await.unwrap(),

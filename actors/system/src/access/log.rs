@@ -24,7 +24,7 @@ pub(crate) struct Attempt {
 struct AclLogEntry {
     attempt: Attempt,
     count: i64,
-    /// The line of CLIENT LIST of who tried last.
+    /// The CLIENT LIST line of the latest attempt.
     client: String,
     id: i64,
     created_ms: i64,

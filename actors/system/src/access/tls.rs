@@ -1,7 +1,7 @@
 //! The TLS certificates in force. CONFIG SET and changed files replace them for new connections.
 
 use crate::configuration::Configuration;
-use simurgh_kernel::net::Stream;
+use simurgh_kernel::net::NetStream;
 use simurgh_kernel::net::tls::{ClientCertificates, IdentityFiles, TlsContext, TlsError, TlsSettings};
 use simurgh_kernel::time;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
@@ -85,7 +85,7 @@ impl NodeTls {
     }
 
     /// Encrypts a new connection to the primary at `host`, if `tls-replication` is on.
-    pub async fn secure_link(&self, values: &ConfigValues, stream: Stream, host: &str) -> io::Result<Stream> {
+    pub async fn secure_link(&self, values: &ConfigValues, stream: NetStream, host: &str) -> io::Result<NetStream> {
         if values.on(ConfigKey::TlsReplication) {
             self.current()?.context.connect(stream, host).await
         } else {

@@ -8,7 +8,7 @@ use crate::client::reply_mode::ReplyMode;
 use crate::registry::limits::clients_max;
 use crate::stream::embargo::Embargo;
 use crate::stream::log::Promise;
-use simurgh_kernel::net::{AsyncWrite, Stream};
+use simurgh_kernel::net::{AsyncWrite, NetStream};
 use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -213,7 +213,7 @@ impl Client {
     #[inline(always)]
     pub(crate) fn poll_send(
         &mut self,
-        stream: &mut Stream,
+        stream: &mut NetStream,
         cx: &mut Context<'_>,
         sendable: usize,
     ) -> Poll<io::Result<usize>> {

@@ -13,7 +13,7 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 use std::sync::PoisonError;
 
-/// How many entries ACL LOG answers when nobody says.
+/// The default count of ACL LOG.
 const LOG_ANSWERED: usize = 10;
 /// Bits of the longest password that ACL GENPASS makes up.
 const PASSWORD_BITS_MAX: i64 = 4096;

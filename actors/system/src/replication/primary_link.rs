@@ -9,7 +9,7 @@ use crate::shards::hold_all;
 use crate::stream::StreamHead;
 use crate::stream::peers::{UpstreamStage, seconds_since};
 use simurgh_cluster::replication::{CommandSplitter, Greeting, HandshakeStep, PeerError, ReplicaHandshake, take_line};
-use simurgh_kernel::net::{PeerAddress, Stream, WriteExt, connect_host};
+use simurgh_kernel::net::{NetStream, PeerAddress, WriteExt, connect_host};
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::config::HostPort;
@@ -78,7 +78,7 @@ pub(super) struct PrimaryLink<'a> {
     /// When something was last sent to the primary.
     pub sent_ns: u64,
     heard_ns: u64,
-    socket: Stream,
+    socket: NetStream,
     /// The link in CLIENT LIST. A shutdown waits until it is gone.
     client: Option<Arc<ClientShared>>,
 }
@@ -101,7 +101,7 @@ fn parse_id(text: &str) -> Result<ReplicationId, PeerError> {
 
 impl Node {
     /// Connects to another server, with TLS if `tls-replication` is on.
-    pub(crate) async fn connect_to(&self, peer: &HostPort) -> std::io::Result<Stream> {
+    pub(crate) async fn connect_to(&self, peer: &HostPort) -> std::io::Result<NetStream> {
         let socket = connect_host(&peer.host, peer.port).await?;
         let _ = socket.set_nodelay(true);
         self.tls.secure_link(&self.configuration.current().settings, socket, &peer.host).await

@@ -9,7 +9,7 @@ use crate::registry::shared::ClientShared;
 use crate::stream::peers::{AttachedReplica, ReplicaCandidate, ReplicaStage, SyncRequest, seconds_since};
 use crate::stream::{StreamSubscription, SubscriptionEnd};
 use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
-use simurgh_kernel::net::{Address, AsyncWrite, Stream};
+use simurgh_kernel::net::{Address, AsyncWrite, NetStream};
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::config::HostPort;
@@ -35,7 +35,7 @@ pub(super) struct ReplicaLink<'a> {
     /// The snapshot that advances only as fast as this replica reads.
     pub snapshot: Option<Arc<SnapshotPlan>>,
     pub has_acknowledged: bool,
-    socket: &'a mut Stream,
+    socket: &'a mut NetStream,
     input: Vec<u8>,
     tick: Pin<Box<dyn Future<Output = ()> + Send>>,
     /// Since when the socket has taken nothing of a pending write.
@@ -47,7 +47,7 @@ pub(super) struct ReplicaLink<'a> {
 pub(crate) async fn serve_replica(
     node: &Arc<Node>,
     client: &ClientShared,
-    (socket, input): (&mut Stream, Vec<u8>),
+    (socket, input): (&mut NetStream, Vec<u8>),
     ReplicaCandidate { profile, request }: ReplicaCandidate,
 ) {
     let address = attach(node, client, &profile, request);

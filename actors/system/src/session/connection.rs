@@ -16,7 +16,7 @@ use crate::registry::inbox::ConnectionMessage;
 use crate::registry::shared::ClientShared;
 use crate::session::buffers::take_buffers_back;
 use crate::shards::{HeldShards, hold_set};
-use simurgh_kernel::net::Stream;
+use simurgh_kernel::net::NetStream;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{core, time};
@@ -49,7 +49,7 @@ impl Drop for Registered {
 pub(crate) async fn serve(
     node: Arc<Node>,
     shared: Arc<ClientShared>,
-    stream: Stream,
+    stream: NetStream,
     certificate: Option<CertificateFacts>,
 ) {
     let mut client = Box::new(Client::new(node.clone(), shared.clone(), crate::commands::dispatch));
@@ -99,7 +99,7 @@ type Timer = Pin<Box<dyn Future<Output = ()> + Send>>;
 struct Connection {
     node: Arc<Node>,
     shared: Arc<ClientShared>,
-    stream: Stream,
+    stream: NetStream,
     /// `None` while the client is queued at a shard.
     client: Option<Box<Client>>,
     /// The peer has closed its sending side.

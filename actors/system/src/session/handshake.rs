@@ -3,7 +3,7 @@
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::net::tls::CertificateFacts;
-use simurgh_kernel::net::{Address, Stream};
+use simurgh_kernel::net::{Address, NetStream};
 use simurgh_kernel::time;
 use simurgh_protocol::config::Config;
 use std::io;
@@ -25,8 +25,8 @@ pub(super) fn needs_tls(local: &Address, config: &Config) -> bool {
 pub(super) async fn handshake(
     node: &Node,
     client: &ClientShared,
-    stream: Stream,
-) -> io::Result<(Stream, Option<CertificateFacts>)> {
+    stream: NetStream,
+) -> io::Result<(NetStream, Option<CertificateFacts>)> {
     let tls = node.tls.current()?;
     let mut accepting = pin!(tls.context.accept(stream));
     for _ in 0..LOOKS {

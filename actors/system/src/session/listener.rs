@@ -11,7 +11,7 @@ use crate::session::handshake::{handshake, needs_tls};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::Core;
 use simurgh_kernel::net::tls::CertificateFacts;
-use simurgh_kernel::net::{AcceptedSocket, Address, Listener, PeerAddress, Stream, WriteExt};
+use simurgh_kernel::net::{AcceptedSocket, Address, Listener, NetStream, PeerAddress, WriteExt};
 use simurgh_kernel::time;
 use std::io;
 use std::ops::ControlFlow;
@@ -129,7 +129,11 @@ async fn welcome(node: Arc<Node>, shared: Arc<ClientShared>, incoming: AcceptedS
 }
 
 /// Performs the TLS handshake. Protected mode is applied after it, so that the client can read the reason.
-async fn secure(node: &Node, shared: &ClientShared, stream: Stream) -> Option<(Stream, Option<CertificateFacts>)> {
+async fn secure(
+    node: &Node,
+    shared: &ClientShared,
+    stream: NetStream,
+) -> Option<(NetStream, Option<CertificateFacts>)> {
     let remote = &shared.address.remote;
     match handshake(node, shared, stream).await {
         Ok((stream, _)) if is_protected_from(node, remote) => turn_away(node, remote, Some(stream), PROTECTED).await,
@@ -164,7 +168,7 @@ fn record_rejection(node: &Node, remote: &Address, reason: &str) {
     }
 }
 
-async fn turn_away(node: &Node, remote: &Address, stream: Option<Stream>, reason: &str) {
+async fn turn_away(node: &Node, remote: &Address, stream: Option<NetStream>, reason: &str) {
     node.stats.rejected_connections.add(1);
     record_rejection(node, remote, reason);
     let Some(mut stream) = stream else { return };

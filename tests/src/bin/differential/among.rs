@@ -4,8 +4,8 @@
 
 use super::{RequestWords, in_common, show_words, without_moments};
 use anyhow::{Context, Result, bail};
-use simurgh_tests::client::Client;
-use simurgh_tests::resp::{Value, write_request};
+use simurgh_tests::client::TestClient;
+use simurgh_tests::resp::{RespValue, write_request};
 use simurgh_tests::text::show;
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -20,16 +20,16 @@ const GLANCES_MAX: usize = 2000;
 const MARK: &str = "the end of what was told";
 
 /// Each client's name and reply, in reading order.
-pub type Transcript = Vec<(String, Option<Value>)>;
+pub type Transcript = Vec<(String, Option<RespValue>)>;
 
 /// The first difference between what two servers said.
 pub fn first_difference(ours: &Transcript, oracle: &Transcript, common_only: bool) -> Option<String> {
-    let settled = |said: Option<&(String, Option<Value>)>| {
+    let settled = |said: Option<&(String, Option<RespValue>)>| {
         let value = said.and_then(|(_, value)| value.as_ref());
         value.map(|value| without_moments(&if common_only { in_common(value) } else { value.clone() }))
     };
     let at = (0..ours.len().max(oracle.len())).find(|at| settled(ours.get(*at)) != settled(oracle.get(*at)))?;
-    let line = |said: Option<&(String, Option<Value>)>| match said {
+    let line = |said: Option<&(String, Option<RespValue>)>| match said {
         Some((who, Some(value))) => format!("{who}: {}", show(value)),
         Some((who, None)) => format!("{who}: closed the connection"),
         None => "nothing more".into(),
@@ -39,11 +39,11 @@ pub fn first_difference(ours: &Transcript, oracle: &Transcript, common_only: boo
 
 /// Clients wait, in turn; another acts; those that wait still are unblocked.
 pub fn wake(address: SocketAddr, resp: u8, waiting: &[RequestWords], actions: &[RequestWords]) -> Result<Transcript> {
-    let mut actor = Client::connect_as(address, resp)?;
+    let mut actor = TestClient::connect_as(address, resp)?;
     let mut waiters = Vec::new();
     for words in waiting {
-        let mut waiter = Client::connect_as(address, resp)?;
-        let Value::Integer(id) = waiter.ask(&["CLIENT", "ID"])? else { bail!("CLIENT ID gives a number") };
+        let mut waiter = TestClient::connect_as(address, resp)?;
+        let RespValue::Integer(id) = waiter.ask(&["CLIENT", "ID"])? else { bail!("CLIENT ID gives a number") };
         let mut request = Vec::new();
         write_request(&mut request, words);
         waiter.send(&request)?;
@@ -62,10 +62,10 @@ pub fn wake(address: SocketAddr, resp: u8, waiting: &[RequestWords], actions: &[
     Ok(transcript)
 }
 
-fn until_it_waits(actor: &mut Client, waiter: &mut Client, id: i64) -> Result<()> {
+fn until_it_waits(actor: &mut TestClient, waiter: &mut TestClient, id: i64) -> Result<()> {
     for _ in 0..GLANCES_MAX {
         let list = match actor.ask(&["CLIENT", "LIST", "ID", &id.to_string()])? {
-            Value::Bulk(text) | Value::Verbatim(text) => String::from_utf8_lossy(&text).into_owned(),
+            RespValue::Bulk(text) | RespValue::Verbatim(text) => String::from_utf8_lossy(&text).into_owned(),
             other => bail!("CLIENT LIST answered {other:?}"),
         };
         let flags = list.split(' ').find_map(|field| field.strip_prefix("flags=")).unwrap_or_default();
@@ -83,7 +83,7 @@ pub fn listen(
     listener: &[RequestWords],
     actions: &[RequestWords],
 ) -> Result<Transcript> {
-    let (mut ear, mut actor) = (Client::connect_as(address, resp)?, Client::connect_as(address, resp)?);
+    let (mut ear, mut actor) = (TestClient::connect_as(address, resp)?, TestClient::connect_as(address, resp)?);
     let mut transcript = Transcript::new();
     let mut request = Vec::new();
     for words in listener {
@@ -103,12 +103,12 @@ pub fn listen(
     Ok(transcript)
 }
 
-fn until_it_is_reset(ear: &mut Client) -> Result<()> {
+fn until_it_is_reset(ear: &mut TestClient) -> Result<()> {
     let mut request = Vec::new();
     write_request(&mut request, &["RESET"]);
     ear.send(&request)?;
     while let Some(reply) = ear.read()? {
-        if reply.value == Value::Simple(b"RESET".to_vec()) {
+        if reply.value == RespValue::Simple(b"RESET".to_vec()) {
             break;
         }
     }
@@ -116,7 +116,7 @@ fn until_it_is_reset(ear: &mut Client) -> Result<()> {
 }
 
 /// All that a client is sent until its mark comes back.
-fn hear(ear: &mut Client, transcript: &mut Transcript, who: &str) -> Result<()> {
+fn hear(ear: &mut TestClient, transcript: &mut Transcript, who: &str) -> Result<()> {
     let mut request = Vec::new();
     write_request(&mut request, &["PING", MARK]);
     ear.send(&request)?;
@@ -126,8 +126,8 @@ fn hear(ear: &mut Client, transcript: &mut Transcript, who: &str) -> Result<()> 
             return Ok(());
         };
         let is_mark = match &reply.value {
-            Value::Bulk(text) => text == MARK.as_bytes(),
-            Value::Array(parts) => parts.last() == Some(&Value::Bulk(MARK.into())),
+            RespValue::Bulk(text) => text == MARK.as_bytes(),
+            RespValue::Array(parts) => parts.last() == Some(&RespValue::Bulk(MARK.into())),
             _ => false,
         };
         transcript.push((who.to_owned(), Some(reply.value)));
@@ -142,14 +142,14 @@ fn hear(ear: &mut Client, transcript: &mut Transcript, who: &str) -> Result<()> 
 fn forgotten_last(transcript: &mut Transcript) {
     let mut keys = Vec::new();
     transcript.retain(|(_, value)| match value {
-        Some(Value::Push(parts)) if parts.first() == Some(&Value::Bulk(b"invalidate".to_vec())) => {
+        Some(RespValue::Push(parts)) if parts.first() == Some(&RespValue::Bulk(b"invalidate".to_vec())) => {
             keys.extend(parts.get(1).cloned());
             false
         }
         _ => true,
     });
-    let names = |key: Value| if let Value::Array(names) = key { names } else { vec![key] };
-    let mut keys: Vec<Value> = keys.into_iter().flat_map(names).collect();
+    let names = |key: RespValue| if let RespValue::Array(names) = key { names } else { vec![key] };
+    let mut keys: Vec<RespValue> = keys.into_iter().flat_map(names).collect();
     keys.sort_by_key(show);
     keys.dedup();
     transcript.extend(keys.into_iter().map(|key| ("forgotten".to_owned(), Some(key))));

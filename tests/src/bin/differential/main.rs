@@ -10,12 +10,12 @@
 mod among;
 
 use anyhow::{Context, Result, bail};
-use simurgh_tests::client::{Client, WireReply};
+use simurgh_tests::client::{TestClient, WireReply};
 use simurgh_tests::grammar::{CLIENTS, Compare, Dialect, GeneratedOperation, RequestWords, stream};
 use simurgh_tests::minimise::minimise;
 use simurgh_tests::outcome::report;
 use simurgh_tests::random::SEED;
-use simurgh_tests::resp::{Value, write_request};
+use simurgh_tests::resp::{RespValue, write_request};
 use simurgh_tests::server::{Program, Server};
 use simurgh_tests::text::{quote, show};
 use std::collections::BTreeSet;
@@ -222,20 +222,20 @@ fn batch_length(operations: &[GeneratedOperation]) -> usize {
 }
 
 struct ComparedServer {
-    clients: Vec<Client>,
+    clients: Vec<TestClient>,
 }
 
 impl ComparedServer {
     fn begin(address: SocketAddr, resp: u8) -> Result<Self> {
-        let mut cleaner = Client::connect(address)?;
+        let mut cleaner = TestClient::connect(address)?;
         for words in [&["FLUSHALL"][..], &["SCRIPT", "FLUSH"], &["FUNCTION", "FLUSH"]] {
             cleaner.ask(words)?;
         }
-        let clients = (0..CLIENTS).map(|_| Client::connect_as(address, resp)).collect::<Result<_>>()?;
+        let clients = (0..CLIENTS).map(|_| TestClient::connect_as(address, resp)).collect::<Result<_>>()?;
         Ok(ComparedServer { clients })
     }
 
-    fn ask(&mut self, client: usize, arguments: &[Vec<u8>]) -> Result<Value> {
+    fn ask(&mut self, client: usize, arguments: &[Vec<u8>]) -> Result<RespValue> {
         self.clients[client].ask(arguments)
     }
 }
@@ -297,7 +297,10 @@ fn alike(compare: Compare, common_only: bool, ours: Option<&WireReply>, oracle: 
         Compare::AnyOrder => members(&ours.value).is_some_and(|all| Some(all) == members(&oracle.value)),
         Compare::Presence => {
             let kind = |reply: &WireReply| reply.bytes.first().filter(|kind| b"$*".contains(kind)).copied();
-            kind(ours).is_some() && kind(ours) == kind(oracle) && ours.value != Value::Nil && oracle.value != Value::Nil
+            kind(ours).is_some()
+                && kind(ours) == kind(oracle)
+                && ours.value != RespValue::Nil
+                && oracle.value != RespValue::Nil
         }
         Compare::Seconds => close(&ours.value, &oracle.value, 1),
         Compare::Milliseconds => close(&ours.value, &oracle.value, 1000),
@@ -306,23 +309,25 @@ fn alike(compare: Compare, common_only: bool, ours: Option<&WireReply>, oracle: 
 }
 
 /// The reply as far as Redis and Valkey agree: errors without their texts, numbers without the way in which they are written.
-fn in_common(value: &Value) -> Value {
+fn in_common(value: &RespValue) -> RespValue {
     let number = |text: &str| match text.parse::<f64>() {
         // Valkey writes seventeen places behind the point, so that small ones have few digits.
-        Ok(number) if number.abs() < 0.001 => Value::Double(format!("{number:.14}")),
-        Ok(number) => Value::Double(format!("{number:.12e}")),
-        Err(_) => Value::Double(text.to_owned()),
+        Ok(number) if number.abs() < 0.001 => RespValue::Double(format!("{number:.14}")),
+        Ok(number) => RespValue::Double(format!("{number:.12e}")),
+        Err(_) => RespValue::Double(text.to_owned()),
     };
     match value {
-        Value::Error(_) | Value::BulkError(_) => Value::Error(Vec::new()),
-        Value::Double(text) => number(text),
-        Value::Bulk(text) if text.len() > LENGTH_OF_A_SHORT_NUMBER && text.contains(&b'.') => {
+        RespValue::Error(_) | RespValue::BulkError(_) => RespValue::Error(Vec::new()),
+        RespValue::Double(text) => number(text),
+        RespValue::Bulk(text) if text.len() > LENGTH_OF_A_SHORT_NUMBER && text.contains(&b'.') => {
             std::str::from_utf8(text).map_or_else(|_| value.clone(), number)
         }
-        Value::Array(items) => Value::Array(items.iter().map(in_common).collect()),
-        Value::Set(items) => Value::Set(items.iter().map(in_common).collect()),
-        Value::Push(items) => Value::Push(items.iter().map(in_common).collect()),
-        Value::Map(pairs) => Value::Map(pairs.iter().map(|(key, value)| (in_common(key), in_common(value))).collect()),
+        RespValue::Array(items) => RespValue::Array(items.iter().map(in_common).collect()),
+        RespValue::Set(items) => RespValue::Set(items.iter().map(in_common).collect()),
+        RespValue::Push(items) => RespValue::Push(items.iter().map(in_common).collect()),
+        RespValue::Map(pairs) => {
+            RespValue::Map(pairs.iter().map(|(key, value)| (in_common(key), in_common(value))).collect())
+        }
         other => other.clone(),
     }
 }
@@ -336,31 +341,31 @@ const MOMENTS: &[&[u8]] =
     &[b"seen-time", b"active-time", b"idle", b"inactive", b"radix-tree-keys", b"radix-tree-nodes"];
 
 /// A reply about streams in which every moment and idle time is 1, if it is any: `active-time` may be none, which is -1.
-fn without_moments(value: &Value) -> Value {
-    let moment = |number: i64| Value::Integer(if number >= 0 { 1 } else { number });
+fn without_moments(value: &RespValue) -> RespValue {
+    let moment = |number: i64| RespValue::Integer(if number >= 0 { 1 } else { number });
     match value {
-        Value::Array(items) => {
-            let mut items: Vec<Value> = items.iter().map(without_moments).collect();
+        RespValue::Array(items) => {
+            let mut items: Vec<RespValue> = items.iter().map(without_moments).collect();
             // A pending entry: an id, perhaps its consumer, since when or for how long, how often.
-            if let [Value::Bulk(_), middle @ .., Value::Integer(_)] = items.as_mut_slice()
-                && let [Value::Integer(number)] | [Value::Bulk(_), Value::Integer(number)] = middle
+            if let [RespValue::Bulk(_), middle @ .., RespValue::Integer(_)] = items.as_mut_slice()
+                && let [RespValue::Integer(number)] | [RespValue::Bulk(_), RespValue::Integer(number)] = middle
             {
                 *number = 1;
             }
             for at in 1..items.len() {
-                if let (Value::Bulk(name), Value::Integer(number)) = (&items[at - 1], &items[at])
+                if let (RespValue::Bulk(name), RespValue::Integer(number)) = (&items[at - 1], &items[at])
                     && MOMENTS.contains(&name.as_slice())
                 {
                     items[at] = moment(*number);
                 }
             }
-            Value::Array(items)
+            RespValue::Array(items)
         }
-        Value::Map(pairs) => Value::Map(
+        RespValue::Map(pairs) => RespValue::Map(
             pairs
                 .iter()
                 .map(|(name, value)| match (name, value) {
-                    (Value::Bulk(text), Value::Integer(number)) if MOMENTS.contains(&text.as_slice()) => {
+                    (RespValue::Bulk(text), RespValue::Integer(number)) if MOMENTS.contains(&text.as_slice()) => {
                         (name.clone(), moment(*number))
                     }
                     _ => (name.clone(), without_moments(value)),
@@ -371,22 +376,22 @@ fn without_moments(value: &Value) -> Value {
     }
 }
 
-fn members(value: &Value) -> Option<Vec<String>> {
+fn members(value: &RespValue) -> Option<Vec<String>> {
     let mut texts: Vec<String> = match value {
-        Value::Array(items) | Value::Set(items) => items.iter().map(show).collect(),
-        Value::Map(pairs) => pairs.iter().map(|(key, value)| format!("{} {}", show(key), show(value))).collect(),
+        RespValue::Array(items) | RespValue::Set(items) => items.iter().map(show).collect(),
+        RespValue::Map(pairs) => pairs.iter().map(|(key, value)| format!("{} {}", show(key), show(value))).collect(),
         _ => return None,
     };
     texts.sort();
     Some(texts)
 }
 
-fn close(ours: &Value, oracle: &Value, per_second: i64) -> bool {
-    if let (Value::Array(ours), Value::Array(oracle)) = (ours, oracle) {
-        let is_close = |(ours, oracle): (&Value, &Value)| ours == oracle || close(ours, oracle, per_second);
+fn close(ours: &RespValue, oracle: &RespValue, per_second: i64) -> bool {
+    if let (RespValue::Array(ours), RespValue::Array(oracle)) = (ours, oracle) {
+        let is_close = |(ours, oracle): (&RespValue, &RespValue)| ours == oracle || close(ours, oracle, per_second);
         return ours.len() == oracle.len() && ours.iter().zip(oracle).all(is_close);
     }
-    let (Value::Integer(ours), Value::Integer(oracle)) = (ours, oracle) else { return false };
+    let (RespValue::Integer(ours), RespValue::Integer(oracle)) = (ours, oracle) else { return false };
     let is_time = *ours > 0 && *oracle > 0;
     let absolute = *oracle / per_second > CLOCK_SECONDS_MAX && *ours / per_second > CLOCK_SECONDS_MAX;
     // What is left until an absolute instant moves too; only its EXPIRETIME does not, and that has equal bytes.
@@ -412,8 +417,8 @@ fn scan(side: &mut ComparedServer, client: usize, options: &[Vec<u8>]) -> Result
         let mut request = vec![b"SCAN".to_vec(), cursor];
         request.extend_from_slice(options);
         let reply = side.ask(client, &request)?;
-        let Value::Array(parts) = &reply else { return Ok(BTreeSet::from([show(&reply)])) };
-        let [Value::Bulk(next), Value::Array(found)] = parts.as_slice() else {
+        let RespValue::Array(parts) = &reply else { return Ok(BTreeSet::from([show(&reply)])) };
+        let [RespValue::Bulk(next), RespValue::Array(found)] = parts.as_slice() else {
             bail!("SCAN answered {}", show(&reply))
         };
         keys.extend(found.iter().map(show));
@@ -443,7 +448,7 @@ const EQUAL_PAYLOAD_MAX: usize = 30;
 fn exchange(ours: &mut ComparedServer, oracle: &mut ComparedServer, client: usize, key: &[u8]) -> Result<Divergence> {
     let dump = vec![b"DUMP".to_vec(), key.to_vec()];
     let (from_ours, from_oracle) = (ours.ask(client, &dump)?, oracle.ask(client, &dump)?);
-    let (Value::Bulk(our), Value::Bulk(their)) = (&from_ours, &from_oracle) else {
+    let (RespValue::Bulk(our), RespValue::Bulk(their)) = (&from_ours, &from_oracle) else {
         let differ = from_ours != from_oracle;
         return Ok(differ.then(|| (0, format!("DUMP\n  oracle {from_oracle:?}\n  ours   {from_ours:?}"))));
     };
@@ -464,8 +469,8 @@ fn exchange(ours: &mut ComparedServer, oracle: &mut ComparedServer, client: usiz
 }
 
 /// What reads all of the exchanged value, by what TYPE says.
-fn reading(type_name: &Value) -> Vec<Vec<u8>> {
-    let Value::Simple(name) = type_name else { return words(&[b"GET", b"exchanged"]) };
+fn reading(type_name: &RespValue) -> Vec<Vec<u8>> {
+    let RespValue::Simple(name) = type_name else { return words(&[b"GET", b"exchanged"]) };
     match name.as_slice() {
         b"hash" => words(&[b"HGETALL", b"exchanged"]),
         b"set" => words(&[b"SMEMBERS", b"exchanged"]),

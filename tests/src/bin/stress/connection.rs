@@ -3,8 +3,8 @@
 use crate::random::SeededRandom;
 use crate::world::{StressWorld, lock};
 use anyhow::{Context, Result, bail, ensure};
-use simurgh_tests::client::Client;
-use simurgh_tests::resp::{Value, write_request};
+use simurgh_tests::client::TestClient;
+use simurgh_tests::resp::{RespValue, write_request};
 use simurgh_tests::text::show;
 use std::time::Duration;
 
@@ -22,31 +22,31 @@ pub fn transaction(requests: impl IntoIterator<Item = StressRequest>) -> Vec<Str
 }
 
 /// Whether a reply says that its request changed nothing, because of a slow script or SCRIPT KILL.
-pub fn is_refusal(reply: &Value) -> bool {
+pub fn is_refusal(reply: &RespValue) -> bool {
     ["BUSY ", "EXECABORT ", "ERR Script killed"].iter().any(|start| is_error(reply, start))
 }
 
-pub fn is_error(reply: &Value, start: &str) -> bool {
-    matches!(reply, Value::Error(text) if text.starts_with(start.as_bytes()))
+pub fn is_error(reply: &RespValue, start: &str) -> bool {
+    matches!(reply, RespValue::Error(text) if text.starts_with(start.as_bytes()))
 }
 
-pub fn unexpected<T>(reply: &Value) -> Result<T> {
+pub fn unexpected<T>(reply: &RespValue) -> Result<T> {
     bail!("unexpected reply {:.400}", show(reply))
 }
 
-pub fn array(reply: &Value) -> Result<&[Value]> {
-    if let Value::Array(items) = reply { Ok(items) } else { unexpected(reply) }
+pub fn array(reply: &RespValue) -> Result<&[RespValue]> {
+    if let RespValue::Array(items) = reply { Ok(items) } else { unexpected(reply) }
 }
 
-pub fn number(reply: &Value) -> Result<u64> {
+pub fn number(reply: &RespValue) -> Result<u64> {
     match reply {
-        Value::Integer(number) => Ok(u64::try_from(*number)?),
-        Value::Bulk(text) => String::from_utf8_lossy(text).parse().or_else(|_| unexpected(reply)),
+        RespValue::Integer(number) => Ok(u64::try_from(*number)?),
+        RespValue::Bulk(text) => String::from_utf8_lossy(text).parse().or_else(|_| unexpected(reply)),
         _ => unexpected(reply),
     }
 }
 
-pub fn numbers(reply: &Value) -> Result<Vec<u64>> {
+pub fn numbers(reply: &RespValue) -> Result<Vec<u64>> {
     array(reply)?.iter().map(number).collect()
 }
 
@@ -55,11 +55,11 @@ pub struct StressConnection<'a> {
     pub name: String,
     pub random: SeededRandom,
     /// Pushes that came between replies.
-    pub pushes: Vec<Vec<Value>>,
+    pub pushes: Vec<Vec<RespValue>>,
     /// Whether CLIENT KILL may pick it. Takes effect when it connects.
     pub is_killable: bool,
     id: Option<i64>,
-    client: Option<Client>,
+    client: Option<TestClient>,
 }
 
 impl<'a> StressConnection<'a> {
@@ -70,7 +70,7 @@ impl<'a> StressConnection<'a> {
     }
 
     fn connect(&mut self) -> Result<()> {
-        self.client = Some(Client::connect(self.world.address)?);
+        self.client = Some(TestClient::connect(self.world.address)?);
         if self.is_killable {
             let id = i64::try_from(number(&self.insist("CLIENT ID")?)?)?;
             self.id = Some(id);
@@ -118,7 +118,7 @@ impl<'a> StressConnection<'a> {
     }
 
     /// The next reply. `None` if the connection was killed.
-    pub fn receive(&mut self) -> Result<Option<Value>> {
+    pub fn receive(&mut self) -> Result<Option<RespValue>> {
         loop {
             self.world.wait_for("a reply", || Ok(self.is_readable(POLL).then_some(())))?;
             let Some(reply) = self.client.as_mut().context("not connected")?.read()? else {
@@ -127,16 +127,16 @@ impl<'a> StressConnection<'a> {
             };
             self.world.trace(&self.name, '<', &reply.bytes);
             match reply.value {
-                Value::Push(push) => self.pushes.push(push),
+                RespValue::Push(push) => self.pushes.push(push),
                 value => return Ok(Some(value)),
             }
         }
     }
 
     /// The replies to a pipeline. `None` if the connection was killed, so that any part of it may run, even later.
-    pub fn pipeline(&mut self, requests: &[StressRequest]) -> Result<Option<Vec<Value>>> {
+    pub fn pipeline(&mut self, requests: &[StressRequest]) -> Result<Option<Vec<RespValue>>> {
         self.send(requests)?;
-        let replies: Option<Vec<Value>> = requests.iter().map(|_| self.receive()).collect::<Result<_>>()?;
+        let replies: Option<Vec<RespValue>> = requests.iter().map(|_| self.receive()).collect::<Result<_>>()?;
         if replies.iter().flatten().any(is_refusal) {
             self.world.tally.add("refusals", 1);
             // Without a pause, one slow script would use up all the requests of a history.
@@ -146,19 +146,19 @@ impl<'a> StressConnection<'a> {
     }
 
     /// The last reply to a pipeline.
-    pub fn ask(&mut self, requests: &[StressRequest]) -> Result<Option<Value>> {
+    pub fn ask(&mut self, requests: &[StressRequest]) -> Result<Option<RespValue>> {
         Ok(self.pipeline(requests)?.and_then(|mut replies| replies.pop()))
     }
 
     /// Repeats a pipeline until its last request is not refused, and returns that reply.
-    pub fn insist_on(&mut self, requests: &[StressRequest]) -> Result<Value> {
+    pub fn insist_on(&mut self, requests: &[StressRequest]) -> Result<RespValue> {
         self.world.wait_for("the end of BUSY", || Ok(self.ask(requests)?.filter(|reply| !is_refusal(reply))))
     }
 
     /// Repeats a command until it is not refused. Any other error is a finding.
-    pub fn insist(&mut self, command: &str) -> Result<Value> {
+    pub fn insist(&mut self, command: &str) -> Result<RespValue> {
         match self.insist_on(&[words(command)]).with_context(|| format!("{command:.60}"))? {
-            error @ Value::Error(_) => bail!("{command:.60} answered {}", show(&error)),
+            error @ RespValue::Error(_) => bail!("{command:.60} answered {}", show(&error)),
             reply => Ok(reply),
         }
     }

@@ -3,7 +3,7 @@
 use crate::connection::{StressConnection, is_error, is_refusal, unexpected, words};
 use crate::world::lock;
 use anyhow::{Result, ensure};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 
 type TroubleStep = fn(&mut StressConnection<'_>) -> Result<()>;
 
@@ -45,7 +45,7 @@ fn snapshot(client: &mut StressConnection<'_>, flushes: bool) -> Result<()> {
     let key = format!("saved:{}:", world.unique());
     let requests = [words("FLUSHALL"), words(&format!("SET {key} 1")), words("BGSAVE")];
     let replies = if flushes { world.flush(|| client.pipeline(&requests)) } else { client.pipeline(&requests[1..]) }?;
-    let Some([.., Value::Simple(_), Value::Simple(_)]) = replies.as_deref() else { return Ok(()) };
+    let Some([.., RespValue::Simple(_), RespValue::Simple(_)]) = replies.as_deref() else { return Ok(()) };
     client.wait_for_info(&["rdb_bgsave_in_progress:0"])?;
     let file = std::fs::read(world.folder.join("dump.rdb")).unwrap_or_default();
     ensure!(String::from_utf8_lossy(&file).contains(&key), "lost snapshot: BGSAVE has ended, and dump.rdb lacks {key}");
@@ -82,7 +82,7 @@ fn kill_client(client: &mut StressConnection<'_>) -> Result<()> {
 
 fn kill_script(client: &mut StressConnection<'_>) -> Result<()> {
     match client.ask(&[words("SCRIPT KILL")])? {
-        Some(Value::Simple(_)) => client.world.tally.add("SCRIPT KILL", 1),
+        Some(RespValue::Simple(_)) => client.world.tally.add("SCRIPT KILL", 1),
         Some(reply) if !(is_refusal(&reply) || is_error(&reply, "NOTBUSY") || is_error(&reply, "UNKILLABLE")) => {
             return unexpected(&reply);
         }

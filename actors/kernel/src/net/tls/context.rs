@@ -3,7 +3,7 @@
 use super::files::{CertificateFiles, read_identity};
 use super::stream::TlsStream;
 use super::{CertificateFacts, ClientCertificates, LoadedCertificates, TlsError, TlsSettings, certificate, ciphers};
-use crate::net::Stream;
+use crate::net::NetStream;
 use crate::time;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::verify_server_cert_signed_by_trust_anchor;
@@ -76,18 +76,18 @@ impl TlsContext {
     }
 
     /// Answers the handshake on an accepted TCP stream. Also returns the client's verified certificate, if it sent one.
-    pub async fn accept(&self, stream: Stream) -> io::Result<(Stream, Option<CertificateFacts>)> {
+    pub async fn accept(&self, stream: NetStream) -> io::Result<(NetStream, Option<CertificateFacts>)> {
         let session = ServerConnection::new(self.server.clone()).map_err(io::Error::other)?;
         let stream = TlsStream::new(stream, session.into())?.handshake().await?;
         let peer = stream.peer_certificate().and_then(certificate::facts);
-        Ok((Stream::Tls(stream), peer))
+        Ok((NetStream::Tls(stream), peer))
     }
 
     /// Performs the handshake on a TCP stream to `host`.
-    pub async fn connect(&self, stream: Stream, host: &str) -> io::Result<Stream> {
+    pub async fn connect(&self, stream: NetStream, host: &str) -> io::Result<NetStream> {
         let name = ServerName::try_from(host.to_owned()).map_err(io::Error::other)?;
         let session = ClientConnection::new(self.client.clone(), name).map_err(io::Error::other)?;
-        Ok(Stream::Tls(TlsStream::new(stream, session.into())?.handshake().await?))
+        Ok(NetStream::Tls(TlsStream::new(stream, session.into())?.handshake().await?))
     }
 }
 

@@ -1,7 +1,7 @@
 //! A simulated node has no TLS: handshakes draw entropy and read the clock outside the seed's control.
 
 use super::{CertificateFacts, LoadedCertificates, TlsError, TlsSettings};
-use crate::net::Stream;
+use crate::net::NetStream;
 use std::io;
 
 /// No value of this type exists in the simulation.
@@ -22,11 +22,11 @@ impl TlsContext {
         match *self {}
     }
 
-    pub async fn accept(&self, _stream: Stream) -> io::Result<(Stream, Option<CertificateFacts>)> {
+    pub async fn accept(&self, _stream: NetStream) -> io::Result<(NetStream, Option<CertificateFacts>)> {
         match *self {}
     }
 
-    pub async fn connect(&self, _stream: Stream, _host: &str) -> io::Result<Stream> {
+    pub async fn connect(&self, _stream: NetStream, _host: &str) -> io::Result<NetStream> {
         match *self {}
     }
 }

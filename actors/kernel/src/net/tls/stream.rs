@@ -3,7 +3,7 @@
 //! Bytes count as written only when their records are in the socket, so callers need no flush, as with a plain socket.
 //! In return, a write that was left pending must be continued with the same bytes.
 
-use crate::net::Stream;
+use crate::net::NetStream;
 use rustls::{Connection, ContentType};
 use std::collections::VecDeque;
 use std::future::poll_fn;
@@ -32,8 +32,8 @@ pub struct TlsStream {
 }
 
 impl TlsStream {
-    pub(super) fn new(stream: Stream, session: Connection) -> io::Result<Box<Self>> {
-        let Stream::Tcp(socket) = stream else { return Err(io::ErrorKind::Unsupported.into()) };
+    pub(super) fn new(stream: NetStream, session: Connection) -> io::Result<Box<Self>> {
+        let NetStream::Tcp(socket) = stream else { return Err(io::ErrorKind::Unsupported.into()) };
         Ok(Box::new(Self { socket, session, surplus: VecDeque::new(), unreported: 0, is_at_end: false, opening: None }))
     }
 

@@ -137,7 +137,7 @@ impl Connection {
                 self.has_read = true;
                 self.node.stats.total_net_input_bytes.add(count as u64);
                 self.node.stats.total_reads_processed.add(1);
-                // Nobody else counts here.
+                // Only this connection writes the counter.
                 let total = self.shared.net_input.load(Relaxed) + count as u64;
                 self.shared.net_input.store(total, Relaxed);
                 Poll::Ready(ConnectionEvent::Read)

@@ -5,7 +5,7 @@ use super::{WorkloadClients, fresh_keys, set_all};
 use crate::connection::{StressConnection, StressRequest, is_refusal, unexpected, words};
 use crate::world::StressWorld;
 use anyhow::{Context, Result, ensure};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 
 /// Holds the shard of its declared key for a while, and only then reaches the cached keys.
 const SCRIPT: &str = "redis.call('SET', KEYS[1], 1) spin(10) return redis.call(unpack(ARGV))";
@@ -27,8 +27,8 @@ pub fn step(world: &StressWorld<'_>, [reader, writer, previous, ..]: &mut Worklo
         (begin_to_cache(reader, &keys)?, writer.receive()?)
     };
     match reply.context("the writer was killed")? {
-        Value::Simple(_) if cached.is_empty() || was_flushed() => {}
-        Value::Simple(_) => check(reader, writer, &cached)?,
+        RespValue::Simple(_) if cached.is_empty() || was_flushed() => {}
+        RespValue::Simple(_) => check(reader, writer, &cached)?,
         reply if is_refusal(&reply) => {}
         reply => return unexpected(&reply),
     }
@@ -63,7 +63,7 @@ fn begin_to_cache<'k>(reader: &mut StressConnection<'_>, keys: &'k [String]) -> 
     let requests: Vec<StressRequest> =
         [words(&format!("CLIENT TRACKING ON {mode}"))].into_iter().chain(reads).collect();
     let replies = reader.pipeline(&requests)?.context("the reader was killed")?;
-    let is_cached = |reply: &Value| *reply == Value::Nil && !is_refusal(&replies[0]);
+    let is_cached = |reply: &RespValue| *reply == RespValue::Nil && !is_refusal(&replies[0]);
     Ok(keys.iter().zip(&replies[1..]).filter(|(_, reply)| is_cached(reply)).map(|(key, _)| key).collect())
 }
 
@@ -85,6 +85,6 @@ fn check(reader: &mut StressConnection<'_>, writer: &mut StressConnection<'_>, c
 }
 
 fn is_invalidated(reader: &StressConnection<'_>, key: &str) -> bool {
-    let key = Value::Bulk(key.into());
-    reader.pushes.iter().any(|push| matches!(&push[..], [_, Value::Array(keys)] if keys.contains(&key)))
+    let key = RespValue::Bulk(key.into());
+    reader.pushes.iter().any(|push| matches!(&push[..], [_, RespValue::Array(keys)] if keys.contains(&key)))
 }

@@ -6,7 +6,7 @@ use crate::connection::{POLL, StressConnection, array, is_refusal, number, numbe
 use crate::judge::queue::{FinalQueues, PopOutcome, QueueHistory, QueuePeriod, QueuePop, QueuePush, judge, judge_end};
 use crate::world::{StressWorld, lock};
 use anyhow::{Result, bail, ensure};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use std::sync::Mutex;
 
 const CONSUMERS: usize = 3;
@@ -110,7 +110,7 @@ fn consume(
     Ok(())
 }
 
-fn wait_or_leave(client: &mut StressConnection<'_>, was_flushed: &impl Fn() -> bool) -> Result<Option<Value>> {
+fn wait_or_leave(client: &mut StressConnection<'_>, was_flushed: &impl Fn() -> bool) -> Result<Option<RespValue>> {
     let world = client.world;
     let stays = !client.random.chance(30)
         && world
@@ -123,12 +123,12 @@ fn wait_or_leave(client: &mut StressConnection<'_>, was_flushed: &impl Fn() -> b
     Ok(None)
 }
 
-fn outcome(reply: &Value, keys: &[String]) -> Result<PopOutcome> {
+fn outcome(reply: &RespValue, keys: &[String]) -> Result<PopOutcome> {
     match reply {
-        Value::Nil | Value::NilArray => Ok(PopOutcome::Nothing),
-        Value::Bulk(_) => Ok(PopOutcome::Item(0, number(reply)?)),
+        RespValue::Nil | RespValue::NilArray => Ok(PopOutcome::Nothing),
+        RespValue::Bulk(_) => Ok(PopOutcome::Item(0, number(reply)?)),
         _ => match array(reply)? {
-            [Value::Bulk(key), item] => Ok(PopOutcome::Item(usize::from(key == keys[1].as_bytes()), number(item)?)),
+            [RespValue::Bulk(key), item] => Ok(PopOutcome::Item(usize::from(key == keys[1].as_bytes()), number(item)?)),
             _ => unexpected(reply),
         },
     }

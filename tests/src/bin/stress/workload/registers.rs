@@ -5,7 +5,7 @@ use crate::connection::{StressConnection, StressRequest, is_refusal, number, tra
 use crate::judge::linear::{InitialValue, Linearizability, RegisterAccess, RegisterOperation, judge};
 use crate::world::StressWorld;
 use anyhow::{Result, bail};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 
 const OPERATIONS_PER_CLIENT: usize = 16;
 
@@ -37,13 +37,13 @@ fn operate(client: &mut StressConnection<'_>, keys: &[String]) -> Result<Option<
     };
     let kind = match (kind, &reply) {
         _ if is_refusal(&reply) => return Ok(None),
-        (RegisterAccess::Write(_), Value::Simple(_)) => kind,
+        (RegisterAccess::Write(_), RespValue::Simple(_)) => kind,
         (RegisterAccess::Read(_), _) => RegisterAccess::Read(content(&reply)?),
         (RegisterAccess::Swap(value, _), _) => RegisterAccess::Swap(value, content(&reply)?),
-        (RegisterAccess::WriteIfAbsent(value, _), Value::Integer(wrote)) => {
+        (RegisterAccess::WriteIfAbsent(value, _), RespValue::Integer(wrote)) => {
             RegisterAccess::WriteIfAbsent(value, *wrote == 1)
         }
-        (RegisterAccess::Delete(_), Value::Integer(count)) if [0, keys.len() as i64].contains(count) => {
+        (RegisterAccess::Delete(_), RespValue::Integer(count)) if [0, keys.len() as i64].contains(count) => {
             RegisterAccess::Delete(*count > 0)
         }
         _ => return unexpected(&reply),
@@ -68,10 +68,10 @@ fn draw(client: &mut StressConnection<'_>, keys: &[String]) -> (RegisterAccess, 
 }
 
 /// The value that all the keys in a reply have.
-fn content(reply: &Value) -> Result<Option<i64>> {
+fn content(reply: &RespValue) -> Result<Option<i64>> {
     match reply {
-        Value::Nil => Ok(None),
-        Value::Array(all) => match all.split_first() {
+        RespValue::Nil => Ok(None),
+        RespValue::Array(all) => match all.split_first() {
             Some((first, rest)) if rest.iter().all(|other| other == first) => content(first),
             _ => bail!("half a write: keys that are written together hold {all:?}"),
         },

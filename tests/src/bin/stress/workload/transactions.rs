@@ -5,13 +5,13 @@ use crate::connection::{StressConnection, StressRequest, array, is_refusal, numb
 use crate::judge::append::{ListStep, ListTransaction, TransactionOutcome, judge};
 use crate::world::StressWorld;
 use anyhow::{Result, bail, ensure};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 
 const LISTS: u64 = 4;
 const TRANSACTIONS_PER_CLIENT: usize = 12;
 
 /// Sends commands as one transaction. The reply has the form of EXEC's, and is `None` if it never came.
-type AtomicForm = fn(&mut StressConnection<'_>, Vec<StressRequest>) -> Result<Option<Value>>;
+type AtomicForm = fn(&mut StressConnection<'_>, Vec<StressRequest>) -> Result<Option<RespValue>>;
 
 pub fn step(world: &StressWorld<'_>, clients: &mut WorkloadClients<'_>) -> Result<()> {
     let was_flushed = world.watch_flushes();
@@ -76,13 +76,13 @@ fn run(
     let completed_ns = reply.is_some().then(|| client.world.now_ns());
     let outcome = match reply {
         None => TransactionOutcome::Unknown,
-        Some(reply) if reply == Value::NilArray || is_refusal(&reply) => TransactionOutcome::Aborted,
+        Some(reply) if reply == RespValue::NilArray || is_refusal(&reply) => TransactionOutcome::Aborted,
         Some(reply) => fill_in(&mut steps, array(&reply)?).map(|()| TransactionOutcome::Committed)?,
     };
     Ok(ListTransaction { steps, outcome, invoked_ns, completed_ns })
 }
 
-fn fill_in(steps: &mut [ListStep], replies: &[Value]) -> Result<()> {
+fn fill_in(steps: &mut [ListStep], replies: &[RespValue]) -> Result<()> {
     ensure!(steps.len() == replies.len(), "{steps:?} were answered with {replies:?}");
     for (step, reply) in steps.iter_mut().zip(replies) {
         match step {
@@ -93,39 +93,39 @@ fn fill_in(steps: &mut [ListStep], replies: &[Value]) -> Result<()> {
     Ok(())
 }
 
-fn single(client: &mut StressConnection<'_>, commands: Vec<StressRequest>) -> Result<Option<Value>> {
-    Ok(client.ask(&commands)?.map(|reply| if is_refusal(&reply) { reply } else { Value::Array(vec![reply]) }))
+fn single(client: &mut StressConnection<'_>, commands: Vec<StressRequest>) -> Result<Option<RespValue>> {
+    Ok(client.ask(&commands)?.map(|reply| if is_refusal(&reply) { reply } else { RespValue::Array(vec![reply]) }))
 }
 
-fn queued(client: &mut StressConnection<'_>, commands: Vec<StressRequest>) -> Result<Option<Value>> {
+fn queued(client: &mut StressConnection<'_>, commands: Vec<StressRequest>) -> Result<Option<RespValue>> {
     client.ask(&transaction(commands))
 }
 
-fn abandoned(client: &mut StressConnection<'_>, commands: Vec<StressRequest>) -> Result<Option<Value>> {
+fn abandoned(client: &mut StressConnection<'_>, commands: Vec<StressRequest>) -> Result<Option<RespValue>> {
     client.send(&transaction(commands))?;
     client.leave();
     Ok(None)
 }
 
 /// A leading read runs before MULTI, and only WATCH makes it part of the transaction.
-fn watched(client: &mut StressConnection<'_>, mut commands: Vec<StressRequest>) -> Result<Option<Value>> {
+fn watched(client: &mut StressConnection<'_>, mut commands: Vec<StressRequest>) -> Result<Option<RespValue>> {
     if commands[0][0] != "LRANGE" {
         return queued(client, commands);
     }
     let read = commands.remove(0);
     let Some(before) = client.pipeline(&[words(&format!("WATCH {}", read[1])), read])? else { return Ok(None) };
     if before.iter().any(is_refusal) {
-        return Ok(Some(Value::NilArray));
+        return Ok(Some(RespValue::NilArray));
     }
     let mut reply = queued(client, commands)?;
-    if let Some(Value::Array(replies)) = &mut reply {
+    if let Some(RespValue::Array(replies)) = &mut reply {
         replies.insert(0, before[1].clone());
     }
     Ok(reply)
 }
 
 /// The script declares some of its keys, and is sometimes slow between its commands.
-fn scripted(client: &mut StressConnection<'_>, commands: Vec<StressRequest>) -> Result<Option<Value>> {
+fn scripted(client: &mut StressConnection<'_>, commands: Vec<StressRequest>) -> Result<Option<RespValue>> {
     let spin_ms = if client.random.chance(10) { client.random.below(6) } else { 0 };
     let call = |command: &StressRequest| format!("spin({spin_ms}) r[#r + 1] = redis.call('{}') ", command.join("', '"));
     let body = format!("local r = {{}} {} return r", commands.iter().map(call).collect::<String>());

@@ -5,7 +5,7 @@ use super::{WorkloadClients, fresh_keys, set_all, together};
 use crate::connection::{StressConnection, StressRequest, is_refusal, unexpected, words};
 use crate::world::StressWorld;
 use anyhow::{Result, ensure};
-use simurgh_tests::resp::Value;
+use simurgh_tests::resp::RespValue;
 use simurgh_tests::text::show;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 
@@ -72,14 +72,14 @@ fn exchange(client: &mut StressConnection<'_>, requests: &[StressRequest]) -> Re
     Ok(())
 }
 
-fn check(reply: &Value) -> Result<()> {
+fn check(reply: &RespValue) -> Result<()> {
     match reply {
-        Value::Nil | Value::Simple(_) => {}
-        Value::Bulk(bytes) => {
+        RespValue::Nil | RespValue::Simple(_) => {}
+        RespValue::Bulk(bytes) => {
             ensure!(bytes != b"unfinished", "half a script: its intermediate value was read");
             ensure!(!bytes.is_empty() && bytes[1..] == bytes[..bytes.len() - 1], "torn value: {}", show(reply));
         }
-        Value::Array(all) => {
+        RespValue::Array(all) => {
             all.iter().try_for_each(check)?;
             ensure!(all.windows(2).all(|pair| pair[0] == pair[1]), "half a write: {}", show(reply));
         }
