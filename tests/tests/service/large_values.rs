@@ -62,3 +62,14 @@ fn a_shared_string_counts_as_output() {
     wait_for_info(&mut admin, "client_output_buffer_limit_disconnections", "1");
     assert!(ask(&mut admin, "COMMANDLOG GET 1 large-reply").contains("GET"));
 }
+
+#[test]
+fn inline_and_unfinished_requests_may_follow_a_large_one() {
+    let server = start(&["--appendonly", "no"]);
+    let (mut client, value) = (connect(&server), numbered(200_000));
+    let requests = format!("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$200000\r\n{value}\r\nECHO inline\r\n*2\r\n$3\r\nGET\r\n$1");
+    client.send(requests.as_bytes()).unwrap();
+    assert_eq!([read(&mut client), read(&mut client)], ["OK", "inline"]);
+    client.send(b"\r\nk\r\n").unwrap();
+    assert!(read(&mut client) == value);
+}

@@ -18,12 +18,19 @@ const BATCH_UNAUTHENTICATED: usize = 1;
 /// The most keys to prefetch. More would leave the cache before they are used.
 const AHEAD_MAX: usize = 256;
 
+/// The buffer of [`Incoming`] that holds a request's bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum SourceBuffer {
+    Read,
+    Inline,
+    Large,
+}
+
 /// A parsed request and what could be found out about it without its shard.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Prepared {
     pub request: Request,
-    /// Its bytes are in `large` if that is set, or else in `inline`, and not in the read buffer.
-    is_aside: bool,
+    source: SourceBuffer,
     /// The request runs a script.
     pub is_script: bool,
     pub found: Lookup,
@@ -177,11 +184,10 @@ impl Incoming {
 
     #[inline]
     fn source(&self, prepared: &Prepared) -> &[u8] {
-        if prepared.is_aside {
-            std::hint::cold_path();
-            self.large.as_deref().unwrap_or(&self.inline)
-        } else {
-            &self.buffer
+        match prepared.source {
+            SourceBuffer::Read => &self.buffer,
+            SourceBuffer::Inline => &self.inline,
+            SourceBuffer::Large => self.large.as_deref().expect("it is kept until the batch is released"),
         }
     }
 
@@ -189,7 +195,7 @@ impl Incoming {
     #[inline]
     pub fn pending_bytes(&self) -> usize {
         match self.peek() {
-            Some(prepared) if !prepared.is_aside => self.buffer.len() - prepared.request.start,
+            Some(prepared) if prepared.source == SourceBuffer::Read => self.buffer.len() - prepared.request.start,
             _ => self.buffer.len() - self.start,
         }
     }
@@ -305,21 +311,29 @@ impl Incoming {
             let key = Args::new(&self.buffer, &self.ranges).at(request.args_from + 1);
             let placement = Placement::Key(place_key(key, layout, &mut |hash| self.ahead.push(hash)));
             let (found, plain) = (Lookup::Found(Command::Data(*command)), Some(*command));
-            self.requests.push(Prepared { request, is_aside: false, is_script: false, found, plain, placement });
+            self.requests.push(Prepared {
+                request,
+                source: SourceBuffer::Read,
+                is_script: false,
+                found,
+                plain,
+                placement,
+            });
         }
     }
 
     /// Looks up a request's command, places its keys, and adds it to the batch.
     #[inline(never)]
-    fn push(&mut self, request: Request, is_aside: bool, layout: &Layout) {
+    fn push(&mut self, request: Request, is_inline: bool, layout: &Layout) {
         if request.args_count == 0 {
             return;
         }
-        let source = if is_aside { &self.inline } else { &self.buffer };
+        let (buffer, source) =
+            if is_inline { (SourceBuffer::Inline, &self.inline) } else { (SourceBuffer::Read, &self.buffer) };
         let args = request.args(source, &self.ranges);
         let found = lookup(args.at(0), args.get(1));
         let mut prepared =
-            Prepared { request, is_aside, is_script: false, found, plain: None, placement: Placement::NOWHERE };
+            Prepared { request, source: buffer, is_script: false, found, plain: None, placement: Placement::NOWHERE };
         if let Lookup::Found(command) = found {
             prepared.is_script = command.has(CommandTraits::RUNS_SCRIPT);
             prepared.placement = place_request(command, &args, layout, &mut |hash| {
@@ -329,7 +343,7 @@ impl Incoming {
             });
             if let Command::Data(data) = command
                 && request.canonical
-                && !is_aside
+                && !is_inline
                 && !command.has(CommandTraits::WALKS_KEYSPACE)
                 && check_arity(command.spec(), args.len()).is_ok()
             {

@@ -1,6 +1,6 @@
 //! Sets a read buffer aside when one argument fills it, so that the keyspace can keep the buffer as that value.
 
-use super::Incoming;
+use super::{Incoming, SourceBuffer};
 use simurgh_protocol::shared_bytes::RequestBuffer;
 use std::sync::Arc;
 
@@ -12,16 +12,17 @@ impl Incoming {
     #[cold]
     pub fn share_buffer(&mut self) -> RequestBuffer {
         let longest = self.requests.iter().flat_map(|request| self.args(request).from(0)).map(<[u8]>::len).max();
-        if !RequestBuffer::is_worth_keeping(longest.unwrap_or(0), self.buffer.len())
-            || self.requests.iter().any(|request| request.is_aside)
-        {
+        if !RequestBuffer::is_worth_keeping(longest.unwrap_or(0), self.buffer.len()) {
             return RequestBuffer::default();
         }
         let mut rest = self.buffer.split_off(std::mem::take(&mut self.start));
         rest.reserve(NEXT_CAPACITY);
         let mut large = std::mem::replace(&mut self.buffer, rest);
         large.shrink_to_fit();
-        self.requests.iter_mut().for_each(|request| (request.is_aside, request.plain) = (true, None));
+        for request in self.requests.iter_mut().filter(|request| request.source == SourceBuffer::Read) {
+            // The short path reads only the read buffer.
+            (request.source, request.plain) = (SourceBuffer::Large, None);
+        }
         RequestBuffer::of(self.large.insert(Arc::new(large)))
     }
 }
