@@ -116,7 +116,7 @@ fn spec(table: &CommandTable<'_>, row: &CommandRow) -> String {
     };
     let (first, last, step) = row.key_range();
     format!(
-        "CommandSpec {{ command: {}, name: {:?}, arity: {}, flags: {}, categories: {}, shards: Shards::{shards}, \
+        "CommandSpec {{ command: {}, name: {:?}, arity: {}, flags: {}, categories: {}, shards: ShardNeed::{shards}, \
          traits: {traits}, \
          key_range: KeyRange {{ first: {first}, last: {last}, step: {step} }}, keys: &[{}], tips: &{:?}, \
          subcommands: &[{}], docs: {} }}",

@@ -54,7 +54,7 @@ const FLOORS: &[(&str, &str, &[&str])] = &[
 /// Floors that are pure: time, random numbers and bytes come in as arguments.
 const PURE: &[&str] = &["protocol", "storage", "cluster", "actors/scripting"];
 
-/// What only the kernel names, and who else may: the simulator is what madsim is for.
+/// Runtime crates, and the folders that may name them.
 const SEAM: &[(&str, &[&str])] = &[
     ("tokio", &["actors/kernel"]),
     ("io_uring", &["actors/kernel"]),

@@ -185,7 +185,7 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         seen
     }
 
-    /// Ends the loans of the jobs that wait for `set`, which the caller holds or has borrowed. Ascending order unmarks a
+    /// Unmarks the jobs that wait for `set`, which the caller holds or has borrowed. Ascending order unmarks a
     /// job only after the jobs behind it, so each queue still belongs to the caller when it is changed.
     #[cold]
     fn unmark_lenders(&self, set: ShardSet) {

@@ -164,7 +164,7 @@ pub enum Point {
     /// A script that had changed data waited for a shard that it had not named.
     ScriptWait,
     /// A script borrowed shards from a job queued behind it.
-    ScriptLoan,
+    ScriptBorrows,
 }
 
 impl Point {
@@ -184,7 +184,7 @@ impl Point {
         (Self::ScriptTurn, "a script let others have their turn"),
         (Self::ScriptAgain, "a script began again with all shards"),
         (Self::ScriptWait, "a script waited for a shard that it had not named"),
-        (Self::ScriptLoan, "a script borrowed a shard"),
+        (Self::ScriptBorrows, "a script borrowed a shard"),
     ];
 }
 

@@ -23,7 +23,7 @@ pub use flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
 pub use keys::{InvalidKeys, KeyPosition, each_key, keys};
 pub use origin::Origin;
 pub use renames::{Naming, Renames, with_name};
-pub use spec::{Argument, BeginSearch, CommandDocs, CommandSpec, FindKeys, KeyRange, KeySpec, Shards};
+pub use spec::{Argument, BeginSearch, CommandDocs, CommandSpec, FindKeys, KeyRange, KeySpec, ShardNeed};
 pub use table::{
     Command, ConnectionCommand, DataCommand, Lookup, ServerCommand, lookup, lookup_full_name, resolve, top_level,
 };

@@ -19,7 +19,7 @@ pub struct CommandSpec {
     /// The ACL categories it belongs to.
     pub categories: Categories,
     /// Which shards it holds while it runs.
-    pub shards: Shards,
+    pub shards: ShardNeed,
     /// The regular keys. With [`CommandFlags::MOVABLEKEYS`], `keys` may find more.
     pub key_range: KeyRange,
     /// How to find its keys.
@@ -86,7 +86,7 @@ pub struct Argument {
 
 /// Which shards a command holds while it runs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Shards {
+pub enum ShardNeed {
     /// None: it is not a data command.
     None,
     /// The shards of its keys, or any shard for a request without keys.

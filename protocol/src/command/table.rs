@@ -3,7 +3,7 @@
 use super::error::{TableError, check_arity};
 use super::flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
 use super::fold::{Folded, WHOLE, fold, place};
-use super::spec::{Argument, BeginSearch, CommandDocs, CommandSpec, FindKeys, KeyRange, KeySpec, Shards};
+use super::spec::{Argument, BeginSearch, CommandDocs, CommandSpec, FindKeys, KeyRange, KeySpec, ShardNeed};
 use crate::resp::Args;
 
 include!(concat!(env!("OUT_DIR"), "/commands.rs"));

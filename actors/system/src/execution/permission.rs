@@ -25,9 +25,11 @@ impl Client {
     #[inline(never)]
     pub(super) fn plainly_permitted<'a>(&self, incoming: &'a Incoming, held: ShardSet) -> &'a [Prepared] {
         let (Some(user), waiting) = (self.session.identity.user.as_deref(), incoming.waiting()) else { return &[] };
+        // The run checks the shards itself. Checking them here only avoids testing requests again in every later hold.
+        let holds_batch = self.batch.alone_since.is_some() || self.node.store.layout.shards == 1;
         let is_permitted = |next: &&Prepared| {
-            let command = next.plain.filter(|_| next.placement.is_within(&held)).map(Command::Data);
-            command.is_some_and(|command| user.plainly_allows(command, &incoming.args(next)))
+            let command = next.plain.filter(|_| holds_batch || next.placement.is_within(&held)).map(Command::Data);
+            command.is_some_and(|command| user.plainly_allows(command, &incoming.plain_parts(next).0))
         };
         &waiting[..waiting.iter().take_while(is_permitted).count()]
     }

@@ -1,6 +1,6 @@
 //! Placement: the slot and shard of a key, and the shards that a request needs.
 
-use simurgh_protocol::command::{BeginSearch, Command, CommandSpec, CommandTraits, KeyRange, Shards, each_key};
+use simurgh_protocol::command::{BeginSearch, Command, CommandSpec, CommandTraits, KeyRange, ShardNeed, each_key};
 use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::Layout;
 use simurgh_storage::walk::Walk;
@@ -98,17 +98,19 @@ fn place_by_row(spec: &CommandSpec, args: &Args<'_>, layout: &Layout, note: &mut
         return Placement::Key(place_key(key, layout, note));
     }
     Placement::Shards(match spec.shards {
-        Shards::None => ShardSet::EMPTY,
-        Shards::Keys if !spec.has_key_range() => shards_of_specs(spec, args, layout, note),
-        Shards::Keys if spec.key_range.first != 0 => shards_of_range(spec.key_range, args, layout, note),
-        Shards::Keys | Shards::All => ShardSet::below(layout.shards),
+        ShardNeed::None => ShardSet::EMPTY,
+        ShardNeed::Keys if !spec.has_key_range() => shards_of_specs(spec, args, layout, note),
+        ShardNeed::Keys if spec.key_range.first != 0 => shards_of_range(spec.key_range, args, layout, note),
+        ShardNeed::Keys | ShardNeed::All => ShardSet::below(layout.shards),
     })
 }
 
 /// Whether argument 1 is the command's only key, whatever the other arguments are.
 #[inline]
 fn takes_one_key(spec: &CommandSpec) -> bool {
-    spec.shards == Shards::Keys && spec.has_key_range() && matches!(spec.key_range, KeyRange { first: 1, last: 1, .. })
+    spec.shards == ShardNeed::Keys
+        && spec.has_key_range()
+        && matches!(spec.key_range, KeyRange { first: 1, last: 1, .. })
 }
 
 /// Hashes a key, and passes the hash to `note`.

@@ -49,7 +49,7 @@ impl ScriptHost<'_> {
 
     fn reached(&mut self) -> Result<(), CallError> {
         if !self.shards.borrowed().is_empty() {
-            reached(Point::ScriptLoan);
+            reached(Point::ScriptBorrows);
         }
         self.watcher.note_held(self.shards.held());
         self.client.notice_trackers();

@@ -155,7 +155,7 @@ impl PlacementFixture {
 
     /// The shards of the keys from COMMAND GETKEYS, which must all be held. All shards if the keys are ambiguous.
     fn allowed(&self, spec: &command::CommandSpec, args: &Args<'_>, held: ShardSet) -> ShardSet {
-        if spec.shards == Shards::All || (!spec.has_key_range() && held == ShardSet::below(self.layout.shards)) {
+        if spec.shards == ShardNeed::All || (!spec.has_key_range() && held == ShardSet::below(self.layout.shards)) {
             return ShardSet::below(self.layout.shards);
         }
         let keys: Vec<usize> = match keys(spec, args) {

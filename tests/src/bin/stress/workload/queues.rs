@@ -57,15 +57,15 @@ fn read_end(client: &mut StressConnection<'_>, keys: &[String]) -> Result<FinalQ
     })
 }
 
-/// Pushes until `owed` items in the first queue are acknowledged.
+/// Pushes until `remaining` items in the first queue are acknowledged.
 fn produce(
     client: &mut StressConnection<'_>,
     keys: &[String],
     history: &Mutex<QueueHistory>,
-    mut owed: usize,
+    mut remaining: usize,
 ) -> Result<()> {
     let world = client.world;
-    while owed > 0 {
+    while remaining > 0 {
         client.pause(2 * world.options.think_us);
         let (queue, item) = (usize::from(client.random.chance(4)), world.unique());
         let request = [if client.random.chance(4) {
@@ -79,7 +79,7 @@ fn produce(
             Ok(Some(client.ask(&request)?).filter(|reply| !reply.as_ref().is_some_and(is_refusal)))
         })?;
         let completed_ns = reply.as_ref().map(number).transpose()?.map(|_| world.now_ns());
-        owed -= usize::from(queue == 0 && completed_ns.is_some());
+        remaining -= usize::from(queue == 0 && completed_ns.is_some());
         lock(history).pushes.push(QueuePush { queue, items: vec![item], invoked_ns, completed_ns, is_booked: false });
     }
     Ok(())
