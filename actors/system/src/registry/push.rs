@@ -31,7 +31,6 @@ pub enum Push {
 impl Push {
     /// The length in bytes.
     #[must_use]
-    #[expect(clippy::len_without_is_empty, reason = "no push is empty")]
     pub fn len(&self) -> usize {
         match self {
             Self::Line(bytes) | Self::Message(bytes, _) | Self::Invalidation { resp3: bytes, .. } => bytes.len(),
