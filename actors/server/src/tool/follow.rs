@@ -1,5 +1,6 @@
 //! `simurgh follow`: makes one running server the replica of another, compares them, and says when to switch.
 #![expect(clippy::disallowed_methods, reason = "a client of running servers, not a part of the node")]
+#![allow(clippy::wildcard_enum_match_arm, reason = "all other reply types of a remote server are treated alike")]
 
 mod remote;
 mod sample;
