@@ -2,10 +2,14 @@
 
 use crate::group::{Peer, rounds};
 use crate::proxy::CuttingProxy;
-use simurgh_tests::everything::{Abilities, fill, same};
+use simurgh_tests::everything::{Abilities, contents, fill, same};
 use simurgh_tests::grammar::{CLIENTS, Dialect, GeneratedOperation, stream};
 use simurgh_tests::kit::{connect, wait_until};
 use std::sync::atomic::Ordering::SeqCst;
+
+/// RESETSTAT clears the counters that the test reads, and only some versions cap ENTRIESREAD. The rest are newer operations of
+/// BITOP, which an older oracle accepts inside MULTI.
+const SKIPPED_WORDS: [&[u8]; 6] = [b"RESETSTAT", b"ENTRIESREAD", b"DIFF", b"DIFF1", b"ANDOR", b"ONE"];
 
 /// Sends generated commands to the primary: those that `oracle` accepts, because a replica cannot know newer ones.
 fn write_generated(primary: &Peer, oracle: &Peer, seed: u64) {
@@ -18,12 +22,27 @@ fn write_generated(primary: &Peer, oracle: &Peer, seed: u64) {
         let may_wait = ["BL", "BR", "BZ", "WAIT"]
             .iter()
             .any(|start| arguments[0].to_ascii_uppercase().starts_with(start.as_bytes()));
-        if may_wait {
+        if may_wait || arguments.iter().any(|word| SKIPPED_WORDS.contains(&&word.to_ascii_uppercase()[..])) {
             continue;
         }
         if is_transaction || simurgh_tests::everything::ask(oracle, &arguments).is_ok() {
             primary.ask(&arguments).expect("a reply");
         }
+    }
+}
+
+/// Leaves out the lag of consumer groups, which each version computes in its own way.
+fn assert_same_stored(expected: &mut Peer, found: &mut Peer, abilities: Abilities, seed: u64) {
+    let [expected, found] = [expected, found].map(|peer| {
+        let mut keys = contents(&mut peer.client, abilities).unwrap();
+        keys.values_mut().for_each(|words| {
+            let mut is_lag = false;
+            words.retain(|word| !std::mem::replace(&mut is_lag, word == "lag"));
+        });
+        keys
+    });
+    for key in expected.keys().chain(found.keys()) {
+        assert_eq!(expected.get(key), found.get(key), "seed {seed}, key {key}");
     }
 }
 
@@ -39,16 +58,29 @@ fn replicate(primary_name: &str, replica_name: &str, cuts: u64) {
     assert_eq!(replica.ask("FUNCTION LIST").contains("everything"), abilities.functions);
 
     primary.ask("FLUSHALL");
+    // Redis does not replicate every change of a consumer group, so a replica of its own shows what ours must hold.
+    let mut control = (primary_name != "ours").then(|| Peer::of(primary_name, ""));
+    if let Some(control) = &mut control {
+        control.follow(primary.port());
+        control.catch_up(&mut primary);
+    }
     proxy.cuts.store(cuts, SeqCst);
     for seed in (0..).take_while(|&seed| seed == 0 || proxy.cuts.load(SeqCst) > 0) {
         write_generated(&primary, &oracle, seed);
         primary.ask("SET not empty");
         replica.catch_up(&mut primary);
-        same(&mut primary.client, &mut replica.client, abilities)
-            .unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        control.iter_mut().for_each(|control| control.catch_up(&mut primary));
+        assert_same_stored(control.as_mut().unwrap_or(&mut primary), &mut replica, abilities, seed);
     }
-    assert_eq!(replica.info("unexpected_error_replies"), "0");
-    assert_eq!(primary.info("sync_full"), "1");
+    let log = std::fs::read(replica.server.folder().join("server.log")).unwrap();
+    let log = String::from_utf8_lossy(&log);
+    assert_eq!(
+        replica.info("unexpected_error_replies"),
+        "0",
+        "{:?}",
+        log.lines().find(|line| line.contains("CRITICAL"))
+    );
+    assert_eq!(primary.info("sync_full"), if control.is_some() { "2" } else { "1" });
     assert!(primary.info("sync_partial_ok").parse::<u64>().unwrap() >= cuts);
 }
 
