@@ -16,6 +16,11 @@ pub fn monotonic_ns() -> u64 {
     source::monotonic_ns()
 }
 
+/// What [`monotonic_ns`] will read in `milliseconds`; its present reading for a negative number.
+pub fn monotonic_in(milliseconds: i64) -> u64 {
+    monotonic_ns().saturating_add(u64::try_from(milliseconds).unwrap_or(0).saturating_mul(1_000_000))
+}
+
 /// Microseconds since the Unix epoch.
 pub fn wall_us() -> i64 {
     source::wall_us()

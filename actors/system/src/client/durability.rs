@@ -89,7 +89,7 @@ pub struct Acknowledged {
     /// The role in which the wait began. In a later one the offset may count another history.
     pub epoch: u64,
     /// `None` waits for ever.
-    pub deadline_ms: Option<i64>,
+    pub deadline_ns: Option<u64>,
 }
 
 impl Acknowledged {
@@ -134,7 +134,8 @@ impl Acknowledged {
         }
         loop {
             let acknowledged = node.store.replication.acknowledged.notified();
-            let left = self.deadline_ms.map_or(i64::MAX, |deadline| deadline - time::wall_ms());
+            let left =
+                self.deadline_ns.unwrap_or(u64::MAX).saturating_sub(time::monotonic_ns()).div_ceil(1_000_000) as i64;
             let is_gone = client.close_asap.load(Relaxed) || node.store.shutdown.is_asked();
             if self.is_met(node) || left <= 0 || is_gone {
                 return;

@@ -64,6 +64,8 @@ pub(crate) struct Pending {
 #[derive(Debug)]
 pub(crate) struct KeyWait {
     pub waiter: Arc<Waiter>,
+    /// When the wait times out, by the monotonic clock: setting the wall clock back must not lengthen it.
+    pub deadline_ns: Option<u64>,
     /// CLIENT REPLY suppresses the reply.
     pub is_silent: bool,
     /// The client must retry the command itself.

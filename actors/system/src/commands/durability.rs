@@ -108,7 +108,7 @@ pub(super) fn may_wait(client: &Client) -> bool {
     client.batch.executing.is_none() && !client.output.mode.is_silent()
 }
 
-fn deadline(args: &Args<'_>, index: usize) -> Result<Option<i64>, CommandError> {
+fn deadline(args: &Args<'_>, index: usize) -> Result<Option<u64>, CommandError> {
     let timeout =
         parse_i64(args.at(index)).ok_or(CommandError::Text("ERR timeout is not an integer or out of range"))?;
     match timeout {
@@ -116,7 +116,7 @@ fn deadline(args: &Args<'_>, index: usize) -> Result<Option<i64>, CommandError> 
         0 => Ok(None),
         _ => {
             let deadline = time::wall_ms().checked_add(timeout);
-            deadline.map(Some).ok_or(CommandError::Text("ERR timeout is out of range"))
+            deadline.map(|_| Some(time::monotonic_in(timeout))).ok_or(CommandError::Text("ERR timeout is out of range"))
         }
     }
 }
@@ -149,9 +149,9 @@ pub fn wait(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
     let epoch =
         primary_epoch(client, "ERR WAIT cannot be used with replica instances. Writes to a replica stay local.")?;
     let replicas = parse_i64(args.at(1)).ok_or(CommandError::NotAnInteger)?;
-    let deadline_ms = deadline(args, 2)?;
+    let deadline_ns = deadline(args, 2)?;
     let position = client.session.durability.last_change;
-    wait_for(client, Acknowledged { is_aof: false, local: false, replicas, position, offset: 0, epoch, deadline_ms });
+    wait_for(client, Acknowledged { is_aof: false, local: false, replicas, position, offset: 0, epoch, deadline_ns });
     Ok(())
 }
 
@@ -163,7 +163,7 @@ pub fn waitaof(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     }
     let replicas = parse_i64(args.at(2)).filter(|count| *count >= 0);
     let replicas = replicas.ok_or(CommandError::Text("ERR value is out of range, must be positive"))?;
-    let deadline_ms = deadline(args, 3)?;
+    let deadline_ns = deadline(args, 3)?;
     let epoch =
         primary_epoch(client, "ERR WAITAOF cannot be used with replica instances. Writes to a replica stay local.")?;
     if local > 0 && client.node.store.log.stage() == AofStage::Off {
@@ -172,7 +172,7 @@ pub fn waitaof(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     let position = client.session.durability.last_change;
     wait_for(
         client,
-        Acknowledged { is_aof: true, local: local > 0, replicas, position, offset: 0, epoch, deadline_ms },
+        Acknowledged { is_aof: true, local: local > 0, replicas, position, offset: 0, epoch, deadline_ns },
     );
     Ok(())
 }

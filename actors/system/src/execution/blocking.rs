@@ -42,8 +42,8 @@ fn leave_queues(node: &Node, waiter: &Waiter, shards: &mut dyn Shards) {
 
 impl Client {
     /// The deadline of the client's blocking command, if any.
-    pub(crate) fn wait_deadline(&self) -> Option<i64> {
-        self.pending.blocked.as_ref().and_then(|wait| wait.waiter.deadline_ms)
+    pub(crate) fn wait_deadline(&self) -> Option<u64> {
+        self.pending.blocked.as_ref().and_then(|wait| wait.deadline_ns)
     }
 
     /// Blocks the client in the command that just ran, whose shards are held.
@@ -71,7 +71,9 @@ impl Client {
             // The client was killed before its wait was registered.
             self.shared.stop_wait();
         }
-        self.pending.blocked = Some(KeyWait { waiter, is_silent: self.output.mode.is_silent(), retries: false });
+        let deadline_ns = waiter.deadline_ms.map(|at| time::monotonic_in(at.saturating_sub(self.batch.now_ms)));
+        self.pending.blocked =
+            Some(KeyWait { waiter, deadline_ns, is_silent: self.output.mode.is_silent(), retries: false });
         // The command is counted when it is answered.
         self.batch.commands = self.batch.commands.saturating_sub(1);
     }

@@ -114,7 +114,7 @@ struct Connection {
     /// The end of the pause that the next request waits for.
     pause: Option<Timer>,
     /// The time at which the client gives up waiting for a key, and the timer for it.
-    timeout: Option<(i64, Timer)>,
+    timeout: Option<(u64, Timer)>,
     /// The end of a pause in reading while the disk catches up.
     rest: Option<Timer>,
     /// An ended wait that is still queued in its shards.
@@ -263,13 +263,13 @@ impl Connection {
 
     /// Ready when the client has waited for a key for as long as it wanted to.
     fn poll_timeout(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        let Some(deadline_ms) = self.client.as_ref().and_then(|client| client.wait_deadline()) else {
+        let Some(deadline_ns) = self.client.as_ref().and_then(|client| client.wait_deadline()) else {
             self.timeout = None;
             return Poll::Pending;
         };
-        if self.timeout.as_ref().is_none_or(|(at, _)| *at != deadline_ms) {
-            let left = u64::try_from(deadline_ms - time::wall_ms()).unwrap_or(0);
-            self.timeout = Some((deadline_ms, Box::pin(time::sleep(Duration::from_millis(left)))));
+        if self.timeout.as_ref().is_none_or(|(at, _)| *at != deadline_ns) {
+            let left = Duration::from_nanos(deadline_ns.saturating_sub(time::monotonic_ns()));
+            self.timeout = Some((deadline_ns, Box::pin(time::sleep(left))));
         }
         let (_, timer) = self.timeout.as_mut().expect("made just now");
         ready!(timer.as_mut().poll(cx));
