@@ -172,7 +172,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_is_dropped_is_forgotten_and_a_panic_reaches_who_resumed() {
+    fn a_dropped_fiber_is_forgotten_and_a_panic_reaches_the_caller() {
         let _ = suspended(start(suspend));
         let caught = std::panic::catch_unwind(|| ended(start(|| -> u32 { panic!("on purpose") })));
         assert!(caught.is_err() && !is_inside());

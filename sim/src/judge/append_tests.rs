@@ -103,7 +103,7 @@ fn g2_a_skewed_write() {
 }
 
 #[test]
-fn who_was_answered_is_there_for_whoever_comes_later() {
+fn later_reads_see_an_acknowledged_append() {
     finds(&successive(&["a1=1", "r1="]), "G-single-realtime");
     finds(&successive(&["r1=1", "a1=1"]), "G1c-realtime");
     finds(&successive(&["a1=2", "a1=1", "r1=1,2"]), "G0-realtime");

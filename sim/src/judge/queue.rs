@@ -408,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn who_waits_first_is_served_first_and_nobody_waits_in_vain() {
+    fn waiters_are_served_in_order_and_none_starves() {
         let pushes = [push(&[1], 500), push(&[2], 600)];
         let (first, second) =
             (|item| pop(10, 700, PopOutcome::Item(0, item)), |item| pop(100, 700, PopOutcome::Item(0, item)));
@@ -424,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn nobody_waits_where_an_item_lies_nor_gets_it_late() {
+    fn a_waiter_gets_an_available_item_promptly() {
         let pushes = [push(&[1], 100), push(&[2], 600)];
         // A late client pops the long-available first item, while the waiter gets only the second.
         let (waiter, quick) = (pop(10, 602, PopOutcome::Item(0, 2)), pop(450, 452, PopOutcome::Item(0, 1)));
@@ -438,7 +438,7 @@ mod tests {
     }
 
     #[test]
-    fn what_somebody_got_had_been_pushed() {
+    fn a_popped_item_was_pushed() {
         let pushes = [QueuePush { is_booked: true, ..push(&[1], 10) }];
         let history = QueueHistory { pushes: pushes.to_vec(), pops: vec![pop(30, 40, PopOutcome::Item(0, 1))] };
         let end = FinalQueues { queues: vec![vec![]], moved: vec![vec![]], booked: BTreeSet::from([1]) };

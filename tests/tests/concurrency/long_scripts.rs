@@ -191,10 +191,10 @@ fn a_script_changes_nothing_for_others() {
 /// A script holds the shards of its keys, however long it runs, and no other.
 #[test]
 fn a_long_script_does_not_block_other_shards() {
-    ["1", "2"].into_iter().for_each(stop_nobody_elsewhere);
+    ["1", "2"].into_iter().for_each(leave_other_shards_running);
 }
 
-fn stop_nobody_elsewhere(threads: &str) {
+fn leave_other_shards_running(threads: &str) {
     let server = start(&["--busy-reply-threshold", "50", "--shards", "8", "--threads", threads]);
     let (mut script, mut other, mut client) = (connect(&server), connect(&server), connect(&server));
     let source = "redis.call('set', KEYS[1], 1) while redis.call('get', KEYS[1]) do end";

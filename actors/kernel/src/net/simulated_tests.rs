@@ -47,7 +47,7 @@ where
 }
 
 #[test]
-fn a_writer_waits_for_a_reader_who_does_not_read() {
+fn a_writer_waits_for_a_stalled_reader() {
     let faults = Faults { window_bytes: 1000..1001, ..calm() };
     with_server(
         1,
@@ -122,7 +122,7 @@ fn a_killed_process_is_told_at_once_and_a_lost_machine_late() {
 }
 
 #[test]
-fn who_writes_to_a_closed_socket_is_reset() {
+fn a_write_to_a_closed_socket_causes_a_reset() {
     with_server(
         4,
         calm(),

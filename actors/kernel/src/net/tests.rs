@@ -81,7 +81,7 @@ fn addresses_read_as_in_redis() {
 }
 
 #[test]
-fn a_stopped_listener_accepts_nobody_and_frees_its_address() {
+fn a_stopped_listener_accepts_nothing_and_frees_its_address() {
     core::run(async {
         let listener = Listener::bind_tcp(loopback(), 16).unwrap();
         let (_client, _served, _) = pair(&listener).await;

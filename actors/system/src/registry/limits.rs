@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn c2_without_a_password_nobody_has_more_than_a_kibibyte() {
+    fn c2_output_before_authentication_is_limited_to_a_kibibyte() {
         let config = ConfigValues::default().config();
         let limit = output_limit(&config, false, false, false);
         assert!(!is_exceeded(&limit, 1024, &mut 0, 1));

@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn who_changes_a_key_last_is_its_author() {
+    fn the_last_change_of_a_key_decides_its_author() {
         let changed = |key: &str, author| Changed { key: key.as_bytes().into(), author };
         let mut keys = vec![changed("b", 7), changed("a", 1), changed("b", 0), changed("a", 2)];
         Changed::settle(&mut keys);

@@ -275,7 +275,7 @@ impl Listpack {
         let total = self.as_bytes().len() - range.len() + length;
         // `PackedSet` would take a block of 4 or 8 bytes for an intset.
         assert!(total == EMPTY.len() || total >= EMPTY.len() + 2, "a listpack holds whole elements");
-        let total = u32::try_from(total).expect("whoever lets a list grow asks whether it fits");
+        let total = u32::try_from(total).expect("the caller checked that the list fits");
         self.0.splice(range, length, ListpackHeader(total))
     }
 

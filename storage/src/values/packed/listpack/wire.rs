@@ -60,7 +60,7 @@ impl Head {
             0..=63 => Self::new([&[0x80 | length as u8], &[]]),
             64..=4095 => Self::new([&[0xe0 | (length >> 8) as u8, length as u8], &[]]),
             _ => {
-                let length = u32::try_from(length).expect("whoever packs a text checked that it fits");
+                let length = u32::try_from(length).expect("the caller checked that the text fits");
                 Self::new([&[0xf0], &length.to_le_bytes()])
             }
         }
