@@ -153,7 +153,7 @@ fn perform(boxes: &Boxes, id: JobId, role: ThreadRole) -> ShardSet {
         ThreadRole::Snapshot => return work.snapshot(boxes),
         ThreadRole::Outsider => {
             turn_away(boxes, ShardSet::GATE | ALL);
-            return 0;
+            return ShardSet::EMPTY;
         }
     };
     loop {
