@@ -92,11 +92,11 @@ mod source {
     //! The operating system's clocks.
     #![allow(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
 
+    use rustix::time::{ClockId, clock_gettime};
     use std::sync::LazyLock;
     use std::time::Duration;
-    use std::time::Instant;
 
-    static START: LazyLock<Instant> = LazyLock::new(Instant::now);
+    static START: LazyLock<u64> = LazyLock::new(since_boot_ns);
     static COUNTER: LazyLock<CycleCounter> = LazyLock::new(|| {
         let clock = quanta::Clock::new();
         CycleCounter { tick_ns: clock.delta_as_nanos(0, 1 << 32), clock }
@@ -109,11 +109,17 @@ mod source {
     }
 
     pub fn monotonic_ns() -> u64 {
-        u64::try_from(START.elapsed().as_nanos()).expect("a process lives less than 584 years")
+        let start = *START;
+        since_boot_ns().saturating_sub(start)
+    }
+
+    fn since_boot_ns() -> u64 {
+        let now = clock_gettime(ClockId::Monotonic);
+        now.tv_sec.cast_unsigned() * 1_000_000_000 + now.tv_nsec.cast_unsigned()
     }
 
     pub fn wall_us() -> i64 {
-        let now = rustix::time::clock_gettime(rustix::time::ClockId::Realtime);
+        let now = clock_gettime(ClockId::Realtime);
         now.tv_sec.saturating_mul(1_000_000).saturating_add(now.tv_nsec / 1000).max(0)
     }
 

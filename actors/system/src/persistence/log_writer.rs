@@ -74,8 +74,8 @@ pub(crate) struct AofWriter {
     last_sync_ns: u64,
     /// When the last group was written.
     last_group_ns: u64,
-    /// A core writes, not the writer's own thread.
-    is_here: bool,
+    /// The core that writes; `None` on the writer's own thread.
+    core: Option<usize>,
     group_commit: GroupCommit,
 }
 
@@ -87,8 +87,11 @@ pub(crate) async fn write_for(writing: SharedAofWriter, store: Arc<Store>, core:
     loop {
         store.log.appended(core).await;
         if store.log.mode() != FsyncMode::Off && store.log.is_disk_quick() && !store.log.refuses() {
-            while_more_comes(&store.log).await;
-            if writing.lock().await.write_here().await {
+            // Without a sync to share, looking for more requests costs more than the writes that it saves.
+            if store.log.mode() == FsyncMode::Always {
+                while_more_comes(&store.log).await;
+            }
+            if writing.lock().await.write_here(core).await {
                 continue;
             }
         }
@@ -170,21 +173,21 @@ impl AofWriter {
             vouched: synced,
             last_sync_ns: now_ns,
             last_group_ns: now_ns,
-            is_here: false,
+            core: None,
             group_commit: GroupCommit::default(),
         }
     }
 
     /// Writes the queued records on the caller's thread. Returns false if they are left to the writer.
-    async fn write_here(&mut self) -> bool {
+    async fn write_here(&mut self, core: usize) -> bool {
         // Ending a file takes several syncs.
         if self.store.log.is_cut() {
             return false;
         }
         let _guard = AbortOnUnwind::new();
-        self.is_here = true;
+        self.core = Some(core);
         self.write_group(false).await;
-        self.is_here = false;
+        self.core = None;
         true
     }
 
@@ -216,6 +219,8 @@ impl AofWriter {
         }
         if did {
             self.announce();
+        }
+        if did && mode == FsyncMode::Always {
             let now_ns = time::monotonic_ns();
             self.group_commit.answer(adders, self.store.log.appends(), now_ns - began_ns, now_ns);
         }
@@ -274,7 +279,7 @@ impl AofWriter {
             return self.store.log.announce_attempt(self.sealer.position());
         }
         self.store.log.note_synced(self.synced);
-        self.store.log.announce(self.sealer.position());
+        self.store.log.announce(self.sealer.position(), self.core);
     }
 
     /// Writes a group, and syncs it if that is due.
@@ -296,7 +301,7 @@ impl AofWriter {
         self.append(group, sync, wants_room).await;
         let nanos = time::monotonic_ns() - began_ns;
         self.store.stats.log_ns.add(nanos);
-        self.store.log.note_disk(nanos, self.is_here);
+        self.store.log.note_disk(nanos, self.core.is_some());
         self.last_group_ns = began_ns + nanos;
         self.tell_latency(nanos, has_records, mode, sync);
         if sync == Sync::Data || has(Mistake::FalseVouching) {

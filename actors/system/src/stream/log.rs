@@ -334,16 +334,24 @@ impl AofLog {
         self.synced.fetch_max(position, Ordering::AcqRel);
     }
 
-    /// Announces that everything before `position` is safe.
-    pub(crate) fn announce(&self, position: u64) {
+    /// Announces that everything before `position` is safe. `core` is the caller's, if it runs on one.
+    pub(crate) fn announce(&self, position: u64, core: Option<usize>) {
         let position = if has(Mistake::EndAnnounced) { self.end() } else { position };
         self.safe.fetch_max(position, Ordering::AcqRel);
-        self.announce_attempt(position);
+        self.attempted.fetch_max(position, Ordering::AcqRel);
+        if let Some(core) = core {
+            self.wake_kept(core);
+        }
+        self.wake_relays();
     }
 
     /// Announces that everything before `position` is written or was refused by the disk.
     pub(crate) fn announce_attempt(&self, position: u64) {
         self.attempted.fetch_max(position, Ordering::AcqRel);
+        self.wake_relays();
+    }
+
+    fn wake_relays(&self) {
         // Waking a thread is expensive. A connection that starts to wait after this check reads the position itself.
         for core in self.waiting.iter().filter(|core| !core.wakers().is_empty()) {
             core.relay.notify_one();
@@ -363,19 +371,16 @@ impl AofLog {
 
     /// Runs on each core: wakes its connections whose position has become safe. One wake-up crosses threads for all of them.
     pub(crate) async fn relay(&self, core: usize) {
-        let waiting = &self.waiting[core];
         loop {
-            waiting.relay.notified().await;
-            let mut ready = Vec::new();
-            waiting.wakers().retain(|(position, promise, waker)| {
-                let is_kept = *position <= self.kept(*promise);
-                if is_kept {
-                    ready.push(waker.clone());
-                }
-                !is_kept
-            });
-            ready.into_iter().for_each(Waker::wake);
+            self.waiting[core].relay.notified().await;
+            self.wake_kept(core);
         }
+    }
+
+    fn wake_kept(&self, core: usize) {
+        let mut wakers = self.waiting[core].wakers();
+        let kept = wakers.extract_if(.., |(position, promise, _)| *position <= self.kept(*promise));
+        kept.for_each(|(.., waker)| waker.wake());
     }
 
     /// Whether writes are refused because the append-only file fails.
