@@ -32,8 +32,10 @@ impl Client {
     #[inline(always)]
     pub(crate) fn called(&mut self, command: Command, args: &Args<'_>, sizes: Sizes, nanos: u64, succeeded: bool) {
         let (stats, config, micros) = (&self.node.stats, &self.live.config, nanos / 1000);
-        stats.commands.called(command, nanos, succeeded, config.latency_tracking);
-        // A command that waits is logged when its wait ends.
+        // A command that waits is counted and logged when its wait ends.
+        if !self.is_waiting() {
+            stats.commands.called(command, nanos, succeeded, config.latency_tracking);
+        }
         if config.slowlog_microseconds_least.is_some_and(|least| micros >= least) && !self.is_waiting() {
             stats.command_logs.record(
                 self.shared.address_and_name(),

@@ -157,7 +157,7 @@ impl Client {
         let mut shards = HeldShards(held);
         let started = time::ticks();
         let succeeded = self.with_context(&mut shards, None, |cx| execute(waiter.command, cx, &waiter.args(), None));
-        let micros = time::ticks_to_ns(started, time::ticks()) / 1000;
+        let nanos = time::ticks_to_ns(started, time::ticks());
         let mut reply = std::mem::replace(&mut self.reply, own);
         (self.session.database, self.session.no_touch) = (database, no_touch);
         if self.effects.block.take().is_some() {
@@ -169,16 +169,17 @@ impl Client {
         waiter.turn(WaiterState::Served, WaiterState::Ended);
         leave_queues(&self.node, waiter, &mut shards);
         self.announce(self.reply.len(), waiter.terms.client);
-        self.note_in_logs(waiter, micros, reply.len() as u64);
+        self.count_waiter(waiter, nanos, reply.len() as u64);
         if !succeeded {
             self.node.stats.failed_after_wait(waiter.command, reply.bytes());
         }
         Some(std::mem::take(reply.buffer()))
     }
 
-    /// Adds a served blocking command to COMMANDLOG.
-    fn note_in_logs(&self, waiter: &Waiter, micros: u64, reply: u64) {
-        let config = &self.live().config;
+    /// Adds a command whose wait has ended to the statistics and to COMMANDLOG.
+    fn count_waiter(&self, waiter: &Waiter, nanos: u64, reply: u64) {
+        let (config, micros) = (&self.live().config, nanos / 1000);
+        self.node.stats.commands.called(Command::Data(waiter.command), nanos, true, config.latency_tracking);
         let is_slow = config.slowlog_microseconds_least.is_some_and(|least| micros >= least);
         for (is_kept, kind, amount) in [
             (is_slow, CommandLogKind::Slow, micros),
@@ -243,7 +244,9 @@ impl Client {
         if wait.is_silent {
             self.reply.truncate(mark);
         }
-        self.note_in_logs(&wait.waiter, 0, (self.reply.len() - mark) as u64);
+        if !matches!(ending, WaitEnd::Denied(_)) {
+            self.count_waiter(&wait.waiter, 0, (self.reply.len() - mark) as u64);
+        }
         Some(wait.waiter)
     }
 

@@ -153,7 +153,7 @@ impl Stats {
         self.commands.error(line);
     }
 
-    /// Counts the failure of a blocked command. Its call was counted when it blocked.
+    /// Counts the failure of a blocked command.
     #[cold]
     pub(crate) fn failed_after_wait(&self, command: DataCommand, line: &[u8]) {
         self.count_error(line);
