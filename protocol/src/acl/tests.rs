@@ -20,7 +20,7 @@ fn allows(user: &AclUser, line: &str) -> bool {
     let args = Args::new(line.as_bytes(), &ranges);
     let request = AclRequest { command: resolve(&args).unwrap(), args, database: 0, databases: 16 };
     let is_allowed = user.check(&request).is_ok() && user.check_sort(&request).is_ok();
-    assert!(is_allowed || !user.plainly_allows(request.command, &args), "{line}");
+    assert!(is_allowed || !user.plainly_allows(request.command, || args.at(1)), "{line}");
     is_allowed
 }
 

@@ -8,7 +8,7 @@ use super::rule::{AclError, RuleFault, is_one_word, rules_of, without_password};
 use super::selector::{AclSelector, ChannelDefault, RemainingCheck};
 use crate::command::Command;
 use crate::errors::CommandError;
-use crate::resp::{Args, Reply};
+use crate::resp::Reply;
 use std::sync::Arc;
 
 /// A user and its permissions.
@@ -143,9 +143,9 @@ impl AclUser {
 
     /// A quick test that passes most allowed requests. After `false`, the `check` functions decide.
     #[inline(always)]
-    pub fn plainly_allows(&self, command: Command, args: &Args<'_>) -> bool {
+    pub fn plainly_allows<'a>(&self, command: Command, first_argument: impl FnOnce() -> &'a [u8]) -> bool {
         match self.remaining[command.index()] {
-            RemainingCheck::FirstKey(needed) => self.first.allows_key(args.at(1), needed),
+            RemainingCheck::FirstKey(needed) => self.first.allows_key(first_argument(), needed),
             RemainingCheck::Nothing => true,
             RemainingCheck::Everything => false,
         }

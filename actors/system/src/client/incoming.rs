@@ -182,6 +182,12 @@ impl Incoming {
         (request.args(&self.buffer, &self.ranges), &self.buffer[request.start..request.end])
     }
 
+    /// The words of all plain requests, which `args_from` indexes.
+    #[inline(always)]
+    pub fn plain_words(&self) -> Args<'_> {
+        Args::new(&self.buffer, &self.ranges)
+    }
+
     #[inline]
     fn source(&self, prepared: &Prepared) -> &[u8] {
         match prepared.source {

@@ -27,9 +27,12 @@ impl Client {
         let (Some(user), waiting) = (self.session.identity.user.as_deref(), incoming.waiting()) else { return &[] };
         // The run checks the shards itself. Checking them here only avoids testing requests again in every later hold.
         let holds_batch = self.batch.alone_since.is_some() || self.node.store.layout.shards == 1;
+        let words = incoming.plain_words();
         let is_permitted = |next: &&Prepared| {
             let command = next.plain.filter(|_| holds_batch || next.placement.is_within(&held)).map(Command::Data);
-            command.is_some_and(|command| user.plainly_allows(command, &incoming.plain_parts(next).0))
+            command.is_some_and(|command| {
+                user.plainly_allows(command, || words.at(next.request.args_from.wrapping_add(1)))
+            })
         };
         &waiting[..waiting.iter().take_while(is_permitted).count()]
     }
@@ -43,7 +46,9 @@ impl Client {
         args: &Args<'_>,
     ) -> Result<(), CommandError> {
         match &self.session.identity.user {
-            Some(user) if !user.plainly_allows(command, args) => self.check_in_full(user, origin, command, args),
+            Some(user) if !user.plainly_allows(command, || args.at(1)) => {
+                self.check_in_full(user, origin, command, args)
+            }
             _ => Ok(()),
         }
     }
