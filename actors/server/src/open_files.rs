@@ -2,7 +2,7 @@
 
 use anyhow::Context as _;
 use simurgh_kernel::{core, service};
-use simurgh_protocol::config::ConfigValues;
+use simurgh_protocol::config::{ConfigKey, ConfigValues};
 
 /// Descriptors for the standard streams, the background threads, the data files and the log.
 const RESERVED: u64 = 52;
@@ -11,11 +11,20 @@ const PER_THREAD: u64 = 8;
 /// Descriptors of a listening socket.
 const PER_ADDRESS: u64 = 2;
 
+/// Descriptors for the HTTP port's thread, sockets and connections.
+fn for_http(settings: &ConfigValues) -> u64 {
+    if settings.number::<u16>(ConfigKey::HttpPort) == 0 {
+        return 0;
+    }
+    let addresses = settings.words(ConfigKey::HttpBind).len() as u64;
+    PER_THREAD + addresses * PER_ADDRESS + settings.number::<u64>(ConfigKey::HttpMaxClients)
+}
+
 /// Raises the limit as far as it goes, and lowers `maxclients` to what is left.
 pub fn fit_clients(settings: &mut ConfigValues) -> anyhow::Result<()> {
     let config = settings.config();
     let threads = if config.threads == 0 { core::available_cores() as u64 } else { config.threads.into() };
-    let reserved = RESERVED + threads * PER_THREAD + config.bind.len() as u64 * PER_ADDRESS;
+    let reserved = RESERVED + threads * PER_THREAD + config.bind.len() as u64 * PER_ADDRESS + for_http(settings);
     let wanted = reserved + u64::from(config.max_clients);
     let limit = service::raise_open_files(wanted).context("cannot read the limit of open files")?;
     let most = u32::try_from(limit.saturating_sub(reserved).max(1)).unwrap_or(u32::MAX);

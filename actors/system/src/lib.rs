@@ -5,6 +5,7 @@
 //! | module | holds |
 //! | --- | --- |
 //! | `lifecycle` | start, stop, supervision, the timer |
+//! | `http`, `sampling` | the HTTP port: health and metrics; choosing and exporting traces |
 //! | `session` | the listener and connection actors, their buffers and limits |
 //! | `commands` | commands about clients and the server |
 //! | `replication` | the links to replicas and to a primary, changes of role |
@@ -27,6 +28,7 @@ mod control;
 mod execution;
 #[cfg(test)]
 mod fixture;
+mod http;
 mod lifecycle;
 mod listening;
 mod node;
@@ -34,6 +36,7 @@ mod observers;
 mod persistence;
 mod registry;
 mod replication;
+mod sampling;
 mod scripting;
 mod session;
 mod shards;

@@ -5,7 +5,7 @@
 
 use simurgh_kernel::actor::ActorRef;
 use simurgh_kernel::net::{Address, Listener};
-use simurgh_protocol::config::Config;
+use simurgh_protocol::config::{Config, ConfigKey, ConfigValues};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -23,6 +23,8 @@ pub enum BindError {
     NoAddress,
     #[error("port and tls-port are the same; set port to 0 to serve TLS only")]
     SamePort,
+    #[error("cannot serve HTTP: {0}. Set http-port to a free port, and http-bind to addresses of this machine")]
+    Http(String),
 }
 
 /// Messages of the supervisor.
@@ -163,9 +165,28 @@ fn addresses(config: &Config) -> Result<Vec<Wanted>, BindError> {
     if config.port != 0 && config.port == config.tls_port {
         return Err(BindError::SamePort);
     }
+    resolve_all(&config.bind, &[config.port, config.tls_port])
+}
+
+/// Binds `http-port` on the addresses of `http-bind`.
+pub(crate) fn bind_http(settings: &ConfigValues) -> Result<Vec<Listener>, BindError> {
+    let port: u16 = settings.number(ConfigKey::HttpPort);
+    if port != 0 && [ConfigKey::Port, ConfigKey::TlsPort].map(|key| settings.number(key)).contains(&port) {
+        return Err(BindError::Http("http-port is the same as port or tls-port".into()));
+    }
+    let wanted = resolve_all(&settings.words(ConfigKey::HttpBind), &[port]);
+    match wanted.and_then(|wanted| bind_all(wanted.iter(), settings.number(ConfigKey::TcpBacklog))) {
+        Ok(listeners) if port != 0 && listeners.is_empty() => Err(BindError::Http("no address is available".into())),
+        Err(BindError::Tcp { address, error }) => Err(BindError::Http(format!("{address}: {error}"))),
+        outcome => outcome,
+    }
+}
+
+/// Each of `names` with each of `ports` except 0.
+fn resolve_all(names: &[String], ports: &[u16]) -> Result<Vec<Wanted>, BindError> {
     let mut addresses = Vec::new();
-    let ports = [config.port, config.tls_port].into_iter().filter(|&port| port != 0);
-    for (name, port) in ports.flat_map(|port| config.bind.iter().map(move |name| (name, port))) {
+    let ports = ports.iter().copied().filter(|&port| port != 0);
+    for (name, port) in ports.flat_map(|port| names.iter().map(move |name| (name, port))) {
         let (is_optional, host) = name.strip_prefix('-').map_or((false, name.as_str()), |host| (true, host));
         match resolve(host, port) {
             Ok(address) => addresses.push(Wanted { address, is_optional }),

@@ -377,6 +377,22 @@ rows! {
     CommandlogLargeReplyMaxLen => integer("commandlog-large-reply-max-len", "128", LONG);
     /// Keep commands with replies of at least this many bytes; -1 keeps none.
     CommandlogReplyLargerThan => integer("commandlog-reply-larger-than", "1048576", THRESHOLD);
+    /// The port for [metrics and health checks](monitoring.md); 0 listens on none.
+    HttpPort => integer("http-port", "0", PORT).own_start_only();
+    /// The addresses of `http-port`, written as for `bind`.
+    HttpBind => special("http-bind", "127.0.0.1 -::1", ConfigKind::Words(16)).own_start_only();
+    /// The host names by which `http-port` may be reached, besides `localhost` and IP addresses; `*` allows all.
+    HttpHosts => special("http-hosts", "", ConfigKind::Words(64));
+    /// Serve HTTPS on `http-port`, with the `tls-` settings.
+    HttpTls => switch("http-tls", "no").own_start_only();
+    /// How many HTTP connections may be open.
+    HttpMaxClients => integer("http-maxclients", "128", Bounds::new(1, 10_000)).own_start_only();
+    /// Close an HTTP connection that takes this many seconds to send its next request or to read a response.
+    HttpTimeout => integer("http-timeout", "90", Bounds::new(1, 86_400));
+    /// How many batches of requests are timed by stage each second, at most, if `http-port` or `otlp-endpoint` is set.
+    TraceSamplesPerSecond => integer("trace-samples-per-second", "10", Bounds::new(0, 500));
+    /// The `http://` URL of an OpenTelemetry collector for those samples; needs the build feature `opentelemetry`.
+    OtlpEndpoint => text("otlp-endpoint", "").own_start_only();
     /// Which events are published for keys.
     NotifyKeyspaceEvents => special("notify-keyspace-events", "", ConfigKind::Text(TextRule::EventClasses));
     /// How many keys client tracking remembers.

@@ -271,7 +271,8 @@ impl ConfigValues {
         Some(self.bytes(key)).filter(|text| !text.is_empty())
     }
 
-    pub(super) fn words(&self, key: ConfigKey) -> Vec<String> {
+    /// The value of a key that is a list of words.
+    pub fn words(&self, key: ConfigKey) -> Vec<String> {
         let ConfigValue::Words(words) = self.value(key) else { other_kind(key) };
         words.iter().map(|word| String::from_utf8_lossy(word).into_owned()).collect()
     }

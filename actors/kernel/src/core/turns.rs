@@ -26,6 +26,8 @@ pub struct Turns {
     busy_ns: AtomicU64,
     longest_ns: AtomicU64,
     most_work: AtomicU64,
+    /// The highest result of `awake_ns`.
+    reported_ns: AtomicU64,
 }
 
 /// A reading of [`Turns`].
@@ -61,6 +63,13 @@ impl Turns {
         self.busy_ns.store(self.busy_ns.load(Relaxed) + nanos, Relaxed);
         self.longest_ns.fetch_max(nanos, Relaxed);
         self.most_work.fetch_max(work, Relaxed);
+    }
+
+    /// The busy time including the turn under way, which never ends on a saturated core. Never decreases.
+    pub fn awake_ns(&self) -> u64 {
+        let (ended_ns, began) = (self.busy_ns.load(Relaxed), self.began.load(Relaxed));
+        let nanos = ended_ns + if began == 0 { 0 } else { ticks_to_ns(began, ticks()) };
+        self.reported_ns.fetch_max(nanos, Relaxed).max(nanos)
     }
 
     /// Reads the counters.

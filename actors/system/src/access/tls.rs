@@ -21,7 +21,8 @@ pub(crate) struct LoadedTls {
 impl LoadedTls {
     /// Reads the files that the configuration names. `None` if no connection uses TLS.
     pub fn load(values: &ConfigValues) -> Result<Option<Self>, TlsError> {
-        if values.number::<u16>(ConfigKey::TlsPort) == 0 && !values.on(ConfigKey::TlsReplication) {
+        let serves_tls = values.number::<u16>(ConfigKey::TlsPort) != 0 || values.on(ConfigKey::HttpTls);
+        if !serves_tls && !values.on(ConfigKey::TlsReplication) {
             return Ok(None);
         }
         let settings = settings_of(values)?;

@@ -122,7 +122,7 @@ impl Client {
     }
 
     /// Whether a request is ready to run. Parses the next batch once the last one is done.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn has_request(&mut self) -> bool {
         if self.incoming.is_lent() && self.incoming.peek().is_none() {
             self.incoming.release();
@@ -135,7 +135,7 @@ impl Client {
     }
 
     /// Parses the next batch from the read buffer.
-    #[inline]
+    #[inline(always)]
     pub(crate) fn parse(&mut self) {
         self.refresh();
         let limits = self.limits();

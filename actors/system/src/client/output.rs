@@ -100,6 +100,11 @@ impl Client {
         self.reply.len() - self.output.sent + self.reply.attached_bytes()
     }
 
+    /// Whether the next byte to send waits for a position of the log.
+    pub(crate) fn is_output_held(&self) -> bool {
+        self.output.holds.front().is_some_and(|hold| hold.start <= self.output.sent)
+    }
+
     /// Marks the reply at `begin` as independent of the keyspace.
     pub(crate) fn note_keyless(&mut self, begin: usize) {
         let begin = self.output.keyless.filter(|(_, end)| *end == begin).map_or(begin, |(before, _)| before);

@@ -9,22 +9,24 @@ mod server;
 
 use crate::client::Client;
 use crate::node::Node;
-use simurgh_protocol::{Args, CommandError};
+use crate::shards::NoShards;
+use simurgh_kernel::time;
+use simurgh_protocol::{Args, CommandError, ShardSet};
 use simurgh_storage::{Shard, Shards};
 use std::fmt::{Display, Write as _};
 
 /// The inputs of an INFO section.
 pub(super) struct InfoSource<'a> {
     pub node: &'a Node,
-    /// All shards, held.
+    /// All shards for INFO, and none for `/metrics`.
     pub shards: &'a mut dyn Shards,
     pub now_ms: i64,
 }
 
 impl InfoSource<'_> {
-    /// A sum over all shards.
+    /// A sum over the held shards.
     fn sum(&mut self, mut of: impl FnMut(&Shard) -> u64) -> u64 {
-        (0..self.node.store.layout.shards).map(|index| of(self.shards.shard(index))).sum()
+        (self.shards.held() - ShardSet::GATE).iter().map(|index| of(self.shards.shard(index))).sum()
     }
 
     /// Bytes that are in use.
@@ -132,6 +134,17 @@ pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     client.reply.verbatim("txt", lines.0.as_bytes());
     client.note_keyless(begin);
     Ok(())
+}
+
+/// The sections that `/metrics` reads. No shard is held, so fields that are sums over shards are 0.
+pub(crate) fn info_without_shards(node: &Node) -> String {
+    const WANTED: [&str; 8] = ["Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Cluster"];
+    let mut source = InfoSource { node, shards: &mut NoShards, now_ms: time::wall_ms() };
+    let mut lines = Lines::default();
+    for section in SECTIONS.iter().filter(|section| WANTED.contains(&section.name)) {
+        (section.write)(&mut source, &mut lines);
+    }
+    lines.0
 }
 
 #[cfg(test)]

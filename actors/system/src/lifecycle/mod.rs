@@ -11,7 +11,7 @@ use crate::access::audit::AuditTrail;
 use crate::access::tls::LoadedTls;
 use crate::lifecycle::stop::Running;
 use crate::lifecycle::supervisor::supervise;
-use crate::listening::{BindError, bind};
+use crate::listening::{BindError, bind, bind_http};
 use crate::node::{Node, NodeProcess};
 use crate::persistence::Store;
 use crate::persistence::loading::{PendingLibraries, RecoveryError};
@@ -19,6 +19,7 @@ use crate::persistence::log_writer::{AofWriter, LogWriter, SharedAofWriter, writ
 use crate::persistence::recovery::{RecoveredAof, load_snapshot, recover};
 use crate::persistence::snapshotter::Snapshotter;
 use crate::replication::{follow_primaries, run_heartbeat};
+use crate::sampling::CollectorError;
 use crate::shards::hold_all;
 use crate::stats::allocator::Allocator;
 use crate::stream::fresh_id;
@@ -71,6 +72,8 @@ pub enum StartError {
     #[error(transparent)]
     Bind(#[from] BindError),
     #[error(transparent)]
+    Collector(#[from] CollectorError),
+    #[error(transparent)]
     Recovery(#[from] RecoveryError),
 }
 
@@ -112,6 +115,9 @@ impl Node {
         node.tls.replace(tls);
         let watched = node.clone();
         listeners.spawn(async move { watched.tls.watch_files(&watched.configuration).await });
+        crate::sampling::start(&node, &listeners)?;
+        let http_sockets = bind_http(&node.configuration.current().settings)?;
+        let http_core = crate::http::start(&node, &cores, http_sockets).map_err(StartError::Thread)?;
         let supervisor = supervise(&node, bind(&config)?, &cores, &listeners).await?;
         on_listening();
         node.store.persistence.state().last_save_s = node.process.started_ms / 1000;
@@ -128,7 +134,7 @@ impl Node {
         node.store.loading.is_loading.store(false, Ordering::Release);
         cores[0].spawn(abort_on_panic(follow_primaries(node.clone(), crate::commands::dispatch)));
         listeners.spawn(abort_on_panic(run_heartbeat(node.clone())));
-        Ok(Running { node, cores, listeners, log_core, snapshot_core, _lock: lock })
+        Ok(Running { node, cores, listeners, http_core, log_core, snapshot_core, _lock: lock })
     }
 
     /// Loads the data, from the log if there is one, else from the last snapshot, and starts the log writer.

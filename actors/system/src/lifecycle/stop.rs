@@ -16,6 +16,7 @@ pub struct Running {
     pub node: Arc<Node>,
     pub(crate) cores: Arc<Vec<Core>>,
     pub(crate) listeners: Core,
+    pub(crate) http_core: Option<Core>,
     pub(crate) log_core: Core,
     pub(crate) snapshot_core: Core,
     pub(crate) _lock: DirectoryLock,
@@ -53,6 +54,7 @@ impl Running {
         if let Some(trail) = &self.node.audit {
             trail.close().await;
         }
+        self.http_core.iter().for_each(Core::stop);
         self.listeners.stop();
         for core in self.cores.iter() {
             core.stop();

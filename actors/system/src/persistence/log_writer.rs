@@ -313,6 +313,8 @@ impl AofWriter {
     /// Records LATENCY events under Redis's names. A write and its sync are one submission, so both get the total time.
     fn tell_latency(&self, nanos: u64, has_records: bool, mode: FsyncMode, sync: Sync) {
         let store = &self.store;
+        let histogram = if sync == Sync::Data { &store.stats.aof_syncs } else { &store.stats.aof_writes };
+        histogram.add(nanos);
         if has_records {
             store.stats.note_latency(&store.configuration, "aof-write", nanos);
         }

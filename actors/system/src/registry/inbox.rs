@@ -31,6 +31,8 @@ pub enum ConnectionMessage {
     UserChanged,
     /// A condition that the connection may wait for has changed.
     Look,
+    /// Time the stages of the next batch.
+    Sample,
     /// The reply to a blocking command, to be sent once the log is safe up to `position`.
     Served {
         /// The reply.

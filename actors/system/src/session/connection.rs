@@ -4,6 +4,7 @@
 //! between it waits for whichever comes first: bytes, room to write, a message, or the log reaching the position that its
 //! oldest reply waits for. A panic here closes this connection and no other.
 
+mod sample;
 mod socket;
 mod waits;
 
@@ -70,10 +71,15 @@ pub(crate) async fn serve(
         rest: None,
         ended_wait: None,
         early: Vec::new(),
+        sample: None,
     };
     // Unregisters before the socket closes, so a peer that sees the close finds the client unlisted.
     let registered = Registered { node: connection.node.clone(), shared: connection.shared.clone() };
-    connection.run().await;
+    while connection.run::<false>().await == LoopEnd::Switch {
+        if Box::pin(connection.run::<true>()).await == LoopEnd::Close {
+            break;
+        }
+    }
     if let Some(mut client) = connection.client.take() {
         if client.sendable() < client.output_waiting() {
             reached(Point::UnsentReply);
@@ -121,6 +127,15 @@ struct Connection {
     ended_wait: Option<Arc<Waiter>>,
     /// Messages about the client's wait that came while it was away.
     early: Vec<ConnectionMessage>,
+    sample: Option<Box<sample::BatchSample>>,
+}
+
+/// Why [`Connection::run`] has returned.
+#[derive(PartialEq, Eq)]
+enum LoopEnd {
+    Close,
+    /// A sample begins or has ended.
+    Switch,
 }
 
 /// The event that woke a connection.
@@ -151,14 +166,22 @@ enum Executed {
 }
 
 impl Connection {
-    async fn run(&mut self) {
+    /// The loop is compiled twice, so the ordinary copy has no instructions for sampling.
+    async fn run<const SAMPLING: bool>(&mut self) -> LoopEnd {
+        // The ordinary copy leaves in the middle of a turn, and the sampling copy finishes that turn.
+        let mut is_first = true;
         loop {
-            match poll_fn(|cx| self.poll_event(cx)).await {
-                ConnectionEvent::Broken | ConnectionEvent::Finished => return,
+            let event = if SAMPLING && std::mem::take(&mut is_first) {
+                ConnectionEvent::Resume
+            } else {
+                poll_fn(|cx| self.poll_event::<SAMPLING>(cx)).await
+            };
+            match event {
+                ConnectionEvent::Broken | ConnectionEvent::Finished => return LoopEnd::Close,
                 ConnectionEvent::Read => {
                     let client = self.client.as_mut().expect("it has just read");
                     if !limits::check_arrived(&self.node, client) {
-                        return;
+                        return LoopEnd::Close;
                     }
                 }
                 ConnectionEvent::Resume => {}
@@ -171,6 +194,9 @@ impl Connection {
                         client.take_pushes();
                         client.publish_output();
                     }
+                    if !SAMPLING && self.sample.is_some() {
+                        return LoopEnd::Switch;
+                    }
                 }
             }
             if let Some(waiter) = self.ended_wait.take() {
@@ -178,18 +204,21 @@ impl Connection {
             }
             // Wait for a queued client to return, because its watches must be ended.
             if self.is_killed && self.client.is_some() {
-                return;
+                return LoopEnd::Close;
             }
             loop {
-                match self.execute() {
+                match if SAMPLING { self.execute_sampled() } else { self.execute() } {
                     Executed::All => break,
-                    Executed::UntilClose => return,
+                    Executed::UntilClose => return LoopEnd::Close,
                     Executed::UntilOthersAreDue => core::yield_now().await,
                     Executed::UntilWait => Box::pin(self.perform_wait()).await,
                 }
             }
             if self.at_end && !self.has_requests_to_run() {
                 Box::pin(self.close_after_replies()).await;
+            }
+            if SAMPLING && self.sample.is_none() {
+                return LoopEnd::Switch;
             }
         }
     }
@@ -222,6 +251,7 @@ impl Connection {
             }
             (ConnectionMessage::Kill, _) => self.is_killed = true,
             (ConnectionMessage::Look, _) => self.timeout = None,
+            (ConnectionMessage::Sample, _) => _ = self.sample.get_or_insert_default(),
             (message, None) => self.early.push(message),
             (ConnectionMessage::Served { reply, position }, Some(client)) => client.accept_served(&reply, position),
             (ConnectionMessage::UserChanged, Some(client)) => client.recheck_user(),
@@ -234,13 +264,18 @@ impl Connection {
         }
     }
 
-    fn poll_event(&mut self, cx: &mut Context<'_>) -> Poll<ConnectionEvent> {
+    fn poll_event<const SAMPLING: bool>(&mut self, cx: &mut Context<'_>) -> Poll<ConnectionEvent> {
         if let Some(messages) = self.shared.inbox.take(cx.waker(), self.client.is_some()) {
             return Poll::Ready(ConnectionEvent::Messages(messages));
         }
         let Some(client) = &self.client else { return Poll::Pending };
         let has_output = !client.reply.is_empty() || !client.output.holds.is_empty() || client.pending.close.is_some();
-        match if has_output { self.poll_write(cx) } else { Poll::Pending } {
+        let written = match has_output {
+            true if SAMPLING => self.poll_write_sampled(cx),
+            true => self.poll_write(cx),
+            false => Poll::Pending,
+        };
+        match written {
             Poll::Ready(Err(())) => return Poll::Ready(ConnectionEvent::Broken),
             Poll::Ready(Ok(true)) => return Poll::Ready(ConnectionEvent::Finished),
             Poll::Ready(Ok(false)) | Poll::Pending => {}
@@ -258,10 +293,11 @@ impl Connection {
         if self.poll_timeout(cx).is_ready() {
             return Poll::Ready(ConnectionEvent::Timeout);
         }
-        self.poll_read(cx)
+        if SAMPLING { self.poll_read_sampled(cx) } else { self.poll_read(cx) }
     }
 
     /// Ready when the client has waited for a key for as long as it wanted to.
+    #[inline(always)]
     fn poll_timeout(&mut self, cx: &mut Context<'_>) -> Poll<()> {
         let Some(deadline_ns) = self.client.as_ref().and_then(|client| client.wait_deadline()) else {
             self.timeout = None;

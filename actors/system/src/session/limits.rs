@@ -112,7 +112,7 @@ pub(crate) fn counts_all(client: &Client) -> bool {
 }
 
 /// Whether newly received input is within the limits. Requests that are held back count when they run.
-#[inline]
+#[inline(always)]
 pub(crate) fn check_arrived(node: &Node, client: &mut Client) -> bool {
     let is_little = client.incoming.buffer.len() <= INPUT_UNMEASURED && !counts_all(client);
     if is_little || client.is_waiting() || client.incoming.peek().is_some() {

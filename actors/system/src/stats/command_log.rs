@@ -46,10 +46,10 @@ impl CommandLogKind {
 /// One entry of a command log.
 #[derive(Debug)]
 pub(crate) struct LoggedCommand {
-    id: i64,
+    pub id: i64,
     time_s: i64,
     /// The duration in microseconds, or the size in bytes.
-    amount: u64,
+    pub amount: u64,
     words: Vec<Vec<u8>>,
     address: String,
     name: Vec<u8>,
@@ -58,7 +58,7 @@ pub(crate) struct LoggedCommand {
 /// The commands of one kind, newest first.
 #[derive(Debug, Default)]
 pub(crate) struct CommandLog {
-    next_id: i64,
+    pub next_id: i64,
     pub entries: VecDeque<LoggedCommand>,
 }
 

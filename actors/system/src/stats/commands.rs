@@ -54,9 +54,15 @@ impl Histogram {
         self.0.iter().sum()
     }
 
-    /// The number of calls up to and including the bucket of `nanos`.
-    fn count_to(&self, nanos: u64) -> u64 {
-        self.0[..=bucket_of(nanos)].iter().sum()
+    /// Bounds in microseconds that double from 1 to the longest time, each with the number of calls up to it.
+    pub(crate) fn doublings(&self) -> Vec<(u64, u64)> {
+        let (mut next, mut calls) = (0, 0);
+        let step = |bucket: usize| {
+            calls += self.0[next..=bucket].iter().sum::<u64>();
+            next = bucket + 1;
+            (bucket_end(bucket) / 1000, calls)
+        };
+        (10..=NANOS_MAX.ilog2() + 1).map(|power| bucket_of(1 << power)).map(step).collect()
     }
 
     /// The time, in nanoseconds, that `percent` of all did not exceed.
@@ -76,16 +82,9 @@ impl Histogram {
 
 /// Answers a histogram as LATENCY HISTOGRAM does: ends of powers of two in microseconds, with how many were not longer.
 pub(crate) fn write_histogram(histogram: &Histogram, reply: &mut Reply) {
-    let (total, mut seen, mut steps) = (histogram.total(), 0, Vec::new());
-    let mut level = 1024;
-    while seen < total {
-        let count = histogram.count_to(level);
-        if count > seen {
-            steps.push((bucket_end(bucket_of(level)) / 1000, count));
-            seen = count;
-        }
-        level *= 2;
-    }
+    let mut steps = histogram.doublings();
+    steps.dedup_by_key(|(_, calls)| *calls);
+    steps.retain(|(_, calls)| *calls > 0);
     reply.map(steps.len());
     for (micros, count) in steps {
         reply.integer(i64::try_from(micros).unwrap_or(i64::MAX));

@@ -3,14 +3,18 @@
 pub mod allocator;
 pub mod command_log;
 pub mod commands;
+pub mod durations;
 pub mod latency;
 pub mod redaction;
 pub mod samples;
+pub mod traces;
 
 use crate::stats::command_log::CommandLogs;
 use crate::stats::commands::{CommandStats, thread_number};
+use crate::stats::durations::DurationHistogram;
 use crate::stats::latency::LatencyMonitor;
 use crate::stats::samples::Samples;
+use crate::stats::traces::TraceStats;
 use simurgh_kernel::core::{Turns, TurnsSoFar};
 use simurgh_protocol::command::{Command, DataCommand};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -91,6 +95,10 @@ pub struct Stats {
     pub commands: CommandStats,
     pub command_logs: CommandLogs,
     pub samples: Samples,
+    pub(crate) traces: TraceStats,
+    pub aof_writes: DurationHistogram,
+    pub aof_syncs: DurationHistogram,
+    pub http_rejections: Counter,
     latency: Mutex<LatencyMonitor>,
     /// The event loops of the cores, and last that of the listeners and the timer.
     pub turns: OnceLock<Vec<Arc<Turns>>>,
@@ -131,7 +139,7 @@ pub struct Stats {
     pub log_ns: Counter,
     /// Objects that are being freed in the background.
     pub lazyfree_pending: AtomicU64,
-    /// Clients that queued at a busy shard. Only the simulator reads this, for coverage.
+    /// Clients that queued at a busy shard.
     pub queued_at_shard: Counter,
 }
 

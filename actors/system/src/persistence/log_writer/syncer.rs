@@ -7,6 +7,7 @@ use crate::persistence::Store;
 use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_kernel::disk::{Failure, LogFile, SyncHandle};
 use simurgh_kernel::sync::oneshot;
+use simurgh_kernel::time;
 use std::sync::Arc;
 
 /// The thread, and the sync that runs on it.
@@ -38,7 +39,9 @@ impl Syncer {
         let (answer, running) = oneshot::channel();
         self.running = Some(running);
         core.spawn(abort_on_panic(async move {
+            let began_ns = time::monotonic_ns();
             let _ = answer.send(handle.sync().await.map(|()| position));
+            store.stats.aof_syncs.add(time::monotonic_ns() - began_ns);
             store.log.writer.notify_one();
         }));
     }

@@ -1,0 +1,83 @@
+//! The ACL user of an HTTP request: from Basic authentication, else from the client certificate, else `default`.
+
+use super::request::HttpRequest;
+use super::response::HttpResponse;
+use crate::access::audit_line::AuditLine;
+use crate::access::log::Attempt;
+use crate::node::Node;
+use base64ct::{Base64, Encoding};
+use simurgh_kernel::time;
+use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
+use simurgh_protocol::command::Command;
+use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use std::sync::Arc;
+
+/// Admits a request that reveals as much as `command`. It counts as one command towards the user's rate limit.
+pub(super) fn authorize(node: &Node, request: &HttpRequest, command: Command) -> Result<(), HttpResponse> {
+    let (user, name) = (authenticate(node, request).ok_or_else(challenge)?, command.spec().name);
+    if !user.allows_command(command) {
+        node.stats.acl_access_denied_cmd.add(1);
+        record_denial(node, request, "command", name, user.name());
+        return Err(HttpResponse::text(403, format_args!("This page needs a user with the permission +{name}")));
+    }
+    let now_ns = time::monotonic_ns();
+    user.limits.check_rates(now_ns).map_err(|error| HttpResponse::text(429, error))?;
+    user.limits.charge(0, now_ns);
+    Ok(())
+}
+
+fn challenge() -> HttpResponse {
+    HttpResponse::text(401, "This page needs the name and password of an enabled user")
+        .with_header("WWW-Authenticate", r#"Basic realm="Simurgh", charset="UTF-8""#)
+}
+
+fn authenticate(node: &Node, request: &HttpRequest) -> Option<Arc<AclUser>> {
+    let settings = &node.configuration.current().settings;
+    let Some(header) = request.header("authorization") else {
+        let default = settings.users.is_open().then(|| settings.users.default_user());
+        return certified_user(settings, request).or(default).cloned();
+    };
+    let (name, password) = basic_credentials(header)?;
+    let user = settings.users.authenticate(&name, &password);
+    if user.is_none() {
+        node.stats.acl_access_denied_auth.add(1);
+        record_denial(node, request, "auth", "HTTP", &name);
+    }
+    user.cloned()
+}
+
+/// The name and the password. An empty name means `default`, as in a `redis://` URL.
+fn basic_credentials(header: &str) -> Option<(Vec<u8>, Vec<u8>)> {
+    let (_, encoded) = header.split_once(' ').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"))?;
+    let mut buffer = vec![0; encoded.len()];
+    let mut parts = Base64::decode(encoded.trim(), &mut buffer).ok()?.splitn(2, |&byte| byte == b':');
+    let name = parts.next().filter(|name| !name.is_empty()).unwrap_or(DEFAULT_USER);
+    Some((name.to_vec(), parts.next()?.to_vec()))
+}
+
+fn certified_user<'a>(settings: &'a ConfigValues, request: &HttpRequest) -> Option<&'a Arc<AclUser>> {
+    let certificate = request.peer.certificate.as_ref()?;
+    let names = match settings.text(ConfigKey::TlsAuthClientsUser).as_slice() {
+        b"CN" => certificate.common_name.as_slice(),
+        b"URI" => &certificate.uris,
+        _ => &[],
+    };
+    names.iter().filter_map(|name| settings.users.get(name)).find(|user| user.is_enabled())
+}
+
+/// Adds a refusal to ACL LOG and the audit trail.
+fn record_denial(node: &Node, request: &HttpRequest, reason: &'static str, object: &str, user: &[u8]) {
+    let (remote, local) = (&request.peer.address.remote, &request.peer.address.local);
+    let attempt = Attempt { reason, context: "http", object: object.into(), username: user.into() };
+    // Client libraries parse this as a line of CLIENT LIST, and some require these numbers.
+    let client = format!(
+        "id=0 addr={remote} laddr={local} name=http age=0 idle=0 db=0 sub=0 psub=0 multi=-1 qbuf=0 qbuf-free=0 \
+         argv-mem=0 obl=0 oll=0 omem=0 tot-mem=0"
+    );
+    let len_max = node.configuration.current().config.acl_log_len_max;
+    node.acl_log().add(attempt, client, time::wall_ms(), len_max);
+    if let Some(trail) = &node.audit {
+        let line = AuditLine::new("denied").text("user", user).text("reason", reason).text("object", object);
+        trail.record(line.text("address", remote.to_string()).text("protocol", "http"));
+    }
+}

@@ -1,0 +1,59 @@
+//! Refuses other machines in protected mode, and requests that another website makes through an operator's browser.
+
+use super::request::HttpRequest;
+use super::response::HttpResponse;
+use crate::access::audit_line::AuditLine;
+use crate::node::Node;
+use simurgh_kernel::net::Address;
+use simurgh_protocol::config::ConfigKey;
+use std::net::IpAddr;
+
+const PROTECTED: &str = "This server is in protected mode: it has no password, so it answers only this machine. \
+                         Set a password (requirepass), or switch protected-mode off";
+const UNKNOWN_HOST: &str =
+    "The Host header is not a known name of this server. Add it to http-hosts, or use the IP address";
+const CROSS_SITE: &str = "Requests from other websites are refused";
+
+pub(super) fn check(node: &Node, request: &HttpRequest) -> Result<(), HttpResponse> {
+    let (live, remote) = (node.configuration.current(), &request.peer.address.remote);
+    let host = request.header("host").unwrap_or_default();
+    if live.config.protected_mode && live.settings.users.is_open() && !remote.is_local() {
+        Err(reject(node, remote, 403, PROTECTED))
+    } else if !is_own_host(host, &live.settings.words(ConfigKey::HttpHosts)) {
+        Err(reject(node, remote, 421, UNKNOWN_HOST))
+    } else if is_cross_site(request, host) {
+        Err(reject(node, remote, 403, CROSS_SITE))
+    } else {
+        Ok(())
+    }
+}
+
+/// A website can point its own name at this server (DNS rebinding), but the browser then sends that name.
+fn is_own_host(host: &str, allowed: &[String]) -> bool {
+    let name = host.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok()).map_or(host, |(name, _)| name);
+    let address = name.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(name);
+    address.parse::<IpAddr>().is_ok()
+        || name.eq_ignore_ascii_case("localhost")
+        || allowed.iter().any(|other| other == "*" || other.eq_ignore_ascii_case(name))
+}
+
+/// Following a link is allowed, because the linking page cannot read the result. The origin's scheme is not compared,
+/// because a proxy may end TLS.
+fn is_cross_site(request: &HttpRequest, host: &str) -> bool {
+    let is_own = |origin: &str| origin.split_once("://").is_some_and(|(_, other)| other.eq_ignore_ascii_case(host));
+    let is_foreign = !matches!(request.header("sec-fetch-site"), None | Some("same-origin" | "none"));
+    !request.header("origin").is_none_or(is_own) || (is_foreign && request.header("sec-fetch-dest") != Some("document"))
+}
+
+pub(super) fn reject(node: &Node, remote: &Address, status: u16, reason: &str) -> HttpResponse {
+    record_rejection(node, remote, reason);
+    HttpResponse::text(status, reason)
+}
+
+pub(super) fn record_rejection(node: &Node, remote: &Address, reason: &str) {
+    node.stats.http_rejections.add(1);
+    tracing::debug!("refused HTTP from {remote}: {reason}");
+    if let Some(trail) = &node.audit {
+        trail.record(AuditLine::rejected(remote, reason).text("protocol", "http"));
+    }
+}

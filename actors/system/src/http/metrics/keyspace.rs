@@ -1,0 +1,102 @@
+//! The metrics that are sums over all shards. Unlike INFO, a scrape holds one shard at a time.
+
+use super::exposition::Exposition;
+use super::info_fields::InfoFields;
+use crate::node::Node;
+use crate::shards::hold_set;
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_storage::{Database, Shard};
+use std::time::Duration;
+
+/// After this wait for busy shards, the scrape goes on without the keyspace.
+const PATIENCE: Duration = Duration::from_millis(500);
+/// Databases from this number on share the label `other`.
+const DATABASES_MAX: usize = 64;
+/// Keys that each shard contributes to a database's average time to live.
+const TTL_SAMPLES: usize = 8;
+
+/// Type, name and description of a metric, and one shard's part of it.
+type ShardSum = (&'static str, &'static str, &'static str, fn(&Shard) -> u64);
+
+const SUMS: [ShardSum; 8] = [
+    ("counter", "redis_keyspace_hits_total", "Reads that found their key.", |shard| shard.stats.hits),
+    ("counter", "redis_keyspace_misses_total", "Reads that found no key.", |shard| shard.stats.misses),
+    ("counter", "redis_expired_keys_total", "Expired keys.", |shard| shard.stats.expired),
+    ("counter", "redis_expired_subkeys_total", "Expired hash fields.", |shard| shard.stats.expired_fields),
+    ("counter", "redis_evicted_keys_total", "Evicted keys.", |shard| shard.stats.evicted),
+    ("gauge", "redis_total_watched_keys", "Keys under WATCH.", |shard| shard.watched_keys() as u64),
+    ("gauge", "redis_total_blocking_keys", "Keys that commands wait for.", |shard| shard.awaited_keys().0 as u64),
+    ("gauge", "redis_total_blocking_keys_on_nokey", "Keys whose deletion ends a wait.", |shard| {
+        shard.awaited_keys().1 as u64
+    }),
+];
+
+#[derive(Clone, Default)]
+struct DatabaseTotals {
+    keys: usize,
+    expiring: usize,
+    sampled_keys: u32,
+    sampled_ttl_seconds: f64,
+}
+
+impl DatabaseTotals {
+    fn add(&mut self, database: &Database, now_ms: i64) {
+        self.keys += database.len();
+        self.expiring += database.expiring();
+        let ranks = (0..database.expiring()).step_by(database.expiring().div_ceil(TTL_SAMPLES).max(1));
+        for at_ms in ranks.filter_map(|rank| database.nth_expiring(rank)?.expires_at()) {
+            self.sampled_keys += 1;
+            self.sampled_ttl_seconds += at_ms.saturating_sub(now_ms).max(0) as f64 / 1e3;
+        }
+    }
+
+    fn average_ttl_seconds(&self) -> f64 {
+        self.sampled_ttl_seconds / f64::from(self.sampled_keys.max(1))
+    }
+}
+
+#[derive(Default)]
+pub(super) struct KeyspaceTotals {
+    sums: [u64; SUMS.len()],
+    bytes: usize,
+    databases: Vec<DatabaseTotals>,
+}
+
+impl KeyspaceTotals {
+    /// `None` if a shard stays busy.
+    pub async fn gather(node: &Node) -> Option<Self> {
+        let databases = vec![DatabaseTotals::default(); node.store.layout.databases.min(DATABASES_MAX + 1)];
+        let (mut totals, now_ms) = (Self { databases, ..Self::default() }, time::wall_ms());
+        let visit_shards = async move {
+            for index in 0..node.store.layout.shards {
+                totals.add(hold_set(&node.store.shards, ShardSet::one(index)).await.get(index), now_ms);
+            }
+            totals
+        };
+        time::timeout(PATIENCE, visit_shards).await.ok()
+    }
+
+    fn add(&mut self, shard: &Shard, now_ms: i64) {
+        self.sums.iter_mut().zip(SUMS).for_each(|(sum, (.., part))| *sum += part(shard));
+        self.bytes += shard.bytes();
+        for (number, database) in shard.used_databases() {
+            self.databases[number.min(DATABASES_MAX)].add(database, now_ms);
+        }
+    }
+
+    pub fn write(&self, info: &InfoFields<'_>, page: &mut Exposition) {
+        self.sums.iter().zip(SUMS).for_each(|(sum, (kind, name, help, _))| page.begin(kind, name, help).value(sum));
+        let used = info.get("used_memory").parse().unwrap_or(self.bytes);
+        page.gauge("redis_memory_used_dataset_bytes", "Memory of keys and values.").value(self.bytes.min(used));
+        page.gauge("redis_memory_used_overhead_bytes", "All other memory.").value(used.saturating_sub(self.bytes));
+        let names = (0..DATABASES_MAX).map(|number| format!("db{number}")).chain(["other".to_owned()]);
+        let all: Vec<_> = names.zip(&self.databases).collect();
+        page.gauge("redis_db_keys", "Keys.").by("db", all.iter().map(|(name, totals)| (name, totals.keys)));
+        page.gauge("redis_db_keys_expiring", "Keys with a time to live.")
+            .by("db", all.iter().map(|(name, totals)| (name, totals.expiring)));
+        let used = all.iter().filter(|(_, totals)| totals.keys > 0);
+        page.gauge("redis_db_avg_ttl_seconds", "Average time to live, from a sample.")
+            .by("db", used.map(|(name, totals)| (name, totals.average_ttl_seconds())));
+    }
+}

@@ -1,0 +1,50 @@
+//! The HTTP port. It has a thread of its own, so health checks are answered while every core is busy.
+//!
+//! | file | job |
+//! | --- | --- |
+//! | `listener`, `connection` | accept connections, read requests and write responses, within limits |
+//! | `request`, `response` | the messages |
+//! | `routes` | the handler of each path |
+//! | `guard`, `auth` | protected mode and requests from other websites; Basic authentication |
+//! | `health`, `metrics` | `/livez` and `/readyz`; `/metrics` |
+
+mod auth;
+mod connection;
+mod guard;
+mod health;
+mod listener;
+mod metrics;
+mod request;
+mod response;
+mod routes;
+
+use crate::node::Node;
+use simurgh_kernel::core::Core;
+use simurgh_kernel::net::Listener;
+use simurgh_kernel::sync::Semaphore;
+use simurgh_protocol::config::ConfigKey;
+use std::io;
+use std::sync::Arc;
+
+/// The state that all HTTP connections share.
+pub(crate) struct HttpServer {
+    pub node: Arc<Node>,
+    /// The cores that serve clients.
+    pub cores: Arc<Vec<Core>>,
+    /// One permit for each connection that `http-maxclients` allows.
+    seats: Arc<Semaphore>,
+}
+
+/// Serves HTTP on `listeners` until the returned core is stopped. Starts nothing if there are none.
+pub(crate) fn start(node: &Arc<Node>, cores: &Arc<Vec<Core>>, listeners: Vec<Listener>) -> io::Result<Option<Core>> {
+    if listeners.is_empty() {
+        return Ok(None);
+    }
+    let seats = Semaphore::new(node.configuration.current().settings.number(ConfigKey::HttpMaxClients));
+    let server = Arc::new(HttpServer { node: node.clone(), cores: cores.clone(), seats: Arc::new(seats) });
+    let core = Core::start("http", 0)?;
+    for listener in listeners {
+        core.spawn(listener::accept_all(server.clone(), listener));
+    }
+    Ok(Some(core))
+}

@@ -1,0 +1,27 @@
+//! The handler of each path, and the checks in front of it.
+
+use super::request::HttpRequest;
+use super::response::HttpResponse;
+use super::{HttpServer, auth, guard, health, metrics};
+use simurgh_protocol::command::{Command, ServerCommand};
+use std::sync::Arc;
+
+/// Health checks skip the guard: they reveal no data, and orchestrators send them from outside without credentials.
+pub(super) async fn route(server: &Arc<HttpServer>, request: &HttpRequest) -> HttpResponse {
+    match request.path.as_str() {
+        "/livez" => health::liveness(),
+        "/readyz" => health::readiness(&server.node),
+        _ => guarded_route(server, request).await.unwrap_or_else(|refusal| refusal),
+    }
+}
+
+async fn guarded_route(server: &Arc<HttpServer>, request: &HttpRequest) -> Result<HttpResponse, HttpResponse> {
+    guard::check(&server.node, request)?;
+    match request.path.as_str() {
+        "/metrics" => {
+            auth::authorize(&server.node, request, Command::Server(ServerCommand::Info))?;
+            Ok(metrics::scrape(server).await)
+        }
+        _ => Err(HttpResponse::text(404, "No such page; try /metrics, /livez or /readyz")),
+    }
+}
