@@ -35,6 +35,17 @@ pub fn raise_open_files(wanted: u64) -> io::Result<u64> {
     Ok([wanted.max(limit.rlim_max), limit.rlim_max].into_iter().find(is_granted).unwrap_or(limit.rlim_cur))
 }
 
+/// Looks up host names in `/etc/hosts` and DNS only. A static binary calls this first: the modules that `nsswitch.conf`
+/// names belong to the machine's C library, and may crash beside another version.
+#[cfg(target_env = "gnu")]
+pub fn use_builtin_name_lookup() {
+    unsafe extern "C" {
+        fn __nss_configure_lookup(database: *const libc::c_char, services: *const libc::c_char) -> libc::c_int;
+    }
+    // SAFETY: the declaration is that of <nss.h>, and both arguments are static C strings.
+    unsafe { __nss_configure_lookup(c"hosts".as_ptr(), c"files dns".as_ptr()) };
+}
+
 /// Sets the name and the facility (numbered as in RFC 5424) for [`syslog`].
 pub fn open_syslog(ident: &[u8], facility: u8) {
     // SAFETY: the C library keeps the pointer, and the string is never freed.

@@ -29,9 +29,11 @@ pub enum Start {
     PrintConfig(Sources),
     /// List the lines that have no effect or stop the start.
     CheckConfig(Sources),
+    /// Check whether the server with this configuration answers.
+    Health(Sources),
     /// Something done to files, without a server.
     Tool(Tool),
-    /// How to use the program, or one subcommand.
+    /// Print help, a manual page or a completion script.
     Help(String),
     /// Print the version.
     Version,
@@ -85,6 +87,13 @@ pub fn parse(
             let (start, sources) = parse_options(rest, ours(variables))?;
             Ok(start.unwrap_or(RequestedTask::CheckConfig).with(sources))
         }
+        Some((first, rest)) if first == b"health" => {
+            let (start, sources) = parse_options(rest, ours(variables))?;
+            Ok(start.unwrap_or(RequestedTask::Health).with(sources))
+        }
+        Some((first, rest)) if let Some(usage) = help::usage(first) => {
+            generated_text(first, rest).map(Start::Help).ok_or(ArgumentsError::Usage(usage))
+        }
         Some(_) | None => {
             let (start, sources) = parse_options(&words, ours(variables))?;
             Ok(start.unwrap_or(RequestedTask::Serve).with(sources))
@@ -96,12 +105,21 @@ fn parse_tool(name: &[u8], words: &[Vec<u8>]) -> Result<Start, ArgumentsError> {
     Tool::parse(name, words).map(Start::Tool).ok_or(ArgumentsError::Usage(Tool::usage(name).unwrap_or_default()))
 }
 
+fn generated_text(name: &[u8], words: &[Vec<u8>]) -> Option<String> {
+    match (name, words) {
+        (b"completions", [shell]) => help::completions::script(shell),
+        (b"manual", [page]) => help::manual::page(page),
+        _ => None,
+    }
+}
+
 /// The task that the flags select.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum RequestedTask {
     Serve,
     PrintConfig,
     CheckConfig,
+    Health,
     Help,
     Version,
 }
@@ -112,6 +130,7 @@ impl RequestedTask {
             RequestedTask::Serve => Start::Serve(sources),
             RequestedTask::PrintConfig => Start::PrintConfig(sources),
             RequestedTask::CheckConfig => Start::CheckConfig(sources),
+            RequestedTask::Health => Start::Health(sources),
             RequestedTask::Help => Start::Help(help::general()),
             RequestedTask::Version => Start::Version,
         }
@@ -243,7 +262,7 @@ mod tests {
     fn sources(words: &[&str]) -> Sources {
         match start(words).unwrap() {
             Start::Serve(sources) | Start::PrintConfig(sources) | Start::CheckConfig(sources) => sources,
-            other @ (Start::Tool(_) | Start::Help(_) | Start::Version) => panic!("{other:?}"),
+            other @ (Start::Health(_) | Start::Tool(_) | Start::Help(_) | Start::Version) => panic!("{other:?}"),
         }
     }
 

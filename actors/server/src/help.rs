@@ -1,38 +1,40 @@
-//! What `--help` prints, for the server and for each subcommand.
+//! The tables that describe the command line. `--help`, the manual pages and the shell completions are made from them.
+
+pub mod completions;
+pub mod manual;
 
 use crate::tool::Tool;
 
-const SERVER: &str = "\
-Simurgh, a Redis-compatible server.
+const USAGES: [&str; 2] = ["[FILE] [--NAME VALUE...]... [-]", "COMMAND ..."];
 
-Usage: simurgh [FILE] [--NAME VALUE...]... [-]
-       simurgh COMMAND ...
-
+const DESCRIPTION: &str = "\
 FILE is a redis.conf. Every directive may also be an option, and every setting an environment variable that begins
-with SIMURGH_. Options override variables, variables override standard input, and that overrides the file.
+with SIMURGH_. Options override variables, variables override standard input, and that overrides the file.";
 
-Examples:
-  simurgh                                          port 6379, data in the working folder
-  simurgh /etc/redis/redis.conf                    with a file
-  simurgh --port 7000 --appendfsync always         with options; --port=7000 means the same
-  simurgh redis.conf --save \"\" --maxmemory 1gb     options override the file
-  echo 'maxmemory 128mb' | simurgh -               with lines from standard input
-  SIMURGH_MAXMEMORY_POLICY=allkeys-lru simurgh     with a variable
+const EXAMPLES: &[(&str, &str)] = &[
+    ("simurgh", "port 6379, data in the working folder"),
+    ("simurgh /etc/redis/redis.conf", "with a file"),
+    ("simurgh --port 7000 --appendfsync always", "with options; --port=7000 means the same"),
+    ("simurgh redis.conf --save \"\" --maxmemory 1gb", "options override the file"),
+    ("echo 'maxmemory 128mb' | simurgh -", "with lines from standard input"),
+    ("SIMURGH_MAXMEMORY_POLICY=allkeys-lru simurgh", "with a variable"),
+];
 
-Options:
-      --print-config   Print every value and where it came from
-      --check-config   The same as check-config
-  -h, --help           Print this help
-  -v, --version        Print the version
+/// The options that are not directives: short form, name and summary.
+const FLAGS: &[(Option<char>, &str, &str)] = &[
+    (None, "print-config", "Print every value and where it came from"),
+    (None, "check-config", "The same as check-config"),
+    (Some('h'), "help", "Print this help"),
+    (Some('v'), "version", "Print the version"),
+];
 
-Commands (simurgh COMMAND --help has details):
-";
-
-const EXIT_CODES: &str = "
-Exit codes:
-  0   An orderly stop, or a command that succeeded
-  1   Wrong arguments or configuration, a failed start, data that could not be saved, or a check that found an error
-";
+const EXIT_CODES: &[(&str, &str)] = &[
+    ("0", "An orderly stop, or a command that succeeded"),
+    (
+        "1",
+        "Wrong arguments or configuration, a failed start, data that could not be saved, or a check that found an error",
+    ),
+];
 
 const FOLDER: &str = "FOLDER is the data folder (dir), its appendonlydir, or the manifest in that.";
 
@@ -108,17 +110,71 @@ const SUBCOMMANDS: &[Subcommand] = &[
         details: &["Use it when the start is refused because the manifest is missing or older than the files.", FOLDER],
         example: "/var/lib/redis",
     },
+    Subcommand {
+        name: "health",
+        summary: "Check whether the server on this machine answers",
+        details: &[
+            "It takes the server's arguments and variables, and sends PING to its unixsocket, or else to its port.",
+            "The exit code is 1 after an error reply, as while data loads, or after 5 seconds without a reply.",
+            "The password is REDISCLI_AUTH, or else requirepass. Without either, a request for a password counts as healthy.",
+        ],
+        example: "/etc/simurgh/simurgh.conf",
+    },
+    Subcommand {
+        name: "completions",
+        summary: "Print the completion script for a shell",
+        details: &["It completes commands, options and their values. The Debian package installs all three scripts."],
+        example: "bash > ~/.local/share/bash-completion/completions/simurgh",
+    },
+    Subcommand {
+        name: "manual",
+        summary: "Print a manual page",
+        details: &["simurgh describes the command line, and simurgh.conf every directive."],
+        example: "simurgh.conf | man -l -",
+    },
 ];
+
+/// How the subcommand `name` is called, if there is one.
+pub fn usage(name: &[u8]) -> Option<&'static str> {
+    match name {
+        b"check-config" => Some("check-config [FILE] [--NAME VALUE...]..."),
+        b"health" => Some("health [FILE] [--NAME VALUE...]..."),
+        b"completions" => Some("completions bash|zsh|fish"),
+        b"manual" => Some("manual simurgh|simurgh.conf"),
+        _ => Tool::usage(name),
+    }
+}
+
+impl Subcommand {
+    fn usage(&self) -> &'static str {
+        usage(self.name.as_bytes()).unwrap_or(self.name)
+    }
+}
 
 /// `simurgh --help`.
 pub fn general() -> String {
-    let list: String = SUBCOMMANDS.iter().map(|one| format!("  {:<18} {}\n", one.name, one.summary)).collect();
-    [SERVER, &list, EXIT_CODES].concat()
+    let usages = USAGES.join("\n       simurgh ");
+    let mut text =
+        format!("Simurgh, a Redis-compatible server.\n\nUsage: simurgh {usages}\n\n{DESCRIPTION}\n\nExamples:\n");
+    text.extend(EXAMPLES.iter().map(|(line, meaning)| format!("  {line:<48} {meaning}\n")));
+    text += "\nOptions:\n";
+    text.extend(
+        FLAGS.iter().map(|&(short, name, summary)| format!("  {:4}--{name:<14} {summary}\n", short_form(short))),
+    );
+    text += "\nCommands (simurgh COMMAND --help has details):\n";
+    text.extend(SUBCOMMANDS.iter().map(|one| format!("  {:<18} {}\n", one.name, one.summary)));
+    text += "\nExit codes:\n";
+    text.extend(EXIT_CODES.iter().map(|(code, meaning)| format!("  {code}   {meaning}\n")));
+    text
+}
+
+fn short_form(letter: Option<char>) -> String {
+    letter.map(|letter| format!("-{letter}, ")).unwrap_or_default()
 }
 
 /// `simurgh NAME --help`, if `name` is a subcommand.
 pub fn of_subcommand(name: &[u8]) -> Option<String> {
-    let usage = if name == b"check-config" { "check-config [FILE] [--NAME VALUE...]..." } else { Tool::usage(name)? };
+    let usage = usage(name)?;
     let Subcommand { name, summary, details, example } = SUBCOMMANDS.iter().find(|one| one.name.as_bytes() == name)?;
     let details = details.join("\n");
     Some(format!("Usage: simurgh {usage}\n\n{summary}.\n\n{details}\n\nExample:\n  simurgh {name} {example}\n"))

@@ -8,6 +8,7 @@ mod check_rdb;
 mod convert;
 mod copy_log;
 mod data_folder;
+mod health;
 mod help;
 mod load;
 mod logging;
@@ -32,6 +33,8 @@ const VERSION: &str = concat!(
 );
 
 fn main() -> ExitCode {
+    #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
+    simurgh_kernel::service::use_builtin_name_lookup();
     match run() {
         Ok(code) => code,
         Err(error) => {
@@ -52,6 +55,7 @@ fn run() -> anyhow::Result<ExitCode> {
             let starts = check_config::check_config(&sources, &mut out)?;
             return Ok(if starts { ExitCode::SUCCESS } else { ExitCode::FAILURE });
         }
+        Start::Health(sources) => writeln!(out, "{}", health::check(&load::load(&sources)?.settings)?)?,
         Start::Tool(tool) => {
             let is_good = tool.run(&mut out)?;
             return Ok(if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE });

@@ -1,6 +1,6 @@
 //! Generates `docs/configuration.md` from the table. A test fails if the committed page differs.
 
-use super::row::{ConfigKind, ConfigRow, ConfigSupport, Mutability};
+use super::row::{ConfigRow, ConfigSupport, Mutability};
 use super::table::{DIRECTIVES, TABLE};
 
 const HEAD: &str = "\
@@ -48,7 +48,7 @@ fn document() -> String {
         page.push_str(&format!(
             "| {} | {} | {} | {} |\n",
             name(row),
-            values(row.kind),
+            row.kind.describe(),
             code(row.default),
             row.summary.trim()
         ));
@@ -97,30 +97,6 @@ fn name(row: &ConfigRow) -> String {
 
 fn code(text: &str) -> String {
     if text.is_empty() { String::new() } else { format!("`{text}`") }
-}
-
-fn values(kind: ConfigKind) -> String {
-    match kind {
-        ConfigKind::Bool => "`yes`, `no`".to_owned(),
-        ConfigKind::Integer(bounds) => format!("{} to {}", bound(bounds.least), bound(bounds.largest)),
-        ConfigKind::Octal(largest) => format!("octal, to {largest:o}"),
-        ConfigKind::Memory(_) => "bytes".to_owned(),
-        ConfigKind::Share => "bytes or percent".to_owned(),
-        ConfigKind::Choice(names) | ConfigKind::Flags(names) => {
-            names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
-        }
-        ConfigKind::Text(_) => "text".to_owned(),
-        ConfigKind::Words(most) => format!("up to {most} words"),
-        ConfigKind::Master => "host and port".to_owned(),
-        ConfigKind::SavePoints => "pairs of seconds and changes".to_owned(),
-        ConfigKind::OutputLimits => "class, hard, soft, seconds".to_owned(),
-        ConfigKind::OomScores => "three numbers".to_owned(),
-        ConfigKind::Percentiles => "numbers".to_owned(),
-    }
-}
-
-fn bound(number: i64) -> String {
-    if number == i64::MAX { "2^63-1".to_owned() } else { number.to_string() }
 }
 
 #[test]

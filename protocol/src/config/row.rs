@@ -105,6 +105,27 @@ pub enum ConfigKind {
 }
 
 impl ConfigKind {
+    /// The values in words, for documentation. Literal values stand between backticks.
+    pub fn describe(self) -> String {
+        match self {
+            ConfigKind::Bool => "`yes`, `no`".to_owned(),
+            ConfigKind::Integer(bounds) => format!("{} to {}", bound(bounds.least), bound(bounds.largest)),
+            ConfigKind::Octal(largest) => format!("octal, to {largest:o}"),
+            ConfigKind::Memory(_) => "bytes".to_owned(),
+            ConfigKind::Share => "bytes or percent".to_owned(),
+            ConfigKind::Choice(names) | ConfigKind::Flags(names) => {
+                names.iter().map(|name| format!("`{name}`")).collect::<Vec<_>>().join(", ")
+            }
+            ConfigKind::Text(_) => "text".to_owned(),
+            ConfigKind::Words(most) => format!("up to {most} words"),
+            ConfigKind::Master => "host and port".to_owned(),
+            ConfigKind::SavePoints => "pairs of seconds and changes".to_owned(),
+            ConfigKind::OutputLimits => "class, hard, soft, seconds".to_owned(),
+            ConfigKind::OomScores => "three numbers".to_owned(),
+            ConfigKind::Percentiles => "numbers".to_owned(),
+        }
+    }
+
     /// Whether a line may give several words for this kind.
     pub const fn takes_words(self) -> bool {
         match self {
@@ -124,6 +145,10 @@ impl ConfigKind {
             | ConfigKind::Text(_) => false,
         }
     }
+}
+
+fn bound(number: i64) -> String {
+    if number == i64::MAX { "2^63-1".to_owned() } else { number.to_string() }
 }
 
 /// The constraint on a text value.
