@@ -6,6 +6,7 @@ use crate::supervision::{self, RuntimeFiles};
 use crate::{allocator, data_folder, logging, open_files, other_server};
 use anyhow::{Context as _, anyhow};
 use simurgh_kernel::disk::PlainDisk;
+use simurgh_kernel::net::inherited;
 use simurgh_kernel::signal::{Signal, Signals};
 use simurgh_kernel::{core, service};
 use simurgh_protocol::config::{AppendFsync, Config, Supervised};
@@ -19,6 +20,11 @@ use std::task::Poll;
 
 /// Serves until SHUTDOWN or a signal.
 pub fn serve(sources: &Sources) -> anyhow::Result<()> {
+    inherited::offer_activated().map_err(|error| {
+        anyhow!(
+            "cannot use the sockets of the service manager: {error}. The socket unit needs ListenStream and Accept=no"
+        )
+    })?;
     let mut loaded = load(sources)?;
     let config = loaded.settings.config();
     if let Some(reason) = why_not(&config) {

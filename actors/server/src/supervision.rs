@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "these files belong to the process, not to the simulated disk")]
 
 use crate::arguments::path_of;
+use simurgh_kernel::net::inherited;
 use simurgh_protocol::config::{Config, Supervised};
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
@@ -17,7 +18,8 @@ pub struct RuntimeFiles(Vec<PathBuf>);
 impl RuntimeFiles {
     /// Writes the pid file. Called once the sockets are bound, so a second server that fails to start leaves the files alone.
     pub fn claim(&mut self, config: &Config) {
-        self.0.extend(config.unix_socket.as_deref().map(|path| path_of(path).to_owned()));
+        let socket = config.unix_socket.as_deref().filter(|_| !inherited::has_activated_path());
+        self.0.extend(socket.map(|path| path_of(path).to_owned()));
         let Some(path) = config.pid_file.as_deref().or(is_daemon(config).then_some(DAEMON_PID_FILE)) else { return };
         let path = path_of(path);
         match std::fs::write(path, format!("{}\n", std::process::id())) {

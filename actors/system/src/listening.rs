@@ -2,6 +2,8 @@
 //!
 //! An unchanged address keeps its socket, so no connect is interrupted. Other sockets close before new ones are bound,
 //! because `*` conflicts with every address on its port. If a bind fails, the old addresses are bound again.
+//!
+//! Inherited sockets replace all the addresses of their port.
 
 use simurgh_kernel::actor::ActorRef;
 use simurgh_kernel::net::{Address, Listener};
@@ -21,6 +23,13 @@ pub enum BindError {
     UnixSocket { path: String, error: io::Error },
     #[error("Configured to not listen anywhere; set port and bind, or unixsocket")]
     NoAddress,
+    #[error(
+        "the service manager passed a socket on {0}, which no setting names. Make ListenStream agree with port, tls-port, \
+         http-port or unixsocket"
+    )]
+    Unexpected(Address),
+    #[error("the listening sockets belong to the service manager; change ListenStream in the socket unit, and restart")]
+    Activated,
     #[error("port and tls-port are the same; set port to 0 to serve TLS only")]
     SamePort,
     #[error("cannot serve HTTP: {0}. Set http-port to a free port, and http-bind to addresses of this machine")]
@@ -64,6 +73,9 @@ impl Listening {
     pub(crate) fn listen_at(&self, config: &Config) -> Result<(), BindError> {
         let mut listening = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(Sockets { listeners, supervisor }) = &mut *listening else { return Ok(()) };
+        if listeners.iter().any(|listener| listener.is_activated() && address_of(listener).is_some()) {
+            return Err(BindError::Activated);
+        }
         let wanted = addresses(config)?;
         let (kept, ended): (Vec<_>, Vec<_>) = listeners.drain(..).partition(|listener| {
             address_of(listener).is_none_or(|address| wanted.iter().any(|wanted| wanted.address == address))
@@ -119,7 +131,10 @@ pub(crate) fn bind(config: &Config) -> Result<Vec<Listener>, BindError> {
     let mut listeners = bind_all(addresses(config)?.iter(), config.tcp_backlog)?;
     if let Some(path) = &config.unix_socket {
         let path = String::from_utf8_lossy(path).into_owned();
-        let listener = Listener::bind_unix(&path, config.unix_socket_mode, config.tcp_backlog);
+        let absolute = |path: &str| std::path::absolute(path).ok();
+        let is_same = |address: &Address| matches!(address, Address::Unix(other) if absolute(other) == absolute(&path));
+        let bind = || Listener::bind_unix(&path, config.unix_socket_mode, config.tcp_backlog);
+        let listener = Listener::inherit(is_same).pop().map_or_else(bind, Ok);
         listeners.push(listener.map_err(|error| BindError::UnixSocket { path, error })?);
     }
     if listeners.is_empty() {
@@ -130,7 +145,17 @@ pub(crate) fn bind(config: &Config) -> Result<Vec<Listener>, BindError> {
 
 fn bind_all<'a>(wanted: impl Iterator<Item = &'a Wanted>, backlog: u32) -> Result<Vec<Listener>, BindError> {
     let mut listeners = Vec::new();
+    let mut inherited_ports = Vec::new();
     for Wanted { address, is_optional } in wanted {
+        for listener in
+            Listener::inherit(|other| matches!(other, Address::Tcp(other) if other.port() == address.port()))
+        {
+            listeners.push(listener);
+            inherited_ports.push(address.port());
+        }
+        if inherited_ports.contains(&address.port()) {
+            continue;
+        }
         match Listener::bind_tcp(*address, backlog) {
             Ok(listener) => listeners.push(listener),
             Err(error)
@@ -142,6 +167,14 @@ fn bind_all<'a>(wanted: impl Iterator<Item = &'a Wanted>, backlog: u32) -> Resul
         }
     }
     Ok(listeners)
+}
+
+/// Closes the inherited sockets that no setting names. Fails for one of the service manager: its clients would wait for ever.
+pub(crate) fn close_unused() -> Result<(), BindError> {
+    let unused = Listener::inherit(|_| true).into_iter().find(Listener::is_activated);
+    unused
+        .and_then(|listener| listener.local_address().ok())
+        .map_or(Ok(()), |address| Err(BindError::Unexpected(address)))
 }
 
 /// ENOPROTOOPT, EPROTONOSUPPORT, ESOCKTNOSUPPORT, EPFNOSUPPORT, EAFNOSUPPORT: a kernel without IPv6, for example.

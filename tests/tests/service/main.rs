@@ -1,6 +1,7 @@
 //! The server as an administrator runs it: configuration files, start scripts, signals and limits.
 //! A test that loops over `both()` makes the same assertions about Redis 8.2 and about our binary.
 
+mod activation;
 mod commands;
 mod data_folder;
 mod files;

@@ -15,6 +15,8 @@ pub struct Site {
     pub address: SocketAddr,
     /// Words in front of the program, such as `prlimit --nofile=100`.
     pub wrapper: Vec<String>,
+    /// The standard input of the process.
+    pub input: Option<std::os::fd::OwnedFd>,
     child: Option<Child>,
 }
 
@@ -32,7 +34,14 @@ impl Site {
         let number = MADE.fetch_add(1, Ordering::Relaxed);
         let folder = std::env::temp_dir().join(format!("simurgh-service-{}-{number}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
-        Self { program: program(name), folder, address: free_address().unwrap(), wrapper: Vec::new(), child: None }
+        Self {
+            program: program(name),
+            folder,
+            address: free_address().unwrap(),
+            wrapper: Vec::new(),
+            input: None,
+            child: None,
+        }
     }
 
     pub fn wrap(&mut self, words: &[&str]) {
@@ -71,7 +80,8 @@ impl Site {
         if !arguments.contains("--bind") {
             command.args(["--bind", "127.0.0.1"]);
         }
-        command.current_dir(&self.folder).stdin(Stdio::null()).stdout(output.try_clone().unwrap()).stderr(output);
+        let input = self.input.as_ref().map_or_else(Stdio::null, |input| input.try_clone().unwrap().into());
+        command.current_dir(&self.folder).stdin(input).stdout(output.try_clone().unwrap()).stderr(output);
         self.child = Some(command.spawn().unwrap());
     }
 

@@ -12,6 +12,8 @@ use tokio::io::AsyncReadExt;
 
 pub mod faults;
 #[cfg(not(madsim))]
+pub mod inherited;
+#[cfg(not(madsim))]
 mod real;
 mod resolve;
 #[cfg(madsim)]

@@ -1,12 +1,14 @@
 //! Sockets of the operating system.
 
+use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::{Shutdown, SocketAddr};
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::pin::Pin;
-use std::sync::OnceLock;
-use std::task::{Context, Poll};
+use std::sync::atomic::Ordering::Acquire;
+use std::sync::{Arc, OnceLock};
+use std::task::{Context, Poll, ready};
 use std::time::Duration;
 
 use rustix::buffer::spare_capacity;
@@ -16,17 +18,21 @@ use socket2::{Domain, SockAddr, SockRef, Socket, TcpKeepalive, Type};
 use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
 use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 
+use super::inherited::{self, BoundSocket};
 use super::tls::stream::TlsStream;
 use super::{Address, PeerAddress};
 
 /// A listening socket. It belongs to the event loop of the core that first accepts from it.
 #[derive(Debug)]
-pub struct Listener(ListeningSocket);
+pub struct Listener {
+    bound: Arc<BoundSocket>,
+    opened: OnceLock<ListeningSocket>,
+}
 
 #[derive(Debug)]
 enum ListeningSocket {
-    Tcp { socket: std::net::TcpListener, opened: OnceLock<TcpListener> },
-    Unix { listener: UnixListener, path: String },
+    Tcp(TcpListener),
+    Unix(UnixListener, String),
 }
 
 impl Listener {
@@ -40,7 +46,7 @@ impl Listener {
         }
         socket.bind(&address.into())?;
         socket.listen(clamp_backlog(backlog))?;
-        Ok(Self(ListeningSocket::Tcp { socket: socket.into(), opened: OnceLock::new() }))
+        BoundSocket::new(socket, false).map(Self::of)
     }
 
     /// Listens on a Unix socket at `path`, replacing a socket left there by an earlier run. The permissions are set
@@ -55,63 +61,76 @@ impl Listener {
             std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode))?;
         }
         socket.listen(clamp_backlog(backlog))?;
-        let listener = UnixListener::from_std(socket.into())?;
-        Ok(Self(ListeningSocket::Unix { listener, path: path.to_owned() }))
+        BoundSocket::new(socket, false).map(Self::of)
     }
 
-    /// The next connection.
+    fn of(bound: Arc<BoundSocket>) -> Self {
+        Self { bound, opened: OnceLock::new() }
+    }
+
+    /// Takes the inherited sockets whose address `is_wanted`.
+    pub fn inherit(is_wanted: impl Fn(&Address) -> bool) -> Vec<Self> {
+        inherited::take(is_wanted).into_iter().map(Self::of).collect()
+    }
+
+    /// Whether the service manager owns the socket.
+    pub fn is_activated(&self) -> bool {
+        self.bound.is_activated
+    }
+
+    /// The next connection. It never comes once the socket is released to another process.
     pub async fn accept(&self) -> io::Result<(AcceptedSocket, PeerAddress)> {
-        match &self.0 {
-            ListeningSocket::Tcp { socket, opened } => {
-                let (stream, remote) = open(socket, opened)?.accept().await?;
-                let local = stream.local_addr()?;
-                let addresses = PeerAddress { remote: Address::Tcp(remote), local: Address::Tcp(local) };
-                Ok((AcceptedSocket(IncomingKind::Tcp(stream.into_std()?)), addresses))
-            }
-            ListeningSocket::Unix { listener, path } => {
-                let (stream, _) = listener.accept().await?;
-                let end = Address::Unix(path.clone());
-                let addresses = PeerAddress { remote: end.clone(), local: end };
-                Ok((AcceptedSocket(IncomingKind::Unix(stream.into_std()?, path.clone())), addresses))
-            }
+        let opened = self.open()?;
+        poll_fn(|cx| if self.bound.is_released.load(Acquire) { Poll::Pending } else { opened.poll_accept(cx) }).await
+    }
+
+    /// Registers the socket with the event loop of the first caller.
+    fn open(&self) -> io::Result<&ListeningSocket> {
+        if let Some(opened) = self.opened.get() {
+            return Ok(opened);
         }
+        let socket = self.bound.duplicate()?;
+        let opened = match &self.bound.address {
+            Address::Tcp(_) => ListeningSocket::Tcp(TcpListener::from_std(socket.into())?),
+            Address::Unix(path) => ListeningSocket::Unix(UnixListener::from_std(socket.into())?, path.clone()),
+        };
+        Ok(self.opened.get_or_init(|| opened))
     }
 
     /// The bound address, with the actual port if 0 was requested.
     pub fn local_address(&self) -> io::Result<Address> {
-        match &self.0 {
-            ListeningSocket::Tcp { socket, .. } => Ok(Address::Tcp(socket.local_addr()?)),
-            ListeningSocket::Unix { path, .. } => Ok(Address::Unix(path.clone())),
-        }
+        Ok(self.bound.address.clone())
     }
 
     /// Stops a TCP listener and frees its address. Pending and later accepts fail.
     pub fn stop(&self) -> io::Result<()> {
-        match &self.0 {
-            ListeningSocket::Tcp { socket, .. } => SockRef::from(socket).shutdown(Shutdown::Both),
-            ListeningSocket::Unix { .. } => Err(io::ErrorKind::Unsupported.into()),
+        match &self.bound.address {
+            Address::Tcp(_) => self.bound.socket.shutdown(Shutdown::Both),
+            Address::Unix(_) => Err(io::ErrorKind::Unsupported.into()),
         }
     }
 
     /// Closes the listener, and removes the file of a Unix socket.
     pub fn close(self) -> io::Result<()> {
-        match self.0 {
-            ListeningSocket::Tcp { .. } => Ok(()),
-            ListeningSocket::Unix { listener, path } => {
-                drop(listener);
-                remove_unix_socket(&path)
-            }
+        match &self.bound.address {
+            Address::Tcp(_) => Ok(()),
+            Address::Unix(path) => remove_unix_socket(path),
         }
     }
 }
 
-/// Registers the socket with the event loop of the first caller.
-fn open<'a>(socket: &std::net::TcpListener, opened: &'a OnceLock<TcpListener>) -> io::Result<&'a TcpListener> {
-    if let Some(listener) = opened.get() {
-        return Ok(listener);
+impl ListeningSocket {
+    fn poll_accept(&self, cx: &mut Context<'_>) -> Poll<io::Result<(AcceptedSocket, PeerAddress)>> {
+        Poll::Ready(match self {
+            Self::Tcp(listener) => {
+                let (stream, remote) = ready!(listener.poll_accept(cx))?;
+                AcceptedSocket::tcp(stream.into_std()?, remote)
+            }
+            Self::Unix(listener, path) => {
+                Ok(AcceptedSocket::unix(ready!(listener.poll_accept(cx))?.0.into_std()?, path))
+            }
+        })
     }
-    let listener = TcpListener::from_std(socket.try_clone()?)?;
-    Ok(opened.get_or_init(|| listener))
 }
 
 /// Removes a socket's file, and only a socket's: a path given by mistake must not cost the user another file.
@@ -141,6 +160,21 @@ enum IncomingKind {
 }
 
 impl AcceptedSocket {
+    fn tcp(stream: std::net::TcpStream, remote: SocketAddr) -> io::Result<(Self, PeerAddress)> {
+        // An inherited IPv6 socket may take IPv4 connections too.
+        let plain = |mut address: SocketAddr| {
+            address.set_ip(address.ip().to_canonical());
+            Address::Tcp(address)
+        };
+        let addresses = PeerAddress { remote: plain(remote), local: plain(stream.local_addr()?) };
+        Ok((Self(IncomingKind::Tcp(stream)), addresses))
+    }
+
+    fn unix(stream: std::os::unix::net::UnixStream, path: &str) -> (Self, PeerAddress) {
+        let end = Address::Unix(path.to_owned());
+        (Self(IncomingKind::Unix(stream, path.to_owned())), PeerAddress { remote: end.clone(), local: end })
+    }
+
     /// Gives the connection to the core of the caller.
     pub fn open(self) -> io::Result<NetStream> {
         Ok(match self.0 {

@@ -45,6 +45,16 @@ impl Listener {
         Err(io::ErrorKind::Unsupported.into())
     }
 
+    /// A simulated node inherits no sockets.
+    pub fn inherit(_is_wanted: impl Fn(&Address) -> bool) -> Vec<Self> {
+        Vec::new()
+    }
+
+    /// There is no service manager in the simulation.
+    pub fn is_activated(&self) -> bool {
+        false
+    }
+
     /// The next connection.
     pub async fn accept(&self) -> io::Result<(AcceptedSocket, PeerAddress)> {
         std::future::poll_fn(|cx| self.poll_accept(cx)).await

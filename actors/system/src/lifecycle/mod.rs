@@ -11,7 +11,7 @@ use crate::access::audit::AuditTrail;
 use crate::access::tls::LoadedTls;
 use crate::lifecycle::stop::Running;
 use crate::lifecycle::supervisor::supervise;
-use crate::listening::{BindError, bind, bind_http};
+use crate::listening::{BindError, bind, bind_http, close_unused};
 use crate::node::{Node, NodeProcess};
 use crate::persistence::Store;
 use crate::persistence::loading::{PendingLibraries, RecoveryError};
@@ -119,6 +119,7 @@ impl Node {
         let http_sockets = bind_http(&node.configuration.current().settings)?;
         let http_core = crate::http::start(&node, &cores, http_sockets).map_err(StartError::Thread)?;
         let supervisor = supervise(&node, bind(&config)?, &cores, &listeners).await?;
+        close_unused()?;
         on_listening();
         node.store.persistence.state().last_save_s = node.process.started_ms / 1000;
         let (log_core, writing) = Self::load(&node, &config, supervisor.clone()).await?;

@@ -1,0 +1,61 @@
+//! Socket activation. The test is the service manager: it owns the socket, and a shell passes it on as descriptor 3.
+
+use crate::site::Site;
+use simurgh_tests::client::TestClient;
+use simurgh_tests::kit::{ask, assert_has, read, send};
+use std::io::{Read, Write};
+use std::net::{TcpListener, UdpSocket};
+use std::os::fd::AsFd;
+use std::os::unix::net::{UnixListener, UnixStream};
+
+fn activate(site: &mut Site, socket: &impl AsFd) {
+    site.input = Some(socket.as_fd().try_clone_to_owned().unwrap());
+    site.wrap(&["sh", "-c", r#"LISTEN_PID=$$ LISTEN_FDS=1 exec "$0" "$@" 3<&0 </dev/null"#]);
+}
+
+#[test]
+fn a_request_sent_before_the_start_is_answered_and_the_socket_outlives_the_server() {
+    let (mut site, socket) = (Site::new("ours"), TcpListener::bind("127.0.0.1:0").unwrap());
+    site.address = socket.local_addr().unwrap();
+    for count in ["1", "2"] {
+        let mut client = TestClient::connect(site.address).unwrap();
+        send(&mut client, "INCR starts");
+        activate(&mut site, &socket);
+        site.spawn("--bind * --appendonly yes");
+        assert_eq!(read(&mut client), count);
+        assert_has(&ask(&mut client, "CONFIG SET bind 127.0.0.2"), "Failed to bind");
+        site.stop();
+    }
+}
+
+#[test]
+fn the_file_of_an_activated_unix_socket_stays() {
+    let mut site = Site::new("ours");
+    let socket = UnixListener::bind(site.folder.join("s")).unwrap();
+    let mut client = UnixStream::connect(site.folder.join("s")).unwrap();
+    client.set_read_timeout(Some(std::time::Duration::from_secs(60))).unwrap();
+    client.write_all(b"PING\r\nQUIT\r\n").unwrap();
+    activate(&mut site, &socket);
+    site.start("--unixsocket s");
+    let mut replies = String::new();
+    client.read_to_string(&mut replies).unwrap();
+    assert_eq!(replies, "+PONG\r\n+OK\r\n");
+    site.stop();
+    assert!(site.has("s"));
+}
+
+#[test]
+fn a_socket_that_cannot_be_served_stops_the_start() {
+    let mut site = Site::new("ours");
+    activate(&mut site, &TcpListener::bind("127.0.0.1:0").unwrap());
+    assert_has(&site.refusal(""), "which no setting names");
+    activate(&mut site, &UdpSocket::bind("127.0.0.1:0").unwrap());
+    assert_has(&site.refusal(""), "descriptor 3: it is not a listening stream socket");
+}
+
+#[test]
+fn sockets_meant_for_another_process_are_ignored() {
+    let mut site = Site::new("ours");
+    site.wrap(&["LISTEN_PID=0", "LISTEN_FDS=5"]);
+    assert_eq!(ask(&mut site.start(""), "PING"), "PONG");
+}
