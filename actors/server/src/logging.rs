@@ -7,6 +7,7 @@ use simurgh_protocol::config::{Config, LogFormat, LogLevel};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use std::sync::{Mutex, OnceLock};
 use tracing::{Level, Metadata};
 use tracing_subscriber::Registry;
@@ -18,6 +19,9 @@ use tracing_subscriber::util::SubscriberInitExt;
 
 /// By which the level is changed while the server runs.
 static LEVEL: OnceLock<Handle<LevelFilter, Registry>> = OnceLock::new();
+
+/// Whether a JSON log has started.
+static IS_JSON: AtomicBool = AtomicBool::new(false);
 
 fn filter(level: LogLevel) -> LevelFilter {
     match level {
@@ -114,7 +118,8 @@ pub fn start(config: &Config) -> anyhow::Result<()> {
         let bare = tracing_subscriber::fmt::layer().without_time().with_level(false).with_target(false);
         bare.with_ansi(false).with_writer(Syslog(Level::INFO))
     });
-    if is_redirected(config) {
+    IS_JSON.store(config.log_format == LogFormat::Json, Relaxed);
+    if is_redirected(config) || IS_JSON.load(Relaxed) {
         log_panics();
     }
     let (level, handle) = reload::Layer::new(filter(config.log_level));
@@ -129,6 +134,19 @@ pub fn start(config: &Config) -> anyhow::Result<()> {
     }
     let _ = LEVEL.set(handle);
     Ok(())
+}
+
+/// Writes the error that ends the process to standard error. Beside a JSON log it is JSON too, because collectors merge both streams.
+pub fn report_fatal(error: &anyhow::Error) {
+    if IS_JSON.load(Relaxed) {
+        let lines =
+            tracing_subscriber::fmt::layer().with_target(false).with_writer(io::stderr).log_internal_errors(false);
+        tracing::subscriber::with_default(tracing_subscriber::registry().with(lines.json()), || {
+            tracing::error!("{error:#}")
+        });
+    } else {
+        let _ = writeln!(io::stderr(), "\n{error:#}");
+    }
 }
 
 /// Changes how much is logged.

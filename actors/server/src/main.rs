@@ -38,7 +38,7 @@ fn main() -> ExitCode {
     match run() {
         Ok(code) => code,
         Err(error) => {
-            let _ = writeln!(io::stderr(), "\n{error:#}");
+            logging::report_fatal(&error);
             ExitCode::FAILURE
         }
     }

@@ -99,6 +99,11 @@ impl Configuration {
     pub fn replace(&self, settings: ConfigValues) {
         let debugged = *self.debugged.lock().unwrap_or_else(PoisonError::into_inner);
         *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(Live::new(settings, debugged));
+        self.announce();
+    }
+
+    /// Makes each client derive its flags again before its next batch.
+    pub(crate) fn announce(&self) {
         self.generation.fetch_add(1, Ordering::Release);
     }
 

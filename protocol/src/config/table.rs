@@ -567,10 +567,10 @@ rows! {
     KeyMemoryHistograms => switch("key-memory-histograms", "no").hidden().no_meaning("these histograms are not kept");
     /// How many requests are parsed ahead.
     Lookahead => integer("lookahead", "16", COUNT).hidden().no_meaning("a batch is always parsed as a whole");
-    /// How many arguments SLOWLOG keeps.
-    SlowlogEntryMaxArgc => integer("slowlog-entry-max-argc", "32", COUNT).hidden().no_meaning("SLOWLOG keeps 32 arguments");
-    /// How much of an argument SLOWLOG keeps.
-    SlowlogEntryMaxStringLen => memory("slowlog-entry-max-string-len", "128", LONG).hidden().no_meaning("SLOWLOG keeps 128 bytes of an argument");
+    /// How many arguments SLOWLOG and COMMANDLOG keep.
+    SlowlogEntryMaxArgc => integer("slowlog-entry-max-argc", "32", Bounds::new(2, INT_MAX)).hidden();
+    /// How much of an argument SLOWLOG and COMMANDLOG keep.
+    SlowlogEntryMaxStringLen => memory("slowlog-entry-max-string-len", "128", Bounds::new(1, i64::MAX)).hidden();
     /// How many seconds XADD remembers an idempotent id.
     StreamIdmpDuration => integer("stream-idmp-duration", "100", LONG).hidden().no_meaning("XADD has no IDMP yet");
     /// How many idempotent ids XADD remembers.

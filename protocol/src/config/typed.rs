@@ -136,6 +136,10 @@ pub struct Config {
     pub slowlog_microseconds_least: Option<u64>,
     /// How many slow commands are kept.
     pub slowlog_len_max: u64,
+    /// How many words of a command its entry keeps.
+    pub slowlog_words_max: usize,
+    /// How many bytes of each.
+    pub slowlog_word_bytes_max: usize,
     /// Keep requests of so many bytes in COMMANDLOG; a number that none has keeps none.
     pub large_request_bytes_least: u64,
     /// How many large requests are kept.
@@ -224,6 +228,8 @@ impl ConfigValues {
             replication: self.replication(),
             import_mode: self.on(ConfigKey::ImportMode),
             slowlog_microseconds_least: u64::try_from(self.integer(ConfigKey::SlowlogLogSlowerThan)).ok(),
+            slowlog_words_max: self.number(ConfigKey::SlowlogEntryMaxArgc),
+            slowlog_word_bytes_max: self.number(ConfigKey::SlowlogEntryMaxStringLen),
             slowlog_len_max: self.number(ConfigKey::SlowlogMaxLen),
             // -1 becomes the largest number.
             large_request_bytes_least: self.integer(ConfigKey::CommandlogRequestLargerThan) as u64,

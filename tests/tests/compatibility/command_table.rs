@@ -18,7 +18,7 @@ const NEWER: &str = "redis-8.10";
 const OWN: &[(&str, &str)] = &[("client|durability", "what a connection wants to be promised")];
 
 /// Commands that only Redis 8.10 has.
-const NEWEST: &[&str] = &["blmovem", "delex", "digest", "increx", "lmovem", "sdiffcard", "sunioncard"];
+const NEWEST: &[&str] = &["blmovem", "delex", "digest", "hotkeys", "increx", "lmovem", "sdiffcard", "sunioncard"];
 
 /// Commands of Redis 8.2 or Valkey 9.1 that are not built, with what they wait for. A container stands for its subcommands too.
 const MISSING: &[(&str, &str)] = &[
@@ -191,7 +191,7 @@ fn command_info_and_docs_match_redis_and_valkey() {
         }
         match theirs.iter_mut().find(|table| table.names.contains(&name)) {
             Some(table) => wrong.extend(differences(&name, &ours.facts(&name), &table.facts(&name), &mut met)),
-            None if NEWEST.contains(&&*name) && servers.len() == 2 => continue,
+            None if NEWEST.contains(&top(&name)) && servers.len() == 2 => continue,
             None => wrong.push(format!("{name}: no server has it, and it is not in OWN")),
         }
         compared += 1;

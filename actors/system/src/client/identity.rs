@@ -5,6 +5,7 @@ use crate::access::log::Attempt;
 use crate::client::Client;
 use crate::client::wait::Close;
 use crate::registry::line::line;
+use crate::stats::hot_keys::HotKeySession;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::time;
 use simurgh_protocol::CommandError;
@@ -24,8 +25,9 @@ pub(crate) struct ClientIdentity {
     seat: Option<UserSeat>,
     /// Its requests need a check.
     pub is_restricted: bool,
-    /// Its commands count towards limits or may enter the audit trail.
+    /// Its commands count towards limits or hot keys, or may enter the audit trail.
     pub is_metered: bool,
+    pub hot_keys: Option<Arc<HotKeySession>>,
 }
 
 impl Client {
@@ -99,7 +101,8 @@ impl Client {
     fn adopt(&mut self, user: Arc<AclUser>) {
         let identity = &mut self.session.identity;
         identity.is_restricted = !user.is_unrestricted();
-        identity.is_metered = user.limits.is_set() || self.node.audit.is_some();
+        identity.hot_keys = self.node.stats.hot_keys.running(&self.node.configuration);
+        identity.is_metered = user.limits.is_set() || self.node.audit.is_some() || identity.hot_keys.is_some();
         identity.user = Some(user);
     }
 

@@ -102,6 +102,7 @@ const SECTIONS: &[Section] = &[
     section("Cluster", true, server::cluster),
     section("Keyspace", true, data::keyspace),
     section("Keysizes", true, data::keysizes),
+    section("Hotkeys", false, server::hot_keys),
     section("TLS", false, access::tls),
     section("Users", false, access::users),
     section("Debug", false, counts::debug),

@@ -95,18 +95,24 @@ fn age(seconds: i64) -> String {
 
 /// The samples as columns of characters, with the age of each below it.
 fn draw(name: &str, event: &LatencyEvent, now_s: i64) -> String {
-    let from = event.samples.len().saturating_sub(COLUMNS);
-    let samples: Vec<LatencySample> = event.samples.iter().skip(from).copied().collect();
+    let samples: Vec<LatencySample> = event.samples.iter().copied().collect();
     let low = samples.iter().map(|sample| sample.millis).min().unwrap_or(0);
     let high = samples.iter().map(|sample| sample.millis).max().unwrap_or(0);
     let mut out = format!("{name} - high {high} ms, low {low} ms (all time high {} ms)\n", event.millis_max);
     out.push_str(&"-".repeat(COLUMNS));
-    out.push('\n');
+    for samples in samples.chunks(COLUMNS) {
+        out.push('\n');
+        draw_columns(samples, (low, high), now_s, &mut out);
+    }
+    out
+}
+
+fn draw_columns(samples: &[LatencySample], (low, high): (u64, u64), now_s: i64, out: &mut String) {
     let top = ROWS as u64 * 3 - 1;
     let height =
         |sample: &LatencySample| (sample.millis - low).saturating_mul(top).checked_div(high - low).unwrap_or(0);
     for row in (0..ROWS as u64).rev() {
-        for sample in &samples {
+        for sample in samples {
             let height = height(sample);
             out.push(if height / 3 == row {
                 ['_', 'o', '#'][(height % 3) as usize]
@@ -124,7 +130,6 @@ fn draw(name: &str, event: &LatencyEvent, now_s: i64) -> String {
         out.extend(ages.iter().map(|age| age.chars().nth(line).unwrap_or(' ')));
         out.push('\n');
     }
-    out
 }
 
 /// LATENCY DOCTOR.
@@ -164,6 +169,12 @@ fn explain(monitor: &LatencyMonitor, is_on: bool, now_s: i64) -> String {
     }
     if monitor.events.keys().any(|name| name.starts_with("aof")) {
         out.push_str("- The disk of the append-only file is slow: check appendfsync and other writers to that disk.\n");
+    }
+    if monitor.events.contains_key("expire-cycle") {
+        out.push_str("- Many keys expire together: spread their times to live, or lower active-expire-effort.\n");
+    }
+    if monitor.events.keys().any(|name| name.starts_with("eviction")) {
+        out.push_str("- Writes wait for eviction: raise maxmemory, or lower maxmemory-samples.\n");
     }
     out
 }
@@ -234,6 +245,8 @@ mod tests {
         assert_eq!(lines[0], "command - high 40 ms, low 10 ms (all time high 40 ms)");
         assert_eq!(lines[2..7], [" #", " |", " |", "_|", ""]);
         assert_eq!(lines[7..], ["11", "m0", " s"]);
+        (200..300).for_each(|second| event.add(second, 40));
+        assert_eq!(draw("command", &event, 300).matches('#').count(), 101, "a second block holds the rest");
     }
 
     #[test]

@@ -16,6 +16,7 @@ pub mod connection;
 pub mod debug;
 pub mod durability;
 pub mod function;
+pub mod hotkeys;
 pub mod import;
 pub mod info;
 pub mod latency;

@@ -28,7 +28,7 @@ pub(super) fn encoded_bytes(args: &Args<'_>) -> usize {
 }
 
 impl Client {
-    /// A command has run: counters, COMMANDLOG, MONITOR.
+    /// A command has run: counters, COMMANDLOG, MONITOR, HOTKEYS.
     #[inline(always)]
     pub(crate) fn called(&mut self, command: Command, args: &Args<'_>, sizes: Sizes, nanos: u64, succeeded: bool) {
         let (stats, config, micros) = (&self.node.stats, &self.live.config, nanos / 1000);
@@ -53,6 +53,9 @@ impl Client {
         if self.node.observers.monitors.has_any() && !flags.intersects(CommandFlags::ADMIN | CommandFlags::SKIP_MONITOR)
         {
             self.show_to_monitors(command, args);
+        }
+        if self.session.identity.is_metered {
+            self.note_hot_keys(command, args, sizes.reply, nanos);
         }
     }
 

@@ -28,7 +28,7 @@ bitflags::bitflags! {
         const ROLE = 1 << 10;
         /// The user lacks some permission.
         const RESTRICTED = 1 << 20;
-        /// The user has limits, or the node keeps an audit trail.
+        /// The user has limits, the node keeps an audit trail, or HOTKEYS is tracking.
         const METERED = 1 << 21;
     }
 }

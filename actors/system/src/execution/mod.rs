@@ -21,6 +21,7 @@ mod accounting;
 mod blocking;
 mod commit;
 mod execute;
+mod hot_keys;
 mod permission;
 mod plain;
 mod prefetch;

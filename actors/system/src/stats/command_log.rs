@@ -8,11 +8,6 @@ use simurgh_protocol::{Args, CommandError, Reply};
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// How many words of a command are kept.
-const WORDS_MAX: usize = 32;
-/// How many bytes of a word are kept.
-const WORD_BYTES_MAX: usize = 128;
-
 /// The reason for logging a command.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum CommandLogKind {
@@ -91,22 +86,23 @@ impl CommandLogs {
 }
 
 /// A command's words, truncated in length and number, with a note of the omitted amount.
-fn kept_words(command: Command, args: &Args<'_>) -> Vec<Vec<u8>> {
+fn kept_words(command: Command, args: &Args<'_>, config: &Config) -> Vec<Vec<u8>> {
     let count = args.len();
-    let kept = if count > WORDS_MAX { WORDS_MAX - 1 } else { count };
-    let mut words: Vec<Vec<u8>> = (0..kept).map(|index| kept_word(shown(command, args, index))).collect();
+    let kept = if count > config.slowlog_words_max { config.slowlog_words_max - 1 } else { count };
+    let mut words: Vec<Vec<u8>> =
+        (0..kept).map(|index| kept_word(shown(command, args, index), config.slowlog_word_bytes_max)).collect();
     if kept < count {
         words.push(format!("... ({} more arguments)", count - kept).into_bytes());
     }
     words
 }
 
-fn kept_word(word: &[u8]) -> Vec<u8> {
-    if word.len() <= WORD_BYTES_MAX {
+fn kept_word(word: &[u8], bytes_max: usize) -> Vec<u8> {
+    if word.len() <= bytes_max {
         return word.to_vec();
     }
-    let mut kept = word[..WORD_BYTES_MAX].to_vec();
-    kept.extend_from_slice(format!("... ({} more bytes)", word.len() - WORD_BYTES_MAX).as_bytes());
+    let mut kept = word[..bytes_max].to_vec();
+    kept.extend_from_slice(format!("... ({} more bytes)", word.len() - bytes_max).as_bytes());
     kept
 }
 
@@ -121,7 +117,7 @@ impl CommandLogs {
         (kind, amount): (CommandLogKind, u64),
     ) {
         if command != Command::EXEC {
-            let (time_s, words) = (time::wall_ms() / 1000, kept_words(command, args));
+            let (time_s, words) = (time::wall_ms() / 1000, kept_words(command, args, config));
             self.lock(kind).add(LoggedCommand { id: 0, time_s, amount, words, address, name }, kind.len_max(config));
         }
     }
@@ -160,8 +156,8 @@ mod tests {
 
     #[test]
     fn long_words_are_cut() {
-        assert_eq!(kept_word(&[b'x'; 128]).len(), 128);
-        let cut = kept_word(&[b'x'; 200]);
+        assert_eq!(kept_word(&[b'x'; 128], 128).len(), 128);
+        let cut = kept_word(&[b'x'; 200], 128);
         assert_eq!(&cut[127..], b"x... (72 more bytes)");
     }
 }

@@ -4,6 +4,8 @@ pub mod allocator;
 pub mod command_log;
 pub mod commands;
 pub mod durations;
+pub mod heavy_keys;
+pub mod hot_keys;
 pub mod latency;
 pub mod redaction;
 pub mod samples;
@@ -12,6 +14,7 @@ pub mod traces;
 use crate::stats::command_log::CommandLogs;
 use crate::stats::commands::{CommandStats, thread_number};
 use crate::stats::durations::DurationHistogram;
+use crate::stats::hot_keys::HotKeys;
 use crate::stats::latency::LatencyMonitor;
 use crate::stats::samples::Samples;
 use crate::stats::traces::TraceStats;
@@ -95,6 +98,7 @@ pub struct Stats {
     pub commands: CommandStats,
     pub command_logs: CommandLogs,
     pub samples: Samples,
+    pub(crate) hot_keys: HotKeys,
     pub(crate) traces: TraceStats,
     pub aof_writes: DurationHistogram,
     pub aof_syncs: DurationHistogram,

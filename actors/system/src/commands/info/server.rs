@@ -1,4 +1,4 @@
-//! INFO server, clients, cpu, cluster.
+//! INFO server, clients, cpu, hotkeys, cluster.
 
 use super::{InfoSource, Lines};
 use simurgh_kernel::{process, time};
@@ -97,6 +97,13 @@ pub(super) fn cpu(source: &mut InfoSource<'_>, lines: &mut Lines) {
         for (index, other) in others.iter().enumerate() {
             lines.field(&format!("used_active_time_io_thread_{}", index + 1), format_args!("{:.6}", seconds(other)));
         }
+    }
+}
+
+pub(super) fn hot_keys(source: &mut InfoSource<'_>, lines: &mut Lines) {
+    if let Some(session) = source.node.stats.hot_keys.latest() {
+        lines.field("hotkeys-tracking-active", u8::from(session.is_running(&source.node.configuration)));
+        lines.field("hotkeys-cmd-cpu-time", session.overhead_ns.get() / 1_000_000);
     }
 }
 
