@@ -1,0 +1,100 @@
+# Alert rules for Prometheus. They expect the scrape job to be named "simurgh".
+groups:
+  - name: simurgh
+    rules:
+      - alert: SimurghDown
+        expr: up{job="simurgh"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot be scraped"
+          description: Check the process, and the target's error in Prometheus.
+
+      - alert: SimurghRefusesWrites
+        expr: simurgh_ready{job="simurgh", check=~"aof|snapshot"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes"
+          description: The log names the file and the cause. Free disk space or repair the disk.
+
+      - alert: SimurghPrimaryLinkDown
+        expr: redis_master_link_up{job="simurgh"} == 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has no link to its primary"
+          description: Check the primary, the network and masterauth.
+
+      - alert: SimurghReplicaLags
+        expr: redis_connected_slave_lag_seconds{job="simurgh"} > 10
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a replica that does not acknowledge"
+          description: Check that replica's load, disk and network.
+
+      - alert: SimurghRewriteFails
+        expr: redis_aof_last_bgrewrite_status{job="simurgh"} == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot rewrite its append-only file"
+          description: The file keeps growing. The log names the cause.
+
+      - alert: SimurghSlowDisk
+        expr: rate(simurgh_aof_sync_seconds_sum{job="simurgh"}[5m]) / rate(simurgh_aof_sync_seconds_count{job="simurgh"}[5m]) > 0.5
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} needs over half a second for a sync"
+          description: Look for other writers to the disk.
+
+      - alert: SimurghMemoryNearLimit
+        expr: redis_memory_used_bytes{job="simurgh"} / (redis_memory_max_bytes{job="simurgh"} > 0)
+          * on (job, instance) redis_instance_info{job="simurgh", maxmemory_policy="noeviction"} > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} will soon refuse writes for lack of memory"
+          description: Raise maxmemory, delete keys or set maxmemory-policy.
+
+      - alert: SimurghClientsNearLimit
+        expr: redis_connected_clients{job="simurgh"} / redis_config_maxclients{job="simurgh"} > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} will soon refuse connections"
+          description: Look for a leak with CLIENT LIST, or raise maxclients.
+
+      - alert: SimurghCoreSaturated
+        expr: rate(simurgh_core_busy_seconds_total{job="simurgh"}[5m]) > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a saturated core"
+          description: Find the cause with SLOWLOG and HOTKEYS, or add threads.
+
+      - alert: SimurghShardStuck
+        expr: simurgh_scrape_complete{job="simurgh"} == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has a shard that stays busy"
+          description: A script may not be ending. Use SCRIPT KILL or FUNCTION KILL.
+
+      - alert: SimurghWrongPasswords
+        expr: rate(redis_acl_access_denied_auth_total{job="simurgh"}[5m]) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} gets many wrong passwords"
+          description: ACL LOG shows the users and addresses.
+
+      - alert: SimurghCertificateExpires
+        expr: simurgh_tls_certificate_expiry_timestamp_seconds{job="simurgh"} - time() < 1209600
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has a certificate that expires within 14 days"
+          description: Replace the certificate's files.

@@ -1,0 +1,32 @@
+"""Fixtures of the monitoring tests. Run with: .oracles/venv/bin/pytest tests/monitoring"""
+import subprocess
+
+import pytest
+from nodes import ENVIRONMENT, OURS, Node
+
+
+@pytest.fixture
+def spawn(tmp_path):
+    """Starts a program in a folder of its own, and ends it after the test."""
+    processes = []
+
+    def spawn_process(*command):
+        folder = tmp_path / str(len(processes))
+        folder.mkdir()
+        with (folder / "output").open("w") as output:
+            # SIGXFSZ stays ignored, so a limit on the size of files acts like a full disk.
+            process = subprocess.Popen(command, cwd=folder, stdout=output, stderr=output, env=ENVIRONMENT, restore_signals=False)
+        process.folder, process.output = folder, (folder / "output").read_text
+        processes.append(process)
+        return process
+
+    yield spawn_process
+    for process in processes:
+        process.kill()
+        process.wait()
+        print(process.output()[-4000:])
+
+
+@pytest.fixture
+def start(spawn):
+    return lambda options="", program=OURS, **more: Node(spawn, program, options, **more)

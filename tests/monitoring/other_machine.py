@@ -1,0 +1,23 @@
+"""Runs in an empty network namespace, and gives its loopback device an address that the server takes for another machine's."""
+import fcntl
+import socket
+import struct
+import subprocess
+
+import redis
+from nodes import ENVIRONMENT, OURS, get, wait_for
+
+SET_FLAGS, SET_ADDRESS, UP, OTHER = 0x8914, 0x8916, 1, "192.0.2.1"
+
+assert not open("/proc/net/route").readlines()[1:], "run this under unshare --net"
+fcntl.ioctl(socket.socket(), SET_FLAGS, struct.pack("16sH22x", b"lo", UP))
+fcntl.ioctl(socket.socket(), SET_ADDRESS, struct.pack("16sH2x4s16x", b"lo:1", socket.AF_INET, socket.inet_aton(OTHER)))
+server = subprocess.Popen([OURS, "--port", "6379", "--http-port", "9121", "--http-bind", "*"], env=ENVIRONMENT)
+try:
+    wait_for(lambda: get(9121, "/readyz", host=OTHER).status == 200)
+    assert get(9121, "/metrics").status == 200
+    assert "protected mode" in get(9121, "/metrics", host=OTHER).text
+    redis.Redis("127.0.0.1", 6379).config_set("requirepass", "secret")
+    assert get(9121, "/metrics", host=OTHER, user=":secret").status == 200
+finally:
+    server.kill()
