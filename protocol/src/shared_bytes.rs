@@ -26,6 +26,13 @@ impl SharedBytes {
         self.range.start += count;
     }
 
+    /// A part of the bytes, in the same buffer.
+    #[must_use]
+    pub fn slice(&self, part: Range<usize>) -> Self {
+        assert!(part.start <= part.end && part.end <= self.range.len(), "the part lies in the range");
+        Self { buffer: self.buffer.clone(), range: self.range.start + part.start..self.range.start + part.end }
+    }
+
     /// The bytes, to be changed.
     pub fn make_mut(&mut self) -> &mut [u8] {
         &mut Arc::make_mut(&mut self.buffer)[self.range.clone()]
@@ -33,11 +40,20 @@ impl SharedBytes {
 
     /// Appends `count` zeros. `round_up` chooses the capacity for a size.
     pub fn grow(&mut self, count: usize, round_up: fn(usize) -> usize) {
+        if count == 0 {
+            return;
+        }
         let buffer = Arc::make_mut(&mut self.buffer);
         buffer.truncate(self.range.end);
         self.range.end += count;
         buffer.reserve_exact(round_up(self.range.end) - buffer.len());
         buffer.resize(self.range.end, 0);
+    }
+}
+
+impl From<Vec<u8>> for SharedBytes {
+    fn from(bytes: Vec<u8>) -> Self {
+        Self { range: 0..bytes.len(), buffer: Arc::new(bytes) }
     }
 }
 
@@ -69,17 +85,20 @@ impl RequestBuffer {
         length >= SHARED_BYTES_MIN && length >= buffer_bytes - buffer_bytes / 16
     }
 
+    /// The buffer, if `bytes` are nearly all of it.
+    #[must_use]
+    pub fn filled_by(&self, bytes: &[u8]) -> Option<Arc<Vec<u8>>> {
+        self.0.upgrade().filter(|buffer| {
+            buffer.as_ptr_range().contains(&bytes.as_ptr()) && Self::is_worth_keeping(bytes.len(), buffer.capacity())
+        })
+    }
+
     /// Shares `bytes` if they are nearly all of this buffer, and copies them otherwise.
     #[must_use]
     pub fn share_or_copy(&self, bytes: &[u8]) -> SharedBytes {
-        if let Some(buffer) = self.0.upgrade()
-            && buffer.as_ptr_range().contains(&bytes.as_ptr())
-            && Self::is_worth_keeping(bytes.len(), buffer.capacity())
-        {
-            let start = bytes.as_ptr().addr() - buffer.as_ptr().addr();
-            return SharedBytes { buffer, range: start..start + bytes.len() };
-        }
-        SharedBytes { buffer: Arc::new(bytes.to_vec()), range: 0..bytes.len() }
+        let Some(buffer) = self.filled_by(bytes) else { return bytes.to_vec().into() };
+        let start = bytes.as_ptr().addr() - buffer.as_ptr().addr();
+        SharedBytes { buffer, range: start..start + bytes.len() }
     }
 }
 

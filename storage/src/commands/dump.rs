@@ -20,13 +20,14 @@ const IDLE_SECONDS_MAX: i64 = (1 << 24) - 2;
 /// `DUMP key`: the payload, or null.
 pub fn dump(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
-    let mut payload = Vec::new();
     let Some(entry) = cx.read(&key) else {
         cx.reply.null();
         return Ok(());
     };
+    // A payload is rarely larger than the value in memory, so it is not moved while it grows.
+    let mut payload = Vec::with_capacity(entry.memory());
     write_payload(&mut payload, entry);
-    cx.reply.bulk(&payload);
+    cx.reply_owned(payload);
     Ok(())
 }
 

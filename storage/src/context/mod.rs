@@ -17,6 +17,7 @@
 mod block;
 mod changes;
 mod find;
+mod large_reply;
 mod notify;
 
 use crate::keyspace::database::{Database, Discarded};

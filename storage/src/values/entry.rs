@@ -96,6 +96,15 @@ fn layout(size: usize) -> Layout {
     Layout::from_size_align(size_class(size), 4).expect("lengths are below 2^31 each")
 }
 
+/// Copies `bytes` and pads them with zeros to `length`. The copy can grow within its size class without moving.
+#[cold]
+fn padded_copy(bytes: &[u8], length: usize) -> SharedBytes {
+    let mut copy = Vec::with_capacity(size_class(length));
+    copy.extend_from_slice(bytes);
+    copy.resize(length, 0);
+    copy.into()
+}
+
 impl Entry {
     /// A new entry. Key and value must be at most [`LENGTH_MAX`] bytes long, which the parser's limits see to.
     #[must_use]
@@ -187,9 +196,7 @@ impl Entry {
     pub fn copy_of(source: EntryRef<'_>, key: &[u8], access: u32) -> Self {
         if let Some(bytes) = source.shared() {
             // Copied now, so that `maxmemory` sees the growth at this command and not at a later write.
-            let mut copy = bytes.clone();
-            copy.make_mut();
-            return Self::of_shared(key, copy, source.expires_at(), access);
+            return Self::of_shared(key, padded_copy(bytes, bytes.len()), source.expires_at(), access);
         }
         match (source.collection(), source.string()) {
             (Some(collection), _) => Self::of_collection(key, (*collection).clone(), source.expires_at(), access),
@@ -400,6 +407,10 @@ impl Entry {
         let (old, expires_at) = (self.view().value_length(), self.view().expires_at());
         assert!(matches!(self.view().encoding(), Encoding::Raw | Encoding::Embstr), "only bytes grow");
         let added = length.checked_sub(old).expect("a value does not shrink by growing");
+        if length >= SHARED_BYTES_MIN {
+            let grown = padded_copy(self.value_bytes_mut(), length);
+            return self.put_shared(grown, expires_at);
+        }
         let (size, key_length) = (self.view().size(), self.view().key_length());
         // SAFETY: allocation and header both grow by `added` bytes, which are zeroed; the expiry is written again behind them.
         unsafe {

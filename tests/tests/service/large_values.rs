@@ -15,12 +15,24 @@ fn pipelines_with_large_strings_answer_as_on_redis_and_survive_a_crash() {
     let options = ["--appendonly", "yes", "--appendfsync", "always"];
     let (mut ours, redis) = (start(&options), start_program("redis-8.2", &[]));
     let rest = "GET k;GET k;SETRANGE k 5 changed;GET k;APPEND k more;GET k;OBJECT ENCODING k;INCR k;LLEN k;RENAME k r;PERSIST r;\
-                COPY r c REPLACE;SETBIT r 7 1;MGET r c;MULTI;GET r;SET r 12345678;EXEC;GET r;GET c;STRLEN c";
+                COPY r c REPLACE;SETBIT r 7 1;MGET r c;MULTI;GET r;SET r 12345678;EXEC;GET r;GET c;STRLEN c;\
+                GETRANGE c 3 -2;GETRANGE c 3 9;GETEX c;SET c x NX GET;MGET c none r c;SETEX g 999 12;SETRANGE g 131069 ab;\
+                APPEND g c;GET g;SETBIT g 9000000 1;PERSIST g;GETSET g 1;COPY c g REPLACE;GETDEL g";
     let rest: Vec<Vec<&str>> = rest.split(';').map(|request| request.split(' ').collect()).collect();
     for length in [(128 << 10) - 1, 128 << 10, 3_000_000] {
         let value = numbered(length);
         let (first, second) = (["SET", "k", &value[1..]], ["SET", "k", &value, "EX", "1000"]);
         let mut requests = vec![&["PING"][..], &first, &second, &["EVAL", "return redis.call('GET', 'k')", "0"]];
+        let queued = ["SET", "queued", &value[2..], "GET"];
+        requests.extend([
+            &["MULTI"][..],
+            &["INCR", "n"],
+            &queued,
+            &["GET", "queued"],
+            &["APPEND", "queued", "!"],
+            &queued,
+        ]);
+        requests.extend([&["LLEN", "queued"][..], &["EXEC"]]);
         requests.extend(rest.iter().map(Vec::as_slice));
         let mut clients = [connect(&ours), connect(&redis)];
         for client in &mut clients {
@@ -33,7 +45,7 @@ fn pipelines_with_large_strings_answer_as_on_redis_and_survive_a_crash() {
     }
     ours.kill();
     ours.launch().unwrap();
-    assert!(ask(&mut connect(&ours), "GET c") == ask(&mut connect(&redis), "GET c"));
+    assert!(ask(&mut connect(&ours), "MGET c queued") == ask(&mut connect(&redis), "MGET c queued"));
 }
 
 #[test]
@@ -50,6 +62,19 @@ fn slow_readers_share_one_copy_and_get_the_value_as_it_was() {
     ask_ok(&mut writer, "DEL k");
     assert!(readers.iter_mut().all(|reader| read(reader) == value));
     wait_until("the value is freed", || info_number(&mut writer, "used_memory") < empty + (16 << 20));
+}
+
+#[test]
+fn transactions_and_other_reading_commands_share_a_string_that_has_grown() {
+    let server = start(&["--appendonly", "no"]);
+    let (mut writer, mut reader) = (connect(&server), connect(&server));
+    ask_ok(&mut writer, "SETRANGE k 32000000 x");
+    let before = info_number(&mut writer, "used_memory");
+    for request in ["MULTI", "GET k", "MGET k", "GETEX k", "GETRANGE k 1 -1", "SET k x NX GET", "EXEC"] {
+        send(&mut reader, request);
+    }
+    wait_for_info(&mut writer, "keyspace_hits", "5");
+    assert!(info_number(&mut writer, "used_memory") < before + (16 << 20));
 }
 
 #[test]

@@ -3,9 +3,11 @@
 use crate::client::Client;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits};
 use simurgh_protocol::resp::Range;
+use simurgh_protocol::shared_bytes::{RequestBuffer, SHARED_BYTES_MIN};
 use simurgh_protocol::{Args, ShardSet};
 use simurgh_storage::{Shards, WatchFlag};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 /// The commands queued since MULTI.
 #[derive(Debug, Default)]
@@ -13,6 +15,8 @@ pub struct Transaction {
     buffer: Vec<u8>,
     ranges: Vec<Range>,
     commands: Vec<Queued>,
+    /// The bytes of the read buffers that large commands have kept.
+    kept_bytes: usize,
     shards: ShardSet,
     may_write: bool,
     writes: bool,
@@ -23,9 +27,11 @@ pub struct Transaction {
     has_script: bool,
 }
 
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct Queued {
     command: Command,
+    /// The read buffer that a large argument fills. The words stay there, so that it can become the stored value.
+    kept: Option<Arc<Vec<u8>>>,
     /// Where its words begin in the buffer. Its ranges count from here: a request fits 32 bits, a transaction need not.
     base: usize,
     first: usize,
@@ -34,16 +40,32 @@ struct Queued {
 
 impl Transaction {
     /// Queues a command.
-    pub(crate) fn push(&mut self, command: Command, args: &Args<'_>, shards: ShardSet, may_write: bool) {
+    pub(crate) fn push(
+        &mut self,
+        command: Command,
+        args: &Args<'_>,
+        request: &RequestBuffer,
+        shards: ShardSet,
+        may_write: bool,
+    ) {
         if self.is_aborted {
             return;
         }
-        let base = self.buffer.len();
-        self.commands.push(Queued { command, base, first: self.ranges.len(), count: args.len() });
+        let (base, first) = (self.buffer.len(), self.ranges.len());
+        let kept = args.from(1).filter(|word| word.len() >= SHARED_BYTES_MIN).find_map(|word| request.filled_by(word));
+        // Ranges have 32 bits.
+        let kept = kept.filter(|kept| u32::try_from(kept.len()).is_ok());
         for word in args.from(0) {
-            self.ranges.push(Range { start: (self.buffer.len() - base) as u32, length: word.len() as u32 });
-            self.buffer.extend_from_slice(word);
+            let start = if let Some(kept) = &kept {
+                word.as_ptr().addr() - kept.as_ptr().addr()
+            } else {
+                self.buffer.extend_from_slice(word);
+                self.buffer.len() - word.len() - base
+            };
+            self.ranges.push(Range { start: start as u32, length: word.len() as u32 });
         }
+        self.kept_bytes += kept.as_ref().map_or(0, |kept| kept.capacity());
+        self.commands.push(Queued { command, kept, base, first, count: args.len() });
         self.shards |= shards;
         self.may_write = may_write;
         self.has_script |= command.has(CommandTraits::RUNS_SCRIPT);
@@ -55,8 +77,14 @@ impl Transaction {
         self.commands.iter().map(|queued| (queued.command, self.args(queued)))
     }
 
-    fn args(&self, queued: &Queued) -> Args<'_> {
-        Args::new(&self.buffer[queued.base..], &self.ranges[queued.first..queued.first + queued.count])
+    /// The read buffer that the command at `index` has kept.
+    pub(crate) fn request_buffer(&self, index: usize) -> RequestBuffer {
+        self.commands[index].kept.as_ref().map(RequestBuffer::of).unwrap_or_default()
+    }
+
+    fn args<'a>(&'a self, queued: &'a Queued) -> Args<'a> {
+        let buffer = queued.kept.as_deref().map_or(&self.buffer[queued.base..], Vec::as_slice);
+        Args::new(buffer, &self.ranges[queued.first..queued.first + queued.count])
     }
 
     /// A request was refused: EXEC will do nothing.
@@ -94,7 +122,7 @@ impl Transaction {
     #[must_use]
     pub fn memory(&self) -> usize {
         let queued = self.commands.capacity() * size_of::<Queued>();
-        self.buffer.capacity() + self.ranges.capacity() * size_of::<Range>() + queued
+        self.buffer.capacity() + self.ranges.capacity() * size_of::<Range>() + queued + self.kept_bytes
     }
 
     /// Whether one of the queued commands may need more memory.
@@ -179,7 +207,9 @@ mod tests {
         let mut transaction = Transaction { buffer: vec![0; (1 << 32) + 100], ..Transaction::default() };
         transaction.buffer.truncate((1 << 32) - 4);
         for line in ["SET a 1", "SET b 2"] {
-            with_words(line, |args| transaction.push(Command::Data(DataCommand::Set), args, ShardSet::one(0), true));
+            with_words(line, |args| {
+                transaction.push(Command::Data(DataCommand::Set), args, RequestBuffer::NONE, ShardSet::one(0), true)
+            });
             let words: Vec<_> = transaction.args(transaction.commands.last().unwrap()).from(0).collect();
             assert_eq!(words.join(&b' '), line.as_bytes());
         }

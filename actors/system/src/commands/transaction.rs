@@ -91,7 +91,9 @@ pub fn exec(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> R
     client.reply.array(transaction.len());
     client.batch.executing = Some(transaction.len());
     client.effects.begin_transaction();
-    for (command, args) in transaction.commands() {
+    let request = std::mem::take(&mut client.effects.request);
+    for (index, (command, args)) in transaction.commands().enumerate() {
+        client.effects.request = transaction.request_buffer(index);
         match client.admit(Origin::Transaction, command, &args) {
             Ok(()) => client.execute(command, &args, None, None, shards),
             Err(error) => {
@@ -100,6 +102,9 @@ pub fn exec(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> R
             }
         }
     }
+    client.effects.request = request;
+    // The size of the whole reply includes the strings that its commands have attached.
+    client.effects.has_unusual_reply = client.reply.attached_bytes() > 0;
     client.effects.end_transaction();
     client.batch.executing = None;
     Ok(())

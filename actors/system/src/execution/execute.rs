@@ -67,7 +67,8 @@ impl Client {
         // Within a transaction, a script or a walk could neither wait for more shards nor begin again.
         let needs_all = command.spec().traits.intersects(CommandTraits::RUNS_SCRIPT | CommandTraits::WALKS_KEYSPACE);
         let shards = if needs_all { node.store.shards.all() } else { placement.shards() };
-        transaction.push(command, args, shards, transaction.may_write() || may_write(&node.scripting, command, args));
+        let may_write = transaction.may_write() || may_write(&node.scripting, command, args);
+        transaction.push(command, args, &self.effects.request, shards, may_write);
         if !transaction.writes() && declares_writes(&node.scripting, command, args) {
             transaction.note_write();
         }

@@ -3,9 +3,8 @@
 use super::{reply_value, reply_value_or_null};
 use crate::context::Context;
 use crate::values::string::StringValue;
-use simurgh_protocol::command::Origin;
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::shared_bytes::SharedBytes;
+use simurgh_protocol::shared_bytes::RequestBuffer;
 use simurgh_protocol::{Args, CommandError};
 
 /// `GET key`: the value, or null.
@@ -16,7 +15,7 @@ pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
         (Some(entry), _) if entry.is_indirect() => {
             std::hint::cold_path();
             let bytes = entry.shared().ok_or(CommandError::WrongType)?.clone();
-            reply_shared(cx, bytes);
+            cx.reply_shared(bytes);
         }
         (Some(entry), reply) => match entry.string()? {
             StringValue::Bytes(bytes) => reply.bulk_inline(bytes),
@@ -27,24 +26,16 @@ pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     Ok(())
 }
 
-/// Replies with a large string. It is copied unless a client asks directly: scripts read their replies, and EXEC checks the
-/// size of its own.
-#[cold]
-fn reply_shared(cx: &mut Context<'_>, bytes: SharedBytes) {
-    if cx.origin != Origin::Client {
-        return cx.reply.bulk(&bytes);
-    }
-    cx.reply.bulk_shared(bytes);
-    cx.effects.has_unusual_reply = true;
-}
-
 /// `MGET key [key ...]`: the values, each of them or null.
 pub fn mget(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     cx.reply.array(args.len() - 1);
     for bytes in args.from(1) {
         let key = cx.key(bytes);
         let (entry, reply) = cx.lookup(&key);
-        reply_value_or_null(reply, entry.and_then(|entry| entry.string().ok()));
+        match entry.and_then(|entry| entry.shared()).cloned() {
+            Some(bytes) => cx.reply_shared(bytes),
+            None => reply_value_or_null(reply, entry.and_then(|entry| entry.string().ok())),
+        }
     }
     Ok(())
 }
@@ -63,6 +54,15 @@ pub fn getrange(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
     let end = parse_i64(args.at(3)).ok_or(CommandError::NotAnInteger)?;
     let key = cx.first_key(args);
     let (entry, reply) = cx.lookup(&key);
+    if let Some(bytes) = entry.and_then(|entry| entry.shared())
+        && let part = range(bytes.len(), start, end)
+        // A small part would keep a large buffer alive, and make the next change copy all of it.
+        && RequestBuffer::is_worth_keeping(part.len(), bytes.len())
+    {
+        let part = bytes.slice(part);
+        cx.reply_shared(part);
+        return Ok(());
+    }
     match entry {
         Some(entry) => entry.string()?.with_text(|text| reply.bulk(&text[range(text.len(), start, end)])),
         None => reply.bulk(b""),

@@ -100,7 +100,10 @@ fn answer(cx: &mut Context<'_>, key: &Key<'_>, options: &SetOptions<'_>) -> Resu
         let (entry, reply) = cx.lookup(key);
         let value = entry.map(|entry| entry.string()).transpose()?;
         let holds = options.condition.holds(value)?;
-        reply_value_or_null(reply, value);
+        match entry.and_then(|entry| entry.shared()).cloned() {
+            Some(bytes) => cx.reply_shared(bytes),
+            None => reply_value_or_null(reply, value),
+        }
         return Ok(holds);
     }
     let condition = options.condition;

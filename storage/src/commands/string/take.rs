@@ -13,6 +13,10 @@ use simurgh_protocol::{Args, CommandError};
 /// Answers the value or null; whether the key is there.
 fn answer(cx: &mut Context<'_>, key: &Key<'_>) -> Result<bool, CommandError> {
     let (entry, reply) = cx.lookup(key);
+    if let Some(bytes) = entry.and_then(|entry| entry.shared()).cloned() {
+        cx.reply_shared(bytes);
+        return Ok(true);
+    }
     match entry {
         Some(entry) => reply_value(reply, entry.string()?),
         None => reply.null(),
