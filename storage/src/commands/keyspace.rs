@@ -136,13 +136,18 @@ pub fn swapdb(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     };
     let (first, second) = (in_range(first)?, in_range(second)?);
     if first != second {
-        drop_expired_watched(cx, first, second);
-        drop_expired_watched(cx, second, first);
+        let is_observed = (0..cx.layout.shards).any(|index| cx.shards.shard(index).is_observed());
+        if is_observed {
+            drop_expired_watched(cx, first, second);
+            drop_expired_watched(cx, second, first);
+        }
         for index in 0..cx.layout.shards {
             let shard = cx.shards.shard(index);
             shard.swap_databases(first, second);
-            cx.effects.ready.extend(shard.awaited_now(first));
-            cx.effects.ready.extend(shard.awaited_now(second));
+            if is_observed {
+                cx.effects.ready.extend(shard.awaited_now(first));
+                cx.effects.ready.extend(shard.awaited_now(second));
+            }
         }
     }
     cx.effects.change();

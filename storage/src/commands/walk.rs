@@ -103,24 +103,18 @@ impl KeysWalk {
     }
 
     fn step(&mut self, cx: &mut Context<'_>, limit: u64) -> WalkProgress {
-        let (mut seen, clock) = (0, cx.expiry_clock());
+        let clock = cx.expiry_clock();
         let database = cx.shards.shard(cx.layout.shard_of_slot(self.slot)).database(cx.database);
         // A slot is taken whole, and so no key twice.
-        while let Some(slot) = database.next_occupied(self.slot) {
-            database.for_each_in(slot, |entry| {
-                seen += 1;
-                let is_live = entry.expires_at().is_none_or(|at| at > clock);
-                if is_live && self.pattern.matches(entry.key()) {
-                    self.found.bulk(entry.key());
-                    self.count += 1;
-                }
-            });
-            self.slot = slot + 1;
-            if seen >= limit && self.slot < database.slots().end {
-                return WalkProgress::Paused;
+        self.slot = database.for_each_from(self.slot, limit as usize, |entry| {
+            if self.pattern.matches(entry.key()) && entry.expires_at().is_none_or(|at| at > clock) {
+                self.found.bulk(entry.key());
+                self.count += 1;
             }
+        });
+        if self.slot < database.slots().end {
+            return WalkProgress::Paused;
         }
-        self.slot = database.slots().end;
         if self.slot >= SLOTS { WalkProgress::Done } else { WalkProgress::NextShard }
     }
 

@@ -25,6 +25,9 @@ const SPARSE_KEYS_MAX: usize = 128;
 /// The bytes of an expiry in the index: two words, and the share of a B-tree's slack.
 const INDEX_BYTES: usize = 24;
 
+/// A walk prefetches this many entries before it reads them, so that their cache misses overlap.
+const WALK_BATCH: usize = 64;
+
 /// Where an entry is, until something changes.
 pub(crate) struct EntryPosition {
     pub slot: usize,
@@ -330,19 +333,28 @@ impl Database {
     }
 
     /// Every entry.
-    pub fn for_each(&self, mut with: impl FnMut(EntryRef<'_>)) {
-        for (slot, table) in self.tables.range(0..self.slots.len()).filter(|(_, table)| table.len() > 0) {
-            self.tables.prefetch_after(slot);
-            table.for_each(&mut with);
-        }
+    pub fn for_each(&self, with: impl FnMut(EntryRef<'_>)) {
+        self.for_each_from(self.slots.start, usize::MAX, with);
     }
 
-    /// Every entry of a slot that the shard owns.
-    pub fn for_each_in(&self, slot: usize, with: impl FnMut(EntryRef<'_>)) {
-        if let Some(table) = self.tables.get(slot - self.slots.start) {
-            self.tables.prefetch_after(slot - self.slots.start);
-            table.for_each(with);
+    /// The entries of whole slots from `first` on, until at least `limit` were seen. Returns the next slot.
+    pub fn for_each_from(&self, first: usize, mut limit: usize, mut with: impl FnMut(EntryRef<'_>)) -> usize {
+        let (mut batch, mut next) = (Vec::with_capacity(self.len.min(2 * WALK_BATCH)), self.slots.end);
+        let tables = self.tables.range(first - self.slots.start..self.slots.len());
+        for (slot, table) in tables.filter(|(_, table)| table.len() > 0) {
+            self.tables.prefetch_after(slot);
+            table.gather(&mut batch);
+            if batch.len() >= WALK_BATCH {
+                batch.drain(..).for_each(&mut with);
+            }
+            limit = limit.saturating_sub(table.len());
+            if limit == 0 {
+                next = self.slots.start + slot + 1;
+                break;
+            }
         }
+        batch.into_iter().for_each(with);
+        next
     }
 
     /// One step of a scan of `slot` (which the shard owns): the next position in it, 0 at its end.

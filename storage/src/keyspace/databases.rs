@@ -101,6 +101,28 @@ impl Databases {
         std::mem::replace(self.get_mut(number), fresh)
     }
 
+    /// Exchanges the numbers of two different databases. The open one stays open, so that no sum changes.
+    pub fn swap(&mut self, one: usize, other: usize) {
+        let (from, to) = if other == self.open_number { (other, one) } else { (one, other) };
+        self.get_mut(from);
+        let stale = std::mem::take(&mut self.open_indexed);
+        self.reindex(from, stale, Expiries::default());
+        if let Some(moved) = self.parked[to].as_deref().filter(|parked| !is_unused(parked)).map(Expiries::of) {
+            self.reindex(to, moved, Expiries::default());
+            self.reindex(from, Expiries::default(), moved);
+        } else {
+            self.used.insert(to);
+            self.used.remove(&from);
+        }
+        self.parked.swap(from, to);
+        (self.open_number, self.prefixes_counted) = (to, 0);
+    }
+
+    fn reindex(&mut self, number: usize, before: Expiries, now: Expiries) {
+        reindex(&mut self.key_expiries, number, before.key, now.key);
+        reindex(&mut self.field_expiries, number, before.field, now.field);
+    }
+
     fn fresh(&self, number: usize) -> Database {
         let mut fresh =
             if number < DENSE { Database::new(self.empty.slots()) } else { Database::sparse(self.empty.slots()) };
@@ -131,9 +153,7 @@ impl Databases {
     fn switch_to(&mut self, number: usize) {
         let next = self.parked[number].take().unwrap_or_else(|| Box::new(self.fresh(number)));
         let (last, last_number) = (std::mem::replace(&mut self.open, next), self.open_number);
-        let (before, now) = (self.open_indexed, Expiries::of(&last));
-        reindex(&mut self.key_expiries, last_number, before.key, now.key);
-        reindex(&mut self.field_expiries, last_number, before.field, now.field);
+        self.reindex(last_number, self.open_indexed, Expiries::of(&last));
         if is_unused(&self.open) {
             self.used.insert(number);
         }

@@ -154,12 +154,12 @@ impl Shard {
 
     /// Exchanges two databases.
     pub fn swap_databases(&mut self, one: usize, other: usize) {
-        self.invalidate_watches_of(one, Some(other));
-        self.invalidate_watches_of(other, Some(one));
+        if !self.watched.is_empty() {
+            self.invalidate_watches_of(one, Some(other));
+            self.invalidate_watches_of(other, Some(one));
+        }
         if one != other {
-            let first = self.databases.take(one);
-            let second = std::mem::replace(self.database_mut(other), first);
-            *self.database_mut(one) = second;
+            self.databases.swap(one, other);
         }
     }
 

@@ -45,10 +45,10 @@ impl Tables {
         self.dense.get(slot)
     }
 
-    /// Prefetches for a walk that has reached `slot`: buckets far ahead, and the entries of buckets that have arrived.
+    /// Prefetches buckets for a walk that has reached `slot`.
+    #[inline]
     pub fn prefetch_after(&self, slot: usize) {
         self.dense.get(slot + 8).inspect(|table| table.prefetch_first_buckets());
-        self.dense.get(slot + 3).inspect(|table| table.prefetch_first_elements());
     }
 
     #[cold]

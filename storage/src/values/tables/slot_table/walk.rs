@@ -127,19 +127,28 @@ impl<E: Element> SlotTable<E> {
         chained.inspect(|bucket| bucket.prefetch_words());
     }
 
-    /// Prefetches the buckets that [`SlotTable::prefetch_first_elements`] reads.
+    /// Prefetches the first two buckets. Neighbouring tables differ in size at random, so this avoids branches.
+    #[inline]
     pub fn prefetch_first_buckets(&self) {
-        (0..BUCKETS_AHEAD).map_while(|index| self.bucket(index)).for_each(|bucket| prefetch(bucket.head.as_ptr()));
-    }
-
-    /// Prefetches the elements that a walk meets before its own prefetching takes effect.
-    pub fn prefetch_first_elements(&self) {
-        (0..BUCKETS_AHEAD).map_while(|index| self.bucket(index)).for_each(Bucket::prefetch_words);
+        let harmless = std::ptr::from_ref(self).cast::<Bucket>();
+        let first = std::hint::select_unpredictable(self.buckets.is_null(), harmless, self.buckets.cast_const());
+        prefetch(first.cast());
+        prefetch(first.wrapping_add(usize::from(self.mask & 1)).cast());
     }
 
     /// The elements, in no particular order.
     pub fn iter(&self) -> Elements<'_, E> {
         Elements { words: self.prefetched_words(), elements: PhantomData }
+    }
+
+    /// Appends the elements to `batch` and prefetches them.
+    #[inline]
+    pub fn gather<'a>(&'a self, batch: &mut Vec<E::View<'a>>) {
+        for (_, word) in self.words() {
+            prefetch((word & ADDRESS) as *const u8);
+            // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
+            batch.push(unsafe { E::view(element_of(word)) });
+        }
     }
 
     /// Gives every element to `with` and leaves the table empty. If `with` panics, the remaining elements are leaked.
