@@ -36,7 +36,7 @@ pub fn resident_bytes() -> u64 {
     source::resident_bytes()
 }
 
-/// Processor time used so far, to a hundredth of a second.
+/// Processor time used so far.
 #[must_use]
 pub fn cpu_times() -> CpuTimes {
     source::cpu_times()
@@ -70,21 +70,6 @@ pub fn replace_file(path: &Path, bytes: &[u8]) -> io::Result<()> {
     source::replace_file(path, bytes)
 }
 
-/// The fields of `/proc/self/stat` that count processor time, in ticks of a hundredth of a second.
-#[cfg_attr(madsim, allow(dead_code, reason = "only a real process has one"))]
-fn parse_stat(stat: &str) -> Option<CpuTimes> {
-    // The name of the program is in parentheses and may contain anything.
-    let (_, rest) = stat.rsplit_once(") ")?;
-    let ticks: Vec<f64> = rest.split(' ').skip(11).take(4).filter_map(|field| field.parse().ok()).collect();
-    let [user, system, children_user, children_system] = ticks[..] else { return None };
-    Some(CpuTimes {
-        user: user / 100.0,
-        system: system / 100.0,
-        children_user: children_user / 100.0,
-        children_system: children_system / 100.0,
-    })
-}
-
 /// The value of a line like `VmRSS:     8572 kB`, in bytes.
 #[cfg_attr(madsim, allow(dead_code, reason = "only a real process has one"))]
 fn parse_kilobytes(text: &str, name: &str) -> Option<u64> {
@@ -97,7 +82,7 @@ mod source {
     //! Linux's `/proc` and file system.
     #![allow(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
 
-    use super::{About, CpuTimes, parse_kilobytes, parse_stat};
+    use super::{About, CpuTimes, parse_kilobytes};
     use std::fs::{self, File};
     use std::io::{self, Write};
     use std::path::Path;
@@ -110,13 +95,38 @@ mod source {
         parse_kilobytes(&text("/proc/self/status"), "VmRSS").unwrap_or(0)
     }
 
-    pub fn cpu_times() -> CpuTimes {
-        parse_stat(&text("/proc/self/stat")).unwrap_or_default()
+    /// User and system seconds of this process or of its children.
+    #[allow(unsafe_code)]
+    fn usage(subject: libc::c_int) -> (f64, f64) {
+        // SAFETY: zeros are a valid `rusage`, and the call writes only to it.
+        let usage = unsafe {
+            let mut usage: libc::rusage = std::mem::zeroed();
+            libc::getrusage(subject, &raw mut usage);
+            usage
+        };
+        let seconds = |time: libc::timeval| time.tv_sec as f64 + time.tv_usec as f64 / 1e6;
+        (seconds(usage.ru_utime), seconds(usage.ru_stime))
     }
 
+    pub fn cpu_times() -> CpuTimes {
+        let ((user, system), (children_user, children_system)) =
+            (usage(libc::RUSAGE_SELF), usage(libc::RUSAGE_CHILDREN));
+        CpuTimes { user, system, children_user, children_system }
+    }
+
+    #[allow(unsafe_code)]
     pub fn main_thread_cpu_times() -> CpuTimes {
-        // A process has the number of its first thread.
-        parse_stat(&text(&format!("/proc/self/task/{}/stat", std::process::id()))).unwrap_or_default()
+        // Linux numbers a thread's clocks by the inverted thread id and these bits. The first thread has the id of the process.
+        const TOTAL: libc::clockid_t = 4;
+        const USER: libc::clockid_t = 5;
+        let thread = !std::process::id().cast_signed() << 3;
+        let [user, total] = [USER, TOTAL].map(|clock| {
+            let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+            // SAFETY: the call writes only to `time`.
+            unsafe { libc::clock_gettime(thread | clock, &raw mut time) };
+            time.tv_sec as f64 + time.tv_nsec as f64 / 1e9
+        });
+        CpuTimes { user, system: (total - user).max(0.0), ..CpuTimes::default() }
     }
 
     pub fn about() -> About {
@@ -197,11 +207,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn processor_time_is_read_behind_any_name() {
-        let stat = "7 (a) b) S 1 7 7 0 -1 4194560 100 0 0 0 250 50 3 4 20 0 1 0";
-        let times = CpuTimes { user: 2.5, system: 0.5, children_user: 0.03, children_system: 0.04 };
-        assert_eq!(parse_stat(stat), Some(times));
-        assert_eq!(parse_stat("7 (a) S 1"), None);
+    fn processor_time_grows_with_work() {
+        let total = |times: CpuTimes| times.user + times.system;
+        let before = total(cpu_times());
+        assert!((0..10_000_000).any(|_| total(cpu_times()) > before + 0.001));
     }
 
     #[test]

@@ -11,11 +11,14 @@ use crate::acl::AclUsers;
 use crate::command::Renames;
 use crate::glob;
 
+/// The number of entries that a change of one copies.
+const PAGE_ENTRIES: usize = 16;
+
 /// The value of every key and where it came from.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ConfigValues {
-    /// Indexed by [`ConfigKey`].
-    entries: Vec<ConfigEntry>,
+    /// In the order of [`ConfigKey`]. Clones share the pages that they have not changed.
+    pages: Arc<[Arc<[ConfigEntry]>]>,
     pub(super) renames: Renames,
     /// The users in force.
     pub users: AclUsers,
@@ -142,6 +145,10 @@ pub struct ConfigChange {
     pub settings: ConfigValues,
     /// The keys that have another value than before.
     pub changed: Vec<ConfigKey>,
+    /// The keys of the request, in its order.
+    pub named: Vec<ConfigKey>,
+    /// Every value and its source are as before.
+    pub is_empty: bool,
 }
 
 impl Default for ConfigValues {
@@ -149,7 +156,7 @@ impl Default for ConfigValues {
         let entries =
             ConfigKey::ALL.iter().map(|&key| ConfigEntry { value: default_value(key), origin: ConfigSource::Default });
         ConfigValues {
-            entries: entries.collect(),
+            pages: entries.collect::<Vec<_>>().chunks(PAGE_ENTRIES).map(Arc::from).collect(),
             renames: Renames::default(),
             users: AclUsers::new(b""),
             declared_users: Arc::default(),
@@ -166,9 +173,18 @@ pub(super) fn default_value(key: ConfigKey) -> ConfigValue {
 }
 
 impl ConfigValues {
+    fn entry(&self, key: ConfigKey) -> &ConfigEntry {
+        &self.pages[key as usize / PAGE_ENTRIES][key as usize % PAGE_ENTRIES]
+    }
+
+    fn entry_mut(&mut self, key: ConfigKey) -> &mut ConfigEntry {
+        let page = &mut Arc::make_mut(&mut self.pages)[key as usize / PAGE_ENTRIES];
+        &mut Arc::make_mut(page)[key as usize % PAGE_ENTRIES]
+    }
+
     /// The value of `key`.
     pub fn value(&self, key: ConfigKey) -> &ConfigValue {
-        &self.entries[key as usize].value
+        &self.entry(key).value
     }
 
     /// The value of `key` as `CONFIG GET` answers it.
@@ -178,14 +194,14 @@ impl ConfigValues {
 
     /// Where the value of `key` came from.
     pub fn origin(&self, key: ConfigKey) -> &ConfigSource {
-        &self.entries[key as usize].origin
+        &self.entry(key).origin
     }
 
     /// Sets `key` as files, variables and flags do: also what may only be set before the start. A later line may take back a
     /// refused value, so [`ConfigValues::refusals`] judges those at the end.
     pub fn put(&mut self, key: ConfigKey, given: Given<'_>, origin: ConfigSource) -> Result<(), ValueError> {
         let row = key.row();
-        let current = &self.entries[key as usize];
+        let current = self.entry(key);
         let words = given.words(row.kind);
         let mut value = parse(row.name, row.kind, &words, Some(&current.value))?;
         if let ConfigSupport::Refused(reason) = row.state
@@ -202,7 +218,10 @@ impl ConfigValues {
             new.splice(0..0, old.iter().copied());
         }
         let changes_password = key == ConfigKey::RequirePass && value != current.value;
-        self.entries[key as usize] = ConfigEntry { value, origin };
+        let entry = ConfigEntry { value, origin };
+        if entry != *current {
+            *self.entry_mut(key) = entry;
+        }
         if changes_password {
             self.apply_password();
         }
@@ -211,13 +230,13 @@ impl ConfigValues {
 
     /// Puts the absolute path of the data folder in the place of the one that was given.
     pub fn resolve_dir(&mut self, absolute: impl Into<Vec<u8>>) {
-        self.entries[ConfigKey::Dir as usize].value = ConfigValue::Text(absolute.into());
+        self.entry_mut(ConfigKey::Dir).value = ConfigValue::Text(absolute.into());
     }
 
     /// Lowers `maxclients` to `most` if it is higher, and makes `CONFIG SET` refuse more.
     pub fn limit_clients(&mut self, most: u32) {
         self.clients_max = most;
-        self.entries[ConfigKey::MaxClients as usize].value =
+        self.entry_mut(ConfigKey::MaxClients).value =
             ConfigValue::Integer(most.min(self.number(ConfigKey::MaxClients)).into());
     }
 
@@ -280,13 +299,14 @@ impl ConfigValues {
             let put = settings.put(*key, Given::Whole(value), ConfigSource::Client);
             put.map_err(|error| failed(name, error.to_string()))?;
         }
-        let changed = |key: &ConfigKey| self.value(*key) != settings.value(*key);
-        let changed: Vec<ConfigKey> = ConfigKey::ALL.iter().copied().filter(changed).collect();
+        let mut changed: Vec<_> = keys.iter().copied().filter(|key| self.value(*key) != settings.value(*key)).collect();
+        changed.sort_unstable();
+        changed.dedup();
         if settings.number::<u32>(ConfigKey::MaxClients) > self.clients_max {
             let reason = "The operating system is not able to handle the specified number of clients, try with";
             return Err(SetError::failed(ConfigKey::MaxClients, format!("{reason} {}", self.clients_max)));
         }
-        Ok(ConfigChange { settings, changed })
+        Ok(ConfigChange { is_empty: Arc::ptr_eq(&self.pages, &settings.pages), settings, named: keys, changed })
     }
 
     /// The key of this name, if a client may set it to this value.

@@ -47,24 +47,27 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
         SetError::Syntax | SetError::Failed { .. } => CommandError::Owned(error.to_string()),
     };
     let change = node.configuration.current().settings.change(&words, is_local).map_err(owned)?;
-    let tls = reload_tls(&words, &change.settings).map_err(owned)?;
-    let (changed, config) = (change.changed, change.settings.config());
+    let tls = reload_tls(&change.named, &change.settings).map_err(owned)?;
+    let changed = change.changed;
     let mut effects: Vec<_> = changed.iter().filter_map(|key| Some((key.row().effect?, *key))).collect();
     effects.sort_by_key(|(effect, _)| *effect);
     effects.dedup_by_key(|(effect, _)| *effect);
     for (effect, key) in &effects {
-        prepare(&node, *effect, *key, &config).map_err(|reason| owned(SetError::failed(*key, reason)))?;
+        prepare(&node, *effect, *key, &change.settings.config())
+            .map_err(|reason| owned(SetError::failed(*key, reason)))?;
     }
     if let Some(tls) = tls {
         node.tls.replace(tls);
     }
-    node.configuration.replace(change.settings);
+    if !change.is_empty {
+        node.configuration.replace(change.settings);
+    }
     for (effect, _) in effects {
-        perform(client, effect, &config, shards);
+        perform(client, effect, &node.configuration.current().config, shards);
     }
     client.refresh();
     // Other changes could not be taken back with it; with those, a failed start is retried in the background.
-    if changed == [ConfigKey::AppendOnly] && config.append_only && may_wait(client) {
+    if changed == [ConfigKey::AppendOnly] && client.live().config.append_only && may_wait(client) {
         client.pending.wait = Some(Wait::Aof(AofWait::Opened));
     } else {
         client.reply.ok();
@@ -73,9 +76,8 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
 }
 
 /// The next TLS context, if a `tls-` key is named. Unlike an effect, this also happens when a path keeps its value.
-fn reload_tls(words: &[&[u8]], settings: &ConfigValues) -> Result<Option<Option<LoadedTls>>, SetError> {
-    let mut keys = words.iter().step_by(2).filter_map(|name| ConfigKey::named(name));
-    let Some(key) = keys.find(|key| key.row().name.starts_with("tls-")) else { return Ok(None) };
+fn reload_tls(named: &[ConfigKey], settings: &ConfigValues) -> Result<Option<Option<LoadedTls>>, SetError> {
+    let Some(&key) = named.iter().find(|key| key.row().name.starts_with("tls-")) else { return Ok(None) };
     LoadedTls::load(settings)
         .map(Some)
         .map_err(|error| SetError::failed(key, format!("Unable to update TLS configuration: {error}")))

@@ -28,14 +28,6 @@ impl InfoSource<'_> {
     fn sum(&mut self, mut of: impl FnMut(&Shard) -> u64) -> u64 {
         (self.shards.held() - ShardSet::GATE).iter().map(|index| of(self.shards.shard(index))).sum()
     }
-
-    /// Bytes that are in use.
-    fn used_memory(&mut self) -> u64 {
-        match self.node.store.memory.allocated_bytes() {
-            Some(bytes) => bytes as u64,
-            None => self.sum(|shard| shard.bytes() as u64),
-        }
-    }
 }
 
 /// The lines of a section.

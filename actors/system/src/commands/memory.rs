@@ -1,8 +1,9 @@
 //! MEMORY: the memory use of keys and of the server (<https://redis.io/docs/latest/commands/memory-usage/>).
 
 use crate::client::Client;
+use crate::node::Node;
+use crate::shards::reading::MemoryReading;
 use crate::stats::allocator::AllocatorFigures;
-use simurgh_kernel::process;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -73,11 +74,22 @@ pub fn malloc_stats(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Sha
 
 /// MEMORY PURGE.
 pub fn purge(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if let Some(allocator) = client.node.store.memory.allocator {
-        (allocator.purge)();
-    }
+    client.node.store.memory.purge();
     client.reply.ok();
     Ok(())
+}
+
+/// The memory of the process, whose keys and values take `dataset` bytes.
+pub(super) fn process_memory(node: &Node, dataset: u64) -> MemoryReading {
+    let scripts = node.scripting.figures();
+    node.store.memory.reading([
+        dataset,
+        node.clients.memory.load(Relaxed).cast_unsigned(),
+        (node.store.stream.memory() + node.store.log.memory()) as u64,
+        scripts.script_engine + scripts.function_engine + scripts.scripts + scripts.libraries,
+        node.stats.lazyfree_pending.load(Relaxed),
+        node.stats.lazyfreed_objects.get(),
+    ])
 }
 
 /// The figures behind MEMORY STATS and MEMORY DOCTOR.
@@ -92,6 +104,7 @@ struct Picture {
     keys: usize,
     databases: Vec<(usize, usize)>,
     allocator: AllocatorFigures,
+    resident: usize,
 }
 
 impl Picture {
@@ -116,7 +129,7 @@ fn look(client: &Client, shards: &mut dyn Shards) -> Picture {
         }
     }
     let keys: usize = databases.values().sum();
-    let figures = node.store.memory.allocator.map(|allocator| (allocator.figures)());
+    let MemoryReading { allocator: figures, resident_bytes, .. } = process_memory(node, entries as u64);
     let used = figures.map_or(entries, |figures| figures.allocated);
     Picture {
         used,
@@ -129,6 +142,7 @@ fn look(client: &Client, shards: &mut dyn Shards) -> Picture {
         keys,
         databases: databases.into_iter().collect(),
         allocator: figures.unwrap_or_default(),
+        resident: usize::try_from(resident_bytes).unwrap_or(usize::MAX),
     }
 }
 
@@ -197,7 +211,7 @@ pub fn stats(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
     reply.bulk(b"allocator-rss.ratio");
     reply.double(ratio(figures.resident, figures.active));
     number(reply, ("allocator-rss.bytes", figures.resident.saturating_sub(figures.active)));
-    let resident = usize::try_from(process::resident_bytes()).unwrap_or(usize::MAX);
+    let resident = picture.resident;
     reply.bulk(b"rss-overhead.ratio");
     reply.double(ratio(resident, figures.resident));
     number(reply, ("rss-overhead.bytes", resident.saturating_sub(figures.resident)));

@@ -8,8 +8,10 @@ use crate::registry::shared::ClientShared;
 use crate::registry::subscriptions::SubscriptionKind;
 use crate::registry::tracking_mode::TrackingFlags;
 use simurgh_kernel::net::Address;
+use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
 use simurgh_protocol::command::Command;
 use std::io::Write;
+use std::net::SocketAddr;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The size of Redis's fixed reply buffer. The excess counts as the output list.
@@ -21,24 +23,41 @@ trait FieldText {
 }
 
 macro_rules! field_text {
-    ($($type:ty),+ => |$value:ident| $text:expr) => {$(
+    ($($type:ty),+ => |$value:ident, $out:ident| $append:expr) => {$(
         impl FieldText for $type {
-            fn append_to(&self, out: &mut Vec<u8>) {
+            fn append_to(&self, $out: &mut Vec<u8>) {
                 let $value = self;
-                out.extend_from_slice($text.as_bytes());
+                $append;
             }
         }
     )+};
 }
 
-field_text!(i32, i64, u32, u64, usize => |number| itoa::Buffer::new().format(*number));
-field_text!(&str, String, std::borrow::Cow<'_, str> => |text| text);
+field_text!(i32, i64, u16, u32, u64, usize => |number, out| match u8::try_from(*number) {
+    Ok(digit @ 0..10) => out.push(b'0' + digit),
+    _ => out.extend_from_slice(itoa::Buffer::new().format(*number).as_bytes()),
+});
+field_text!(&str, String, std::borrow::Cow<'_, str> => |text, out| out.extend_from_slice(text.as_bytes()));
 
 impl FieldText for Address {
     fn append_to(&self, out: &mut Vec<u8>) {
+        if let Self::Tcp(SocketAddr::V4(address)) = self {
+            for (octet, separator) in address.ip().octets().into_iter().zip(*b"...:") {
+                u16::from(octet).append_to(out);
+                out.push(separator);
+            }
+            return address.port().append_to(out);
+        }
         // Writing into memory does not fail.
         let _ = write!(out, "{self}");
     }
+}
+
+/// Inlined, so that the label is copied without a call.
+#[inline(always)]
+fn field(out: &mut Vec<u8>, label: &str, value: &impl FieldText) {
+    out.extend_from_slice(label.as_bytes());
+    value.append_to(out);
 }
 
 fn last_command(client: &ClientShared) -> &'static str {
@@ -80,7 +99,6 @@ pub(crate) fn line(client: &ClientShared) -> String {
 
 /// Writes one line of CLIENT LIST.
 pub(crate) fn write_line(out: &mut Vec<u8>, client: &ClientShared, argument_bytes: usize, now_ms: i64) {
-    let texts = client.texts().clone();
     let pushed = client.inbox.pushed() as u64;
     let waiting = client.output.load(Relaxed) + pushed;
     let capacity = client.output_capacity.load(Relaxed);
@@ -89,53 +107,45 @@ pub(crate) fn write_line(out: &mut Vec<u8>, client: &ClientShared, argument_byte
     let multi_memory = client.multi_memory.load(Relaxed);
     let own = client.memory_beside() + argument_bytes;
     let total = own as u64 + input + input_free + multi_memory + capacity + pushed;
-    let mut field = |name: &str, value: &dyn FieldText| {
-        out.extend_from_slice(name.as_bytes());
-        out.push(b'=');
-        value.append_to(out);
-        out.push(b' ');
-    };
-    field("id", &client.id);
-    field("addr", &client.address.remote);
-    field("laddr", &client.address.local);
-    field("fd", &-1);
-    field("name", &String::from_utf8_lossy(&texts.name));
-    field("age", &client.age_seconds(now_ms));
-    field("idle", &client.idle_seconds(now_ms));
-    field("flags", &flags(client));
+    field(out, "id=", &client.id);
+    field(out, " addr=", &client.address.remote);
+    field(out, " laddr=", &client.address.local);
+    field(out, " fd=", &-1);
+    field(out, " name=", &String::from_utf8_lossy(&client.texts().name));
+    field(out, " age=", &client.age_seconds(now_ms));
+    field(out, " idle=", &client.idle_seconds(now_ms));
+    field(out, " flags=", &flags(client));
     if client.may_redirect.load(Relaxed) {
-        field("capa", &"r");
+        field(out, " capa=", &"r");
     }
-    field("db", &client.database.load(Relaxed));
-    field("sub", &client.subscriptions.count(SubscriptionKind::Channel));
-    field("psub", &client.subscriptions.count(SubscriptionKind::Pattern));
-    field("ssub", &client.subscriptions.count(SubscriptionKind::ShardChannel));
-    field("multi", &client.multi.load(Relaxed));
+    field(out, " db=", &client.database.load(Relaxed));
+    field(out, " sub=", &client.subscriptions.count(SubscriptionKind::Channel));
+    field(out, " psub=", &client.subscriptions.count(SubscriptionKind::Pattern));
+    field(out, " ssub=", &client.subscriptions.count(SubscriptionKind::ShardChannel));
+    field(out, " multi=", &client.multi.load(Relaxed));
     // After a watched key has changed, no watches are reported.
-    field("watch", &if client.has_watched_in_vain() { 0 } else { client.watch.load(Relaxed) });
-    field("qbuf", &input);
-    field("qbuf-free", &input_free);
-    field("argv-mem", &argument_bytes);
-    field("multi-mem", &multi_memory);
-    field("rbs", &capacity);
-    field("rbp", &client.output_peak.load(Relaxed));
-    field("obl", &waiting.min(OUTPUT_OWN));
-    field("oll", &excess.div_ceil(OUTPUT_OWN));
-    field("omem", &excess);
-    field("tot-mem", &total);
-    field("events", if waiting > 0 { &"rw" } else { &"r" });
-    field("cmd", &last_command(client));
-    field("user", &String::from_utf8_lossy(&client.user_name()));
-    field("redir", &client.tracking.redirect_told());
-    field("resp", &client.resp.load(Relaxed));
-    field("lib-name", &String::from_utf8_lossy(&texts.lib_name));
-    field("lib-ver", &String::from_utf8_lossy(&texts.lib_ver));
-    field("io-thread", &client.core);
-    field("tot-net-in", &client.net_input.load(Relaxed));
-    field("tot-net-out", &client.net_output.load(Relaxed));
-    field("tot-cmds", &client.commands.load(Relaxed));
-    // Remove the space after the last field.
-    out.pop();
+    field(out, " watch=", &if client.has_watched_in_vain() { 0 } else { client.watch.load(Relaxed) });
+    field(out, " qbuf=", &input);
+    field(out, " qbuf-free=", &input_free);
+    field(out, " argv-mem=", &argument_bytes);
+    field(out, " multi-mem=", &multi_memory);
+    field(out, " rbs=", &capacity);
+    field(out, " rbp=", &client.output_peak.load(Relaxed));
+    field(out, " obl=", &waiting.min(OUTPUT_OWN));
+    field(out, " oll=", &excess.div_ceil(OUTPUT_OWN));
+    field(out, " omem=", &excess);
+    field(out, " tot-mem=", &total);
+    field(out, " events=", if waiting > 0 { &"rw" } else { &"r" });
+    field(out, " cmd=", &last_command(client));
+    field(out, " user=", &String::from_utf8_lossy(client.user().as_deref().map_or(DEFAULT_USER, AclUser::name)));
+    field(out, " redir=", &client.tracking.redirect_told());
+    field(out, " resp=", &client.resp.load(Relaxed));
+    field(out, " lib-name=", &String::from_utf8_lossy(&client.texts().lib_name));
+    field(out, " lib-ver=", &String::from_utf8_lossy(&client.texts().lib_ver));
+    field(out, " io-thread=", &client.core);
+    field(out, " tot-net-in=", &client.net_input.load(Relaxed));
+    field(out, " tot-net-out=", &client.net_output.load(Relaxed));
+    field(out, " tot-cmds=", &client.commands.load(Relaxed));
     out.push(b'\n');
 }
 

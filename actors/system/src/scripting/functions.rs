@@ -185,10 +185,10 @@ impl Libraries {
         for source in sources {
             arriving.load(scripting, &source, Collision::Refuse, patience)?;
         }
-        let mut all = self.clone();
-        if policy == Policy::Flush {
-            all.flush();
+        if policy == Policy::Flush || self.by_name.is_empty() {
+            return Ok(Self { generation: self.generation + u64::from(policy == Policy::Flush), ..arriving });
         }
+        let mut all = self.clone();
         for library in arriving.by_name.into_values() {
             if policy == Policy::Append && all.by_name.contains_key(&library.name) {
                 return Err(LibraryError::Collides(library.name.clone()));

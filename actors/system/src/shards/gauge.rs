@@ -11,13 +11,15 @@
 //! Redis, because eviction adds to them. The simulator counts only the keyspace, so the same seed evicts the same keys.
 
 use crate::shards::ShardMailboxes;
+use crate::shards::reading::MemoryReading;
 use crate::stats::allocator::Allocator;
 use simurgh_kernel::time;
 use simurgh_storage::Shard;
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
 /// For how long a reading of the allocator serves.
-const READING_KEPT_NS: u64 = 2_000_000;
+pub(super) const READING_KEPT_NS: u64 = 2_000_000;
 
 /// The estimate of the memory in use, and the state of eviction.
 #[derive(Debug)]
@@ -42,6 +44,7 @@ pub struct Gauge {
     peak: AtomicUsize,
     /// In use when the node began.
     pub startup: AtomicUsize,
+    pub(super) last_reading: Mutex<Option<MemoryReading>>,
 }
 
 impl Gauge {
@@ -57,6 +60,7 @@ impl Gauge {
             next_shard: AtomicUsize::new(0),
             passes: AtomicU64::new(0),
             allocator,
+            last_reading: Mutex::default(),
             peak: AtomicUsize::new(0),
             startup: AtomicUsize::new(0),
         }

@@ -6,6 +6,7 @@
 pub mod contention;
 pub mod gauge;
 pub mod placement;
+pub mod reading;
 
 use simurgh_kernel::core::yield_now;
 use simurgh_kernel::mailbox::{Held, Job, Mailboxes};

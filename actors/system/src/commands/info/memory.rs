@@ -2,16 +2,16 @@
 
 use super::server::about;
 use super::{InfoSource, Lines};
-use simurgh_kernel::process;
+use crate::commands::memory::process_memory;
+use crate::shards::reading::MemoryReading;
 use std::sync::atomic::Ordering::Relaxed;
 
 pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
-    let figures = node.store.memory.allocator.map(|allocator| (allocator.figures)());
-    let used = figures.map_or_else(|| source.used_memory(), |figures| figures.allocated as u64);
-    let startup = node.store.memory.startup.load(Relaxed) as u64;
-    let dataset = source.sum(|shard| shard.bytes() as u64).min(used);
-    let resident = process::resident_bytes();
+    let dataset = source.sum(|shard| shard.bytes() as u64);
+    let MemoryReading { allocator: figures, resident_bytes: resident, .. } = process_memory(node, dataset);
+    let used = figures.map_or(dataset, |figures| figures.allocated as u64);
+    let (startup, dataset) = (node.store.memory.startup.load(Relaxed) as u64, dataset.min(used));
     let peak = node.stats.samples.note_memory(used as usize, source.now_ms / 1000);
     lines.bytes("used_memory", used);
     lines.bytes("used_memory_rss", resident);
