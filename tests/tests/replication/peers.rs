@@ -7,12 +7,27 @@ use simurgh_tests::grammar::{CLIENTS, Dialect, GeneratedOperation, stream};
 use simurgh_tests::kit::{connect, wait_until};
 use std::sync::atomic::Ordering::SeqCst;
 
-/// RESETSTAT clears the counters that the test reads, and only some versions cap ENTRIESREAD. The rest are newer operations of
-/// BITOP, which an older oracle accepts inside MULTI.
-const SKIPPED_WORDS: [&[u8]; 6] = [b"RESETSTAT", b"ENTRIESREAD", b"DIFF", b"DIFF1", b"ANDOR", b"ONE"];
+/// Whether a generated command would give a difference that real servers of different versions also have.
+fn is_skipped(arguments: &[Vec<u8>], other: &str) -> bool {
+    let words: Vec<_> = arguments.iter().map(|word| word.to_ascii_uppercase()).collect();
+    words.windows(2).any(|pair| match (&pair[0][..], &pair[1][..]) {
+        // The test reads these counters.
+        (b"CONFIG", b"RESETSTAT") => true,
+        // An older oracle still queues these inside MULTI.
+        (b"BITOP", b"DIFF" | b"DIFF1" | b"ANDOR" | b"ONE") => !answers_alike(other),
+        // Redis 8 caps a count above the entries ever added, but replicates it uncapped.
+        (b"ENTRIESREAD", count) => other.starts_with("redis-8") && !matches!(count, b"0" | b"-1"),
+        _ => false,
+    })
+}
+
+/// Redis 7.0 and Valkey compute a group's lag in another way than Redis 8, and keep the sign of a zero score in other cases.
+fn answers_alike(other: &str) -> bool {
+    other == "ours" || other.starts_with("redis-8")
+}
 
 /// Sends generated commands to the primary: those that `oracle` accepts, because a replica cannot know newer ones.
-fn write_generated(primary: &Peer, oracle: &Peer, seed: u64) {
+fn write_generated(primary: &Peer, oracle: &Peer, other: &str, seed: u64) {
     let mut clients: Vec<_> = (0..CLIENTS).map(|_| (connect(&primary.server), connect(&oracle.server))).collect();
     for operation in stream(seed, 1500, Dialect::Redis82) {
         let GeneratedOperation::Command { client, arguments, .. } = operation else { continue };
@@ -22,7 +37,7 @@ fn write_generated(primary: &Peer, oracle: &Peer, seed: u64) {
         let may_wait = ["BL", "BR", "BZ", "WAIT"]
             .iter()
             .any(|start| arguments[0].to_ascii_uppercase().starts_with(start.as_bytes()));
-        if may_wait || arguments.iter().any(|word| SKIPPED_WORDS.contains(&&word.to_ascii_uppercase()[..])) {
+        if may_wait || is_skipped(&arguments, other) {
             continue;
         }
         if is_transaction || simurgh_tests::everything::ask(oracle, &arguments).is_ok() {
@@ -31,13 +46,16 @@ fn write_generated(primary: &Peer, oracle: &Peer, seed: u64) {
     }
 }
 
-/// Leaves out the lag of consumer groups, which each version computes in its own way.
-fn assert_same_stored(expected: &mut Peer, found: &mut Peer, abilities: Abilities, seed: u64) {
+fn assert_same_stored(expected: &mut Peer, found: &mut Peer, other: &str, seed: u64) {
     let [expected, found] = [expected, found].map(|peer| {
-        let mut keys = contents(&mut peer.client, abilities).unwrap();
-        keys.values_mut().for_each(|words| {
+        let mut keys = contents(&mut peer.client, Abilities::of(other)).unwrap();
+        keys.values_mut().filter(|_| !answers_alike(other)).for_each(|words| {
             let mut is_lag = false;
             words.retain(|word| !std::mem::replace(&mut is_lag, word == "lag"));
+            words
+                .iter_mut()
+                .filter(|word| word.ends_with(" -0.0"))
+                .for_each(|word| *word = word.replace(" -0.0", " 0.0"));
         });
         keys
     });
@@ -66,11 +84,11 @@ fn replicate(primary_name: &str, replica_name: &str, cuts: u64) {
     }
     proxy.cuts.store(cuts, SeqCst);
     for seed in (0..).take_while(|&seed| seed == 0 || proxy.cuts.load(SeqCst) > 0) {
-        write_generated(&primary, &oracle, seed);
+        write_generated(&primary, &oracle, other, seed);
         primary.ask("SET not empty");
         replica.catch_up(&mut primary);
         control.iter_mut().for_each(|control| control.catch_up(&mut primary));
-        assert_same_stored(control.as_mut().unwrap_or(&mut primary), &mut replica, abilities, seed);
+        assert_same_stored(control.as_mut().unwrap_or(&mut primary), &mut replica, other, seed);
     }
     let log = std::fs::read(replica.server.folder().join("server.log")).unwrap();
     let log = String::from_utf8_lossy(&log);

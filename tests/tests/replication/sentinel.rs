@@ -29,7 +29,7 @@ fn start_sentinel(program: &str, primary: &Peer) -> (SentinelProcess, TestClient
     let process = SentinelProcess(command.arg(file).arg("--sentinel").stdout(Stdio::null()).spawn().unwrap());
     wait_until("Sentinel listens", || TestClient::connect(address).is_ok());
     let mut client = TestClient::connect(address).unwrap();
-    assert_eq!(ask(&mut client, "SENTINEL DEBUG info-period 200 publish-period 200 ping-period 200"), "OK");
+    assert_eq!(ask(&mut client, "SENTINEL DEBUG info-period 200 publish-period 500 ping-period 200"), "OK");
     (process, client)
 }
 
@@ -64,6 +64,12 @@ fn sentinel_fails_over_on_request_and_after_a_kill() {
         let settled = format!("address={},slaves=2,sentinels=3", peers[0].server.address);
         for (_, client) in &mut sentinels {
             wait_until("Sentinel knows its peers", || ask(client, "INFO sentinel").contains(&settled));
+            // A Sentinel that still takes a server for a returned primary would undo its promotion at once.
+            wait_until("Sentinel has seen both replicas follow", || {
+                let replicas = ask(client, "SENTINEL REPLICAS main");
+                let link = format!("master-link-status ok master-host 127.0.0.1 master-port {} ", peers[0].port());
+                ["flags slave ", "role-reported slave ", &link].iter().all(|fact| replicas.matches(fact).count() == 2)
+            });
         }
         assert_eq!([peers[0].ask("INCR n"), peers[0].ask("WAIT 2 0")], [(round + 1).to_string(), "2".into()]);
         peers.iter_mut().for_each(|peer| drop(peer.ask("CONFIG RESETSTAT")));
