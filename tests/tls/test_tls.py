@@ -244,6 +244,15 @@ def test_a_replica_refuses_a_primary_of_an_unknown_authority(start):
     wait_for(lambda: "UnknownIssuer" in replica.output.read_text())
 
 
+def test_migrate_uses_tls_with_tls_cluster(start):
+    target = start(program=REDIS)
+    source = start("--tls-cluster yes --tls-client-cert-file client.crt --tls-client-key-file client.key").client()
+    value = os.urandom(3_000_000)
+    source.set("k", value)
+    source.migrate("127.0.0.1", target.port, "k", 0, 60_000)
+    assert (source.get("k"), target.client().get("k")) == (None, value)
+
+
 def start_replica(start, primary, options="", program=OURS):
     os.mkdir("replica")
     names = {"cert": "server.crt", "key": "server.key", "ca-cert": "ca.crt", "client-cert": "client.crt", "client-key": "client.key"}

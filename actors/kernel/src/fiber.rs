@@ -7,6 +7,7 @@
 
 use std::cell::{Cell, RefCell};
 use std::mem::ManuallyDrop;
+use std::pin::Pin;
 use std::ptr;
 use std::thread::ThreadId;
 
@@ -18,7 +19,11 @@ const STACK_BYTES: usize = 8 << 20;
 /// How many unused stacks a thread keeps.
 const KEPT_MAX: usize = 4;
 
+type AwaitedWork = Pin<Box<dyn Future<Output = ()> + Send>>;
+
 thread_local! {
+    /// On its way from [`wait_for`] to the [`Fiber`] that is suspending.
+    static AWAITED: Cell<Option<AwaitedWork>> = const { Cell::new(None) };
     static STACKS: RefCell<Vec<DefaultStack>> = const { RefCell::new(Vec::new()) };
     /// The fiber that runs on this thread: null outside of all.
     static CURRENT: Cell<*const Yielder<(), ()>> = const { Cell::new(ptr::null()) };
@@ -28,6 +33,7 @@ thread_local! {
 pub struct Fiber<R: Send + 'static> {
     coroutine: ManuallyDrop<Coroutine<(), (), R>>,
     home: ThreadId,
+    awaited: Option<AwaitedWork>,
 }
 
 // SAFETY: the coroutine is touched by `resume` alone, which checks that it is on the thread it began on; dropping does
@@ -84,13 +90,22 @@ fn go_on<R: Send + 'static>(mut coroutine: Coroutine<(), (), R>) -> Turn<R> {
             });
             Turn::Ended(value)
         }
-        CoroutineResult::Yield(()) => {
-            Turn::Suspended(Fiber { coroutine: ManuallyDrop::new(coroutine), home: std::thread::current().id() })
-        }
+        CoroutineResult::Yield(()) => Turn::Suspended(Fiber {
+            coroutine: ManuallyDrop::new(coroutine),
+            home: std::thread::current().id(),
+            awaited: AWAITED.take(),
+        }),
     }
 }
 
 impl<R: Send + 'static> Fiber<R> {
+    /// Runs the future that the fiber has passed to [`wait_for`], if any.
+    pub async fn ready(&mut self) {
+        if let Some(awaited) = self.awaited.take() {
+            awaited.await;
+        }
+    }
+
     /// Runs the fiber until it ends or suspends again.
     ///
     /// # Panics
@@ -112,6 +127,14 @@ pub fn suspend() -> bool {
     unsafe { (*current).suspend(()) };
     CURRENT.set(current);
     true
+}
+
+/// Suspends the current fiber while [`Fiber::ready`] runs `future`. Returns nothing outside a fiber.
+pub fn wait_for<T: Send + 'static>(future: impl Future<Output = T> + Send + 'static) -> Option<T> {
+    let (sender, mut result) = is_inside().then(crate::sync::oneshot::channel)?;
+    AWAITED.set(Some(Box::pin(async move { drop(sender.send(future.await)) })));
+    suspend();
+    result.try_recv().ok()
 }
 
 /// Whether the caller runs in a fiber.

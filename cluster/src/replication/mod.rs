@@ -3,6 +3,7 @@
 //! | file | side | subject |
 //! | --- | --- | --- |
 //! | `backlog` | both | the recent bytes of the change stream |
+//! | `insertions`, `increment_index` | primary | what it takes to read older bytes from the append-only file |
 //! | `profile` | primary | what a replica announces with REPLCONF |
 //! | `report` | both | acknowledgements |
 //! | `handshake` | replica | the requests from PING to PSYNC |
@@ -11,6 +12,8 @@
 
 mod backlog;
 mod handshake;
+mod increment_index;
+mod insertions;
 mod payload;
 mod profile;
 mod report;
@@ -18,6 +21,8 @@ mod splitter;
 
 pub use backlog::Backlog;
 pub use handshake::{Greeting, HandshakeStep, ReplicaHandshake};
+pub use increment_index::{IncrementIndex, IncrementPlace};
+pub use insertions::StreamInsertions;
 pub use payload::{EOF_MARK_BYTES, PayloadFrame};
 pub use profile::{FieldExpirySupport, ReplicaProfile, SnapshotFilter};
 pub use report::ReplicaReport;
@@ -37,13 +42,18 @@ pub enum PeerError {
         /// The reply's line.
         reply: String,
     },
+    /// A replica sent an ordinary command, whose reply would corrupt the stream.
+    #[error("it sent the command '{0}' on its link")]
+    Command(String),
     /// The bytes do not follow the protocol.
     #[error("protocol error: {0}")]
     Malformed(&'static str),
 }
 
 impl PeerError {
-    fn refused(request: &'static str, line: &[u8]) -> Self {
+    /// `line` is the peer's reply to `request`.
+    #[must_use]
+    pub fn refused(request: &'static str, line: &[u8]) -> Self {
         Self::Refused { request, reply: String::from_utf8_lossy(line).replace(char::is_control, " ") }
     }
 }

@@ -24,7 +24,7 @@ impl ReplicaReport {
         if words.is_empty() || ["REPLCONF", "PSYNC", "SYNC"].iter().any(|name| is(0, name)) {
             Ok(Some(Self { applied: offset(1, "ACK"), synced: offset(3, "FACK") }))
         } else {
-            Err(UNEXPECTED)
+            Err(PeerError::Command(words[0][..words[0].len().min(32)].escape_ascii().to_string()))
         }
     }
 

@@ -65,6 +65,10 @@ bitflags! {
         const REPLICATED = 1 << 4;
         /// Allowed for a subscriber that speaks RESP2.
         const RUNS_SUBSCRIBED = 1 << 5;
+        /// Waits for another server while it holds its shards.
+        const AWAITS_PEER = 1 << 6;
+        /// A command with any of these traits runs in a fiber.
+        const SUSPENDING = Self::RUNS_SCRIPT.bits() | Self::AWAITS_PEER.bits();
     }
 }
 

@@ -6,7 +6,7 @@
 
 use super::flags::{CommandFlags, KeyFlags};
 use super::spec::{BeginSearch, CommandSpec, FindKeys, KeyRange, KeySpec};
-use super::{Command, DataCommand};
+use super::{Command, DataCommand, ServerCommand};
 use crate::number::parse_i64;
 use crate::resp::Args;
 
@@ -61,6 +61,10 @@ pub fn keys(spec: &CommandSpec, args: &Args<'_>) -> Result<Vec<KeyPosition>, Inv
 
 /// [`keys`], one by one. What came before an error are no keys.
 pub fn each_key(spec: &CommandSpec, args: &Args<'_>, mut with: impl FnMut(KeyPosition)) -> Result<(), InvalidKeys> {
+    if spec.command == Some(Command::Server(ServerCommand::Migrate)) {
+        migrate_keys(args)?.for_each(|index| with(KeyPosition { index, flags: spec.keys[0].flags }));
+        return Ok(());
+    }
     for key_spec in spec.keys {
         if key_spec.flags.contains(KeyFlags::NOT_KEY) {
             continue;
@@ -80,6 +84,28 @@ pub fn each_key(spec: &CommandSpec, args: &Args<'_>, mut with: impl FnMut(KeyPos
         sort_destination(args).into_iter().for_each(|index| with(KeyPosition { index, flags }));
     }
     Ok(())
+}
+
+/// The options of MIGRATE, each as the words from its name to its last value. A password may be spelt like an option.
+pub fn migrate_options(args: &Args<'_>) -> impl Iterator<Item = std::ops::Range<usize>> {
+    let option_at = move |at| {
+        (at < args.len()).then(|| match () {
+            () if args.is(at, "AUTH") => at..at + 2,
+            () if args.is(at, "AUTH2") => at..at + 3,
+            () if args.is(at, "KEYS") => at..args.len(),
+            () => at..at + 1,
+        })
+    };
+    std::iter::successors(option_at(6), move |option| option_at(option.end))
+}
+
+/// The keys of MIGRATE. With the option KEYS, the single key must be empty.
+pub fn migrate_keys(args: &Args<'_>) -> Result<std::ops::Range<usize>, InvalidKeys> {
+    match (args.get(3), migrate_options(args).find(|option| args.is(option.start, "KEYS"))) {
+        (Some(_), None) => Ok(3..4),
+        (Some([]), Some(option)) => Ok(option.start + 1..option.end),
+        _ => Err(InvalidKeys),
+    }
 }
 
 /// Where SORT stores: the key behind the last `STORE` that is not another option's value.

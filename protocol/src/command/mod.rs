@@ -20,7 +20,7 @@ mod table;
 
 pub use error::{TableError, check_arity};
 pub use flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
-pub use keys::{InvalidKeys, KeyPosition, each_key, keys};
+pub use keys::{InvalidKeys, KeyPosition, each_key, keys, migrate_keys, migrate_options};
 pub use origin::Origin;
 pub use renames::{Naming, Renames, with_name};
 pub use spec::{Argument, BeginSearch, CommandDocs, CommandSpec, FindKeys, KeyRange, KeySpec, ShardNeed};

@@ -8,9 +8,6 @@ use super::spec::CommandSpec;
 use super::table::{Lookup, lookup, lookup_full_name, top_level};
 use crate::resp::{Args, Range};
 
-/// Commands of Redis that are not built. Hardened configurations disable them, which must not stop the start.
-const NOT_BUILT: &[&str] = &["migrate"];
-
 /// The commands that are renamed or disabled.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Renames(Vec<Rename>);
@@ -107,7 +104,7 @@ impl Renames {
 }
 
 fn known(word: &[u8]) -> Option<&'static str> {
-    let mut names = top_level().iter().map(|spec| spec.name).chain(NOT_BUILT.iter().copied());
+    let mut names = top_level().iter().map(|spec| spec.name);
     names.find(|name| name.as_bytes().eq_ignore_ascii_case(word))
 }
 

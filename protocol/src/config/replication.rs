@@ -63,6 +63,8 @@ pub struct ReplicationConfig {
     pub is_announced: bool,
     /// `replica-ignore-maxmemory`.
     pub ignores_max_memory: bool,
+    /// `replica-max-lag-ms`; 0 for no bound.
+    pub read_lag_ms_max: i64,
     /// `replica-priority`.
     pub priority: u64,
     /// `replica-read-only`.
@@ -95,6 +97,7 @@ impl ConfigValues {
             announced_port: self.announced_port(),
             is_announced: self.on(ConfigKey::ReplicaAnnounced),
             ignores_max_memory: self.on(ConfigKey::ReplicaIgnoreMaxmemory),
+            read_lag_ms_max: self.number::<u32>(ConfigKey::ReplicaMaxLagMs).into(),
             priority: self.number(ConfigKey::ReplicaPriority),
             is_read_only: self.on(ConfigKey::ReplicaReadOnly),
             serves_stale_data: self.on(ConfigKey::ReplicaServeStaleData),

@@ -461,6 +461,8 @@ rows! {
     ReplDisklessSyncMaxReplicas => integer("repl-diskless-sync-max-replicas", "0", COUNT).no_meaning("each replica gets a snapshot of its own, without a delay");
     /// How many seconds between pings of replicas.
     ReplPingReplicaPeriod => integer("repl-ping-replica-period", "10", POSITIVE).aliases(&["repl-ping-slave-period"]);
+    /// Send the snapshot beside the stream.
+    ReplRdbChannel => switch("repl-rdb-channel", "yes").hidden().no_meaning("a full sync uses one connection, and the primary keeps the stream meanwhile");
     /// After how many seconds a silent link is given up.
     ReplTimeout => integer("repl-timeout", "60", POSITIVE);
     /// The address that a replica announces.
@@ -477,6 +479,8 @@ rows! {
     ReplicaIgnoreMaxmemory => switch("replica-ignore-maxmemory", "yes").aliases(&["slave-ignore-maxmemory"]);
     /// Free a replica's old data in the background.
     ReplicaLazyFlush => switch("replica-lazy-flush", "no").aliases(&["slave-lazy-flush"]).no_meaning("old data is always freed in the background");
+    /// A replica refuses reads if it may lack a write that is older than this many milliseconds; 0 for no bound.
+    ReplicaMaxLagMs => integer("replica-max-lag-ms", "0", COUNT);
     /// Which replica is promoted first.
     ReplicaPriority => integer("replica-priority", "100", COUNT).aliases(&["slave-priority"]);
     /// Refuse writes to a replica.
@@ -606,8 +610,8 @@ rows! {
     TlsAutoReloadInterval => integer("tls-auto-reload-interval", "5", COUNT);
     /// Use TLS to the master.
     TlsReplication => switch("tls-replication", "no");
-    /// Use TLS on the cluster's bus.
-    TlsCluster => switch("tls-cluster", "no").no_meaning(NO_CLUSTER);
+    /// Use TLS for the connections of MIGRATE. This also needs `tls-port` or `tls-replication`.
+    TlsCluster => switch("tls-cluster", "no");
     /// `TLSv1.2`, `TLSv1.3`, or both if empty.
     TlsProtocols => text("tls-protocols", "");
     /// The ciphers of TLS 1.2, as an OpenSSL cipher list.

@@ -65,7 +65,7 @@ impl ReplicationGroup {
 
     async fn step(&mut self) {
         let node = self.random.index(self.members.len());
-        match (self.random.below(11), self.members[node].parent) {
+        match (self.random.below(14), self.members[node].parent) {
             (0, _) => self.fail_disk(node).await,
             (1, _) => self.change_files(node).await,
             (2, _) => self.reconnect(node).await,
@@ -74,6 +74,9 @@ impl ReplicationGroup {
             (5, Some(_)) => self.promote(node).await,
             (6, Some(_)) => self.fail_over(node).await,
             (7, Some(parent)) => self.count_replicas(node, parent).await,
+            (8, Some(parent)) => self.read_own_write(node, parent).await,
+            (9, Some(parent)) => self.read_within_bound(node, parent).await,
+            (10, Some(_)) => self.outrun_backlog(node).await,
             _ => self.restart(node).await,
         }
     }
@@ -232,6 +235,47 @@ impl ReplicationGroup {
         self.require(has_taken_over, "FAILOVER was aborted");
         let is_partial = self.settle().await == full_syncs;
         self.require(is_partial, "FAILOVER led to a full sync");
+    }
+
+    /// Writes a new value to a key, and returns it if the primary has accepted it.
+    async fn write_probe(&mut self) -> Option<String> {
+        let value = self.random.bits().to_string();
+        (text(&self.members[self.primary].ask(&format!("SET probe {value}")).await) == "OK").then_some(value)
+    }
+
+    /// A replica that has reached a token shows the write before it.
+    async fn read_own_write(&mut self, node: usize, parent: usize) {
+        self.partition(node, parent, 600);
+        let Some(value) = self.write_probe().await else { return };
+        let token = text(&self.members[self.primary].ask("CLIENT TOKEN").await);
+        if text(&self.members[node].ask(&format!("CLIENT AWAIT {token} 300")).await) == "OK" {
+            let read = text(&self.members[node].ask("GET probe").await);
+            self.require(read == value, "a replica reached a token without its write");
+        }
+    }
+
+    /// A replica with a bound on its lag shows an older write, or refuses.
+    async fn read_within_bound(&mut self, node: usize, parent: usize) {
+        self.members[node].ask("CONFIG SET replica-max-lag-ms 200").await;
+        self.pause(800).await;
+        self.partition(node, parent, 400);
+        if let Some(value) = self.write_probe().await {
+            time::sleep(Duration::from_millis(202)).await;
+            let read = self.members[node].ask("GET probe").await;
+            self.require(matches!(read, Value::Error(_)) || text(&read) == value, "a read was older than its bound");
+        }
+        self.members[node].ask("CONFIG SET replica-max-lag-ms 0").await;
+    }
+
+    /// A replica misses more than a small backlog holds, so it continues from the append-only file if that is possible.
+    async fn outrun_backlog(&mut self, node: usize) {
+        self.note(node, "stays away from a burst of writes");
+        self.members[node].ask("CONFIG SET masterauth wrong;CLIENT KILL TYPE master").await;
+        for _ in 0..5 {
+            self.members[self.primary].ask(&format!("SET burst {};DEL burst", "x".repeat(8000))).await;
+            self.pause(100).await;
+        }
+        self.members[node].ask("CONFIG SET masterauth ").await;
     }
 
     /// WAIT counts only replicas that hold the write.

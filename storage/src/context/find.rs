@@ -2,10 +2,9 @@
 #![allow(unsafe_code)]
 
 use super::Context;
-use crate::keyspace::effects::Effects;
+use crate::keyspace::expiry::remove_expired;
 use crate::keyspace::notify::Class;
 use crate::keyspace::occupied::Occupied;
-use crate::keyspace::shard::Shard;
 use crate::primitives::key_hash::Key;
 use simurgh_protocol::Reply;
 use simurgh_protocol::command::Origin;
@@ -59,15 +58,4 @@ impl Context<'_> {
         }
         (None, self.reply)
     }
-}
-
-/// Removes an expired key, records that, and tells clients that watch, cache or await the key.
-#[cold]
-pub(super) fn remove_expired(shard: &mut Shard, effects: &mut Effects, events: Class, database: usize, key: &Key<'_>) {
-    if let Some(entry) = shard.database_mut(database).occupied(key) {
-        entry.remove();
-    }
-    shard.stats.expired += 1;
-    shard.key_lost(database, key.bytes, effects);
-    effects.tell(events, Class::EXPIRED, "expired", database, key.bytes);
 }

@@ -6,6 +6,7 @@
 use crate::keyspace::effects::Effects;
 use crate::keyspace::notify::Class;
 use crate::keyspace::shard::Shard;
+use crate::primitives::key_hash::Key;
 
 /// Keys removed from one database before the databases are compared again.
 const STEP: usize = 16;
@@ -28,6 +29,17 @@ pub fn expire_cycle(shard: &mut Shard, now_ms: i64, limit: usize, events: Class,
         left -= step;
     }
     false
+}
+
+/// Removes an expired key, records that, and tells clients that watch, cache or await the key.
+#[cold]
+pub fn remove_expired(shard: &mut Shard, effects: &mut Effects, events: Class, database: usize, key: &Key<'_>) {
+    if let Some(entry) = shard.database_mut(database).occupied(key) {
+        entry.remove();
+    }
+    shard.stats.expired += 1;
+    shard.key_lost(database, key.bytes, effects);
+    effects.tell(events, Class::EXPIRED, "expired", database, key.bytes);
 }
 
 /// The database whose first expiry is the longest past, if any is.

@@ -52,7 +52,7 @@ impl RuleGenerator {
         if argument.optional && self.random.one_in(2) {
             return;
         }
-        words.extend(argument.token);
+        words.extend(argument.token.map(|token| if token.is_empty() { "\"\"" } else { token }));
         for _ in 0..if argument.multiple && !argument.multiple_token { 2 } else { 1 } {
             match argument.kind {
                 "pure-token" => {}

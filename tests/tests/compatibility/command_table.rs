@@ -15,7 +15,11 @@ const VALKEY: &str = "valkey-9.1";
 const NEWER: &str = "redis-8.10";
 
 /// Commands of our own.
-const OWN: &[(&str, &str)] = &[("client|durability", "what a connection wants to be promised")];
+const OWN: &[(&str, &str)] = &[
+    ("client|await", "reading one's own writes on a replica"),
+    ("client|token", "reading one's own writes on a replica"),
+    ("client|durability", "what a connection wants to be promised"),
+];
 
 /// Commands that only Redis 8.10 has.
 const NEWEST: &[&str] = &["blmovem", "delex", "digest", "hotkeys", "increx", "lmovem", "sdiffcard", "sunioncard"];
@@ -28,7 +32,6 @@ const MISSING: &[(&str, &str)] = &[
     ("cluster|migrateslots", "cluster mode"),
     ("cluster|syncslots", "cluster mode"),
     ("clusterscan", "cluster mode"),
-    ("migrate", "cluster mode"),
     ("vadd", "vector sets"),
     ("vcard", "vector sets"),
     ("vdim", "vector sets"),

@@ -1,11 +1,14 @@
 //! Replication between running servers: ours, Redis and Valkey, in both directions.
 
+mod backlog;
 mod failover;
 mod follow;
 mod group;
+mod migrate;
 mod peers;
 mod primary;
 mod proxy;
+mod reads;
 mod replica;
 mod restarts;
 mod sentinel;

@@ -1,24 +1,26 @@
 //! What a primary sends, counts and refuses.
 
 use crate::group::Peer;
-use simurgh_tests::kit::{assert_has, connect_raw, is_silent, read, send, tool, wait_for_reply, wait_until};
+use simurgh_tests::kit::{
+    ask, assert_has, connect, connect_raw, is_silent, read, send, tool, wait_for_reply, wait_until,
+};
 use simurgh_tests::server::Program;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 
 /// A bare connection that has sent `request`, and the first line of the answer.
-fn request(primary: &Peer, request: &str) -> (BufReader<TcpStream>, String) {
+pub fn request(primary: &Peer, request: &str) -> (BufReader<TcpStream>, String) {
     let mut link = BufReader::new(connect_raw(primary.server.address));
     link.get_mut().write_all(format!("{request}\r\n").as_bytes()).unwrap();
     let first = line(&mut link);
     (link, first)
 }
 
-fn line(link: &mut BufReader<TcpStream>) -> String {
+pub fn line(link: &mut BufReader<TcpStream>) -> String {
     link.lines().map(Result::unwrap).find(|line| !line.is_empty()).expect("a line")
 }
 
-fn bytes(link: &mut BufReader<TcpStream>, count: u64) -> Vec<u8> {
+pub fn bytes(link: &mut BufReader<TcpStream>, count: u64) -> Vec<u8> {
     link.take(count).bytes().map(Result::unwrap).collect()
 }
 
@@ -135,4 +137,25 @@ fn redis_cli_downloads_snapshots() {
         assert_eq!((contents.contains("some-key"), contents.contains("name=lib")), (has_key, true));
     }
     assert_eq!(primary.info("repl_backlog_active"), "0");
+}
+
+#[test]
+fn client_unblock_ends_wait_and_waitaof_as_in_redis() {
+    let [ours, theirs] = ["ours", "redis-8.2"].map(|program| {
+        let mut primary = Peer::of(program, "");
+        let mut waiter = connect(&primary.server);
+        let unblock = format!("CLIENT UNBLOCK {}", ask(&mut waiter, "CLIENT ID"));
+        [
+            ("WAIT 1 0", ""),
+            ("WAIT 1 0", "ERROR"),
+            ("WAITAOF 0 1 0", "TIMEOUT"),
+            ("CLIENT REPLY OFF\r\nWAIT 1 0\r\nCLIENT REPLY ON", ""),
+        ]
+        .map(|(wait, how)| {
+            send(&mut waiter, wait);
+            wait_for_reply(&mut primary.client, &format!("{unblock} {how}"), "1");
+            [read(&mut waiter), primary.ask(&unblock)]
+        })
+    });
+    assert_eq!(ours, theirs);
 }

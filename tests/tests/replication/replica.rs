@@ -125,3 +125,23 @@ fn only_whole_snapshots_and_whole_transactions_are_applied() {
     assert_eq!([replica.ask("GET k"), replica.info("master_repl_offset")], ["new", "118"]);
     assert_eq!(replica.info("unexpected_error_replies"), "1");
 }
+
+#[test]
+fn a_writable_replica_expires_its_own_keys_and_no_others() {
+    let mut primary = Peer::ours("");
+    let mut replica = primary.replica("--replica-read-only no");
+    primary.ask("DEBUG SET-ACTIVE-EXPIRE 0");
+    replica.ask("DEBUG SET-ACTIVE-EXPIRE 0");
+    replica.ask("SET overwritten local PXAT 1");
+    primary.ask("SET overwritten theirs PX 1");
+    replica.catch_up(&mut primary);
+    replica.ask("EVAL \"for i=1,1000 do redis.call('SET',i,'v','PX',1) end\" 0");
+    for command in "MULTI;SET a v PX 1;RENAME a b;COPY b c DB 2;MOVE b 1;SET kept v PX 1;PERSIST kept;EXEC".split(';') {
+        replica.ask(command);
+    }
+    assert_eq!(replica.info("slave_expires_tracked_keys"), "1003");
+    replica.ask("DEBUG SET-ACTIVE-EXPIRE 1");
+    replica.wait_for("slave_expires_tracked_keys", "0");
+    assert_eq!([replica.ask("DBSIZE"), replica.info("expired_keys")], ["2", "1002"]);
+    replica.catch_up(&mut primary);
+}

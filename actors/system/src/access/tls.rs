@@ -85,13 +85,9 @@ impl NodeTls {
         *self.lock() = loaded.map(Arc::new);
     }
 
-    /// Encrypts a new connection to the primary at `host`, if `tls-replication` is on.
-    pub async fn secure_link(&self, values: &ConfigValues, stream: NetStream, host: &str) -> io::Result<NetStream> {
-        if values.on(ConfigKey::TlsReplication) {
-            self.current()?.context.connect(stream, host).await
-        } else {
-            Ok(stream)
-        }
+    /// Encrypts a new connection to the server at `host`.
+    pub async fn secure_link(&self, stream: NetStream, host: &str) -> io::Result<NetStream> {
+        self.current()?.context.connect(stream, host).await
     }
 
     /// Looks for changed files every `tls-auto-reload-interval` seconds, for as long as the node runs.

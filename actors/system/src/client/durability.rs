@@ -12,6 +12,8 @@ use std::time::Duration;
 pub(crate) const ROLE_CHANGED: &str =
     "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
 
+pub(crate) const UNBLOCKED: &str = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
+
 pub(crate) const WAITAOF_OFF: CommandError =
     CommandError::Text("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
 
@@ -90,6 +92,8 @@ pub struct Acknowledged {
     pub epoch: u64,
     /// `None` waits for ever.
     pub deadline_ns: Option<u64>,
+    /// CLIENT REPLY suppresses the reply.
+    pub is_silent: bool,
 }
 
 impl Acknowledged {

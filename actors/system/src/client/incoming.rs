@@ -31,8 +31,8 @@ enum SourceBuffer {
 pub(crate) struct Prepared {
     pub request: Request,
     source: SourceBuffer,
-    /// The request runs a script.
-    pub is_script: bool,
+    /// A script or MIGRATE.
+    pub needs_fiber: bool,
     pub found: Lookup,
     /// The command, if it can take the short path: a data command in the encoder's form, with the right number of
     /// arguments, that is no walk.
@@ -132,7 +132,7 @@ impl Incoming {
     pub fn widen(&mut self, layout: &Layout, is_wide: impl Fn(&Args<'_>) -> bool) {
         for at in self.next..self.requests.len() {
             let prepared = self.requests[at];
-            if prepared.is_script && is_wide(&self.args(&prepared)) {
+            if prepared.needs_fiber && is_wide(&self.args(&prepared)) {
                 self.requests[at].placement = Placement::Shards(ShardSet::below(layout.shards));
             }
         }
@@ -258,6 +258,7 @@ impl Incoming {
     }
 
     /// Parses up to a batch of requests.
+    #[inline(always)]
     pub fn parse(&mut self, layout: &Layout, limits: Limits) {
         let most = if limits.unauthenticated { BATCH_UNAUTHENTICATED } else { BATCH_MAX };
         while self.requests.len() < most && self.error.is_none() {
@@ -320,7 +321,7 @@ impl Incoming {
             self.requests.push(Prepared {
                 request,
                 source: SourceBuffer::Read,
-                is_script: false,
+                needs_fiber: false,
                 found,
                 plain,
                 placement,
@@ -339,9 +340,9 @@ impl Incoming {
         let args = request.args(source, &self.ranges);
         let found = lookup(args.at(0), args.get(1));
         let mut prepared =
-            Prepared { request, source: buffer, is_script: false, found, plain: None, placement: Placement::NOWHERE };
+            Prepared { request, source: buffer, needs_fiber: false, found, plain: None, placement: Placement::NOWHERE };
         if let Lookup::Found(command) = found {
-            prepared.is_script = command.has(CommandTraits::RUNS_SCRIPT);
+            prepared.needs_fiber = command.spec().traits.intersects(CommandTraits::SUSPENDING);
             prepared.placement = place_request(command, &args, layout, &mut |hash| {
                 if self.ahead.len() < AHEAD_MAX {
                     self.ahead.push(hash);

@@ -24,7 +24,7 @@ pub struct Transaction {
     /// The database of the last queued SELECT.
     pub database: Option<usize>,
     needs_memory: bool,
-    has_script: bool,
+    needs_fiber: bool,
 }
 
 #[derive(Debug)]
@@ -68,7 +68,7 @@ impl Transaction {
         self.commands.push(Queued { command, kept, base, first, count: args.len() });
         self.shards |= shards;
         self.may_write = may_write;
-        self.has_script |= command.has(CommandTraits::RUNS_SCRIPT);
+        self.needs_fiber |= command.spec().traits.intersects(CommandTraits::SUSPENDING);
         self.needs_memory |= command.spec().flags.contains(CommandFlags::DENYOOM);
     }
 
@@ -107,9 +107,9 @@ impl Transaction {
         self.writes
     }
 
-    /// Whether a queued command runs a script.
-    pub(crate) fn has_script(&self) -> bool {
-        self.has_script
+    /// Whether a queued command is a script or MIGRATE.
+    pub(crate) fn needs_fiber(&self) -> bool {
+        self.needs_fiber
     }
 
     /// How many commands are queued.

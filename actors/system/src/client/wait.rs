@@ -3,6 +3,7 @@
 use crate::client::durability::{Acknowledged, AofWait};
 use crate::persistence::{Reload, SnapshotOutcome};
 use simurgh_kernel::sync::oneshot;
+use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::blocking::Waiter;
 use simurgh_storage::walk::Walk;
 use std::sync::Arc;
@@ -28,6 +29,10 @@ pub enum Wait {
     Snapshot,
     /// WAIT, WAITAOF: the acknowledgements of the disk or of replicas.
     Acknowledged(Acknowledged),
+    /// CLIENT TOKEN: the commit of the writes in its own hold.
+    Token,
+    /// CLIENT AWAIT: the stream from the primary.
+    Applied,
     /// A reply that depends on the append-only file.
     Aof(AofWait),
     /// SHUTDOWN: the node stops.
@@ -54,10 +59,21 @@ pub(crate) struct Pending {
     pub wait: Option<Wait>,
     /// The end of the snapshot that SAVE waits for.
     pub snapshot: Option<oneshot::Receiver<SnapshotOutcome>>,
+    pub token: Option<Box<TokenWait>>,
     /// A command waits for a key.
     pub blocked: Option<KeyWait>,
     /// KEYS or SCAN has further steps to take.
     pub walking: Option<Box<Walking>>,
+}
+
+/// The place in the change stream that CLIENT AWAIT waits for.
+#[derive(Debug)]
+pub(crate) struct TokenWait {
+    pub id: ReplicationId,
+    pub offset: u64,
+    pub deadline_ns: Option<u64>,
+    /// CLIENT REPLY suppresses the reply.
+    pub is_silent: bool,
 }
 
 /// The state of a blocking command.

@@ -49,7 +49,7 @@ pub fn unblock(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     };
     let id = parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)?;
     let other = u64::try_from(id).ok().and_then(|id| client.node.clients.get(id));
-    client.reply.integer(i64::from(other.is_some_and(|other| other.unblock(ending))));
+    client.reply.integer(i64::from(other.is_some_and(|other| other.interrupt(ending) || other.unblock(ending))));
     Ok(())
 }
 

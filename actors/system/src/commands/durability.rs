@@ -108,7 +108,7 @@ pub(super) fn may_wait(client: &Client) -> bool {
     client.batch.executing.is_none() && !client.output.mode.is_silent()
 }
 
-fn deadline(args: &Args<'_>, index: usize) -> Result<Option<u64>, CommandError> {
+pub(super) fn deadline(args: &Args<'_>, index: usize) -> Result<Option<u64>, CommandError> {
     let timeout =
         parse_i64(args.at(index)).ok_or(CommandError::Text("ERR timeout is not an integer or out of range"))?;
     match timeout {
@@ -131,7 +131,9 @@ fn wait_for(client: &mut Client, mut wanted: Acknowledged) {
         wanted.offset = client.node.store.stream.head().last_write;
     }
     if wanted.is_met(&client.node) || client.batch.executing.is_some() {
-        wanted.reply(&client.node, &mut client.reply);
+        if !wanted.is_silent {
+            wanted.reply(&client.node, &mut client.reply);
+        }
     } else if lacks_position {
         client.pending.wait = Some(Wait::Aof(AofWait::Position(wanted)));
     } else {
@@ -150,8 +152,11 @@ pub fn wait(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
         primary_epoch(client, "ERR WAIT cannot be used with replica instances. Writes to a replica stay local.")?;
     let replicas = parse_i64(args.at(1)).ok_or(CommandError::NotAnInteger)?;
     let deadline_ns = deadline(args, 2)?;
-    let position = client.session.durability.last_change;
-    wait_for(client, Acknowledged { is_aof: false, local: false, replicas, position, offset: 0, epoch, deadline_ns });
+    let (position, is_silent) = (client.session.durability.last_change, client.output.mode.is_silent());
+    wait_for(
+        client,
+        Acknowledged { is_aof: false, local: false, replicas, position, offset: 0, epoch, deadline_ns, is_silent },
+    );
     Ok(())
 }
 
@@ -169,10 +174,10 @@ pub fn waitaof(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     if local > 0 && client.node.store.log.stage() == AofStage::Off {
         return Err(WAITAOF_OFF);
     }
-    let position = client.session.durability.last_change;
+    let (position, is_silent) = (client.session.durability.last_change, client.output.mode.is_silent());
     wait_for(
         client,
-        Acknowledged { is_aof: true, local: local > 0, replicas, position, offset: 0, epoch, deadline_ns },
+        Acknowledged { is_aof: true, local: local > 0, replicas, position, offset: 0, epoch, deadline_ns, is_silent },
     );
     Ok(())
 }

@@ -22,6 +22,7 @@ pub mod info;
 pub mod latency;
 pub mod lolwut;
 pub mod memory;
+pub mod migrate;
 pub mod module;
 pub mod monitor;
 pub mod persistence;
@@ -34,6 +35,7 @@ pub mod shutdown;
 pub mod slowlog;
 pub mod sync;
 pub mod time;
+pub mod token;
 pub mod transaction;
 
 use crate::client::Client;

@@ -89,8 +89,8 @@ impl Client {
         if for_request(SpecialCases::SUBSCRIBED) {
             self.check_subscriber(command)?;
         }
-        if cases.contains(SpecialCases::ROLE) && self.is_stale() {
-            self.check_stale(origin, command)?;
+        if cases.contains(SpecialCases::ROLE) {
+            self.check_freshness(origin, command)?;
         }
         refuse_if(
             for_request(SpecialCases::LOADING) && !flags.contains(CommandFlags::LOADING),

@@ -85,7 +85,7 @@ fn enter(node: &Node, wanted: ShardSet, client: Box<Client>) -> Ran {
 /// Runs a client whose shards are held. Returns `None` if a long script has taken client and shards with it.
 #[inline]
 fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
-    if client.pending.blocked.is_none() && client.incoming.peek().is_some_and(|next| client.runs_script(next)) {
+    if client.pending.blocked.is_none() && client.incoming.peek().is_some_and(|next| client.needs_fiber(next)) {
         return run_in_turns(client, held);
     }
     let _guard = AbortOnUnwind::new();
@@ -215,7 +215,7 @@ impl Client {
                 set.covers(self.shards_wanted_by_state(next))
             }
             && !self.is_in_the_way()
-            && (self.script.in_turns || !self.runs_script(next))
+            && (self.script.in_turns || !self.needs_fiber(next))
             && !self.is_held_back(incoming, next)
             && (max == 0 || self.batch.room != Room::Unknown || !self.node.store.exceeds_memory(max))
     }
@@ -227,12 +227,12 @@ impl Client {
             .is_some_and(|next| !held.set_with_gate().covers(self.shards_wanted(next)) || self.is_in_the_way())
     }
 
-    /// Whether a request runs a script, directly or by EXEC.
+    /// Whether a request runs a script or MIGRATE, directly or by EXEC.
     #[inline]
-    fn runs_script(&self, next: &Prepared) -> bool {
+    fn needs_fiber(&self, next: &Prepared) -> bool {
         match &self.session.transaction {
-            None => next.is_script,
-            Some(transaction) => transaction.has_script() && matches!(next.found, Lookup::Found(Command::EXEC)),
+            None => next.needs_fiber,
+            Some(transaction) => transaction.needs_fiber() && matches!(next.found, Lookup::Found(Command::EXEC)),
         }
     }
 

@@ -8,7 +8,7 @@
 //! A wait ends exactly once: the first change from `Waiting` decides how.
 
 use crate::client::Client;
-use crate::client::durability::ROLE_CHANGED;
+use crate::client::durability::{ROLE_CHANGED, UNBLOCKED};
 use crate::client::state::Served;
 use crate::client::wait::{Close, KeyWait};
 use crate::node::Node;
@@ -24,8 +24,6 @@ use simurgh_storage::blocking::{BlockRequest, ReadyKey, Waiter, WaiterSession, W
 use simurgh_storage::{Shard, Shards, WaitCursor, execute};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
-
-const UNBLOCKED: &str = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
 
 /// The shards of the keys that are waited for.
 fn shards_of_keys(node: &Node, waiter: &Waiter) -> ShardSet {

@@ -46,6 +46,9 @@ impl Node {
             return None;
         }
         let position = self.store.stream.append(&self.store.log, core, effects, now_ms);
+        if self.store.replication.is_replica() {
+            self.note_local_writes(effects, shards);
+        }
         effects.clear();
         for index in (shards.held() - ShardSet::GATE).iter() {
             shards.shard(index).log_position = position;

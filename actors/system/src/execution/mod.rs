@@ -22,6 +22,7 @@ mod blocking;
 mod commit;
 mod execute;
 mod hot_keys;
+mod local_expiry;
 mod permission;
 mod plain;
 mod prefetch;

@@ -10,14 +10,20 @@ const READ_ONLY: CommandError = CommandError::Text("READONLY You can't write aga
 const NO_REPLICAS: CommandError = CommandError::Text("NOREPLICAS Not enough good replicas to write.");
 const LINK_DOWN: CommandError =
     CommandError::Text("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.");
+const LAGGING: CommandError =
+    CommandError::Text("MASTERDOWN This replica may be further behind than replica-max-lag-ms allows.");
 const NO_BASE: CommandError = CommandError::Text("LOADING the append-only file is being rewritten after a full sync");
 
 /// A primary changes data, functions and scripts, and publishes. It cannot administer its replicas.
 pub(super) fn check_from_primary(command: Command) -> Result<(), CommandError> {
     let is_allowed = matches!(command, Command::Data(_))
-        || (command.has(CommandTraits::REPLICATED) && !command.has(CommandTraits::RUNS_SCRIPT))
+        || (command.has(CommandTraits::REPLICATED) && !command.spec().traits.intersects(CommandTraits::SUSPENDING))
         || matches!(command.spec().name, "multi" | "exec" | "select" | "ping" | "script|load" | "script|flush");
     if is_allowed { Ok(()) } else { Err(CommandError::Text("ERR this command is not accepted from a primary")) }
+}
+
+fn uses_data(command: Command) -> bool {
+    command.spec().flags.contains(CommandFlags::READONLY) || command.has(CommandTraits::RUNS_SCRIPT)
 }
 
 impl Client {
@@ -48,16 +54,47 @@ impl Client {
         }
     }
 
+    /// Refuses a command for which a replica's data is too old. A transaction or script is judged once, when it begins.
+    pub(super) fn check_freshness(&self, origin: Origin, command: Command) -> Result<(), CommandError> {
+        if self.is_stale() {
+            self.check_stale(origin, command)?;
+        }
+        if origin == Origin::Client && self.lags() && self.commands_run_by(command).any(uses_data) {
+            return Err(self.redirect_or(LAGGING));
+        }
+        Ok(())
+    }
+
+    /// Whether `replica-max-lag-ms` refuses reads now.
+    fn lags(&self) -> bool {
+        let (replication, max) = (&self.node.store.replication, self.live.config.replication.read_lag_ms_max);
+        max > 0 && replication.is_replica() && replication.lag_ms().is_none_or(|lag| lag > max)
+    }
+
+    /// The command, and those of the transaction if it is EXEC.
+    fn commands_run_by(&self, command: Command) -> impl Iterator<Item = Command> {
+        let queued = self.transaction_run_by(command).into_iter().flat_map(|transaction| transaction.commands());
+        queued.map(|(command, _)| command).chain([command])
+    }
+
+    /// Sends the client to the primary, if it has announced CLIENT CAPA REDIRECT.
+    #[cold]
+    pub(crate) fn redirect_or(&self, error: CommandError) -> CommandError {
+        match self.node.store.replication.peers().upstream.as_ref().filter(|_| self.shared.may_redirect.load(Relaxed)) {
+            Some(upstream) => CommandError::Owned(format!("REDIRECT {}", upstream.address.to_string().escape_debug())),
+            None => error,
+        }
+    }
+
     /// Whether `replica-serve-stale-data no` refuses reads now.
-    pub(super) fn is_stale(&self) -> bool {
+    fn is_stale(&self) -> bool {
         !self.live.config.replication.serves_stale_data && self.node.store.replication.peers().is_link_down()
     }
 
     /// On a stale replica, refuses the commands that lack the flag `stale`. A transaction is judged as a whole.
     #[cold]
-    pub(super) fn check_stale(&self, origin: Origin, command: Command) -> Result<(), CommandError> {
-        let queued = self.transaction_run_by(command).into_iter().flat_map(|transaction| transaction.commands());
-        let mut commands = queued.map(|(command, _)| command).chain([command]);
+    fn check_stale(&self, origin: Origin, command: Command) -> Result<(), CommandError> {
+        let mut commands = self.commands_run_by(command);
         if origin == Origin::Transaction || commands.all(|command| command.spec().flags.contains(CommandFlags::STALE)) {
             return Ok(());
         }

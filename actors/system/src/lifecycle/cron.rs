@@ -6,6 +6,7 @@ use crate::node::Node;
 use crate::observers::NO_CLIENT;
 use crate::shards::ShardHold;
 use crate::stats::samples::Sample;
+use crate::stream::peers::LocalKey;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
@@ -33,6 +34,7 @@ pub(crate) struct CronState {
     /// The estimate of memory when the allocator was last asked.
     sampled_memory: usize,
     prefix_count: PrefixCount,
+    local_expiry_cursor: Option<LocalKey>,
 }
 
 impl Actor for Cron {
@@ -42,7 +44,13 @@ impl Actor for Cron {
 
     async fn pre_start(&self, myself: ActorRef<CronMessage>, node: Arc<Node>) -> Result<CronState, ActorProcessingErr> {
         myself.cast(CronMessage::Tick)?;
-        Ok(CronState { node, rounds: 0, sampled_memory: 0, prefix_count: PrefixCount::default() })
+        Ok(CronState {
+            node,
+            rounds: 0,
+            sampled_memory: 0,
+            prefix_count: PrefixCount::default(),
+            local_expiry_cursor: None,
+        })
     }
 
     async fn handle(
@@ -59,7 +67,7 @@ impl Actor for Cron {
         if !node.store.shutdown.is_asked() && !node.debug.cron_paused.load(Relaxed) {
             sample(node);
             sample_memory(node, state.rounds.is_multiple_of(hz), &mut state.sampled_memory);
-            expire(node).await;
+            expire(node, &mut state.local_expiry_cursor).await;
             keep_room(node).await;
             state.prefix_count.advance(node).await;
             node.clients.enforce_limits(&node.configuration.current());
@@ -68,6 +76,7 @@ impl Actor for Cron {
             }
             if state.rounds.is_multiple_of(hz) {
                 close_idle(node);
+                node.store.replication.idle_sockets.close_unused();
             }
         }
         node.stats.cron_ns.add(time::monotonic_ns() - began_ns);
@@ -102,11 +111,12 @@ fn sample_memory(node: &Node, is_due: bool, last_estimate: &mut usize) {
 }
 
 /// Removes expired keys from every shard.
-async fn expire(node: &Arc<Node>) {
+async fn expire(node: &Arc<Node>, local_cursor: &mut Option<LocalKey>) {
     let live = node.configuration.current();
     if node.debug.expiry_paused.load(Relaxed) || node.store.pause.is_active() || live.config.import_mode {
         return;
     }
+    node.expire_local_keys(local_cursor).await;
     let effort = live.config.active_expire_effort as usize;
     let mut nanos = 0;
     for index in 0..node.store.layout.shards {

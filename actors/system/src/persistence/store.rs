@@ -101,7 +101,7 @@ impl Store {
     /// Whether changes are encoded, for the append-only file or for replicas. This is switched on with all shards held.
     #[inline]
     pub(crate) fn records_changes(&self) -> bool {
-        self.log.mode() != FsyncMode::Off || self.stream.has_backlog()
+        self.log.mode() != FsyncMode::Off || self.stream.wants_records()
     }
 
     /// Asks replicas to acknowledge now, unless such a request already follows `offset`.

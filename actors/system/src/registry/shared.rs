@@ -5,6 +5,7 @@ use crate::registry::inbox::{ConnectionMessage, Inbox, WaitEnd};
 use crate::registry::subscriptions::Subscriptions;
 use crate::registry::tracking_mode::TrackingMode;
 use simurgh_kernel::net::PeerAddress;
+use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
 use simurgh_storage::WatchFlag;
 use simurgh_storage::blocking::Waiter;
@@ -84,6 +85,8 @@ pub struct ClientShared {
     pub is_blocked: AtomicBool,
     /// The command that it waits in.
     pub waiter: Mutex<Option<Arc<Waiter>>>,
+    /// Set during WAIT, WAITAOF and CLIENT AWAIT.
+    pub(super) interruption: Mutex<Option<oneshot::Sender<WaitEnd>>>,
     pub close_asap: AtomicBool,
     /// The client's channels and patterns.
     pub subscriptions: Subscriptions,
@@ -137,6 +140,7 @@ impl ClientShared {
             is_monitor: AtomicBool::new(false),
             is_blocked: AtomicBool::new(false),
             waiter: Mutex::default(),
+            interruption: Mutex::default(),
             close_asap: AtomicBool::new(false),
             subscriptions: Subscriptions::default(),
             tracking: TrackingMode::default(),
@@ -236,6 +240,19 @@ impl ClientShared {
             self.inbox.send(ConnectionMessage::Unblocked(ending));
         }
         ended
+    }
+
+    /// Lets CLIENT UNBLOCK end a wait that is not for a key, until the receiver is closed.
+    pub(crate) fn allow_interruption(&self) -> oneshot::Receiver<WaitEnd> {
+        let (sender, receiver) = oneshot::channel();
+        *self.interruption.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
+        receiver
+    }
+
+    /// Ends such a wait. Returns whether there was one.
+    pub(crate) fn interrupt(&self, ending: WaitEnd) -> bool {
+        let sender = self.interruption.lock().unwrap_or_else(PoisonError::into_inner).take();
+        sender.is_some_and(|sender| sender.send(ending).is_ok())
     }
 
     /// For how long it has been connected.

@@ -73,6 +73,7 @@ impl StreamApplier {
         }
         let is_dropped = ReplicationMistake::UncountedPing.is_planted() && commands.bytes == b"*1\r\n$4\r\nPING\r\n";
         client.end_primary_batch(&mut held, if is_dropped { &[] } else { commands.bytes });
+        node.store.replication.applied.notify_waiters();
         Ok(true)
     }
 

@@ -1,5 +1,6 @@
 //! A primary's timers: PINGs for replicas, the lifetime of the backlog, and the steps of a failover.
 
+use super::file_backlog::index_increment;
 use crate::node::Node;
 use crate::stream::peers::seconds_since;
 use simurgh_kernel::time;
@@ -21,6 +22,7 @@ pub(crate) async fn run_heartbeat(node: Arc<Node>) {
             node.advance_failover().await;
             time::sleep(CATCH_UP_TICK).await;
         } else if node.store.stream.has_backlog() {
+            index_increment(&node.store);
             beat(&node, &mut pinged_ns);
             let _ = time::timeout(TICK, woken).await;
         } else {

@@ -5,18 +5,26 @@
 //! | `role` | promotion and demotion |
 //! | `replica_link` | a primary's connection to one replica |
 //! | `send_snapshot` | a full sync on that connection |
+//! | `file_backlog` | older bytes of the stream, from the append-only file |
 //! | `heartbeat` | PINGs, the lifetime of the backlog |
 //! | `primary_link` | a replica's connection to its primary |
 //! | `receive_snapshot` | a full sync on that connection |
 //! | `apply` | batches of the primary's commands, and acknowledgements |
 //! | `failover` | FAILOVER |
+//! | `lag_probe` | how old a replica's data is |
+//! | `migration` | the network side of MIGRATE |
+//! | `outgoing` | requests to another server |
 //!
 //! The role changes only while all shards are held, and each change starts a new epoch. The link to a primary checks its epoch
 //! while it holds the shards, so nothing from a former primary is applied after REPLICAOF has answered.
 
 mod apply;
 mod failover;
+mod file_backlog;
 mod heartbeat;
+mod lag_probe;
+mod migration;
+mod outgoing;
 mod primary_link;
 mod receive_snapshot;
 mod replica_link;
@@ -24,6 +32,7 @@ mod role;
 mod send_snapshot;
 
 pub(crate) use heartbeat::run_heartbeat;
+pub(crate) use migration::Migration;
 pub(crate) use primary_link::follow_primaries;
 pub(crate) use replica_link::serve_replica;
 

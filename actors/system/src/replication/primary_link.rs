@@ -1,18 +1,19 @@
 //! A replica's connection to its primary: connect, handshake, sync, follow the stream, and start again when the link breaks.
 
 use super::apply::StreamApplier;
+use super::lag_probe::measure_lag;
 use super::{LinkError, unless};
 use crate::client::{Client, Dispatch};
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use crate::shards::hold_all;
 use crate::stream::StreamHead;
-use crate::stream::peers::{UpstreamStage, seconds_since};
+use crate::stream::peers::{Upstream, UpstreamStage, seconds_since};
 use simurgh_cluster::replication::{CommandSplitter, Greeting, HandshakeStep, PeerError, ReplicaHandshake, take_line};
-use simurgh_kernel::net::{NetStream, PeerAddress, WriteExt, connect_host};
+use simurgh_kernel::net::{NetStream, PeerAddress, WriteExt};
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::{core, time};
-use simurgh_protocol::config::HostPort;
+use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_storage::aof::lineage::ReplicationId;
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -37,7 +38,10 @@ pub(crate) async fn follow_primaries(node: Arc<Node>, dispatch: Dispatch) {
             (node.store.replication.epoch(), peers.upstream.clone())
         };
         match upstream.filter(|_| !node.store.shutdown.is_asked()) {
-            Some(upstream) => drop(unless(changed, Box::pin(follow(&node, dispatch, epoch, &upstream.address))).await),
+            Some(Upstream { address, .. }) => {
+                let followed = unless(measure_lag(&node, epoch, &address), follow(&node, dispatch, epoch, &address));
+                unless(changed, Box::pin(followed)).await;
+            }
             None => changed.await,
         }
     }
@@ -51,6 +55,7 @@ async fn follow(node: &Arc<Node>, dispatch: Dispatch, epoch: u64, primary: &Host
         node.store.replication.update_upstream(epoch, |upstream| {
             if std::mem::replace(&mut upstream.stage, UpstreamStage::Down) == UpstreamStage::Connected {
                 upstream.lost_ns = Some(time::monotonic_ns());
+                upstream.attempts.0 = 0;
                 logged.clear();
             }
             upstream.pending = 0;
@@ -91,7 +96,7 @@ impl Drop for PrimaryLink<'_> {
     }
 }
 
-fn timeout_of(node: &Node) -> Duration {
+pub(super) fn timeout_of(node: &Node) -> Duration {
     Duration::from_secs(node.configuration.current().config.replication.timeout_seconds)
 }
 
@@ -100,13 +105,6 @@ fn parse_id(text: &str) -> Result<ReplicationId, PeerError> {
 }
 
 impl Node {
-    /// Connects to another server, with TLS if `tls-replication` is on.
-    pub(crate) async fn connect_to(&self, peer: &HostPort) -> std::io::Result<NetStream> {
-        let socket = connect_host(&peer.host, peer.port).await?;
-        let _ = socket.set_nodelay(true);
-        self.tls.secure_link(&self.configuration.current().settings, socket, &peer.host).await
-    }
-
     /// Fails if a link of `epoch` may no longer change anything. All shards are held.
     pub(super) fn check_epoch(&self, epoch: u64) -> Result<(), LinkError> {
         if self.store.replication.epoch() == epoch && !self.store.shutdown.is_asked() {
@@ -141,9 +139,13 @@ impl<'a> PrimaryLink<'a> {
     }
 
     async fn connect(node: &'a Arc<Node>, epoch: u64, primary: &HostPort) -> Result<Self, LinkError> {
-        node.store.replication.update_upstream(epoch, |upstream| upstream.stage = UpstreamStage::Connecting);
-        let socket =
-            time::timeout(timeout_of(node), node.connect_to(primary)).await.map_err(|_| LinkError::Timeout)??;
+        node.store.replication.update_upstream(epoch, |upstream| {
+            upstream.stage = UpstreamStage::Connecting;
+            upstream.attempts = (upstream.attempts.0 + 1, upstream.attempts.1 + 1);
+        });
+        let socket = time::timeout(timeout_of(node), node.connect_to(primary, ConfigKey::TlsReplication))
+            .await
+            .map_err(|_| LinkError::Timeout)??;
         let now_ns = time::monotonic_ns();
         Ok(Self { node, epoch, input: Vec::new(), sent_ns: now_ns, heard_ns: now_ns, socket, client: None })
     }

@@ -26,11 +26,14 @@ impl PrimaryLink<'_> {
             store.adopt_snapshot(&mut hold_all(&store.shards).await, empty, id, offset);
         }
         let frame = PayloadFrame::parse(&self.read_line().await?)?;
+        tracing::info!("Loading the primary's snapshot beside the old data");
         let loaded = self.load(frame).await?;
         let mut held = hold_all(&store.shards).await;
         node.check_epoch(self.epoch)?;
         let _guard = AbortOnUnwind::new();
         store.adopt_snapshot(&mut held, loaded, id, offset);
+        store.replication.note_current(self.epoch, None);
+        store.replication.local_expiries().clear();
         node.change_in_background(&node.configuration.current(), &mut held, 0, |_, effects| {
             effects.touched.extend(effects.watching.then_some(Touched::All));
         });

@@ -4,6 +4,7 @@
 //! that a crash of the primary would undo. Whatever the link waits for, it also reads acknowledgements and checks its limits.
 
 use super::LinkError;
+use super::file_backlog::FileBacklog;
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use crate::stream::peers::{AttachedReplica, ReplicaCandidate, ReplicaStage, SyncRequest, seconds_since};
@@ -13,6 +14,7 @@ use simurgh_kernel::net::{Address, AsyncWrite, NetStream};
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::config::HostPort;
+use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::snapshot::SnapshotPlan;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
@@ -35,6 +37,9 @@ pub(super) struct ReplicaLink<'a> {
     /// The snapshot that advances only as fast as this replica reads.
     pub snapshot: Option<Arc<SnapshotPlan>>,
     pub has_acknowledged: bool,
+    /// Takes the place of the subscription while the replica is further behind than memory reaches.
+    files: Option<FileBacklog<'a>>,
+    is_streaming: bool,
     socket: &'a mut NetStream,
     input: Vec<u8>,
     tick: Pin<Box<dyn Future<Output = ()> + Send>>,
@@ -60,6 +65,8 @@ pub(crate) async fn serve_replica(
         subscription: None,
         snapshot: None,
         has_acknowledged: false,
+        files: None,
+        is_streaming: false,
         socket,
         input,
         tick: Box::pin(time::sleep(TICK)),
@@ -116,11 +123,12 @@ impl ReplicaLink<'_> {
     /// Grants a partial resync if that is possible.
     async fn try_continue(&mut self) -> Result<bool, LinkError> {
         let SyncRequest::Continue(history) = self.request else { return Ok(false) };
-        self.subscription = history.and_then(|(id, offset)| self.node.store.stream.subscribe(&id, offset));
-        let Some(id) = self.subscription.as_ref().map(|subscription| subscription.head.lineage.id) else {
+        let found = if let Some((id, offset)) = history { self.find_backlog(&id, offset).await? } else { None };
+        let Some((id, first_bytes)) = found else {
             self.node.stats.sync_partial_err.add(1);
             return Ok(false);
         };
+        self.is_streaming = true;
         self.node.stats.sync_partial_ok.add(1);
         self.set_stage(ReplicaStage::Online);
         let line = if self.profile.reads_new_id { format!("+CONTINUE {id}\r\n") } else { "+CONTINUE\r\n".to_owned() };
@@ -128,11 +136,50 @@ impl ReplicaLink<'_> {
         if ReplicationMistake::SelectAfterContinue.is_planted() {
             self.write(b"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n").await?;
         }
+        self.write(&first_bytes).await?;
         Ok(true)
+    }
+
+    /// Looks in memory, then in the append-only file. Returns the stream's current id, and the bytes that the search has read.
+    async fn find_backlog(
+        &mut self,
+        id: &ReplicationId,
+        offset: u64,
+    ) -> Result<Option<(ReplicationId, Vec<u8>)>, LinkError> {
+        if let Some(subscription) = self.node.store.stream.subscribe(id, offset) {
+            return Ok(Some((self.subscription.insert(subscription).head.lineage.id, Vec::new())));
+        }
+        let Some(mut files) = FileBacklog::open(&self.node.store, self.client.core, id, offset) else {
+            return Ok(None);
+        };
+        let read = self.keep_alive(files.read()).await?;
+        Ok(read.ok().map(|bytes| (self.files.insert(files).id, bytes)))
+    }
+
+    /// Sends from the append-only file until the backlog in memory has the rest.
+    async fn send_from_files(&mut self, mut files: FileBacklog<'_>) -> Result<(), LinkError> {
+        tracing::info!("A replica continues from the append-only file after offset {}", files.offset);
+        loop {
+            self.subscription = self.node.store.stream.subscribe(&files.id, files.offset);
+            if let Some(subscription) = &self.subscription {
+                return if subscription.head.lineage.id == files.id {
+                    Ok(())
+                } else {
+                    Err(SubscriptionEnd::NewHistory.into())
+                };
+            }
+            let bytes = self.wait(files.read()).await??;
+            self.write(&bytes).await?;
+        }
     }
 
     async fn send_stream(&mut self) -> Result<(), LinkError> {
         let (node, mut bytes) = (self.node, Vec::new());
+        self.check_limits()?;
+        self.is_streaming = true;
+        if let Some(files) = self.files.take() {
+            self.send_from_files(files).await?;
+        }
         if ReplicationMistake::NewlineInStream.is_planted() {
             self.write(b"\n").await?;
         }
@@ -250,14 +297,29 @@ impl ReplicaLink<'_> {
                 return Err(LinkError::Refused(why.to_owned()));
             }
         }
+        let checked = self.check_distance();
+        // Cutting a full sync would only start another, so its changes are left to the append-only file.
+        if checked == Err(SubscriptionEnd::TooSlow) && !self.is_streaming {
+            let head = self.subscription.take().map(|subscription| subscription.head);
+            self.files = head.and_then(|head| {
+                FileBacklog::open(&self.node.store, self.client.core, &head.lineage.id, head.offset)
+                    .filter(|files| files.id == head.lineage.id)
+            });
+        }
+        if self.files.is_some() { Ok(()) } else { Ok(checked?) }
+    }
+
+    fn check_distance(&mut self) -> Result<(), SubscriptionEnd> {
         let behind = self.subscription.as_ref().map_or(Ok(0), StreamSubscription::behind)?;
-        let limit = self.node.configuration.current().config.client_output_buffer_limits.replica;
-        if limit.soft_bytes == 0 || behind < limit.soft_bytes {
+        let live = self.node.configuration.current();
+        let limit = live.config.client_output_buffer_limits.replica;
+        // Cutting a replica within the backlog would free nothing.
+        if limit.soft_bytes == 0 || behind < limit.soft_bytes.max(live.config.replication.backlog_bytes) {
             self.over_soft_limit_since_ns = None;
         } else if seconds_since(*self.over_soft_limit_since_ns.get_or_insert_with(time::monotonic_ns))
             > limit.soft_seconds
         {
-            return Err(SubscriptionEnd::TooSlow.into());
+            return Err(SubscriptionEnd::TooSlow);
         }
         Ok(())
     }

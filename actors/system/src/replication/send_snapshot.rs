@@ -4,6 +4,7 @@
 //! `repl-diskless-sync no`.
 
 use super::LinkError;
+use super::file_backlog::index_increment;
 use super::replica_link::ReplicaLink;
 use crate::node::Node;
 use crate::persistence::{
@@ -153,6 +154,7 @@ impl ReplicaLink<'_> {
         let transfer = SyncTransfer { target, head, dialect };
         let (plan, ended) =
             node.store.begin_transfer(&mut HeldShards(&mut held), transfer).ok_or(SnapshotError::Cancelled)?;
+        tracing::info!("A snapshot for a replica starts at offset {}", head.offset);
         Ok(SyncSnapshot { head, plan, ended })
     }
 
@@ -161,6 +163,7 @@ impl ReplicaLink<'_> {
         if self.profile.snapshot_only {
             return self.node.store.stream.head();
         }
+        index_increment(&self.node.store);
         let head = self.subscription.insert(self.node.store.stream.subscribe_at_cut(&self.node.store.log)).head;
         self.node.store.replication.heartbeat.notify_one();
         head
@@ -176,7 +179,7 @@ impl ReplicaLink<'_> {
     }
 
     /// Sends a newline each second until `future` is ready. Newlines are allowed only before the snapshot's first byte.
-    async fn keep_alive<T>(&mut self, future: impl Future<Output = T>) -> Result<T, LinkError> {
+    pub(super) async fn keep_alive<T>(&mut self, future: impl Future<Output = T>) -> Result<T, LinkError> {
         let mut future = pin!(future);
         loop {
             match self.wait(time::timeout(Duration::from_secs(1), future.as_mut())).await? {

@@ -26,6 +26,10 @@ fn is_secret(command: Command, args: &Args<'_>, index: usize) -> bool {
     {
         return index > 1;
     }
+    if command == Command::Server(ServerCommand::Migrate) {
+        let follows = |back: usize, option| index >= back + 6 && args.is(index - back, option);
+        return follows(1, "AUTH") || follows(1, "AUTH2") || follows(2, "AUTH2");
+    }
     if command == Command::Server(ServerCommand::ConfigSet) {
         // A name may be misspelt, or stand in the place of a value.
         return index >= 3 && ConfigKey::named(args.at(index - 1)).map_or(index % 2 == 1, |key| key.row().secret);

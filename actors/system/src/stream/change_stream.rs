@@ -8,6 +8,7 @@
 
 use super::log::{AofLog, FsyncMode};
 use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
+use simurgh_cluster::replication::StreamInsertions;
 use simurgh_kernel::random;
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_protocol::resp::encode_command;
@@ -45,6 +46,11 @@ pub(crate) struct StreamHead {
 }
 
 impl StreamHead {
+    /// Whether this stream includes the history `id` up to `offset`.
+    pub fn has_reached(&self, id: &ReplicationId, offset: u64) -> bool {
+        self.offset >= offset && self.lineage.contains(id, offset)
+    }
+
     fn at(lineage: Lineage, offset: u64, database: u32) -> Self {
         Self { lineage, offset, last_write: offset, file_position: 0, database }
     }
@@ -54,6 +60,8 @@ impl StreamHead {
 pub(super) struct StreamState {
     pub head: StreamHead,
     pub subscribers: Subscribers,
+    /// What the append-only file lacks of a primary's stream.
+    insertions: StreamInsertions,
     /// A new reader does not know the database yet.
     must_select: bool,
     /// The bytes come from a primary, so this node adds none of its own.
@@ -85,6 +93,9 @@ impl StreamState {
     fn push_command(&mut self, words: &[&[u8]]) {
         let mut bytes = Vec::new();
         encode_command(&mut bytes, words.iter().copied());
+        if self.subscribers.has_backlog() {
+            self.insertions.push(self.head.offset, &bytes, self.subscribers.kept_bytes());
+        }
         self.push(&bytes);
     }
 
@@ -93,6 +104,7 @@ impl StreamState {
         if effects.has_records() && log.mode() != FsyncMode::Off {
             self.head.file_position = log.append(core, effects, now_ms, self.mark(), !self.is_relay);
         } else {
+            self.insertions.restart_at(self.head.offset);
             log.note_mark(self.mark());
         }
         self.head.file_position
@@ -110,13 +122,21 @@ impl StreamState {
 pub struct ChangeStream {
     state: Mutex<StreamState>,
     has_backlog: AtomicBool,
+    wants_records: AtomicBool,
 }
 
 impl ChangeStream {
     pub(crate) fn new(limits: BacklogLimits) -> Self {
         let (head, subscribers) = (StreamHead::at(Lineage::new(fresh_id()), 0, 0), Subscribers::new(limits));
-        let state = StreamState { head, subscribers, must_select: true, is_relay: false, is_id_unused: false };
-        Self { state: Mutex::new(state), has_backlog: AtomicBool::new(false) }
+        let state = StreamState {
+            head,
+            subscribers,
+            insertions: StreamInsertions::default(),
+            must_select: true,
+            is_relay: false,
+            is_id_unused: false,
+        };
+        Self { state: Mutex::new(state), has_backlog: AtomicBool::new(false), wants_records: AtomicBool::new(false) }
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, StreamState> {
@@ -127,7 +147,24 @@ impl ChangeStream {
         self.state().head
     }
 
-    /// Whether changes must be recorded for replicas. This becomes true only while all shards are held.
+    /// Whether changes must be recorded: for replicas, or to find a replica's local writes. This becomes true only while all
+    /// shards are held.
+    #[inline]
+    pub(crate) fn wants_records(&self) -> bool {
+        self.wants_records.load(Ordering::Acquire)
+    }
+
+    pub(crate) fn is_relay(&self) -> bool {
+        self.state().is_relay
+    }
+
+    /// Follows each change of the backlog or of where the bytes come from.
+    fn note_source(&self, state: &mut StreamState) {
+        state.insertions.restart_at(state.head.offset);
+        self.has_backlog.store(state.subscribers.has_backlog(), Ordering::Release);
+        self.wants_records.store(state.subscribers.has_backlog() || state.is_relay, Ordering::Release);
+    }
+
     #[inline]
     pub(crate) fn has_backlog(&self) -> bool {
         self.has_backlog.load(Ordering::Acquire)
@@ -135,7 +172,7 @@ impl ChangeStream {
 
     fn start_backlog(&self, state: &mut StreamState) {
         state.subscribers.start_backlog(state.head.offset);
-        self.has_backlog.store(true, Ordering::Release);
+        self.note_source(state);
     }
 
     /// Sets where the loaded data stands.
@@ -147,6 +184,7 @@ impl ChangeStream {
             state.head.offset -= backlog.len() as u64;
             self.start_backlog(&mut state);
             state.push(&backlog);
+            self.note_source(&mut state);
         }
     }
 
@@ -195,6 +233,10 @@ impl ChangeStream {
         if database.is_some() {
             state.head.last_write = state.head.offset;
         }
+        if log.mode() == FsyncMode::Off {
+            let end = state.head.offset;
+            state.insertions.restart_at(end);
+        }
         log.note_mark(state.mark());
     }
 
@@ -205,6 +247,13 @@ impl ChangeStream {
         let cursor = state.head.lineage.contains(id, shared_up_to).then(|| state.subscribers.add(offset))??;
         state.is_id_unused = false;
         Some(StreamSubscription::new(self, cursor, state.head))
+    }
+
+    /// The insertions within `offsets` of this primary's current history `id`, if the append-only file got all changes there.
+    pub(crate) fn insertions(&self, id: &ReplicationId, offsets: std::ops::Range<u64>) -> Option<StreamInsertions> {
+        let state = self.state();
+        let is_own = !state.is_relay && state.subscribers.has_backlog() && state.head.lineage.id == *id;
+        (is_own && offsets.end <= state.head.offset).then(|| state.insertions.within(offsets))?
     }
 
     /// The bytes that follow a snapshot which is cut now. All shards are held.
@@ -230,6 +279,7 @@ impl ChangeStream {
     pub(crate) fn begin_relay(&self) -> Option<StreamHead> {
         let mut state = self.state();
         state.is_relay = true;
+        self.note_source(&mut state);
         if std::mem::take(&mut state.is_id_unused)
             && let Some((id, end)) = state.head.lineage.before
             && end == state.head.offset + 1
@@ -243,6 +293,7 @@ impl ChangeStream {
     pub(crate) fn end_relay(&self) {
         let mut state = self.state();
         (state.is_relay, state.must_select) = (false, true);
+        self.note_source(&mut state);
         if !ReplicationMistake::PromotionKeepsId.is_planted() {
             state.rename(fresh_id());
         }
@@ -273,7 +324,7 @@ impl ChangeStream {
         let mut state = self.state();
         let is_freed = !state.is_relay && state.subscribers.free_backlog();
         if is_freed {
-            self.has_backlog.store(false, Ordering::Release);
+            self.note_source(&mut state);
             state.head.lineage = Lineage::new(fresh_id());
         }
         is_freed
@@ -290,6 +341,8 @@ impl ChangeStream {
 
     /// Bytes of memory in the backlog.
     pub(crate) fn memory(&self) -> usize {
-        if self.has_backlog() { self.state().subscribers.memory() } else { 0 }
+        self.has_backlog()
+            .then(|| self.state())
+            .map_or(0, |state| state.subscribers.memory() + state.insertions.memory())
     }
 }

@@ -5,12 +5,14 @@
 //! | `change_stream` | id, offset, `append`, `append_raw`, `subscribe` |
 //! | `subscribers` | the backlog and its readers |
 //! | `peers` | the node's role, its primary and its replicas |
+//! | `idle_sockets` | connections that MIGRATE keeps |
 //! | `log` | records on their way to the append-only file, and the positions that replies wait for |
 //! | `embargo` | the position that a message waits for |
 
 pub mod backoff;
 mod change_stream;
 pub mod embargo;
+pub mod idle_sockets;
 pub mod log;
 pub mod peers;
 mod subscribers;

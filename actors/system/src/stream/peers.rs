@@ -1,18 +1,24 @@
 //! A node's role in replication and its attached replicas, as commands and INFO read them.
 
-use simurgh_cluster::replication::ReplicaProfile;
+use super::idle_sockets::IdleSockets;
+use simurgh_cluster::replication::{IncrementIndex, ReplicaProfile};
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use simurgh_storage::aof::lineage::ReplicationId;
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Whole seconds since a reading of the monotonic clock.
 pub(crate) fn seconds_since(then_ns: u64) -> u64 {
     time::monotonic_ns().saturating_sub(then_ns) / 1_000_000_000
+}
+
+/// The monotonic clock in milliseconds.
+pub(crate) fn monotonic_ms() -> i64 {
+    (time::monotonic_ns() / 1_000_000) as i64
 }
 
 /// What a connection asks for when it becomes a replica.
@@ -80,6 +86,34 @@ pub(crate) struct Upstream {
     pub lost_ns: Option<u64>,
     /// Bytes that were received and are not applied.
     pub pending: u64,
+    /// Connections tried since the link was last lost, and since REPLICAOF.
+    pub attempts: (u64, u64),
+}
+
+/// How long this node has had a link to a primary, or lacked it.
+#[derive(Debug, Default)]
+pub(crate) struct LinkUptime {
+    is_up: bool,
+    /// `None` before the first link.
+    changed_ns: Option<u64>,
+    earlier_outages_ns: u64,
+}
+
+impl LinkUptime {
+    fn note(&mut self, is_up: bool) {
+        if is_up != self.is_up {
+            *self = Self { is_up, changed_ns: Some(time::monotonic_ns()), earlier_outages_ns: self.outages_ns() };
+        }
+    }
+
+    pub fn up_seconds(&self) -> Option<u64> {
+        self.changed_ns.filter(|_| self.is_up).map(seconds_since)
+    }
+
+    pub fn outages_ns(&self) -> u64 {
+        let lost_ns = self.changed_ns.filter(|_| !self.is_up);
+        self.earlier_outages_ns + lost_ns.map_or(0, |lost_ns| time::monotonic_ns().saturating_sub(lost_ns))
+    }
 }
 
 /// A FAILOVER under way. It waits for a replica until this node has an upstream.
@@ -96,6 +130,7 @@ pub(crate) struct FailoverOrder {
 #[derive(Debug, Default)]
 pub(crate) struct ReplicationPeers {
     pub upstream: Option<Upstream>,
+    pub uptime: LinkUptime,
     /// By client id.
     pub replicas: BTreeMap<u64, AttachedReplica>,
     pub failover: Option<FailoverOrder>,
@@ -130,6 +165,13 @@ impl ReplicationPeers {
     }
 }
 
+/// A key that a client has written on a replica.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct LocalKey {
+    pub database: usize,
+    pub name: Box<[u8]>,
+}
+
 /// The replication state of a node.
 #[derive(Debug, Default)]
 pub struct Replication {
@@ -148,6 +190,13 @@ pub struct Replication {
     pub(crate) acknowledged: Notify,
     /// Wakes the heartbeat.
     pub(crate) heartbeat: Notify,
+    /// Wakes every waiter when this replica has applied more of the stream.
+    pub(crate) applied: Notify,
+    /// This replica has every write that its primary had at this time. `i64::MIN` if no such time is known.
+    current_at_ms: AtomicI64,
+    local_expiries: Mutex<BTreeMap<LocalKey, i64>>,
+    increment_index: Mutex<IncrementIndex>,
+    pub(crate) idle_sockets: IdleSockets,
 }
 
 impl Replication {
@@ -159,6 +208,26 @@ impl Replication {
 
     pub(crate) fn peers(&self) -> MutexGuard<'_, ReplicationPeers> {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// When the keys expire that clients have written on this replica.
+    pub(crate) fn local_expiries(&self) -> MutexGuard<'_, BTreeMap<LocalKey, i64>> {
+        self.local_expiries.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn increment_index(&self) -> MutexGuard<'_, IncrementIndex> {
+        self.increment_index.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// An upper bound on the age of the oldest write that this replica lacks.
+    pub(crate) fn lag_ms(&self) -> Option<i64> {
+        let current_at_ms = self.current_at_ms.load(Ordering::Acquire);
+        monotonic_ms().checked_sub(current_at_ms)
+    }
+
+    /// Notes that this replica has every write that the primary of `epoch` had at `at_ms`.
+    pub(crate) fn note_current(&self, epoch: u64, at_ms: Option<i64>) {
+        self.update_upstream(epoch, |_| self.current_at_ms.store(at_ms.unwrap_or(i64::MIN), Ordering::Release));
     }
 
     #[inline]
@@ -183,8 +252,11 @@ impl Replication {
             heard_ns: now_ns,
             lost_ns,
             pending: 0,
+            attempts: (0, 0),
         });
+        peers.uptime.note(false);
         peers.alone_since_ns = now_ns;
+        self.current_at_ms.store(i64::MIN, Ordering::Release);
         self.asked_at.store(0, Ordering::Relaxed);
         self.epoch.fetch_add(1, Ordering::AcqRel);
         self.role_changed.notify_waiters();
@@ -193,8 +265,10 @@ impl Replication {
 
     /// Changes what is known of the primary, unless `epoch` is over.
     pub(crate) fn update_upstream(&self, epoch: u64, update: impl FnOnce(&mut Upstream)) {
-        if let Some(upstream) = self.peers().upstream.as_mut().filter(|_| self.epoch() == epoch) {
+        let peers = &mut *self.peers();
+        if let Some(upstream) = peers.upstream.as_mut().filter(|_| self.epoch() == epoch) {
             update(upstream);
+            peers.uptime.note(upstream.stage == UpstreamStage::Connected);
         }
     }
 }

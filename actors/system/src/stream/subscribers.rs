@@ -74,6 +74,10 @@ impl Subscribers {
         self.backlog.as_ref().map_or(0, Backlog::memory)
     }
 
+    pub fn kept_bytes(&self) -> u64 {
+        self.limits.kept
+    }
+
     pub fn set_limits(&mut self, limits: BacklogLimits) {
         self.limits = limits;
         self.trim();

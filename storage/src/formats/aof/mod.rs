@@ -10,6 +10,7 @@
 
 mod before;
 pub mod check;
+pub mod groups;
 pub mod lineage;
 pub mod manifest;
 pub mod mark;

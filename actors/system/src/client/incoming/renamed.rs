@@ -21,7 +21,7 @@ impl Incoming {
             };
             let unknown = Prepared {
                 found: Lookup::UnknownCommand,
-                is_script: false,
+                needs_fiber: false,
                 plain: None,
                 placement: Placement::NOWHERE,
                 ..prepared

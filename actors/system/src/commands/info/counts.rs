@@ -35,7 +35,8 @@ pub(super) fn stats(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("pubsub_patterns", node.observers.pubsub.count(SubscriptionKind::Pattern));
     lines.field("pubsubshard_channels", node.observers.pubsub.count(SubscriptionKind::ShardChannel));
     lines.zeros(&["latest_fork_usec", "total_forks"]);
-    lines.zeros(&["migrate_cached_sockets", "slave_expires_tracked_keys"]);
+    lines.field("migrate_cached_sockets", node.store.replication.idle_sockets.count());
+    lines.field("slave_expires_tracked_keys", node.store.replication.local_expiries().len());
     lines.zeros(&["active_defrag_hits", "active_defrag_misses", "active_defrag_key_hits", "active_defrag_key_misses"]);
     lines.zeros(&["total_active_defrag_time", "current_active_defrag_time"]);
     let tracking = node.observers.tracking.counts();

@@ -6,10 +6,21 @@ use crate::stream::{ChangeStream, StreamHead};
 
 pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (store, live) = (&source.node.store, source.node.configuration.current());
+    // Read before the offset, because a further replica takes that offset to be at least this recent.
+    let lag_ms = store.replication.lag_ms();
     let (config, peers, head) = (&live.config.replication, store.replication.peers(), store.stream.head());
     lines.field("role", if peers.upstream.is_some() { "slave" } else { "master" });
     if let Some(upstream) = &peers.upstream {
         link_to_primary(upstream, head.offset, lines);
+        lines.field("master_current_sync_attempts", upstream.attempts.0);
+        lines.field("master_total_sync_attempts", upstream.attempts.1);
+        if let Some(seconds) = peers.uptime.up_seconds() {
+            lines.field("master_link_up_since_seconds", seconds);
+        }
+        lines.field("total_disconnect_time_sec", peers.uptime.outages_ns() / 1_000_000_000);
+        if config.read_lag_ms_max > 0 {
+            lines.field("replica_lag_ms", lag_ms.unwrap_or(-1));
+        }
         lines.field("slave_priority", config.priority);
         lines.field("slave_read_only", u8::from(config.is_read_only));
         lines.field("replica_announced", u8::from(config.is_announced));

@@ -3,6 +3,8 @@
 //! A script, or a transaction with one, runs in a fiber. If it outlasts its first slice, the client and its shards stay
 //! in the fiber, and a task on the same core resumes it slice by slice. The client then returns through its
 //! connection's inbox. Other connections wait at most one slice, unless they need the script's shards.
+//!
+//! MIGRATE runs in a fiber too, so that it keeps its shards while it waits for its target.
 
 use crate::client::Client;
 use crate::node::Node;
@@ -52,6 +54,7 @@ pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>) -> Opt
 /// Resumes a script until it ends, then returns the client to its connection.
 async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ended>) {
     loop {
+        fiber.ready().await;
         core::rest_after(SLICE).await;
         if let Some(script) = node.scripting.running.of(shared.id) {
             if node.scripting.running.look(&script) {

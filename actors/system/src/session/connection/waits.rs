@@ -1,13 +1,17 @@
 //! What a command leaves to its connection because it takes waiting: SAVE, WAIT, DEBUG RELOAD, SHUTDOWN.
 
 use super::{BLOCKED_INPUT_MAX, Connection, ConnectionEvent};
-use crate::client::durability::Acknowledged;
+use crate::client::Client;
+use crate::client::durability::{Acknowledged, UNBLOCKED};
 use crate::client::wait::{Close, Wait};
+use crate::commands::token::reply_token;
 use crate::persistence::Reload;
+use crate::registry::inbox::WaitEnd;
 use crate::replication::serve_replica;
 use simurgh_kernel::time;
+use simurgh_protocol::CommandError;
 use std::future::poll_fn;
-use std::pin::pin;
+use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
 
 impl Connection {
@@ -37,6 +41,8 @@ impl Connection {
                 }
             }
             Wait::Acknowledged(wanted) => self.wait_until_acknowledged(wanted).await,
+            Wait::Token => reply_token(self.client.as_mut().expect("a client waits at its connection")),
+            Wait::Applied => self.wait_until_applied().await,
             Wait::Aof(wait) => wait.perform(self.client.as_mut().expect("a client waits at its connection")).await,
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
             Wait::Replicate => Box::pin(self.replicate()).await,
@@ -72,22 +78,49 @@ impl Connection {
         }
     }
 
-    /// WAIT may last for ever, so earlier replies are sent meanwhile, and the end of the connection ends it.
     async fn wait_until_acknowledged(&mut self, wanted: Acknowledged) {
         let (node, shared) = (self.node.clone(), self.shared.clone());
-        let mut reached = pin!(wanted.reached(&node, &shared));
-        let is_reached = poll_fn(|cx| match reached.as_mut().poll(cx) {
-            Poll::Ready(()) => Poll::Ready(true),
-            Poll::Pending => self.poll_end_of_input(cx).map(|()| false),
-        });
-        shared.note_paused(true);
-        let is_reached = is_reached.await;
-        shared.note_paused(false);
-        if !is_reached {
-            return self.close_after_replies().await;
-        }
-        if let Some(client) = &mut self.client {
+        let reply = |client: &mut Client| {
             wanted.reply(&node, &mut client.reply);
+            Ok(())
+        };
+        self.block_until(wanted.reached(&node, &shared), wanted.is_silent, reply).await;
+    }
+
+    async fn wait_until_applied(&mut self) {
+        let (node, shared) = (self.node.clone(), self.shared.clone());
+        if let Some(wanted) = self.client.as_mut().and_then(|client| client.pending.token.take()) {
+            self.block_until(wanted.decided(&node, &shared), wanted.is_silent, |client| wanted.reply(client)).await;
+        }
+    }
+
+    /// Such a wait may last for ever, so earlier replies are sent meanwhile. CLIENT UNBLOCK or the end of the connection ends it.
+    async fn block_until(
+        &mut self,
+        over: impl Future<Output = ()>,
+        is_silent: bool,
+        reply: impl FnOnce(&mut Client) -> Result<(), CommandError>,
+    ) {
+        let (mut over, mut interruption) = (pin!(over), self.shared.allow_interruption());
+        self.shared.note_paused(true);
+        let ending = poll_fn(|cx| {
+            if over.as_mut().poll(cx).is_ready() {
+                interruption.close();
+                return Poll::Ready(Some(interruption.try_recv().unwrap_or(WaitEnd::Timeout)));
+            }
+            match Pin::new(&mut interruption).poll(cx) {
+                Poll::Ready(ending) => Poll::Ready(ending.ok()),
+                Poll::Pending => self.poll_end_of_input(cx).map(|()| None),
+            }
+        })
+        .await;
+        self.shared.note_paused(false);
+        let Some(ending) = ending else { return self.close_after_replies().await };
+        let Some(client) = self.client.as_mut().filter(|_| !is_silent) else { return };
+        let replied = if matches!(ending, WaitEnd::Error) { Err(CommandError::Text(UNBLOCKED)) } else { reply(client) };
+        if let Err(error) = replied {
+            self.node.stats.count_error(format!("-{error}").as_bytes());
+            error.reply(&mut client.reply);
         }
     }
 

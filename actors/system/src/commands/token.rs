@@ -1,0 +1,89 @@
+//! CLIENT TOKEN and CLIENT AWAIT: a client reads its own writes on another server. A token is `replication-id:offset`.
+
+use super::durability::deadline;
+use crate::client::Client;
+use crate::client::wait::{TokenWait, Wait};
+use crate::node::Node;
+use crate::registry::shared::ClientShared;
+use simurgh_kernel::time;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::Shards;
+use simurgh_storage::aof::lineage::ReplicationId;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// How often a wait checks for a full sync, a promotion, and the end of its connection.
+const TICK_NS: u64 = 20_000_000;
+
+/// CLIENT TOKEN.
+pub fn token(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if client.effects.has_records() && !client.output.mode.is_silent() {
+        client.pending.wait = Some(Wait::Token);
+    } else {
+        reply_token(client);
+    }
+    Ok(())
+}
+
+/// The client's writes must be committed.
+pub(crate) fn reply_token(client: &mut Client) {
+    let head = client.node.store.stream.head();
+    client.reply.bulk(format!("{}:{}", head.lineage.id, head.last_write).as_bytes());
+}
+
+/// CLIENT AWAIT token timeout.
+pub fn await_token(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let (id, offset) =
+        parse_token(args.at(2)).ok_or(CommandError::Text("ERR this is not a token from CLIENT TOKEN"))?;
+    let wanted = TokenWait { id, offset, deadline_ns: deadline(args, 3)?, is_silent: client.output.mode.is_silent() };
+    if wanted.is_decided(&client.node) {
+        return wanted.reply(client);
+    }
+    client.pending.token = Some(Box::new(wanted));
+    client.pending.wait = Some(Wait::Applied);
+    Ok(())
+}
+
+fn parse_token(token: &[u8]) -> Option<(ReplicationId, u64)> {
+    let (id, offset) = std::str::from_utf8(token).ok()?.split_once(':')?;
+    ReplicationId::parse(id.as_bytes()).zip(offset.parse().ok())
+}
+
+impl TokenWait {
+    fn is_met(&self, node: &Node) -> bool {
+        node.store.stream.head().has_reached(&self.id, self.offset)
+    }
+
+    /// A primary receives no writes from other servers, so it has nothing to wait for.
+    fn is_decided(&self, node: &Node) -> bool {
+        !node.store.replication.is_replica() || self.is_met(node)
+    }
+
+    /// Waits until the outcome is known, the timeout passes, or the client is gone.
+    pub(crate) async fn decided(&self, node: &Node, client: &ClientShared) {
+        loop {
+            let applied = node.store.replication.applied.notified();
+            let left_ns = self.deadline_ns.unwrap_or(u64::MAX).saturating_sub(time::monotonic_ns());
+            if self.is_decided(node)
+                || left_ns == 0
+                || client.close_asap.load(Relaxed)
+                || node.store.shutdown.is_asked()
+            {
+                return;
+            }
+            let _ = time::timeout(Duration::from_nanos(left_ns.min(TICK_NS)), applied).await;
+        }
+    }
+
+    pub(crate) fn reply(&self, client: &mut Client) -> Result<(), CommandError> {
+        let is_replica = client.node.store.replication.is_replica();
+        if self.is_met(&client.node) {
+            client.reply.ok();
+            Ok(())
+        } else if is_replica {
+            Err(client.redirect_or(CommandError::Text("TRYAGAIN This replica has not reached the token.")))
+        } else {
+            Err(CommandError::Text("ERR the token is not in this primary's history; its writes may be lost"))
+        }
+    }
+}
