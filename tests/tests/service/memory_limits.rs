@@ -101,6 +101,17 @@ fn a_long_pipeline_of_large_replies_is_answered_to_its_end() {
 }
 
 #[test]
+fn a_pipeline_of_80_mb_may_be_sent_before_any_reply_is_read() {
+    let server = start(&[]);
+    let (mut stream, bulk) = (stream(&server), format!("$10000\r\n{}\r\n", "x".repeat(10_000)));
+    stream.set_write_timeout(Some(Duration::from_secs(30))).unwrap();
+    stream.write_all(format!("*2\r\n$4\r\nECHO\r\n{bulk}").repeat(8000).as_bytes()).expect("the server reads on");
+    let mut replies = vec![0; 8000 * bulk.len()];
+    stream.read_exact(&mut replies).expect("all replies");
+    assert!(replies == bulk.repeat(8000).as_bytes());
+}
+
+#[test]
 fn an_unfinished_request_has_a_limit() {
     let server = start(&["--client-query-buffer-limit", "1mb"]);
     let mut stream = stream(&server);

@@ -4,6 +4,7 @@ use super::{BLOCKED_INPUT_MAX, Connection, ConnectionEvent};
 use crate::session::buffers::{lend_buffers, read_room, take_buffers_back};
 use crate::session::limits;
 use simurgh_kernel::time;
+use simurgh_protocol::config::Config;
 use simurgh_protocol::shared_bytes::SHARED_BYTES_MIN;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
@@ -17,11 +18,15 @@ const BELIEVED_FACTOR: usize = 32;
 const OPTIONS_ROOM: usize = 128;
 /// How long a connection reads nothing when the disk has fallen behind.
 const CONGESTED: Duration = Duration::from_millis(5);
-/// Input that is taken from a client whose output waits. Many clients send all of a pipeline before they read the first reply: if
-/// nothing were read meanwhile, both would wait for each other.
-const PAUSED_INPUT_MAX: usize = 32 << 20;
 /// Reply buffers above this are given back once they are empty.
 const REPLY_KEPT: usize = 64 * 1024;
+
+/// Input that is taken from a client whose output waits. Many clients send all of a pipeline before they read the first reply: if
+/// nothing were read meanwhile, both would wait for each other. One read can double the input, so this stays well below the limit
+/// at which a slow reader would be disconnected.
+fn paused_input_max(config: &Config) -> u64 {
+    (config.client_query_buffer_bytes_max / 4).clamp(32 << 20, 1 << 30)
+}
 
 /// Makes room for a read of about `least` bytes. A large argument gets little more room than it needs, so that its buffer can
 /// become the stored value. Memory stays proportional to what has arrived.
@@ -109,7 +114,7 @@ impl Connection {
             }
             return Poll::Pending;
         }
-        if client.must_pause() && client.incoming.pending_bytes() >= PAUSED_INPUT_MAX {
+        if client.must_pause() && client.incoming.pending_bytes() as u64 >= paused_input_max(&client.live().config) {
             return Poll::Pending;
         }
         if client.pending.blocked.is_some() && client.incoming.pending_bytes() >= BLOCKED_INPUT_MAX {
