@@ -8,6 +8,7 @@ use super::row::{
     Bounds, ConfigEffect, ConfigKind, ConfigRow, ConfigSupport, TextRule, choice, integer, memory, special, switch,
     text,
 };
+use std::sync::LazyLock;
 
 const INT_MAX: i64 = i32::MAX as i64;
 
@@ -84,8 +85,14 @@ impl ConfigKey {
 
     /// The key of this name or alias, in any case.
     pub fn named(name: &[u8]) -> Option<ConfigKey> {
-        let same = |other: &str| other.as_bytes().eq_ignore_ascii_case(name);
-        ConfigKey::ALL.iter().copied().find(|key| key.row().names().any(same))
+        static BY_LENGTH: LazyLock<Vec<(&str, ConfigKey)>> = LazyLock::new(|| {
+            let mut names: Vec<_> =
+                ConfigKey::ALL.iter().flat_map(|key| key.row().names().map(|name| (name, *key))).collect();
+            names.sort_by_key(|(name, _)| name.len());
+            names
+        });
+        let first = BY_LENGTH.partition_point(|(other, _)| other.len() < name.len());
+        BY_LENGTH[first..].iter().find(|(other, _)| other.as_bytes().eq_ignore_ascii_case(name)).map(|(_, key)| *key)
     }
 }
 

@@ -125,7 +125,7 @@ fn write_integer(out: &mut Vec<u8>, number: i32) {
 
 /// The number whose one decimal form `bytes` is.
 fn canonical_integer(bytes: &[u8]) -> Option<i32> {
-    (bytes.len() <= INTEGER_BYTES_MAX).then_some(())?;
+    (bytes.len() <= INTEGER_BYTES_MAX && matches!(bytes, [b'-' | b'0'..=b'9', ..])).then_some(())?;
     let number: i32 = std::str::from_utf8(bytes).ok()?.parse().ok()?;
     let mut digits = itoa::Buffer::new();
     (digits.format(number).as_bytes() == bytes).then_some(number)

@@ -63,7 +63,8 @@ impl KeySizes {
     /// Counts what `other` counts too.
     pub fn merge(&mut self, other: &Self) {
         for (sum, count) in self.0.as_flattened_mut().iter_mut().zip(other.0.as_flattened()) {
-            *sum += count;
+            // Without a check for overflow, the loop uses vector instructions.
+            *sum = sum.wrapping_add(*count);
         }
     }
 

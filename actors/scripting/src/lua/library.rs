@@ -41,7 +41,7 @@ const TOO_MANY: &str = "ERR too many functions in one library";
 const FUNCTIONS_MAX: usize = 100_000;
 
 /// The size of the collector's step after each load.
-const COLLECTED_PER_LOAD_KIB: c_int = 3;
+const COLLECTED_PER_LOAD_KIB: c_int = 4;
 
 const NOT_NOW: &str = "ERR redis.register_function can only be called on FUNCTION LOAD command";
 

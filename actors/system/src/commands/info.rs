@@ -46,7 +46,7 @@ impl Lines {
 
     /// Writes 0 for fields that do not apply here.
     fn zeros(&mut self, names: &[&str]) {
-        names.iter().for_each(|name| self.field(name, 0));
+        names.iter().for_each(|name| self.0.extend([name, ":0\r\n"]));
     }
 
     /// Writes a size and its `_human` form.
@@ -116,7 +116,7 @@ fn is_wanted(section: &Section, args: &Args<'_>) -> bool {
 pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, begin) = (client.node.clone(), client.reply.len());
     let mut source = InfoSource { node: &node, shards, now_ms: client.batch.now_ms };
-    let mut lines = Lines::default();
+    let mut lines = Lines(String::with_capacity(8192));
     for section in SECTIONS.iter().filter(|section| is_wanted(section, args)) {
         if !lines.0.is_empty() {
             lines.0.push_str("\r\n");

@@ -164,6 +164,12 @@ struct Counters {
     times: OnceLock<Box<[AtomicU64]>>,
 }
 
+impl Counters {
+    fn is_used(&self) -> bool {
+        self.calls.load(Relaxed) | self.rejected.load(Relaxed) | self.failed.load(Relaxed) != 0
+    }
+}
+
 /// One command's totals.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct CommandCount {
@@ -292,6 +298,12 @@ impl CommandStats {
         counts.filter(|(_, count)| count.calls > 0 || count.rejected > 0).collect()
     }
 
+    /// The time of all calls, in nanoseconds.
+    #[must_use]
+    pub fn total_nanos(&self) -> u64 {
+        self.lanes.iter().flatten().fold(0, |sum, counters| sum.wrapping_add(counters.nanos.load(Relaxed)))
+    }
+
     fn count(&self, index: usize) -> CommandCount {
         let mut sum = CommandCount::default();
         for counters in self.lanes.iter().map(|lane| &lane[index]) {
@@ -317,7 +329,7 @@ impl CommandStats {
 
     /// CONFIG RESETSTAT.
     pub fn reset(&self) {
-        for counters in self.lanes.iter().flatten() {
+        for counters in self.lanes.iter().flatten().filter(|counters| counters.is_used()) {
             for counter in [&counters.calls, &counters.nanos, &counters.rejected, &counters.failed] {
                 counter.store(0, Relaxed);
             }

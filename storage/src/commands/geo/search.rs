@@ -27,8 +27,8 @@ fn find<'a>(set: &'a SortedSet, query: &GeoQuery) -> Vec<GeoMatch<'a>> {
     let mut found = Vec::new();
     'boxes: for hash in shape.boxes(middle) {
         let (from, to) = hash.range();
-        let ranks = set.count_below(from as f64)..set.count_below(to as f64);
-        for (member, score) in set.members(ranks) {
+        let ranks = set.count_below(from as f64)..set.len();
+        for (member, score) in set.members(ranks).take_while(|(_, score)| *score < to as f64) {
             let place = Coordinates::of_score(score);
             if let Some(distance) = shape.distance_within(middle, place) {
                 found.push(GeoMatch { member, score, place, distance });

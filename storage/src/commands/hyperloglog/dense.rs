@@ -53,15 +53,21 @@ fn raise_masked<const N: usize>(bytes: &mut [u8], other: &[u8], masks: &[Masks; 
 
 /// How many registers have each value.
 pub fn histogram(bytes: &[u8]) -> [u32; VALUES] {
-    // Neighbours often have equal values. With one counter for a value, each increment would wait for the one before.
-    let mut counts = [[0_u32; 4]; VALUES];
-    for packed in bytes.as_chunks().0 {
-        for (lane, value) in unpack(*packed).into_iter().enumerate() {
-            let count = &mut counts[usize::from(value)][lane];
+    // Counting pairs of registers halves the increments. No count exceeds the number of registers, which fits 16 bits.
+    let mut pairs = [0_u16; VALUES * VALUES];
+    for &[a, b, c, d, e, f] in bytes.as_chunks().0 {
+        let packed = u64::from_le_bytes([a, b, c, d, e, f, 0, 0]);
+        for shift in [0, 12, 24, 36] {
+            let count = &mut pairs[(packed >> shift) as usize & 0xfff];
             *count = count.wrapping_add(1);
         }
     }
-    counts.map(|lanes| lanes.iter().sum())
+    let (mut low, mut high) = ([0_u16; VALUES], [0_u16; VALUES]);
+    for (high, row) in high.iter_mut().zip(pairs.as_chunks::<VALUES>().0) {
+        *high = row.iter().copied().fold(0, u16::wrapping_add);
+        low.iter_mut().zip(row).for_each(|(low, count)| *low = low.wrapping_add(*count));
+    }
+    std::array::from_fn(|value| u32::from(low[value]) + u32::from(high[value]))
 }
 
 /// All registers; `bytes` is as long as they are.

@@ -5,6 +5,7 @@ use crate::commands::pick::{REPEATED_MAX, parse_count_with};
 use crate::context::Context;
 use crate::primitives::random::Random;
 use crate::values::packed::listpack::Item;
+use crate::values::packed::packed_or::PackedForm;
 use crate::values::sorted_set::SortedSet;
 use simurgh_protocol::{Args, CommandError};
 use std::collections::BTreeSet;
@@ -39,8 +40,7 @@ pub fn zrandmember(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandE
         reply_members(reply, set.members(0..len), with_scores);
     } else {
         let ranks = different_ranks(wanted, len, &mut random);
-        let pick = |rank| set.member_at(rank).expect("a rank below the length");
-        reply_members(reply, ranks.into_iter().map(pick), with_scores);
+        reply_members(reply, set.members_at(&ranks).into_iter(), with_scores);
     }
     Ok(())
 }
@@ -62,6 +62,16 @@ fn different_ranks(count: usize, len: usize, random: &mut Random) -> Vec<usize> 
 }
 
 impl SortedSet {
+    /// The members of ranks below the length, with their scores.
+    fn members_at(&self, ranks: &[usize]) -> Vec<(Item<'_>, f64)> {
+        match self.0.get() {
+            PackedForm::Packed(_) => ranks.iter().filter_map(|rank| self.member_at(*rank)).collect(),
+            PackedForm::Large(set) => {
+                set.at_ranks(ranks).map(|found| (Item::Bytes(found.member()), found.score())).collect()
+            }
+        }
+    }
+
     /// The member of a rank, with its score.
     fn member_at(&self, rank: usize) -> Option<(Item<'_>, f64)> {
         self.members(rank..rank.saturating_add(1)).next()

@@ -115,7 +115,8 @@ impl List {
     pub fn free_effort(&self) -> usize {
         match self.0.get() {
             PackedForm::Packed(_) => 1,
-            PackedForm::Large(list) => list.node_count() + 2,
+            // Freeing 256 nodes takes about as long as waking another thread.
+            PackedForm::Large(list) => list.node_count() / 4 + 2,
         }
     }
 

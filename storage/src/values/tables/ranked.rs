@@ -147,6 +147,12 @@ impl<T: Ranking> Ranked<T> {
         })
     }
 
+    /// The items of these ranks, each below the length. All are located before any is read, so that cache misses overlap.
+    pub fn at_ranks(&self, ranks: &[usize]) -> impl Iterator<Item = T> + use<'_, T> {
+        let places: Vec<&T> = ranks.iter().map(|rank| self.leaf(*rank)).map(|(leaf, at)| &leaf[at]).collect();
+        places.into_iter().copied()
+    }
+
     /// The last item.
     #[must_use]
     pub fn last(&self) -> Option<T> {

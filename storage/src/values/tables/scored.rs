@@ -268,6 +268,12 @@ impl ScoredDict {
         self.ranked.nth(rank).map(|found| unsafe { found.view() })
     }
 
+    /// The members of scattered ranks, each below the length.
+    pub fn at_ranks(&self, ranks: &[usize]) -> impl Iterator<Item = ScoredRef<'_>> + use<'_> {
+        // SAFETY: the table owns the block of every handle in the tree, and `&self` keeps both unchanged.
+        self.ranked.at_ranks(ranks).map(|found| unsafe { found.view() })
+    }
+
     /// The members of these ranks, by rising score, or by falling score with `rev()`. Ranks beyond the last are left out.
     #[must_use]
     pub fn range(

@@ -62,7 +62,7 @@ pub(super) fn stats(source: &mut InfoSource<'_>, lines: &mut Lines) {
 /// Redis's event loop fields, summed over all cores. A cycle lasts from a wake-up to the next sleep.
 fn event_loop(source: &InfoSource<'_>, lines: &mut Lines) {
     let (turns, rates) = (source.node.stats.turns_so_far(), source.node.stats.samples.rates());
-    let nanos: u64 = source.node.stats.commands.commands().iter().map(|(_, count)| count.nanos).sum();
+    let nanos = source.node.stats.commands.total_nanos();
     lines.field("eventloop_cycles", turns.turns);
     lines.field("eventloop_duration_sum", turns.busy_ns / 1000);
     lines.field("eventloop_duration_cmd_sum", nanos / 1000);

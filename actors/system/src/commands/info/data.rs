@@ -129,7 +129,7 @@ pub(super) fn keysizes(source: &mut InfoSource<'_>, lines: &mut Lines) {
     }
 }
 
-/// An evenly spaced sample of the expiry times.
+/// One in `step` of the expiry times. Ranks follow the hashes of the keys, so the first ones are a random sample.
 fn sampled_expiries(database: &Database, step: usize) -> impl Iterator<Item = i64> + '_ {
-    (0..database.expiring()).step_by(step).filter_map(|rank| database.nth_expiring(rank)?.expires_at())
+    (0..database.expiring().div_ceil(step)).filter_map(|rank| database.nth_expiring(rank)?.expires_at())
 }
