@@ -145,3 +145,15 @@ fn a_writable_replica_expires_its_own_keys_and_no_others() {
     assert_eq!([replica.ask("DBSIZE"), replica.info("expired_keys")], ["2", "1002"]);
     replica.catch_up(&mut primary);
 }
+
+#[test]
+fn a_failed_command_from_the_primary_stops_only_a_read_only_replica() {
+    let mut primary = Peer::ours("");
+    let mut replica = primary.replica("--replica-read-only no --propagation-error-behavior panic");
+    replica.ask("SET n text");
+    primary.ask("INCR n");
+    replica.catch_up(&mut primary);
+    replica.ask("CONFIG SET replica-read-only yes");
+    primary.ask("INCR n");
+    wait_until("the replica stops", || !replica.server.is_alive());
+}

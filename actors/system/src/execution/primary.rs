@@ -77,7 +77,9 @@ impl Client {
 
     #[cold]
     fn report_divergence(&self, name: &[u8]) {
-        let (errors, stops) = (&self.node.stats.unexpected_error_replies, self.live.config.replication.stops_on_error);
+        let (errors, config) = (&self.node.stats.unexpected_error_replies, &self.live.config.replication);
+        // A writable replica is meant to differ, so a local write must not be able to stop it.
+        let stops = config.stops_on_error && config.is_read_only;
         errors.add(1);
         if errors.get() <= 16 || errors.get().is_power_of_two() || stops {
             tracing::error!(

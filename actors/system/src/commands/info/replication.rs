@@ -41,6 +41,8 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
             format_args!("ip={host},port={port},state={state},offset={offset},lag={lag}"),
         );
     }
+    // Valkey counts the replicas of its dual channel here.
+    lines.field("replicas_waiting_psync", 0);
     let failover = match (&peers.failover, &peers.upstream) {
         (None, _) => "no-failover",
         (Some(_), None) => "waiting-for-sync",
