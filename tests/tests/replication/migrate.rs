@@ -126,9 +126,13 @@ fn a_password_is_neither_logged_nor_lent_to_the_next_command() {
     target.ask("CONFIG SET requirepass secret");
     source.ask("SET k v");
     let migrate = format!("MIGRATE 127.0.0.1 {} k 0 60000 COPY REPLACE", target.port());
+    let mut monitor = connect(&source.server);
+    ask(&mut monitor, "MONITOR");
     assert_eq!(source.ask(&format!("{migrate} AUTH secret")), "OK");
     assert_eq!(source.ask(&format!("{migrate} AUTH2 default secret")), "OK");
     assert_has(&source.ask(&migrate), "NOAUTH");
+    assert!(read(&mut monitor).ends_with(r#""AUTH" "(redacted)""#));
+    assert!(read(&mut monitor).ends_with(r#""AUTH2" "(redacted)" "(redacted)""#));
     let logged = source.ask("SLOWLOG GET");
     assert!(logged.contains("AUTH (redacted)") && !logged.contains("secret"), "{logged}");
 }

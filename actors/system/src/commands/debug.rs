@@ -54,6 +54,7 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
             client.reply.ok();
             Ok(())
         }
+        (b"REPLICATE", 3..) => replicate(client, args),
         (b"LOADAOF", 2) => load_anew(client, Reload::Log),
         (b"RELOAD", 2..) => reload(client, args),
         (b"PANIC" | b"SEGFAULT" | b"ASSERT", 2) => simurgh_kernel::core::abort_node(),
@@ -111,6 +112,8 @@ const LIST_PLAIN_RANGE: CommandError =
 const HELP: &[&str] = &[
     "CHANGE-REPL-ID",
     "    Take a new replication id, so that the next sync is a full one.",
+    "REPLICATE <command> [<argument> ...]",
+    "    Send a command to the replicas without running it.",
     "DIGEST",
     "    Answer forty hexadecimal digits that depend on the content of all databases.",
     "DIGEST-VALUE <key> [<key> ...]",
@@ -192,6 +195,13 @@ fn reload(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
         }
     }
     load_anew(client, Reload::Snapshot { saves, flushes, merges })
+}
+
+fn replicate(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
+    let (store, words) = (&client.node.store, args.from(2).collect::<Vec<_>>());
+    store.stream.append_transient(&store.log, Some(client.session.database), &words);
+    client.reply.ok();
+    Ok(())
 }
 
 /// Asks the connection to reload the keyspace, because a handler cannot read files. With `appendonly no`, an earlier

@@ -1,15 +1,14 @@
 //! The clients that MONITOR shows every command, and the format of their lines.
 
 use crate::registry::shared::ClientShared;
+use crate::stats::redaction;
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Command, ConnectionCommand};
+use simurgh_protocol::command::Command;
 use simurgh_protocol::quoted::quote;
 use std::io::Write;
 use std::sync::atomic::AtomicBool;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-
-const REDACTED: &[u8] = b"(redacted)";
 
 /// The monitors of a node.
 #[derive(Debug, Default)]
@@ -49,24 +48,15 @@ impl Monitors {
     }
 }
 
-/// Whether a word is a secret.
-fn is_secret(command: Command, args: &Args<'_>, index: usize) -> bool {
-    if command == Command::Connection(ConnectionCommand::Auth) {
-        return index > 0;
-    }
-    let is_hello = command == Command::Connection(ConnectionCommand::Hello);
-    is_hello && index > 2 && (args.is(index - 1, "AUTH") || (index > 3 && args.is(index - 2, "AUTH")))
-}
-
 /// `+1339518083.107412 [0 127.0.0.1:60866] "keys" "*"`.
 pub(crate) fn monitor_line(now_us: i64, database: usize, address: &str, command: Command, args: &Args<'_>) -> Vec<u8> {
     let mut line = Vec::with_capacity(64);
     let (seconds, micros) = (now_us / 1_000_000, now_us % 1_000_000);
     // Writing into memory does not fail.
     let _ = write!(line, "+{seconds}.{micros:06} [{database} {}]", MonitoredAddress(address));
-    for (index, word) in args.from(0).enumerate() {
+    for index in 0..args.len() {
         line.push(b' ');
-        line.extend(quote(if is_secret(command, args, index) { REDACTED } else { word }));
+        line.extend(quote(redaction::shown(command, args, index)));
     }
     line.extend(b"\r\n");
     line

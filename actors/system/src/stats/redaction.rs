@@ -32,7 +32,9 @@ fn is_secret(command: Command, args: &Args<'_>, index: usize) -> bool {
     }
     if command == Command::Server(ServerCommand::ConfigSet) {
         // A name may be misspelt, or stand in the place of a value.
-        return index >= 3 && ConfigKey::named(args.at(index - 1)).map_or(index % 2 == 1, |key| key.row().secret);
+        return index >= 3
+            && ConfigKey::named(args.at(index - 1))
+                .map_or(index % 2 == 1, |key| key.row().secret || key == ConfigKey::MasterUser);
     }
     command == Command::Server(ServerCommand::AclDryrun) && index > 3
 }
