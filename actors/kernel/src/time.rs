@@ -92,7 +92,6 @@ mod source {
     //! The operating system's clocks.
     #![allow(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
 
-    use rustix::time::{ClockId, clock_gettime};
     use std::sync::LazyLock;
     use std::time::Duration;
 
@@ -113,13 +112,22 @@ mod source {
         since_boot_ns().saturating_sub(start)
     }
 
+    /// Asks the C library, because rustix finds no vDSO in a static binary and would make a system call each time.
+    #[allow(unsafe_code)]
+    fn read_clock(clock: libc::clockid_t) -> libc::timespec {
+        let mut now = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+        // SAFETY: the call writes only to `now`.
+        unsafe { libc::clock_gettime(clock, &raw mut now) };
+        now
+    }
+
     fn since_boot_ns() -> u64 {
-        let now = clock_gettime(ClockId::Monotonic);
+        let now = read_clock(libc::CLOCK_MONOTONIC);
         now.tv_sec.cast_unsigned() * 1_000_000_000 + now.tv_nsec.cast_unsigned()
     }
 
     pub fn wall_us() -> i64 {
-        let now = clock_gettime(ClockId::Realtime);
+        let now = read_clock(libc::CLOCK_REALTIME);
         now.tv_sec.saturating_mul(1_000_000).saturating_add(now.tv_nsec / 1000).max(0)
     }
 
