@@ -19,6 +19,7 @@ mod secrets;
 mod serve;
 mod supervision;
 mod tool;
+mod watchdog;
 
 use std::io::{self, Write};
 use std::process::ExitCode;

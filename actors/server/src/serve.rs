@@ -84,6 +84,7 @@ async fn run(loaded: LoadedConfig, config: &Config, folder: &Path) -> anyhow::Re
     };
     tracing::info!("Ready to accept connections");
     supervision::notify(config, "STATUS=Ready to accept connections\nREADY=1\n");
+    crate::watchdog::start(&running, config);
     let insisted = stop_on_signals(running.node.clone(), signals);
     let is_kept = unless(insisted, running.until_shutdown()).await;
     supervision::notify(config, "STOPPING=1\n");

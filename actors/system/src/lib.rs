@@ -43,6 +43,7 @@ mod shards;
 mod stats;
 mod stream;
 
+pub use lifecycle::stop::Running;
 pub use lifecycle::{NodeOptions, StartError};
 pub use node::Node;
 pub use persistence::offline;

@@ -5,6 +5,7 @@ mod activation;
 mod commands;
 mod data_folder;
 mod files;
+mod health;
 mod indexes;
 mod input_limits;
 mod large_values;

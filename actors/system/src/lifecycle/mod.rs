@@ -3,8 +3,9 @@
 //! The binary and the simulator both call [`Node::start`]. They differ only in the disk and in the kernel's runtime.
 
 mod cron;
+mod liveness;
 mod prefix_count;
-mod stop;
+pub(crate) mod stop;
 mod supervisor;
 
 use crate::access::audit::AuditTrail;

@@ -1,0 +1,80 @@
+//! What service managers learn of the server's health: `simurgh health` and systemd's watchdog.
+
+use crate::site::Site;
+use simurgh_tests::client::TestClient;
+use simurgh_tests::kit::{ask, assert_has, send, wait_for_reply, wait_until};
+use simurgh_tests::server::our_tool;
+use std::os::unix::net::UnixDatagram;
+
+#[track_caller]
+fn assert_health(site: &Site, options: &str, is_healthy: bool, text: &str) {
+    let line =
+        format!("health --bind 127.0.0.1 --port {} --dir {} {options}", site.address.port(), site.folder.display());
+    let (is_good, output) = our_tool(&line.split_whitespace().collect::<Vec<_>>());
+    assert_has(&output, text);
+    assert_eq!(is_good, is_healthy);
+}
+
+#[test]
+fn health_takes_the_address_and_password_from_the_configuration() {
+    let mut site = Site::new("ours");
+    assert_eq!(ask(&mut site.start("--requirepass secret --unixsocket socket"), "AUTH secret"), "OK");
+    assert_health(&site, "--requirepass secret", true, "is ready");
+    assert_health(&site, "--requirepass secret --port 0 --unixsocket socket", true, "is ready");
+    assert_health(&site, "", true, "asks for a password");
+    assert_health(&site, "--requirepass other", false, "WRONGPASS");
+    assert_health(&site, "--port 0", false, "Set unixsocket");
+    site.stop();
+    assert_health(&site, "--unixsocket socket", false, "cannot connect");
+}
+
+#[test]
+fn health_fails_while_data_loads_and_without_a_reply() {
+    let mut site = Site::new("ours");
+    assert_eq!(ask(&mut site.start("--appendonly no --enable-debug-command yes"), "DEBUG POPULATE 10000"), "OK");
+    site.stop();
+    assert_has(&ask(&mut site.start("--appendonly no --key-load-delay 20000"), "PING"), "LOADING");
+    assert_health(&site, "", false, "LOADING");
+    site.signal("STOP");
+    assert_health(&site, "", false, "no reply");
+}
+
+fn start_watched(site: &mut Site, options: &str) -> (TestClient, UnixDatagram) {
+    let path = site.folder.join("notify");
+    let systemd = UnixDatagram::bind(&path).unwrap();
+    systemd.set_nonblocking(true).unwrap();
+    site.wrap(&[&format!("NOTIFY_SOCKET={}", path.display()), "WATCHDOG_USEC=400000"]);
+    (site.start(&format!("--supervised systemd {options}")), systemd)
+}
+
+/// Reads all waiting notifications, and says whether one was for the watchdog.
+fn was_fed(systemd: &UnixDatagram) -> bool {
+    let (mut message, mut found) = ([0; 256], false);
+    while let Ok(length) = systemd.recv(&mut message) {
+        found |= message[..length].starts_with(b"WATCHDOG=1");
+    }
+    found
+}
+
+#[test]
+fn the_watchdog_is_not_fed_while_one_core_is_stuck() {
+    let mut site = Site::new("ours");
+    let (mut client, systemd) = start_watched(&mut site, "--threads 3 --enable-debug-command yes");
+    wait_until("a sign of life", || was_fed(&systemd));
+    send(&mut client, "DEBUG SLEEP 600");
+    wait_until("silence and a warning", || {
+        std::thread::sleep(std::time::Duration::from_secs(1));
+        !was_fed(&systemd) && site.read("output").contains("has run no other task")
+    });
+}
+
+#[test]
+fn the_watchdog_is_fed_during_an_endless_script() {
+    let mut site = Site::new("ours");
+    let (mut client, systemd) = start_watched(&mut site, "--threads 1 --busy-reply-threshold 10");
+    send(&mut client, ["EVAL", "while true do end", "0"]);
+    wait_for_reply(&mut TestClient::connect(site.address).unwrap(), "GET key", "BUSY");
+    for _ in 0..5 {
+        wait_until("a sign of life", || was_fed(&systemd));
+    }
+}
