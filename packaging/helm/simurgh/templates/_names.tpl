@@ -1,0 +1,18 @@
+{{/* Kubernetes appends 11 characters to a StatefulSet's name in a label of at most 63. */}}
+{{- define "simurgh.name" -}}
+{{- contains "simurgh" .Release.Name | ternary .Release.Name (printf "%s-simurgh" .Release.Name) | trunc 52 | trimSuffix "-" -}}
+{{- end }}
+
+{{- define "simurgh.selector" -}}
+app.kubernetes.io/name: simurgh
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{- define "simurgh.metadata" -}}
+name: {{ include "simurgh.name" . }}
+namespace: {{ .Release.Namespace | quote }}
+labels:
+  {{- include "simurgh.selector" . | nindent 2 }}
+  app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
+  app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{- end }}

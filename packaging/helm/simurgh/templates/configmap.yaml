@@ -1,0 +1,6 @@
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "simurgh.metadata" . | nindent 2 }}
+data:
+  simurgh.conf: {{ .Values.config | quote }}

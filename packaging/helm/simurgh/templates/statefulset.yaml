@@ -1,0 +1,84 @@
+apiVersion: apps/v1
+kind: StatefulSet
+metadata:
+  {{- include "simurgh.metadata" . | nindent 2 }}
+spec:
+  # A second pod would be a separate server with other data behind the same Service.
+  replicas: 1
+  # With OrderedReady, a pod that refuses its configuration would block the update that corrects it.
+  podManagementPolicy: Parallel
+  serviceName: {{ include "simurgh.name" . }}
+  selector:
+    matchLabels:
+      {{- include "simurgh.selector" . | nindent 6 }}
+  template:
+    metadata:
+      labels:
+        {{- include "simurgh.selector" . | nindent 8 }}
+      annotations: {{ merge (dict "checksum/config" (sha256sum .Values.config)) .Values.podAnnotations | toJson }}
+    spec:
+      automountServiceAccountToken: false
+      enableServiceLinks: false
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+      imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
+      nodeSelector: {{ toJson .Values.nodeSelector }}
+      tolerations: {{ toJson .Values.tolerations }}
+      affinity: {{ toJson .Values.affinity }}
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 999
+        runAsGroup: 999
+        fsGroup: 999
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      containers:
+        - name: simurgh
+          image: "{{ required "set image.repository to where you pushed the image" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          imagePullPolicy: {{ .Values.image.pullPolicy }}
+          args: [/etc/simurgh/simurgh.conf]
+          env:
+            - {name: SIMURGH_DIR, value: /data}
+            - {name: SIMURGH_PORT, value: "6379"}
+            - {name: SIMURGH_HTTP_PORT, value: "9121"}
+            - {name: SIMURGH_HTTP_BIND, value: "* -::*"}
+            - name: SIMURGH_REQUIREPASS
+              valueFrom:
+                secretKeyRef:
+                  name: {{ required "set password.secret to the name of a Secret" .Values.password.secret | quote }}
+                  key: {{ .Values.password.key | quote }}
+          ports:
+            - {name: redis, containerPort: 6379}
+            - {name: http, containerPort: 9121}
+          # /livez also answers while data loads, so there is no startup probe.
+          livenessProbe:
+            httpGet: {path: /livez, port: http}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 12
+          readinessProbe:
+            httpGet: {path: /readyz, port: http}
+            periodSeconds: 5
+            timeoutSeconds: 5
+          resources: {{ toJson .Values.resources }}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: config, mountPath: /etc/simurgh, readOnly: true}
+      volumes:
+        - name: config
+          configMap:
+            name: {{ include "simurgh.name" . }}
+  volumeClaimTemplates:
+    - metadata:
+        name: data
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with .Values.storage.className }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests:
+            storage: {{ .Values.storage.size | quote }}

@@ -1,0 +1,36 @@
+image:
+  # Required: where you pushed the image of packaging/container/Dockerfile.
+  repository: ""
+  # The chart's appVersion if empty.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+password:
+  # Required: the name of a Secret that holds the password, and its key.
+  secret: ""
+  key: password
+
+# Lines of redis.conf. A change restarts the server. The chart sets dir, port, requirepass, http-port and http-bind.
+config: |
+  appendfsync everysec
+
+storage:
+  # About five times the size of a snapshot.
+  size: 8Gi
+  # The cluster's default if empty.
+  className: ""
+
+# With a memory limit, set maxmemory well below it.
+resources:
+  requests:
+    cpu: 100m
+    memory: 128Mi
+
+# The time for the last snapshot.
+terminationGracePeriodSeconds: 300
+
+podAnnotations: {}
+nodeSelector: {}
+tolerations: []
+affinity: {}

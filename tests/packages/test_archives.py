@@ -1,0 +1,117 @@
+"""The static tarball with its manual pages, completions and bill of materials; installing from source."""
+
+import gzip
+import hashlib
+import json
+import os
+import re
+
+import pexpect
+import pytest
+from cyclonedx.schema import SchemaVersion
+from cyclonedx.validation.json import JsonStrictValidator
+from kit import PACKAGING, ROOT, attempt, client, only, run, wait_until
+
+SHELLS = {
+    "bash --norc": "source {}/bash-completion/completions/simurgh",
+    "zsh --no-rcs": "fpath+=({}/zsh/site-functions); autoload compinit; compinit -uD",
+    "fish --no-config": "source {}/fish/vendor_completions.d/simurgh.fish",
+}
+COMPLETIONS = {
+    "rebui": "rebuild-manifest",
+    "--maxmemory-po": "--maxmemory-policy",
+    "--appendfsync al": "--appendfsync always",
+    "--appendfsync=al": "--appendfsync=always",
+    "check-config --appendonly y": "check-config --appendonly yes",
+    "check-aof --f": "check-aof --fix",
+    "check-aof --maxmemory-po": "check-aof --maxmemory-po",
+    "completions z": "completions zsh",
+    "exam": "example.conf",
+    "--aclfile exam": "--aclfile example.conf",
+    "check-rdb exam": "check-rdb example.conf",
+}
+
+
+def test_the_sums_cover_every_file(packages):
+    files = {f"{path.name}: OK" for path in packages.iterdir() if path.is_file() and path.name != "SHA256SUMS"}
+    assert set(run("sha256sum", "--check", "SHA256SUMS", cwd=packages).splitlines()) == files and len(files) >= 4
+
+
+def test_the_same_binary_gives_the_same_tarball(packages, prefix, tmp_path):
+    run(PACKAGING / "build", "tarball", "--static-binary", prefix / "bin/simurgh", "--output", tmp_path, umask=0o077)
+    run("sha256sum", "--check", tmp_path / "SHA256SUMS", cwd=packages)
+
+
+def test_a_dynamic_binary_is_refused_for_the_tarball(tmp_path):
+    refusal = attempt(PACKAGING / "build", "tarball", "--static-binary", "/bin/sh", "--output", tmp_path)
+    assert refusal.returncode == 1 and "needs shared libraries" in refusal.stdout
+
+
+def test_the_bill_of_materials_is_valid_and_names_what_the_binary_holds(prefix):
+    text, binary = (prefix / "share/doc/simurgh/sbom.cdx.json").read_text(), (prefix / "bin/simurgh").read_bytes()
+    assert JsonStrictValidator(SchemaVersion.V1_5).validate_str(text) is None
+    bill = json.loads(text)
+    assert bill["metadata"]["component"]["hashes"][0]["content"] == hashlib.sha256(binary).hexdigest()
+    linked = {f"{part['name']}-{part['version']}" for part in bill["components"] if part.get("scope") == "required"}
+    # Panic messages carry the folders of the crates.
+    traces = {name.decode() for name in re.findall(rb"/registry/src/[\w.-]+/([\w.+-]+)/src/", binary)}
+    assert len(traces) > 10 and traces <= linked
+    assert all(f'"name": "{name}"' in text for name in ("jemalloc", "lua", "glibc")) and "proptest" not in text
+    notices = gzip.decompress((prefix / "share/doc/simurgh/THIRD-PARTY.gz").read_bytes())
+    assert b"PUC-Rio" in notices and b"Jason Evans" in notices
+
+
+def test_the_static_binary_reads_clocks_with_as_few_system_calls_as_other_programs(prefix, spawn, tmp_path):
+    trace = ["strace", "--daemonize", "--follow-forks", "--trace=clock_gettime"]
+    server = spawn(*trace, "--output=calls", prefix / "bin/simurgh", cwd=tmp_path)
+    wait_until("the server", lambda: client().time())
+    server.terminate()
+    assert server.wait(90) == 0
+    assert ("CLOCK_REALTIME" in (tmp_path / "calls").read_text()) == ("CLOCK_REALTIME" in run(*trace, "date"))
+
+
+def manual(path):
+    assert run("mandoc", "-Tlint", "-Wwarning", path) == ""
+    return " ".join(re.sub(".\b", "", run("mandoc", "-Tascii", "-Owidth=900", path)).split())
+
+
+def test_the_manual_has_every_command_and_directive(prefix):
+    program, page = prefix / "bin/simurgh", manual(prefix / "share/man/man1/simurgh.1.gz")
+    commands = re.findall(r"^  ([a-z-]+) ", run(program, "--help").split("Commands")[1], re.M)
+    assert "backup" in commands
+    for command in commands:
+        for line in run(program, command, "--help").removeprefix("Usage: simurgh ").splitlines():
+            assert " ".join(line.replace("`", "").split()) in page
+    directives = set(re.findall(r"^\| `([\w-]+)", (ROOT / "docs/configuration.md").read_text(), re.M))
+    assert "port" in directives and directives <= set(re.split("[ ,]", manual(prefix / "share/man/man5/simurgh.conf.5.gz")))
+
+
+@pytest.mark.parametrize("shell", SHELLS)
+def test_the_tab_key_completes_commands_options_values_and_files(shell, prefix, tmp_path):
+    (tmp_path / "example.conf").touch()
+    (tmp_path / "simurgh").write_text('#!/bin/sh\necho "<<$*>>"\n')
+    (tmp_path / "simurgh").chmod(0o755)
+    environment = {"PATH": f"{tmp_path}:{os.defpath}", "HOME": str(tmp_path), "TERM": "vt100"}
+    with pexpect.spawn(shell, cwd=tmp_path, env=environment, encoding="utf-8", timeout=90) as terminal:
+        terminal.sendline(SHELLS[shell].format(prefix / "share") + "; simurgh loaded")
+        terminal.expect("<<loaded>>")
+        for typed, completed in COMPLETIONS.items():
+            terminal.sendline(f"simurgh {typed}\t")
+            terminal.expect("<<(.*?)>>")
+            assert terminal.match[1] == completed
+
+
+@pytest.mark.campaign
+@pytest.mark.parametrize("origin", ["git", "archive"])
+def test_cargo_installs_a_server_that_runs(origin, packages, spawn, tmp_path):
+    environment = dict(os.environ)
+    if origin == "git":
+        source = ["--git", ROOT.as_uri(), "simurgh"]
+        # Offline, cargo refuses even a local repository.
+        del environment["CARGO_NET_OFFLINE"]
+    else:
+        run("tar", "-xf", only(packages.glob("*-source.tar.gz")), "--strip-components=1", "-C", tmp_path)
+        source = ["--path", tmp_path / "actors/server"]
+    run("cargo", "install", "--locked", "--debug", "--root", tmp_path, *source, env=environment, timeout=None)
+    spawn(tmp_path / "bin/simurgh", cwd=tmp_path)
+    assert wait_until("the server", lambda: client().incr("count")) == 1

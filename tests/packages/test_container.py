@@ -1,0 +1,168 @@
+"""The image, the compose file and the Helm chart.
+
+buildah builds the image. Its files then run without an engine: as a read-only root, with the image's user and entry point.
+"""
+
+import http.client
+import json
+import os
+import shutil
+import socket
+import threading
+import tomllib
+from pathlib import Path
+
+import kubernetes_validate
+import pytest
+import redis
+import yaml
+from kit import PACKAGING, ROOT, attempt, client, only, run, wait_until
+
+DOCKERFILE = PACKAGING / "container/Dockerfile"
+CHART = PACKAGING / "helm/simurgh"
+REQUIRED = "--set=image.repository=simurgh,password.secret=login"
+
+MOUNTS = """
+mount --bind -o ro "$0" "$0"
+mount --bind "$0/data" "$0/data"
+mount -o remount,bind,rw "$0/data"
+mount -t proc proc "$0/proc"
+mount -t tmpfs none "$0/dev"
+cp -a /dev/null /dev/random /dev/urandom "$0/dev"
+exec "$@"
+"""
+
+
+@pytest.fixture(scope="module")
+def image(packages, tmp_path_factory):
+    """The image's folder and settings."""
+    store = tmp_path_factory.mktemp("buildah")
+    buildah = ["buildah", "--storage-driver=vfs", f"--root={store}/root", f"--runroot={store}/run"]
+    options = ["--format=docker", "--pull-never", "--isolation=chroot", f"--ignorefile={DOCKERFILE}.dockerignore"]
+    run(*buildah, "build", *options, "--build-arg=FILES=prebuilt", "-f", DOCKERFILE, "-t", "simurgh", packages.parents[1])
+    run(*buildah, "from", "--pull-never", "--name=files", "simurgh")
+    settings = json.loads(run(*buildah, "inspect", "--type=image", "simurgh", stderr=None))["Docker"]["config"]
+    return Path(run(*buildah, "mount", "files", stderr=None)), settings
+
+
+class Container:
+    def __init__(self, root, settings, spawn):
+        self.root, self.settings, self.spawn, self.variables = root, settings, spawn, {}
+
+    def command(self, words):
+        user, group = self.settings["User"].split(":")
+        variables = [f"{name}={value}" for name, value in self.variables.items()]
+        enter = ["unshare", f"--root={self.root}", f"--wd={self.settings['WorkingDir']}", f"--setuid={user}", f"--setgid={group}"]
+        return ["unshare", "--mount", "sh", "-ec", MOUNTS, self.root, "env", "-i", *variables, *enter, *words]
+
+    def is_healthy(self):
+        return attempt(*self.command(self.settings["Healthcheck"]["Test"][1:])).returncode == 0
+
+    def start(self, *arguments):
+        process = self.spawn(*self.command([*self.settings["Entrypoint"], *arguments]))
+        wait_until("the health check", lambda: process.poll() or self.is_healthy())
+        assert process.poll() is None
+        return process
+
+
+@pytest.fixture
+def container(image, spawn, tmp_path):
+    root = tmp_path / "root"
+    run("cp", "-a", image[0], root)
+    run("install", "-d", root / "proc", root / "dev", root / "etc/simurgh")
+    yield Container(root, image[1], spawn)
+    shutil.rmtree(root / "usr")
+
+
+def http_status(port, path):
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=90)
+    connection.request("GET", path)
+    return connection.getresponse().status
+
+
+def test_hadolint_has_no_complaint():
+    run("hadolint", DOCKERFILE)
+
+
+def test_versions_follow_the_workspace():
+    assert f"rust:{tomllib.loads((ROOT / 'rust-toolchain.toml').read_text())['toolchain']['channel']}-" in DOCKERFILE.read_text()
+    version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
+    assert yaml.safe_load((CHART / "Chart.yaml").read_text())["appVersion"] == version
+
+
+def test_the_image_serves_without_root_and_keeps_its_data(container):
+    assert not container.is_healthy()
+    process = container.start()
+    assert client().set("key", "value")
+    # Errors in scripts unwind through C, which a static link could break.
+    pytest.raises(redis.ResponseError, client().eval, "return redis.call('INCR', KEYS[1])", 1, "key")
+    process.terminate()
+    assert process.wait(90) == 0 and (container.root / "data/dump.rdb").stat().st_uid == 999
+    container.start()
+    assert client().get("key") == "value"
+
+
+def answer_with_loopback(listener):
+    """A name server for which every name has the one address 127.0.0.1."""
+    while True:
+        query, peer = listener.recvfrom(512)
+        is_ipv4 = query.endswith(b"\0\1\0\1")
+        record = bytes.fromhex("c00c 0001 0001 00000000 0004 7f000001") * is_ipv4
+        listener.sendto(query[:2] + bytes([0x81, 0x80, 0, 1, 0, is_ipv4, 0, 0, 0, 0]) + query[12:] + record, peer)
+
+
+@pytest.mark.parametrize("source", ["hosts", "dns"])
+def test_the_static_binary_finds_its_primary_by_name(source, container, prefix, spawn, tmp_path):
+    (container.root / "etc/nsswitch.conf").write_text("hosts: resolve myhostname\n")
+    if source == "hosts":
+        (container.root / "etc/hosts").write_text("127.0.0.1 primary.test\n")
+    else:
+        (container.root / "etc/resolv.conf").write_text("nameserver 127.0.0.53\n")
+        listener = socket.socket(type=socket.SOCK_DGRAM)
+        listener.bind(("127.0.0.53", 53))
+        threading.Thread(target=answer_with_loopback, args=[listener], daemon=True).start()
+    spawn(prefix / "bin/simurgh", "--port", 6380, cwd=tmp_path)
+    wait_until("the primary", lambda: client(port=6380).set("key", "value"))
+    container.start("--replicaof", "primary.test", 6380)
+    assert wait_until("the copy", lambda: client().get("key")) == "value"
+
+
+def test_the_compose_file_needs_a_password_and_starts_a_server_with_it(container):
+    config = ["docker-compose", "-f", PACKAGING / "container/compose.yaml", "config"]
+    assert "set it to the password" in attempt(*config).stdout
+    service = yaml.safe_load(run(*config, env=os.environ | {"SIMURGH_REQUIREPASS": "secret"}, stderr=None))["services"]["simurgh"]
+    assert Path(service["build"]["context"], service["build"]["dockerfile"]) == DOCKERFILE
+    container.variables = service["environment"]
+    container.start()
+    port, http_port = (entry["target"] for entry in service["ports"])
+    assert client(port=port, password="secret").set("key", "value")
+    assert (http_status(http_port, "/readyz"), http_status(http_port, "/metrics")) == (200, 401)
+
+
+def manifests(*values):
+    run("helm", "lint", "--strict", CHART, REQUIRED, *values)
+    found = list(yaml.safe_load_all(run("helm", "template", "cache", CHART, REQUIRED, *values, stderr=None)))
+    for manifest in found:
+        kubernetes_validate.validate(manifest, kubernetes_validate.latest_version(), strict=True)
+    return {manifest["kind"]: manifest for manifest in found}
+
+
+def test_the_chart_takes_its_values_and_refuses_missing_or_mistyped_ones():
+    values = "storage.className=a1,nodeSelector.disk=a2,tolerations[0].key=a3,podAnnotations.note=a4,image.pullSecrets[0].name=a5"
+    text = json.dumps(manifests("--set", values))
+    assert all(f'"a{number}"' in text for number in range(1, 6))
+    for wrong, named in ("image.repository=", "image.repository"), ("password.secret=", "password.secret"), ("replicas=3", "replicas"):
+        refusal = attempt("helm", "template", CHART, REQUIRED, "--set", wrong)
+        assert refusal.returncode != 0 and named in refusal.stdout
+
+
+def test_the_pod_of_the_chart_starts_and_passes_its_probes(container):
+    found = manifests("--set", "config=appendfsync always")
+    pod = only(found["StatefulSet"]["spec"]["template"]["spec"]["containers"])
+    (container.root / "etc/simurgh/simurgh.conf").write_text(found["ConfigMap"]["data"]["simurgh.conf"])
+    container.variables = {entry["name"]: entry.get("value", "secret") for entry in pod["env"]}
+    container.start(*pod["args"])
+    ports = {port["name"]: port["containerPort"] for port in pod["ports"]}
+    for probe in pod["livenessProbe"]["httpGet"], pod["readinessProbe"]["httpGet"]:
+        assert http_status(ports[probe["port"]], probe["path"]) == 200
+    assert client(port=ports["redis"], password="secret").config_get("appendfsync") == {"appendfsync": "always"}
