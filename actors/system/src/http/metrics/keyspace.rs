@@ -4,9 +4,12 @@ use super::exposition::Exposition;
 use super::info_fields::InfoFields;
 use crate::node::Node;
 use crate::shards::hold_set;
+use simurgh_kernel::core::Core;
+use simurgh_kernel::sync::oneshot;
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
 use simurgh_storage::{Database, Shard};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// After this wait for busy shards, the scrape goes on without the keyspace.
@@ -64,8 +67,19 @@ pub(super) struct KeyspaceTotals {
 }
 
 impl KeyspaceTotals {
-    /// `None` if a shard stays busy.
-    pub async fn gather(node: &Node) -> Option<Self> {
+    /// `None` if `core` or a shard stays busy. The count runs on that core, because releasing a shard runs the commands
+    /// that have queued at it, and those must not delay health checks.
+    pub async fn gather(node: Arc<Node>, core: &Core) -> Option<Self> {
+        let (answer, totals) = oneshot::channel();
+        core.spawn(async move {
+            if !answer.is_closed() {
+                let _ = answer.send(Self::count(&node).await);
+            }
+        });
+        time::timeout(PATIENCE, totals).await.ok()?.ok()?
+    }
+
+    async fn count(node: &Node) -> Option<Self> {
         let databases = vec![DatabaseTotals::default(); node.store.layout.databases.min(DATABASES_MAX + 1)];
         let (mut totals, now_ms) = (Self { databases, ..Self::default() }, time::wall_ms());
         let visit_shards = async move {
