@@ -11,6 +11,7 @@
 //! | [`net`] | listeners and streams, TCP, TLS and Unix |
 //! | [`process`] | what the operating system knows of this process; the configuration file |
 //! | `service` | going to the background, the limit of open files, syslog |
+//! | `program`, `channel` | for an upgrade: verifying and running a binary, messages and descriptors between processes |
 //! | `secrecy` | hiding the command line, and memory from core dumps |
 //! | [`rotating_file`] | a file of lines that moves aside when it is full |
 //! | [`signal`] | requests to end, from outside |
@@ -19,12 +20,16 @@
 //! | [`rehearsal`] | what simulated timelines plant in the node and count in it |
 
 pub mod actor;
+#[cfg(not(madsim))]
+pub mod channel;
 pub mod core;
 pub mod disk;
 pub mod fiber;
 pub mod mailbox;
 pub mod net;
 pub mod process;
+#[cfg(not(madsim))]
+pub mod program;
 pub mod random;
 pub mod rehearsal;
 pub mod rotating_file;

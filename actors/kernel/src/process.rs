@@ -130,7 +130,12 @@ mod source {
     }
 
     pub fn about() -> About {
-        let executable = std::env::current_exe().map(|path| path.display().to_string()).unwrap_or_default();
+        // After an upgrade the program is a file in memory, and the first argument names the installed one.
+        let on_disk = std::env::current_exe().ok().filter(|path| !path.to_string_lossy().starts_with("/memfd:"));
+        let executable = on_disk
+            .or_else(|| std::env::args_os().next().map(Into::into))
+            .map(|path| path.display().to_string())
+            .unwrap_or_default();
         let (kind, release) = (text("/proc/sys/kernel/ostype"), text("/proc/sys/kernel/osrelease"));
         About {
             id: std::process::id(),

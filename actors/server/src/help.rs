@@ -105,6 +105,22 @@ const SUBCOMMANDS: &[Subcommand] = &[
         example: "redis://old.example:6379 127.0.0.1:6379",
     },
     Subcommand {
+        name: "upgrade",
+        summary: "Replace the binary of a running server, and go back if the new one fails",
+        details: &[
+            "FILE is the new binary. Run this as the server's user or root. The server needs memory for its data twice.",
+            "--dir names the server's data folder (default: the working folder).",
+            "--sha256 checks the binary's sum.",
+            "--signature checks an Ed25519 signature of the binary.",
+            "--key names the public key for that, in PEM format.",
+            "--no-verify takes the binary without either check.",
+            "--probation sets how long the old process stays ready to serve again (default: 10).",
+            "--timeout sets how long the new process may be silent or unhealthy (default: 5).",
+            "No file is installed: the next start runs the same path as the last one.",
+        ],
+        example: "--dir /var/lib/simurgh --signature simurgh.sig --key release.pem ./simurgh",
+    },
+    Subcommand {
         name: "rebuild-manifest",
         summary: "Write a new manifest for the append-only files in a folder",
         details: &["Use it when the start is refused because the manifest is missing or older than the files.", FOLDER],

@@ -17,8 +17,11 @@ mod other_server;
 mod print_config;
 mod secrets;
 mod serve;
+mod server_process;
+mod stop_requests;
 mod supervision;
 mod tool;
+mod upgrade;
 mod watchdog;
 
 use std::io::{self, Write};
@@ -36,12 +39,22 @@ const VERSION: &str = concat!(
 fn main() -> ExitCode {
     #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
     simurgh_kernel::service::use_builtin_name_lookup();
-    match run() {
+    match run_upgrade_role().unwrap_or_else(run) {
         Ok(code) => code,
         Err(error) => {
             logging::report_fatal(&error);
             ExitCode::FAILURE
         }
+    }
+}
+
+/// Runs the role for which an upgrade has started this process, if any.
+fn run_upgrade_role() -> Option<anyhow::Result<ExitCode>> {
+    let mut words = std::env::args_os().skip(1);
+    match words.next()?.to_str()? {
+        upgrade::successor::FLAG => Some(serve::serve_as_successor()),
+        upgrade::stand_in::FLAG => Some(upgrade::stand_in::run(&words.next().unwrap_or_default())),
+        _ => None,
     }
 }
 
@@ -63,7 +76,7 @@ fn run() -> anyhow::Result<ExitCode> {
         }
         Start::Serve(sources) => {
             drop(out);
-            serve::serve(&sources)?;
+            return serve::serve(&sources);
         }
     }
     Ok(ExitCode::SUCCESS)

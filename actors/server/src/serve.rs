@@ -1,25 +1,26 @@
-//! Runs the server: opens the data folder, starts logging and the node, and handles signals.
+//! Runs the server: opens the data folder, starts logging and the node, and serves until a stop or an upgrade.
 
 use crate::arguments::{Sources, path_of};
-use crate::load::{LoadedConfig, load};
+use crate::load::load;
+use crate::server_process::ServerProcess;
+use crate::stop_requests::{StopRequests, unless};
 use crate::supervision::{self, RuntimeFiles};
-use crate::{allocator, data_folder, logging, open_files, other_server};
+use crate::upgrade::preparation::next_upgrade;
+use crate::upgrade::probation::{UpgradeOutcome, hand_over};
+use crate::upgrade::stand_in;
+use crate::upgrade::successor::PredecessorLink;
+use crate::{allocator, data_folder, logging, other_server};
 use anyhow::{Context as _, anyhow};
-use simurgh_kernel::disk::PlainDisk;
 use simurgh_kernel::net::inherited;
-use simurgh_kernel::signal::{Signal, Signals};
 use simurgh_kernel::{core, service};
 use simurgh_protocol::config::{AppendFsync, Config, Supervised};
 use simurgh_system::offline::RecoveryError;
-use simurgh_system::{Node, NodeOptions, StartError};
-use std::future::poll_fn;
+use simurgh_system::{Node, NodeOptions, Running, StartError};
 use std::path::Path;
-use std::pin::pin;
-use std::sync::Arc;
-use std::task::Poll;
+use std::process::ExitCode;
 
 /// Serves until SHUTDOWN or a signal.
-pub fn serve(sources: &Sources) -> anyhow::Result<()> {
+pub fn serve(sources: &Sources) -> anyhow::Result<ExitCode> {
     inherited::offer_activated().map_err(|error| {
         anyhow!(
             "cannot use the sockets of the service manager: {error}. The socket unit needs ListenStream and Accept=no"
@@ -49,8 +50,9 @@ pub fn serve(sources: &Sources) -> anyhow::Result<()> {
     for setting in &loaded.without_meaning {
         tracing::warn!("{setting}");
     }
-    open_files::fit_clients(&mut loaded.settings)?;
-    core::run(run(loaded, &config, &folder)).map_err(StartError::Thread)?.inspect_err(|error| {
+    let process = ServerProcess::first(config.clone(), loaded.file, folder).map_err(StartError::Thread)?;
+    let options = process.node_options(loaded.settings)?;
+    core::run(run(process, options)).map_err(StartError::Thread)?.inspect_err(|error| {
         if logging::is_redirected(&config) {
             tracing::error!("{error:#}");
         }
@@ -63,67 +65,75 @@ pub fn why_not(config: &Config) -> Option<&'static str> {
         .then_some("supervised upstart: that service manager is not supported; use systemd, auto or no")
 }
 
-async fn run(loaded: LoadedConfig, config: &Config, folder: &Path) -> anyhow::Result<()> {
-    let mut signals = Signals::catch()?;
-    let options = NodeOptions {
-        settings: loaded.settings,
-        config_file: loaded.file.map(|file| file.to_string_lossy().into_owned()),
-        disk: Arc::new(if config.log_io_uring { PlainDisk::with_ring(folder) } else { PlainDisk::new(folder) }),
-        set_log_level: Some(logging::set_level),
-        allocator: Some(allocator::HOOKS),
-    };
-    let mut files = RuntimeFiles::default();
-    let running = match unless(signals.next(), Node::start_with(options, || files.claim(config))).await {
+async fn run(process: ServerProcess, options: NodeOptions) -> anyhow::Result<ExitCode> {
+    let (mut stops, mut files) = (StopRequests::catch(None)?, RuntimeFiles::default());
+    let running = match unless(stops.next(), Node::start_with(options, || files.claim(&process.config))).await {
         None => {
             tracing::warn!("Received shutdown signal during loading, exiting now.");
-            return Ok(());
+            return Ok(ExitCode::SUCCESS);
         }
         // SHUTDOWN.
-        Some(Err(StartError::Recovery(RecoveryError::Stopped))) => return Ok(()),
-        Some(started) => started.with_context(|| format!("cannot start in {}", folder.display()))?,
+        Some(Err(StartError::Recovery(RecoveryError::Stopped))) => return Ok(ExitCode::SUCCESS),
+        Some(started) => started.with_context(|| format!("cannot start in {}", process.folder.display()))?,
     };
-    tracing::info!("Ready to accept connections");
-    supervision::notify(config, "STATUS=Ready to accept connections\nREADY=1\n");
-    crate::watchdog::start(&running, config);
-    let insisted = stop_on_signals(running.node.clone(), signals);
-    let is_kept = unless(insisted, running.until_shutdown()).await;
-    supervision::notify(config, "STOPPING=1\n");
+    serve_until_end(process, stops, files, running, None).await
+}
+
+/// Takes over from the old process of an upgrade, and serves.
+pub fn serve_as_successor() -> anyhow::Result<ExitCode> {
+    core::run(async {
+        let mut link = PredecessorLink::open()?;
+        let (process, stops, running) = link.take_over().await?;
+        banner(&process.config, &process.folder);
+        let files = RuntimeFiles::inherited(&process.config);
+        serve_until_end(process, stops, files, running, Some(link))
+            .await
+            .inspect_err(|error| tracing::error!("{error:#}"))
+    })?
+}
+
+/// Serves until a stop, or until an upgrade has replaced this process.
+async fn serve_until_end(
+    process: ServerProcess,
+    mut stops: StopRequests,
+    mut files: RuntimeFiles,
+    mut running: Running,
+    mut predecessor: Option<PredecessorLink>,
+) -> anyhow::Result<ExitCode> {
+    let has_insisted = loop {
+        tracing::info!("Ready to accept connections");
+        supervision::notify(&process.config, "STATUS=Ready to accept connections\nREADY=1\n");
+        crate::watchdog::start(&running, &process.config);
+        let upgrade = unless(running.until_asked_to_stop(), async {
+            if let Some(link) = &mut predecessor {
+                link.pass_probation(&running).await;
+            }
+            next_upgrade(&process, &running).await
+        });
+        let upgrade = match unless(stops.stop(running.node.clone()), upgrade).await {
+            Some(Some(upgrade)) => upgrade,
+            stopped => break stopped.is_none(),
+        };
+        running = match hand_over(&process, &mut stops, running, upgrade).await? {
+            UpgradeOutcome::Serving(running) => *running,
+            UpgradeOutcome::Replaced(successor) => {
+                files.are_shared = true;
+                return Ok(stand_in::retire(process, stops, successor).await);
+            }
+        };
+    };
+    predecessor.iter().for_each(PredecessorLink::announce_stop);
+    files.are_shared = false;
+    let is_kept =
+        if has_insisted { None } else { unless(stops.stop(running.node.clone()), running.until_shutdown()).await };
+    supervision::notify(&process.config, "STOPPING=1\n");
     let is_kept = is_kept.context("You insist... exiting now. Writes that were not on the disk yet are lost")?;
-    anyhow::ensure!(is_kept, "the latest writes could not be saved in {}; the log has the cause", folder.display());
-    Ok(())
-}
-
-/// Begins an orderly stop on SIGTERM or SIGINT. Returns on a SIGINT that arrives while a stop is under way.
-async fn stop_on_signals(node: Arc<Node>, mut signals: Signals) {
-    loop {
-        let signal = signals.next().await;
-        if signal == Signal::Interrupt && node.store.shutdown.is_asked() {
-            return;
-        }
-        let name = if signal == Signal::Interrupt { "SIGINT" } else { "SIGTERM" };
-        tracing::warn!("Received {name} scheduling shutdown...");
-        let mut interrupt = pin!(async { while signals.next().await != Signal::Interrupt {} });
-        match unless(interrupt.as_mut(), async {
-            node.store.shutdown.is_asked() || node.store.stop_on_signal(signal).await
-        })
-        .await
-        {
-            None => return,
-            Some(true) => return interrupt.await,
-            // The data could not be saved, so the server goes on.
-            Some(false) => {}
-        }
-    }
-}
-
-/// The result of `work`, or `None` if `interruption` comes first.
-async fn unless<F: Future>(interruption: impl Future, work: F) -> Option<F::Output> {
-    let (mut interruption, mut work) = (pin!(interruption), pin!(work));
-    poll_fn(|cx| match interruption.as_mut().poll(cx) {
-        Poll::Ready(_) => Poll::Ready(None),
-        Poll::Pending => work.as_mut().poll(cx).map(Some),
-    })
-    .await
+    anyhow::ensure!(
+        is_kept,
+        "the latest writes could not be saved in {}; the log has the cause",
+        process.folder.display()
+    );
+    Ok(ExitCode::SUCCESS)
 }
 
 /// Logs the data folder and the durability promise.

@@ -13,17 +13,32 @@ const DAEMON_PID_FILE: &[u8] = b"/var/run/redis.pid";
 
 /// The pid file and the socket file, which are removed when the server ends.
 #[derive(Default)]
-pub struct RuntimeFiles(Vec<PathBuf>);
+pub struct RuntimeFiles {
+    paths: Vec<PathBuf>,
+    /// Another process of an upgrade may go on serving, so the files stay.
+    pub are_shared: bool,
+}
+
+fn socket_file(config: &Config) -> Option<PathBuf> {
+    config.unix_socket.as_deref().filter(|_| !inherited::has_activated_path()).map(|path| path_of(path).into())
+}
+
+fn pid_file(config: &Config) -> Option<PathBuf> {
+    config.pid_file.as_deref().or(is_daemon(config).then_some(DAEMON_PID_FILE)).map(|path| path_of(path).into())
+}
 
 impl RuntimeFiles {
+    /// The files that the first process has created before an upgrade.
+    pub fn inherited(config: &Config) -> Self {
+        Self { paths: socket_file(config).into_iter().chain(pid_file(config)).collect(), are_shared: true }
+    }
+
     /// Writes the pid file. Called once the sockets are bound, so a second server that fails to start leaves the files alone.
     pub fn claim(&mut self, config: &Config) {
-        let socket = config.unix_socket.as_deref().filter(|_| !inherited::has_activated_path());
-        self.0.extend(socket.map(|path| path_of(path).to_owned()));
-        let Some(path) = config.pid_file.as_deref().or(is_daemon(config).then_some(DAEMON_PID_FILE)) else { return };
-        let path = path_of(path);
-        match std::fs::write(path, format!("{}\n", std::process::id())) {
-            Ok(()) => self.0.push(path.to_owned()),
+        self.paths.extend(socket_file(config));
+        let Some(path) = pid_file(config) else { return };
+        match std::fs::write(&path, format!("{}\n", std::process::id())) {
+            Ok(()) => self.paths.push(path),
             Err(error) => tracing::warn!(
                 "Failed to write PID file {}: {error}. The server runs without it; set pidfile to a path that this user may write",
                 path.display()
@@ -34,7 +49,7 @@ impl RuntimeFiles {
 
 impl Drop for RuntimeFiles {
     fn drop(&mut self) {
-        for path in &self.0 {
+        for path in self.paths.iter().filter(|_| !self.are_shared) {
             let _ = std::fs::remove_file(path);
         }
     }

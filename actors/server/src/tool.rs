@@ -9,6 +9,7 @@ use crate::check_aof::check_aof;
 use crate::check_rdb::check_rdb;
 use crate::convert::convert;
 use crate::copy_log::copy_log;
+use crate::upgrade::tool::UpgradeOrder;
 use std::ffi::OsString;
 use std::io::Write;
 use std::os::unix::ffi::OsStringExt;
@@ -54,6 +55,8 @@ pub enum Tool {
         /// The address of the empty server.
         target: String,
     },
+    /// Replaces the binary of a running server.
+    Upgrade(UpgradeOrder),
     /// A new manifest for the files in a folder.
     RebuildManifest {
         /// The folder.
@@ -71,6 +74,9 @@ impl Tool {
             b"backup" => "backup FOLDER TARGET",
             b"restore" => "restore --to MOMENT FOLDER TARGET",
             b"follow" => "follow SOURCE TARGET",
+            b"upgrade" => {
+                "upgrade [--dir FOLDER] [--sha256 SUM] [--signature FILE] [--key FILE] [--no-verify] [--probation SECONDS] [--timeout SECONDS] FILE"
+            }
             b"rebuild-manifest" => "rebuild-manifest FOLDER",
             _ => return None,
         })
@@ -80,6 +86,9 @@ impl Tool {
     pub fn parse(name: &[u8], words: &[Vec<u8>]) -> Option<Self> {
         if name == b"restore" {
             return Self::parse_restore(words);
+        }
+        if name == b"upgrade" {
+            return UpgradeOrder::parse(words).map(Self::Upgrade);
         }
         let (flags, paths): (Vec<&Vec<u8>>, Vec<&Vec<u8>>) = words.iter().partition(|word| word.starts_with(b"-"));
         let flags: Vec<&[u8]> = flags.into_iter().map(Vec::as_slice).collect();
@@ -128,6 +137,7 @@ impl Tool {
                 copy_log(source, target, until, out)
             }
             Self::Follow { source, target } => follow::follow(source, target, out).map(|()| true),
+            Self::Upgrade(order) => order.run(out),
             Self::RebuildManifest { folder } => rebuild_manifest::rebuild_manifest(folder, out),
         }
     }

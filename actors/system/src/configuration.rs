@@ -61,6 +61,11 @@ fn access_policy(config: &Config) -> AccessPolicy {
     }
 }
 
+/// Gets each new version during the probation of an upgrade.
+pub(crate) trait SettingsMirror: Send + Sync + std::fmt::Debug {
+    fn settings(&self, settings: &ConfigValues);
+}
+
 /// The configuration of a node.
 #[derive(Debug)]
 pub struct Configuration {
@@ -71,6 +76,7 @@ pub struct Configuration {
     generation: AtomicU64,
     current: Mutex<Arc<Live>>,
     debugged: Mutex<Debugged>,
+    mirror: Mutex<Option<Arc<dyn SettingsMirror>>>,
 }
 
 impl Configuration {
@@ -79,7 +85,14 @@ impl Configuration {
     pub fn new(settings: ConfigValues) -> Self {
         let renames = settings.renames().clone();
         let current = Mutex::new(Arc::new(Live::new(settings, Debugged::default())));
-        Self { renames, changing: Mutex::default(), generation: AtomicU64::new(0), current, debugged: Mutex::default() }
+        Self {
+            renames,
+            changing: Mutex::default(),
+            generation: AtomicU64::new(0),
+            current,
+            debugged: Mutex::default(),
+            mirror: Mutex::default(),
+        }
     }
 
     /// Grows whenever the configuration is replaced.
@@ -97,6 +110,9 @@ impl Configuration {
 
     /// Publishes a new version.
     pub fn replace(&self, settings: ConfigValues) {
+        if let Some(mirror) = &*self.mirror.lock().unwrap_or_else(PoisonError::into_inner) {
+            mirror.settings(&settings);
+        }
         let debugged = *self.debugged.lock().unwrap_or_else(PoisonError::into_inner);
         *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(Live::new(settings, debugged));
         self.announce();
@@ -105,6 +121,10 @@ impl Configuration {
     /// Makes each client derive its flags again before its next batch.
     pub(crate) fn announce(&self) {
         self.generation.fetch_add(1, Ordering::Release);
+    }
+
+    pub(crate) fn set_mirror(&self, mirror: Option<Arc<dyn SettingsMirror>>) {
+        *self.mirror.lock().unwrap_or_else(PoisonError::into_inner) = mirror;
     }
 
     /// Changes the DEBUG settings.

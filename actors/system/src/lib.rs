@@ -4,7 +4,7 @@
 //!
 //! | module | holds |
 //! | --- | --- |
-//! | `lifecycle` | start, stop, supervision, the timer |
+//! | `lifecycle` | start, stop, supervision, the timer, the hand-over of an upgrade |
 //! | `http`, `sampling` | the HTTP port: health and metrics; choosing and exporting traces |
 //! | `session` | the listener and connection actors, their buffers and limits |
 //! | `commands` | commands about clients and the server |
@@ -43,8 +43,8 @@ mod shards;
 mod stats;
 mod stream;
 
-pub use lifecycle::stop::Running;
-pub use lifecycle::{NodeOptions, StartError};
+pub use lifecycle::handover;
+pub use lifecycle::{NodeOptions, Running, StartError};
 pub use node::Node;
 pub use persistence::offline;
 pub use stats::allocator::{Allocator, AllocatorFigures};

@@ -59,6 +59,16 @@ impl Listening {
         *self.0.lock().unwrap_or_else(PoisonError::into_inner) = Some(Sockets { listeners, supervisor });
     }
 
+    /// Accepts connections from these sockets too.
+    pub fn add(&self, new: Vec<Listener>) {
+        let mut listening = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let Some(Sockets { listeners, supervisor }) = &mut *listening else { return };
+        for listener in new.into_iter().map(Arc::new) {
+            let _ = supervisor.cast(SupervisorMessage::Listen(listener.clone()));
+            listeners.push(listener);
+        }
+    }
+
     /// DEBUG STOP-SUPERVISOR.
     pub fn stop_supervisor(&self) {
         if let Some(sockets) = &*self.0.lock().unwrap_or_else(PoisonError::into_inner) {
@@ -72,7 +82,7 @@ impl Listening {
     /// If an address cannot be bound. The previous addresses then stay in use.
     pub(crate) fn listen_at(&self, config: &Config) -> Result<(), BindError> {
         let mut listening = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let Some(Sockets { listeners, supervisor }) = &mut *listening else { return Ok(()) };
+        let Some(Sockets { listeners, .. }) = &mut *listening else { return Ok(()) };
         if listeners.iter().any(|listener| listener.is_activated() && address_of(listener).is_some()) {
             return Err(BindError::Activated);
         }
@@ -92,10 +102,8 @@ impl Listening {
             Ok(new) => (new, Ok(())),
             Err(error) => (again(&ended, config.tcp_backlog), Err(error)),
         };
-        for listener in new.into_iter().map(Arc::new) {
-            let _ = supervisor.cast(SupervisorMessage::Listen(listener.clone()));
-            listeners.push(listener);
-        }
+        drop(listening);
+        self.add(new);
         outcome
     }
 }

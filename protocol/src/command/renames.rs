@@ -53,6 +53,17 @@ impl Renames {
         Ok(())
     }
 
+    /// Each original name with the name in force, which is empty for a disabled command.
+    pub fn pairs(&self) -> impl Iterator<Item = (&'static str, &[u8])> {
+        self.0.iter().map(|rename| (rename.original, rename.name.as_deref().unwrap_or_default()))
+    }
+
+    /// Adds one of another table's [`Self::pairs`]. `None` if the command is unknown.
+    pub(crate) fn add_pair(&mut self, original: &[u8], name: &[u8]) -> Option<()> {
+        self.0.push(Rename { original: known(original)?, name: (!name.is_empty()).then(|| name.to_vec()) });
+        Some(())
+    }
+
     /// What `word` means as the first word of a request.
     pub fn naming(&self, word: &[u8]) -> Naming {
         let mut naming = Naming::Unchanged;

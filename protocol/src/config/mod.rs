@@ -23,6 +23,7 @@ mod rewrite;
 mod row;
 mod settings;
 mod table;
+mod transfer;
 mod typed;
 mod user;
 mod value;

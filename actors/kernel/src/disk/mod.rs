@@ -33,12 +33,17 @@ pub use plain::PlainDisk;
 pub type Operation<'a, T> = Pin<Box<dyn Future<Output = io::Result<T>> + Send + 'a>>;
 
 /// Holds a directory for one node, until dropped.
-pub struct DirectoryLock(#[expect(dead_code, reason = "held for its drop")] Box<dyn Any + Send + std::marker::Sync>);
+pub struct DirectoryLock(Box<dyn Any + Send + std::marker::Sync>);
 
 impl DirectoryLock {
     /// Wraps whatever releases the lock when dropped.
     pub fn new(held: impl Any + Send + std::marker::Sync) -> Self {
         Self(Box::new(held))
+    }
+
+    /// A second descriptor of a real disk's lock. The folder stays locked while any process has one open.
+    pub fn duplicate(&self) -> io::Result<std::fs::File> {
+        self.0.downcast_ref::<std::fs::File>().ok_or(io::ErrorKind::Unsupported)?.try_clone()
     }
 }
 

@@ -84,6 +84,11 @@ pub fn offer_activated() -> io::Result<()> {
     Ok(())
 }
 
+/// Closes the offered sockets that a failed start has not taken.
+pub fn withdraw_offers() {
+    lock(&OFFERED).clear();
+}
+
 pub(super) fn take(is_wanted: impl Fn(&Address) -> bool) -> Vec<Arc<BoundSocket>> {
     lock(&OFFERED).extract_if(.., |offered| is_wanted(&offered.address)).collect()
 }

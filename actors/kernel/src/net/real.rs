@@ -3,6 +3,7 @@
 use std::future::poll_fn;
 use std::io::{self, IoSlice};
 use std::net::{Shutdown, SocketAddr};
+use std::os::fd::OwnedFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
 use std::pin::Pin;
@@ -175,6 +176,16 @@ impl AcceptedSocket {
         (Self(IncomingKind::Unix(stream, path.to_owned())), PeerAddress { remote: end.clone(), local: end })
     }
 
+    /// The reverse of [`NetStream::detach`], in any process.
+    pub fn reattach(socket: OwnedFd) -> io::Result<(Self, PeerAddress)> {
+        let socket = Socket::from(socket);
+        if let Some(path) = socket.local_addr()?.as_pathname() {
+            return Ok(Self::unix(socket.into(), &path.to_string_lossy()));
+        }
+        let remote = socket.peer_addr()?.as_socket().ok_or(io::ErrorKind::Unsupported)?;
+        Self::tcp(socket.into(), remote)
+    }
+
     /// Gives the connection to the core of the caller.
     pub fn open(self) -> io::Result<NetStream> {
         Ok(match self.0 {
@@ -206,6 +217,24 @@ pub async fn connect_unix(path: &str) -> io::Result<NetStream> {
 }
 
 impl NetStream {
+    /// Whether another process could serve the socket. A TLS session and a socket pair end with this one.
+    pub fn can_detach(&self) -> bool {
+        match self {
+            NetStream::Tcp(_) => true,
+            NetStream::Unix(stream, _) => stream.local_addr().is_ok_and(|address| address.as_pathname().is_some()),
+            NetStream::Tls(_) => false,
+        }
+    }
+
+    /// Takes the socket out of the event loop.
+    pub fn detach(self) -> io::Result<OwnedFd> {
+        match self {
+            NetStream::Tcp(stream) => Ok(stream.into_std()?.into()),
+            NetStream::Unix(stream, _) => Ok(stream.into_std()?.into()),
+            NetStream::Tls(_) => Err(io::ErrorKind::Unsupported.into()),
+        }
+    }
+
     /// Sends small segments at once (a Unix socket always does).
     pub fn set_nodelay(&self, on: bool) -> io::Result<()> {
         match self {

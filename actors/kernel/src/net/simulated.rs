@@ -3,6 +3,7 @@
 
 use std::io;
 use std::net::SocketAddr;
+use std::os::fd::OwnedFd;
 use std::pin::Pin;
 use std::task::{Context, Poll, Waker};
 
@@ -111,6 +112,11 @@ impl Drop for Listener {
 pub struct AcceptedSocket(NetStream);
 
 impl AcceptedSocket {
+    /// There are no descriptors in the simulation.
+    pub fn reattach(_socket: OwnedFd) -> io::Result<(Self, PeerAddress)> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// Gives the connection to the caller.
     pub fn open(self) -> io::Result<NetStream> {
         Ok(self.0)
@@ -168,6 +174,16 @@ pub async fn connect_unix(_path: &str) -> io::Result<NetStream> {
 }
 
 impl NetStream {
+    /// A simulated connection cannot leave its node.
+    pub fn can_detach(&self) -> bool {
+        false
+    }
+
+    /// There are no descriptors in the simulation.
+    pub fn detach(self) -> io::Result<OwnedFd> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     fn new(wire: SharedWire, side: usize) -> Self {
         Self { wire, side, armed: None }
     }

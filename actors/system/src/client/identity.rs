@@ -56,6 +56,12 @@ impl Client {
         }
     }
 
+    /// Gives a connection the user that it had before an upgrade. `None` if `maxconnections` has no room for it.
+    pub(crate) fn resume_identity(&mut self, name: Option<&[u8]>) -> Option<()> {
+        self.sign_out();
+        name.map_or(Some(()), |name| self.sign_in(self.live.settings.users.get(name)?.clone(), "upgrade").ok())
+    }
+
     /// Signs in with a password, which came with `command`.
     pub(crate) fn authenticate(&mut self, command: &[u8], name: &[u8], password: &[u8]) -> Result<(), CommandError> {
         if let Some(user) = self.live.settings.users.authenticate(name, password) {

@@ -197,6 +197,11 @@ impl Incoming {
         }
     }
 
+    /// The received bytes after the parsed requests.
+    pub fn unparsed(&self) -> &[u8] {
+        &self.buffer[self.start..]
+    }
+
     /// Bytes received but not executed.
     #[inline]
     pub fn pending_bytes(&self) -> usize {

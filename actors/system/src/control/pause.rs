@@ -27,6 +27,8 @@ const BY_CLIENT: u8 = WRITES | ALL;
 pub enum WriteFence {
     Failover = 4,
     Shutdown = 8,
+    /// This one holds back reads too.
+    Upgrade = 16,
 }
 
 /// The pause of a node.
@@ -50,6 +52,9 @@ impl Pause {
 
     #[cold]
     fn unless_over(&self, mode: u8, now_ms: i64) -> Option<Paused> {
+        if mode & WriteFence::Upgrade as u8 != 0 {
+            return Some(Paused::All);
+        }
         self.by_client(mode, now_ms).or((mode & !BY_CLIENT != 0).then_some(Paused::Writes))
     }
 

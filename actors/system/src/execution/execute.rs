@@ -60,7 +60,7 @@ impl Client {
     }
 
     #[inline(never)]
-    fn queue(&mut self, command: Command, args: &Args<'_>, placement: &Placement) {
+    pub(super) fn queue(&mut self, command: Command, args: &Args<'_>, placement: &Placement) {
         let selected = self.acl_request(command, args).selected_database();
         let (Some(transaction), node) = (&mut self.session.transaction, &self.node) else { return };
         transaction.database = selected.or(transaction.database);

@@ -20,6 +20,7 @@ pub mod script;
 mod accounting;
 mod blocking;
 mod commit;
+mod detached;
 mod execute;
 mod hot_keys;
 mod local_expiry;

@@ -1,6 +1,7 @@
 //! A running node and its stop: requests end first, then the append-only file is closed, then the cores stop.
 
 use crate::node::Node;
+use crate::persistence::log_writer::SharedAofWriter;
 use crate::stream::log::AofStage;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::disk::DirectoryLock;
@@ -19,20 +20,26 @@ pub struct Running {
     pub(crate) http_core: Option<Core>,
     pub(crate) log_core: Core,
     pub(crate) snapshot_core: Core,
-    pub(crate) _lock: DirectoryLock,
+    pub(crate) writing: SharedAofWriter,
+    pub(crate) lock: DirectoryLock,
 }
 
 impl Running {
     /// Waits for a request to stop, then stops the node. Returns false if `appendonly` is on and writes are missing from the disk.
     pub async fn until_shutdown(self) -> bool {
-        while !self.node.store.shutdown.is_asked() {
-            self.node.store.shutdown.changed.notified().await;
-        }
+        self.until_asked_to_stop().await;
         self.stop().await
     }
 
+    /// Waits for a request to stop.
+    pub async fn until_asked_to_stop(&self) {
+        while !self.node.store.shutdown.is_asked() {
+            self.node.store.shutdown.changed.notified().await;
+        }
+    }
+
     /// Stops: no new connections, no more requests, everything in the log on the disk.
-    async fn stop(self) -> bool {
+    pub(super) async fn stop(&self) -> bool {
         tracing::info!("stopping: no more requests");
         // Listeners refuse connections from now on. Their core stops last, because it runs the supervisor, whose end
         // would also end the log writer.

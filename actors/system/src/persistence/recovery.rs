@@ -10,11 +10,13 @@
 //! disk changes before all data was read, so the server that wrote a refused folder still starts on it.
 
 mod adopt;
+mod resume;
 mod strays;
 mod unused;
 
 pub use crate::persistence::loading::RecoveryError;
 pub(crate) use crate::persistence::loading::disk_error;
+pub(crate) use resume::ClosedAof;
 pub(crate) use strays::Strays;
 
 use crate::persistence::loading::StreamOrigin;

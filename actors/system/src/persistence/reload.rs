@@ -47,6 +47,7 @@ pub(crate) async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), Rec
     };
     // Dropped before the shards are: after a panic no other client sees a half-changed table.
     let _guard = core::AbortOnUnwind::new();
+    store.stream.void_mirror();
     match source {
         Reload::Log => {
             let loaded = reload_log(store).await?;

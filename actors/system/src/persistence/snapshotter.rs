@@ -63,7 +63,9 @@ impl Actor for Snapshotter {
         } else if let Some(job) = due(store) {
             let mut held = hold_all(&store.shards).await;
             let _guard = AbortOnUnwind::new();
-            store.begin_snapshot(&mut HeldShards(&mut held), job);
+            if !store.shutdown.is_asked() {
+                store.begin_snapshot(&mut HeldShards(&mut held), job);
+            }
         } else {
             let _ = time::timeout(TICK, store.persistence.wake.notified()).await;
         }

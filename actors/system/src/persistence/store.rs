@@ -36,6 +36,8 @@ pub struct Store {
     pub shards: ShardMailboxes,
     /// The numbers of shards and databases, and the hash that places keys.
     pub(crate) layout: Layout,
+    /// The secret of that hash. An upgrade passes it on, so that SCAN cursors stay valid.
+    pub hash_seed: u64,
     pub(crate) memory: Gauge,
     pub(crate) stream: ChangeStream,
     pub(crate) log: AofLog,
@@ -75,12 +77,13 @@ impl Store {
         let seed = random::entropy_u64();
         let default_shards = if cores == 1 { 1 } else { (cores * SHARDS_PER_CORE).min(SHARDS_MAX) };
         let shards = if config.shards == 0 { default_shards } else { config.shards as usize };
-        let layout =
-            Layout { shards, databases: config.databases as usize, hasher: KeyHasher::new(random::entropy_u64()) };
+        let hash_seed = random::entropy_u64();
+        let layout = Layout { shards, databases: config.databases as usize, hasher: KeyHasher::new(hash_seed) };
         let (capacity, spins) = (config.max_clients as usize + 64, if cores == 1 { 0 } else { SPINS });
         Ok(Self {
             shards: Mailboxes::new(Shard::all(&layout), capacity, spins),
             layout,
+            hash_seed,
             memory: Gauge::new(shards, allocator),
             log: AofLog::new(cores),
             stream: ChangeStream::new(BacklogLimits::of(config)),
@@ -96,6 +99,11 @@ impl Store {
             seed,
             reaper: Core::start("reaper", 0)?,
         })
+    }
+
+    /// Makes an empty store hash its keys as another one does.
+    pub(crate) fn set_hash_seed(&mut self, seed: u64) {
+        (self.hash_seed, self.layout.hasher) = (seed, KeyHasher::new(seed));
     }
 
     /// Whether changes are encoded, for the append-only file or for replicas. This is switched on with all shards held.

@@ -1,5 +1,6 @@
 //! A connection's mailbox: messages from other threads, and pushes that wait to be taken.
 
+use crate::registry::detached::DetachedSender;
 use crate::registry::push::Push;
 use crate::shards::ShardJob;
 use simurgh_protocol::acl::Denial;
@@ -27,6 +28,8 @@ pub enum ConnectionMessage {
     Back(Box<dyn ShardJob>),
     /// Close the connection and drop its pending output.
     Kill,
+    /// An upgrade wants the socket.
+    Detach(DetachedSender),
     /// The permissions of its user have changed.
     UserChanged,
     /// A condition that the connection may wait for has changed.

@@ -1,5 +1,6 @@
 //! The connected clients, as other threads see and reach them.
 
+pub mod detached;
 pub mod inbox;
 pub mod limits;
 pub mod line;
@@ -71,6 +72,16 @@ impl Clients {
         *clients.by_core.entry(core).or_default() += 1;
         clients.by_id.insert(id, client.clone());
         Some(client)
+    }
+
+    /// The highest id so far.
+    pub(crate) fn last_id(&self) -> u64 {
+        self.next_id.load(Ordering::Relaxed)
+    }
+
+    /// Gives later clients ids above `last`.
+    pub(crate) fn skip_ids(&self, last: u64) {
+        self.next_id.fetch_max(last, Ordering::Relaxed);
     }
 
     /// Removes a client that has gone.

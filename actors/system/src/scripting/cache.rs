@@ -85,6 +85,11 @@ impl Cache {
         }
     }
 
+    /// Each script, and whether it may be evicted.
+    pub fn all(&self) -> impl Iterator<Item = (&Script, bool)> {
+        self.scripts.values().map(|kept| (&*kept.script, kept.used.is_some()))
+    }
+
     /// Forgets all scripts.
     pub fn flush(&mut self) {
         *self = Self { evicted: self.evicted, flushes: self.flushes + 1, ..Self::default() };

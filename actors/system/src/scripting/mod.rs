@@ -56,6 +56,13 @@ pub(crate) struct Figures {
 }
 
 impl Scripting {
+    /// Takes the scripts and functions of a store that does not run.
+    pub(crate) fn take_from(&self, other: &Self) {
+        std::mem::swap(&mut *self.cache(), &mut *other.cache());
+        std::mem::swap(&mut *self.libraries(), &mut *other.libraries());
+        self.next_library.store(other.next_library.load(Relaxed), Relaxed);
+    }
+
     /// Without scripts, for the node with this seed.
     pub(crate) fn new(seed: u64) -> Self {
         Self { seed, ..Self::default() }

@@ -4,6 +4,7 @@
 //! between it waits for whichever comes first: bytes, room to write, a message, or the log reaching the position that its
 //! oldest reply waits for. A panic here closes this connection and no other.
 
+mod departure;
 mod sample;
 mod socket;
 mod waits;
@@ -13,6 +14,7 @@ use crate::client::Client;
 use crate::client::wait::Close;
 use crate::execution::batch::{Ran, run_batch};
 use crate::node::Node;
+use crate::registry::detached::DetachedSender;
 use crate::registry::inbox::ConnectionMessage;
 use crate::registry::shared::ClientShared;
 use crate::session::buffers::take_buffers_back;
@@ -53,9 +55,15 @@ pub(crate) async fn serve(
     stream: NetStream,
     certificate: Option<CertificateFacts>,
 ) {
-    let mut client = Box::new(Client::new(node.clone(), shared.clone(), crate::commands::dispatch));
-    client.reply.allow_attachments();
+    let mut client = Box::new(Client::new(node, shared, crate::commands::dispatch));
     client.identify(certificate);
+    serve_client(client, stream).await;
+}
+
+/// Serves a client that has its user. After an upgrade it may already have requests and replies.
+pub(crate) async fn serve_client(mut client: Box<Client>, stream: NetStream) {
+    client.reply.allow_attachments();
+    let (node, shared, has_more) = (client.node.clone(), client.shared.clone(), !client.incoming.is_at_rest());
     let mut connection = Connection {
         node,
         shared,
@@ -65,7 +73,8 @@ pub(crate) async fn serve(
         has_read: false,
         out_total: 0,
         is_killed: false,
-        has_more: false,
+        has_more,
+        departure: None,
         pause: None,
         timeout: None,
         rest: None,
@@ -80,7 +89,12 @@ pub(crate) async fn serve(
             break;
         }
     }
-    if let Some(mut client) = connection.client.take() {
+    if let Some(collector) = connection.departure.take() {
+        if let Some(detached) = Box::pin(connection.depart()).await {
+            // If the upgrade has stopped waiting, this closes the socket.
+            let _ = collector.send(detached);
+        }
+    } else if let Some(mut client) = connection.client.take() {
         if client.sendable() < client.output_waiting() {
             reached(Point::UnsentReply);
         }
@@ -115,6 +129,8 @@ struct Connection {
     out_total: u64,
     /// To be closed as soon as the client is here.
     is_killed: bool,
+    /// Where the socket goes instead of being closed.
+    departure: Option<DetachedSender>,
     /// Execution is paused until pending output is sent.
     has_more: bool,
     /// The end of the pause that the next request waits for.
@@ -194,7 +210,7 @@ impl Connection {
                         client.take_pushes();
                         client.publish_output();
                     }
-                    if !SAMPLING && self.sample.is_some() {
+                    if !SAMPLING && self.sample.is_some() && !self.is_killed {
                         return LoopEnd::Switch;
                     }
                 }
@@ -250,6 +266,7 @@ impl Connection {
                 std::mem::take(&mut self.early).into_iter().for_each(|message| self.accept(message));
             }
             (ConnectionMessage::Kill, _) => self.is_killed = true,
+            (ConnectionMessage::Detach(collector), _) => (self.is_killed, self.departure) = (true, Some(collector)),
             (ConnectionMessage::Look, _) => self.timeout = None,
             (ConnectionMessage::Sample, _) => _ = self.sample.get_or_insert_default(),
             (message, None) => self.early.push(message),

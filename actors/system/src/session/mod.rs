@@ -1,7 +1,7 @@
 //! The actors at the sockets: listeners, and one connection for each client.
 
 mod buffers;
-mod connection;
+pub mod connection;
 mod handshake;
 mod limits;
 pub mod listener;

@@ -7,6 +7,7 @@
 //! `appendonly no`, changes are not even encoded.
 
 use super::log::{AofLog, FsyncMode};
+use super::mirror::StreamMirror;
 use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
 use simurgh_cluster::replication::StreamInsertions;
 use simurgh_kernel::random;
@@ -16,7 +17,7 @@ use simurgh_storage::Effects;
 use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
 use simurgh_storage::aof::mark::StreamMark;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// A random id.
 pub(crate) fn fresh_id() -> ReplicationId {
@@ -60,14 +61,17 @@ impl StreamHead {
 pub(super) struct StreamState {
     pub head: StreamHead,
     pub subscribers: Subscribers,
+    pub mirror: Option<Arc<dyn StreamMirror>>,
+    /// There is a backlog or a mirror.
+    is_read: bool,
     /// What the append-only file lacks of a primary's stream.
     insertions: StreamInsertions,
     /// A new reader does not know the database yet.
     must_select: bool,
     /// The bytes come from a primary, so this node adds none of its own.
-    is_relay: bool,
+    pub is_relay: bool,
     /// The id was drawn at a restart, and no other node has seen it.
-    is_id_unused: bool,
+    pub is_id_unused: bool,
 }
 
 impl StreamState {
@@ -79,7 +83,9 @@ impl StreamState {
     #[inline]
     fn push(&mut self, bytes: &[u8]) {
         self.head.offset += bytes.len() as u64;
-        self.subscribers.push(bytes, self.head.offset);
+        if self.is_read {
+            self.pass_on(bytes);
+        }
     }
 
     #[inline]
@@ -132,6 +138,8 @@ impl ChangeStream {
             head,
             subscribers,
             insertions: StreamInsertions::default(),
+            mirror: None,
+            is_read: false,
             must_select: true,
             is_relay: false,
             is_id_unused: false,
@@ -159,10 +167,11 @@ impl ChangeStream {
     }
 
     /// Follows each change of the backlog or of where the bytes come from.
-    fn note_source(&self, state: &mut StreamState) {
+    pub(super) fn note_source(&self, state: &mut StreamState) {
         state.insertions.restart_at(state.head.offset);
         self.has_backlog.store(state.subscribers.has_backlog(), Ordering::Release);
-        self.wants_records.store(state.subscribers.has_backlog() || state.is_relay, Ordering::Release);
+        state.is_read = state.subscribers.has_backlog() || state.mirror.is_some();
+        self.wants_records.store(state.is_read || state.is_relay, Ordering::Release);
     }
 
     #[inline]
@@ -197,6 +206,8 @@ impl ChangeStream {
                 state.push(bytes);
             }
             state.head.last_write = state.head.offset;
+        } else if let Some(mirror) = &state.mirror {
+            mirror.local_changes(effects);
         }
         state.write(log, core, effects, now_ms)
     }
@@ -309,6 +320,7 @@ impl ChangeStream {
 
     /// A primary's snapshot has replaced the data. All shards are held.
     pub(crate) fn restart_at(&self, id: ReplicationId, offset: u64, database: u32) {
+        self.void_mirror();
         let mut state = self.state();
         state.head = StreamHead::at(Lineage::new(id), offset, database);
         self.start_backlog(&mut state);
@@ -339,10 +351,11 @@ impl ChangeStream {
         self.state().subscribers.offsets()
     }
 
-    /// Bytes of memory in the backlog.
+    /// Bytes of memory in the backlog, and on their way to a mirror.
     pub(crate) fn memory(&self) -> usize {
-        self.has_backlog()
-            .then(|| self.state())
-            .map_or(0, |state| state.subscribers.memory() + state.insertions.memory())
+        let Some(state) = self.wants_records().then(|| self.state()) else { return 0 };
+        state.subscribers.memory()
+            + state.insertions.memory()
+            + state.mirror.as_ref().map_or(0, |mirror| mirror.memory())
     }
 }

@@ -164,6 +164,11 @@ impl AofLog {
         self.buffer().second = TIME_UNKNOWN + 1;
     }
 
+    /// Whether the last records stand under a timestamp.
+    pub(crate) fn ends_with_timestamps(&self) -> bool {
+        self.buffer().second != TIME_UNKNOWN
+    }
+
     /// Sets the position that recovery has reached.
     pub(crate) fn begin_at(&self, position: u64) {
         self.buffer().end = position;

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `change_stream` | id, offset, `append`, `append_raw`, `subscribe` |
 //! | `subscribers` | the backlog and its readers |
+//! | `mirror` | the copy in the other process of an upgrade |
 //! | `peers` | the node's role, its primary and its replicas |
 //! | `idle_sockets` | connections that MIGRATE keeps |
 //! | `log` | records on their way to the append-only file, and the positions that replies wait for |
@@ -14,6 +15,7 @@ mod change_stream;
 pub mod embargo;
 pub mod idle_sockets;
 pub mod log;
+pub mod mirror;
 pub mod peers;
 mod subscribers;
 

@@ -70,6 +70,13 @@ impl Subscribers {
         self.backlog.as_ref().map(Backlog::offsets)
     }
 
+    /// The end of the backlog, at most `count` bytes.
+    pub fn last_bytes(&self, count: u64) -> Vec<u8> {
+        let Some(backlog) = &self.backlog else { return Vec::new() };
+        let (start, end) = backlog.offsets().into_inner();
+        backlog.read(start.max(end.saturating_sub(count))).collect::<Vec<_>>().concat()
+    }
+
     pub fn memory(&self) -> usize {
         self.backlog.as_ref().map_or(0, Backlog::memory)
     }

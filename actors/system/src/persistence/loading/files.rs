@@ -343,7 +343,15 @@ impl<'a> Loader<'a> {
         self.progress(read).await
     }
 
-    async fn run(&mut self, record: &AofRecord<'_>, path: &Arc<str>) -> Result<(), RecoveryError> {
+    /// Waits until the workers have applied everything so far. Returns the warnings so far.
+    pub async fn settle(&mut self) -> Result<Vec<String>, RecoveryError> {
+        self.pool.all_shards().await?;
+        self.pool.resume().await?;
+        Ok(self.context.skipped.warnings())
+    }
+
+    /// Applies one command.
+    pub async fn run(&mut self, record: &AofRecord<'_>, path: &Arc<str>) -> Result<(), RecoveryError> {
         let (args, offset) = (&record.arguments, record.offset);
         // Replicas of Redis write this.
         if args.is(0, "REPLCONF") {

@@ -4,6 +4,7 @@
 //! increment after `appendonly yes` has a temporary name instead, until the rewrite installs it together with its base.
 
 use super::AofWriter;
+use crate::persistence::recovery::ClosedAof;
 use crate::persistence::{
     AofLocation, ManifestInstalled, SnapshotJob, current_manifest, install_manifest, manifest_unsynced, write_new,
 };
@@ -62,6 +63,19 @@ impl AofWriter {
         // The new file's start line is synced, so it needs no idle seal.
         self.vouched = self.synced;
         Ok(NextIncrement { increment, is_named: !starts })
+    }
+
+    /// How the file ends after a stop, unless it lacks a change.
+    pub(crate) fn closed(&self) -> Option<ClosedAof> {
+        let (log, file) = (&self.store.log, self.file.as_ref()?);
+        (log.stage() == AofStage::On && self.synced == self.sealer.position() && log.queued_bytes() == 0).then(|| {
+            ClosedAof {
+                sealer: self.sealer,
+                length: file.length(),
+                base_bytes: self.store.persistence.aof_base_size.load(Ordering::Relaxed),
+                has_timestamps: log.ends_with_timestamps(),
+            }
+        })
     }
 
     /// Records an orderly stop in the manifest. Without that record the next start treats the stop as a crash.

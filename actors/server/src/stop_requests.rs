@@ -1,0 +1,75 @@
+//! Requests to stop that come from outside: signals, and after an upgrade the end of the stand-in.
+
+use simurgh_kernel::channel::ProcessChannel;
+use simurgh_kernel::signal::{Signal, Signals};
+use simurgh_system::Node;
+use std::future::poll_fn;
+use std::os::unix::net::UnixStream;
+use std::pin::pin;
+use std::sync::Arc;
+use std::task::Poll;
+
+pub struct StopRequests {
+    signals: Signals,
+    lifeline: Option<ProcessChannel>,
+    /// A signal that was passed to a new process which then failed.
+    pub repeated: Option<Signal>,
+}
+
+impl StopRequests {
+    /// The end of `lifeline` counts as SIGTERM: to its supervisor, the service has ended.
+    pub fn catch(lifeline: Option<&UnixStream>) -> std::io::Result<Self> {
+        let lifeline = lifeline.map(|socket| ProcessChannel::new(socket.try_clone()?)).transpose()?;
+        Ok(Self { signals: Signals::catch()?, lifeline, repeated: None })
+    }
+
+    pub async fn next(&mut self) -> Signal {
+        if let Some(signal) = self.repeated.take() {
+            return signal;
+        }
+        let Some(lifeline) = &mut self.lifeline else { return self.signals.next().await };
+        unless(lifeline.receive(), self.signals.next()).await.unwrap_or_else(|| {
+            tracing::warn!("The process that the server was started as has been killed, which counts as SIGTERM");
+            self.lifeline = None;
+            Signal::Terminate
+        })
+    }
+
+    /// A request that has already arrived.
+    pub async fn arrived(&mut self) -> Option<Signal> {
+        poll_fn(|cx| {
+            Poll::Ready(if let Poll::Ready(signal) = pin!(self.next()).poll(cx) { Some(signal) } else { None })
+        })
+        .await
+    }
+
+    /// Begins an orderly stop on SIGTERM or SIGINT. Returns on a SIGINT that arrives while a stop is under way.
+    pub async fn stop(&mut self, node: Arc<Node>) {
+        loop {
+            let signal = self.next().await;
+            if signal == Signal::Interrupt && node.store.shutdown.is_asked() {
+                return;
+            }
+            let name = if signal == Signal::Interrupt { "SIGINT" } else { "SIGTERM" };
+            tracing::warn!("Received {name} scheduling shutdown...");
+            let mut interrupt = pin!(async { while self.next().await != Signal::Interrupt {} });
+            let stops = async { node.store.shutdown.is_asked() || node.store.stop_on_signal(signal).await };
+            match unless(interrupt.as_mut(), stops).await {
+                None => return,
+                Some(true) => return interrupt.await,
+                // The data could not be saved, so the server goes on.
+                Some(false) => {}
+            }
+        }
+    }
+}
+
+/// The result of `work`, or `None` if `interruption` comes first.
+pub async fn unless<F: Future>(interruption: impl Future, work: F) -> Option<F::Output> {
+    let (mut interruption, mut work) = (pin!(interruption), pin!(work));
+    poll_fn(|cx| match interruption.as_mut().poll(cx) {
+        Poll::Ready(_) => Poll::Ready(None),
+        Poll::Pending => work.as_mut().poll(cx).map(Some),
+    })
+    .await
+}

@@ -1,0 +1,40 @@
+//! `simurgh upgrade`: replaces the binary of a running server. `docs/decisions/0008-upgrades-keep-a-standby.md` has the steps.
+//!
+//! | file | runs in | subject |
+//! | --- | --- | --- |
+//! | `tool` | the tool | verifies the binary, offers it, prints the progress |
+//! | `request` | the old process | takes the offer from a local socket |
+//! | `memory` | the old process | whether a second copy of the data fits |
+//! | `candidate` | the old process | the new process as a child |
+//! | `preparation` | the old process | copies the data while it serves |
+//! | `probation` | the old process | hands over, watches, and rolls back |
+//! | `successor` | the new process | takes over, and answers health checks |
+//! | `stand_in` | the first process | keeps the service's process id |
+
+mod candidate;
+mod memory;
+pub mod preparation;
+pub mod probation;
+mod request;
+pub mod stand_in;
+pub mod successor;
+pub mod tool;
+
+use simurgh_kernel::time;
+use std::time::Duration;
+
+/// The version of the messages. It changes when an older server would misread them.
+const PROTOCOL: &str = "1";
+/// The socket on which the tool waits in the data folder until the server has connected.
+const SOCKET_NAME: &str = "temp-upgrade.sock";
+
+fn elapsed_since(then_ns: u64) -> Duration {
+    Duration::from_nanos(time::monotonic_ns().saturating_sub(then_ns))
+}
+
+/// Gives the process the name of its first argument. The kernel names it after the descriptor that it was started from.
+#[expect(clippy::disallowed_methods, reason = "the name of the process is not part of the simulated disk")]
+fn restore_process_name() {
+    let program = std::path::PathBuf::from(std::env::args_os().next().unwrap_or_default());
+    let _ = std::fs::write("/proc/self/comm", program.file_name().unwrap_or_default().as_encoded_bytes());
+}

@@ -1,0 +1,192 @@
+//! The command `simurgh upgrade`. It reads the binary once, and the server runs a sealed copy of exactly the verified bytes.
+#![expect(clippy::disallowed_methods, reason = "a tool works on the real disk")]
+
+use super::{PROTOCOL, SOCKET_NAME, elapsed_since};
+use crate::arguments::path_of;
+use anyhow::{Context as _, bail, ensure};
+use simurgh_kernel::channel::ProcessChannel;
+use simurgh_kernel::{core, program, time};
+use std::fs::{self, File};
+use std::io::{self, Read, Write};
+use std::os::fd::{AsFd, AsRawFd};
+use std::os::unix::fs::{FileTypeExt, MetadataExt};
+use std::os::unix::net::{UnixListener, UnixStream};
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+const FILE_BYTES_MAX: u64 = 2 << 30;
+/// The server looks for the socket several times in this time.
+const CONTACT_MIN: Duration = Duration::from_secs(3);
+const SECONDS_MAX: f64 = 86_400.0;
+
+/// The arguments of the tool.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct UpgradeOrder {
+    file: PathBuf,
+    folder: PathBuf,
+    sha256: Option<String>,
+    signature: Option<PathBuf>,
+    key: Option<PathBuf>,
+    is_unverified: bool,
+    probation: Duration,
+    timeout: Duration,
+}
+
+impl UpgradeOrder {
+    /// Reads what follows `upgrade`.
+    pub fn parse(words: &[Vec<u8>]) -> Option<Self> {
+        let (probation, timeout) = (Duration::from_secs(10), Duration::from_secs(5));
+        let mut order = Self { folder: ".".into(), probation, timeout, ..Self::default() };
+        let (mut words, mut files) = (words.iter().map(Vec::as_slice), Vec::new());
+        while let Some(word) = words.next() {
+            if word == b"--no-verify" {
+                order.is_unverified = true;
+            } else if word.starts_with(b"-") {
+                let mut parts = word.splitn(2, |&byte| byte == b'=');
+                order.set(parts.next()?, parts.next().or_else(|| words.next())?)?;
+            } else {
+                files.push(path_of(word));
+            }
+        }
+        order.file = files.pop()?.into();
+        files.is_empty().then_some(order)
+    }
+
+    fn set(&mut self, option: &[u8], value: &[u8]) -> Option<()> {
+        let text = String::from_utf8_lossy(value);
+        let seconds =
+            |least| text.parse().ok().filter(|it| (least..=SECONDS_MAX).contains(it)).map(Duration::from_secs_f64);
+        match option {
+            b"--dir" => self.folder = path_of(value).into(),
+            b"--sha256" => self.sha256 = Some(text.to_ascii_lowercase()),
+            b"--signature" => self.signature = Some(path_of(value).into()),
+            b"--key" => self.key = Some(path_of(value).into()),
+            b"--probation" => self.probation = seconds(0.0)?,
+            b"--timeout" => self.timeout = seconds(0.1)?,
+            _ => return None,
+        }
+        Some(())
+    }
+
+    /// Returns whether the new binary serves.
+    pub fn run(&self, out: &mut impl Write) -> anyhow::Result<bool> {
+        let bytes = read(&self.file)?;
+        let sum = self.verify(&bytes)?;
+        let sealed = program::seal(&bytes).context("cannot copy the binary into memory")?;
+        writeln!(out, "{} has the SHA-256 sum {sum}", self.file.display())?;
+        core::run(async {
+            let mut server = self.meet_server().await?;
+            let [probation, timeout] = [self.probation, self.timeout].map(|time| time.as_millis().to_string());
+            // A server that refuses does not read the request, and its answer says why.
+            let _ = server.send(&["upgrade", PROTOCOL, &sum, &probation, &timeout], Some(sealed.as_fd())).await;
+            loop {
+                let frame =
+                    server.receive().await.context("the server has ended during the upgrade; its log has the cause")?;
+                writeln!(out, "{}", frame.text(1).replace(char::is_control, " "))?;
+                match &*frame.text(0) {
+                    "upgraded" => return self.remind(Path::new(&*frame.text(2)), &bytes, out).map(|()| true),
+                    "failed" => return Ok(false),
+                    _ => {}
+                }
+            }
+        })?
+    }
+
+    /// Returns the sum.
+    fn verify(&self, bytes: &[u8]) -> anyhow::Result<String> {
+        let is_verified = self.sha256.is_some() || self.key.is_some();
+        ensure!(
+            is_verified != self.is_unverified && self.signature.is_some() == self.key.is_some(),
+            "choose how to verify the binary: --sha256, or --signature with --key, or else --no-verify"
+        );
+        let (sum, file) = (program::sha256_hex(bytes), self.file.display());
+        if let Some(wanted) = &self.sha256 {
+            ensure!(*wanted == sum, "{file} has the SHA-256 sum {sum}, not {wanted}. Fetch it again");
+        }
+        if let Some((signature, key)) = self.signature.as_ref().zip(self.key.as_ref()) {
+            let is_signed = program::is_signed(bytes, &read(signature)?, &read(key)?)
+                .with_context(|| format!("{} is not an Ed25519 public key in PEM format", key.display()))?;
+            ensure!(
+                is_signed,
+                "{} is not a signature of {file} by {}. Fetch both again",
+                signature.display(),
+                key.display()
+            );
+        }
+        Ok(sum)
+    }
+
+    async fn meet_server(&self) -> anyhow::Result<ProcessChannel> {
+        let shown = self.folder.display();
+        let socket = RequestSocket::bind(&self.folder).with_context(|| {
+            format!("cannot create {shown}/{SOCKET_NAME}. Name the data folder with --dir, and run as the server's user or root")
+        })?;
+        let (began_ns, owner) = (time::monotonic_ns(), socket.folder.metadata()?.uid());
+        while elapsed_since(began_ns) < self.timeout.max(CONTACT_MIN) {
+            if let Ok((stream, _)) = socket.listener.accept() {
+                let mut peer = ProcessChannel::new(stream)?;
+                let user = peer.peer_user()?;
+                // Another tool connects too, to see whether the socket is in use. Only a server greets.
+                if (user == owner || program::is_trusted_user(user))
+                    && matches!(time::timeout(CONTACT_MIN, peer.receive()).await, Ok(Ok(_)))
+                {
+                    return Ok(peer);
+                }
+            }
+            time::sleep(Duration::from_millis(5)).await;
+        }
+        bail!(
+            "no server has answered in {shown}. Check that --dir names its data folder, that it has finished loading and any other \
+             upgrade, and that it owns the folder or runs as this user. A version without `upgrade` needs a restart"
+        )
+    }
+
+    fn remind(&self, installed: &Path, bytes: &[u8], out: &mut impl Write) -> anyhow::Result<()> {
+        let has_length =
+            fs::metadata(installed).is_ok_and(|found| found.is_file() && found.len() == bytes.len() as u64);
+        if !has_length || read(installed).ok().as_deref() != Some(bytes) {
+            writeln!(out, "The next start runs {installed:?}, which is another binary. Install {:?} there", self.file)?;
+        }
+        Ok(())
+    }
+}
+
+fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
+    let mut bytes = Vec::new();
+    let read = File::open(path).and_then(|file| file.take(FILE_BYTES_MAX).read_to_end(&mut bytes));
+    let length = read.with_context(|| format!("cannot read {}", path.display()))?;
+    ensure!((length as u64) < FILE_BYTES_MAX, "{} has 2 GiB or more; check its name", path.display());
+    Ok(bytes)
+}
+
+/// The socket in the data folder. Dropping it removes its file.
+struct RequestSocket {
+    folder: File,
+    path: PathBuf,
+    listener: UnixListener,
+}
+
+impl RequestSocket {
+    fn bind(folder: &Path) -> io::Result<Self> {
+        let folder = File::open(folder)?;
+        // The folder's own path may be too long for a socket.
+        let path = PathBuf::from(format!("/proc/self/fd/{}/{SOCKET_NAME}", folder.as_raw_fd()));
+        if fs::symlink_metadata(&path).is_ok_and(|found| found.file_type().is_socket()) {
+            if UnixStream::connect(&path).is_ok() {
+                return Err(io::Error::other("another upgrade is waiting there"));
+            }
+            fs::remove_file(&path)?;
+        }
+        // The server must be able to connect to root's socket. Each side checks the other's user instead.
+        program::clear_umask();
+        let socket = Self { listener: UnixListener::bind(&path)?, folder, path };
+        socket.listener.set_nonblocking(true)?;
+        Ok(socket)
+    }
+}
+
+impl Drop for RequestSocket {
+    fn drop(&mut self) {
+        let _ = fs::remove_file(&self.path);
+    }
+}

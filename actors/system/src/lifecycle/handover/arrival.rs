@@ -1,0 +1,162 @@
+//! Starts a node from an image: in the new process, and after its failure in the old one.
+
+use super::mirror::RecordMirror;
+use super::{NodeImage, RecordSink};
+use crate::client::Client;
+use crate::control::pause::WriteFence;
+use crate::lifecycle::stop::Running;
+use crate::lifecycle::{NodeOptions, StartError, StartingNode};
+use crate::listening::bind;
+use crate::node::Node;
+use crate::persistence::{Store, discard_sync_files};
+use crate::registry::detached::DetachedConnection;
+use crate::session::connection::serve_client;
+use crate::shards::{HeldShards, hold_all};
+use crate::stream::StreamStart;
+use crate::stream::log::AofStage;
+use simurgh_kernel::disk::{DirectoryLock, LogFile};
+use simurgh_kernel::net::{AcceptedSocket, Listener};
+use simurgh_kernel::{random, time};
+use simurgh_storage::Shards;
+use simurgh_storage::aof::manifest::temporary_name;
+use simurgh_storage::aof::mark::StreamMark;
+use simurgh_storage::aof::seal::Sealer;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::{Relaxed, Release};
+use std::time::Duration;
+
+/// A node that has its data and its files, and has not touched a connection yet.
+pub struct PausedNode {
+    running: Running,
+    listeners: Vec<Listener>,
+    connections: Vec<DetachedConnection>,
+    last_client_id: u64,
+}
+
+impl NodeImage {
+    /// Starts a node with this image. Its changes and settings also go to `sink`. After an error the image is unchanged.
+    pub async fn take_over(
+        &mut self,
+        options: NodeOptions,
+        lock: DirectoryLock,
+        sink: Option<Arc<dyn RecordSink>>,
+    ) -> Result<PausedNode, StartError> {
+        let config = options.settings.config();
+        let listeners = bind(&config)?;
+        let mut starting = StartingNode::new(options, Some(&self.store))?;
+        let store = starting.node.store.clone();
+        store.pause.raise_fence(WriteFence::Upgrade);
+        let (file, sealer) = self.open_aof(&store, sink.is_some()).await?;
+        let supervisor = starting.listen(Vec::new()).await?;
+        store.replication.awaits_base.store(config.append_only && file.is_none(), Release);
+        self.fill(&store, sink).await;
+        // A process that was killed may have left these.
+        let _ = store.disk.unlink(&temporary_name(&config.db_file_name)).await;
+        discard_sync_files(&store).await;
+        let running = starting.run(supervisor, (file, sealer), lock);
+        // Without a base the node answers reads, and refuses writes until a later attempt succeeds.
+        store.finish_base().await;
+        let connections = std::mem::take(&mut self.connections);
+        Ok(PausedNode { running, listeners, connections, last_client_id: self.last_client_id })
+    }
+
+    /// A process on probation gives up if the file cannot be continued, because the old process may do better.
+    async fn open_aof(&self, store: &Store, is_on_probation: bool) -> Result<(Option<LogFile>, Sealer), StartError> {
+        if let Some(aof) = &self.aof {
+            match aof.reopen(store).await {
+                Ok(file) => return Ok((Some(file), aof.sealer)),
+                Err(error) if is_on_probation => return Err(error.into()),
+                Err(error) => tracing::warn!("The append-only file cannot be continued and is written anew: {error}"),
+            }
+        }
+        Ok((None, Sealer::new(self.stream.offset, random::entropy_u64())))
+    }
+
+    async fn fill(&mut self, store: &Store, sink: Option<Arc<dyn RecordSink>>) {
+        let mut held = hold_all(&store.shards).await;
+        for (index, shard) in self.shards.drain(..).enumerate() {
+            store.memory.publish(&shard);
+            *held.get(index) = shard;
+        }
+        store.scripting.take_from(&self.store.scripting);
+        store.memory.startup.store(self.store.memory.startup.load(Relaxed), Relaxed);
+        store.persistence.state().last_save_s = self.last_save_s;
+        store.stats.changes.add(self.unsaved_changes);
+        let (lineage, backlog) = (self.stream.identity.lineage, std::mem::take(&mut self.stream.backlog));
+        let replicated = self.stream.identity.is_replicated.then_some((lineage.id, self.stream.database));
+        store.stream.resume(StreamStart {
+            lineage,
+            mark: StreamMark { offset: self.stream.offset, replicated },
+            backlog,
+        });
+        store.stream.continue_role(self.stream.identity.is_relay, store.replication.is_replica());
+        if let Some(mirror) = sink.map(RecordMirror::to) {
+            store.stream.set_mirror(Some(mirror.clone()), 0);
+            store.configuration.set_mirror(Some(mirror));
+        }
+    }
+}
+
+impl PausedNode {
+    /// Serves the connections and accepts new ones. All are rebuilt first, so that no subscriber misses a message.
+    pub async fn resume(self) -> Running {
+        let node = self.running.node.clone();
+        let mut held = hold_all(&node.store.shards).await;
+        let rebuild =
+            |(index, connection)| reattach(&node, connection, index % node.process.cores, &mut HeldShards(&mut held));
+        let clients: Vec<_> = self.connections.into_iter().enumerate().filter_map(rebuild).collect();
+        drop(held);
+        node.clients.skip_ids(self.last_client_id);
+        node.store.pause.lift_fence(WriteFence::Upgrade);
+        for (client, socket) in clients {
+            self.running.cores[client.shared.core].spawn(async move {
+                match socket.open() {
+                    Ok(stream) => serve_client(client, stream).await,
+                    Err(_) => client.node.forget_client(&client.shared),
+                }
+            });
+        }
+        node.listening.add(self.listeners);
+        self.running.start_replication();
+        self.running
+    }
+}
+
+fn reattach(
+    node: &Arc<Node>,
+    connection: DetachedConnection,
+    core: usize,
+    shards: &mut dyn Shards,
+) -> Option<(Box<Client>, AcceptedSocket)> {
+    let (socket, address) = AcceptedSocket::reattach(connection.socket).ok()?;
+    node.clients.skip_ids(connection.id.saturating_sub(1));
+    let shared = node.clients.add(address, core, connection.connected_ms, usize::MAX)?;
+    shared.last_interaction_ms.store(time::wall_ms(), Relaxed);
+    let mut client = Box::new(Client::new(node.clone(), shared, crate::commands::dispatch));
+    if client.reattach(connection.session, shards).is_none() {
+        client.session.watch.end(&node.store.layout, shards);
+        node.forget_client(&client.shared);
+        return None;
+    }
+    Some((client, socket))
+}
+
+impl Running {
+    /// Ends the records that [`NodeImage::take_over`] began.
+    pub fn end_mirror(&self) {
+        self.node.store.stream.set_mirror(None, 0);
+        self.node.configuration.set_mirror(None);
+    }
+
+    /// Ready when every core runs tasks, every shard can be held, and the append-only file has taken its records.
+    pub async fn until_healthy(&self) {
+        let store = &self.node.store;
+        self.pass_all_cores().await;
+        drop(hold_all(&store.shards).await);
+        let end = store.log.end();
+        let is_behind = |stage| stage == AofStage::Failed || (stage == AofStage::On && store.log.safe() < end);
+        while store.log.refuses() || is_behind(store.log.stage()) {
+            time::sleep(Duration::from_millis(5)).await;
+        }
+    }
+}

@@ -1,0 +1,199 @@
+//! The old process's steps: copy the data while serving, pause, detach the connections, stop.
+
+use super::mirror::{RecordMirror, RecordQueue};
+use super::record::{number, record, settings_record};
+use super::{HandoverError, HandoverRecord, NodeImage};
+use crate::control::pause::WriteFence;
+use crate::lifecycle::stop::Running;
+use crate::persistence::{SnapshotJob, SnapshotOutcome, SnapshotTarget, Store, SyncTransfer};
+use crate::registry::detached::DetachedConnection;
+use crate::registry::inbox::ConnectionMessage;
+use crate::shards::{HeldShards, ShardHold, hold_all};
+use crate::stream::log::AofStage;
+use crate::stream::mirror::StreamTail;
+use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::disk::DirectoryLock;
+use simurgh_kernel::sync::{mpsc, oneshot};
+use simurgh_kernel::time;
+use simurgh_storage::snapshot::{RdbDialect, SnapshotPlan};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Pieces that the snapshotter may be ahead of the new process.
+const QUEUED_PIECES: usize = 16;
+/// How long the pause waits for a connection that is in WAIT, or that has to send its last replies.
+const LAST_REPLIES: Duration = Duration::from_millis(200);
+const MOMENT: Duration = Duration::from_millis(1);
+const SNAPSHOT_ENDED: HandoverError = HandoverError::Busy("a stop or a reload has ended the copy of the data");
+
+/// A snapshot of a running node and its later changes. Dropping it ends both.
+pub struct DataCopy {
+    store: Arc<Store>,
+    position: Option<HandoverRecord>,
+    plan: Arc<SnapshotPlan>,
+    pieces: mpsc::Receiver<Vec<u8>>,
+    ended: oneshot::Receiver<SnapshotOutcome>,
+    changes: Arc<RecordQueue>,
+}
+
+impl DataCopy {
+    /// The next record of the snapshot. After `None`, go on with [`Self::take_changes`].
+    pub async fn next_piece(&mut self) -> Result<Option<HandoverRecord>, HandoverError> {
+        if self.position.is_some() {
+            return Ok(self.position.take());
+        }
+        match self.pieces.recv().await {
+            Some(piece) => Ok(Some(record("snapshot", [piece]))),
+            None if matches!((&mut self.ended).await, Ok(Ok(()))) => Ok(None),
+            None => Err(SNAPSHOT_ENDED),
+        }
+    }
+
+    /// The changes since the last call.
+    pub fn take_changes(&self) -> Result<Vec<HandoverRecord>, HandoverError> {
+        self.changes.take()
+    }
+}
+
+impl Drop for DataCopy {
+    fn drop(&mut self) {
+        self.plan.cancel();
+        self.store.stream.set_mirror(None, 0);
+    }
+}
+
+impl Running {
+    /// The first record of a hand-over.
+    pub fn settings_record(&self) -> HandoverRecord {
+        settings_record(&self.node.configuration.current().settings)
+    }
+
+    /// Fails in the states that a hand-over cannot carry.
+    pub fn check_movable(&self) -> Result<(), HandoverError> {
+        let store = &self.node.store;
+        let receives_snapshot = store.replication.peers().is_receiving_snapshot();
+        let obstacles = [
+            (store.shutdown.is_asked(), "the server is stopping"),
+            (store.pause.is_active(), "CLIENT PAUSE, FAILOVER or a stop holds writes back"),
+            (store.log.refuses(), "the disk refuses writes to the append-only file"),
+            (store.log.stage().lacks_base(), "the append-only file is waiting for its first base"),
+            (receives_snapshot, "a full sync from the primary is under way"),
+            (store.scripting.running.is_busy(), "a long script is running"),
+        ];
+        obstacles.iter().find(|(applies, _)| *applies).map_or(Ok(()), |(_, why)| Err(HandoverError::Busy(why)))
+    }
+
+    /// Whether a snapshot or a rewrite is under way. The copy and the pause wait for its end.
+    pub fn is_snapshotting(&self) -> bool {
+        self.node.store.persistence.state().active.is_some()
+    }
+
+    /// Holds all shards, unless a snapshot or a slow command is under way.
+    async fn hold_at_rest(&self) -> Result<Option<ShardHold<'_>>, HandoverError> {
+        let held = time::timeout(LAST_REPLIES, hold_all(&self.node.store.shards)).await;
+        self.check_movable()?;
+        Ok(held.ok().filter(|_| !self.is_snapshotting()))
+    }
+
+    /// Cuts a snapshot as soon as no other one runs, and mirrors the changes from there on.
+    pub async fn begin_copy(&self) -> Result<DataCopy, HandoverError> {
+        let mut held = loop {
+            match self.hold_at_rest().await? {
+                Some(held) => break held,
+                None => time::sleep(50 * MOMENT).await,
+            }
+        };
+        let _guard = AbortOnUnwind::new();
+        let (store, changes) = (self.node.store.clone(), Arc::new(RecordQueue::default()));
+        let (sender, pieces) = mpsc::channel(QUEUED_PIECES);
+        let transfer = SyncTransfer {
+            target: SnapshotTarget::Link(sender),
+            head: store.stream.head(),
+            dialect: RdbDialect::Default,
+        };
+        let (plan, ended) = store.begin_transfer(&mut HeldShards(&mut held), transfer).ok_or(SNAPSHOT_ENDED)?;
+        let tail = store.stream.set_mirror(Some(RecordMirror::to(changes.clone())), StreamTail::BACKLOG_BYTES_MAX);
+        let position = Some(record("position", [number(tail.offset), number(tail.database), tail.backlog]));
+        Ok(DataCopy { store, position, plan, pieces, ended, changes })
+    }
+
+    /// Syncs the append-only file, so that little is left to sync during the pause.
+    pub async fn sync_ahead(&self) {
+        let (log, end) = (&self.node.store.log, self.node.store.log.end());
+        while log.synced() < end && log.stage() == AofStage::On && !log.refuses() {
+            log.want_synced(0, end);
+            time::sleep(MOMENT).await;
+        }
+    }
+
+    /// Holds all requests back, unless it returns false. After true, [`Self::hand_over`] must follow.
+    pub async fn try_pause(&self) -> Result<bool, HandoverError> {
+        let Some(_held) = self.hold_at_rest().await? else { return Ok(false) };
+        self.node.store.pause.raise_fence(WriteFence::Upgrade);
+        Ok(true)
+    }
+
+    /// Stops a paused node whose listeners no longer accept. The folder stays locked.
+    ///
+    /// # Errors
+    /// Returns the node if a SHUTDOWN that began before the pause has asked it to stop.
+    pub async fn hand_over(self) -> Result<(NodeImage, DirectoryLock), Box<Self>> {
+        let (store, mut connections) = (self.node.store.clone(), self.detach_connections().await);
+        if store.shutdown.is_asked() {
+            return Err(Box::new(self));
+        }
+        store.shutdown.ask();
+        self.end_snapshots().await;
+        self.stop().await;
+        let aof = self.writing.lock().await.closed();
+        if aof.is_none() && store.log.stage() != AofStage::Off {
+            // Their replies would acknowledge writes that are not on the disk.
+            connections.clear();
+        }
+        let mut image =
+            NodeImage { aof, connections, last_client_id: self.node.clients.last_id(), ..NodeImage::of(store.clone()) };
+        let mut held = hold_all(&store.shards).await;
+        for (index, shard) in image.shards.iter_mut().enumerate() {
+            for database in 0..store.layout.databases {
+                shard.replace_database(database, held.get(index).take_database(database));
+            }
+        }
+        Ok((image, self.lock))
+    }
+
+    /// Ready when every core has finished the task that it is running now.
+    pub(super) async fn pass_all_cores(&self) {
+        for core in [&self.listeners].into_iter().chain(self.cores.iter()) {
+            let (passed, waits) = oneshot::channel::<()>();
+            core.spawn(async move { drop(passed) });
+            let _ = waits.await;
+        }
+    }
+
+    async fn detach_connections(&self) -> Vec<DetachedConnection> {
+        // After this, every accepted client is registered and every published message is in its subscriber's inbox.
+        self.pass_all_cores().await;
+        let ((sender, mut detached), mut connections) = (mpsc::unbounded_channel(), Vec::new());
+        for client in self.node.clients.all().iter().filter(|client| !client.is_link()) {
+            client.inbox.send(ConnectionMessage::Detach(sender.clone()));
+        }
+        drop(sender);
+        self.pass_all_cores().await;
+        while let Ok(Some(connection)) = time::timeout(LAST_REPLIES, detached.recv()).await {
+            connections.push(connection);
+        }
+        connections.sort_by_key(|connection| connection.id);
+        connections
+    }
+
+    /// A save point may have begun a snapshot during the pause. Its marks must leave the shards.
+    async fn end_snapshots(&self) {
+        drop(hold_all(&self.node.store.shards).await);
+        while self.is_snapshotting() {
+            for job in [SnapshotJob::Save, SnapshotJob::Rewrite, SnapshotJob::FullSync] {
+                self.node.store.cancel_snapshot(job);
+            }
+            time::sleep(MOMENT).await;
+        }
+    }
+}

@@ -1,0 +1,111 @@
+//! The steps that every start shares, whether the data comes from the disk or from another process.
+
+use super::stop::Running;
+use super::supervisor::supervise;
+use super::{NodeOptions, StartError, core_count};
+use crate::access::audit::AuditTrail;
+use crate::access::tls::LoadedTls;
+use crate::listening::{bind_http, close_unused};
+use crate::node::{Node, NodeProcess};
+use crate::persistence::Store;
+use crate::persistence::log_writer::{AofWriter, LogWriter, write_for};
+use crate::persistence::snapshotter::Snapshotter;
+use crate::replication::{follow_primaries, run_heartbeat};
+use crate::stream::fresh_id;
+use crate::stream::log::mode_of;
+use simurgh_kernel::actor::{Actor, ActorCell};
+use simurgh_kernel::core::{Core, abort_on_panic};
+use simurgh_kernel::disk::{DirectoryLock, LogFile};
+use simurgh_kernel::net::Listener;
+use simurgh_kernel::time;
+use simurgh_protocol::config::Config;
+use simurgh_storage::aof::seal::Sealer;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+/// A node that has its threads and no data yet.
+pub(super) struct StartingNode {
+    pub node: Arc<Node>,
+    /// The configuration before any client could change it.
+    pub config: Config,
+    cores: Arc<Vec<Core>>,
+    listeners: Core,
+    http_core: Option<Core>,
+    log_core: Core,
+    snapshot_core: Core,
+}
+
+impl StartingNode {
+    /// With `earlier`, the node can take shards that were built for that store.
+    pub fn new(options: NodeOptions, earlier: Option<&Store>) -> Result<Self, StartError> {
+        let NodeOptions { settings, config_file, disk, set_log_level, allocator } = options;
+        let mut config = settings.config();
+        config.shards = earlier.map_or(config.shards, |earlier| earlier.layout.shards as u32);
+        let core_count = core_count(&config);
+        let tls = LoadedTls::load(&settings).map_err(StartError::Tls)?;
+        let audit = AuditTrail::start(&settings).map_err(StartError::Audit)?;
+        let mut store = Store::new(settings, &config, disk, allocator, core_count).map_err(StartError::Thread)?;
+        if let Some(earlier) = earlier {
+            store.set_hash_seed(earlier.hash_seed);
+        }
+        let (run_id, started_ms) = (fresh_id().as_str().to_owned(), time::wall_ms());
+        let process = NodeProcess { run_id, started_ms, cores: core_count, config_file, set_log_level };
+        let node = Arc::new(Node::new(store, process, audit));
+        node.store.memory.startup.store(node.store.memory.allocated_bytes().unwrap_or(0), Ordering::Relaxed);
+        let start = |name, index| Core::start(name, index).map_err(StartError::Thread);
+        let cores = Arc::new((0..core_count).map(|index| start("core", index)).collect::<Result<Vec<_>, _>>()?);
+        for core in cores.iter() {
+            let (node, index) = (node.clone(), core.index());
+            // Without the relay, held replies would never be released.
+            core.spawn(abort_on_panic(async move { node.store.log.relay(index).await }));
+        }
+        let listeners = start("listen", 0)?;
+        // This is the only `set`, so it cannot fail.
+        let _ = node.stats.turns.set(cores.iter().chain([&listeners]).map(Core::turns).collect());
+        node.tls.replace(tls);
+        let watched = node.clone();
+        listeners.spawn(async move { watched.tls.watch_files(&watched.configuration).await });
+        crate::sampling::start(&node, &listeners)?;
+        let (log_core, snapshot_core) = (start("log", 0)?, start("snapshot", 0)?);
+        Ok(Self { node, config, cores, listeners, http_core: None, log_core, snapshot_core })
+    }
+
+    /// Serves HTTP, and starts the supervisor with the timer and the listeners of `sockets`.
+    pub async fn listen(&mut self, sockets: Vec<Listener>) -> Result<ActorCell, StartError> {
+        let http_sockets = bind_http(&self.node.configuration.current().settings)?;
+        close_unused()?;
+        self.http_core = crate::http::start(&self.node, &self.cores, http_sockets).map_err(StartError::Thread)?;
+        supervise(&self.node, sockets, &self.cores, &self.listeners).await
+    }
+
+    /// The shards have their data: starts the log writer on `file`, and the snapshotter.
+    pub fn run(self, supervisor: ActorCell, (file, sealer): (Option<LogFile>, Sealer), lock: DirectoryLock) -> Running {
+        let Self { node, config, cores, listeners, http_core, log_core, snapshot_core } = self;
+        node.store.log.begin_at(sealer.position());
+        node.store.log.set_mode(mode_of(&config));
+        node.store.log.set_timestamps(config.aof_tells_time);
+        let writing = Arc::new(simurgh_kernel::sync::Mutex::new(AofWriter::new(node.store.clone(), file, sealer)));
+        spawn_supervised(&log_core, LogWriter, writing.clone(), supervisor.clone());
+        for core in cores.iter() {
+            core.spawn(abort_on_panic(write_for(writing.clone(), node.store.clone(), core.index())));
+        }
+        spawn_supervised(&snapshot_core, Snapshotter, node.store.clone(), supervisor);
+        node.store.loading.is_loading.store(false, Ordering::Release);
+        Running { node, cores, listeners, http_core, log_core, snapshot_core, writing, lock }
+    }
+}
+
+fn spawn_supervised<A: Actor>(core: &Core, actor: A, arguments: A::Arguments, supervisor: ActorCell) {
+    core.spawn(abort_on_panic(async move {
+        let started = Actor::spawn_linked(None, actor, arguments, supervisor).await;
+        started.expect("an actor without a name starts");
+    }));
+}
+
+impl Running {
+    /// The last step of a start.
+    pub(super) fn start_replication(&self) {
+        self.cores[0].spawn(abort_on_panic(follow_primaries(self.node.clone(), crate::commands::dispatch)));
+        self.listeners.spawn(abort_on_panic(run_heartbeat(self.node.clone())));
+    }
+}

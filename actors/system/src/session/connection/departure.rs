@@ -1,0 +1,54 @@
+//! A connection's part in an upgrade: it gives its socket away between two requests, or sends its last replies and closes.
+
+use super::Connection;
+use crate::client::wait::Close;
+use crate::registry::detached::DetachedConnection;
+use simurgh_storage::blocking::Waiter;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Poll;
+
+impl Connection {
+    /// The node is about to stop, so nothing is removed from its shards.
+    pub(super) async fn depart(mut self) -> Option<DetachedConnection> {
+        while self.client.as_ref()?.pending.wait.is_some() {
+            self.perform_wait().await;
+        }
+        let waiter = self.interrupt_blocking_command().await;
+        let client = self.client.as_mut()?;
+        client.refresh();
+        if self.shared.close_asap.load(Relaxed) || client.pending.close == Some(Close::Now) {
+            return None;
+        }
+        if client.can_detach() && self.stream.can_detach() {
+            let (id, connected_ms, session) =
+                (self.shared.id, self.shared.connected_ms, client.detach(waiter.as_deref()));
+            return Some(DetachedConnection { socket: self.stream.detach().ok()?, id, connected_ms, session });
+        }
+        client.take_pushes();
+        poll_fn(|cx| match self.shared.poll_killed(cx.waker()) {
+            Poll::Ready(()) => Poll::Ready(None),
+            Poll::Pending => self.poll_write(cx).map(|_| None),
+        })
+        .await
+    }
+
+    /// Returns the blocking command that has to run again. If it was served meanwhile, waits for its reply instead.
+    async fn interrupt_blocking_command(&mut self) -> Option<Arc<Waiter>> {
+        while !self.shared.close_asap.load(Relaxed) {
+            let client = self.client.as_mut()?;
+            let wait = client.pending.blocked.as_ref()?;
+            if wait.waiter.end() {
+                if wait.is_silent {
+                    client.pending.close = Some(Close::AfterReply);
+                }
+                return client.abandon_wait();
+            }
+            let messages =
+                poll_fn(|cx| self.shared.inbox.take(cx.waker(), false).map_or(Poll::Pending, Poll::Ready)).await;
+            messages.into_iter().for_each(|message| self.accept(message));
+        }
+        None
+    }
+}

@@ -1,0 +1,8 @@
+//! `simurgh upgrade` on the real binary. `UPGRADES=100` lengthens the run under load.
+
+mod fixture;
+mod load;
+mod processes;
+mod refusals;
+mod replication;
+mod state;

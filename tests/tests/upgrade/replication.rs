@@ -1,0 +1,66 @@
+//! Upgrades of primaries and replicas.
+
+use crate::fixture::*;
+use simurgh_tests::kit::*;
+use simurgh_tests::server::Server;
+
+fn pair(primary: &str, replica: &str) -> (Server, Server) {
+    let primary = start_program(primary, &["--repl-diskless-sync-delay", "0"]);
+    let port = primary.address.port().to_string();
+    let replica = start_program(replica, &["--replicaof", "127.0.0.1", &port, "--replica-read-only", "no"]);
+    wait_for_info(&mut connect(&replica), "master_link_status", "up");
+    (primary, replica)
+}
+
+fn replicate_a_write(primary: &Server, replica: &Server) {
+    let [mut writer, mut reader] = [primary, replica].map(connect);
+    ask_ok(&mut writer, "SELECT 5");
+    ask_ok(&mut reader, "SELECT 5");
+    wait_for_reply(&mut reader, "GET n", &ask_ok(&mut writer, "INCR n"));
+}
+
+#[test]
+fn a_primary_keeps_its_id_and_its_replica_needs_no_full_sync() {
+    let (primary, replica) = pair("ours", "redis-8.2");
+    let id = info(&mut connect(&primary), "master_replid");
+    let check = || {
+        replicate_a_write(&primary, &replica);
+        assert_eq!(["master_replid", "sync_full"].map(|name| info(&mut connect(&primary), name)), [&id, "0"]);
+    };
+    upgrade(&primary);
+    check();
+    roll_back(&primary, check);
+    check();
+}
+
+#[test]
+fn a_replica_continues_and_keeps_its_local_writes() {
+    let (primary, replica) = pair("redis-8.2", "ours");
+    replicate_a_write(&primary, &replica);
+    upgrade(&replica);
+    roll_back(&replica, || {
+        ask_ok(&mut connect(&replica), "SET local 1");
+        replicate_a_write(&primary, &replica);
+    });
+    replicate_a_write(&primary, &replica);
+    assert_eq!(ask(&mut connect(&replica), "GET local"), "1");
+    assert_eq!(info(&mut connect(&primary), "sync_full"), "1");
+}
+
+#[test]
+fn a_promotion_during_the_probation_survives_the_rollback() {
+    let (primary, replica) = pair("ours", "ours");
+    roll_back(&replica, || drop(ask_ok(&mut connect(&replica), "REPLICAOF NO ONE")));
+    assert_eq!(info(&mut connect(&replica), "role"), "master");
+    assert_ne!(info(&mut connect(&replica), "master_replid"), info(&mut connect(&primary), "master_replid"));
+}
+
+#[test]
+fn a_full_sync_ends_the_probation() {
+    let (primary, replica) = (start(&[]), start(&[]));
+    let mut run = UpgradeRun::of_script(&replica, REAL, ENDLESS);
+    run.reach("Handed over");
+    ask_ok(&mut connect(&replica), &format!("REPLICAOF 127.0.0.1 {}", primary.address.port()));
+    run.succeeds("probation has ended early");
+    replicate_a_write(&primary, &replica);
+}

@@ -1,0 +1,182 @@
+//! What moves to the new process, and back in a rollback: data, settings, users, scripts and connections.
+
+use crate::fixture::*;
+use simurgh_tests::everything::{Abilities, contents, fill};
+use simurgh_tests::kit::*;
+use simurgh_tests::server::free_address;
+use std::io::{Read, Write};
+use std::os::unix::net::UnixStream;
+
+fn library(name: &str) -> [String; 3] {
+    let source = format!("#!lua name={name}\nredis.register_function('{name}', function() return '{name}' end)");
+    ["FUNCTION".into(), "LOAD".into(), source]
+}
+
+#[test]
+fn every_type_survives_a_rollback_an_upgrade_and_a_crash() {
+    let (mut server, all) = (start(&["--appendonly", "yes"]), Abilities { field_expiry: true, functions: true });
+    let mut expected = Default::default();
+    roll_back(&server, || {
+        fill(&mut connect(&server), all).unwrap();
+        run_background_job(&mut connect(&server), "BGREWRITEAOF");
+        expected = contents(&mut connect(&server), all).unwrap();
+    });
+    wait_for_info(&mut connect(&server), "aof_rewrite_in_progress", "0");
+    let files = || std::fs::read_dir(server.aof_folder()).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let before: std::collections::BTreeSet<_> = files();
+    upgrade(&server);
+    assert_eq!(before, files(), "the append-only file is continued");
+    assert!(contents(&mut connect(&server), all).unwrap() == expected);
+    crash_and_restart(&mut server);
+    assert!(contents(&mut connect(&server), all).unwrap() == expected);
+}
+
+#[test]
+fn settings_users_scripts_and_functions_move_in_both_directions() {
+    let server = start(&["--rename-command", "FLUSHALL", "", "--aof-timestamp-enabled", "yes"]);
+    let mut client = connect(&server);
+    ask_ok(
+        &mut client,
+        "CONFIG SET maxmemory 123456789 save '900 1 60 77' notify-keyspace-events KEA masterauth 'a \"b'",
+    );
+    ask_ok(&mut client, "ACL SETUSER ann on >pw ~a:* +get (~b +set)");
+    ask_ok(&mut client, &library("one"));
+    let script = ask(&mut client, "SCRIPT LOAD 'return 7'");
+    let questions = ["CONFIG GET *", "ACL LIST", "FLUSHALL", "FCALL one 0", "LASTSAVE", &format!("EVALSHA {script} 0")];
+    let answers = || questions.map(|question| ask(&mut connect(&server), question));
+    let mut expected = answers();
+    upgrade(&server);
+    assert_eq!(answers(), expected);
+    roll_back(&server, || {
+        ask_ok(&mut client, "CONFIG SET timeout 999");
+        ask_ok(&mut client, "ACL DELUSER ann");
+        ask_ok(&mut client, &library("two"));
+        expected = answers();
+        assert_eq!(ask(&mut client, "FCALL one 0") + &ask(&mut client, "FCALL two 0"), "onetwo");
+    });
+    assert_eq!(answers(), expected);
+    assert_eq!(ask(&mut connect(&server), "FCALL two 0"), "two");
+}
+
+#[test]
+fn a_connection_keeps_its_user_and_gains_no_rights() {
+    let server = start(&[]);
+    let (mut admin, mut ann) = (connect(&server), connect_resp3(&server));
+    ask_ok(&mut admin, "ACL SETUSER ann on >pw ~a +@all");
+    ask_ok(&mut admin, "CONFIG SET requirepass secret");
+    let mut stranger = connect(&server);
+    for request in ["AUTH ann pw", "SELECT 3", "CLIENT SETNAME n", "CLIENT SETINFO LIB-NAME l", "CLIENT NO-EVICT ON"] {
+        ask_ok(&mut ann, request);
+    }
+    let before = ask(&mut ann, "CLIENT INFO");
+    upgrade(&server);
+    let after = ask(&mut ann, "CLIENT INFO");
+    for field in ["id=", " addr=", " name=", " db=", " user=", " resp=", " lib-name=", " flags="] {
+        assert_eq!(word_after(&after, field), word_after(&before, field), "{field}");
+    }
+    assert_has(&ask(&mut ann, "GET b"), "NOPERM");
+    assert_has(&ask(&mut stranger, "GET a"), "NOAUTH");
+    assert_eq!(ask(&mut admin, "GET b"), "Nil");
+}
+
+#[test]
+fn connections_go_on_in_the_middle_of_their_work() {
+    let server = start(&["--rename-command", "BLPOP", "TAKE"]);
+    let [mut main, mut subscriber, mut popper, mut reader, mut halfway, mut slow, mut silent] =
+        std::array::from_fn(|_| connect(&server));
+    ask_ok(&mut subscriber, "PSUBSCRIBE news*");
+    send(&mut popper, "TAKE queue 0\r\nECHO next");
+    ask_ok(&mut main, "XADD stream 1-1 f old");
+    send(&mut reader, "XREAD BLOCK 0 STREAMS stream $");
+    halfway.send(b"*2\r\n$4\r\nECHO\r\n$4\r\nha").unwrap();
+    let large = "0123456789".repeat(200_000);
+    ask_ok(&mut main, &["SET", "large", &large]);
+    (0..8).for_each(|_| send(&mut slow, "GET large"));
+    send(&mut silent, "CLIENT REPLY OFF");
+    wait_for_info(&mut main, "blocked_clients", "2");
+    upgrade(&server);
+    assert_eq!(ask(&mut main, "PUBLISH news hello"), "1");
+    assert_eq!(read(&mut subscriber), "pmessage news* news hello");
+    ask_ok(&mut main, "RPUSH queue job");
+    assert_eq!([read(&mut popper), read(&mut popper)], ["queue job", "next"]);
+    ask_ok(&mut main, "XADD stream 2-1 f new");
+    assert_eq!(read(&mut reader), "stream 2-1 f new");
+    assert_eq!(ask(&mut halfway, "lf"), "half");
+    (0..8).for_each(|_| assert!(read(&mut slow) == large));
+    assert_eq!(ask(&mut silent, "ECHO unheard\r\nCLIENT REPLY ON"), "OK");
+}
+
+#[test]
+fn an_open_transaction_runs_unless_it_watches_or_was_refused() {
+    let server = start(&[]);
+    let cases = [
+        (["PING", "MULTI", "INCR n"], "1"),
+        (["WATCH k", "MULTI", "INCR n"], "Nil"),
+        (["MULTI", "INCR n", "X"], "EXECABORT"),
+    ];
+    let clients = cases.map(|(requests, reply)| {
+        let mut client = connect(&server);
+        requests.iter().for_each(|request| drop(ask(&mut client, request)));
+        (client, reply)
+    });
+    upgrade(&server);
+    for (mut client, reply) in clients {
+        assert_has(&ask(&mut client, "EXEC"), reply);
+        assert_eq!(ask(&mut client, "GET n"), "1");
+    }
+}
+
+#[test]
+fn connections_that_cannot_move_are_closed() {
+    let server = start(&[]);
+    let [mut main, mut caching, mut waiting, mut monitor] = std::array::from_fn(|_| connect(&server));
+    ask_ok(&mut caching, "CLIENT TRACKING ON");
+    send(&mut waiting, "WAIT 1 0");
+    wait_for_info(&mut main, "blocked_clients", "1");
+    ask_ok(&mut monitor, "MONITOR");
+    upgrade(&server);
+    assert_eq!([caching, waiting, monitor].map(|mut client| read(&mut client)), ["closed"; 3]);
+}
+
+#[test]
+fn a_scan_that_spans_an_upgrade_finds_every_key() {
+    let server = start(&["--enable-debug-command", "yes"]);
+    let mut client = connect(&server);
+    ask_ok(&mut client, "DEBUG POPULATE 1000");
+    let first = ask(&mut client, "SCAN 0 COUNT 400");
+    upgrade(&server);
+    let rest = ask(&mut client, &["SCAN", word_after(&first, ""), "COUNT", "1000000"]);
+    let keys: std::collections::BTreeSet<_> = first.split(' ').skip(1).chain(rest.split(' ').skip(1)).collect();
+    assert!(!first.starts_with("0 ") && rest.starts_with("0 "));
+    assert_eq!(keys.len(), 1000);
+}
+
+fn exchange(mut stream: impl Read + Write, request: &str) -> String {
+    stream.write_all(request.as_bytes()).unwrap();
+    std::io::read_to_string(stream).unwrap()
+}
+
+#[test]
+fn the_unix_socket_and_the_http_port_move_too() {
+    let http = free_address().unwrap();
+    let mut server = start(&["--unixsocket", "s", "--http-port", &http.port().to_string()]);
+    let path = server.folder().join("s");
+    roll_back(&server, || ());
+    let early = UnixStream::connect(&path).unwrap();
+    upgrade(&server);
+    upgrade(&server);
+    assert_eq!([early, UnixStream::connect(&path).unwrap()].map(|stream| exchange(stream, "QUIT\r\n")), ["+OK\r\n"; 2]);
+    assert_has(
+        &exchange(connect_raw(http), "GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"),
+        " 200 ",
+    );
+    assert!(server.terminate().unwrap().success() && !path.exists());
+}
+
+#[test]
+fn a_port_changed_during_the_probation_survives_the_rollback() {
+    let (mut server, address) = (start(&[]), free_address().unwrap());
+    roll_back(&server, || drop(ask_ok(&mut connect(&server), &format!("CONFIG SET port {}", address.port()))));
+    server.address = address;
+    assert_eq!(ask(&mut connect(&server), "PING"), "PONG");
+}
