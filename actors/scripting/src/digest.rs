@@ -1,4 +1,4 @@
-//! SHA-1 (FIPS 180-4, section 6.1). It only names scripts; no security depends on it.
+//! SHA-1 (FIPS 180-4, section 6.1). It names scripts and answers the WebSocket handshake; no security depends on it.
 
 use std::fmt::Write;
 
@@ -8,6 +8,16 @@ pub const DIGEST_LENGTH: usize = 40;
 /// The SHA-1 of `bytes` in lower-case hexadecimal digits.
 #[must_use]
 pub fn sha1_hex(bytes: &[u8]) -> String {
+    sha1(bytes).as_chunks().0.iter().fold(String::with_capacity(DIGEST_LENGTH), |mut text, word| {
+        // Writing to a string cannot fail.
+        let _ = write!(text, "{:08x}", u32::from_be_bytes(*word));
+        text
+    })
+}
+
+/// The SHA-1 of `bytes`.
+#[must_use]
+pub fn sha1(bytes: &[u8]) -> [u8; 20] {
     let mut state = [0x6745_2301_u32, 0xefcd_ab89, 0x98ba_dcfe, 0x1032_5476, 0xc3d2_e1f0];
     let mut blocks = bytes.chunks_exact(64);
     for block in &mut blocks {
@@ -18,11 +28,7 @@ pub fn sha1_hex(bytes: &[u8]) -> String {
     last.resize(if last.len() > 56 { 120 } else { 56 }, 0);
     last.extend_from_slice(&(bytes.len() as u64 * 8).to_be_bytes());
     last.chunks_exact(64).for_each(|block| absorb(&mut state, block));
-    state.iter().fold(String::with_capacity(DIGEST_LENGTH), |mut text, word| {
-        // Writing to a string cannot fail.
-        let _ = write!(text, "{word:08x}");
-        text
-    })
+    std::array::from_fn(|at| state[at / 4].to_be_bytes()[at % 4])
 }
 
 fn absorb(state: &mut [u32; 5], block: &[u8]) {

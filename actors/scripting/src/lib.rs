@@ -9,7 +9,7 @@ mod library;
 mod lua;
 mod script;
 
-pub use digest::{DIGEST_LENGTH, sha1_hex};
+pub use digest::{DIGEST_LENGTH, sha1, sha1_hex};
 pub use library::{Function, HeaderError, Library, is_name};
 pub use lua::LuaEngine;
 pub use script::{Script, ScriptFlags, ShebangError};

@@ -17,7 +17,9 @@ fn for_http(settings: &ConfigValues) -> u64 {
         return 0;
     }
     let addresses = settings.words(ConfigKey::HttpBind).len() as u64;
-    PER_THREAD + addresses * PER_ADDRESS + settings.number::<u64>(ConfigKey::HttpMaxClients)
+    let connections: u64 = settings.number(ConfigKey::HttpMaxClients);
+    // Up to half of them belong to the console, and also hold one end of a socket pair.
+    PER_THREAD + addresses * PER_ADDRESS + connections + connections / 2
 }
 
 /// Raises the limit as far as it goes, and lowers `maxclients` to what is left.

@@ -392,6 +392,8 @@ rows! {
     HttpHosts => special("http-hosts", "", ConfigKind::Words(64));
     /// Serve HTTPS on `http-port`, with the `tls-` settings.
     HttpTls => switch("http-tls", "no").own_start_only();
+    /// The connections that may open the console on `http-port`: `no`, `yes` or `local`.
+    HttpConsole => choice("http-console", "local", PERMISSIONS).own_start_only();
     /// How many HTTP connections may be open.
     HttpMaxClients => integer("http-maxclients", "128", Bounds::new(1, 10_000)).own_start_only();
     /// Close an HTTP connection that takes this many seconds to send its next request or to read a response.

@@ -72,6 +72,8 @@ pub struct Config {
     pub enable_debug_command: Permission,
     /// The connections that may set protected keys.
     pub enable_protected_configs: Permission,
+    /// The connections that may open the console.
+    pub http_console: Permission,
     /// How much memory the data may use; 0 means no limit.
     pub max_memory_bytes: u64,
     /// The eviction policy.
@@ -197,6 +199,7 @@ impl ConfigValues {
             advertised_version: self.string(ConfigKey::AdvertisedVersion),
             enable_debug_command: self.chosen(ConfigKey::EnableDebugCommand, &Permission::BY_NAME),
             enable_protected_configs: self.chosen(ConfigKey::EnableProtectedConfigs, &Permission::BY_NAME),
+            http_console: self.chosen(ConfigKey::HttpConsole, &Permission::BY_NAME),
             max_memory_bytes: self.number(ConfigKey::MaxMemory),
             max_memory_policy: self.chosen(ConfigKey::MaxMemoryPolicy, &MaxMemoryPolicy::BY_NAME),
             max_memory_samples: self.number(ConfigKey::MaxMemorySamples),

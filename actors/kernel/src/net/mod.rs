@@ -27,7 +27,7 @@ pub use real::{AcceptedSocket, Listener, NetStream, connect_tcp, connect_unix};
 pub use resolve::connect_host;
 #[cfg(madsim)]
 pub use simulated::{AcceptedSocket, Listener, NetStream, connect_tcp, connect_unix};
-pub use tokio::io::{AsyncRead, AsyncReadExt as ReadExt, AsyncWrite, AsyncWriteExt as WriteExt, ReadBuf};
+pub use tokio::io::{AsyncRead, AsyncReadExt as ReadExt, AsyncWrite, AsyncWriteExt as WriteExt, ReadBuf, split};
 
 /// One end of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -161,6 +161,13 @@ enum IncomingKind {
 }
 
 impl AcceptedSocket {
+    /// Both ends of a connection within this process.
+    pub fn pair() -> io::Result<(Self, Self)> {
+        let (one, other) = Socket::pair(Domain::UNIX, Type::STREAM.nonblocking(), None)?;
+        let end = |socket: Socket| Self(IncomingKind::Unix(socket.into(), String::new()));
+        Ok((end(one), end(other)))
+    }
+
     fn tcp(stream: std::net::TcpStream, remote: SocketAddr) -> io::Result<(Self, PeerAddress)> {
         // An inherited IPv6 socket may take IPv4 connections too.
         let plain = |mut address: SocketAddr| {

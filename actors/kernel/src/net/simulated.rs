@@ -117,6 +117,11 @@ impl AcceptedSocket {
         Err(io::ErrorKind::Unsupported.into())
     }
 
+    /// There are no socket pairs in the simulation.
+    pub fn pair() -> io::Result<(Self, Self)> {
+        Err(io::ErrorKind::Unsupported.into())
+    }
+
     /// Gives the connection to the caller.
     pub fn open(self) -> io::Result<NetStream> {
         Ok(self.0)

@@ -1,6 +1,7 @@
 //! One HTTP connection. Requests are answered in turn, and every read and write has a deadline.
 
 use super::HttpServer;
+use super::console::relay;
 use super::guard::record_rejection;
 use super::request::{HEAD_BYTES_MAX, HttpPeer, HttpRequest};
 use super::response::HttpResponse;
@@ -35,7 +36,11 @@ pub(super) async fn serve(
                 Err(refusal) => (refusal, true, false),
             };
         within(patience, stream.write_all(&response.encode(has_body, keeps_alive))).await?;
-        if !keeps_alive {
+        let is_websocket = response.status == 101;
+        if is_websocket {
+            relay(server, &peer, &mut stream, &input, patience).await?;
+        }
+        if is_websocket || !keeps_alive {
             return within(LINGER, close(stream, input)).await;
         }
         request_wait = patience;
@@ -43,7 +48,7 @@ pub(super) async fn serve(
     }
 }
 
-async fn within<T>(patience: Duration, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
+pub(super) async fn within<T>(patience: Duration, work: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     time::timeout(patience, work).await.map_err(|_| io::ErrorKind::TimedOut)?
 }
 

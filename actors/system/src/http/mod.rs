@@ -7,9 +7,11 @@
 //! | `routes` | the handler of each path |
 //! | `guard`, `auth` | protected mode and requests from other websites; Basic authentication |
 //! | `health`, `metrics` | `/livez` and `/readyz`; `/metrics` |
+//! | `console` | the page at `/`, and its WebSocket |
 
 mod auth;
 mod connection;
+mod console;
 mod guard;
 mod health;
 mod listener;
@@ -33,6 +35,8 @@ pub(crate) struct HttpServer {
     pub cores: Arc<Vec<Core>>,
     /// One permit for each connection that `http-maxclients` allows.
     seats: Arc<Semaphore>,
+    /// WebSockets stay open, so they may take only half of `seats`. The rest is left for health checks and metrics.
+    console_seats: Semaphore,
 }
 
 /// Serves HTTP on `listeners` until the returned core is stopped. Starts nothing if there are none.
@@ -41,7 +45,9 @@ pub(crate) fn start(node: &Arc<Node>, cores: &Arc<Vec<Core>>, listeners: Vec<Lis
         return Ok(None);
     }
     let seats = Semaphore::new(node.configuration.current().settings.number(ConfigKey::HttpMaxClients));
-    let server = Arc::new(HttpServer { node: node.clone(), cores: cores.clone(), seats: Arc::new(seats) });
+    let console_seats = Semaphore::new(seats.available_permits() / 2);
+    let server =
+        Arc::new(HttpServer { node: node.clone(), cores: cores.clone(), seats: Arc::new(seats), console_seats });
     let core = Core::start("http", 0)?;
     for listener in listeners {
         core.spawn(listener::accept_all(server.clone(), listener));

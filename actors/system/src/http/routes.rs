@@ -2,7 +2,7 @@
 
 use super::request::HttpRequest;
 use super::response::HttpResponse;
-use super::{HttpServer, auth, guard, health, metrics};
+use super::{HttpServer, auth, console, guard, health, metrics};
 use simurgh_protocol::command::{Command, ServerCommand};
 use std::sync::Arc;
 
@@ -22,6 +22,7 @@ async fn guarded_route(server: &Arc<HttpServer>, request: &HttpRequest) -> Resul
             auth::authorize(&server.node, request, Command::Server(ServerCommand::Info))?;
             Ok(metrics::scrape(server).await)
         }
-        _ => Err(HttpResponse::text(404, "No such page; try /metrics, /livez or /readyz")),
+        path if path == "/" || path.starts_with("/console/") => Ok(console::respond(&server.node, request)),
+        _ => Err(HttpResponse::text(404, "No such page; try /, /metrics, /livez or /readyz")),
     }
 }

@@ -108,6 +108,27 @@ impl ListenerState {
     }
 }
 
+/// Serves a connection whose bytes the caller relays from `address`. The caller has applied TLS and protected mode.
+pub(crate) async fn admit_relayed(
+    node: &Arc<Node>,
+    cores: &[Core],
+    incoming: AcceptedSocket,
+    address: PeerAddress,
+    certificate: Option<CertificateFacts>,
+) {
+    let (node, remote, core) = (node.clone(), address.remote.clone(), cores.len() - 1);
+    let limit = node.configuration.current().config.max_clients as usize;
+    match node.clients.add(address, core, time::wall_ms(), limit) {
+        Some(shared) if node.store.shutdown.is_asked() => node.clients.remove(shared.id),
+        Some(shared) => cores[core].spawn(async move {
+            let Ok(stream) = incoming.open() else { return node.clients.remove(shared.id) };
+            node.stats.total_connections_received.add(1);
+            serve(node, shared, stream, certificate).await;
+        }),
+        None => turn_away(&node, &remote, incoming.open().ok(), FULL).await,
+    }
+}
+
 /// EMFILE, ENFILE, ENOBUFS, ENOMEM: the process lacks resources.
 fn is_exhausted(error: &io::Error) -> bool {
     matches!(error.raw_os_error(), Some(24 | 23 | 105 | 12))

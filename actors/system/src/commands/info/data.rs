@@ -75,6 +75,8 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
         lines.field("aof_position", node.store.log.end());
         lines.field("aof_safe_position", node.store.log.safe());
         lines.field("aof_synced_position", node.store.log.synced());
+        lines.field("aof_fsync", live.config.append_fsync.name());
+        lines.field("aof_base_missing", u8::from(node.store.log.stage().lacks_base()));
     }
     if is_loading {
         let (read, total) = (node.store.loading.read_bytes.load(Relaxed), node.store.loading.total_bytes.load(Relaxed));

@@ -1,0 +1,88 @@
+//! The files of the page, and the policy under which a browser runs them.
+
+use crate::http::response::HttpResponse;
+
+/// Allows only this server's files. Without a Trusted Types policy, the browser also refuses to parse any string as markup.
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
+                      base-uri 'none'; form-action 'none'; frame-ancestors 'none'; \
+                      require-trusted-types-for 'script'; trusted-types 'none'";
+
+macro_rules! embed {
+    ($($name:literal,)*) => {
+        &[$((concat!("/console/", $name), include_bytes!(concat!("page/", $name)))),*]
+    };
+}
+
+const INDEX: &[u8] = include_bytes!("page/index.html");
+const FILES: &[(&str, &[u8])] = embed![
+    "client/bytes.js",
+    "client/connection.js",
+    "client/info.js",
+    "client/poller.js",
+    "client/rates.js",
+    "client/resp.js",
+    "client/session.js",
+    "icon.svg",
+    "keys/address.js",
+    "keys/census.js",
+    "keys/collection.js",
+    "keys/detail.js",
+    "keys/editor.js",
+    "keys/list.js",
+    "keys/pager.js",
+    "keys/pages.js",
+    "keys/string.js",
+    "keys/transaction.js",
+    "keys/types.js",
+    "main.js",
+    "shell.js",
+    "sign-in.js",
+    "style/controls.css",
+    "style/layout.css",
+    "style/theme.css",
+    "style/views.css",
+    "terminal/completion.js",
+    "terminal/line-editor.js",
+    "terminal/reply.js",
+    "terminal/runner.js",
+    "terminal/transcript.js",
+    "terminal/words.js",
+    "ui/dialog.js",
+    "ui/dom.js",
+    "ui/fields.js",
+    "ui/format.js",
+    "ui/loading.js",
+    "ui/plot.js",
+    "ui/table.js",
+    "ui/theme.js",
+    "ui/widgets.js",
+    "views/clients.js",
+    "views/commands.js",
+    "views/durability.js",
+    "views/hot-keys.js",
+    "views/keys.js",
+    "views/memory.js",
+    "views/overview.js",
+    "views/replication.js",
+    "views/terminal.js",
+];
+
+pub(super) fn serve(path: &str) -> HttpResponse {
+    if path == "/" {
+        return HttpResponse::new(200, "text/html; charset=utf-8", INDEX)
+            .with_header("Content-Security-Policy", POLICY)
+            .with_header("Referrer-Policy", "same-origin");
+    }
+    match FILES.iter().find(|(known, _)| *known == path) {
+        Some((_, content)) => HttpResponse::new(200, content_type(path), *content),
+        None => HttpResponse::text(404, "No such file; the console is at /"),
+    }
+}
+
+fn content_type(path: &str) -> &'static str {
+    match path.rsplit('.').next() {
+        Some("css") => "text/css; charset=utf-8",
+        Some("svg") => "image/svg+xml",
+        _ => "text/javascript; charset=utf-8",
+    }
+}

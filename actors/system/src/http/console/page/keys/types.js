@@ -1,0 +1,187 @@
+// How each type of collection is read and edited. No edit passes through an empty key, so the expiry stays.
+
+import { Truncated, fromArray } from "../client/bytes.js";
+import { succeeded } from "../client/connection.js";
+import { STRING_BYTES_MAX, pairs } from "../client/resp.js";
+import { bytesField, textField } from "../ui/fields.js";
+import { PAGE_ROWS, rangePage, scanPage, toPattern } from "./pages.js";
+import { absent, unchanged } from "./transaction.js";
+/** @import { Edit } from "./transaction.js" */
+
+/**
+ * @typedef {object} CollectionType
+ * @property {string} noun
+ * @property {string} lengthCommand
+ * @property {string[]} titles Of the cells of a row.
+ * @property {string} searchLabel
+ * @property {(request: PageRequest) => Promise<import("./pages.js").Page>} page
+ * @property {(row?: string[]) => import("../ui/fields.js").Field[]} fields The inputs to add a row, or to change this one.
+ * @property {(key: string, input: string[]) => Edit} add
+ * @property {(key: string, row: string[], input: string[]) => Edit} [change]
+ * @property {(key: string, row: string[]) => Edit} remove
+ */
+/** @typedef {{ session: import("../client/session.js").Session, key: string, search: string, from: any, signal: AbortSignal }} PageRequest */
+
+/** @param {string} [value] */
+export const valueField = (value) => bytesField("Value", value, 8);
+
+/** @param {string} command @param {PageRequest} request @param {string[]} options */
+function scanner(command, { session, key, search }, ...options) {
+  /** @param {string} cursor @param {number} count */
+  return (cursor, count) => session.call(command, key, cursor, "MATCH", toPattern(search), "COUNT", count, ...options);
+}
+
+/** @type {CollectionType} */
+const hash = {
+  noun: "field",
+  lengthCommand: "HLEN",
+  titles: ["Field", "Value"],
+  searchLabel: "Search fields",
+  async page(request) {
+    const { session, key, signal, from } = request;
+    /** @param {string} command @param {string[]} fields */
+    async function ask(command, fields) {
+      const replies = succeeded(await session.pipeline(fields.map((field) => [command, key, field])));
+      return new Map(fields.map((field, at) => [field, replies[at]]));
+    }
+    const { rows: fields, next } = await scanPage(scanner("HSCAN", request, "NOVALUES"), signal, from);
+    const named = fields.filter((field) => typeof field === "string");
+    const lengths = await ask("HSTRLEN", named);
+    const short = named.filter((field) => lengths.get(field) <= STRING_BYTES_MAX);
+    const values = await ask("HGET", short);
+    const present = fields.filter((field) => values.get(field) !== null);
+    return { rows: present.map((field) => [field, values.get(field) ?? new Truncated("", lengths.get(field))]), next };
+  },
+  fields: (row) => (row ? [valueField(row[1])] : [bytesField("Field"), valueField()]),
+  add: (key, [field, value]) => ({
+    conditions: [absent("field", ["HEXISTS", key, field])],
+    writes: [["HSET", key, field, value]],
+  }),
+  change: (key, [field, old], [value]) => ({
+    conditions: [unchanged(["HGET", key, field], old)],
+    // HSET would clear the field's own expiry.
+    writes: [["HSETEX", key, "FXX", "KEEPTTL", "FIELDS", 1, field, value]],
+  }),
+  remove: (key, [field]) => ({ writes: [["HDEL", key, field]] }),
+};
+
+/** @type {CollectionType} */
+const list = {
+  noun: "element",
+  lengthCommand: "LLEN",
+  titles: ["Index", "Value"],
+  searchLabel: "Start at index",
+  async page({ session, key, search, from }) {
+    if (!/^\d{0,15}$/.test(search)) throw new Error("An index is a whole number from 0.");
+    return rangePage((first, last) => session.call("LRANGE", key, first, last), from ?? Number(search));
+  },
+  fields: (row) => [valueField(row?.[1])],
+  add: (key, [value]) => ({ writes: [["RPUSH", key, value]] }),
+  change: (key, [index, old], [value]) => ({
+    conditions: [unchanged(["LINDEX", key, index], old)],
+    writes: [["LSET", key, index, value]],
+  }),
+  remove(key, [index, old]) {
+    if (typeof old !== "string")
+      throw new Error("This element is too long to compare, so it cannot be removed safely.");
+    // LREM removes by value, so the element first gets a value that no other has.
+    const marker = fromArray(crypto.getRandomValues(new Uint8Array(16)));
+    return {
+      conditions: [unchanged(["LINDEX", key, index], old)],
+      writes: [
+        ["LSET", key, index, marker],
+        ["LREM", key, 1, marker],
+      ],
+    };
+  },
+};
+
+/** @type {CollectionType} */
+const set = {
+  noun: "member",
+  lengthCommand: "SCARD",
+  titles: ["Member"],
+  searchLabel: "Search members",
+  async page(request) {
+    const { rows, next } = await scanPage(scanner("SSCAN", request), request.signal, request.from);
+    return { rows: rows.map((member) => [member]), next };
+  },
+  fields: (row) => [bytesField("Member", row?.[0], 4)],
+  add: (key, [member]) => ({
+    conditions: [absent("member", ["SISMEMBER", key, member])],
+    writes: [["SADD", key, member]],
+  }),
+  change(key, [old], [member]) {
+    if (member === old) return { writes: [] };
+    return {
+      conditions: [unchanged(["SISMEMBER", key, old], 1), absent("member", ["SISMEMBER", key, member])],
+      writes: [
+        ["SADD", key, member],
+        ["SREM", key, old],
+      ],
+    };
+  },
+  remove: (key, [member]) => ({ writes: [["SREM", key, member]] }),
+};
+
+/** @type {CollectionType} */
+const zset = {
+  noun: "member",
+  lengthCommand: "ZCARD",
+  titles: ["Member", "Score"],
+  searchLabel: "Search members",
+  async page(request) {
+    const { session, key, search, from, signal } = request;
+    if (!search) {
+      const { rows, next } = await rangePage(
+        (first, last) => session.call("ZRANGE", key, first, last, "WITHSCORES"),
+        from ?? 0,
+      );
+      return { rows: rows.map((row) => row.slice(1)), next };
+    }
+    const scan = scanner("ZSCAN", request);
+    const { rows, next } = await scanPage(
+      (...step) => scan(...step).then(([next, found]) => [next, pairs(found)]),
+      signal,
+      from,
+    );
+    // An edit compares with ZSCORE, which may spell a score differently from ZSCAN.
+    const scores = await Promise.all(
+      rows.map(([member, score]) => (member instanceof Truncated ? score : session.call("ZSCORE", key, member))),
+    );
+    return { rows: rows.map(([member, score], at) => [member, scores[at] ?? score]), next };
+  },
+  fields: (row) => [
+    ...(row ? [] : [bytesField("Member")]),
+    textField("Score", { value: row?.[1] ?? "0", required: true }),
+  ],
+  add: (key, [member, score]) => ({
+    conditions: [absent("member", ["ZSCORE", key, member], null)],
+    writes: [["ZADD", key, score, member]],
+  }),
+  change: (key, [member, old], [score]) => ({
+    conditions: [unchanged(["ZSCORE", key, member], old)],
+    writes: [["ZADD", key, score, member]],
+  }),
+  remove: (key, [member]) => ({ writes: [["ZREM", key, member]] }),
+};
+
+/** @type {CollectionType} */
+const stream = {
+  noun: "entry",
+  lengthCommand: "XLEN",
+  titles: ["ID", "Fields"],
+  searchLabel: "Go back from ID",
+  async page({ session, key, search, from }) {
+    if (!/^(\d+(-\d+)?)?$/.test(search)) throw new Error("An ID looks like 1700000000000-0.");
+    const entries = await session.call("XREVRANGE", key, from ?? (search || "+"), "-", "COUNT", PAGE_ROWS + 1);
+    return { rows: entries.slice(0, PAGE_ROWS), next: entries[PAGE_ROWS]?.[0] ?? null };
+  },
+  fields: () => [bytesField("Field"), valueField()],
+  add: (key, input) => ({ writes: [["XADD", key, "*", ...input]] }),
+  remove: (key, [id]) => ({ writes: [["XDEL", key, id]] }),
+};
+
+/** @type {Record<string, CollectionType>} */
+export const COLLECTIONS = { hash, list, set, zset, stream };
+export const TYPE_OPTIONS = ["string", ...Object.keys(COLLECTIONS)].map((type) => [type, type]);

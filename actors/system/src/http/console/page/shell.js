@@ -1,0 +1,120 @@
+// The frame around the views: navigation, keyboard shortcuts and the state of the connection.
+
+import { Poller } from "./client/poller.js";
+import { dialog } from "./ui/dialog.js";
+import { button, el, fill } from "./ui/dom.js";
+import { Panel } from "./ui/loading.js";
+import { themePicker } from "./ui/theme.js";
+import { brand, facts } from "./ui/widgets.js";
+import { clients } from "./views/clients.js";
+import { commands } from "./views/commands.js";
+import { durability } from "./views/durability.js";
+import { hotKeys } from "./views/hot-keys.js";
+import { keys } from "./views/keys.js";
+import { memory } from "./views/memory.js";
+import { overview } from "./views/overview.js";
+import { replication } from "./views/replication.js";
+import { terminal } from "./views/terminal.js";
+/** @import { Session } from "./client/session.js" */
+
+const VIEWS = [
+  { hash: "#overview", title: "Overview", render: overview },
+  { hash: "#keys", title: "Keys", render: keys },
+  { hash: "#memory", title: "Memory", render: memory },
+  { hash: "#hot-keys", title: "Hot keys", render: hotKeys },
+  { hash: "#commands", title: "Commands", render: commands },
+  { hash: "#clients", title: "Clients", render: clients },
+  { hash: "#durability", title: "Durability", render: durability },
+  { hash: "#replication", title: "Replication", render: replication },
+  { hash: "#terminal", title: "Terminal", render: terminal },
+];
+
+const SHORTCUTS = {
+  "Go to a view": "1 to 9",
+  "Search, or type a command": "/",
+  "Move through keys or history": "↑ ↓",
+  "Complete a command": "Tab",
+  "Save an edit": "Ctrl+Enter",
+  "Leave a field or a dialog": "Esc",
+};
+
+const showShortcuts = () => dialog({ title: "Shortcuts", body: [facts(SHORTCUTS)] });
+
+/** @param {KeyboardEvent} event */
+function onShortcut(event) {
+  const target = /** @type {HTMLElement} */ (event.target);
+  if (event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog")) return;
+  if (target.matches("input, textarea, select")) return event.key === "Escape" ? target.blur() : undefined;
+  const view = VIEWS[Number(event.key) - 1];
+  if (view) location.hash = view.hash;
+  else if (event.key === "/") focusOn("[type=search], [autofocus]");
+  else if (event.key === "?") showShortcuts();
+  else return;
+  event.preventDefault();
+}
+
+/** @param {string} selector */
+const focusOn = (selector) =>
+  /** @type {HTMLElement | null} */ (document.querySelector(selector))?.focus({ preventScroll: true });
+
+/** @param {Session} session */
+function sidebar(session) {
+  const links = VIEWS.map(({ hash, title }, at) =>
+    el("a", { href: hash }, title, el("kbd", { ariaHidden: "true" }, `${at + 1}`)),
+  );
+  const address = el("p", "address", session.user ? `${session.user}@${location.host}` : location.host);
+  const signOut = button("Sign out", () => session.end());
+  const footer = el("footer", {}, themePicker(), button("Shortcuts", showShortcuts, "wide-only"), signOut);
+  return el("aside", {}, brand(), address, el("nav", {}, ...links), footer);
+}
+
+/** Shows the view that the address names. @param {HTMLElement} main @param {Session} session @param {Poller} poller @param {AbortSignal} signal */
+async function showView(main, session, poller, signal) {
+  const [hash, query] = location.hash.split("?");
+  const view = VIEWS.find((view) => view.hash === hash) ?? VIEWS[0];
+  const context = { session, poller, signal, query: new URLSearchParams(query), tools: el("div", "tools") };
+  const panel = new Panel(context);
+  document.title = `${view.title} · ${location.host} · Simurgh`;
+  document.querySelector("dialog")?.close();
+  for (const link of document.querySelectorAll("nav a"))
+    link.ariaCurrent = link.getAttribute("href") === view.hash ? "page" : null;
+  document.querySelector("nav [aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
+  fill(main, el("header", {}, el("h1", { tabIndex: -1 }, view.title), context.tools), panel.element);
+  focusOn("h1");
+  await panel.load(async () => {
+    await poller.firstReading;
+    signal.throwIfAborted();
+    fill(context.tools);
+    return view.render(context);
+  });
+  focusOn("[autofocus]");
+}
+
+/** Resolves when the session has ended. @param {Session} session @returns {Promise<void>} */
+export function showShell(session) {
+  const poller = new Poller(session);
+  const main = el("main");
+  const banner = el("p", { className: "banner", role: "alert" });
+  const shell = el("div", "shell connected", sidebar(session), el("div", {}, banner, main));
+  let view = new AbortController();
+  function route() {
+    view.abort();
+    view = new AbortController();
+    showView(main, session, poller, view.signal);
+  }
+  fill(document.body, shell, el("div", { className: "toasts", role: "status" }));
+  window.onhashchange = route;
+  window.onkeydown = onShortcut;
+  route();
+  return new Promise((resolve) =>
+    session.addEventListener("state", () => {
+      const problem = session.state === "stalled" ? "The server is not answering." : `${session.problem} Reconnecting…`;
+      shell.className = `shell ${session.state}`;
+      fill(banner, session.state !== "connected" && `${problem} This page may be out of date.`);
+      if (session.state !== "ended") return;
+      view.abort();
+      window.onhashchange = window.onkeydown = null;
+      resolve();
+    }),
+  );
+}

@@ -1,0 +1,37 @@
+// The sign-in form.
+
+import { Session, needsSignIn } from "./client/session.js";
+import { VERBATIM, el, fill, form } from "./ui/dom.js";
+import { brand, failure, note } from "./ui/widgets.js";
+
+/** @param {string} reason why the last session ended @returns {Promise<Session>} */
+export function signIn(reason) {
+  const user = el("input", { ...VERBATIM, autocomplete: "username", placeholder: "default" });
+  const password = el("input", { type: "password", autocomplete: "current-password" });
+  const problem = el("div", {}, reason && failure(reason));
+  const accept = el("button", "primary", "Sign in");
+  const parts = [
+    brand(),
+    note(`Sign in to ${location.host} as an ACL user.`),
+    !isSecureContext && el("p", "notice", "This connection is not encrypted. The password can be read on the network."),
+    el("label", "field", "User", user),
+    el("label", "field", "Password", password),
+  ];
+  return new Promise((resolve) => {
+    async function submit() {
+      accept.disabled = true;
+      const credentials =
+        user.value || password.value ? { user: user.value || "default", password: password.value } : null;
+      try {
+        resolve(await Session.start(credentials));
+      } catch (error) {
+        fill(problem, failure(needsSignIn(error) ? "Wrong user or password, or the user is switched off." : error));
+        accept.disabled = false;
+        password.select();
+      }
+    }
+    document.title = "Sign in · Simurgh";
+    fill(document.body, el("main", "sign-in", form("card stack", submit, ...parts, problem, accept)));
+    user.focus();
+  });
+}

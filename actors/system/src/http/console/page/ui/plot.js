@@ -1,0 +1,97 @@
+// A line plot over time. Its legend shows the latest values, or those at the pointer or arrow-key cursor.
+
+import { POLL_MS } from "../client/poller.js";
+import { el, fill, svg } from "./dom.js";
+import { clock, size } from "./format.js";
+import { card } from "./widgets.js";
+/** @import { Point } from "../client/rates.js" */
+
+const SPAN_MS_MIN = 60_000;
+
+/** A round top for the axis. @param {number} value @param {number} step between units */
+function roundUp(value, step) {
+  const unit = step ** Math.floor(Math.log(value) / Math.log(step));
+  const multiples = [1, 10, 100].flatMap((power) => [1, 2, 3, 4, 6, 8].map((digit) => digit * power));
+  return unit * (multiples.find((multiple) => multiple * unit >= value) ?? step);
+}
+
+/** Splits the points where readings are missing. @param {Point[]} points @param {string} field */
+function unbrokenRuns(points, field) {
+  /** @type {Point[][]} */
+  const runs = [];
+  points.forEach((point, at) => {
+    if (Number.isNaN(point[field])) return;
+    const before = points[at - 1];
+    if (!before || Number.isNaN(before[field]) || point.time - before.time > 3 * POLL_MS) runs.push([]);
+    runs.at(-1)?.push(point);
+  });
+  return runs;
+}
+
+export class Plot {
+  #legend = el("div", "legend");
+  #values = el("div", "axis-y");
+  #times = el("div", "axis-x");
+  #canvas = svg("svg", { viewBox: "0 0 100 100", preserveAspectRatio: "none", role: "img", tabindex: "0" });
+  /** @type {Point[]} */
+  #points = [];
+  /** From 0 at the left edge to 100. @type {number | null} */
+  #cursor = null;
+  #series;
+  #format;
+
+  /** @param {string} title @param {Record<string, string>} series labels by field @param {(value: unknown) => string} format */
+  constructor(title, series, format) {
+    this.#series = Object.entries(series);
+    this.#format = format;
+    this.element = card(title, this.#legend, el("div", "plot", this.#values, this.#canvas, this.#times));
+    this.#canvas.ariaLabel = `${title} over time`;
+    this.#canvas.onpointermove = (event) => this.#moveCursor((100 * event.offsetX) / this.#canvas.clientWidth);
+    this.#canvas.onpointerleave = this.#canvas.onblur = () => this.#moveCursor(null);
+    this.#canvas.onkeydown = ({ key }) => {
+      const step = { ArrowLeft: -1, ArrowRight: 1 }[key];
+      if (step) this.#moveCursor(Math.max(0, Math.min(100, (this.#cursor ?? 100) + step)));
+    };
+  }
+
+  /** @param {Point[]} points */
+  show(points) {
+    this.#points = points;
+    const end = points.at(-1)?.time ?? Date.now();
+    const start = Math.min(points[0]?.time ?? end, end - SPAN_MS_MIN);
+    const highest = Math.max(2, ...this.#series.flatMap(([field]) => points.map((point) => point[field] || 0)));
+    const top = roundUp(highest, this.#format === size ? 1024 : 1000);
+    const x = (/** @type {Point} */ point) => (100 * (point.time - start)) / (end - start);
+    const distance = (/** @type {Point} */ point) => Math.abs(x(point) - (this.#cursor ?? 100));
+    const chosen = points.toSorted((a, b) => distance(a) - distance(b)).at(0);
+    const hasCursor = this.#cursor !== null && chosen !== undefined;
+    const grid = svg("path", {
+      class: "gridlines",
+      d: `M0 0H100M0 50H100M0 100H100${hasCursor ? `M${x(chosen)} 0V100` : ""}`,
+    });
+    const entries = this.#series.map(([field, label], index) =>
+      el("span", `series-${index}`, `${label} `, el("b", {}, this.#format(chosen?.[field]))),
+    );
+    fill(this.#canvas, grid, ...this.#paths(x, top));
+    fill(this.#legend, ...entries, hasCursor && el("time", {}, clock(chosen.time)));
+    fill(this.#values, ...[top, top / 2, 0].map((value) => el("span", {}, this.#format(value))));
+    fill(this.#times, ...[start, end].map((time) => el("span", {}, clock(time))));
+  }
+
+  /** @param {(point: Point) => number} x @param {number} top */
+  #paths(x, top) {
+    return this.#series.flatMap(([field], index) =>
+      unbrokenRuns(this.#points, field).flatMap((run) => {
+        const line = `M${run.map((point) => `${x(point)} ${100 - (100 * point[field]) / top}`).join("L")}h0`;
+        const area = index === 0 && svg("path", { class: "area series-0", d: `${line}V100H${x(run[0])}` });
+        return [area, svg("path", { class: `line series-${index}`, d: line })];
+      }),
+    );
+  }
+
+  /** @param {number | null} position */
+  #moveCursor(position) {
+    this.#cursor = position;
+    this.show(this.#points);
+  }
+}

@@ -1,0 +1,78 @@
+// Durability: what a crash would lose now, and the state of the data files.
+
+import { unsyncedBytes } from "../client/info.js";
+import { el, fill, isInUse } from "../ui/dom.js";
+import { count, counted, dateTime, size } from "../ui/format.js";
+import { followInfo } from "../ui/loading.js";
+import { Plot } from "../ui/plot.js";
+import { card, facts, tile } from "../ui/widgets.js";
+/** @import { Fields } from "../client/info.js" */
+/** @import { ViewContext } from "../ui/loading.js" */
+
+/** The acknowledged writes at risk from a crash and from a power loss, each with its reason. @param {Fields} info @param {string} [mode] */
+function risks(info, mode) {
+  const both = (/** @type {string[]} */ ...risk) => [risk, risk];
+  if (info.aof_enabled !== "1") {
+    return both(
+      counted(info.rdb_changes_since_last_save, "change"),
+      "The append-only file is off. Only the last snapshot survives.",
+    );
+  }
+  if (info.aof_base_missing === "1") return both("Recent writes", "The append-only file has no base yet.");
+  if (mode === "always") return both("Nothing", "Replies wait until their writes are on the disk.");
+  const unsynced = unsyncedBytes(info);
+  const power =
+    unsynced > 0
+      ? [`Up to ${size(unsynced)}`, "These writes are not yet synced."]
+      : ["Nothing", "All writes so far are synced."];
+  if (info.aof_last_write_status === "err" && mode !== "write") return [[power[0], "The disk refuses writes."], power];
+  return [["Nothing", "Replies wait until the kernel has their writes."], power];
+}
+
+/** @param {string} isRunning @param {string} status */
+const jobState = (isRunning, status) =>
+  isRunning === "1" ? "running" : status === "ok" ? "idle" : "failed; see the log";
+
+/** @param {Fields} info @param {string} [mode] */
+function appendOnlyFile(info, mode) {
+  if (info.aof_enabled !== "1") return facts({ State: "off" });
+  return facts({
+    State: info.aof_last_write_status === "ok" ? "on" : "cannot be written",
+    appendfsync: mode,
+    Position: count(info.aof_position),
+    "Synced up to": count(info.aof_synced_position),
+    "Waiting to be written": size(info.aof_buffer_length),
+    Size: size(info.aof_current_size),
+    Rewrite: jobState(info.aof_rewrite_in_progress, info.aof_last_bgrewrite_status),
+  });
+}
+
+/** @param {Fields} info */
+function snapshots(info) {
+  return facts({
+    State: jobState(info.rdb_bgsave_in_progress, info.rdb_last_bgsave_status),
+    Progress: info.rdb_bgsave_in_progress === "1" && `${info.current_fork_perc}%`,
+    "Last save or start": dateTime(1000 * +info.rdb_last_save_time),
+    "Changes since then": count(info.rdb_changes_since_last_save),
+    Saves: count(info.rdb_saves),
+  });
+}
+
+/** @param {ViewContext} context */
+export function durability(context) {
+  const cards = el("div", "columns");
+  const plot = new Plot("Writes not yet on the disk", { unsynced: "Unsynced" }, size);
+  return followInfo(context, el("div", "stack", cards, plot.element), (info) => {
+    plot.element.hidden = info.aof_enabled !== "1";
+    plot.show(context.poller.points);
+    if (isInUse(cards)) return;
+    const [crash, power] = risks(info, info.aof_fsync);
+    fill(
+      cards,
+      tile("Lost if the process crashes now", crash[0], crash[1]),
+      tile("Lost if the power fails now", power[0], power[1]),
+      card("Append-only file", appendOnlyFile(info, info.aof_fsync)),
+      card("Snapshots", snapshots(info)),
+    );
+  });
+}

@@ -1,0 +1,14 @@
+// Runs all cases in one process, so that they share one browser.
+
+import { after } from "node:test";
+import { closeBrowser } from "./fixture/browser.js";
+import "./cases/access.js";
+import "./cases/connection.js";
+import "./cases/edits.js";
+import "./cases/parsing.js";
+import "./cases/scale.js";
+import "./cases/socket.js";
+import "./cases/terminal.js";
+import "./cases/views.js";
+
+after(closeBrowser);
