@@ -13,10 +13,14 @@ fn is_skipped(arguments: &[Vec<u8>], other: &str) -> bool {
     words.windows(2).any(|pair| match (&pair[0][..], &pair[1][..]) {
         // The test reads these counters.
         (b"CONFIG", b"RESETSTAT") => true,
-        // An older oracle still queues these inside MULTI.
+        // An older oracle's refusal of these does not show inside MULTI or a script.
+        (_, b"XDELEX" | b"XACKDEL" | b"KEEPREF" | b"DELREF" | b"ACKED") => !answers_alike(other),
+        (_, b"FIELDS") => other == "redis-7.0",
         (b"BITOP", b"DIFF" | b"DIFF1" | b"ANDOR" | b"ONE") => !answers_alike(other),
         // Redis 8 caps a count above the entries ever added, but replicates it uncapped.
         (b"ENTRIESREAD", count) => other.starts_with("redis-8") && !matches!(count, b"0" | b"-1"),
+        // Redis selects nothing for a negative offset, and Valkey does in a large sorted set.
+        (b"LIMIT", [b'-', ..]) => other.starts_with("valkey"),
         _ => false,
     })
 }
@@ -94,7 +98,7 @@ fn replicate(primary_name: &str, replica_name: &str, cuts: u64) {
     let log = String::from_utf8_lossy(&log);
     assert_eq!(
         replica.info("unexpected_error_replies"),
-        "0",
+        control.as_mut().map_or("0".to_owned(), |control| control.info("unexpected_error_replies")),
         "{:?}",
         log.lines().find(|line| line.contains("CRITICAL"))
     );

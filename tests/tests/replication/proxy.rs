@@ -7,13 +7,23 @@ use std::sync::atomic::{AtomicU64, Ordering::SeqCst};
 use std::sync::{Arc, Mutex};
 
 /// The replies of a handshake fit into this, so every cut falls into the stream.
-const HANDSHAKE_BYTES: u64 = 200;
+const HANDSHAKE_BYTES: usize = 200;
 
 /// How the last link began, and how many before it began the same way.
-#[derive(Default)]
 struct LinkProgress {
     start: Vec<u8>,
     repeats: u32,
+    span: u64,
+    random: TestRandom,
+}
+
+impl LinkProgress {
+    /// How many more bytes a link may carry that has begun with `start`.
+    fn draw_budget(&mut self, start: &[u8]) -> usize {
+        self.repeats = if start == self.start { self.repeats + 1 } else { 0 };
+        self.start = start.to_vec();
+        self.random.below(self.span << self.repeats.min(20)) as usize
+    }
 }
 
 pub struct CuttingProxy {
@@ -28,19 +38,16 @@ impl CuttingProxy {
         let (listener, cuts) = (TcpListener::bind("127.0.0.1:0").unwrap(), Arc::new(AtomicU64::new(0)));
         let proxy = Self { port: listener.local_addr().unwrap().port(), cuts: cuts.clone() };
         std::thread::spawn(move || {
-            let mut random = TestRandom::new(span);
-            let progress = Arc::new(Mutex::new(LinkProgress::default()));
+            let progress = Arc::new(Mutex::new(LinkProgress {
+                start: Vec::new(),
+                repeats: 0,
+                span,
+                random: TestRandom::new(span),
+            }));
             for replica in listener.incoming().flatten() {
-                let span = span << (2 * progress.lock().unwrap().repeats).min(20);
-                let (budget, cuts, progress) = (HANDSHAKE_BYTES + random.below(span), cuts.clone(), progress.clone());
+                let (cuts, progress) = (cuts.clone(), progress.clone());
                 std::thread::spawn(move || {
-                    if let Ok(start) = forward(&replica, primary, budget as usize, &cuts) {
-                        let mut progress = progress.lock().unwrap();
-                        *progress = LinkProgress {
-                            repeats: if start == progress.start { progress.repeats + 1 } else { 0 },
-                            start,
-                        };
-                    }
+                    let _ = forward(&replica, primary, &progress, &cuts);
                     let _ = replica.shutdown(Shutdown::Both);
                 });
             }
@@ -49,13 +56,12 @@ impl CuttingProxy {
     }
 }
 
-/// Returns the first bytes that the primary sent.
 fn forward(
     mut replica: &TcpStream,
     primary: SocketAddr,
-    mut budget: usize,
+    progress: &Mutex<LinkProgress>,
     cuts: &AtomicU64,
-) -> std::io::Result<Vec<u8>> {
+) -> std::io::Result<()> {
     let mut primary = TcpStream::connect(primary)?;
     replica.set_nodelay(true)?;
     primary.set_nodelay(true)?;
@@ -64,17 +70,21 @@ fn forward(
         let _ = std::io::copy(&mut from, &mut to);
         to.shutdown(Shutdown::Both)
     });
-    let (mut buffer, mut start) = (vec![0; 64 << 10], Vec::new());
+    let (mut buffer, mut start, mut budget) = (vec![0; 64 << 10], Vec::new(), usize::MAX);
     while let count @ 1.. = primary.read(&mut buffer)? {
-        start.extend_from_slice(&buffer[..count.min(HANDSHAKE_BYTES as usize - start.len())]);
+        let head = count.min(HANDSHAKE_BYTES - start.len());
+        start.extend_from_slice(&buffer[..head]);
+        if head > 0 && start.len() == HANDSHAKE_BYTES {
+            budget = head + progress.lock().unwrap().draw_budget(&start);
+        }
         if cuts.load(SeqCst) > 0 {
             if count > budget {
                 let _ = cuts.fetch_update(SeqCst, SeqCst, |left| left.checked_sub(1));
-                return replica.write_all(&buffer[..budget]).map(|()| start);
+                return replica.write_all(&buffer[..budget]);
             }
             budget -= count;
         }
         replica.write_all(&buffer[..count])?;
     }
-    Ok(start)
+    Ok(())
 }

@@ -52,6 +52,8 @@ async fn follow(node: &Arc<Node>, dispatch: Dispatch, epoch: u64, primary: &Host
     while !node.store.shutdown.is_asked() {
         let offset = node.store.stream.head().offset;
         let Err(error) = PrimaryLink::run(node, dispatch, epoch, primary).await;
+        // Each new attempt would cost the primary another snapshot.
+        let was_in_full_sync = node.store.replication.peers().is_receiving_snapshot();
         node.store.replication.update_upstream(epoch, |upstream| {
             if std::mem::replace(&mut upstream.stage, UpstreamStage::Down) == UpstreamStage::Connected {
                 upstream.lost_ns = Some(time::monotonic_ns());
@@ -64,14 +66,15 @@ async fn follow(node: &Arc<Node>, dispatch: Dispatch, epoch: u64, primary: &Host
             logged = error.to_string();
             tracing::warn!("The link to the primary {primary} is down: {logged}. Trying again");
         }
-        pause =
-            if matches!(error, LinkError::Load(_) | LinkError::Refused(_) | LinkError::Peer(PeerError::Malformed(_))) {
-                RETRY.1
-            } else if node.store.stream.head().offset == offset {
-                (pause * 2).min(RETRY.1)
-            } else {
-                RETRY.0
-            };
+        pause = if was_in_full_sync
+            || matches!(error, LinkError::Load(_) | LinkError::Refused(_) | LinkError::Peer(PeerError::Malformed(_)))
+        {
+            RETRY.1
+        } else if node.store.stream.head().offset == offset {
+            (pause * 2).min(RETRY.1)
+        } else {
+            RETRY.0
+        };
         time::sleep(pause).await;
     }
 }
