@@ -3,6 +3,7 @@ import fcntl
 import socket
 import struct
 import subprocess
+import sys
 
 import redis
 from nodes import ENVIRONMENT, OURS, get, wait_for
@@ -12,7 +13,7 @@ SET_FLAGS, SET_ADDRESS, UP, OTHER = 0x8914, 0x8916, 1, "192.0.2.1"
 assert not open("/proc/net/route").readlines()[1:], "run this under unshare --net"
 fcntl.ioctl(socket.socket(), SET_FLAGS, struct.pack("16sH22x", b"lo", UP))
 fcntl.ioctl(socket.socket(), SET_ADDRESS, struct.pack("16sH2x4s16x", b"lo:1", socket.AF_INET, socket.inet_aton(OTHER)))
-server = subprocess.Popen([OURS, "--port", "6379", "--http-port", "9121", "--http-bind", "*"], env=ENVIRONMENT)
+server = subprocess.Popen([OURS, "--port", "6379", "--http-port", "9121", "--http-bind", "*"], cwd=sys.argv[1], env=ENVIRONMENT)
 try:
     wait_for(lambda: get(9121, "/readyz", host=OTHER).status == 200)
     assert get(9121, "/metrics").status == 200

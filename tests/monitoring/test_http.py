@@ -9,7 +9,7 @@ import sys
 
 import pytest
 import redis
-from nodes import REPOSITORY, wait_for
+from nodes import REPOSITORY, free_port, wait_for
 
 LIVE = b"GET /livez HTTP/1.1\r\nHost: localhost\r\n"
 
@@ -32,8 +32,8 @@ def test_the_port_is_off_unless_set_and_on_loopback_by_default(start):
 
 
 def test_an_unusable_port_stops_the_start(start):
-    taken = start().http_port
-    for options in f"--http-port {taken}", f"--port {taken} --http-port {taken}", "--http-bind ''":
+    taken, same = start().http_port, free_port()
+    for options in f"--http-port {taken}", f"--port {same} --http-port {same}", "--http-bind ''":
         process = start(options).process
         assert process.wait(60) == 1 and "Set http-port to a free port" in process.output()
 
@@ -129,7 +129,7 @@ def test_requests_from_other_websites_are_refused(start):
 
 def test_protected_mode_leaves_only_health_checks_to_other_machines(tmp_path):
     script = REPOSITORY / "tests/monitoring/other_machine.py"
-    subprocess.run(["unshare", "--map-root-user", "--net", sys.executable, "-B", script], cwd=tmp_path, check=True)
+    subprocess.run(["unshare", "--map-root-user", "--net", sys.executable, "-B", script, tmp_path], check=True)
 
 
 def test_https_takes_a_password_or_a_certificate(start, tmp_path):
