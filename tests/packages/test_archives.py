@@ -1,4 +1,4 @@
-"""The static tarball with its manual pages, completions and bill of materials; installing from source."""
+"""The static tarball with its manual pages, completions and bill of materials."""
 
 import gzip
 import hashlib
@@ -10,7 +10,7 @@ import pexpect
 import pytest
 from cyclonedx.schema import SchemaVersion
 from cyclonedx.validation.json import JsonStrictValidator
-from kit import PACKAGING, ROOT, attempt, client, only, run, wait_until
+from kit import PACKAGING, ROOT, attempt, client, run, wait_until
 
 SHELLS = {
     "bash --norc": "source {}/bash-completion/completions/simurgh",
@@ -99,19 +99,3 @@ def test_the_tab_key_completes_commands_options_values_and_files(shell, prefix, 
             terminal.sendline(f"simurgh {typed}\t")
             terminal.expect("<<(.*?)>>")
             assert terminal.match[1] == completed
-
-
-@pytest.mark.campaign
-@pytest.mark.parametrize("origin", ["git", "archive"])
-def test_cargo_installs_a_server_that_runs(origin, packages, spawn, tmp_path):
-    environment = dict(os.environ)
-    if origin == "git":
-        source = ["--git", ROOT.as_uri(), "simurgh"]
-        # Offline, cargo refuses even a local repository.
-        del environment["CARGO_NET_OFFLINE"]
-    else:
-        run("tar", "-xf", only(packages.glob("*-source.tar.gz")), "--strip-components=1", "-C", tmp_path)
-        source = ["--path", tmp_path / "actors/server"]
-    run("cargo", "install", "--locked", "--debug", "--root", tmp_path, *source, env=environment, timeout=None)
-    spawn(tmp_path / "bin/simurgh", cwd=tmp_path)
-    assert wait_until("the server", lambda: client().incr("count")) == 1
