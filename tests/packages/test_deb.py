@@ -7,6 +7,7 @@ from machine import boot
 
 CONFIG = "/etc/simurgh/simurgh.conf"
 LOG = "/var/log/simurgh/simurgh.log"
+UPGRADE = "simurgh upgrade /usr/bin/simurgh --dir /var/lib/simurgh --no-verify --probation 1 --timeout 60"
 
 
 @pytest.fixture(scope="module")
@@ -92,15 +93,31 @@ def test_the_log_continues_after_logrotate(machine):
     assert "rotated" in machine.sh(f"cat {LOG}") and "Ready to accept" in machine.sh(f"cat {LOG}.1")
 
 
-def test_the_watchdog_restarts_a_server_with_a_stuck_core(machine):
+def test_simurgh_upgrade_keeps_connections_and_the_service_stops_cleanly(machine):
+    server = client()
+    connection, process = server.client_id(), server.info()["process_id"]
+    machine.sh(UPGRADE)
+    assert server.client_id() == connection and server.info()["process_id"] != process
+    assert server.set("key", "later")
+    machine.sh("systemctl stop simurgh")
+    assert machine.service("Result") == "success"
+    machine.sh("systemctl start simurgh")
+    assert client().get("key") == "later"
+
+
+@pytest.mark.parametrize("is_upgraded", [False, True])
+def test_the_watchdog_restarts_a_server_with_a_stuck_core(machine, is_upgraded):
     folder = machine.root / "etc/systemd/system/simurgh.service.d"
     folder.mkdir()
-    (folder / "test.conf").write_text("[Service]\nWatchdogSec=4\nLimitCORE=0\nEnvironment=SIMURGH_ENABLE_DEBUG_COMMAND=yes\n")
+    (folder / "test.conf").write_text("[Service]\nWatchdogSec=5\nLimitCORE=0\nEnvironment=SIMURGH_ENABLE_DEBUG_COMMAND=yes\n")
     machine.sh("systemctl daemon-reload; systemctl restart simurgh")
+    if is_upgraded:
+        machine.sh(UPGRADE)
+    for _ in range(3):
+        last = machine.service("WatchdogTimestampMonotonic")
+        wait_until("the next sign of life", lambda: machine.service("WatchdogTimestampMonotonic") != last)
     pytest.raises(redis.ConnectionError, client().execute_command, "DEBUG", "SLEEP", 600)
     assert wait_until("the restart", lambda: client().get("key")) == "value"
-    last = machine.service("WatchdogTimestampMonotonic")
-    wait_until("the next sign of life", lambda: machine.service("WatchdogTimestampMonotonic") != last)
     assert machine.service("NRestarts") == "1"
 
 
