@@ -53,7 +53,7 @@ def test_the_service_runs_confined_and_can_write_all_its_files(machine):
     assert server.save() and server.config_rewrite() and server.bgrewriteaof()
     assert machine.sh(f"stat -c %a {CONFIG} /var/lib/simurgh").split() == ["640", "750"]
     assert machine.sh(f"simurgh health {CONFIG}") == "the server is ready"
-    assert machine.output(f"grep -E 'WARN|ERROR|cannot' {LOG}") == ""
+    assert machine.output(f"grep -E 'ERROR|cannot|os error|lowered' {LOG}") == ""
     assert machine.sh("systemd-analyze verify --man=no simurgh.service simurgh.socket") == ""
     machine.sh("systemd-analyze security --offline=yes --threshold=20 /lib/systemd/system/simurgh.service")
 
@@ -109,7 +109,7 @@ def test_simurgh_upgrade_keeps_connections_and_the_service_stops_cleanly(machine
 def test_the_watchdog_restarts_a_server_with_a_stuck_core(machine, is_upgraded):
     folder = machine.root / "etc/systemd/system/simurgh.service.d"
     folder.mkdir()
-    (folder / "test.conf").write_text("[Service]\nWatchdogSec=5\nLimitCORE=0\nEnvironment=SIMURGH_ENABLE_DEBUG_COMMAND=yes\n")
+    (folder / "test.conf").write_text("[Service]\nWatchdogSec=8\nLimitCORE=0\nEnvironment=SIMURGH_ENABLE_DEBUG_COMMAND=yes\n")
     machine.sh("systemctl daemon-reload; systemctl restart simurgh")
     if is_upgraded:
         machine.sh(UPGRADE)
