@@ -24,8 +24,9 @@ pub(crate) struct Databases {
     parked_bytes: usize,
     /// Stands in for a database that was never opened.
     empty: Database,
-    /// The open database, and the parked ones that have keys or a part in a snapshot.
+    /// The parked databases that have keys or a part in a snapshot, and the open one if `is_open_listed`.
     used: BTreeSet<usize>,
+    is_open_listed: bool,
     /// Each database's first expiry, with its number.
     key_expiries: BTreeSet<(i64, usize)>,
     field_expiries: BTreeSet<(i64, usize)>,
@@ -59,7 +60,8 @@ impl Databases {
             parked: (0..count).map(|_| None).collect(),
             parked_bytes: 0,
             empty: Database::new(slots),
-            used: BTreeSet::from([0]),
+            used: BTreeSet::new(),
+            is_open_listed: false,
             key_expiries: BTreeSet::new(),
             field_expiries: BTreeSet::new(),
             prefixes: PrefixCounters::default(),
@@ -107,15 +109,23 @@ impl Databases {
         self.get_mut(from);
         let stale = std::mem::take(&mut self.open_indexed);
         self.reindex(from, stale, Expiries::default());
+        self.list_open(false);
         if let Some(moved) = self.parked[to].as_deref().filter(|parked| !is_unused(parked)).map(Expiries::of) {
             self.reindex(to, moved, Expiries::default());
             self.reindex(from, Expiries::default(), moved);
-        } else {
-            self.used.insert(to);
-            self.used.remove(&from);
+            self.used.remove(&to);
+            self.used.insert(from);
         }
         self.parked.swap(from, to);
         (self.open_number, self.prefixes_counted) = (to, 0);
+    }
+
+    fn list_open(&mut self, is_listed: bool) {
+        match (std::mem::replace(&mut self.is_open_listed, is_listed), is_listed) {
+            (false, true) => _ = self.used.insert(self.open_number),
+            (true, false) => _ = self.used.remove(&self.open_number),
+            (false, false) | (true, true) => {}
+        }
     }
 
     fn reindex(&mut self, number: usize, before: Expiries, now: Expiries) {
@@ -154,12 +164,8 @@ impl Databases {
         let next = self.parked[number].take().unwrap_or_else(|| Box::new(self.fresh(number)));
         let (last, last_number) = (std::mem::replace(&mut self.open, next), self.open_number);
         self.reindex(last_number, self.open_indexed, Expiries::of(&last));
-        if is_unused(&self.open) {
-            self.used.insert(number);
-        }
-        if is_unused(&last) {
-            self.used.remove(&last_number);
-        }
+        self.list_open(!is_unused(&last));
+        self.is_open_listed = !is_unused(&self.open);
         self.parked_bytes = self.parked_bytes + last.bytes() - self.open.bytes();
         self.parked[last_number] = Some(last);
         (self.open_number, self.open_indexed) = (number, Expiries::of(&self.open));
@@ -172,7 +178,12 @@ impl Databases {
 
     /// The databases from `first` on, in order, leaving out most of those without keys or a part in a snapshot.
     pub fn used_from(&self, first: usize) -> impl Iterator<Item = (usize, &Database)> {
-        self.used.range(first..).map(|number| (*number, self.get(*number)))
+        let mut listed = self.used.range(first..).copied().peekable();
+        let mut unlisted = Some(self.open_number).filter(|open| !self.is_open_listed && *open >= first);
+        std::iter::from_fn(move || {
+            let number = listed.next_if(|next| unlisted.is_none_or(|open| *next < open)).or_else(|| unlisted.take())?;
+            Some((number, self.get(number)))
+        })
     }
 
     /// When the first key expires, and in which database.
@@ -234,6 +245,8 @@ mod tests {
             let expiries = || all().map(Expiries::of).zip(0..);
             assert_eq!(databases.bytes(), all().map(Database::bytes).sum());
             assert_eq!(fixture.shards[0].keys(), all().map(Database::len).sum());
+            let has_keys = |number: &usize| !databases.get(*number).is_empty();
+            assert!(databases.used_from(9).map(|(number, _)| number).filter(has_keys).eq((9..40).filter(has_keys)));
             assert!(databases.used.len() <= 1 + all().filter(|database| !database.is_empty()).count());
             assert_eq!(
                 databases.next_key_expiry(),
