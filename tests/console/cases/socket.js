@@ -88,7 +88,7 @@ test("a socket that is not read meets the output limit", async (t) => {
   await socket.receives("news");
   socket.pause();
   await until(async () => (await server.call("PUBLISH news", "v".repeat(400_000))) === 0);
-  await until(async () => /output_buffer_limit_disconnections:[1-9]/.test(await server.call("INFO stats")));
+  await until(async () => /output_buffer_limit_disconnections:1\r/.test(await server.call("INFO stats")));
   socket.destroy();
 });
 

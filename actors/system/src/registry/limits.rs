@@ -57,6 +57,9 @@ pub(crate) fn clients_max(config: &Config) -> i64 {
 impl Clients {
     /// Records that a client is closed for exceeding its output limit.
     pub(crate) fn note_output_cut(&self, shared: &ClientShared) {
+        if shared.is_output_cut.swap(true, Relaxed) {
+            return;
+        }
         reached(Point::OutputLimit);
         self.stats.client_output_buffer_limit_disconnections.add(1);
         tracing::warn!("Client {} scheduled to be closed ASAP for overcoming of output buffer limits.", line(shared));

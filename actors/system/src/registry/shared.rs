@@ -88,6 +88,8 @@ pub struct ClientShared {
     /// Set during WAIT, WAITAOF and CLIENT AWAIT.
     pub(super) interruption: Mutex<Option<oneshot::Sender<WaitEnd>>>,
     pub close_asap: AtomicBool,
+    /// The client is counted as closed for its output. A publisher, the timer and the connection may each notice that.
+    pub(super) is_output_cut: AtomicBool,
     /// The client's channels and patterns.
     pub subscriptions: Subscriptions,
     /// The client's CLIENT TRACKING options.
@@ -142,6 +144,7 @@ impl ClientShared {
             waiter: Mutex::default(),
             interruption: Mutex::default(),
             close_asap: AtomicBool::new(false),
+            is_output_cut: AtomicBool::new(false),
             subscriptions: Subscriptions::default(),
             tracking: TrackingMode::default(),
             fixed_memory: AtomicUsize::new(size_of::<Self>()),
