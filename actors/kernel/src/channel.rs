@@ -19,7 +19,7 @@ use tokio::io::unix::AsyncFd;
 
 const MAGIC: &[u8] = b"SMG1";
 const HEADER_BYTES: usize = 13;
-const READ_BYTES: usize = 256 << 10;
+const READ_BYTES: usize = 64 << 10;
 
 /// One message.
 #[derive(Debug)]
@@ -90,6 +90,10 @@ impl ProcessChannel {
                 return Ok(frame);
             }
             self.input.drain(..std::mem::take(&mut self.start));
+            if self.input.len() < READ_BYTES {
+                // The room of a large frame would count towards `maxmemory`.
+                self.input.shrink_to(4 * READ_BYTES);
+            }
             let receive = |socket: &UnixStream| receive_some(socket, &mut self.scratch, &mut self.descriptors);
             match self.socket.async_io(Interest::READABLE, receive).await {
                 Ok(0) => return Err(io::ErrorKind::UnexpectedEof.into()),

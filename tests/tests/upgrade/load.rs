@@ -159,6 +159,25 @@ fn no_acknowledged_write_is_lost_without_any_file() {
     run_under_load(&["--appendonly", "no", "--save", ""], FAULTS - 4);
 }
 
+/// The new process refuses a copy whose number of keys differs.
+#[test]
+fn keys_that_expire_during_the_copy_do_not_make_it_differ() {
+    let server = start(&[]);
+    let mut client = connect(&server);
+    let script = "for i = 1, 20 do local k = ARGV[1] .. ':' .. i
+        redis.call('SET', k, 1, 'PX', i) redis.call('INCR', k)
+        redis.call('HSET', 'h' .. k, 'f', 1) redis.call('HPEXPIRE', 'h' .. k, i, 'FIELDS', 1, 'f')
+        redis.call('SADD', 's' .. i, k) redis.call('PEXPIRE', 's' .. i, i) end";
+    std::thread::scope(|scope| {
+        let upgrades = scope.spawn(|| (0..3).for_each(|_| drop(upgrade(&server))));
+        for round in (0..).take_while(|_| !upgrades.is_finished()) {
+            assert_eq!(ask(&mut client, &["EVAL", script, "0", &round.to_string()]), "Nil");
+            std::thread::sleep(Duration::from_millis(2));
+        }
+    });
+    wait_until("the last expiry", || ask(&mut client, "DBSIZE") == "0");
+}
+
 #[test]
 #[ignore = "a measurement, for a release build on an idle machine"]
 fn the_pause_is_under_a_second_for_five_million_keys() {

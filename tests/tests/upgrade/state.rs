@@ -1,7 +1,7 @@
 //! What moves to the new process, and back in a rollback: data, settings, users, scripts and connections.
 
 use crate::fixture::*;
-use simurgh_tests::everything::{Abilities, contents, fill};
+use simurgh_tests::everything::{Abilities, fill};
 use simurgh_tests::kit::*;
 use simurgh_tests::server::free_address;
 use std::io::{Read, Write};
@@ -14,21 +14,24 @@ fn library(name: &str) -> [String; 3] {
 
 #[test]
 fn every_type_survives_a_rollback_an_upgrade_and_a_crash() {
-    let (mut server, all) = (start(&["--appendonly", "yes"]), Abilities { field_expiry: true, functions: true });
-    let mut expected = Default::default();
+    let (mut server, all) = (
+        start(&["--appendonly", "yes", "--enable-debug-command", "yes"]),
+        Abilities { field_expiry: true, functions: true },
+    );
+    let mut expected = String::new();
     roll_back(&server, || {
         fill(&mut connect(&server), all).unwrap();
         run_background_job(&mut connect(&server), "BGREWRITEAOF");
-        expected = contents(&mut connect(&server), all).unwrap();
+        expected = ask_ok(&mut connect(&server), "DEBUG DIGEST");
     });
     wait_for_info(&mut connect(&server), "aof_rewrite_in_progress", "0");
     let files = || std::fs::read_dir(server.aof_folder()).unwrap().map(|entry| entry.unwrap().path()).collect();
     let before: std::collections::BTreeSet<_> = files();
     upgrade(&server);
     assert_eq!(before, files(), "the append-only file is continued");
-    assert!(contents(&mut connect(&server), all).unwrap() == expected);
+    assert_eq!(ask(&mut connect(&server), "DEBUG DIGEST"), expected);
     crash_and_restart(&mut server);
-    assert!(contents(&mut connect(&server), all).unwrap() == expected);
+    assert_eq!(ask(&mut connect(&server), "DEBUG DIGEST"), expected);
 }
 
 #[test]
