@@ -185,11 +185,12 @@ fn the_pause_is_under_a_second_for_five_million_keys() {
     let keys = setting("UPGRADE_KEYS").unwrap_or(5_000_000);
     assert_eq!(ask(&mut connect(&server), &format!("DEBUG POPULATE {keys} key 64")), "OK");
     simurgh_tests::kit::run_background_job(&mut connect(&server), "BGREWRITEAOF");
+    let writers = start_writers(&server);
     for _ in 0..5 {
-        let (writers, began) = (start_writers(&server), Instant::now());
+        let began = Instant::now();
         let printed = UpgradeRun::start(&server, our_binary(), "--no-verify --probation 1").succeeds("has passed");
         progress(&writers);
-        let longest = writers.map(finish).iter().map(|ledger| ledger.longest_wait_ms.load(SeqCst)).max().unwrap();
+        let longest = writers.iter().map(|writer| writer.0.longest_wait_ms.swap(0, SeqCst)).max().unwrap();
         let pause = word_after(&printed, "pause of ");
         println!(
             "{keys} keys: pause {pause} ms, longest wait of a client {longest} ms, in all {:.1?}",
@@ -200,4 +201,6 @@ fn the_pause_is_under_a_second_for_five_million_keys() {
     let mut killed = Instant::now();
     roll_back(&server, || killed = Instant::now());
     println!("rollback after kill -9: {:.1?}", killed.elapsed());
+    progress(&writers);
+    drop(writers.map(finish));
 }
