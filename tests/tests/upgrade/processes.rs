@@ -106,7 +106,7 @@ fn the_end_of_the_old_process_during_the_copy_ends_the_new_one() {
 
 #[test]
 fn an_upgrade_goes_on_without_the_tool() {
-    let server = saving_server();
+    let server = start(&[]);
     // As a tool leaves it that was killed while it waited for the server.
     drop(std::os::unix::net::UnixListener::bind(server.folder().join("temp-upgrade.sock")).unwrap());
     let (run, new) = stuck_in_copy(&server);

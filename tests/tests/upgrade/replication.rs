@@ -57,7 +57,7 @@ fn a_promotion_during_the_probation_survives_the_rollback() {
 
 #[test]
 fn a_full_sync_ends_the_probation() {
-    let (primary, replica) = (start(&[]), start(&[]));
+    let (primary, replica) = (start(&[]), start(&["--appendonly", "no"]));
     let mut run = UpgradeRun::of_script(&replica, REAL, ENDLESS);
     run.reach("Handed over");
     ask_ok(&mut connect(&replica), &format!("REPLICAOF 127.0.0.1 {}", primary.address.port()));

@@ -36,7 +36,15 @@ fn every_type_survives_a_rollback_an_upgrade_and_a_crash() {
 
 #[test]
 fn settings_users_scripts_and_functions_move_in_both_directions() {
-    let server = start(&["--rename-command", "FLUSHALL", "", "--aof-timestamp-enabled", "yes"]);
+    let server = start(&[
+        "--rename-command",
+        "FLUSHALL",
+        "",
+        "--aof-timestamp-enabled",
+        "yes",
+        "--shutdown-on-sigterm",
+        "nosave",
+    ]);
     let mut client = connect(&server);
     ask_ok(
         &mut client,
