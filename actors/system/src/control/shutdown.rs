@@ -8,6 +8,8 @@ use std::sync::atomic::{AtomicBool, Ordering};
 pub struct Shutdown {
     asked: AtomicBool,
     pub(crate) forced: AtomicBool,
+    /// A half-done script keeps its shards until the node exits.
+    pub(crate) has_suspended_script: AtomicBool,
     pub(crate) connections_gone: AtomicBool,
     pub(crate) changed: Notify,
     finished: Notify,

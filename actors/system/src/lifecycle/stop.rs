@@ -7,6 +7,7 @@ use simurgh_kernel::core::Core;
 use simurgh_kernel::disk::DirectoryLock;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -51,8 +52,7 @@ impl Running {
             time::sleep(Duration::from_millis(1)).await;
         }
         if !self.node.store.shutdown.forced.load(Ordering::Acquire) && !has(Mistake::StopWithoutBase) {
-            // A client may have switched `appendonly` on since the stop was prepared.
-            self.node.store.finish_base().await;
+            self.finish_late_base().await;
         }
         self.node.store.shutdown.connections_gone.store(true, Ordering::Release);
         self.node.store.log.writer.notify_one();
@@ -69,6 +69,18 @@ impl Running {
         self.log_core.stop();
         self.snapshot_core.stop();
         is_kept
+    }
+
+    /// Since the stop was prepared, a client may have switched `appendonly` on, or a full disk may have failed a sync.
+    /// The base needs every shard, so it is given up if a script keeps some.
+    async fn finish_late_base(&self) {
+        let store = &self.node.store;
+        let mut base = pin!(store.finish_base());
+        while time::timeout(Duration::from_millis(10), &mut base).await.is_err() {
+            if store.shutdown.has_suspended_script.load(Ordering::Acquire) {
+                return tracing::warn!("The append-only file gets no new base, because a script is half done");
+            }
+        }
     }
 
     /// Logs what the next start will find. Returns false if that is less than `appendonly` promises.

@@ -16,6 +16,7 @@ use simurgh_kernel::fiber::{self, Fiber, Turn};
 use simurgh_kernel::mailbox::Detached;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// About how long a slice takes.
@@ -62,6 +63,7 @@ async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ende
             }
             if node.store.shutdown.is_asked() && script.has_written() && !has(Mistake::HalfAtShutdown) {
                 // Half a script must not be seen or logged, so it stays suspended until the node exits.
+                node.store.shutdown.has_suspended_script.store(true, Ordering::Release);
                 turn_away(&node, &script);
                 return node.forget_client(&shared);
             }
