@@ -1,4 +1,4 @@
-// Measures the server's CPU time with the console closed, and with each view that polls open. Linux only.
+// Measures the server's CPU time at rest, and with each view that polls open while metrics are scraped. Linux only.
 
 import { readFileSync, readdirSync } from "node:fs";
 import { after } from "node:test";
@@ -23,7 +23,9 @@ async function measure({ server, tab }) {
     if (view) await tab.open(view);
     await sleep(view ? 3000 : 20_000);
     const before = cpuSeconds(server.process);
+    const scraper = view && setInterval(() => fetch(`${server.url}metrics`).then((page) => page.text()), 1000);
     await sleep(1000 * SECONDS);
+    clearInterval(scraper);
     console.log(
       `${view ?? "closed"}: ${((100 * (cpuSeconds(server.process) - before)) / SECONDS).toFixed(3)}% of a core`,
     );
