@@ -19,6 +19,8 @@ fn is_skipped(arguments: &[Vec<u8>], other: &str) -> bool {
         (b"BITOP", b"DIFF" | b"DIFF1" | b"ANDOR" | b"ONE") => !answers_alike(other),
         // Redis 8 caps a count above the entries ever added, but replicates it uncapped.
         (b"ENTRIESREAD", count) => other.starts_with("redis-8") && !matches!(count, b"0" | b"-1"),
+        // See `replicate`.
+        (b"FLUSHDB", b"SYNC") => other.starts_with("redis-8"),
         // Redis selects nothing for a negative offset, and Valkey does in a large sorted set.
         (b"LIMIT", [b'-', ..]) => other.starts_with("valkey"),
         _ => false,
@@ -70,7 +72,9 @@ fn assert_same_stored(expected: &mut Peer, found: &mut Peer, other: &str, seed: 
 
 fn replicate(primary_name: &str, replica_name: &str, cuts: u64) {
     let other = if primary_name == "ours" { replica_name } else { primary_name };
-    let (mut primary, mut replica) = (Peer::of(primary_name, "--repl-backlog-size 64mb"), Peer::of(replica_name, ""));
+    let mut primary = Peer::of(primary_name, "--repl-backlog-size 64mb");
+    // A Redis 8 replica forgets its offset if the link breaks during a synchronous flush, also behind a Redis primary.
+    let mut replica = Peer::of(replica_name, "--lazyfree-lazy-user-flush yes");
     let (oracle, abilities) = (Peer::of(if primary_name == "ours" { other } else { "ours" }, ""), Abilities::of(other));
     fill(&mut primary.client, abilities).unwrap();
     let proxy = CuttingProxy::start(primary.server.address, 300);

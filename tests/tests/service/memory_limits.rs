@@ -147,6 +147,8 @@ fn without_eviction_commands_that_need_memory_are_refused() {
     let mut set = |key: usize| client.ask(&["SET", &key.to_string(), &value]).expect("a reply");
     let refused = (0..1000).find(|key| is_oom(&set(*key))).expect("ten megabytes do not fit into six");
     assert!(refused > 100, "{refused}");
+    // Buffers count too, so memory that is just above the limit can fall below it again.
+    client.ask(&["CONFIG", "SET", "maxmemory", "1000000"]).expect("a reply");
     assert!(matches!(client.ask(&["GET", "1"]).expect("a reply"), RespValue::Bulk(_)));
     client.ask(&["MULTI"]).expect("a reply");
     assert!(is_oom(&client.ask(&["SET", "a", "b"]).expect("a reply")));
