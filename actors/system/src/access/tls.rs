@@ -2,8 +2,11 @@
 
 use crate::configuration::Configuration;
 use simurgh_kernel::net::NetStream;
-use simurgh_kernel::net::tls::{ClientCertificates, IdentityFiles, TlsContext, TlsError, TlsSettings};
+use simurgh_kernel::net::tls::{
+    CertificateFacts, ClientCertificates, IdentityFiles, TlsContext, TlsError, TlsSettings,
+};
 use simurgh_kernel::time;
+use simurgh_protocol::acl::AclUser;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use std::ffi::OsString;
 use std::io;
@@ -34,6 +37,23 @@ impl LoadedTls {
         }
         Ok(Some(Self { context: TlsContext::load(&settings)?, settings }))
     }
+}
+
+/// The names in a client's certificate that may name a user. `None` if `tls-auth-clients-user` is off.
+pub(crate) fn certified_names<'a>(values: &ConfigValues, certificate: &'a CertificateFacts) -> Option<&'a [Vec<u8>]> {
+    match values.text(ConfigKey::TlsAuthClientsUser).as_slice() {
+        b"CN" => Some(certificate.common_name.as_slice()),
+        b"URI" => Some(&certificate.uris),
+        _ => None,
+    }
+}
+
+/// The first enabled user among those names.
+pub(crate) fn certified_user<'a>(values: &'a ConfigValues, certificate: &CertificateFacts) -> Option<&'a Arc<AclUser>> {
+    certified_names(values, certificate)?
+        .iter()
+        .filter_map(|name| values.users.get(name))
+        .find(|user| user.is_enabled())
 }
 
 fn settings_of(values: &ConfigValues) -> Result<TlsSettings, TlsError> {

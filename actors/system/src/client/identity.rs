@@ -2,6 +2,7 @@
 
 use crate::access::audit_line::AuditLine;
 use crate::access::log::Attempt;
+use crate::access::tls::{certified_names, certified_user};
 use crate::client::Client;
 use crate::client::wait::Close;
 use crate::registry::line::line;
@@ -11,7 +12,6 @@ use simurgh_kernel::time;
 use simurgh_protocol::CommandError;
 use simurgh_protocol::acl::{AclUser, DEFAULT_USER, UserSeat};
 use simurgh_protocol::command::Origin;
-use simurgh_protocol::config::ConfigKey;
 use std::sync::Arc;
 
 /// ACL LOG keeps this much of a name. A refused client must not be able to fill the memory with them.
@@ -40,13 +40,8 @@ impl Client {
         self.sign_out();
         self.audit("connect", |line| line.literal("authenticated", self.session.authenticated));
         let Some(certificate) = certificate else { return };
-        let names = match self.live.settings.text(ConfigKey::TlsAuthClientsUser).as_slice() {
-            b"CN" => Vec::from_iter(certificate.common_name),
-            b"URI" => certificate.uris,
-            _ => return,
-        };
-        let named = names.iter().filter_map(|name| self.live.settings.users.get(name)).find(|user| user.is_enabled());
-        let Some(user) = named.cloned() else {
+        let Some(names) = certified_names(&self.live.settings, &certificate) else { return };
+        let Some(user) = certified_user(&self.live.settings, &certificate).cloned() else {
             self.node.stats.acl_access_denied_tls_cert.add(1);
             return self.record_refusal("tls-cert", b"", names.first().map_or(&[], Vec::as_slice));
         };

@@ -17,26 +17,20 @@ use simurgh_storage::Shards;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-const MODES: [(&str, Option<FsyncMode>); 5] = [
-    ("default", None),
-    ("no", Some(FsyncMode::No)),
-    ("everysec", Some(FsyncMode::EverySecond)),
-    ("write", Some(FsyncMode::Write)),
-    ("always", Some(FsyncMode::Always)),
-];
+const MODES: [Option<FsyncMode>; 5] =
+    [None, Some(FsyncMode::No), Some(FsyncMode::EverySecond), Some(FsyncMode::Write), Some(FsyncMode::Always)];
 
 const NO_AOF: CommandError = CommandError::Text("ERR there is no log: appendonly is off");
 const AOF_NOT_READY: CommandError =
     CommandError::Text("ERR the append-only file has no base yet; see INFO persistence");
 
 fn name_of(mode: Option<FsyncMode>) -> &'static str {
-    MODES.iter().find(|(_, of)| *of == mode).map_or("default", |(name, _)| name)
+    mode.map_or("default", FsyncMode::name)
 }
 
 fn mode_named(args: &Args<'_>, index: usize) -> Result<Option<FsyncMode>, CommandError> {
-    let found = MODES.iter().find(|(name, _)| args.is(index, &name.to_ascii_uppercase()));
-    let (_, mode) = found.ok_or(CommandError::Text("ERR durability must be always, write, everysec, no or default"))?;
-    Ok(*mode)
+    let found = MODES.into_iter().find(|&mode| args.at(index).eq_ignore_ascii_case(name_of(mode).as_bytes()));
+    found.ok_or(CommandError::Text("ERR durability must be always, write, everysec, no or default"))
 }
 
 /// CLIENT DURABILITY [[NEXT] mode]: without a mode, the one chosen, or `default` while that cannot be kept.

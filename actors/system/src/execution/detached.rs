@@ -5,7 +5,6 @@ use crate::client::incoming::Incoming;
 use crate::registry::detached::DetachedSession;
 use crate::registry::subscriptions::SubscriptionKind;
 use crate::registry::tracking_mode::TrackingFlags;
-use crate::stream::log::FsyncMode;
 use simurgh_protocol::command::Lookup;
 use simurgh_protocol::resp::{Limits, encode_command};
 use simurgh_protocol::{Args, Reply};
@@ -15,15 +14,6 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// Stands for all watched keys and counts as changed, so EXEC fails and the client tries again.
 const WATCHED_KEY: &[u8] = b"";
-
-fn name_of(mode: FsyncMode) -> &'static [u8] {
-    match mode {
-        FsyncMode::Off | FsyncMode::No => b"no",
-        FsyncMode::EverySecond => b"everysec",
-        FsyncMode::Write => b"write",
-        FsyncMode::Always => b"always",
-    }
-}
 
 impl Client {
     /// A client that caches must be closed: the next process does not know its keys, and the close makes it drop them.
@@ -97,12 +87,16 @@ impl Client {
         add(shared.no_evict.load(Relaxed), &[b"CLIENT", b"NO-EVICT", b"ON"]);
         add(shared.may_redirect.load(Relaxed), &[b"CLIENT", b"CAPA", b"REDIRECT"]);
         add(shared.is_import_source.load(Relaxed), &[b"CLIENT", b"IMPORT-SOURCE", b"ON"]);
-        session.durability.lasting.into_iter().for_each(|mode| add(true, &[b"CLIENT", b"DURABILITY", name_of(mode)]));
+        session
+            .durability
+            .lasting
+            .into_iter()
+            .for_each(|mode| add(true, &[b"CLIENT", b"DURABILITY", mode.name().as_bytes()]));
         session
             .durability
             .next
             .into_iter()
-            .for_each(|mode| add(true, &[b"CLIENT", b"DURABILITY", b"NEXT", name_of(mode)]));
+            .for_each(|mode| add(true, &[b"CLIENT", b"DURABILITY", b"NEXT", mode.name().as_bytes()]));
         for (command, kind) in [
             ("SUBSCRIBE", SubscriptionKind::Channel),
             ("PSUBSCRIBE", SubscriptionKind::Pattern),

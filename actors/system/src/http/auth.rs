@@ -4,12 +4,12 @@ use super::request::HttpRequest;
 use super::response::HttpResponse;
 use crate::access::audit_line::AuditLine;
 use crate::access::log::Attempt;
+use crate::access::tls::certified_user;
 use crate::node::Node;
 use base64ct::{Base64, Encoding};
 use simurgh_kernel::time;
 use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
 use simurgh_protocol::command::Command;
-use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use std::sync::Arc;
 
 /// Admits a request that reveals as much as `command`. It counts as one command towards the user's rate limit.
@@ -35,7 +35,13 @@ fn authenticate(node: &Node, request: &HttpRequest) -> Option<Arc<AclUser>> {
     let settings = &node.configuration.current().settings;
     let Some(header) = request.header("authorization") else {
         let default = settings.users.is_open().then(|| settings.users.default_user());
-        return certified_user(settings, request).or(default).cloned();
+        return request
+            .peer
+            .certificate
+            .as_ref()
+            .and_then(|certificate| certified_user(settings, certificate))
+            .or(default)
+            .cloned();
     };
     let (name, password) = basic_credentials(header)?;
     let user = settings.users.authenticate(&name, &password);
@@ -53,16 +59,6 @@ fn basic_credentials(header: &str) -> Option<(Vec<u8>, Vec<u8>)> {
     let mut parts = Base64::decode(encoded.trim(), &mut buffer).ok()?.splitn(2, |&byte| byte == b':');
     let name = parts.next().filter(|name| !name.is_empty()).unwrap_or(DEFAULT_USER);
     Some((name.to_vec(), parts.next()?.to_vec()))
-}
-
-fn certified_user<'a>(settings: &'a ConfigValues, request: &HttpRequest) -> Option<&'a Arc<AclUser>> {
-    let certificate = request.peer.certificate.as_ref()?;
-    let names = match settings.text(ConfigKey::TlsAuthClientsUser).as_slice() {
-        b"CN" => certificate.common_name.as_slice(),
-        b"URI" => &certificate.uris,
-        _ => &[],
-    };
-    names.iter().filter_map(|name| settings.users.get(name)).find(|user| user.is_enabled())
 }
 
 /// Adds a refusal to ACL LOG and the audit trail.

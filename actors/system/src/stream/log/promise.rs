@@ -19,6 +19,16 @@ pub enum FsyncMode {
 }
 
 impl FsyncMode {
+    /// The word for this mode in CLIENT DURABILITY.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Off | Self::No => "no",
+            Self::EverySecond => "everysec",
+            Self::Write => "write",
+            Self::Always => "always",
+        }
+    }
+
     pub(super) fn from_bits(bits: u8) -> Self {
         match bits {
             1 => Self::No,
