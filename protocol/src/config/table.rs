@@ -496,6 +496,8 @@ rows! {
     ReplicaReadOnly => switch("replica-read-only", "yes").aliases(&["slave-read-only"]);
     /// Answer from old data while the master is away.
     ReplicaServeStaleData => switch("replica-serve-stale-data", "yes").aliases(&["slave-serve-stale-data"]);
+    /// How many milliseconds a promotion by Sentinel waits for the old primary to hand over its last writes; 0 promotes at once.
+    ReplicaSwitchoverTimeoutMs => integer("replica-switchover-timeout-ms", "2000", COUNT);
     /// Send the snapshot beside the stream.
     DualChannelReplicationEnabled => switch("dual-channel-replication-enabled", "no").no_meaning("a full sync uses one connection, and the primary keeps the stream meanwhile");
 

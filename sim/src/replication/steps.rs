@@ -201,7 +201,7 @@ impl ReplicationGroup {
         }
     }
 
-    /// As Sentinel does: for a while there are two primaries, and both take writes.
+    /// As in a partition: for a while there are two primaries, and both take writes.
     async fn promote(&mut self, node: usize) {
         self.note(node, "is promoted");
         self.members[node].follow(None).await;
@@ -223,9 +223,13 @@ impl ReplicationGroup {
         let lag_ms = self.random.below(400);
         self.members[node].ask(&format!("CLIENT PAUSE {lag_ms} WRITE")).await;
         self.pause(200).await;
-        // The primary may not have noticed yet that an older link of this replica is dead.
-        while text(&self.members[former].ask(&format!("FAILOVER TO {}", host_and_port(Some(node)))).await) != "OK" {
-            self.pause(200).await;
+        if self.random.chance(2) {
+            self.promote_as_sentinel(node).await;
+        } else {
+            // The primary may not have noticed yet that an older link of this replica is dead.
+            while text(&self.members[former].ask(&format!("FAILOVER TO {}", host_and_port(Some(node)))).await) != "OK" {
+                self.pause(200).await;
+            }
         }
         while self.observe(former).await.field("master_failover_state") != "no-failover" {
             self.pause(100).await;
@@ -235,6 +239,15 @@ impl ReplicationGroup {
         self.require(has_taken_over, "FAILOVER was aborted");
         let is_partial = self.settle().await == full_syncs;
         self.require(is_partial, "FAILOVER led to a full sync");
+    }
+
+    /// Sends what Sentinel sends, and waits until the former primary has disconnected its clients.
+    async fn promote_as_sentinel(&mut self, node: usize) {
+        let mut subscriber = client_of(self.primary);
+        while call(&mut subscriber, "SUBSCRIBE __sentinel__:hello").await.is_err() {}
+        self.members[node].ask("CLIENT SETNAME sentinel-0-cmd;MULTI;SLAVEOF NO ONE;CLIENT KILL TYPE normal;EXEC").await;
+        let ending = time::timeout(Duration::from_secs(5), subscriber.receive()).await;
+        self.require(matches!(ending, Ok(Err(_))), "the former primary kept its clients after a switchover");
     }
 
     /// Writes a new value to a key, and returns it if the primary has accepted it.

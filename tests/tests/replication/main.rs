@@ -12,3 +12,4 @@ mod reads;
 mod replica;
 mod restarts;
 mod sentinel;
+mod switchover;

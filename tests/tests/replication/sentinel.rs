@@ -2,7 +2,7 @@
 
 use crate::group::{Peer, rounds};
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, wait_for_reply, wait_until};
+use simurgh_tests::kit::{ask, connect, read, wait_for_reply, wait_until};
 use simurgh_tests::server::{Program, free_address};
 use std::process::{Child, Command, Stdio};
 
@@ -53,7 +53,7 @@ fn await_replicas([primary, replicas @ ..]: &mut [Peer; 3]) {
 
 #[test]
 fn sentinel_fails_over_on_request_and_after_a_kill() {
-    let options = "--appendonly yes --repl-ping-replica-period 1000";
+    let options = "--appendonly yes --replica-switchover-timeout-ms 60000";
     let mut peers = [(); 3].map(|()| Peer::ours(options));
     let port = peers[0].port();
     peers[1..].iter_mut().for_each(|replica| replica.follow(port));
@@ -74,12 +74,14 @@ fn sentinel_fails_over_on_request_and_after_a_kill() {
         assert_eq!([peers[0].ask("INCR n"), peers[0].ask("WAIT 2 0")], [(round + 1).to_string(), "2".into()]);
         peers.iter_mut().for_each(|peer| drop(peer.ask("CONFIG RESETSTAT")));
         let is_manual = round % 2 == 0;
+        let mut idle = connect(&peers[0].server);
         if is_manual {
             wait_for_reply(&mut sentinels[0].1, "SENTINEL FAILOVER main", "OK")
         } else {
             peers[0].server.kill()
         }
         await_new_primary(&mut sentinels, &mut peers);
+        assert_eq!(read(&mut idle), "closed");
         let following = format!("master_port:{}", peers[0].port());
         for (at, peer) in peers.iter_mut().enumerate() {
             if !peer.server.is_alive() {

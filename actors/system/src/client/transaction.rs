@@ -21,6 +21,8 @@ pub struct Transaction {
     may_write: bool,
     writes: bool,
     pub is_aborted: bool,
+    /// EXEC has already waited for a switchover.
+    pub has_waited: bool,
     /// The database of the last queued SELECT.
     pub database: Option<usize>,
     needs_memory: bool,

@@ -46,6 +46,8 @@ pub enum Wait {
     },
     /// PSYNC, SYNC: the connection serves a replica until it ends.
     Replicate,
+    /// Sentinel's EXEC that promotes this replica: the primary's FAILOVER. The EXEC runs afterwards.
+    Switchover,
     /// DEBUG PANIC-CONNECTION: panics in the connection's task.
     Panic,
 }

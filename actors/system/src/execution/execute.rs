@@ -15,8 +15,8 @@ use simurgh_storage::{Context, Shards};
 use std::sync::atomic::Ordering::Relaxed;
 
 impl Client {
-    /// Admits and executes the next request. Returns false if it is not done: a walk takes several steps, and a script may
-    /// have to run again.
+    /// Admits and executes the next request. Returns false if it is not done: a walk takes several steps, a script may
+    /// have to run again, and EXEC may wait for a switchover.
     #[inline(never)]
     pub(super) fn run_request(&mut self, incoming: &Incoming, next: &Prepared, shards: &mut dyn Shards) -> bool {
         let args = incoming.args(next);
@@ -26,6 +26,7 @@ impl Client {
             self.shared.last_command.store(last, Relaxed);
             match self.admit_request(next.found, &args) {
                 Ok(command) if self.queues(command) => self.queue(command, &args, &next.placement),
+                Ok(Command::EXEC) if self.begins_switchover() => return false,
                 Ok(command)
                     if command.has(CommandTraits::WALKS_KEYSPACE) && self.begins_walk(command, &args, shards) => {}
                 Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),

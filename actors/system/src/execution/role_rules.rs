@@ -1,6 +1,7 @@
 //! The admission rules of replication: what a replica refuses, and when a primary has too few replicas.
 
 use crate::client::Client;
+use crate::client::wait::Wait;
 use simurgh_protocol::CommandError;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin};
 use simurgh_scripting::ScriptFlags;
@@ -34,6 +35,24 @@ impl Client {
         replication.is_replica()
             | replication.awaits_base.load(Relaxed)
             | (self.live.config.replication.replicas_min > 0)
+    }
+
+    /// Delays the EXEC with which Sentinel promotes this replica, once. Any other REPLICAOF NO ONE leaves the primary alone.
+    #[inline(never)]
+    pub(super) fn begins_switchover(&mut self) -> bool {
+        let Some(transaction) = &mut self.session.transaction else { return false };
+        let is_sentinel = |name: &[u8]| name.starts_with(b"sentinel-") && name.ends_with(b"-cmd");
+        let begins = self.node.store.replication.is_replica()
+            && !(transaction.is_aborted || transaction.has_waited)
+            && transaction.commands().next().is_some_and(|(command, args)| {
+                matches!(command.spec().name, "replicaof" | "slaveof") && args.is(1, "NO") && args.is(2, "ONE")
+            })
+            && self.session.watch.is_empty()
+            && is_sentinel(&self.shared.texts().name);
+        if begins {
+            (transaction.has_waited, self.pending.wait) = (true, Some(Wait::Switchover));
+        }
+        begins
     }
 
     /// Whether this node takes a write in its role.

@@ -4,16 +4,14 @@
 //! Once the replica has reached that offset, it has every write from before the question. Only this node's clock is used.
 
 use super::LinkError;
-use super::outgoing::PeerExchange;
-use super::primary_link::timeout_of;
+use super::outgoing::{PeerExchange, sign_in, timeout_of};
 use crate::node::Node;
 use crate::stream::peers::monotonic_ms;
 use simurgh_cluster::replication::PeerError;
 use simurgh_kernel::net::NetStream;
 use simurgh_kernel::time;
-use simurgh_protocol::config::{ConfigKey, HostPort};
+use simurgh_protocol::config::HostPort;
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::resp::encode_command;
 use simurgh_storage::aof::lineage::ReplicationId;
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -67,21 +65,6 @@ async fn probe(node: &Node, epoch: u64, primary: &HostPort) -> Result<(), LinkEr
         time::sleep(interval).await;
     }
     Ok(())
-}
-
-async fn sign_in(node: &Node, primary: &HostPort) -> Result<NetStream, LinkError> {
-    let (live, connected) = (node.configuration.current(), node.connect_to(primary, ConfigKey::TlsReplication));
-    let mut socket = time::timeout(timeout_of(node), connected).await.map_err(|_| LinkError::Timeout)??;
-    if let Some(password) = live.config.replication.password.as_deref() {
-        let words = [Some(&b"AUTH"[..]), live.config.replication.user.as_deref(), Some(password)];
-        let mut request = Vec::new();
-        encode_command(&mut request, words.into_iter().flatten().collect::<Vec<_>>().into_iter());
-        let reply = PeerExchange::new(&mut socket, &request, timeout_of(node)).line().await?;
-        if reply != b"+OK" {
-            return Err(PeerError::refused("AUTH", &reply).into());
-        }
-    }
-    Ok(socket)
 }
 
 async fn ask_offset(socket: &mut NetStream, timeout: Duration) -> Result<OffsetSample, LinkError> {

@@ -11,6 +11,7 @@
 //! | `receive_snapshot` | a full sync on that connection |
 //! | `apply` | batches of the primary's commands, and acknowledgements |
 //! | `failover` | FAILOVER |
+//! | `switchover` | a FAILOVER before a promotion by Sentinel |
 //! | `lag_probe` | how old a replica's data is |
 //! | `migration` | the network side of MIGRATE |
 //! | `outgoing` | requests to another server |
@@ -30,11 +31,13 @@ mod receive_snapshot;
 mod replica_link;
 mod role;
 mod send_snapshot;
+mod switchover;
 
 pub(crate) use heartbeat::run_heartbeat;
 pub(crate) use migration::Migration;
 pub(crate) use primary_link::follow_primaries;
 pub(crate) use replica_link::serve_replica;
+pub(crate) use switchover::switch_over;
 
 use crate::persistence::SnapshotError;
 use crate::persistence::loading::RecoveryError;

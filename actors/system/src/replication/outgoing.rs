@@ -2,10 +2,11 @@
 
 use super::LinkError;
 use crate::node::Node;
-use simurgh_cluster::replication::take_line;
+use simurgh_cluster::replication::{PeerError, take_line};
 use simurgh_kernel::net::{AsyncWrite, NetStream, connect_host};
 use simurgh_kernel::time;
 use simurgh_protocol::config::{ConfigKey, HostPort};
+use simurgh_protocol::resp::encode_command;
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::task::{Context, Poll, ready};
@@ -24,6 +25,26 @@ impl Node {
             Ok(socket)
         }
     }
+}
+
+pub(super) fn timeout_of(node: &Node) -> Duration {
+    Duration::from_secs(node.configuration.current().config.replication.timeout_seconds)
+}
+
+/// A further connection to a primary, with the credentials of the link.
+pub(super) async fn sign_in(node: &Node, primary: &HostPort) -> Result<NetStream, LinkError> {
+    let (live, connected) = (node.configuration.current(), node.connect_to(primary, ConfigKey::TlsReplication));
+    let mut socket = time::timeout(timeout_of(node), connected).await.map_err(|_| LinkError::Timeout)??;
+    if let Some(password) = live.config.replication.password.as_deref() {
+        let words = [Some(&b"AUTH"[..]), live.config.replication.user.as_deref(), Some(password)];
+        let mut request = Vec::new();
+        encode_command(&mut request, words.into_iter().flatten().collect::<Vec<_>>().into_iter());
+        let reply = PeerExchange::new(&mut socket, &request, timeout_of(node)).line().await?;
+        if reply != b"+OK" {
+            return Err(PeerError::refused("AUTH", &reply).into());
+        }
+    }
+    Ok(socket)
 }
 
 /// Requests and their replies. Sending and receiving overlap, because a peer may stop reading while its replies wait.

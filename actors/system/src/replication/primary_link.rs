@@ -2,6 +2,7 @@
 
 use super::apply::StreamApplier;
 use super::lag_probe::measure_lag;
+use super::outgoing::timeout_of;
 use super::{LinkError, unless};
 use crate::client::{Client, Dispatch};
 use crate::node::Node;
@@ -97,10 +98,6 @@ impl Drop for PrimaryLink<'_> {
             self.node.forget_client(client);
         }
     }
-}
-
-pub(super) fn timeout_of(node: &Node) -> Duration {
-    Duration::from_secs(node.configuration.current().config.replication.timeout_seconds)
 }
 
 fn parse_id(text: &str) -> Result<ReplicationId, PeerError> {

@@ -7,7 +7,7 @@ use crate::client::wait::{Close, Wait};
 use crate::commands::token::reply_token;
 use crate::persistence::Reload;
 use crate::registry::inbox::WaitEnd;
-use crate::replication::serve_replica;
+use crate::replication::{serve_replica, switch_over};
 use simurgh_kernel::time;
 use simurgh_protocol::CommandError;
 use std::future::poll_fn;
@@ -46,6 +46,7 @@ impl Connection {
             Wait::Aof(wait) => wait.perform(self.client.as_mut().expect("a client waits at its connection")).await,
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
             Wait::Replicate => Box::pin(self.replicate()).await,
+            Wait::Switchover => Box::pin(switch_over(&self.node)).await,
             Wait::Shutdown { saves, forced, is_now } => {
                 if !self.node.store.prepare_stop(saves, forced, is_now).await {
                     if let Some(client) = &mut self.client {
