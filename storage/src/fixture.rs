@@ -55,6 +55,7 @@ impl Fixture {
             settings: HandlerSettings {
                 access: AccessPolicy::Lru,
                 bulk_max: 512 << 20,
+                expires_nested: true,
                 lazy_flush: false,
                 packing: simurgh_protocol::config::ConfigValues::default().config().packing,
                 events: Class::NONE,

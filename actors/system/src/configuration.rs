@@ -4,7 +4,7 @@
 
 use simurgh_protocol::acl::PrefixCounters;
 use simurgh_protocol::command::Renames;
-use simurgh_protocol::config::{Config, ConfigValues, MaxMemoryPolicy};
+use simurgh_protocol::config::{Config, ConfigKey, ConfigValues, MaxMemoryPolicy};
 use simurgh_storage::Class;
 use simurgh_storage::access::AccessPolicy;
 use simurgh_storage::rdb::dump::Trust;
@@ -44,6 +44,7 @@ impl Live {
             bulk_max: config.proto_max_bulk_bytes,
             // Flushed data is always freed in the background.
             lazy_flush: true,
+            expires_nested: settings.on(ConfigKey::LazyexpireNestedArbitraryKeys),
             packing: config.packing.clone(),
             events: Class::of_letters(&config.notify_keyspace_events),
             trust: Trust { any_sum: debugged.any_sum, any_version: config.rdb_any_version },

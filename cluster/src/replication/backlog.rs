@@ -32,7 +32,7 @@ impl Backlog {
     /// Allocated bytes.
     #[must_use]
     pub fn memory(&self) -> usize {
-        self.blocks.len() * BLOCK_BYTES
+        self.blocks.len() * BLOCK_BYTES + self.blocks.capacity() * size_of::<Vec<u8>>()
     }
 
     /// Adds the stream's next bytes.

@@ -44,6 +44,7 @@ pub struct ReplicaProfile {
     /// What it wants in the snapshot.
     pub filter: SnapshotFilter,
     reads_version_12: bool,
+    is_simurgh: bool,
     valkey_major: Option<u8>,
 }
 
@@ -58,7 +59,8 @@ impl ReplicaProfile {
                 b"eof" => self.reads_eof = true,
                 b"psync2" => self.reads_new_id = true,
                 // Redis announces no version, but only Redis 8 has this capability.
-                b"rdb-channel-repl" | b"simurgh" => self.reads_version_12 = true,
+                b"rdb-channel-repl" => self.reads_version_12 = true,
+                b"simurgh" => (self.reads_version_12, self.is_simurgh) = (true, true),
                 _ => {}
             },
             b"rdb-only" => match number()? {
@@ -70,6 +72,13 @@ impl ReplicaProfile {
             _ => return Err(CommandError::repeats("ERR Unrecognized REPLCONF option: ", option, "")),
         }
         Ok(())
+    }
+
+    /// Whether it gets the stream after a snapshot at offset 0. After the EOF form the stream waits for an acknowledgement,
+    /// and RedisShake never acknowledges 0.
+    #[must_use]
+    pub fn starts_at_zero(&self) -> bool {
+        !self.reads_eof || self.is_simurgh
     }
 
     /// How to write hashes with expiring fields. Tools such as `redis-cli --rdb` get what SAVE writes.

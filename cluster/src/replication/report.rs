@@ -1,6 +1,7 @@
 //! What a replica sends after PSYNC: `REPLCONF ACK <applied> [FACK <synced>]`, and newlines while it loads.
 
 use super::{LINE_BYTES_MAX, PeerError, parse_count, take_line};
+use simurgh_protocol::command::{Lookup, lookup};
 use simurgh_protocol::resp::decode::{Value, decode};
 use simurgh_protocol::resp::encode_command;
 
@@ -23,6 +24,8 @@ impl ReplicaReport {
         let offset = |at, name| words.get(at + 1).filter(|_| is(at, name)).and_then(|word: &Vec<u8>| parse_count(word));
         if words.is_empty() || ["REPLCONF", "PSYNC", "SYNC"].iter().any(|name| is(0, name)) {
             Ok(Some(Self { applied: offset(1, "ACK"), synced: offset(3, "FACK") }))
+        } else if let Lookup::Found(command) = lookup(&words[0], words.get(1).map(Vec::as_slice)) {
+            Err(PeerError::Command(command.spec().name.to_owned()))
         } else {
             Err(PeerError::Command(words[0][..words[0].len().min(32)].escape_ascii().to_string()))
         }

@@ -36,7 +36,7 @@ pub use packing::Packing;
 pub use redis_conf::{
     Applied, ConfigLine, ConfigReader, INCLUDE_DEPTH_MAX, LINES_MAX, LineError, ReadFiles, VARIABLE_PREFIX, read_lines,
 };
-pub use replication::{HostPort, ReplicationConfig};
+pub use replication::{DisklessLoad, HostPort, LazyFree, ReplicationConfig};
 pub use rewrite::rewrite;
 pub use row::{Bounds, ConfigEffect, ConfigKind, ConfigRow, ConfigSupport, Mutability, TextRule};
 pub use settings::{ConfigChange, ConfigSource, ConfigValues, Given, SetError};

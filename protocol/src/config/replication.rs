@@ -26,6 +26,30 @@ impl std::fmt::Display for HostPort {
     }
 }
 
+/// `repl-diskless-load`: what a replica does with its old data while it loads a snapshot.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DisklessLoad {
+    /// `disabled`: serves it.
+    Serve,
+    /// `swapdb`: serves it if the snapshot has the same replication id.
+    Swap,
+    /// `on-empty-db`: keeps it, and answers LOADING.
+    Hide,
+    /// `flushdb` and `flush-before-load`: drops it first, and answers LOADING.
+    Flush,
+}
+
+/// The deletions that are recorded as UNLINK, so that a Redis replica frees their values in the background.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct LazyFree {
+    /// `lazyfree-lazy-eviction`.
+    pub eviction: bool,
+    /// `lazyfree-lazy-expire`.
+    pub expiry: bool,
+    /// `lazyfree-lazy-server-del`.
+    pub by_command: bool,
+}
+
 /// One field for each directive.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ReplicationConfig {
@@ -49,6 +73,14 @@ pub struct ReplicationConfig {
     pub gathers_packets: bool,
     /// `repl-diskless-sync`.
     pub is_diskless: bool,
+    /// `repl-diskless-sync-delay`.
+    pub sync_delay_seconds: u64,
+    /// `repl-diskless-sync-max-replicas`; 0 for no limit.
+    pub sync_replicas_max: u64,
+    /// `repl-diskless-load`.
+    pub diskless_load: DisklessLoad,
+    /// `lazyfree-lazy-*`.
+    pub lazy_free: LazyFree,
     /// `repl-ping-replica-period`.
     pub ping_seconds: u64,
     /// `repl-timeout`.
@@ -90,6 +122,19 @@ impl ConfigValues {
             backlog_seconds: self.number(ConfigKey::ReplBacklogTtl),
             gathers_packets: self.on(ConfigKey::ReplDisableTcpNodelay),
             is_diskless: self.on(ConfigKey::ReplDisklessSync),
+            sync_delay_seconds: self.number(ConfigKey::ReplDisklessSyncDelay),
+            sync_replicas_max: self.number(ConfigKey::ReplDisklessSyncMaxReplicas),
+            diskless_load: match &self.text(ConfigKey::ReplDisklessLoad)[..] {
+                b"swapdb" => DisklessLoad::Swap,
+                b"on-empty-db" => DisklessLoad::Hide,
+                b"flushdb" | b"flush-before-load" => DisklessLoad::Flush,
+                _ => DisklessLoad::Serve,
+            },
+            lazy_free: LazyFree {
+                eviction: self.on(ConfigKey::LazyfreeLazyEviction),
+                expiry: self.on(ConfigKey::LazyfreeLazyExpire),
+                by_command: self.on(ConfigKey::LazyfreeLazyServerDel),
+            },
             ping_seconds: self.number(ConfigKey::ReplPingReplicaPeriod),
             timeout_seconds: self.number(ConfigKey::ReplTimeout),
             shutdown_seconds: self.number(ConfigKey::ShutdownTimeout),

@@ -131,8 +131,8 @@ rows! {
     ClientOutputBufferLimit => special("client-output-buffer-limit", "normal 0 0 0 replica 256mb 64mb 60 pubsub 32mb 8mb 60", ConfigKind::OutputLimits).effect(ConfigEffect::LimitClients);
     /// The mark of sockets, for packet filters.
     SocketMarkId => integer("socket-mark-id", "0", Bounds::unsigned(0, u32::MAX as i64)).start_only().refused("sockets are not marked; set it to 0 and filter packets by port, user or cgroup");
-    /// The address that outgoing connections start from.
-    BindSourceAddr => text("bind-source-addr", "").no_meaning("the system chooses the source address of outgoing connections");
+    /// The local address of connections to a primary or to the target of MIGRATE.
+    BindSourceAddr => text("bind-source-addr", "");
     /// Accept multipath TCP.
     Mptcp => switch("mptcp", "no").own_start_only().no_meaning(NO_MPTCP);
     /// Use multipath TCP between replicas.
@@ -287,12 +287,14 @@ rows! {
     LfuDecayTime => integer("lfu-decay-time", "1", COUNT);
     /// How much work goes into finding expired keys, from 1 to 10.
     ActiveExpireEffort => integer("active-expire-effort", "1", Bounds::new(1, 10));
-    /// Free evicted keys in the background.
-    LazyfreeLazyEviction => switch("lazyfree-lazy-eviction", "no").no_meaning(ALWAYS_LAZY);
-    /// Free expired keys in the background.
-    LazyfreeLazyExpire => switch("lazyfree-lazy-expire", "no").no_meaning(ALWAYS_LAZY);
-    /// Free overwritten values in the background.
-    LazyfreeLazyServerDel => switch("lazyfree-lazy-server-del", "no").no_meaning(ALWAYS_LAZY);
+    /// Replicate an eviction as UNLINK instead of DEL.
+    LazyfreeLazyEviction => switch("lazyfree-lazy-eviction", "no");
+    /// Replicate an expiry as UNLINK instead of DEL.
+    LazyfreeLazyExpire => switch("lazyfree-lazy-expire", "no");
+    /// SCAN and RANDOMKEY delete the expired keys that they meet, even in a transaction or script.
+    LazyexpireNestedArbitraryKeys => switch("lazyexpire-nested-arbitrary-keys", "yes").hidden();
+    /// Replicate a deletion by SPOP or RESTORE as UNLINK instead of DEL.
+    LazyfreeLazyServerDel => switch("lazyfree-lazy-server-del", "no");
     /// Make DEL behave as UNLINK.
     LazyfreeLazyUserDel => switch("lazyfree-lazy-user-del", "no").no_meaning(ALWAYS_LAZY);
     /// Make FLUSHALL behave as FLUSHALL ASYNC.
@@ -460,14 +462,14 @@ rows! {
     ReplBacklogTtl => integer("repl-backlog-ttl", "3600", LONG);
     /// Gather small packets for replicas.
     ReplDisableTcpNodelay => switch("repl-disable-tcp-nodelay", "no");
-    /// How a replica loads a snapshot from its master.
-    ReplDisklessLoad => choice("repl-diskless-load", "disabled", &["disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load"]).no_meaning("a snapshot is always loaded from the socket, beside the old data");
+    /// Whether a replica serves, hides or drops its old data while it loads a snapshot.
+    ReplDisklessLoad => choice("repl-diskless-load", "disabled", &["disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load"]);
     /// Send snapshots without the disk.
     ReplDisklessSync => switch("repl-diskless-sync", "yes");
-    /// How many seconds to wait for more replicas.
-    ReplDisklessSyncDelay => integer("repl-diskless-sync-delay", "5", COUNT).no_meaning("each replica gets a snapshot of its own, without a delay");
-    /// How many replicas to wait for.
-    ReplDisklessSyncMaxReplicas => integer("repl-diskless-sync-max-replicas", "0", COUNT).no_meaning("each replica gets a snapshot of its own, without a delay");
+    /// How many seconds to wait for more replicas, which then share one snapshot. Redis waits 5.
+    ReplDisklessSyncDelay => integer("repl-diskless-sync-delay", "0", COUNT);
+    /// So many waiting replicas end that delay; 0 for no limit.
+    ReplDisklessSyncMaxReplicas => integer("repl-diskless-sync-max-replicas", "0", COUNT);
     /// How many seconds between pings of replicas.
     ReplPingReplicaPeriod => integer("repl-ping-replica-period", "10", POSITIVE).aliases(&["repl-ping-slave-period"]);
     /// Send the snapshot beside the stream.

@@ -1,6 +1,6 @@
 //! DUMP and RESTORE: a value as a payload of bytes and back. The payload's format is in `rdb/dump.rs`.
 //!
-//! RESTORE is recorded as `SET key value [PXAT ms]`, or as a RESTORE with a re-encoded payload and an absolute expiry.
+//! RESTORE is recorded with a re-encoded payload and an absolute expiry.
 //! The original payload may have a version that the next reader refuses: Redis and Valkey refuse each other's newest. A
 //! replay loses `IDLETIME` and `FREQ`, like all access data.
 
@@ -128,7 +128,7 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
         RestoreDeadline::At(at) => Some(at),
         RestoreDeadline::Passed => {
             if cx.remove(&key) {
-                cx.log_instead(&[b"DEL", key.bytes]);
+                cx.log_deletion(&key, cx.effects.lazy_free.by_command);
                 cx.notify(Class::GENERIC, "del", &key);
             }
             cx.reply.ok();
@@ -143,35 +143,25 @@ pub fn restore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     cx.notify_overwritten(&key, old_type, new_type);
     cx.effects.change();
     if cx.effects.recording {
-        log_restored(cx, &key, args.at(3));
+        log_restored(cx, &key, args);
     }
     cx.reply.ok();
     Ok(())
 }
 
-/// Records a key's present value: a string as SET, anything else as RESTORE with a payload of ours.
-fn log_restored(cx: &mut Context<'_>, key: &Key<'_>, received: &[u8]) {
+/// Records a key's present value as RESTORE with a payload of ours.
+fn log_restored(cx: &mut Context<'_>, key: &Key<'_>, args: &Args<'_>) {
     // Not by a lookup: of an import it may have expired.
     let Some(entry) = cx.database_of(key).get(key) else { return };
     let (mut digits, expires_at) = (itoa::Buffer::new(), entry.expires_at());
     let at = digits.format(expires_at.unwrap_or(0)).as_bytes();
-    match (entry.string(), expires_at) {
-        (Ok(value), None) => {
-            let text = value.to_vec();
-            cx.log_instead(&[b"SET", key.bytes, &text]);
-        }
-        (Ok(value), Some(_)) => {
-            let text = value.to_vec();
-            cx.log_instead(&[b"SET", key.bytes, &text, b"PXAT", at]);
-        }
-        (Err(_), _) => {
-            let mut payload = Vec::new();
-            write_payload(&mut payload, entry);
-            // Ours is not compressed, so it can be too long for an argument where the received one was not.
-            let payload = if payload.len() > LENGTH_MAX { received } else { &payload };
-            cx.log_instead(&[b"RESTORE", key.bytes, at, payload, b"REPLACE", b"ABSTTL"]);
-        }
-    }
+    let mut payload = Vec::new();
+    write_payload(&mut payload, entry);
+    // Ours is not compressed, so it can be too long for an argument where the received one was not.
+    let payload = if payload.len() > LENGTH_MAX { args.at(3) } else { &payload };
+    // Redis keeps the client's spelling.
+    let absolute = args.from(4).find(|word| word.eq_ignore_ascii_case(b"ABSTTL")).unwrap_or(b"ABSTTL");
+    cx.log_instead(&[b"RESTORE", key.bytes, at, payload, b"REPLACE", absolute]);
 }
 
 #[cfg(test)]
@@ -224,18 +214,21 @@ mod tests {
     fn a_restore_is_recorded_by_its_outcome() {
         let mut fixture = Fixture::new();
         let mut check = |key: &str, ttl: &str, options: &str, log: &[&str]| {
-            let expected = ("+OK".into(), log.iter().map(ToString::to_string).collect());
-            assert_eq!(run(&mut fixture, key, ttl, PAYLOAD, options), expected, "{key} {ttl} {options}");
+            let (reply, records) = run(&mut fixture, key, ttl, PAYLOAD, options);
+            let fronts = records.iter().map(|record| record.split(' ').take(3).collect::<Vec<_>>().join(" "));
+            assert_eq!(reply, "+OK");
+            assert_eq!(fronts.collect::<Vec<_>>(), log, "{key} {ttl} {options}");
+            assert!(records.iter().all(|record| record.starts_with("DEL") || record.ends_with(" REPLACE ABSTTL")));
         };
-        check("e", "0", "", &["SET e v"]);
-        check("e", "5000", "replace", &["SET e v PXAT 1005000"]);
-        check("e", "2000000", "REPLACE ABSTTL", &["SET e v PXAT 2000000"]);
-        check("e", "0", "REPLACE ABSTTL", &["SET e v"]);
+        check("e", "0", "", &["RESTORE e 0"]);
+        check("e", "5000", "replace", &["RESTORE e 1005000"]);
+        check("e", "2000000", "REPLACE ABSTTL", &["RESTORE e 2000000"]);
+        check("e", "0", "REPLACE ABSTTL", &["RESTORE e 0"]);
         check("e", "1000000", "REPLACE ABSTTL", &["DEL e"]);
         check("e", "1000000", "ABSTTL", &[]);
         // C11: the sum is beyond 64 bits. Redis's wraps around, so the key is gone at once.
         check("e", "9223372036854775807", "", &[]);
-        check("e", "9223372036854775807", "ABSTTL", &["SET e v PXAT 9223372036854775807"]);
+        check("e", "9223372036854775807", "ABSTTL", &["RESTORE e 9223372036854775807"]);
         assert_eq!(fixture.reply(string::get, &["GET", "e"]), "$1 v ");
         assert_eq!(fixture.reply(expire::pexpiretime, &["PEXPIRETIME", "e"]), ":9223372036854775807 ");
     }

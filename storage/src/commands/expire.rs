@@ -120,7 +120,7 @@ fn set_or_remove(cx: &mut Context<'_>, bytes: &[u8], at: i64) {
     let key = cx.key(bytes);
     if at <= cx.past() {
         cx.remove(&key);
-        cx.log_instead(&[b"DEL", bytes]);
+        cx.log_deletion(&key, cx.effects.lazy_free.expiry);
         cx.notify(Class::GENERIC, "del", &key);
     } else {
         // Nothing expires before 1970, which an import may ask for.

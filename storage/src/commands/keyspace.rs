@@ -48,6 +48,7 @@ const DRAWS_MAX: u32 = 100;
 
 /// `RANDOMKEY`: a key, each as likely as any other, or null. Expired keys that it meets are removed, so it ends.
 pub fn randomkey(cx: &mut Context<'_>, _args: &Args<'_>) -> Result<(), CommandError> {
+    cx.effects.ungroup();
     for draw in 1.. {
         let count = key_count(cx);
         if count == 0 {
@@ -56,8 +57,15 @@ pub fn randomkey(cx: &mut Context<'_>, _args: &Args<'_>) -> Result<(), CommandEr
         }
         let rank = cx.random.below(count);
         let Some(key) = key_at(cx, rank) else { continue };
-        if cx.peek(&cx.key(&key)).is_some() || (cx.effects.keeps_expired && draw >= DRAWS_MAX) {
-            cx.reply.bulk(&key);
+        let (key, now_ms) = (cx.key(&key), cx.expiry_clock());
+        let is_taken = if cx.expires_unnamed_keys() {
+            cx.peek(&key).is_some()
+        } else {
+            let expires_at = cx.database_of(&key).get(&key).and_then(|entry| entry.expires_at());
+            draw >= DRAWS_MAX || expires_at.is_none_or(|at| at > now_ms)
+        };
+        if is_taken {
+            cx.reply.bulk(key.bytes);
             return Ok(());
         }
     }
@@ -145,8 +153,12 @@ pub fn swapdb(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
             let shard = cx.shards.shard(index);
             shard.swap_databases(first, second);
             if is_observed {
-                cx.effects.ready.extend(shard.awaited_now(first));
-                cx.effects.ready.extend(shard.awaited_now(second));
+                let awaited = shard.awaited_now(first).chain(shard.awaited_now(second));
+                cx.effects.ready.extend(awaited.filter(|ready| {
+                    // An expired key serves no command. Its removal wakes those that must fail.
+                    let entry = shard.database(ready.database).get(&cx.layout.hasher.key(&ready.key));
+                    entry.and_then(|entry| entry.expires_at()).is_none_or(|at| at > cx.now_ms)
+                }));
             }
         }
     }

@@ -125,8 +125,11 @@ impl ScanCall {
                 None => (self.slot, self.position) = (end, 0),
             }
         }
-        for key in &expired {
-            cx.peek(&cx.key(key));
+        if cx.expires_unnamed_keys() {
+            cx.effects.ungroup();
+            for key in &expired {
+                cx.peek(&cx.key(key));
+            }
         }
         if self.slot >= SLOTS || self.seen >= self.options.common.count {
             WalkProgress::Done

@@ -22,7 +22,7 @@ mod notify;
 
 use crate::keyspace::database::{Database, Discarded};
 use crate::keyspace::edit::Edit;
-use crate::keyspace::effects::Effects;
+use crate::keyspace::effects::{Effects, deletion};
 use crate::keyspace::expiry::remove_expired;
 use crate::keyspace::notify::Class;
 use crate::keyspace::occupied::Occupied;
@@ -49,6 +49,8 @@ pub struct HandlerSettings {
     pub bulk_max: u64,
     /// `lazyfree-lazy-user-flush`: FLUSHALL and FLUSHDB without an option free in the background.
     pub lazy_flush: bool,
+    /// `lazyexpire-nested-arbitrary-keys`.
+    pub expires_nested: bool,
     /// The size limits of packed collections.
     pub packing: Packing,
     /// `notify-keyspace-events`: the enabled classes and channels.
@@ -396,6 +398,18 @@ impl<'a> Context<'a> {
         self.free(entry);
         self.changed(key);
         true
+    }
+
+    /// Whether SCAN and RANDOMKEY remove the expired keys that they meet. In a transaction or script, those deletions join its
+    /// records, which may then span slots.
+    pub(crate) fn expires_unnamed_keys(&self) -> bool {
+        !self.effects.keeps_expired
+            && (self.settings.expires_nested || !matches!(self.origin, Origin::Transaction | Origin::Script))
+    }
+
+    /// Records DEL or UNLINK in place of the command.
+    pub(crate) fn log_deletion(&mut self, key: &Key<'_>, is_lazy: bool) {
+        self.log_instead(&deletion(key.bytes, is_lazy));
     }
 
     /// Records `words` in the log in place of the command as it was sent.

@@ -7,6 +7,7 @@
 
 use crate::keyspace::blocking::{BlockRequest, ReadyKey};
 use crate::keyspace::notify::{Class, KeyspaceEvent};
+use simurgh_protocol::config::LazyFree;
 use simurgh_protocol::resp::encode_command;
 use simurgh_protocol::shared_bytes::RequestBuffer;
 use std::collections::VecDeque;
@@ -25,6 +26,8 @@ pub struct RecordRun {
 pub struct Effects {
     /// Whether records are encoded. They are needed only by the append-only file and replicas.
     pub recording: bool,
+    /// Which deletions are recorded as UNLINK.
+    pub lazy_free: LazyFree,
     /// During CLIENT PAUSE, expired keys are hidden but not removed.
     pub keeps_expired: bool,
     /// In `import-mode`, an expiry in the past is stored, and only writes remove expired keys.
@@ -83,7 +86,18 @@ struct TransactionStart {
 const MULTI: &[u8] = b"*1\r\n$5\r\nMULTI\r\n";
 const EXEC: &[u8] = b"*1\r\n$4\r\nEXEC\r\n";
 
+/// The record of a deleted key.
+pub(crate) fn deletion(key: &[u8], is_lazy: bool) -> [&[u8]; 2] {
+    [if is_lazy { b"UNLINK" } else { b"DEL" }, key]
+}
+
 impl Effects {
+    /// Splits a run where its SELECT belongs: after a leading MULTI, as in Redis, or else at the front.
+    #[must_use]
+    pub fn split_for_select(run: &[u8]) -> (&[u8], &[u8]) {
+        run.split_at(if run.starts_with(MULTI) { MULTI.len() } else { 0 })
+    }
+
     /// No effects yet; `recording` says whether records are encoded.
     #[must_use]
     pub fn new(recording: bool) -> Self {
@@ -130,6 +144,11 @@ impl Effects {
     pub fn memory(&self) -> usize {
         let told = self.events.len() * size_of::<KeyspaceEvent>() + self.touched.len() * size_of::<Touched>();
         self.bytes.len() + told + self.ready.len() * size_of::<ReadyKey>()
+    }
+
+    /// The running command's records are independent, so they get no MULTI of their own.
+    pub(crate) fn ungroup(&mut self) {
+        self.group.take_if(|_| !self.in_transaction);
     }
 
     fn open_group(&mut self) {

@@ -168,7 +168,7 @@ impl Eviction<'_> {
         database.occupied(&key)?.remove();
         let freed = before.saturating_sub(database.bytes());
         shard.stats.evicted += 1;
-        shard.key_lost(victim.database, &victim.key, effects);
+        shard.key_lost(victim.database, &victim.key, effects.lazy_free.eviction, effects);
         effects.tell(self.events, Class::EVICTED, "evicted", victim.database, &victim.key);
         Some(freed)
     }

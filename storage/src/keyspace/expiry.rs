@@ -23,7 +23,7 @@ pub fn expire_cycle(shard: &mut Shard, now_ms: i64, limit: usize, events: Class,
         shard.database_mut(database).expire_due(now_ms, step, |key| gone.push(key.to_vec()));
         shard.stats.expired += gone.len() as u64;
         for key in gone.drain(..) {
-            shard.key_lost(database, &key, effects);
+            shard.key_lost(database, &key, effects.lazy_free.expiry, effects);
             effects.tell(events, Class::EXPIRED, "expired", database, &key);
         }
         left -= step;
@@ -38,7 +38,7 @@ pub fn remove_expired(shard: &mut Shard, effects: &mut Effects, events: Class, d
         entry.remove();
     }
     shard.stats.expired += 1;
-    shard.key_lost(database, key.bytes, effects);
+    shard.key_lost(database, key.bytes, effects.lazy_free.expiry, effects);
     effects.tell(events, Class::EXPIRED, "expired", database, key.bytes);
 }
 

@@ -5,7 +5,7 @@
 
 use crate::keyspace::database::Database;
 use crate::keyspace::databases::Databases;
-use crate::keyspace::effects::Effects;
+use crate::keyspace::effects::{Effects, deletion};
 use crate::keyspace::eviction::Pool;
 use crate::keyspace::key_map::KeyMap;
 use crate::keyspace::wait_queues::WaitQueues;
@@ -216,10 +216,10 @@ impl Shard {
     }
 
     /// Expiry or eviction has removed a key: records that, and tells watchers, caches and waiting commands.
-    pub(crate) fn key_lost(&mut self, database: usize, key: &[u8], effects: &mut Effects) {
+    pub(crate) fn key_lost(&mut self, database: usize, key: &[u8], is_lazy: bool, effects: &mut Effects) {
         self.key_changed(database, key);
         effects.lose(key);
-        effects.record(database, &[b"DEL", key]);
+        effects.record(database, &deletion(key, is_lazy));
         if self.is_awaited(database, key) {
             effects.wake(database, key);
         }

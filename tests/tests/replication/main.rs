@@ -3,12 +3,14 @@
 mod backlog;
 mod failover;
 mod follow;
+mod full_sync;
 mod group;
 mod migrate;
 mod peers;
 mod primary;
 mod proxy;
 mod reads;
+mod records;
 mod replica;
 mod restarts;
 mod sentinel;

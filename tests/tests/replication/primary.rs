@@ -31,20 +31,20 @@ fn the_offset_counts_exactly_the_bytes_of_the_stream() {
             "--appendonly {append_only} --aof-timestamp-enabled yes --repl-ping-replica-period 1000"
         ));
         let (mut link, first) = request(&primary, "PSYNC ? -1");
-        let ["+FULLRESYNC", id, "14"] = first.split(' ').collect::<Vec<_>>()[..] else { panic!("{first}") };
+        let ["+FULLRESYNC", id, "0"] = first.split(' ').collect::<Vec<_>>()[..] else { panic!("{first}") };
         let length = line(&mut link)[1..].parse().unwrap();
         assert!(bytes(&mut link, length).starts_with(b"REDIS0010"));
         for command in ["SELECT 3", "INCR n", "GET n", "PUBLISH __sentinel__:hello x", "PUBLISH c m"] {
             primary.ask(command);
         }
         let expected = "*2 $6 SELECT $1 3 *2 $4 INCR $1 n *3 $7 PUBLISH $1 c $1 m ".replace(' ', "\r\n");
-        let end = 14 + expected.len() as u64;
+        let end = expected.len() as u64;
         assert_eq!(primary.info("master_repl_offset"), end.to_string());
-        assert_eq!(bytes(&mut link, end - 14), expected.as_bytes());
-        for offset in 14..=end {
+        assert_eq!(bytes(&mut link, end), expected.as_bytes());
+        for offset in 0..=end {
             let (mut link, first) = request(&primary, &format!("PSYNC {id} {}", offset + 1));
             assert_eq!(first, "+CONTINUE");
-            assert_eq!(bytes(&mut link, end - offset), expected.as_bytes()[offset as usize - 14..]);
+            assert_eq!(bytes(&mut link, end - offset), expected.as_bytes()[offset as usize..]);
         }
         assert_has(&request(&primary, &format!("PSYNC {id} {}", end + 2)).1, "+FULLRESYNC");
     }

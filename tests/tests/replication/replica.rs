@@ -157,3 +157,20 @@ fn a_failed_command_from_the_primary_stops_only_a_read_only_replica() {
     primary.ask("INCR n");
     wait_until("the replica stops", || !replica.server.is_alive());
 }
+
+#[test]
+fn the_link_comes_from_bind_source_addr() {
+    let mut primary = Peer::ours("--protected-mode no");
+    let _replica = primary.replica("--bind-source-addr 127.0.0.2");
+    assert_has(&primary.info("slave0"), "ip=127.0.0.2,");
+}
+
+#[test]
+fn a_waiting_command_outlasts_a_failover_that_the_replica_refuses() {
+    let mut primary = Peer::ours("");
+    let (mut replica, mut waiter) = (primary.replica(""), connect(&primary.server));
+    replica.ask("ACL SETUSER default -psync");
+    send(&mut waiter, "BLPOP list 0");
+    wait_for_info(&mut primary.client, "blocked_clients", "1");
+    assert_eq!([primary.ask("FAILOVER"), primary.ask("RPUSH list a"), read(&mut waiter)], ["OK", "1", "list a"]);
+}

@@ -4,16 +4,38 @@ use super::{NetStream, connect_tcp};
 use std::io;
 use std::net::SocketAddr;
 
-/// Connects to the first address of `host` that accepts.
-pub async fn connect_host(host: &str, port: u16) -> io::Result<NetStream> {
+/// Connects to the first address of `host` that accepts, from the local address `source` if there is one.
+pub async fn connect_host(host: &str, port: u16, source: Option<&str>) -> io::Result<NetStream> {
     let mut failure = io::Error::new(io::ErrorKind::NotFound, "the host has no address");
     for address in resolve(host, port).await? {
-        match connect_tcp(address).await {
+        let connected = match source {
+            Some(source) => connect_from(source, address).await,
+            None => connect_tcp(address).await,
+        };
+        match connected {
             Ok(stream) => return Ok(stream),
             Err(error) => failure = error,
         }
     }
     Err(failure)
+}
+
+#[cfg(not(madsim))]
+async fn connect_from(source: &str, address: SocketAddr) -> io::Result<NetStream> {
+    use tokio::net::TcpSocket;
+    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    let bound = resolve(source, 0).await.and_then(|found| {
+        let local = found.into_iter().find(|local| local.is_ipv4() == address.is_ipv4());
+        socket.bind(local.ok_or(io::ErrorKind::AddrNotAvailable)?)
+    });
+    bound.map_err(|error| io::Error::other(format!("bind-source-addr {source} cannot be used: {error}")))?;
+    Ok(NetStream::Tcp(socket.connect(address).await?))
+}
+
+/// A simulated machine has one address.
+#[cfg(madsim)]
+async fn connect_from(_source: &str, address: SocketAddr) -> io::Result<NetStream> {
+    connect_tcp(address).await
 }
 
 /// A name is looked up on another thread.

@@ -73,13 +73,15 @@ impl Client {
         // The generation is read first, so a change between the two reads is noticed by the first batch.
         let (generation, live) = (node.configuration.generation(), node.configuration.current());
         shared.fixed_memory.fetch_add(size_of::<Self>(), Relaxed);
+        let mut effects = Effects::default();
+        effects.lazy_free = live.config.replication.lazy_free;
         Self {
             session: SessionState { authenticated: live.settings.users.is_open(), ..SessionState::default() },
             incoming: LentIncoming::default(),
             batch: BatchState { now_ms: time::wall_ms(), now_us: time::wall_us(), ..BatchState::default() },
             script: ScriptState::default(),
             pending: Pending::default(),
-            effects: Effects::default(),
+            effects,
             outbox: Outbox::default(),
             reply: Reply::default(),
             output: OutputState::default(),
@@ -165,6 +167,7 @@ impl Client {
     #[cold]
     fn adopt_configuration(&mut self, generation: u64) {
         self.live = self.node.configuration.current();
+        self.effects.lazy_free = self.live.config.replication.lazy_free;
         self.generation = generation;
         self.follow_user();
     }

@@ -33,7 +33,10 @@ pub fn sync(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 /// PSYNC id offset \[FAILOVER\].
 pub fn psync(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let id = ReplicationId::parse(&args.at(1).to_ascii_lowercase());
-    let first_missing = parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)?;
+    let Some(first_missing) = parse_i64(args.at(2)) else {
+        tracing::warn!("Replica {} asks for synchronization but with a wrong offset", client.shared.address.remote);
+        return Err(CommandError::NotAnInteger);
+    };
     if args.len() > 3 && args.is(3, "FAILOVER") {
         if !client.node.store.replication.is_replica() {
             return Err(CommandError::Text("ERR PSYNC FAILOVER can't be sent to a master."));

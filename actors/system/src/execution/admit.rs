@@ -93,7 +93,8 @@ impl Client {
             self.check_freshness(origin, command)?;
         }
         refuse_if(
-            for_request(SpecialCases::LOADING) && !flags.contains(CommandFlags::LOADING),
+            for_request(SpecialCases::LOADING) && !flags.contains(CommandFlags::LOADING)
+                || for_request(SpecialCases::ROLE) && self.must_await_snapshot(command),
             "LOADING Redis is loading the dataset in memory",
         )?;
         let uses_keys = flags.contains(CommandFlags::READONLY) || command.has(CommandTraits::REPLICATED);

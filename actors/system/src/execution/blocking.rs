@@ -146,7 +146,10 @@ impl Client {
 
     /// Runs a blocked command. Returns its reply, or `None` if it stays blocked or its wait has ended.
     fn run_waiting(&mut self, waiter: &Arc<Waiter>, held: &mut ShardHold<'_>) -> Option<Vec<u8>> {
-        if !waiter.turn(WaiterState::Waiting, WaiterState::Served) {
+        // During a failover's last step, a pop would no longer reach the new primary.
+        let replication = &self.node.store.replication;
+        let is_demoted = replication.is_replica() && replication.peers().failover.is_some();
+        if is_demoted || !waiter.turn(WaiterState::Waiting, WaiterState::Served) {
             return None;
         }
         let own = std::mem::replace(&mut self.reply, Reply::new(waiter.terms.protocol));

@@ -72,6 +72,7 @@ impl Node {
     ) -> R {
         let mut effects = Effects::default();
         self.prepare_effects(&mut effects);
+        effects.lazy_free = live.config.replication.lazy_free;
         let result = change(held.get(index), &mut effects);
         self.commit(&mut effects, &mut HeldShards(held), 0, time::wall_ms());
         let shard = held.get(index);

@@ -84,6 +84,15 @@ impl Client {
         Ok(())
     }
 
+    /// Whether `repl-diskless-load` refuses the command until the primary's snapshot is loaded.
+    pub(super) fn must_await_snapshot(&self, command: Command) -> bool {
+        let replication = &self.node.store.replication;
+        let flags = || self.commands_run_by(command).map(|command| command.spec().flags);
+        replication.hides_data.load(Relaxed) && flags().any(|flags| !flags.contains(CommandFlags::LOADING))
+            || replication.loads_async.load(Relaxed)
+                && flags().any(|flags| flags.contains(CommandFlags::NO_ASYNC_LOADING))
+    }
+
     /// Whether `replica-max-lag-ms` refuses reads now.
     fn lags(&self) -> bool {
         let (replication, max) = (&self.node.store.replication, self.live.config.replication.read_lag_ms_max);

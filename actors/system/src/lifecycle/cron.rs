@@ -136,6 +136,21 @@ async fn expire(node: &Arc<Node>, local_cursor: &mut Option<LocalKey>) {
     node.stats.note_latency(&node.configuration, "expire-cycle", nanos);
 }
 
+/// Removes the keys and fields that expired while a primary was down. Its replicas still have them, so the deletions join the stream.
+pub(super) fn expire_after_snapshot(node: &Node, held: &mut ShardHold<'_>) {
+    let (store, live) = (&node.store, node.configuration.current());
+    if !store.stream.has_backlog() || live.config.import_mode {
+        return;
+    }
+    for index in 0..store.layout.shards {
+        let before = held.get(index).keys();
+        while expire_step(node, held, index) {}
+        let expired = (before - held.get(index).keys()) as u64;
+        store.loading.keys_expired.fetch_add(expired, Relaxed);
+        store.loading.keys_loaded.fetch_sub(expired, Relaxed);
+    }
+}
+
 fn expire_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -> bool {
     // A pause or a new role may have begun since the last step.
     if node.store.replication.is_replica() || node.store.pause.is_active() {

@@ -123,6 +123,9 @@ impl Node {
         for (index, shard) in loaded.into_iter().enumerate() {
             *held.get(index) = shard;
         }
+        if file.is_none() {
+            cron::expire_after_snapshot(node, &mut held);
+        }
         drop(held);
         let seconds = (time::monotonic_ns() - started) as f64 / 1e9;
         tracing::info!("DB loaded from {source}: {keys} keys in {seconds:.3} seconds");

@@ -22,6 +22,7 @@ pub(crate) mod snapshotter;
 mod state;
 mod stop;
 mod store;
+mod sync_queue;
 mod transfer;
 
 pub(crate) use manifest_file::{
@@ -32,6 +33,7 @@ pub use reload::Reload;
 pub(crate) use rewrite::discard_leftovers;
 pub(crate) use state::{ActiveSnapshot, PersistenceState};
 pub use store::Store;
+pub(crate) use sync_queue::{SnapshotShare, SyncSnapshot};
 pub(crate) use transfer::{SyncTransfer, discard_sync_files, keyless_snapshot, sync_file_name};
 
 use crate::stream::StreamHead;
@@ -100,6 +102,7 @@ pub struct Persistence {
     pub(crate) aof_base_size: AtomicU64,
     /// Notified when the log writer has closed its file for good.
     pub(crate) log_closed: Notify,
+    pub(crate) sync_queue: sync_queue::SyncQueue,
     state: Mutex<PersistenceState>,
     begun: Mutex<Option<PendingSnapshot>>,
     /// Wakes the snapshotter.

@@ -1,4 +1,4 @@
-//! Where the bytes of a snapshot go: a file or a replica's link. The snapshot advances only as fast as they are taken.
+//! Where the bytes of a snapshot go: a file or replicas' links. The snapshot advances only as fast as they are taken.
 
 use super::{PendingSnapshot, SnapshotError, SnapshotJob};
 use crate::persistence::Store;
@@ -18,12 +18,12 @@ const SYNCED_BYTES: u64 = 4 << 20;
 /// The destination of a snapshot.
 pub(crate) enum SnapshotTarget {
     File(String),
-    Link(mpsc::Sender<Vec<u8>>),
+    Links(Vec<mpsc::Sender<Vec<u8>>>),
 }
 
 enum OpenTarget<'a> {
     File(&'a str, LogFile),
-    Link(&'a mpsc::Sender<Vec<u8>>),
+    Links(&'a [mpsc::Sender<Vec<u8>>]),
 }
 
 impl OpenTarget<'_> {
@@ -36,9 +36,12 @@ impl OpenTarget<'_> {
                 done.result.map_err(|failure| failed(path, failure))?;
                 Ok(done.buffer)
             }
-            Self::Link(link) => {
-                link.send(bytes).await.map_err(|_| SnapshotError::Cancelled)?;
-                Ok(Vec::with_capacity(PIECE))
+            Self::Links(links) => {
+                let mut is_read = false;
+                for (link, piece) in links.iter().zip(std::iter::repeat_n(bytes, links.len())) {
+                    is_read |= link.send(piece).await.is_ok();
+                }
+                if is_read { Ok(Vec::with_capacity(PIECE)) } else { Err(SnapshotError::Cancelled) }
             }
         }
     }
@@ -66,7 +69,7 @@ impl<'a> SnapshotOutput<'a> {
             SnapshotTarget::File(path) => {
                 OpenTarget::File(path, store.disk.create(path).await.map_err(|error| failed(path, error))?)
             }
-            SnapshotTarget::Link(link) => OpenTarget::Link(link),
+            SnapshotTarget::Links(links) => OpenTarget::Links(links),
         };
         let syncs_on_the_way = match begun.active.job {
             SnapshotJob::Save | SnapshotJob::FullSync => live.config.rdb_incremental_sync,

@@ -63,7 +63,7 @@ impl Actor for Snapshotter {
         } else if let Some(job) = due(store) {
             let mut held = hold_all(&store.shards).await;
             let _guard = AbortOnUnwind::new();
-            if !store.shutdown.is_asked() {
+            if !store.shutdown.is_asked() && !store.replication.is_flushed.load(Ordering::Acquire) {
                 store.begin_snapshot(&mut HeldShards(&mut held), job);
             }
         } else {
@@ -76,6 +76,10 @@ impl Actor for Snapshotter {
 /// The snapshot that should start now.
 fn due(store: &Store) -> Option<SnapshotJob> {
     if store.shutdown.is_asked() || store.loading.is_loading.load(Ordering::Acquire) {
+        return None;
+    }
+    // The files have the only copy of the flushed data, in case the full sync never ends.
+    if store.replication.is_flushed.load(Ordering::Acquire) {
         return None;
     }
     let live = store.configuration.current();

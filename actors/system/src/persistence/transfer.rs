@@ -17,10 +17,10 @@ use std::sync::atomic::Ordering;
 
 const SYNC_FILE_PREFIX: &str = "temp-full-sync-";
 
-/// A snapshot for one replica.
+/// A snapshot for replicas.
 pub(crate) struct SyncTransfer {
     pub target: SnapshotTarget,
-    /// Where the replica's stream begins.
+    /// Where their stream begins.
     pub head: StreamHead,
     pub dialect: RdbDialect,
 }
@@ -55,6 +55,12 @@ pub(super) async fn send(store: &Arc<Store>, begun: &mut PendingSnapshot) -> Sna
     let written = super::snapshotter::write(store, &target, begun, None).await;
     if let (SnapshotTarget::File(path), Err(_)) = (&target, &written) {
         let _ = store.disk.unlink(path).await;
+    }
+    if let (SnapshotTarget::Links(links), Ok(_)) = (&target, &written)
+        && links.len() > 1
+    {
+        let left = links.iter().filter(|link| !link.is_closed()).count();
+        tracing::info!("The shared snapshot is complete, with {left} of {} replicas still connected", links.len());
     }
     written.map(drop)
 }

@@ -44,9 +44,14 @@ impl Node {
         }
     }
 
-    /// Step 3.
+    /// Step 3. All shards are held.
     pub(super) fn end_failover(&self) {
         self.store.replication.peers().failover = None;
+        if self.store.replication.is_replica() {
+            self.end_waits();
+        } else {
+            self.retry_waits();
+        }
         self.store.pause.lift_fence(WriteFence::Failover);
     }
 

@@ -17,7 +17,9 @@ const READ_BYTES: usize = 4096;
 impl Node {
     /// Connects to another server, with TLS if the directive `tls` is on.
     pub(crate) async fn connect_to(&self, peer: &HostPort, tls: ConfigKey) -> std::io::Result<NetStream> {
-        let socket = connect_host(&peer.host, peer.port).await?;
+        let source = self.configuration.current().settings.text(ConfigKey::BindSourceAddr);
+        let source = Some(String::from_utf8_lossy(&source)).filter(|source| !source.is_empty());
+        let socket = connect_host(&peer.host, peer.port, source.as_deref()).await?;
         let _ = socket.set_nodelay(true);
         if self.configuration.current().settings.on(tls) {
             self.tls.secure_link(socket, &peer.host).await

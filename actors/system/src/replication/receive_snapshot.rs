@@ -1,14 +1,18 @@
 //! A replica's side of a full sync. The snapshot is loaded beside the old data, and replaces it only when it is whole.
+//!
+//! `repl-diskless-load` can hide the old data meanwhile, or drop it first to save memory.
 
 use super::LinkError;
 use super::primary_link::PrimaryLink;
 use crate::persistence::loading::{LoadedData, Loader};
-use crate::registry::inbox::ConnectionMessage;
 use crate::shards::hold_all;
-use crate::stream::peers::{UpstreamStage, seconds_since};
+use crate::stream::fresh_id;
+use crate::stream::peers::{Replication, UpstreamStage, seconds_since};
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_kernel::time;
+use simurgh_protocol::config::DisklessLoad;
 use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::{Shard, Touched};
 use std::sync::atomic::Ordering::Relaxed;
@@ -16,6 +20,29 @@ use std::time::Duration;
 
 /// Tables are reserved for as many announced keys as would fit into this many bytes. Beyond that they grow as keys arrive.
 const TRUSTED_BYTES: u64 = 32 << 20;
+
+/// Makes clients get LOADING until it is dropped.
+struct LoadingGuard<'a>(&'a Replication);
+
+impl<'a> LoadingGuard<'a> {
+    fn new(replication: &'a Replication, mode: DisklessLoad, is_same_history: bool) -> Self {
+        match mode {
+            DisklessLoad::Serve => {}
+            DisklessLoad::Swap if is_same_history => replication.loads_async.store(true, Relaxed),
+            DisklessLoad::Swap | DisklessLoad::Hide | DisklessLoad::Flush => {
+                replication.hides_data.store(true, Relaxed)
+            }
+        }
+        Self(replication)
+    }
+}
+
+impl Drop for LoadingGuard<'_> {
+    fn drop(&mut self) {
+        self.0.loads_async.store(false, Relaxed);
+        self.0.hides_data.store(false, Relaxed);
+    }
+}
 
 impl PrimaryLink<'_> {
     pub(super) async fn receive_snapshot(&mut self, id: ReplicationId, offset: u64) -> Result<(), LinkError> {
@@ -26,21 +53,40 @@ impl PrimaryLink<'_> {
             store.adopt_snapshot(&mut hold_all(&store.shards).await, empty, id, offset);
         }
         let frame = PayloadFrame::parse(&self.read_line().await?)?;
-        tracing::info!("Loading the primary's snapshot beside the old data");
+        let mode = node.configuration.current().config.replication.diskless_load;
+        let loading = LoadingGuard::new(&store.replication, mode, store.stream.head().lineage.id == id);
+        if mode == DisklessLoad::Flush {
+            tracing::info!("Flushing the old data, as repl-diskless-load asks");
+            let empty = Loader::start(store, Shard::all(&store.layout)).await?.finish().await?;
+            self.replace_data(empty, None).await?;
+        }
+        tracing::info!("Loading the primary's snapshot");
         let loaded = self.load(frame).await?;
+        self.replace_data(loaded, Some((id, offset))).await?;
+        drop(loading);
+        tracing::info!("Full resync finished with success");
+        Ok(())
+    }
+
+    /// `history` is the id and offset of the new data. A flush has none, so that no primary continues from it.
+    async fn replace_data(
+        &mut self,
+        loaded: LoadedData,
+        history: Option<(ReplicationId, u64)>,
+    ) -> Result<(), LinkError> {
+        let (node, store) = (self.node, &self.node.store);
+        let (id, offset) = history.unwrap_or_else(|| (fresh_id(), 0));
         let mut held = hold_all(&store.shards).await;
         node.check_epoch(self.epoch)?;
         let _guard = AbortOnUnwind::new();
+        store.replication.is_flushed.store(history.is_none(), Relaxed);
         store.adopt_snapshot(&mut held, loaded, id, offset);
         store.replication.note_current(self.epoch, None);
         store.replication.local_expiries().clear();
         node.change_in_background(&node.configuration.current(), &mut held, 0, |_, effects| {
             effects.touched.extend(effects.watching.then_some(Touched::All));
         });
-        for client in node.clients.all().iter().filter(|client| client.is_blocked.load(Relaxed)) {
-            client.inbox.send(ConnectionMessage::Retry);
-        }
-        tracing::info!("Full resync finished with success");
+        node.retry_waits();
         Ok(())
     }
 
@@ -48,11 +94,14 @@ impl PrimaryLink<'_> {
         let (store, name) = (&self.node.store, "the primary's snapshot".into());
         let (mut read, total) = (0, if let PayloadFrame::Length(length) = frame { length } else { 0 });
         store.loading.keys_loaded.store(0, Relaxed);
+        store.loading.started_ms.store(u64::try_from(time::wall_ms()).unwrap_or(0), Relaxed);
+        store.loading.total_bytes.store(total, Relaxed);
         let mut loader = Loader::start(store, Shard::all(&store.layout)).await?;
         let mut reader = loader.begin_rdb().await?;
         while !frame.is_complete() {
             let piece = frame.take(&mut self.input);
             read += piece.len() as u64;
+            store.loading.read_bytes.store(read, Relaxed);
             if !piece.is_empty() {
                 loader.feed_rdb(&mut reader, &piece, &name, TRUSTED_BYTES).await?;
                 self.set_stage(UpstreamStage::Sync { read, total });

@@ -79,7 +79,8 @@ pub(crate) async fn serve_replica(
     if matches!(error, LinkError::Subscription(SubscriptionEnd::TooSlow)) {
         node.stats.client_output_buffer_limit_disconnections.add(1);
     }
-    tracing::warn!("Connection with replica {address} lost: {error}");
+    let phase = if link.is_streaming { "" } else { " during its full sync" };
+    tracing::warn!("Connection with replica {address} lost{phase}: {error}");
 }
 
 fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request: SyncRequest) -> HostPort {

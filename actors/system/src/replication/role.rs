@@ -1,20 +1,35 @@
 //! Promotion and demotion. All shards are held.
 
 use crate::node::Node;
-use crate::registry::inbox::WaitEnd;
+use crate::registry::inbox::{ConnectionMessage, WaitEnd};
 use simurgh_protocol::config::{ConfigKey, ConfigSource, Given, HostPort};
 use std::sync::PoisonError;
+use std::sync::atomic::Ordering::Relaxed;
 
 impl Node {
     /// Becomes a replica of `primary`. The link is made in the background.
     pub(crate) fn follow(&self, primary: HostPort) {
         tracing::info!("This server is now a replica of {primary}");
-        // Served on a replica, a waiting pop would change the data.
-        for client in self.clients.all() {
-            client.unblock(WaitEnd::RoleChange);
+        // A failover may still be aborted, so waits last until its end.
+        if self.store.replication.peers().failover.is_none() {
+            self.end_waits();
         }
         self.note_replicaof(&primary.host, &primary.port.to_string());
         self.store.replication.set_primary(Some(primary));
+    }
+
+    /// Served on a replica, a waiting pop would change the data.
+    pub(super) fn end_waits(&self) {
+        for client in self.clients.all() {
+            client.unblock(WaitEnd::RoleChange);
+        }
+    }
+
+    /// Lets every waiting command look at its keys again.
+    pub(super) fn retry_waits(&self) {
+        for client in self.clients.all().iter().filter(|client| client.is_blocked.load(Relaxed)) {
+            client.inbox.send(ConnectionMessage::Retry);
+        }
     }
 
     /// Becomes a primary, unless it is one.

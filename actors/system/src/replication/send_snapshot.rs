@@ -1,55 +1,40 @@
-//! A primary's side of a full sync. Each replica gets a cut of its own, one after the other.
+//! A primary's side of a full sync. One snapshot runs at a time, and replicas that wait for `repl-diskless-sync-delay` share one.
 //!
 //! The snapshot goes straight to the socket. It goes through a temporary file if the reader needs its length first, or with
 //! `repl-diskless-sync no`.
 
-use super::LinkError;
 use super::file_backlog::index_increment;
 use super::replica_link::ReplicaLink;
+use super::{LinkError, unless};
 use crate::node::Node;
 use crate::persistence::{
-    SnapshotError, SnapshotOutcome, SnapshotTarget, SyncTransfer, keyless_snapshot, sync_file_name,
+    SnapshotError, SnapshotShare, SnapshotTarget, SyncSnapshot, SyncTransfer, keyless_snapshot, sync_file_name,
 };
-use crate::shards::{HeldShards, hold_all};
+use crate::shards::{HeldShards, ShardHold, hold_all};
 use crate::stream::log::AofStage;
-use crate::stream::peers::{ReplicaStage, SyncRequest};
-use crate::stream::{StreamHead, fresh_id};
+use crate::stream::peers::{ReplicaStage, SyncRequest, seconds_since};
+use crate::stream::{StreamHead, SubscriptionEnd, fresh_id};
 use simurgh_cluster::replication::{FieldExpirySupport, SnapshotFilter};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::rehearsal::ReplicationMistake;
-use simurgh_kernel::sync::{mpsc, oneshot};
+use simurgh_kernel::sync::mpsc;
+use simurgh_kernel::sync::oneshot::{self, error::TryRecvError};
 use simurgh_kernel::time;
 use simurgh_storage::Shards;
-use simurgh_storage::snapshot::{RdbDialect, SnapshotPlan};
+use simurgh_storage::snapshot::RdbDialect;
 use std::pin::pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::Poll;
 use std::time::Duration;
 
 /// Pieces that the snapshotter may be ahead of the socket.
 const QUEUED_PIECES: usize = 16;
 const FILE_PIECE_BYTES: usize = 128 << 10;
+/// How often a waiting replica checks whether its snapshot may begin.
+const TICK: Duration = Duration::from_millis(5);
 
-/// A snapshot under way for this replica. Dropping it cancels the snapshot.
-struct SyncSnapshot {
-    head: StreamHead,
-    plan: Arc<SnapshotPlan>,
-    ended: oneshot::Receiver<SnapshotOutcome>,
-}
-
-impl SyncSnapshot {
-    async fn outcome(&mut self) -> SnapshotOutcome {
-        (&mut self.ended).await.unwrap_or(Err(SnapshotError::Cancelled))
-    }
-}
-
-impl Drop for SyncSnapshot {
-    fn drop(&mut self) {
-        self.plan.cancel();
-    }
-}
-
-impl ReplicaLink<'_> {
+impl<'a> ReplicaLink<'a> {
     /// Sends a snapshot, and subscribes to the stream after it.
     pub(super) async fn send_snapshot(&mut self) -> Result<(), LinkError> {
         let is_diskless = self.node.configuration.current().config.replication.is_diskless;
@@ -67,7 +52,7 @@ impl ReplicaLink<'_> {
 
     async fn send_keyless(&mut self) -> Result<(), LinkError> {
         let held = hold_all(&self.node.store.shards).await;
-        let head = self.subscribe();
+        let head = self.subscribe(false);
         let bytes = keyless_snapshot(&self.node.store, self.profile.filter == SnapshotFilter::Functions);
         drop(held);
         self.announce(&head).await?;
@@ -77,8 +62,7 @@ impl ReplicaLink<'_> {
     }
 
     async fn send_directly(&mut self) -> Result<(), LinkError> {
-        let (sender, mut pieces) = mpsc::channel(QUEUED_PIECES);
-        let mut snapshot = self.cut(SnapshotTarget::Link(sender)).await?;
+        let SnapshotShare { snapshot, mut pieces } = self.share_snapshot().await?;
         self.snapshot = Some(snapshot.plan.clone());
         self.announce(&snapshot.head).await?;
         let mark = fresh_id();
@@ -103,7 +87,9 @@ impl ReplicaLink<'_> {
     }
 
     async fn send_through_file(&mut self, path: &str) -> Result<(), LinkError> {
-        let mut snapshot = self.cut(SnapshotTarget::File(path.to_owned())).await?;
+        let held = self.hold_for_cut().await?;
+        let held = self.refuse_unreadable(held).await?;
+        let snapshot = self.cut(held, SnapshotTarget::File(path.to_owned()))?;
         self.announce(&snapshot.head).await?;
         self.keep_alive(snapshot.outcome()).await??;
         self.set_stage(ReplicaStage::ReceivesFile);
@@ -121,32 +107,96 @@ impl ReplicaLink<'_> {
         Ok(())
     }
 
-    /// Begins a snapshot as soon as no other one runs. The first base of the append-only file goes first.
-    async fn cut(&mut self, target: SnapshotTarget) -> Result<SyncSnapshot, LinkError> {
+    /// A snapshot that this link begins, or that another waiting link begins first.
+    async fn share_snapshot(&mut self) -> Result<SnapshotShare, LinkError> {
+        let (node, since_ns) = (self.node, time::monotonic_ns());
+        if self.profile.snapshot_only || node.configuration.current().config.replication.sync_delay_seconds == 0 {
+            let held = self.hold_for_cut().await?;
+            let held = self.refuse_unreadable(held).await?;
+            return self.cut_for_links(held, Vec::new());
+        }
+        let (queue, support) = (&node.store.persistence.sync_queue, self.profile.field_expiry());
+        let mut place = queue.join(support);
+        loop {
+            if let Some(share) = self.keep_alive(unless(await_more_replicas(node, since_ns), &mut place)).await? {
+                return self.accept_share(share.map_err(|_| SnapshotError::Cancelled)?);
+            }
+            let held = hold_all(&node.store.shards).await;
+            match place.try_recv() {
+                Ok(share) => return self.accept_share(share),
+                Err(TryRecvError::Closed) => return Err(SnapshotError::Cancelled.into()),
+                Err(TryRecvError::Empty) if may_cut(node) => {
+                    drop(place);
+                    let held = self.refuse_unreadable(held).await?;
+                    return self.cut_for_links(held, queue.take(support));
+                }
+                Err(TryRecvError::Empty) => {}
+            }
+        }
+    }
+
+    /// Subscribes at another link's cut, from which that link keeps the stream in memory.
+    fn accept_share(&mut self, share: SnapshotShare) -> Result<SnapshotShare, LinkError> {
+        let head = share.snapshot.head;
+        let found = self.node.store.stream.subscribe(&head.lineage.id, head.offset).ok_or(SnapshotError::Cancelled)?;
+        if found.head.lineage.id != head.lineage.id {
+            return Err(SubscriptionEnd::NewHistory.into());
+        }
+        self.subscription.insert(found).head = head;
+        Ok(share)
+    }
+
+    fn cut_for_links(
+        &mut self,
+        held: ShardHold<'a>,
+        others: Vec<oneshot::Sender<SnapshotShare>>,
+    ) -> Result<SnapshotShare, LinkError> {
+        let (sender, pieces) = mpsc::channel(QUEUED_PIECES);
+        let (mut senders, receivers): (Vec<_>, Vec<_>) = others.iter().map(|_| mpsc::channel(QUEUED_PIECES)).unzip();
+        senders.push(sender);
+        let snapshot = self.cut(held, SnapshotTarget::Links(senders))?;
+        for (other, pieces) in others.into_iter().zip(receivers) {
+            // The share of a replica that has just left is dropped, which closes its channel.
+            let _ = other.send(SnapshotShare { snapshot: snapshot.clone(), pieces });
+        }
+        Ok(SnapshotShare { snapshot, pieces })
+    }
+
+    /// Holds all shards as soon as a snapshot may begin.
+    async fn hold_for_cut(&mut self) -> Result<ShardHold<'a>, LinkError> {
         let node = self.node;
-        let is_free =
-            || node.store.persistence.state().active.is_none() && node.store.log.stage() != AofStage::Scheduled;
-        let mut held = loop {
+        loop {
             self.keep_alive(async {
-                while !is_free() {
-                    time::sleep(Duration::from_millis(5)).await;
+                while !may_cut(node) {
+                    time::sleep(TICK).await;
                 }
             })
             .await?;
             let held = hold_all(&node.store.shards).await;
-            if is_free() {
-                break held;
+            if may_cut(node) {
+                return Ok(held);
             }
-        };
-        let support = self.profile.field_expiry();
-        if let Some(why) = unreadable_key(node, &mut HeldShards(&mut held), support) {
-            drop(held);
-            self.write(format!("-ERR {why}\r\n").as_bytes()).await?;
-            return Err(LinkError::Refused(why));
         }
-        let _guard = AbortOnUnwind::new();
-        let head = self.subscribe();
-        let dialect = match support {
+    }
+
+    async fn refuse_unreadable(&mut self, mut held: ShardHold<'a>) -> Result<ShardHold<'a>, LinkError> {
+        let Some(why) = unreadable_key(self.node, &mut HeldShards(&mut held), self.profile.field_expiry()) else {
+            return Ok(held);
+        };
+        drop(held);
+        self.write(format!("-ERR {why}\r\n").as_bytes()).await?;
+        Err(LinkError::Refused(why))
+    }
+
+    /// Begins a snapshot, and releases the shards.
+    fn cut(&mut self, mut held: ShardHold<'a>, target: SnapshotTarget) -> Result<Arc<SyncSnapshot>, LinkError> {
+        let (node, _guard) = (self.node, AbortOnUnwind::new());
+        // At offset 0, a failover could not tell a replica that has the data from one that lacks it.
+        let is_empty = (0..node.store.layout.shards).all(|index| held.get(index).keys() == 0)
+            && node.store.scripting.libraries().all().next().is_none();
+        let is_shared = matches!(&target, SnapshotTarget::Links(links) if links.len() > 1);
+        let head = self.subscribe(is_empty && !is_shared && self.profile.starts_at_zero());
+        let dialect = match self.profile.field_expiry() {
             FieldExpirySupport::Unknown => RdbDialect::Redis7,
             FieldExpirySupport::Redis => RdbDialect::Default,
             FieldExpirySupport::Valkey => RdbDialect::Valkey,
@@ -155,16 +205,17 @@ impl ReplicaLink<'_> {
         let (plan, ended) =
             node.store.begin_transfer(&mut HeldShards(&mut held), transfer).ok_or(SnapshotError::Cancelled)?;
         tracing::info!("A snapshot for a replica starts at offset {}", head.offset);
-        Ok(SyncSnapshot { head, plan, ended })
+        Ok(SyncSnapshot::new(head, plan, ended))
     }
 
     /// All shards are held. A reader that wants only the snapshot starts no backlog.
-    fn subscribe(&mut self) -> StreamHead {
+    fn subscribe(&mut self, allows_zero: bool) -> StreamHead {
         if self.profile.snapshot_only {
             return self.node.store.stream.head();
         }
         index_increment(&self.node.store);
-        let head = self.subscription.insert(self.node.store.stream.subscribe_at_cut(&self.node.store.log)).head;
+        let head =
+            self.subscription.insert(self.node.store.stream.subscribe_at_cut(&self.node.store.log, allows_zero)).head;
         self.node.store.replication.heartbeat.notify_one();
         head
     }
@@ -184,9 +235,28 @@ impl ReplicaLink<'_> {
         loop {
             match self.wait(time::timeout(Duration::from_secs(1), future.as_mut())).await? {
                 Ok(result) => return Ok(result),
+                // DEBUG SLEEP stands for a server that hangs on every thread.
+                Err(_) if time::monotonic_ns() < self.node.debug.sleeps_until_ns.load(Relaxed) => {}
                 Err(_) => self.write(b"\n").await?,
             }
         }
+    }
+}
+
+/// Whether a snapshot may begin. The first base of the append-only file goes first.
+fn may_cut(node: &Node) -> bool {
+    node.store.persistence.state().active.is_none() && node.store.log.stage() != AofStage::Scheduled
+}
+
+/// Waits for `repl-diskless-sync-delay`, or until enough replicas wait.
+async fn await_more_replicas(node: &Node, since_ns: u64) {
+    let is_over = || {
+        let config = &node.configuration.current().config.replication;
+        seconds_since(since_ns) >= config.sync_delay_seconds
+            || (1..=node.store.persistence.sync_queue.count()).contains(&config.sync_replicas_max)
+    };
+    while !is_over() || !may_cut(node) {
+        time::sleep(TICK).await;
     }
 }
 

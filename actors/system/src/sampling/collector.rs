@@ -68,7 +68,7 @@ impl Collector {
             "POST /{path} HTTP/1.1\r\nHost: {host}:{port}\r\nContent-Type: application/json\r\n\
              Content-Length: {length}\r\nConnection: close\r\n\r\n{body}"
         );
-        let mut stream = connect_host(host.trim_matches(['[', ']']), *port).await?;
+        let mut stream = connect_host(host.trim_matches(['[', ']']), *port, None).await?;
         stream.write_all(request.as_bytes()).await?;
         match read_status(&mut stream).await? {
             200..300 => Ok(()),

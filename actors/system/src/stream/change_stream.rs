@@ -89,11 +89,20 @@ impl StreamState {
     }
 
     #[inline]
-    fn select(&mut self, database: usize) {
-        if std::mem::take(&mut self.must_select) || self.head.database != database as u32 {
-            self.head.database = database as u32;
-            self.push_command(&[b"SELECT", database.to_string().as_bytes()]);
+    fn has_selected(&self, database: usize) -> bool {
+        !self.must_select && self.head.database == database as u32
+    }
+
+    /// Adds SELECT, after the MULTI that `run` may begin with. Returns the rest of `run`.
+    #[cold]
+    fn select<'a>(&mut self, database: usize, run: &'a [u8]) -> &'a [u8] {
+        let (multi, rest) = Effects::split_for_select(run);
+        if !multi.is_empty() {
+            self.push(multi);
         }
+        (self.must_select, self.head.database) = (false, database as u32);
+        self.push_command(&[b"SELECT", database.to_string().as_bytes()]);
+        rest
     }
 
     fn push_command(&mut self, words: &[&[u8]]) {
@@ -202,7 +211,7 @@ impl ChangeStream {
         let mut state = self.state();
         if !state.is_relay {
             for (database, bytes) in effects.runs() {
-                state.select(database);
+                let bytes = if state.has_selected(database) { bytes } else { state.select(database, bytes) };
                 state.push(bytes);
             }
             state.head.last_write = state.head.offset;
@@ -237,8 +246,8 @@ impl ChangeStream {
         if ReplicationMistake::AnnotationInStream.is_planted() {
             state.push(b"#TS:1\r\n");
         }
-        if let Some(database) = database {
-            state.select(database);
+        if let Some(database) = database.filter(|&database| !state.has_selected(database)) {
+            state.select(database, &[]);
         }
         state.push_command(words);
         if database.is_some() {
@@ -267,16 +276,15 @@ impl ChangeStream {
         (is_own && offsets.end <= state.head.offset).then(|| state.insertions.within(offsets))?
     }
 
-    /// The bytes that follow a snapshot which is cut now. All shards are held.
-    pub(crate) fn subscribe_at_cut(&self, log: &AofLog) -> StreamSubscription<'_> {
+    /// The bytes that follow a snapshot which is cut now, at an offset above 0 unless `allows_zero`. All shards are held.
+    pub(crate) fn subscribe_at_cut(&self, log: &AofLog, allows_zero: bool) -> StreamSubscription<'_> {
         let mut state = self.state();
         if !state.subscribers.has_backlog() {
             // Changes may have gone uncounted under the old id, or a copy of the data folder may use it too.
             state.head.lineage = Lineage::new(fresh_id());
             self.start_backlog(&mut state);
         }
-        if state.head.offset == 0 && !state.is_relay && !ReplicationMistake::ZeroOffset.is_planted() {
-            // RedisShake never acknowledges offset 0, so it would not get the stream.
+        if state.head.offset == 0 && !allows_zero && !state.is_relay && !ReplicationMistake::ZeroOffset.is_planted() {
             state.push_command(&[b"PING"]);
         }
         state.must_select |= !ReplicationMistake::NoSelectAfterCut.is_planted();
@@ -349,6 +357,11 @@ impl ChangeStream {
     /// The offsets from which a replica can continue.
     pub(crate) fn backlog_offsets(&self) -> Option<std::ops::RangeInclusive<u64>> {
         self.state().subscribers.offsets()
+    }
+
+    /// The part of [`ChangeStream::memory`] that is kept only for slow replicas.
+    pub(crate) fn memory_for_replicas(&self) -> usize {
+        self.state().subscribers.excess_bytes() as usize
     }
 
     /// Bytes of memory in the backlog, and on their way to a mirror.

@@ -152,7 +152,7 @@ impl ReplicationPeers {
     pub fn holding(&self, offset: u64, on_disk: bool) -> i64 {
         let offset = if ReplicationMistake::WaitCountsLagging.is_planted() { 0 } else { offset };
         let reached = self.online().filter_map(|replica| if on_disk { replica.synced } else { Some(replica.applied) });
-        // No sync begins at offset 0, so a replica at 0 has acknowledged nothing.
+        // A replica at 0 may have acknowledged nothing. The GETACK of a wait takes it past 0.
         reached.filter(|&reached| reached >= offset.max(1)).count() as i64
     }
 
@@ -180,6 +180,12 @@ pub struct Replication {
     epoch: AtomicU64,
     /// A snapshot has replaced the data, and the append-only file does not hold it yet.
     pub(crate) awaits_base: AtomicBool,
+    /// `repl-diskless-load` has dropped the data for a snapshot that is not loaded yet. The files still have that data.
+    pub(crate) is_flushed: AtomicBool,
+    /// While a snapshot loads, clients get LOADING for commands that lack the flag `loading`.
+    pub(crate) hides_data: AtomicBool,
+    /// The same for commands that have the flag `no_async_loading`.
+    pub(crate) loads_async: AtomicBool,
     /// A stop waits for replicas. SHUTDOWN ABORT clears it.
     pub(crate) is_draining: AtomicBool,
     /// A GETACK follows every offset below this.
@@ -244,6 +250,7 @@ impl Replication {
     pub(crate) fn set_primary(&self, primary: Option<HostPort>) {
         let (mut peers, now_ns) = (self.peers(), time::monotonic_ns());
         self.is_replica.store(primary.is_some(), Ordering::Release);
+        self.is_flushed.fetch_and(primary.is_some(), Ordering::AcqRel);
         let was_up = peers.upstream.is_some() && !peers.is_link_down();
         let lost_ns = if was_up { Some(now_ns) } else { peers.upstream.as_ref().and_then(|old| old.lost_ns) };
         peers.upstream = primary.map(|address| Upstream {

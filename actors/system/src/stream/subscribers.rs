@@ -81,6 +81,12 @@ impl Subscribers {
         self.backlog.as_ref().map_or(0, Backlog::memory)
     }
 
+    /// Bytes beyond `repl-backlog-size` that the slowest reader lacks.
+    pub fn excess_bytes(&self) -> u64 {
+        let slowest = self.cursors.iter().filter_map(|cursor| cursor.offset.ok()).min();
+        self.offsets().zip(slowest).map_or(0, |(offsets, at)| (offsets.end() - at).saturating_sub(self.limits.kept))
+    }
+
     pub fn kept_bytes(&self) -> u64 {
         self.limits.kept
     }

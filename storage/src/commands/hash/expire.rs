@@ -1,7 +1,7 @@
 //! HEXPIRE, HPEXPIRE, HEXPIREAT, HPEXPIREAT and HPERSIST.
 //!
-//! The outcome is recorded: `HPEXPIREAT key ms FIELDS n field ...` with the fields whose expiry was set, or `HDEL` with
-//! those that are gone because the time has passed.
+//! The outcome is recorded: `HPEXPIREAT key ms [condition] FIELDS n field ...` with the fields whose expiry was set, or
+//! `HDEL` with those that are gone because the time has passed.
 
 use super::expired::forget_expired;
 use super::field_list::{FieldList, FieldTimeForm, record};
@@ -82,6 +82,7 @@ fn expire(
     let condition = FieldExpiryCondition::read(args, 3);
     let index = if condition.is_some() { 4 } else { 3 };
     let fields = FieldList::read(args, index, "ERR Parameter `numFields` should be greater than 0")?;
+    let condition_word = condition.map(|_| args.at(3));
     let condition = condition.unwrap_or(FieldExpiryCondition::Always);
     if !is_there {
         reply_each(cx, std::iter::repeat_n(NO_FIELD, fields.len()));
@@ -107,7 +108,7 @@ fn expire(
         answers.resize(fields.len(), NO_FIELD);
     }
     reply_each(cx, answers.into_iter());
-    change.tell(cx, &key, &touched);
+    change.tell_with(cx, &key, condition_word, &touched);
     Ok(())
 }
 
@@ -152,6 +153,11 @@ impl FieldExpiryChange {
 
     /// Records the change of `fields` and emits its event.
     pub fn tell(self, cx: &mut Context<'_>, key: &Key<'_>, fields: &[&[u8]]) {
+        self.tell_with(cx, key, None, fields);
+    }
+
+    /// The same for fields that have met `condition`.
+    fn tell_with(self, cx: &mut Context<'_>, key: &Key<'_>, condition: Option<&[u8]>, fields: &[&[u8]]) {
         if fields.is_empty() {
             return;
         }
@@ -165,7 +171,8 @@ impl FieldExpiryChange {
             }
             Self::Expire(at) => {
                 let at = at_text.format(at).as_bytes();
-                cx.log_instead(&record(&[b"HPEXPIREAT", key.bytes, at], count, fields));
+                let front = [b"HPEXPIREAT", key.bytes, at, condition.unwrap_or_default()];
+                cx.log_instead(&record(&front[..3 + usize::from(condition.is_some())], count, fields));
                 cx.notify(Class::HASH, "hexpire", key);
             }
             Self::Delete => {

@@ -31,7 +31,7 @@ pub(super) fn forget_before_set<'f>(
     let is_over = |hash: &Hash, field: &[u8]| hash.find(field).is_some_and(|row| !row.is_live(now_ms));
     let gone: Vec<&[u8]> = fields.filter(|field| is_over(&hash, field) && hash.remove(field)).collect();
     drop(hash);
-    report_expired_fields(cx, key, &gone);
+    report_expired_fields(cx, key, &gone, usize::MAX);
     !gone.is_empty()
 }
 
@@ -51,7 +51,8 @@ pub(super) fn forget_some_expired(cx: &mut Context<'_>, key: &Key<'_>) {
     let Some(mut hash) = with_due(cx, key) else { return };
     let gone: Vec<Vec<u8>> = std::iter::from_fn(|| hash.take_due(now_ms)).take(FORGOTTEN_MAX).collect();
     drop(hash);
-    report_expired_fields(cx, key, &gone.iter().map(Vec::as_slice).collect::<Vec<_>>());
+    // Redis records each field by itself. That repeats the key, so it is done only where the fields are few.
+    report_expired_fields(cx, key, &gone.iter().map(Vec::as_slice).collect::<Vec<_>>(), 1);
     if !gone.is_empty() {
         cx.notify_if_gone(key);
     }
@@ -67,13 +68,15 @@ fn with_due<'c>(cx: &'c mut Context<'_>, key: &Key<'_>) -> Option<Edit<'c, Hash>
     cx.database_of(key).occupied(key).and_then(Edit::new)
 }
 
-fn report_expired_fields(cx: &mut Context<'_>, key: &Key<'_>, gone: &[&[u8]]) {
+fn report_expired_fields(cx: &mut Context<'_>, key: &Key<'_>, gone: &[&[u8]], per_record: usize) {
     if gone.is_empty() {
         return;
     }
     let database = cx.database;
     cx.shard_of(key).stats.expired_fields += gone.len() as u64;
-    cx.effects.record(database, &[&[b"HDEL", key.bytes][..], gone].concat());
+    for fields in gone.chunks(per_record) {
+        cx.effects.record(database, &[&[b"HDEL", key.bytes][..], fields].concat());
+    }
     cx.invalidate_watches(key);
     cx.notify(Class::HASH, "hexpired", key);
 }

@@ -39,7 +39,7 @@ pub fn hincrbyfloat(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Command
     forget_expired(cx, &key, std::iter::once(field));
     let mut hash = cx.edit_or_create::<Hash>(&key)?;
     let row = hash.find(field);
-    let expires = row.as_ref().is_some_and(|row| row.expires_at.is_some());
+    let has_expiring_fields = hash.next_field_expiry().is_some();
     let before = match row {
         Some(row) => {
             row.value.with_text(LongDouble::parse).ok_or(CommandError::Text("ERR hash value is not a float"))?
@@ -52,7 +52,7 @@ pub fn hincrbyfloat(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Command
     drop(hash);
     cx.changed(&key);
     cx.notify(Class::HASH, "hincrbyfloat", &key);
-    if expires {
+    if has_expiring_fields {
         cx.log_instead(&[b"HSETEX", key.bytes, b"KEEPTTL", b"FIELDS", b"1", field, text.as_bytes()]);
     } else {
         // Redis 7 has no HSETEX.

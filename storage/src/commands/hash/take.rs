@@ -15,7 +15,12 @@ pub fn hgetdel(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     let key = cx.first_key(args);
     cx.edit::<Hash>(&key)?;
     let fields = FieldList::at(args, 2)?;
-    answer_and_change(cx, &key, &fields, Some(FieldExpiryChange::Delete))
+    forget_expired(cx, &key, fields.iter());
+    if !answer_and_change(cx, &key, &fields, FieldExpiryChange::Delete).is_empty() {
+        // Redis records every named field.
+        FieldExpiryChange::Delete.tell(cx, &key, &fields.iter().collect::<Vec<_>>());
+    }
+    Ok(())
 }
 
 /// `HGETEX key [EX seconds | PX milliseconds | EXAT seconds | PXAT milliseconds | PERSIST] FIELDS numfields field ...`: the values, null
@@ -38,18 +43,21 @@ pub fn hgetex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     if let (Some(_), Some(mut hash)) = (change, cx.edit::<Hash>(&key)?) {
         hash.make_expiring();
     }
-    answer_and_change(cx, &key, &fields, change)
+    forget_expired(cx, &key, fields.iter());
+    let Some(change) = change else { return answer(cx, &key, &fields) };
+    let touched = answer_and_change(cx, &key, &fields, change);
+    change.tell(cx, &key, &touched);
+    Ok(())
 }
 
 /// Answers the value of each field, and makes the change to each in turn (so that a field named twice may be gone the second time).
-fn answer_and_change(
+/// Returns the changed fields.
+fn answer_and_change<'f>(
     cx: &mut Context<'_>,
     key: &Key<'_>,
-    fields: &FieldList<'_>,
-    change: Option<FieldExpiryChange>,
-) -> Result<(), CommandError> {
-    forget_expired(cx, key, fields.iter());
-    let Some(mut change) = change else { return answer(cx, key, fields) };
+    fields: &FieldList<'f>,
+    mut change: FieldExpiryChange,
+) -> Vec<&'f [u8]> {
     let mut reply = std::mem::take(cx.reply);
     let mut touched = Vec::new();
     reply.array(fields.len());
@@ -66,8 +74,7 @@ fn answer_and_change(
     }
     drop(hash);
     *cx.reply = reply;
-    change.tell(cx, key, &touched);
-    Ok(())
+    touched
 }
 
 fn answer(cx: &mut Context<'_>, key: &Key<'_>, fields: &FieldList<'_>) -> Result<(), CommandError> {

@@ -47,7 +47,7 @@ fn relative_and_conditional_expiries_are_recorded_by_outcome() {
             (hsetex, "HSETEX h FXX EX 1 FIELDS 1 f2 x", ":1", &["HSETEX h PXAT 1001000 FIELDS 1 f2 x"]),
             (hsetex, "HSETEX h FXX EX 1 FIELDS 2 f2 x zz y", ":0", &[]),
             (hsetex, "HSETEX h PXAT 1 FIELDS 2 f2 x zz y", ":1", &["HDEL h f2 zz"]),
-            (hgetdel, "HGETDEL h FIELDS 3 f3 f3 zz", "*3 $1 c $-1 $-1", &["HDEL h f3"]),
+            (hgetdel, "HGETDEL h FIELDS 3 f3 f3 zz", "*3 $1 c $-1 $-1", &["HDEL h f3 f3 zz"]),
             (hsetnx, "HSETNX h f4 x", ":0", &[]),
             (hgetdel, "HGETDEL h FIELDS 2 f4 m", "*2 $1 d $1 2", &["HDEL h f4 m"]),
             (generic::exists, "EXISTS h", ":0", &[]),

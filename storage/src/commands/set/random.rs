@@ -138,7 +138,7 @@ fn pop_several(cx: &mut Context<'_>, args: &Args<'_>, count: usize) -> Result<()
         return Ok(());
     }
     if cx.peek(&key).is_none() {
-        cx.log_instead(&[b"DEL", key.bytes]);
+        cx.log_deletion(&key, cx.effects.lazy_free.by_command);
     } else if cx.effects.recording {
         log_removed(cx, &key, &taken);
     }

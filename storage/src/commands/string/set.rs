@@ -88,7 +88,8 @@ fn set_with_options(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Command
     let value = args.at(2);
     cx.store(&key, StringValue::from_bytes(value), expiry);
     notify_set(cx, &key, expiry);
-    if !options.is_plain(expiry) {
+    let has_only_pxat = args.len() == 5 && args.is(3, "PXAT");
+    if !options.is_plain(expiry) && !has_only_pxat {
         log_set(cx, key.bytes, value, expiry);
     }
     Ok(())

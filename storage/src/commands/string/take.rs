@@ -104,7 +104,7 @@ pub fn getex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
 fn expire_at(cx: &mut Context<'_>, key: &Key<'_>, at: i64) {
     if at <= cx.past() {
         cx.remove(key);
-        cx.log_instead(&[b"DEL", key.bytes]);
+        cx.log_deletion(key, cx.effects.lazy_free.expiry);
         cx.notify(Class::GENERIC, "del", key);
     } else {
         cx.set_expiry(key, Some(at));

@@ -21,7 +21,10 @@ pub(super) fn stats(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("sync_full", stats.sync_full.get());
     lines.field("sync_partial_ok", stats.sync_partial_ok.get());
     lines.field("sync_partial_err", stats.sync_partial_err.get());
-    lines.field("expired_subkeys", source.sum(|shard| shard.stats.expired_fields));
+    // Redis's name, and Valkey's.
+    for name in ["expired_subkeys", "expired_fields"] {
+        lines.field(name, source.sum(|shard| shard.stats.expired_fields));
+    }
     lines.field("expired_keys", source.sum(|shard| shard.stats.expired));
     lines.field("expired_stale_perc", "0.00");
     lines.zeros(&["expired_time_cap_reached_count", "expire_cycle_cpu_milliseconds"]);

@@ -18,9 +18,9 @@ fn eta_seconds(elapsed_s: u64, read: u64, total: u64) -> u64 {
 
 pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
-    let is_loading = node.store.loading.is_loading.load(Acquire);
+    let is_loading = node.store.loading.is_loading.load(Acquire) || node.store.replication.hides_data.load(Acquire);
     lines.field("loading", u8::from(is_loading));
-    lines.field("async_loading", u8::from(node.store.replication.peers().is_receiving_snapshot()));
+    lines.field("async_loading", u8::from(!is_loading && node.store.replication.peers().is_receiving_snapshot()));
     let state = node.store.persistence.state();
     let active = state.active.clone();
     let (held, peak) = active.as_ref().map_or((0, 0), |active| (active.plan.held_bytes(), active.plan.peak_bytes()));
@@ -52,7 +52,8 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
         "aof_rewrite_in_progress",
         u8::from(state.is_active(SnapshotJob::Rewrite) || node.store.log.stage().lacks_base()),
     );
-    lines.field("aof_rewrite_scheduled", u8::from(state.rewrite_scheduled));
+    let is_base_postponed = state.is_saving() && node.store.log.stage().lacks_base();
+    lines.field("aof_rewrite_scheduled", u8::from(state.rewrite_scheduled || is_base_postponed));
     lines.field("aof_last_rewrite_time_sec", state.rewrites.seconds);
     lines.field("aof_current_rewrite_time_sec", seconds_of(SnapshotJob::Rewrite));
     lines.field("aof_last_bgrewrite_status", status(state.rewrites.is_ok));

@@ -36,10 +36,12 @@ pub(super) fn memory(source: &mut InfoSource<'_>, lines: &mut Lines) {
     excess(lines, ["allocator_rss_ratio", "allocator_rss_bytes"], mapped, active);
     excess(lines, ["rss_overhead_ratio", "rss_overhead_bytes"], resident, mapped);
     excess(lines, ["mem_fragmentation_ratio", "mem_fragmentation_bytes"], resident, used);
-    for name in ["mem_not_counted_for_evict", "mem_replication_backlog", "mem_total_replication_buffers"] {
-        lines.field(name, node.store.stream.memory());
-    }
-    lines.zeros(&["mem_replica_full_sync_buffer", "mem_clients_slaves"]);
+    let (stream, for_replicas) = (node.store.stream.memory(), node.store.stream.memory_for_replicas());
+    lines.field("mem_not_counted_for_evict", stream);
+    lines.field("mem_replication_backlog", stream.saturating_sub(for_replicas));
+    lines.field("mem_total_replication_buffers", stream);
+    lines.field("mem_replica_full_sync_buffer", 0);
+    lines.field("mem_clients_slaves", for_replicas);
     lines.field("mem_clients_normal", node.clients.counts.buffer_bytes.load(Relaxed));
     lines.field("mem_cluster_links", 0);
     lines.field("mem_aof_buffer", node.store.log.queued_bytes());

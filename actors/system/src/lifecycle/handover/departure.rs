@@ -107,7 +107,7 @@ impl Running {
         let (store, changes) = (self.node.store.clone(), Arc::new(RecordQueue::default()));
         let (sender, pieces) = mpsc::channel(QUEUED_PIECES);
         let transfer = SyncTransfer {
-            target: SnapshotTarget::Link(sender),
+            target: SnapshotTarget::Links(vec![sender]),
             head: store.stream.head(),
             dialect: RdbDialect::Default,
         };

@@ -108,6 +108,7 @@ impl PlacementFixture {
         let settings = HandlerSettings {
             access: AccessPolicy::Lru,
             bulk_max: BULK_MAX,
+            expires_nested: true,
             lazy_flush: false,
             packing: simurgh_protocol::config::ConfigValues::default().config().packing,
             events: Class::NONE,

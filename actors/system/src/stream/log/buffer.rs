@@ -81,16 +81,19 @@ impl AofBuffer {
         // Replay checks the same from the other side: it refuses a seal inside a record or a transaction.
         assert!(!effects.is_halfway(), "only whole transactions are appended");
         let before = self.bytes.len();
-        for (database, records) in effects.runs() {
+        for (database, mut records) in effects.runs() {
             assert!(records.starts_with(b"*") && records.ends_with(b"\r\n"), "only whole records are appended");
             if self.database.replace(database) != Some(database) {
+                let (multi, rest) = Effects::split_for_select(records);
+                self.bytes.extend_from_slice(multi);
+                records = rest;
                 encode_command(&mut self.bytes, [b"SELECT", database.to_string().as_bytes()].into_iter());
             }
             add_records(&mut self.bytes, records);
         }
         let added = (self.bytes.len() - before) as u64;
         self.end += added;
-        // File and stream can differ only by a leading SELECT, so equal lengths mean equal bytes.
+        // File and stream can differ only by the first SELECT, so equal lengths mean equal bytes.
         self.set_mark(mark, is_own && self.mark.offset + added == mark.offset);
     }
 
