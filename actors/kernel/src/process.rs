@@ -84,15 +84,21 @@ mod source {
 
     use super::{About, CpuTimes, parse_kilobytes};
     use std::fs::{self, File};
-    use std::io::{self, Write};
+    use std::io::{self, Read, Write};
     use std::path::Path;
 
     fn text(path: &str) -> String {
         fs::read_to_string(path).unwrap_or_default()
     }
 
+    #[allow(unsafe_code)]
     pub fn resident_bytes() -> u64 {
-        parse_kilobytes(&text("/proc/self/status"), "VmRSS").unwrap_or(0)
+        let mut line = [0; 128];
+        let length = File::open("/proc/self/statm").and_then(|mut file| file.read(&mut line)).unwrap_or(0);
+        let pages = str::from_utf8(&line[..length]).ok().and_then(|line| line.split(' ').nth(1)?.parse::<u64>().ok());
+        // SAFETY: the call takes no pointer and changes nothing.
+        let page_bytes = unsafe { libc::sysconf(libc::_SC_PAGESIZE) };
+        pages.unwrap_or(0) * u64::try_from(page_bytes).unwrap_or(0)
     }
 
     /// User and system seconds of this process or of its children.

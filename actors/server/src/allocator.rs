@@ -42,7 +42,12 @@ fn allocated() -> usize {
 }
 
 /// The allocator as the node uses it.
-pub const HOOKS: Allocator = Allocator { allocated, figures, report, purge };
+pub const HOOKS: Allocator = Allocator { allocated, page_bytes, figures, report, purge };
+
+fn page_bytes() -> usize {
+    // SAFETY: this control has the type `size_t`.
+    unsafe { tikv_jemalloc_ctl::raw::read(b"approximate_stats.active\0") }.unwrap_or(0)
+}
 
 fn figures() -> AllocatorFigures {
     let _ = epoch::advance();

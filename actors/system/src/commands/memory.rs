@@ -2,7 +2,7 @@
 
 use crate::client::Client;
 use crate::node::Node;
-use crate::shards::reading::MemoryReading;
+use crate::shards::reading::{MemoryCounters, MemoryReading};
 use crate::stats::allocator::AllocatorFigures;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -82,14 +82,15 @@ pub fn purge(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) ->
 /// The memory of the process, whose keys and values take `dataset` bytes.
 pub(super) fn process_memory(node: &Node, dataset: u64) -> MemoryReading {
     let scripts = node.scripting.figures();
-    node.store.memory.reading([
-        dataset,
-        node.clients.memory.load(Relaxed).cast_unsigned(),
-        (node.store.stream.memory() + node.store.log.memory()) as u64,
-        scripts.script_engine + scripts.function_engine + scripts.scripts + scripts.libraries,
-        node.stats.lazyfree_pending.load(Relaxed),
-        node.stats.lazyfreed_objects.get(),
-    ])
+    node.store.memory.reading(MemoryCounters {
+        bytes: [
+            dataset,
+            node.clients.memory.load(Relaxed).cast_unsigned(),
+            (node.store.stream.memory() + node.store.log.memory()) as u64,
+            scripts.script_engine + scripts.function_engine + scripts.scripts + scripts.libraries,
+        ],
+        lazy_frees: [node.stats.lazyfree_pending.load(Relaxed), node.stats.lazyfreed_objects.get()],
+    })
 }
 
 /// The figures behind MEMORY STATS and MEMORY DOCTOR.

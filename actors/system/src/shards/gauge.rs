@@ -19,7 +19,7 @@ use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 
 /// For how long a reading of the allocator serves.
-pub(super) const READING_KEPT_NS: u64 = 2_000_000;
+const READING_KEPT_NS: u64 = 2_000_000;
 
 /// The estimate of the memory in use, and the state of eviction.
 #[derive(Debug)]
@@ -96,12 +96,6 @@ impl Gauge {
     /// Stops the publishing of sizes, because the limit was removed.
     pub(crate) fn rest(&self) {
         self.is_primed.store(false, Ordering::Relaxed);
-    }
-
-    /// Bytes in use by the allocator's count, where there is one.
-    #[must_use]
-    pub fn allocated_bytes(&self) -> Option<usize> {
-        self.allocator.map(|allocator| (allocator.allocated)())
     }
 
     /// The allocator's name, for INFO.

@@ -15,6 +15,8 @@ pub struct AllocatorFigures {
 pub struct Allocator {
     /// Bytes that the process has allocated and not freed.
     pub allocated: fn() -> usize,
+    /// Bytes of the pages in use. This is cheap, but only its changes have a meaning.
+    pub page_bytes: fn() -> usize,
     /// Reads the statistics.
     pub figures: fn() -> AllocatorFigures,
     /// The allocator's full report, as text.
