@@ -23,7 +23,7 @@ use simurgh_protocol::config::Config;
 use simurgh_protocol::glob::Glob;
 use simurgh_protocol::resp::Protocol;
 use simurgh_storage::KeyHasher;
-use std::collections::BTreeMap;
+use std::collections::btree_map::{BTreeMap, Entry};
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -33,6 +33,21 @@ const PARTS: usize = 64;
 
 /// Subscribers by client id, which is the order of delivery.
 type ChannelSubscribers = BTreeMap<u64, Arc<ClientShared>>;
+
+/// A name that sorts as its bytes do. Most comparisons end at `head`, without following the pointer.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct SortedName {
+    /// The first eight bytes, padded with zeros.
+    head: u64,
+    name: ChannelName,
+}
+
+impl SortedName {
+    fn new(name: ChannelName) -> Self {
+        let head = (0..8).fold(0, |head, index| head << 8 | u64::from(name.get(index).copied().unwrap_or(0)));
+        Self { head, name }
+    }
+}
 
 /// Channels and their subscribers.
 #[derive(Debug)]
@@ -83,10 +98,10 @@ impl Channels {
         for part in &self.parts {
             let part = part.lock().unwrap_or_else(PoisonError::into_inner);
             let is_wanted = |name: &&ChannelName| pattern.is_none_or(|pattern| pattern.matches(name));
-            names.extend(part.keys().filter(is_wanted).cloned());
+            names.extend(part.keys().filter(is_wanted).cloned().map(SortedName::new));
         }
         names.sort_unstable();
-        names
+        names.into_iter().map(|sorted| sorted.name).collect()
     }
 }
 
@@ -101,12 +116,12 @@ struct Pattern {
 pub struct PubSub {
     channels: Channels,
     shard_channels: Channels,
-    patterns: Mutex<BTreeMap<ChannelName, Pattern>>,
+    patterns: Mutex<BTreeMap<SortedName, Pattern>>,
     pattern_count: AtomicUsize,
 }
 
 impl PubSub {
-    fn patterns(&self) -> MutexGuard<'_, BTreeMap<ChannelName, Pattern>> {
+    fn patterns(&self) -> MutexGuard<'_, BTreeMap<SortedName, Pattern>> {
         self.patterns.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -133,7 +148,7 @@ impl PubSub {
     pub fn names(&self, kind: SubscriptionKind, pattern: Option<&Glob>) -> Vec<ChannelName> {
         match self.of(kind) {
             Some(channels) => channels.names(pattern),
-            None => self.patterns().keys().cloned().collect(),
+            None => self.patterns().keys().map(|sorted| sorted.name.clone()).collect(),
         }
     }
 
@@ -141,7 +156,7 @@ impl PubSub {
     pub fn subscribers(&self, hasher: &KeyHasher, kind: SubscriptionKind, name: &[u8]) -> usize {
         match self.of(kind) {
             Some(channels) => channels.part(hasher, name).get(name).map_or(0, BTreeMap::len),
-            None => self.patterns().get(name).map_or(0, |pattern| pattern.subscribers.len()),
+            None => self.patterns().get(&SortedName::new(name.into())).map_or(0, |pattern| pattern.subscribers.len()),
         }
     }
 
@@ -167,9 +182,10 @@ impl PubSub {
 
     fn add_pattern(&self, name: &[u8], client: &Arc<ClientShared>) -> ChannelName {
         let mut patterns = self.patterns();
-        let name = patterns.get_key_value(name).map_or_else(|| name.into(), |(name, _)| name.clone());
+        let entry = patterns.entry(SortedName::new(name.into()));
+        let name = entry.key().name.clone();
         let new = || Pattern { glob: Glob::new(&name), subscribers: ChannelSubscribers::new() };
-        patterns.entry(name.clone()).or_insert_with(new).subscribers.insert(client.id, client.clone());
+        entry.or_insert_with(new).subscribers.insert(client.id, client.clone());
         self.pattern_count.store(patterns.len(), Relaxed);
         name
     }
@@ -195,10 +211,10 @@ impl PubSub {
             return channels.remove(hasher, name, id);
         }
         let mut patterns = self.patterns();
-        if let Some(pattern) = patterns.get_mut(name) {
-            pattern.subscribers.remove(&id);
-            if pattern.subscribers.is_empty() {
-                patterns.remove(name);
+        if let Entry::Occupied(mut pattern) = patterns.entry(SortedName::new(name.into())) {
+            pattern.get_mut().subscribers.remove(&id);
+            if pattern.get().subscribers.is_empty() {
+                pattern.remove();
             }
         }
         self.pattern_count.store(patterns.len(), Relaxed);
@@ -254,8 +270,8 @@ impl Observers {
             self.tell(config, subscribers, &push, sender, &mut published);
         }
         if pubsub.pattern_count.load(Relaxed) > 0 {
-            for (name, pattern) in pubsub.patterns().iter().filter(|(_, pattern)| pattern.glob.matches(channel)) {
-                let push = encode(&[b"pmessage", name, channel, message], sender);
+            for (sorted, pattern) in pubsub.patterns().iter().filter(|(_, pattern)| pattern.glob.matches(channel)) {
+                let push = encode(&[b"pmessage", &sorted.name, channel, message], sender);
                 self.tell(config, &pattern.subscribers, &push, sender, &mut published);
             }
         }
