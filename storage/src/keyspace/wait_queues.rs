@@ -108,9 +108,11 @@ impl Shard {
         let is_ready = move |(bytes, queue): &(&[u8], &WaitQueue)| {
             (has_group_readers && queue.has_group_reader()) || content.get(&Key { bytes, hash: queue.hash }).is_some()
         };
-        self.waiting
-            .queues
-            .in_database(database)
+        let may_be_ready = has_group_readers || !content.is_empty();
+        may_be_ready
+            .then(|| self.waiting.queues.in_database(database))
+            .into_iter()
+            .flatten()
             .filter(is_ready)
             .map(move |(key, _)| ReadyKey { database, key: key.into() })
     }

@@ -20,6 +20,8 @@ use std::collections::BTreeSet;
 const DRAWN_SHARE: usize = 3;
 /// An SPOP that leaves at most one member for this many popped extracts the remaining ones instead.
 const LEFT_SHARE: usize = 5;
+/// From 1/POPPED_SHARE of the members on, SPOP picks in one pass, which misses the cache less than repeated draws.
+const POPPED_SHARE: usize = 16;
 /// Members that one logged SREM names at most.
 const LOGGED_AT_ONCE: usize = 1024;
 
@@ -78,12 +80,13 @@ fn pick(set: &Set, count: usize, random: &mut Random, reply: &mut Reply) {
         && count < length / DRAWN_SHARE
     {
         let mut drawn = BTreeSet::new();
-        while drawn.len() < count {
-            let member = table.random(random).expect("a set under a key has members");
-            if drawn.insert(member) {
+        table.draw(count, random, |member| {
+            let is_new = drawn.insert(member.as_ptr());
+            if is_new {
                 reply.bulk(member);
             }
-        }
+            is_new
+        });
         return;
     }
     let mut chosen = Choice { left: length, wanted: count };
@@ -173,6 +176,16 @@ impl Set {
             return Self::of_listpack(take_of_list(list, count, random));
         }
         let few_stay = left.saturating_mul(LEFT_SHARE) <= count;
+        if let SetShapeMut::Table(table) = self.shape_mut()
+            && !few_stay
+            && count > table.len() / POPPED_SHARE
+            && limits.force_table(count)
+        {
+            let mut chosen = Choice { left: table.len(), wanted: count };
+            let taken = table.copy_where(|_| chosen.takes(random));
+            taken.iter().for_each(|member| drop(table.remove(member)));
+            return Self::of_table(taken);
+        }
         let mut out = match self.shape() {
             SetShape::Ints(_) => Self::default(),
             SetShape::Packed(_) | SetShape::Table(_) => Self::of_listpack(Listpack::new()),

@@ -291,3 +291,17 @@ fn results_of_large_sets_have_the_right_members_and_the_encoding_of_their_size()
         }
     }
 }
+
+#[test]
+fn picks_and_pops_from_a_large_set_name_each_member_once() {
+    let all = numbered("m", 4000);
+    for count in [10, 600, 2000, 3900] {
+        let (mut fixture, text) = (Fixture::with_shards(1), count.to_string());
+        fixture.reply(sadd, &words("SADD", "k", &all));
+        let picked = listed(&mut fixture, srandmember, &["SRANDMEMBER", "k", &text]);
+        let popped = listed(&mut fixture, spop, &["SPOP", "k", &text]);
+        let left = listed(&mut fixture, smembers, &["SMEMBERS", "k"]);
+        assert_eq!((BTreeSet::from_iter(picked).len(), popped.len(), left.len()), (count, count, all.len() - count));
+        assert!(BTreeSet::from_iter(popped.iter().chain(&left)) == BTreeSet::from_iter(&all));
+    }
+}

@@ -185,7 +185,11 @@ impl SortedSet {
     }
 
     fn ranks_in_tree(&self, low: MemberBound<'_>, high: MemberBound<'_>) -> Range<usize> {
-        let start = self.partition_point(|member| !low.admits_from(member));
-        start..self.partition_point(|member| high.admits_to(member))
+        let start = if low == MemberBound::First { 0 } else { self.partition_point(|member| !low.admits_from(member)) };
+        start..if high == MemberBound::Last {
+            self.len()
+        } else {
+            self.partition_point(|member| high.admits_to(member))
+        }
     }
 }

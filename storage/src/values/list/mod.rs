@@ -115,8 +115,8 @@ impl List {
     pub fn free_effort(&self) -> usize {
         match self.0.get() {
             PackedForm::Packed(_) => 1,
-            // Freeing 256 nodes takes about as long as waking another thread.
-            PackedForm::Large(list) => list.node_count() / 4 + 2,
+            // 2,000 nodes are freed in a quarter of a millisecond. On another thread, their memory would leave this core's cache.
+            PackedForm::Large(list) => list.node_count() / 32 + 2,
         }
     }
 

@@ -17,9 +17,9 @@
 //! whole collection is empty, so a scan misses nothing.
 
 pub(super) mod handover;
+mod random;
 
 use crate::primitives::key_hash::KeyHasher;
-use crate::primitives::random::Random;
 use crate::values::handover::{HandoverSlot, SnapshotElement};
 use crate::values::tables::dict::handover::DictHandover;
 use crate::values::tables::slot_table::{Elements, SlotTable};
@@ -36,10 +36,6 @@ const PLACES_PER_TABLE: usize = 32;
 const POSITION_BITS: u32 = 16;
 /// How many empty tables one step of a scan passes over at most.
 const EMPTY_MAX: usize = 1024;
-/// A random pick among at most this many elements counts them.
-const COUNTED_MAX: usize = 128;
-/// How often a pick among more tries a bucket before it counts too.
-const TRIES: usize = 64;
 
 pub(crate) struct DictPart<E: SnapshotElement> {
     pub table: SlotTable<E>,
@@ -332,26 +328,6 @@ impl<E: SnapshotElement> Dict<E> {
         u64::from(prefix) << POSITION_BITS
     }
 
-    /// An element picked at random, each as likely as any other.
-    ///
-    /// A random hash leads to a bucket, and the more elements are there the more often one of them is taken, up to a bucket of
-    /// four times the average; a table that is mostly empty is counted through instead.
-    #[must_use]
-    pub fn random(&self, random: &mut Random) -> Option<E::View<'_>> {
-        for _ in 0..if self.len > COUNTED_MAX { TRIES } else { 0 } {
-            let hash = random.next_u64();
-            let part = &self.parts[self.index(hash)];
-            let count = part.table.count_at(hash as usize);
-            // How many such buckets would make up the whole space of hashes.
-            let buckets = part.table.bucket_count() << part.depth;
-            let drawn = random.below(4 * self.len.max(1)) / buckets.max(1);
-            if drawn < count {
-                return part.table.nth_at(hash as usize, random.below(count));
-            }
-        }
-        (self.len > 0).then(|| random.below(self.len)).and_then(|rank| self.nth(rank))
-    }
-
     /// The element that has `rank` others before it in the order of [`Dict::iter`].
     #[must_use]
     pub fn nth(&self, mut rank: usize) -> Option<E::View<'_>> {
@@ -416,6 +392,7 @@ impl<'a, E: SnapshotElement> Iterator for DictIter<'a, E> {
                 return Some(element);
             }
             self.elements = Some(self.parts.next()?.table.iter());
+            self.parts.as_slice().first().inspect(|next| next.table.prefetch_first_buckets());
         }
     }
 

@@ -13,6 +13,7 @@
 //! memory) only where scores are equal, and in the last leaf. A full leaf first gives to a neighbour that has room; only then is
 //! it split, at its end when that is where the item goes, so that rising and falling scores leave full leaves behind.
 
+use crate::primitives::prefetch::prefetch;
 use std::ops::Range;
 
 /// Items of a leaf: 512 bytes of pointers.
@@ -21,6 +22,8 @@ const LEAF: usize = 64;
 const FAN: usize = 32;
 /// A neighbour takes over items when it has room for this many; less would be asked for again at once.
 const ROOM_MIN: usize = LEAF / 8;
+/// How many ranks are looked up together.
+const PATHS: usize = 16;
 
 /// An item of the tree.
 pub trait Ranking: Copy {
@@ -147,9 +150,30 @@ impl<T: Ranking> Ranked<T> {
         })
     }
 
-    /// The items of these ranks, each below the length. All are located before any is read, so that cache misses overlap.
+    /// The items of these ranks, each below the length. All descend one level at a time, so that cache misses overlap.
     pub fn at_ranks(&self, ranks: &[usize]) -> impl Iterator<Item = T> + use<'_, T> {
-        let places: Vec<&T> = ranks.iter().map(|rank| self.leaf(*rank)).map(|(leaf, at)| &leaf[at]).collect();
+        let (mut places, mut paths) = (Vec::with_capacity(ranks.len()), Vec::with_capacity(PATHS));
+        for ranks in ranks.chunks(PATHS) {
+            paths.extend(ranks.iter().map(|rank| (&self.root, *rank)));
+            while !paths.is_empty() {
+                paths.retain_mut(|(inner, rank)| {
+                    let (at, below) = inner.holding(*rank);
+                    let branch = &inner.0[at];
+                    *rank -= below;
+                    match &branch.node {
+                        TreeNode::Leaf(items) => {
+                            prefetch(std::ptr::from_ref(&items[*rank]).cast());
+                            places.push(&items[*rank]);
+                        }
+                        TreeNode::Inner(next) => {
+                            next.0.iter().for_each(|branch| prefetch((&raw const branch.count).cast()));
+                            *inner = next;
+                        }
+                    }
+                    !branch.is_leaf()
+                });
+            }
+        }
         places.into_iter().copied()
     }
 

@@ -32,7 +32,7 @@ use std::ptr::NonNull;
 
 mod compare;
 mod walk;
-pub(crate) use walk::Elements;
+pub(crate) use walk::{Elements, UnreadElement};
 
 const WAYS: usize = 7;
 const CHAINED: u8 = 1 << 7;

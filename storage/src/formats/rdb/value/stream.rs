@@ -17,6 +17,7 @@ use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
 use crate::formats::rdb::skip::skip_producers;
+use crate::primitives::prefetch::prefetch;
 use crate::values::stream::encode::{
     UNKNOWN, consumers_have_active, write_consumer_head, write_counters, write_group_head, write_id, write_node,
     write_pending,
@@ -64,12 +65,26 @@ fn write_group(out: &mut Sink<'_>, name: &[u8], group: &ConsumerGroup, has_activ
 }
 
 fn write_group_body(out: &mut Sink<'_>, group: &ConsumerGroup, has_active: bool) {
-    group.pending().iter().for_each(|(id, pending)| write_pending(out, *id, pending));
+    for (id, pending) in group.pending() {
+        prefetch_later_nodes(id);
+        prefetch_later_nodes(pending);
+        write_pending(out, *id, pending);
+    }
     write_length(out, group.consumers().len() as u64);
     for consumer in group.consumers() {
         write_consumer_head(out, consumer, has_active);
-        consumer.pending().iter().for_each(|id| out.extend_from_slice(&id.to_bytes()));
+        for id in consumer.pending() {
+            prefetch_later_nodes(id);
+            out.extend_from_slice(&id.to_bytes());
+        }
     }
+}
+
+/// Entries become pending in the order of their ids, so the next nodes of a B-tree mostly follow this one in memory.
+#[inline]
+fn prefetch_later_nodes<T>(item: &T) {
+    const BYTES_AHEAD: usize = 3584;
+    prefetch(std::ptr::from_ref(item).cast::<u8>().wrapping_add(BYTES_AHEAD));
 }
 
 fn read_id(cursor: &mut Cursor<'_>) -> Result<StreamId, RdbFault> {

@@ -1,6 +1,7 @@
 //! Tests of the directory of tables against a plain map, and of a scan while tables are split, shrink and empty.
 
 use super::*;
+use crate::primitives::random::Random;
 use crate::values::tables::member::{Field, Member};
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};
@@ -202,8 +203,15 @@ fn random_picks_are_uniform() {
         let mut set = set_of(count);
         (0..count).filter(|number| number % keep != 0).for_each(|number| drop(set.remove(&name(number))));
         let (mut random, mut seen, left) = (Random::new(3), [0usize; 100], count / keep);
-        for _ in 0..20_000 {
-            let member = set.random(&mut random).expect("not empty");
+        let mut members: Vec<_> = (0..10_000).filter_map(|_| set.random(&mut random)).collect();
+        for _ in 0..500 {
+            set.draw(20, &mut random, |member| {
+                members.push(member);
+                true
+            });
+        }
+        assert_eq!(members.len(), 20_000);
+        for member in members {
             let number: usize = std::str::from_utf8(member).expect("digits").parse().expect("digits");
             seen[number / keep * 100 / left] += 1;
         }

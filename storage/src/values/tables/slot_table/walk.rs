@@ -6,9 +6,14 @@ use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
 
 /// How many buckets ahead of a walk the elements are prefetched. They are scattered, so each would be a cache miss.
-const BUCKETS_AHEAD: usize = 2;
+const BUCKETS_AHEAD: usize = 6;
 
 impl Bucket {
+    #[inline]
+    fn prefetch(&self) {
+        prefetch(self.head.as_ptr());
+    }
+
     /// Prefetches the elements and the chained bucket.
     #[inline]
     fn prefetch_words(&self) {
@@ -92,6 +97,19 @@ impl<'a, E: Element> Iterator for Elements<'a, E> {
     }
 }
 
+/// An element of a table whose memory has not been read yet.
+pub(crate) struct UnreadElement<'a, E: Element> {
+    word: u64,
+    table: PhantomData<&'a E>,
+}
+
+impl<'a, E: Element> UnreadElement<'a, E> {
+    pub fn view(self) -> E::View<'a> {
+        // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
+        unsafe { E::view(element_of(self.word)) }
+    }
+}
+
 impl<E: Element> SlotTable<E> {
     fn buckets(&self) -> Buckets<'_, E> {
         Buckets { table: self, index: 0, chain: std::ptr::null() }
@@ -120,11 +138,31 @@ impl<E: Element> SlotTable<E> {
         (index < self.bucket_count()).then(|| unsafe { &*self.buckets.add(index) })
     }
 
+    /// Prefetches in three stages, each reading what the one before has loaded: a bucket, its elements, and those of its chain.
     fn prefetch_ahead_of(&self, index: usize) {
+        if index == 0 {
+            (0..2 * BUCKETS_AHEAD).filter_map(|index| self.bucket(index)).for_each(Bucket::prefetch);
+            (0..BUCKETS_AHEAD).filter_map(|index| self.bucket(index)).for_each(Bucket::prefetch_words);
+        }
+        self.bucket(index + 2 * BUCKETS_AHEAD).inspect(|bucket| bucket.prefetch());
         self.bucket(index + BUCKETS_AHEAD).inspect(|bucket| bucket.prefetch_words());
         // SAFETY: by the bucket rule a link is null or leads to a bucket that the table owns.
-        let chained = self.bucket(index + 1).and_then(|bucket| unsafe { bucket.next().as_ref() });
+        let chained = self.bucket(index + BUCKETS_AHEAD / 2).and_then(|bucket| unsafe { bucket.next().as_ref() });
         chained.inspect(|bucket| bucket.prefetch_words());
+    }
+
+    /// Prefetches the bucket at `index`, wrapped into the array.
+    #[inline]
+    pub fn prefetch_bucket_at(&self, index: usize) {
+        self.bucket(index & usize::from(self.mask)).inspect(|bucket| bucket.prefetch());
+    }
+
+    /// Reads that bucket, and prefetches the one that is chained to it.
+    #[inline]
+    pub fn prefetch_chained_at(&self, index: usize) {
+        if let Some(bucket) = self.bucket(index & usize::from(self.mask)).filter(|bucket| bucket.is_chained()) {
+            prefetch(bucket.next().cast_const().cast());
+        }
     }
 
     /// Prefetches the first two buckets. Neighbouring tables differ in size at random, so this avoids branches.
@@ -230,11 +268,11 @@ impl<E: Element> SlotTable<E> {
         self.chain(index).map(|bucket| bucket.used().count_ones() as usize).sum()
     }
 
-    /// The element that has `rank` others before it in the bucket at `index` and its chain.
-    pub fn nth_at(&self, index: usize, rank: usize) -> Option<E::View<'_>> {
-        nth_of(self.chain(index), rank)
-            // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
-            .map(|word| unsafe { E::view(element_of(word)) })
+    /// Prefetches the element that has `rank` others before it in the bucket at `index` and its chain.
+    pub fn nth_at(&self, index: usize, rank: usize) -> Option<UnreadElement<'_, E>> {
+        let word = nth_of(self.chain(index), rank)?;
+        prefetch((word & ADDRESS) as *const u8);
+        Some(UnreadElement { word, table: PhantomData })
     }
 
     /// One step of a scan: calls `with` for the elements of the bucket that `cursor` names and returns the next cursor, 0 at the
