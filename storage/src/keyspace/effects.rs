@@ -9,7 +9,7 @@ use crate::keyspace::blocking::{BlockRequest, ReadyKey};
 use crate::keyspace::notify::{Class, KeyspaceEvent};
 use simurgh_protocol::config::LazyFree;
 use simurgh_protocol::resp::encode_command;
-use simurgh_protocol::shared_bytes::RequestBuffer;
+use simurgh_protocol::shared_bytes::{RequestBuffer, SharedBytes};
 use std::collections::VecDeque;
 
 /// A run of records that belong to one database.
@@ -48,6 +48,8 @@ pub struct Effects {
     pub has_unusual_reply: bool,
     /// The read buffer of the latest large request.
     pub request: RequestBuffer,
+    /// A first record that stays in the buffer of its request, with its database. It precedes `bytes`.
+    large_record: Option<(usize, SharedBytes)>,
     bytes: Vec<u8>,
     runs: Vec<RecordRun>,
     records: usize,
@@ -297,12 +299,26 @@ impl Effects {
         if (self.changes > 0 || self.forced) && !self.replaced {
             self.open_run(database);
             match raw {
+                // The copy makes the same comparison, so a small record pays nothing for it.
+                Some(raw) if raw.len() > self.bytes.capacity().wrapping_sub(self.bytes.len()) => {
+                    self.share_or_grow(raw)
+                }
                 Some(raw) => self.bytes.extend_from_slice(raw),
                 None => encode_command(&mut self.bytes, words),
             }
         }
         if !self.in_transaction {
             self.close_group();
+        }
+    }
+
+    /// Adds a record that the buffer has no room for. Only a first record is shared, and only if no MULTI can come before it.
+    #[cold]
+    fn share_or_grow(&mut self, raw: &[u8]) {
+        if self.records == 1 && !self.in_transaction && self.request.filled_by(raw).is_some() {
+            self.large_record = self.runs.pop().map(|run| (run.database, self.request.share_or_copy(raw)));
+        } else {
+            self.bytes.extend_from_slice(raw);
         }
     }
 
@@ -327,14 +343,16 @@ impl Effects {
 
     /// The records, run by run.
     pub fn runs(&self) -> impl Iterator<Item = (usize, &[u8])> {
-        self.runs.iter().enumerate().map(|(index, run)| {
+        let large = self.large_record.as_ref().map(|(database, record)| (*database, &**record));
+        large.into_iter().chain(self.runs.iter().enumerate().map(|(index, run)| {
             let end = self.runs.get(index + 1).map_or(self.bytes.len(), |next| next.start);
             (run.database, &self.bytes[run.start..end])
-        })
+        }))
     }
 
     /// Forgets the records, keeping the memory for the next batch.
     pub fn clear(&mut self) {
+        self.large_record = None;
         self.bytes.clear();
         self.runs.clear();
         self.records = 0;
@@ -350,6 +368,33 @@ mod tests {
             .runs()
             .map(|(database, bytes)| (database, String::from_utf8_lossy(bytes).replace("\r\n", " ")))
             .collect()
+    }
+
+    #[test]
+    fn a_large_request_is_shared_only_as_a_first_record_outside_a_transaction() {
+        let buffer = std::sync::Arc::new(vec![b'x'; 200_000]);
+        let (large, small) = (&buffer[..], &b"small"[..]);
+        for (records, is_transaction, is_shared) in
+            [([large, small], false, true), ([small, large], false, false), ([large, small], true, false)]
+        {
+            let mut effects = Effects { request: RequestBuffer::of(&buffer), ..Effects::new(true) };
+            let mut expected = records.concat();
+            if is_transaction {
+                effects.begin_transaction();
+                expected = [MULTI, &expected, EXEC].concat();
+            }
+            for record in records {
+                effects.begin();
+                effects.change();
+                effects.finish(3, Some(record), std::iter::empty());
+            }
+            effects.end_transaction();
+            let (databases, runs): (Vec<_>, Vec<_>) = effects.runs().unzip();
+            assert!(runs.concat() == expected && databases.iter().all(|database| *database == 3));
+            assert_eq!(runs.iter().any(|run| run.as_ptr() == large.as_ptr()), is_shared);
+            effects.clear();
+            assert_eq!((effects.runs().count(), std::sync::Arc::strong_count(&buffer)), (0, 1));
+        }
     }
 
     #[test]
