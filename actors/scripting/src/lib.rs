@@ -15,11 +15,12 @@ pub use lua::LuaEngine;
 pub use script::{Script, ScriptFlags, ShebangError};
 
 use simurgh_protocol::command::Command;
+use simurgh_protocol::shared_bytes::RequestBuffer;
 use simurgh_protocol::{Args, Reply};
 use std::collections::BTreeSet;
 use std::rc::Rc;
 
-/// Memory that a script may take, in bytes, beyond what its engine held when it began: one that builds more is ended.
+/// The most bytes of a script's reply, of a command's arguments and of an encoded document, and the default of [`Host::memory_max`].
 /// (Less in this crate's own tests, which would take minutes to fill so much.)
 pub const MEMORY_MAX: usize = if cfg!(test) { 32 << 20 } else { 256 << 20 };
 
@@ -55,6 +56,14 @@ pub trait Host {
     /// # Errors
     /// [`CallError`]; whatever stands in `reply` then is nothing.
     fn call(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError>;
+
+    /// Offers the buffer of the next call's arguments, which a stored value may keep instead of a copy.
+    fn offer_buffer(&mut self, _buffer: RequestBuffer) {}
+
+    /// The bytes that a run may add to what its engine held when it began.
+    fn memory_max(&self) -> usize {
+        MEMORY_MAX
+    }
 
     /// `redis.acl_check_cmd`: whether the script's user may run this request. A host without users allows all.
     fn is_permitted(&self, _command: Command, _args: &Args<'_>) -> bool {

@@ -53,7 +53,7 @@ impl AclUsers {
     pub fn prefix_counters(&self) -> PrefixCounters {
         let mut counters: Vec<_> = self.iter().flat_map(|user| user.limits.prefixes.iter().cloned()).collect();
         counters.sort_by(|one, other| one.prefix().cmp(other.prefix()));
-        counters.into()
+        if counters.is_empty() { PrefixCounters::default() } else { counters.into() }
     }
 
     /// The user that these credentials sign in. The password is hashed for unknown names too, which take as long that way.

@@ -22,6 +22,7 @@ mod replication;
 mod rewrite;
 mod row;
 mod settings;
+mod shared_array;
 mod table;
 mod transfer;
 mod typed;

@@ -117,17 +117,17 @@ impl ConfigValues {
                 self.number(ConfigKey::MinReplicasToWrite)
             },
             lag_seconds_max: self.number(ConfigKey::MinReplicasMaxLag),
-            stops_on_error: self.text(ConfigKey::PropagationErrorBehavior) != b"ignore",
+            stops_on_error: self.choice(ConfigKey::PropagationErrorBehavior) != "ignore",
             backlog_bytes: self.number(ConfigKey::ReplBacklogSize),
             backlog_seconds: self.number(ConfigKey::ReplBacklogTtl),
             gathers_packets: self.on(ConfigKey::ReplDisableTcpNodelay),
             is_diskless: self.on(ConfigKey::ReplDisklessSync),
             sync_delay_seconds: self.number(ConfigKey::ReplDisklessSyncDelay),
             sync_replicas_max: self.number(ConfigKey::ReplDisklessSyncMaxReplicas),
-            diskless_load: match &self.text(ConfigKey::ReplDisklessLoad)[..] {
-                b"swapdb" => DisklessLoad::Swap,
-                b"on-empty-db" => DisklessLoad::Hide,
-                b"flushdb" | b"flush-before-load" => DisklessLoad::Flush,
+            diskless_load: match self.choice(ConfigKey::ReplDisklessLoad) {
+                "swapdb" => DisklessLoad::Swap,
+                "on-empty-db" => DisklessLoad::Hide,
+                "flushdb" | "flush-before-load" => DisklessLoad::Flush,
                 _ => DisklessLoad::Serve,
             },
             lazy_free: LazyFree {

@@ -5,20 +5,18 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::row::{ConfigKind, ConfigSupport, Mutability};
+use super::shared_array::SharedArray;
 use super::table::ConfigKey;
 use super::value::{ConfigValue, ValueError, parse, split_single};
 use crate::acl::AclUsers;
 use crate::command::Renames;
 use crate::glob;
 
-/// The number of entries that a change of one copies.
-const PAGE_ENTRIES: usize = 16;
-
 /// The value of every key and where it came from.
 #[derive(Debug, Clone, PartialEq)]
 pub struct ConfigValues {
-    /// In the order of [`ConfigKey`]. Clones share the pages that they have not changed.
-    pages: Arc<[Arc<[ConfigEntry]>]>,
+    /// In the order of [`ConfigKey`].
+    entries: SharedArray<ConfigEntry, { ConfigKey::ALL.len() }>,
     pub(super) renames: Renames,
     /// The users in force.
     pub users: AclUsers,
@@ -153,10 +151,10 @@ pub struct ConfigChange {
 
 impl Default for ConfigValues {
     fn default() -> Self {
-        let entries =
-            ConfigKey::ALL.iter().map(|&key| ConfigEntry { value: default_value(key), origin: ConfigSource::Default });
+        let entry =
+            |index: usize| ConfigEntry { value: default_value(ConfigKey::ALL[index]), origin: ConfigSource::Default };
         ConfigValues {
-            pages: entries.collect::<Vec<_>>().chunks(PAGE_ENTRIES).map(Arc::from).collect(),
+            entries: SharedArray::from_fn(entry),
             renames: Renames::default(),
             users: AclUsers::new(b""),
             declared_users: Arc::default(),
@@ -173,16 +171,17 @@ pub(super) fn default_value(key: ConfigKey) -> ConfigValue {
 }
 
 impl ConfigValues {
+    #[inline]
     fn entry(&self, key: ConfigKey) -> &ConfigEntry {
-        &self.pages[key as usize / PAGE_ENTRIES][key as usize % PAGE_ENTRIES]
+        self.entries.get(key as usize)
     }
 
-    fn entry_mut(&mut self, key: ConfigKey) -> &mut ConfigEntry {
-        let page = &mut Arc::make_mut(&mut self.pages)[key as usize / PAGE_ENTRIES];
-        &mut Arc::make_mut(page)[key as usize % PAGE_ENTRIES]
+    fn set_value(&mut self, key: ConfigKey, value: ConfigValue) {
+        self.entries.set(key as usize, ConfigEntry { value, origin: self.origin(key).clone() });
     }
 
     /// The value of `key`.
+    #[inline]
     pub fn value(&self, key: ConfigKey) -> &ConfigValue {
         &self.entry(key).value
     }
@@ -202,8 +201,11 @@ impl ConfigValues {
     pub fn put(&mut self, key: ConfigKey, given: Given<'_>, origin: ConfigSource) -> Result<(), ValueError> {
         let row = key.row();
         let current = self.entry(key);
-        let words = given.words(row.kind);
-        let mut value = parse(row.name, row.kind, &words, Some(&current.value))?;
+        let words: &[Vec<u8>] = match given {
+            Given::Whole(text) if !row.kind.takes_words() => &[text.to_vec()],
+            Given::Whole(_) | Given::Words(_) => &given.words(row.kind),
+        };
+        let mut value = parse(row.name, row.kind, words, Some(&current.value))?;
         if let ConfigSupport::Refused(reason) = row.state
             && origin == ConfigSource::Client
             && value != default_value(key)
@@ -220,7 +222,7 @@ impl ConfigValues {
         let changes_password = key == ConfigKey::RequirePass && value != current.value;
         let entry = ConfigEntry { value, origin };
         if entry != *current {
-            *self.entry_mut(key) = entry;
+            self.entries.set(key as usize, entry);
         }
         if changes_password {
             self.apply_password();
@@ -230,14 +232,16 @@ impl ConfigValues {
 
     /// Puts the absolute path of the data folder in the place of the one that was given.
     pub fn resolve_dir(&mut self, absolute: impl Into<Vec<u8>>) {
-        self.entry_mut(ConfigKey::Dir).value = ConfigValue::Text(absolute.into());
+        self.set_value(ConfigKey::Dir, ConfigValue::Text(absolute.into()));
     }
 
     /// Lowers `maxclients` to `most` if it is higher, and makes `CONFIG SET` refuse more.
     pub fn limit_clients(&mut self, most: u32) {
         self.clients_max = most;
-        self.entry_mut(ConfigKey::MaxClients).value =
-            ConfigValue::Integer(most.min(self.number(ConfigKey::MaxClients)).into());
+        self.set_value(
+            ConfigKey::MaxClients,
+            ConfigValue::Integer(most.min(self.number(ConfigKey::MaxClients)).into()),
+        );
     }
 
     /// The result of all `rename-command` lines.
@@ -306,7 +310,8 @@ impl ConfigValues {
             let reason = "The operating system is not able to handle the specified number of clients, try with";
             return Err(SetError::failed(ConfigKey::MaxClients, format!("{reason} {}", self.clients_max)));
         }
-        Ok(ConfigChange { is_empty: Arc::ptr_eq(&self.pages, &settings.pages), settings, named: keys, changed })
+        let is_empty = changed.is_empty() && keys.iter().all(|key| self.origin(*key) == settings.origin(*key));
+        Ok(ConfigChange { is_empty, settings, named: keys, changed })
     }
 
     /// The key of this name, if a client may set it to this value.

@@ -92,7 +92,9 @@ impl ConfigKey {
             names
         });
         let first = BY_LENGTH.partition_point(|(other, _)| other.len() < name.len());
-        BY_LENGTH[first..].iter().find(|(other, _)| other.as_bytes().eq_ignore_ascii_case(name)).map(|(_, key)| *key)
+        let initial = name.first()?.to_ascii_lowercase();
+        let is_same = |other: &[u8]| other[0] == initial && (other == name || other.eq_ignore_ascii_case(name));
+        BY_LENGTH[first..].iter().find(|(other, _)| is_same(other.as_bytes())).map(|(_, key)| *key)
     }
 }
 
@@ -439,6 +441,8 @@ rows! {
     VsetForceSingleThreadedExecution => switch("vset-force-single-threaded-execution", "no").no_meaning(NO_TYPE);
     /// After how many milliseconds a script may be interrupted.
     BusyReplyThreshold => integer("busy-reply-threshold", "5000", LONG).aliases(&["lua-time-limit"]);
+    /// The memory that one run of a script or function may take.
+    ScriptMaxMemory => memory("script-max-memory", "1gb", Bounds::new(16 << 20, 1 << 40));
     /// Let no key expire by itself, and evict none, while data is imported (CLIENT IMPORT-SOURCE).
     ImportMode => switch("import-mode", "no");
 

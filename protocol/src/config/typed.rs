@@ -3,6 +3,7 @@
 
 use super::packing::Packing;
 use super::replication::ReplicationConfig;
+use super::row::ConfigKind;
 use super::settings::ConfigValues;
 use super::table::{ConfigKey, FSYNC_MODES, LOG_FORMATS, LOG_LEVELS, PERMISSIONS, POLICIES, SUPERVISORS};
 use super::value::{BytesOrPercent, ConfigValue, OutputLimits, SavePoint};
@@ -130,6 +131,8 @@ pub struct Config {
     pub aof_tells_time: bool,
     /// Milliseconds until a running script causes BUSY replies; 0 for never.
     pub busy_reply_threshold_ms: u64,
+    /// The bytes that one run of a script may add to its engine.
+    pub script_memory_max: usize,
     /// Data is imported: nothing expires by itself.
     pub import_mode: bool,
     /// Replication.
@@ -156,8 +159,6 @@ pub struct Config {
     pub latency_monitor_milliseconds_least: Option<u64>,
     /// Keep a histogram of each command's latency.
     pub latency_tracking: bool,
-    /// The percentiles that INFO latencystats gives.
-    pub latency_percentiles: Vec<f64>,
     /// The letters of the enabled keyspace events.
     pub notify_keyspace_events: Vec<u8>,
     /// How many keys client tracking remembers; 0: any number.
@@ -228,6 +229,7 @@ impl ConfigValues {
             stop_writes_on_save_error: self.on(ConfigKey::StopWritesOnBgsaveError),
             aof_tells_time: self.on(ConfigKey::AofTimestampEnabled),
             busy_reply_threshold_ms: self.number(ConfigKey::BusyReplyThreshold),
+            script_memory_max: self.number(ConfigKey::ScriptMaxMemory),
             replication: self.replication(),
             import_mode: self.on(ConfigKey::ImportMode),
             slowlog_microseconds_least: u64::try_from(self.integer(ConfigKey::SlowlogLogSlowerThan)).ok(),
@@ -243,24 +245,26 @@ impl ConfigValues {
             latency_monitor_milliseconds_least: Some(self.number(ConfigKey::LatencyMonitorThreshold))
                 .filter(|&least| least > 0),
             latency_tracking: self.on(ConfigKey::LatencyTracking),
-            latency_percentiles: self.percentiles(ConfigKey::LatencyTrackingInfoPercentiles),
             notify_keyspace_events: self.bytes(ConfigKey::NotifyKeyspaceEvents),
             tracking_table_keys_max: self.number(ConfigKey::TrackingTableMaxKeys),
         }
     }
 
     /// The value of a key that is `yes` or `no`.
+    #[inline(always)]
     pub fn on(&self, key: ConfigKey) -> bool {
         let ConfigValue::Bool(on) = self.value(key) else { other_kind(key) };
         *on
     }
 
+    #[inline(always)]
     fn integer(&self, key: ConfigKey) -> i64 {
         let ConfigValue::Integer(number) = self.value(key) else { other_kind(key) };
         *number
     }
 
     /// A number whose bounds in the table fit the field's type.
+    #[inline(always)]
     pub fn number<T: TryFrom<i64>>(&self, key: ConfigKey) -> T {
         T::try_from(self.integer(key)).ok().expect("the bounds in the table fit the field; a test checks both ends")
     }
@@ -272,23 +276,33 @@ impl ConfigValues {
 
     /// The value of a key that is a text.
     pub fn string(&self, key: ConfigKey) -> String {
-        String::from_utf8_lossy(&self.bytes(key)).into_owned()
+        lossy_string(self.bytes(key))
     }
 
     /// The value of a key that is a text, unless it is empty.
+    #[inline]
     pub fn filled(&self, key: ConfigKey) -> Option<Vec<u8>> {
-        Some(self.bytes(key)).filter(|text| !text.is_empty())
+        let ConfigValue::Text(text) = self.value(key) else { other_kind(key) };
+        (!text.is_empty()).then(|| text.clone())
     }
 
     /// The value of a key that is a list of words.
     pub fn words(&self, key: ConfigKey) -> Vec<String> {
         let ConfigValue::Words(words) = self.value(key) else { other_kind(key) };
-        words.iter().map(|word| String::from_utf8_lossy(word).into_owned()).collect()
+        words.iter().map(|word| lossy_string(word.clone())).collect()
     }
 
     fn chosen<T: Copy, const N: usize>(&self, key: ConfigKey, by_name: &[T; N]) -> T {
         let ConfigValue::Choice(at) = self.value(key) else { other_kind(key) };
         by_name[*at]
+    }
+
+    /// The name that a choice has.
+    pub(super) fn choice(&self, key: ConfigKey) -> &'static str {
+        let (ConfigValue::Choice(at), ConfigKind::Choice(names)) = (self.value(key), key.row().kind) else {
+            other_kind(key)
+        };
+        names[*at]
     }
 
     /// Whether a choice of two is the second.
@@ -311,10 +325,16 @@ impl ConfigValues {
         *limits
     }
 
-    fn percentiles(&self, key: ConfigKey) -> Vec<f64> {
+    /// The percentiles that INFO latencystats gives.
+    pub fn latency_percentiles(&self) -> &[f64] {
+        let key = ConfigKey::LatencyTrackingInfoPercentiles;
         let ConfigValue::Percentiles(percentiles) = self.value(key) else { other_kind(key) };
-        percentiles.clone()
+        percentiles
     }
+}
+
+fn lossy_string(bytes: Vec<u8>) -> String {
+    String::from_utf8(bytes).unwrap_or_else(|error| String::from_utf8_lossy(error.as_bytes()).into_owned())
 }
 
 /// A value has the shape of its row's kind; a test reads every field, so a field that asks for another never ships.

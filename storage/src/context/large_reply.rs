@@ -5,10 +5,10 @@ use simurgh_protocol::command::Origin;
 use simurgh_protocol::shared_bytes::{SHARED_BYTES_MIN, SharedBytes};
 
 impl Context<'_> {
-    /// Replies with a large string. It is copied unless the reply goes to a client, because scripts read their replies.
+    /// Replies with a large string. It is copied unless the reply goes to a client or a script.
     #[cold]
     pub(crate) fn reply_shared(&mut self, bytes: SharedBytes) {
-        if !matches!(self.origin, Origin::Client | Origin::Transaction) {
+        if !matches!(self.origin, Origin::Client | Origin::Transaction | Origin::Script) {
             return self.reply.bulk(&bytes);
         }
         self.reply.bulk_shared(bytes);

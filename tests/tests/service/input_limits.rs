@@ -59,3 +59,15 @@ fn oversized_script_values_are_refused_without_taking_memory() {
     }
     assert!(peak_megabytes(&mut client) < before + 64);
 }
+
+#[test]
+fn a_script_may_take_as_much_memory_as_configured() {
+    let server = start(&["--appendonly", "no"]);
+    let mut client = connect(&server);
+    let script =
+        "local mebibyte, all = ('x'):rep(2^20), {} for i = 1, ARGV[1] do all[i] = mebibyte .. i end return 'kept'";
+    assert_eq!(ask(&mut client, &["EVAL", script, "0", "300"]), "kept");
+    assert_eq!(ask(&mut client, "CONFIG SET script-max-memory 16mb"), "OK");
+    assert_has(&ask(&mut client, &["EVAL", script, "0", "100"]), "not enough memory");
+    assert_eq!(ask(&mut client, &["EVAL", script, "0", "5"]), "kept");
+}

@@ -98,3 +98,25 @@ fn inline_and_unfinished_requests_may_follow_a_large_one() {
     client.send(b"\r\nk\r\n").unwrap();
     assert!(read(&mut client) == value);
 }
+
+#[test]
+fn scripts_read_and_write_large_strings_as_on_redis() {
+    let (mut ours, redis) =
+        (start(&["--appendonly", "yes", "--appendfsync", "always"]), start_program("redis-8.2", &[]));
+    let script = "redis.call('SET', 'a', ARGV[1], 'EX', 1000) redis.call('MSET', 'b', ARGV[1] .. 'b', 'short', '') \
+                  local before = redis.call('MGET', 'a', 'short', 'none', 'b', 'a') \
+                  redis.call('SETRANGE', 'a', 3, 'changed') redis.call('APPEND', 'b', ARGV[1]) \
+                  redis.call('RESTORE', 'c', 0, redis.call('DUMP', 'a'), 'REPLACE') \
+                  return {before, redis.call('GETRANGE', 'c', 1, -2), redis.pcall('LLEN', 'a'), redis.call('GET', 'b')}";
+    let value = numbered(300_000);
+    let eval = ["EVAL", script, "0", &value];
+    let requests = [&eval[..], &["MULTI"], &["GET", "a"], &eval, &["GET", "b"], &["EXEC"], &["GET", "c"]];
+    let mut clients = [connect(&ours), connect(&redis)];
+    clients.iter_mut().for_each(|client| send_pipeline(client, &requests));
+    for index in 0..requests.len() {
+        assert!(read(&mut clients[0]) == read(&mut clients[1]), "reply {index}");
+    }
+    ours.kill();
+    ours.launch().unwrap();
+    assert!(ask(&mut connect(&ours), "MGET a b c") == ask(&mut connect(&redis), "MGET a b c"));
+}

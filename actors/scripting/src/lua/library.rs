@@ -14,7 +14,6 @@ use crate::{Host, MEMORY_MAX, ScriptFlags, Watchdog};
 use mlua::{Function, Lua, MultiValue, Table, Value};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::ffi::c_int;
 use std::rc::Rc;
 
 const WRONG_COUNT: &str = "ERR wrong number of arguments to redis.register_function";
@@ -40,9 +39,6 @@ const TOO_MANY: &str = "ERR too many functions in one library";
 /// The most functions in one library, so that a loop at load time cannot fill memory with names.
 const FUNCTIONS_MAX: usize = 100_000;
 
-/// The size of the collector's step after each load.
-const COLLECTED_PER_LOAD_KIB: c_int = 4;
-
 const NOT_NOW: &str = "ERR redis.register_function can only be called on FUNCTION LOAD command";
 
 /// The functions that the loading library has registered so far.
@@ -52,8 +48,23 @@ struct Registering {
     names: BTreeSet<String>,
     /// Bytes of the names and descriptions.
     bytes: usize,
-    /// The functions by their names.
-    callbacks: Table,
+    /// The only function, or a table of several by their names.
+    callbacks: Value,
+}
+
+impl Registering {
+    fn add(&mut self, lua: &Lua, info: Registered, callback: Function) -> mlua::Result<()> {
+        match &self.callbacks {
+            Value::Table(table) => table.raw_set(&*info.name, callback)?,
+            Value::Function(first) => {
+                let both = [(&*self.infos[0].name, first), (&*info.name, &callback)];
+                self.callbacks = Value::Table(lua.create_table_from(both)?);
+            }
+            _ => self.callbacks = Value::Function(callback),
+        }
+        self.infos.push(info);
+        Ok(())
+    }
 }
 
 /// The functions that a state knows.
@@ -85,7 +96,8 @@ impl LoadedLibraries {
             let api = api::load_table(lua, shared)?;
             let into = registering.clone();
             let fault = move |text: &'static str| command_error(text.replacen("redis.", name, 1));
-            let function = lua.create_function(move |_, args: MultiValue| register(&into, &args).map_err(fault))?;
+            let function =
+                lua.create_function(move |lua, args: MultiValue| register(lua, &into, &args).map_err(fault))?;
             api.raw_set("register_function", function)?;
             count_arguments(lua, &api)?;
             Ok(api)
@@ -139,13 +151,13 @@ impl LuaEngine {
         watch: Rc<dyn Watchdog>,
         host: &mut dyn Host,
     ) -> Result<Vec<Registered>, Vec<u8>> {
+        let before = self.lua.used_memory();
         let chunk = self
             .parse(library.body(), "@user_function", Some(&self.libraries.environment))
             .map_err(|fault| [b"ERR Error compiling function: ", &*fault].concat())?;
-        let callbacks = self.lua.create_table().map_err(|error| error.to_string().into_bytes())?;
-        self.prepare(watch, 0);
+        self.prepare(watch, 0, MEMORY_MAX);
         *self.libraries.registering.borrow_mut() =
-            Some(Registering { infos: Vec::new(), names: BTreeSet::new(), bytes: 0, callbacks });
+            Some(Registering { infos: Vec::new(), names: BTreeSet::new(), bytes: 0, callbacks: Value::Nil });
         let ended = self.shared.host.enter(host, || self.libraries.load.call::<(bool, Value)>(chunk));
         Budget::lift(&self.lua);
         self.libraries.is_unsettled |= ended.is_err();
@@ -164,12 +176,9 @@ impl LuaEngine {
         let Some(Registering { mut infos, callbacks, .. }) = registered.filter(|all| !all.infos.is_empty()) else {
             return Err(b"ERR No functions registered".to_vec());
         };
-        let only = if infos.len() == 1 { callbacks.raw_get::<Function>(&*infos[0].name).ok() } else { None };
-        let kept = only.map_or(Value::Table(callbacks), Value::Function);
-        let kept = self.libraries.functions.raw_set(library.id, kept);
+        let kept = self.libraries.functions.raw_set(library.id, callbacks);
         kept.map_err(|error| error.to_string().into_bytes())?;
-        // A load leaves much behind for the little that it keeps; without this the collector would wait until all memory has doubled.
-        let _ = self.lua.gc_step_kbytes(COLLECTED_PER_LOAD_KIB);
+        self.shared.budget.borrow_mut().note_load(&self.lua, before);
         infos.sort_by(|a, b| a.name.cmp(&b.name));
         self.libraries.loaded.insert(library.id);
         Ok(infos)
@@ -177,7 +186,7 @@ impl LuaEngine {
 }
 
 /// `redis.register_function(name, callback)` or `redis.register_function{function_name=..., callback=..., ...}`.
-fn register(into: &RefCell<Option<Registering>>, args: &MultiValue) -> Result<(), &'static str> {
+fn register(lua: &Lua, into: &RefCell<Option<Registering>>, args: &MultiValue) -> Result<(), &'static str> {
     let mut all = into.try_borrow_mut().map_err(|_| NOT_NOW)?;
     let all = all.as_mut().ok_or(NOT_NOW)?;
     let (info, callback) = match (args.front(), args.get(1), args.len()) {
@@ -201,9 +210,7 @@ fn register(into: &RefCell<Option<Registering>>, args: &MultiValue) -> Result<()
     if !all.names.insert(info.name.to_ascii_lowercase()) {
         return Err(EXISTS);
     }
-    all.callbacks.raw_set(&*info.name, callback).map_err(|_| NO_MEMORY)?;
-    all.infos.push(info);
-    Ok(())
+    all.add(lua, info, callback).map_err(|_| NO_MEMORY)
 }
 
 fn function(name: &[u8], description: Option<Vec<u8>>, flags: ScriptFlags) -> Result<Registered, &'static str> {

@@ -1,8 +1,8 @@
-//! The memory limit of a run: [`MEMORY_MAX`] beyond the state's size at the start of the run.
+//! The memory limit of a run: [`crate::Host::memory_max`] beyond the state's size at the start of the run.
 //!
 //! Libraries and the garbage of earlier scripts do not count. Lua 5.1 does not collect when an allocation fails, so
 //! collection is forced once a run has used half its limit. Each output built outside the state (JSON, a request, the
-//! reply) has the same limit separately, because one small table can appear in it any number of times.
+//! reply) has the limit [`MEMORY_MAX`], because one small table can appear in it any number of times.
 
 use super::{COLLECTOR_STEP, EngineShared};
 use crate::MEMORY_MAX;
@@ -14,6 +14,9 @@ use std::ffi::c_int;
 const GARBAGE_MAX: usize = MEMORY_MAX / 4;
 /// A state that keeps more than this is not used again.
 const KEPT_MAX: usize = MEMORY_MAX;
+/// Loads of libraries cause a collection once they have added this many bytes, and one part in [`LOADED_SHARE`] of the state.
+const LOADED_MIN: usize = 1 << 20;
+const LOADED_SHARE: usize = 12;
 /// How long the collector waits in a run that has taken much: until memory has grown by a tenth.
 const EAGER_PAUSE: c_int = 110;
 
@@ -28,24 +31,35 @@ pub(super) const NO_MEMORY: &str = "not enough memory";
 
 /// A state's memory, now and between runs.
 pub(super) struct Budget {
+    /// The bytes that the run may add.
+    pub run_max: Cell<usize>,
     /// The run is collected when the state has this many bytes.
     collect_at: Cell<usize>,
     /// Between runs the state is.
     settle_at: usize,
+    /// The growth by loads of libraries since the last collection for them.
+    loaded_bytes: usize,
     is_spent: bool,
 }
 
 impl Budget {
     pub fn new() -> Self {
-        Self { collect_at: Cell::new(usize::MAX), settle_at: GARBAGE_MAX, is_spent: false }
+        Self {
+            run_max: Cell::new(MEMORY_MAX),
+            loaded_bytes: 0,
+            collect_at: Cell::new(usize::MAX),
+            settle_at: GARBAGE_MAX,
+            is_spent: false,
+        }
     }
 
     /// A run begins.
-    pub fn begin(&self, lua: &Lua) {
+    pub fn begin(&self, lua: &Lua, run_max: usize) {
+        self.run_max.set(run_max);
         let used = lua.used_memory();
         // This fails only for a state with a foreign allocator.
-        let _ = lua.set_memory_limit(used.saturating_add(MEMORY_MAX));
-        self.collect_at.set(used.saturating_add(MEMORY_MAX / 2));
+        let _ = lua.set_memory_limit(used.saturating_add(run_max));
+        self.collect_at.set(used.saturating_add(run_max / 2));
     }
 
     /// Removes the limit after a run, so that handling its result cannot fail for memory.
@@ -61,7 +75,7 @@ impl Budget {
         shared.has_set_collector.set(true);
         lua.gc_inc(EAGER_PAUSE, COLLECTOR_STEP, 0);
         let _ = lua.gc_collect();
-        self.collect_at.set(lua.used_memory().saturating_add(MEMORY_MAX / 8).max(self.collect_at.get()));
+        self.collect_at.set(lua.used_memory().saturating_add(self.run_max.get() / 8).max(self.collect_at.get()));
     }
 
     /// Between runs: collects if there is much to collect. `forget` lets go of what can be had again.
@@ -77,6 +91,16 @@ impl Budget {
         let kept = lua.used_memory();
         self.settle_at = kept.saturating_add(GARBAGE_MAX);
         self.is_spent = kept > KEPT_MAX;
+    }
+
+    /// Follows a load that began with `before` bytes. A load leaves more garbage than it keeps, and Lua's collector falls behind.
+    pub fn note_load(&mut self, lua: &Lua, before: usize) {
+        let used = lua.used_memory();
+        self.loaded_bytes = (self.loaded_bytes + used).saturating_sub(before);
+        if self.loaded_bytes > LOADED_MIN.max(used / LOADED_SHARE) {
+            let _ = lua.gc_collect();
+            self.loaded_bytes = 0;
+        }
     }
 
     /// Whether the state retains more memory than its limit.

@@ -19,7 +19,7 @@ mod random;
 mod structure;
 
 use crate::library::{Function as Registered, Library};
-use crate::{Callable, Host, Script, ScriptEngine, ScriptError, ScriptRun, Watchdog};
+use crate::{Callable, Host, MEMORY_MAX, Script, ScriptEngine, ScriptError, ScriptRun, Watchdog};
 use memory::Budget;
 use mlua::{ChunkMode, Error, Function, HookTriggers, Lua, LuaOptions, RegistryKey, StdLib, Table, Value, VmState};
 use native::CallTarget;
@@ -141,7 +141,7 @@ impl LuaEngine {
         known.raw_set("os", clock(&lua, &shared)?)?;
         random::add(&lua, &shared, &known)?;
         native::guard::count_arguments(&lua, &known)?;
-        native::guard::limit_repetition(&lua)?;
+        native::guard::limit_repetition(&lua, &shared)?;
         let arguments = (
             missing(&lua)?,
             repair(&lua, &shared, false)?,
@@ -206,7 +206,7 @@ impl LuaEngine {
         if text.starts_with(b"\x1b") {
             return Err(format!("{}:1: unexpected symbol near 'char(27)'", name.trim_start_matches('@')).into_bytes());
         }
-        self.shared.budget.borrow().begin(&self.lua);
+        self.shared.budget.borrow().begin(&self.lua, MEMORY_MAX);
         // In Lua 5.1 the collector could take what the parser still holds (CVE-2025-49844).
         self.lua.gc_stop();
         let mut chunk = self.lua.load(text).set_name(name).set_mode(ChunkMode::Text);
@@ -221,7 +221,7 @@ impl LuaEngine {
         })
     }
 
-    fn prepare(&self, watch: Rc<dyn Watchdog>, seed: u32) {
+    fn prepare(&self, watch: Rc<dyn Watchdog>, seed: u32, memory_max: usize) {
         let shared = &self.shared;
         *shared.watch.borrow_mut() = Some(watch);
         self.json.reset();
@@ -229,7 +229,7 @@ impl LuaEngine {
         *shared.error.borrow_mut() = None;
         shared.protocol.set(Protocol::Resp2);
         shared.random.set(random::seeded(seed));
-        shared.budget.borrow().begin(&self.lua);
+        shared.budget.borrow().begin(&self.lua, memory_max);
     }
 
     fn tidy_up(&mut self) {
@@ -297,7 +297,7 @@ impl ScriptEngine for LuaEngine {
                 (name, CallTarget::Function { library: library.id, name })
             }
         };
-        self.prepare(run.watch.clone(), run.seed);
+        self.prepare(run.watch.clone(), run.seed, host.memory_max());
         let written = reply.len();
         let ended = self.shared.host.enter(host, || self.caller.run(&self.shared, called, run, reply));
         Budget::lift(&self.lua);

@@ -7,7 +7,7 @@ use super::{Reply, write_header};
 use crate::shared_bytes::SharedBytes;
 
 impl Reply {
-    /// Allows attachments. The owner must then send with [`Reply::slices`] instead of [`Reply::bytes`].
+    /// Allows attachments. The owner must then use [`Reply::slices`], or [`Reply::attachment_at`] with [`Reply::bytes`].
     pub fn allow_attachments(&mut self) {
         self.takes_attachments = true;
     }
@@ -21,6 +21,17 @@ impl Reply {
         self.attached_bytes += bytes.len();
         self.attachments.push_back((self.out.len(), bytes));
         self.out.extend_from_slice(b"\r\n");
+    }
+
+    /// The attachment of the bulk string whose header ends at `offset`.
+    #[must_use]
+    #[inline]
+    pub fn attachment_at(&self, offset: usize) -> Option<&[u8]> {
+        if self.attached_bytes == 0 {
+            return None;
+        }
+        let index = self.attachments.binary_search_by_key(&offset, |(at, _)| *at).ok()?;
+        Some(&self.attachments[index].1)
     }
 
     /// The unsent bytes of all attachments.

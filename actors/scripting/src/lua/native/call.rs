@@ -3,17 +3,19 @@
 use super::super::EngineShared;
 use super::super::number::push_argument;
 use super::{function, push_bytes, push_error, push_field, read};
-use crate::{CallError, MEMORY_MAX};
+use crate::{CallError, Host, MEMORY_MAX};
 use mlua::ffi::{
     LUA_TNUMBER, LUA_TSTRING, lua_State, lua_error, lua_gettop, lua_settop, lua_toboolean, lua_tolstring, lua_tonumber,
     lua_touserdata, lua_type, lua_upvalueindex,
 };
 use mlua::{Function, Lua};
 use simurgh_protocol::resp::Range;
+use simurgh_protocol::shared_bytes::{RequestBuffer, SHARED_BYTES_MIN};
 use simurgh_protocol::{Args, Reply};
 use std::ffi::c_int;
 use std::rc::Rc;
 use std::slice;
+use std::sync::Arc;
 
 const INSIDE_ITSELF: &[u8] = b"ERR redis.call inside of itself";
 /// The same long text may be an argument many times.
@@ -25,6 +27,9 @@ pub(in super::super) const NOT_WORDS: &str = "ERR Lua redis lib command argument
 /// Memory of a buffer that is kept for the next script.
 const KEPT_MAX: usize = 64 << 10;
 
+/// Room behind a string, so that options such as `EX 10` do not move a large value.
+const OPTION_BYTES: usize = 64;
+
 /// A request in the making; its memory is used again by the next.
 #[derive(Default)]
 pub(in super::super) struct Request {
@@ -33,11 +38,11 @@ pub(in super::super) struct Request {
 }
 
 impl Request {
-    /// The arguments that a function has.
+    /// Takes the arguments of the running function.
     ///
     /// # Safety
     /// `state` runs a function. Nothing raises.
-    unsafe fn fill(&mut self, state: *mut lua_State) -> Result<Args<'_>, &'static str> {
+    unsafe fn fill(&mut self, state: *mut lua_State) -> Result<(), &'static str> {
         self.buffer.clear();
         self.ranges.clear();
         // SAFETY: these only read the stack.
@@ -58,6 +63,7 @@ impl Request {
                     if self.buffer.len() + text.len() > MEMORY_MAX {
                         return Err(TOO_LONG);
                     }
+                    self.buffer.reserve(text.len() + OPTION_BYTES);
                     self.buffer.extend_from_slice(text);
                 }
                 // SAFETY: the index is at most `count`, so it names an argument; looking at it does not raise.
@@ -68,7 +74,18 @@ impl Request {
             let (Ok(start), Ok(length)) = (u32::try_from(start), length) else { return Err(NOT_WORDS) };
             self.ranges.push(Range { start, length });
         }
-        Ok(Args::new(&self.buffer, &self.ranges))
+        Ok(())
+    }
+
+    /// Runs the command. A large value that it stores keeps the buffer.
+    fn send(&mut self, host: &mut dyn Host, answer: &mut Reply) -> Result<(), CallError> {
+        if self.buffer.len() < SHARED_BYTES_MIN {
+            return host.call(&Args::new(&self.buffer, &self.ranges), answer);
+        }
+        self.buffer.shrink_to_fit();
+        let buffer = Arc::new(std::mem::take(&mut self.buffer));
+        host.offer_buffer(RequestBuffer::of(&buffer));
+        host.call(&Args::new(&buffer, &self.ranges), answer)
     }
 }
 
@@ -79,6 +96,7 @@ pub(in super::super) fn tidy_up(shared: &EngineShared) {
         *request = Request::default();
     }
     let mut answer = shared.answer.borrow_mut();
+    answer.truncate(0);
     if answer.capacity() > KEPT_MAX {
         *answer = Reply::default();
     }
@@ -115,14 +133,14 @@ unsafe extern "C-unwind" fn call(state: *mut lua_State) -> c_int {
         let raises = lua_toboolean(state, lua_upvalueindex(2)) != 0;
         let outcome = ask(state, shared);
         lua_settop(state, 0);
-        let answer = (*shared.answer.as_ptr()).bytes();
+        let answer = &*shared.answer.as_ptr();
         let text = match outcome {
             CallOutcome::Answered => match read::read(state, answer, shared.protocol.get()) {
                 read::ReplyRead::Value => return 1,
                 read::ReplyRead::Error(text) => text,
                 read::ReplyRead::Nothing => UNREADABLE,
             },
-            CallOutcome::Refused | CallOutcome::Misused => answer,
+            CallOutcome::Refused | CallOutcome::Misused => answer.bytes(),
             CallOutcome::Inside => INSIDE_ITSELF,
             CallOutcome::Ends => {
                 push_bytes(state, b"the script ends");
@@ -148,15 +166,13 @@ unsafe extern "C" fn ask(state: *mut lua_State, shared: &EngineShared) -> CallOu
     };
     answer.truncate(0);
     // SAFETY: `fill` needs a state that runs a function, which the caller passes.
-    let args = match unsafe { request.fill(state) } {
-        Ok(args) => args,
-        Err(text) => {
-            answer.buffer().extend_from_slice(text.as_bytes());
-            return CallOutcome::Misused;
-        }
-    };
+    if let Err(text) = unsafe { request.fill(state) } {
+        answer.buffer().extend_from_slice(text.as_bytes());
+        return CallOutcome::Misused;
+    }
+    answer.allow_attachments();
     answer.set_protocol(shared.protocol.get());
-    match shared.host.with(|host| host.call(&args, &mut answer)) {
+    match shared.host.with(|host| request.send(host, &mut answer)) {
         Some(Ok(())) => CallOutcome::Answered,
         Some(Err(CallError::Refused(text))) => {
             answer.truncate(0);

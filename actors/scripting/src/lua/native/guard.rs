@@ -6,16 +6,17 @@
 //! `table.insert` would bypass the protection of shared tables: it alone of Lua's own functions sets a field of a table
 //! without asking its metatable. (`table.remove` and `table.sort` find nothing to change in a table that stays empty.)
 
+use super::super::EngineShared;
 use super::super::memory::REFERENCES_MAX;
-use super::push_bytes;
-use crate::MEMORY_MAX;
+use super::{function, push_bytes};
 use mlua::ffi::{
     LUA_TNIL, LUA_TSTRING, lua_State, lua_concat, lua_error, lua_getmetatable, lua_gettop, lua_getupvalue, lua_insert,
     lua_isnumber, lua_newuserdata, lua_objlen, lua_pop, lua_pushcclosure, lua_pushvalue, lua_rawget_, lua_settop,
-    lua_tocfunction, lua_tonumber, lua_type, lua_upvalueindex, luaL_where,
+    lua_tocfunction, lua_tonumber, lua_touserdata, lua_type, lua_upvalueindex, luaL_where,
 };
 use mlua::{Function, Lua, Table, Value};
 use std::ffi::c_int;
+use std::rc::Rc;
 
 /// Makes a version of the first value, a C function such as `table.insert`, that refuses the tables that are keys of the second.
 pub(in super::super) fn maker(lua: &Lua) -> mlua::Result<Function> {
@@ -93,17 +94,17 @@ unsafe extern "C-unwind" fn count(state: *mut lua_State) -> c_int {
 }
 
 /// Makes `string.rep` check the size of its result first. Lua's own would fill the whole memory limit, and cannot be killed.
-pub(in super::super) fn limit_repetition(lua: &Lua) -> mlua::Result<()> {
+pub(in super::super) fn limit_repetition(lua: &Lua, shared: &Rc<EngineShared>) -> mlua::Result<()> {
     let strings: Table = lua.globals().raw_get("string")?;
     let original: Function = strings.raw_get("rep")?;
-    // SAFETY: the closure runs in a protected call, with one value on its stack.
-    let limited: Function = unsafe { lua.exec_raw(original, |state| lua_pushcclosure(state, repeat, 1))? };
+    // SAFETY: `repeat` expects these upvalues, and checks the types of its arguments.
+    let limited = unsafe { function(lua, shared, original, repeat)? };
     strings.raw_set("rep", limited)
 }
 
-/// The upvalue is Lua's own `string.rep`, which has none itself. Raises.
+/// The upvalues are an [`EngineShared`] and Lua's own `string.rep`, which has none itself. Raises.
 unsafe extern "C-unwind" fn repeat(state: *mut lua_State) -> c_int {
-    // SAFETY: by the contract; nothing here is to be dropped, and one value is pushed at most.
+    // SAFETY: by the contract; nothing here is to be dropped, and one value is pushed at most. The third upvalue keeps the first alive.
     unsafe {
         if lua_type(state, 1) == LUA_TSTRING && lua_isnumber(state, 2) != 0 {
             // Lua truncates the count to an int.
@@ -113,12 +114,15 @@ unsafe extern "C-unwind" fn repeat(state: *mut lua_State) -> c_int {
                 lua_settop(state, 1);
                 return 1;
             }
-            if length.saturating_mul(count) > MEMORY_MAX {
+            let shared = &*lua_touserdata(state, lua_upvalueindex(1)).cast::<EngineShared>();
+            // Lua holds all pieces while it joins them.
+            let needed = length.saturating_mul(count).saturating_mul(2);
+            if count > 1 && shared.budget.try_borrow().is_ok_and(|budget| needed >= budget.run_max.get()) {
                 // The allocator refuses this at once, with the error that the result would meet in the end.
-                lua_newuserdata(state, length.saturating_mul(count));
+                lua_newuserdata(state, needed);
                 lua_pop(state, 1);
             }
         }
-        lua_tocfunction(state, lua_upvalueindex(1)).map_or(0, |original| original(state))
+        lua_tocfunction(state, lua_upvalueindex(2)).map_or(0, |original| original(state))
     }
 }

@@ -256,21 +256,21 @@ unsafe fn push_error(state: *mut lua_State, text: &[u8]) {
     }
 }
 
-/// A function of a state, with what it shares with the engine and a flag as upvalues.
+/// A function of a state, with what it shares with the engine and one more value as upvalues.
 ///
 /// # Safety
 /// `code` is sound with these upvalues and any arguments.
 unsafe fn function(
     lua: &Lua,
     shared: &Rc<EngineShared>,
-    flag: bool,
+    value: impl IntoLua,
     code: mlua::lua_CFunction,
 ) -> mlua::Result<Function> {
     // The third upvalue keeps alive what the first points to.
     let owner = lua.create_any_userdata(shared.clone())?;
     let shared = mlua::LightUserData(Rc::as_ptr(shared).cast_mut().cast::<c_void>());
     // SAFETY: the closure runs in a protected call, with three values on its stack.
-    unsafe { lua.exec_raw((shared, flag, owner), |state| lua_pushcclosure(state, code, 3)) }
+    unsafe { lua.exec_raw((shared, value, owner), |state| lua_pushcclosure(state, code, 3)) }
 }
 
 #[cfg(test)]

@@ -6,6 +6,7 @@ use mlua::ffi::{
     lua_State, lua_checkstack, lua_createtable, lua_insert, lua_pop, lua_pushboolean, lua_pushnil, lua_pushnumber,
     lua_rawset, lua_rawseti_,
 };
+use simurgh_protocol::Reply;
 use simurgh_protocol::number::{parse_f64, parse_i64};
 use simurgh_protocol::resp::Protocol;
 use std::ffi::c_int;
@@ -24,8 +25,9 @@ pub(super) enum ReplyRead<'a> {
 }
 
 /// Pushes a reply as the script sees it. Raises.
-pub(super) unsafe fn read(state: *mut lua_State, bytes: &[u8], protocol: Protocol) -> ReplyRead<'_> {
-    let mut reader = ReplyReader { bytes, at: 0, protocol };
+pub(super) unsafe fn read(state: *mut lua_State, reply: &Reply, protocol: Protocol) -> ReplyRead<'_> {
+    let bytes = reply.bytes();
+    let mut reader = ReplyReader { reply, bytes, at: 0, protocol };
     if matches!(bytes.first(), Some(b'-' | b'!')) {
         return reader.error().map_or(ReplyRead::Nothing, ReplyRead::Error);
     }
@@ -38,6 +40,7 @@ pub(super) unsafe fn read(state: *mut lua_State, bytes: &[u8], protocol: Protoco
 
 /// Where in a reply we are. It has nothing to drop.
 struct ReplyReader<'a> {
+    reply: &'a Reply,
     bytes: &'a [u8],
     at: usize,
     protocol: Protocol,
@@ -58,6 +61,10 @@ impl<'a> ReplyReader<'a> {
     /// The inside of a string whose length is told, but for one that is none.
     fn string(&mut self) -> Option<Option<&'a [u8]>> {
         let Ok(length) = usize::try_from(self.number()?) else { return Some(None) };
+        if let Some(text) = self.reply.attachment_at(self.at) {
+            self.at += 2;
+            return Some(Some(text));
+        }
         let text = self.bytes.get(self.at..self.at.checked_add(length)?)?;
         self.at += length + 2;
         Some(Some(text))

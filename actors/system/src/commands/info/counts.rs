@@ -113,7 +113,7 @@ pub(super) fn latencystats(source: &mut InfoSource<'_>, lines: &mut Lines) {
         if calls == 0 {
             continue;
         }
-        let percentiles = live.config.latency_percentiles.iter().map(|percent| {
+        let percentiles = live.settings.latency_percentiles().iter().map(|percent| {
             let nanos = histogram.percentile(*percent);
             format!("p{percent}={}.{:03}", nanos / 1000, nanos % 1000)
         });

@@ -11,6 +11,7 @@ use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_protocol::command::{
     Command, CommandFlags, CommandTraits, Lookup, Naming, Origin, check_arity, lookup, with_name,
 };
+use simurgh_protocol::shared_bytes::RequestBuffer;
 use simurgh_protocol::{Args, Reply};
 use simurgh_scripting::{CallError, Host, LogLevel, Watchdog};
 use simurgh_storage::Shards;
@@ -122,6 +123,14 @@ impl Host for ScriptHost<'_> {
         } else {
             self.call_renamed(args, reply)
         }
+    }
+
+    fn offer_buffer(&mut self, buffer: RequestBuffer) {
+        self.client.effects.request = buffer;
+    }
+
+    fn memory_max(&self) -> usize {
+        self.client.live().config.script_memory_max
     }
 
     fn is_permitted(&self, command: Command, args: &Args<'_>) -> bool {

@@ -16,12 +16,12 @@ const PERCENTILES_MAX: usize = 8;
 type CalledCommands = [(&'static CommandSpec, CommandCount)];
 
 pub(super) fn write(node: &Node, page: &mut Exposition) {
-    let (stats, config) = (&node.stats, &node.configuration.current().config);
+    let (stats, live) = (&node.stats, node.configuration.current());
     let mut called = stats.commands.commands();
     called.sort_by_key(|(_, count)| Reverse(count.calls));
     calls(&called, page);
-    if config.latency_tracking {
-        latencies(stats, &called, &config.latency_percentiles, page);
+    if live.config.latency_tracking {
+        latencies(stats, &called, live.settings.latency_percentiles(), page);
     }
     page.counter("redis_errors_total", "Error replies by code.").by("err", stats.commands.errors());
     command_logs(stats, page);

@@ -73,6 +73,10 @@ struct ReplayHost<'a> {
 }
 
 impl Host for ReplayHost<'_> {
+    fn memory_max(&self) -> usize {
+        self.worker.context.live.config.script_memory_max
+    }
+
     fn call(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
         let Lookup::Found(command) =
             self.worker.context.live.settings.renames().lookup_recorded(args.at(0), args.get(1))
