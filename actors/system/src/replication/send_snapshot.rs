@@ -15,7 +15,7 @@ use crate::stream::log::AofStage;
 use crate::stream::peers::{ReplicaStage, SyncRequest, seconds_since};
 use crate::stream::{StreamHead, SubscriptionEnd, fresh_id};
 use simurgh_cluster::replication::{FieldExpirySupport, SnapshotFilter};
-use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::sync::oneshot::{self, error::TryRecvError};
@@ -69,6 +69,8 @@ impl<'a> ReplicaLink<'a> {
         self.write(format!("$EOF:{mark}\r\n").as_bytes()).await?;
         while let Some(piece) = self.wait(pieces.recv()).await? {
             self.write(&piece).await?;
+            // Otherwise this core's clients would wait for the whole queue.
+            core::yield_now().await;
         }
         self.snapshot = None;
         self.wait(snapshot.outcome()).await??;
