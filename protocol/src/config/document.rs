@@ -19,8 +19,7 @@ A value comes from, the later ones winning:
 
 `simurgh --print-config` shows every value and where it came from. `simurgh check-config redis.conf` lists what would
 stop the start (exit code 1) and what has no effect. Sizes take units: `1k` is 1000 bytes and `1kb` is 1024. An unknown
-directive stops the start. Defaults are those of Redis 8.2, except that `appendonly` and `aof-timestamp-enabled` are `yes`
-and `repl-diskless-sync-delay` is 0.
+directive stops the start. Defaults are those of Redis 8.2, except that `appendonly` and `aof-timestamp-enabled` are `yes`.
 Files may have Windows line ends and a byte order mark, and may be UTF-16.
 
 A relative `dir` starts from the working folder. Without a `dir`, data that Simurgh 0.1.0 left in `./data` is used; if `./`

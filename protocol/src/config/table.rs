@@ -470,8 +470,8 @@ rows! {
     ReplDisklessLoad => choice("repl-diskless-load", "disabled", &["disabled", "on-empty-db", "swapdb", "flushdb", "flush-before-load"]);
     /// Send snapshots without the disk.
     ReplDisklessSync => switch("repl-diskless-sync", "yes");
-    /// How many seconds to wait for more replicas, which then share one snapshot. Redis waits 5.
-    ReplDisklessSyncDelay => integer("repl-diskless-sync-delay", "0", COUNT);
+    /// How many seconds to wait for more replicas, which then share one snapshot.
+    ReplDisklessSyncDelay => integer("repl-diskless-sync-delay", "5", COUNT);
     /// So many waiting replicas end that delay; 0 for no limit.
     ReplDisklessSyncMaxReplicas => integer("repl-diskless-sync-max-replicas", "0", COUNT);
     /// How many seconds between pings of replicas.

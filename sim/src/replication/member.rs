@@ -52,6 +52,7 @@ impl GroupMember {
             process: None,
         };
         member.set(ConfigKey::ReplDisklessSync, random.pick::<&str>(&["yes", "yes", "no"]));
+        member.set(ConfigKey::ReplDisklessSyncDelay, random.pick::<&str>(&["0", "0", "0", "1"]));
         member.set(ConfigKey::ReplBacklogSize, random.pick::<&str>(&["16kb", "1mb"]));
         for (key, value) in
             [(ConfigKey::ReplTimeout, "2"), (ConfigKey::ReplPingReplicaPeriod, "1"), (ConfigKey::ShutdownTimeout, "1")]
