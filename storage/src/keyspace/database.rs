@@ -313,10 +313,28 @@ impl Database {
     /// below [`Database::expiring`].
     #[must_use]
     pub fn nth_expiring(&self, rank: usize) -> Option<EntryRef<'_>> {
-        let (table, rank) = self.table_of_rank(rank, &self.expiring_groups, |slot, table| {
-            self.expiring.get(slot).map_or_else(|| expiring_in(table), |count| *count as usize)
-        })?;
+        let (table, rank) = self.table_of_expiring(rank)?;
         table.nth_where(rank, |entry| entry.expires_at().is_some())
+    }
+
+    /// Appends expiry times until `times` has `count`. They come in the order of the keys' hashes, so they are a random sample.
+    pub fn sample_expiries(&self, times: &mut Vec<i64>, count: usize) {
+        let before = times.len();
+        while times.len() < count.min(before + self.expiring())
+            && let Some((table, 0)) = self.table_of_expiring(times.len() - before)
+        {
+            let first = times.len();
+            times.extend(table.iter().filter_map(|entry| entry.expires_at()).take(count - first));
+            if times.len() == first {
+                return;
+            }
+        }
+    }
+
+    fn table_of_expiring(&self, rank: usize) -> Option<(&SlotTable, usize)> {
+        self.table_of_rank(rank, &self.expiring_groups, |slot, table| {
+            self.expiring.get(slot).map_or_else(|| expiring_in(table), |count| *count as usize)
+        })
     }
 
     /// The table of the key with this rank, and the key's rank in it. `groups` and `count` say how many keys have a rank.

@@ -32,7 +32,8 @@ fn pipelines_with_large_strings_answer_as_on_redis_and_survive_a_crash() {
             &["APPEND", "queued", "!"],
             &queued,
         ]);
-        requests.extend([&["LLEN", "queued"][..], &["EXEC"]]);
+        let echo = ["ECHO", &value[3..]];
+        requests.extend([&["LLEN", "queued"][..], &echo, &["EXEC"], &echo]);
         requests.extend(rest.iter().map(Vec::as_slice));
         let mut clients = [connect(&ours), connect(&redis)];
         for client in &mut clients {

@@ -6,6 +6,7 @@ use crate::client::wait::Close;
 use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::Protocol;
+use simurgh_protocol::shared_bytes::SHARED_BYTES_MIN;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use std::sync::atomic::Ordering::Relaxed;
@@ -30,7 +31,12 @@ pub fn ping(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
 
 /// ECHO message.
 pub fn echo(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    client.reply.bulk(args.at(1));
+    if args.at(1).len() < SHARED_BYTES_MIN {
+        client.reply.bulk(args.at(1));
+    } else {
+        client.reply.bulk_shared(client.effects.request.share_or_copy(args.at(1)));
+        client.effects.has_unusual_reply = true;
+    }
     Ok(())
 }
 

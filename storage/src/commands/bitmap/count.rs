@@ -39,9 +39,19 @@ fn count(bytes: &[u8], range: Option<(i64, i64, OffsetUnit)>) -> usize {
 fn ones(bytes: &[u8]) -> usize {
     #[cfg(target_arch = "x86_64")]
     if is_x86_feature_detected!("avx2") && is_x86_feature_detected!("popcnt") {
+        use crate::primitives::prefetch::{CACHE_LINE, prefetch};
+        /// Bytes that are counted between prefetches.
+        const BLOCK: usize = 512;
         #[target_feature(enable = "avx2,popcnt")]
         fn with_avx2(bytes: &[u8]) -> usize {
-            ones_by_word(bytes)
+            let (blocks, rest) = bytes.as_chunks::<BLOCK>();
+            let mut sum = ones_by_word(rest);
+            for block in blocks {
+                (0..BLOCK / CACHE_LINE)
+                    .for_each(|line| prefetch(block.as_ptr().wrapping_add(4 * BLOCK + line * CACHE_LINE)));
+                sum += ones_by_word(block);
+            }
+            sum
         }
         // SAFETY: the function needs the two features that were just detected.
         return unsafe { with_avx2(bytes) };

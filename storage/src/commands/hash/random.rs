@@ -118,10 +118,11 @@ fn pick_different(
         return;
     }
     let mut taken = BTreeSet::new();
-    while taken.len() < wanted {
-        let Some(row) = hash.random(random) else { return };
-        if taken.insert(row.field.to_vec()) {
+    hash.draw(wanted, random, |row| {
+        let is_new = taken.insert(row.field.to_vec());
+        if is_new {
             with(row);
         }
-    }
+        is_new
+    });
 }

@@ -234,6 +234,16 @@ impl Hash {
         }
     }
 
+    /// Offers random fields, expired ones too, until `accept` has taken `count`.
+    pub(crate) fn draw<'a>(&'a self, count: usize, random: &mut Random, mut accept: impl FnMut(HashRow<'a>) -> bool) {
+        match self.shape() {
+            HashShape::Packed(..) => {
+                std::iter::from_fn(|| self.random(random)).filter(|row| accept(*row)).take(count).for_each(drop)
+            }
+            HashShape::Table(table) => table.draw(count, random, accept),
+        }
+    }
+
     /// The live field that has `rank` others before it.
     pub(crate) fn nth_live(&self, rank: usize, now_ms: i64) -> Option<HashRow<'_>> {
         match self.shape() {

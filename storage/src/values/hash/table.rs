@@ -5,6 +5,7 @@
 
 use super::{HashRow, expiry_after};
 use crate::primitives::key_hash::KeyHasher;
+use crate::primitives::random::Random;
 use crate::values::entry::Expiry;
 use crate::values::handover::{Handover, Stepwise};
 use crate::values::packed::listpack::Item;
@@ -72,8 +73,12 @@ impl FieldTable {
         self.fields.iter().map(HashRow::from)
     }
 
-    pub fn random(&self, random: &mut crate::primitives::random::Random) -> Option<HashRow<'_>> {
+    pub fn random(&self, random: &mut Random) -> Option<HashRow<'_>> {
         self.fields.random(random).map(HashRow::from)
+    }
+
+    pub fn draw<'a>(&'a self, count: usize, random: &mut Random, mut accept: impl FnMut(HashRow<'a>) -> bool) {
+        self.fields.draw(count, random, |field| accept(HashRow::from(field)));
     }
 
     pub fn scan(&self, cursor: u64, mut with: impl FnMut(HashRow<'_>)) -> u64 {

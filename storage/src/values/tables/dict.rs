@@ -133,6 +133,13 @@ impl<E: SnapshotElement> Dict<E> {
         }
     }
 
+    /// Prefetches the bucket of a key.
+    #[inline]
+    pub fn prefetch(&self, key: &[u8]) {
+        let hash = self.hash(key);
+        self.parts[self.index(hash)].table.prefetch_bucket_at(hash as usize);
+    }
+
     /// The element with this key.
     #[must_use]
     #[inline]

@@ -320,11 +320,16 @@ impl ScoredDict {
     }
 }
 
+/// How many members ahead a copy prefetches their buckets.
+const COPY_AHEAD: usize = 8;
+
 impl Clone for ScoredDict {
     fn clone(&self) -> Self {
         let mut copy = Self { dict: self.dict.emptied(), ranked: Ranked::default() };
         copy.reserve(self.len());
+        let mut ahead = self.range(COPY_AHEAD..self.len());
         for found in self.range(0..self.len()) {
+            ahead.next().inspect(|later| copy.dict.prefetch(later.member()));
             copy.insert(found.member(), found.score());
         }
         copy

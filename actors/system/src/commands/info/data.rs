@@ -3,11 +3,11 @@
 use super::memory::percent;
 use super::{InfoSource, Lines};
 use crate::persistence::SnapshotJob;
-use simurgh_storage::{Database, KeySizes};
+use simurgh_storage::KeySizes;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 
-/// Keys with an expiry that are sampled in a database for `avg_ttl`. Each shard that has any gives at least one.
+/// Keys with an expiry that are sampled in a database for `avg_ttl`.
 const TTL_SAMPLES: usize = 32;
 
 /// The remaining load time at the speed so far; 1 until there is a speed.
@@ -103,15 +103,12 @@ pub(super) fn keyspace(source: &mut InfoSource<'_>, lines: &mut Lines) {
     for database in used_databases(source) {
         let keys = source.sum(|shard| shard.database(database).len() as u64);
         let expires = source.sum(|shard| shard.database(database).expiring() as u64);
-        let (mut total_ms, mut samples) = (0i64, 0i64);
-        let step = (expires as usize).div_ceil(TTL_SAMPLES).max(1);
+        let mut times = Vec::with_capacity(TTL_SAMPLES);
         for index in 0..source.node.store.layout.shards {
-            for at_ms in sampled_expiries(source.shards.shard(index).database(database), step) {
-                total_ms = total_ms.saturating_add((at_ms - source.now_ms).max(0));
-                samples += 1;
-            }
+            source.shards.shard(index).database(database).sample_expiries(&mut times, TTL_SAMPLES);
         }
-        let average = total_ms.checked_div(samples).unwrap_or(0);
+        let total_ms = times.iter().map(|at_ms| (at_ms - source.now_ms).max(0)).fold(0, i64::saturating_add);
+        let average = total_ms.checked_div(times.len() as i64).unwrap_or(0);
         let hashes = source.sum(|shard| shard.database(database).hashes_expiring() as u64);
         lines.field(
             &format!("db{database}"),
@@ -130,9 +127,4 @@ pub(super) fn keysizes(source: &mut InfoSource<'_>, lines: &mut Lines) {
             lines.field(&format!("db{database}_distrib_{name}"), text);
         }
     }
-}
-
-/// One in `step` of the expiry times. Ranks follow the hashes of the keys, so the first ones are a random sample.
-fn sampled_expiries(database: &Database, step: usize) -> impl Iterator<Item = i64> + '_ {
-    (0..database.expiring().div_ceil(step)).filter_map(|rank| database.nth_expiring(rank)?.expires_at())
 }
