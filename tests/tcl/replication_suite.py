@@ -28,7 +28,10 @@ proc test {args} {
 # Valkey's tests rely on its defaults. Simurgh has those of Redis.
 VALKEY_DEFAULTS = "lazyfree-lazy-eviction yes\nlazyfree-lazy-expire yes\nlazyfree-lazy-server-del yes\n"
 # These tests begin in a state that an excluded test would have left. The code that sets it up runs before them.
-SETUP = {"WAITAOF local on server with aof disabled": "r config set appendonly no"}
+SETUP = {
+    "WAITAOF local on server with aof disabled": "r config set appendonly no",
+    "Replica output bytes metric": "$A replicaof no one; $B replicaof $A_host $A_port; wait_for_sync $B",
+}
 
 
 def matching(tests, patterns):

@@ -143,9 +143,9 @@ pub(super) fn expire_after_snapshot(node: &Node, held: &mut ShardHold<'_>) {
         return;
     }
     for index in 0..store.layout.shards {
-        let before = held.get(index).keys();
+        let before = held.get(index).stats.expired;
         while expire_step(node, held, index) {}
-        let expired = (before - held.get(index).keys()) as u64;
+        let expired = held.get(index).stats.expired - before;
         store.loading.keys_expired.fetch_add(expired, Relaxed);
         store.loading.keys_loaded.fetch_sub(expired, Relaxed);
     }
