@@ -52,6 +52,9 @@ def prepare(tests, suite, file):
     for name, setup in SETUP.items():
         start = f"test {{{name}}}".encode()
         code = code.replace(start, f"{setup}\n".encode() + start)
+    if file == "unit/maxmemory":
+        # The clean-up after an excluded test would wait for a process that the test has stopped.
+        code = code.replace(b"resume_process $slave_pid", b"exec kill -SIGCONT $slave_pid")
     path.write_bytes(code if file in matching(tests, WHOLE_FILES) else ONLY_REPLICATION_TESTS.encode() + code)
     if suite == "valkey":
         with open(tests / "assets/default.conf", "a") as defaults:
