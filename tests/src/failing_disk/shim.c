@@ -77,6 +77,7 @@ ssize_t pwrite64(int fd, const void *bytes, size_t count, off64_t at) {
 int fsync(int fd) { return fails("sync ", fd) || fails("folder ", fd) ? -1 : NEXT(fsync)(fd); }
 int fdatasync(int fd) { return fails("sync ", fd) ? -1 : NEXT(fdatasync)(fd); }
 int rename(const char *from, const char *to) { return fails_at("rename ", to) ? -1 : NEXT(rename)(from, to); }
+int unlink(const char *path) { return fails_at("unlink ", path) ? -1 : NEXT(unlink)(path); }
 
 static int is_refused(const char *operation) {
     int kept = errno, failure = read_failure(operation, "");

@@ -57,6 +57,21 @@ fn off_and_on_while_a_rewrite_ends_starts_the_file_again() {
 }
 
 #[test]
+fn a_wait_for_the_first_base_ends_with_its_rewrite() {
+    for wait in ["WAITAOF 1 0 0", "CLIENT DURABILITY always"] {
+        let mut fixture = DiskFixture::switched_off();
+        fixture.disk("unlink -1 base");
+        fixture.run(&["CONFIG SET appendonly yes"]);
+        fixture.await_log("the disk hangs");
+        let mut waiter = fixture.send(&[wait, "BGREWRITEAOF"]);
+        assert!(is_silent(&mut waiter), "{wait}");
+        fixture.disk("");
+        read(&mut waiter);
+        assert_eq!(read(&mut waiter), "Background append only file rewriting started", "{wait}");
+    }
+}
+
+#[test]
 fn switching_off_on_a_full_disk_allows_writes_again() {
     let mut fixture = DiskFixture::start("everysec");
     fixture.disk("write 28");

@@ -1,13 +1,11 @@
 //! What a client is promised beyond `appendfsync`, and what WAIT and WAITAOF wait for.
 
 use crate::node::Node;
-use crate::persistence::SnapshotJob;
 use crate::registry::shared::ClientShared;
 use crate::stream::log::{AofStage, FsyncMode};
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
 use simurgh_protocol::{CommandError, Reply};
-use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
@@ -138,19 +136,12 @@ impl Acknowledged {
         if self.replicas > 0 {
             node.store.request_acks(self.offset);
         }
-        // As in Redis, a wait for the first base lasts until that rewrite has ended, so that another may begin.
-        let mut first_rewrite = None;
         loop {
             let acknowledged = node.store.replication.acknowledged.notified();
             let left =
                 self.deadline_ns.unwrap_or(u64::MAX).saturating_sub(time::monotonic_ns()).div_ceil(1_000_000) as i64;
             let is_gone = client.close_asap.load(Relaxed) || node.store.shutdown.is_asked();
-            let active = || node.store.persistence.state().active.clone();
-            if self.local && node.store.log.stage().lacks_base() {
-                first_rewrite = active().filter(|active| active.job == SnapshotJob::Rewrite);
-            }
-            first_rewrite.take_if(|first| !active().is_some_and(|active| Arc::ptr_eq(&active, first)));
-            if self.is_met(node) && first_rewrite.is_none() || self.is_outdated(node) || left <= 0 || is_gone {
+            if self.is_met(node) || left <= 0 || is_gone {
                 return;
             }
             if self.local {

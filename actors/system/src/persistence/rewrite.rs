@@ -24,21 +24,21 @@ use simurgh_storage::snapshot::SnapshotFormat;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-/// Writes the base, installs it, and tells the append-only file's state machine how that went.
+/// Writes the base and installs it. A failure goes to the append-only file's state machine at once, so that the log writer closes
+/// the temporary increment. The caller reports a success, together with the end of the job.
 pub(super) async fn rewrite(store: &Arc<Store>, begun: &mut PendingSnapshot) -> SnapshotOutcome {
     let (place, mut created) = (AofLocation::of(store), Vec::new());
     let outcome = rebase(store, &place, begun, &mut created).await;
-    store.log.advance(match &outcome {
-        Ok(()) => AofEvent::BaseInstalled,
-        Err(SnapshotError::Cancelled) => AofEvent::RewriteCancelled,
-        Err(SnapshotError::Disk { .. } | SnapshotError::Switch(_)) => AofEvent::RewriteFailed,
-    });
-    if outcome.is_ok() {
+    let Err(error) = &outcome else {
         forget_history(store, &place).await;
-    } else {
-        for path in created {
-            let _ = store.disk.unlink(&path).await;
-        }
+        return outcome;
+    };
+    store.log.advance(match error {
+        SnapshotError::Cancelled => AofEvent::RewriteCancelled,
+        SnapshotError::Disk { .. } | SnapshotError::Switch(_) => AofEvent::RewriteFailed,
+    });
+    for path in created {
+        let _ = store.disk.unlink(&path).await;
     }
     outcome
 }

@@ -7,6 +7,7 @@ use super::output::{PIECE, SnapshotOutput, failed};
 use super::{PendingSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, SnapshotTarget, schedule};
 use crate::persistence::Store;
 use crate::shards::{HeldShards, ShardHold, hold_all, hold_set};
+use crate::stream::log::AofEvent;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::time;
@@ -138,6 +139,10 @@ async fn perform(
         let mut state = store.persistence.state();
         state.ended(&outcome, now_ms, begun.changes);
         store.persistence.is_active.store(false, Ordering::Release);
+        // Under the same lock, so that a client that has waited for the first base finds no rewrite in progress.
+        if job == SnapshotJob::Rewrite && outcome.is_ok() {
+            store.log.advance(AofEvent::BaseInstalled);
+        }
         state.saves.is_ok
     };
     store.persistence.set_save_failed(!is_ok);

@@ -43,7 +43,7 @@ pub(crate) enum AofEvent {
     Cut,
     /// The log writer has created the rewrite's increment.
     Opened,
-    /// A manifest that names the rewrite's files is on the disk.
+    /// The rewrite has ended, and a manifest that names its files is on the disk.
     BaseInstalled,
     /// The rewrite made way for a shutdown or a reload.
     RewriteCancelled,
