@@ -288,17 +288,27 @@ impl<E: Element> SlotTable<E> {
                 with(unsafe { E::view(element_of(bucket.words[way])) });
             }
         }
-        (cursor | !mask).reverse_bits().wrapping_add(1).reverse_bits()
+        next_cursor(cursor, mask)
     }
 }
 
+/// Counts on in reversed binary.
+#[inline]
+fn next_cursor(cursor: u64, mask: u64) -> u64 {
+    (cursor | !mask).reverse_bits().wrapping_add(1).reverse_bits()
+}
+
 impl<E: Element> SlotTable<E> {
-    /// One step of a scan, as [`SlotTable::scan`], in which elements may be changed.
+    /// One step of a scan, as [`SlotTable::scan`], in which elements may be changed. It prefetches for the next steps.
     pub fn scan_mut(&mut self, cursor: u64, mut with: impl FnMut(&mut E)) -> u64 {
         if self.buckets.is_null() {
             return 0;
         }
         let mask = u64::from(self.mask);
+        let next = next_cursor(cursor, mask);
+        self.prefetch_bucket_at(next_cursor(next, mask) as usize);
+        self.chain((cursor & mask) as usize).skip(usize::from(cursor != 0)).for_each(Bucket::prefetch_words);
+        self.bucket(next as usize).inspect(|bucket| bucket.prefetch_words());
         // SAFETY: the array is there (checked above), and by the bucket rule the mask keeps the index inside.
         let mut at = unsafe { self.buckets.add((cursor & mask) as usize) };
         while !at.is_null() {
@@ -311,7 +321,7 @@ impl<E: Element> SlotTable<E> {
             }
             at = bucket.next();
         }
-        (cursor | !mask).reverse_bits().wrapping_add(1).reverse_bits()
+        next
     }
 }
 
