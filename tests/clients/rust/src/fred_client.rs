@@ -337,6 +337,10 @@ async fn tracking_redirected(_: Config, c: Client) -> Result<()> {
     told.init().await?;
     let mut invalidations = told.invalidation_rx();
     told.subscribe("__redis__:invalidate").await?;
+    // fred returns from `subscribe` without waiting for the server's reply.
+    while custom::<Vec<String>>(&c, &["PUBSUB", "CHANNELS", "__redis__:invalidate"]).await?.is_empty() {
+        sleep(Duration::from_millis(5)).await;
+    }
     let (_, id) = told.connection_ids().into_iter().next().context("the connection has no number")?;
     c.client_tracking::<(), _, _>("on", Some(id), None, false, false, false, false).await?;
     equal!(c.client_getredir::<i64>().await?, id);
