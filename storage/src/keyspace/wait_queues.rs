@@ -82,14 +82,13 @@ impl Shard {
     }
 
     /// The first waiter from `cursor` on that the key's present value could serve. Moves the cursor past it.
-    pub fn next_waiter(&self, database: usize, key: &[u8], cursor: &mut WaitCursor) -> Option<Arc<Waiter>> {
-        let queue = self.waiting.queues.get(database, key)?;
-        let type_name =
-            self.database(database).get(&Key { bytes: key, hash: queue.hash }).map(|entry| entry.type_name());
-        let (ticket, waiter) = [Awaits::List, Awaits::SortedSet, Awaits::Stream, Awaits::Group]
+    pub fn next_waiter(&self, database: usize, key: &Key<'_>, cursor: &mut WaitCursor) -> Option<Arc<Waiter>> {
+        let type_name = self.database(database).get(key).map(|entry| entry.type_name());
+        let (ticket, waiter) = [Awaits::List, Awaits::SortedSet, Awaits::Stream]
             .into_iter()
+            .chain((self.waiting.with_group_reader > 0).then_some(Awaits::Group))
             .filter(|awaits| awaits.may_be_served_by(type_name))
-            .filter_map(|awaits| queue.first(awaits, cursor.0))
+            .filter_map(|awaits| self.waiting.queues.get(database, key.bytes)?.first(awaits, cursor.0))
             .min_by_key(|(ticket, _)| *ticket)?;
         cursor.0 = ticket + 1;
         Some(waiter.clone())
@@ -97,7 +96,7 @@ impl Shard {
 
     /// All waiters that the key's present value could serve, in order of arrival.
     #[must_use]
-    pub fn waiters(&self, database: usize, key: &[u8]) -> VecDeque<Arc<Waiter>> {
+    pub fn waiters(&self, database: usize, key: &Key<'_>) -> VecDeque<Arc<Waiter>> {
         let mut cursor = WaitCursor::default();
         std::iter::from_fn(|| self.next_waiter(database, key, &mut cursor)).collect()
     }
@@ -153,7 +152,7 @@ mod tests {
         let waiters =
             [waiter(4, Awaits::Group), waiter(3, Awaits::List), waiter(2, Awaits::Stream), waiter(1, Awaits::Group)];
         waiters.iter().chain(waiters.iter().rev()).for_each(|waiter| fixture.shards[0].wait(&key, waiter));
-        let clients = |shard: &Shard| Vec::from_iter(shard.waiters(0, b"k").iter().map(|waiter| waiter.terms.client));
+        let clients = |shard: &Shard| Vec::from_iter(shard.waiters(0, &key).iter().map(|waiter| waiter.terms.client));
         assert_eq!(clients(&fixture.shards[0]), [4, 1]);
         assert_eq!(fixture.shards[0].awaited_now(0).count(), 1);
         fixture.reply(xadd, &["XADD", "k", "*", "f", "v"]);

@@ -115,9 +115,9 @@ impl Client {
             let key = self.node.store.layout.hasher.key(&ready.key);
             let index = self.node.store.layout.shard_of(&key);
             let mut cursor = WaitCursor::default();
-            let mut overtaking = has(Mistake::Overtaking).then(|| held.get(index).waiters(ready.database, &ready.key));
+            let mut overtaking = has(Mistake::Overtaking).then(|| held.get(index).waiters(ready.database, &key));
             while let Some(waiter) = match &mut overtaking {
-                None => held.get(index).next_waiter(ready.database, &ready.key, &mut cursor),
+                None => held.get(index).next_waiter(ready.database, &key, &mut cursor),
                 Some(waiters) => waiters.pop_back(),
             } {
                 let has_shards = held.try_extend(waiter.terms.shards);
@@ -281,7 +281,8 @@ impl Node {
 
     /// Asks the client of the first command that this key could serve to run it again. That client serves the rest.
     pub(crate) fn retry_first_waiter(&self, shard: &mut Shard, database: usize, key: &[u8]) {
-        if let Some(first) = shard.next_waiter(database, key, &mut WaitCursor::default()) {
+        let key = self.store.layout.hasher.key(key);
+        if let Some(first) = shard.next_waiter(database, &key, &mut WaitCursor::default()) {
             first.ask_back();
             if let Some(shared) = self.clients.get(first.terms.client) {
                 shared.inbox.send(ConnectionMessage::Retry);
