@@ -4,6 +4,7 @@
 
 use std::ffi::CString;
 use std::io;
+use std::mem::MaybeUninit;
 
 /// Continues in a child with its own session and the standard streams on `/dev/null`; the parent exits with code 0.
 /// Call it before the first thread is started: the child has the calling thread only.
@@ -35,15 +36,35 @@ pub fn raise_open_files(wanted: u64) -> io::Result<u64> {
     Ok([wanted.max(limit.rlim_max), limit.rlim_max].into_iter().find(is_granted).unwrap_or(limit.rlim_cur))
 }
 
-/// Looks up host names in `/etc/hosts` and DNS only. A static binary calls this first: the modules that `nsswitch.conf`
+/// The id of the group with this name.
+pub(crate) fn group_id(name: &[u8]) -> io::Result<u32> {
+    // The entry includes the names of all members.
+    const ENTRY_BYTES: usize = 1 << 20;
+    let (text, mut buffer) = (c_string(name), vec![0; ENTRY_BYTES]);
+    let (mut entry, mut found) = (MaybeUninit::uninit(), std::ptr::null_mut());
+    // SAFETY: every pointer is to a live local, and the length is that of the buffer.
+    let error = unsafe {
+        libc::getgrnam_r(text.as_ptr(), entry.as_mut_ptr(), buffer.as_mut_ptr(), buffer.len(), &raw mut found)
+    };
+    // SAFETY: the C library leaves the pointer null, or points it at `entry` after filling that.
+    match unsafe { found.as_ref() } {
+        Some(group) => Ok(group.gr_gid),
+        None if error == 0 => Err(io::Error::new(io::ErrorKind::NotFound, "there is no such group")),
+        None => Err(io::Error::from_raw_os_error(error)),
+    }
+}
+
+/// Looks up hosts and groups in `/etc` and DNS only. A static binary calls this first: the modules that `nsswitch.conf`
 /// names belong to the machine's C library, and may crash beside another version.
 #[cfg(target_env = "gnu")]
 pub fn use_builtin_name_lookup() {
     unsafe extern "C" {
         fn __nss_configure_lookup(database: *const libc::c_char, services: *const libc::c_char) -> libc::c_int;
     }
-    // SAFETY: the declaration is that of <nss.h>, and both arguments are static C strings.
-    unsafe { __nss_configure_lookup(c"hosts".as_ptr(), c"files dns".as_ptr()) };
+    for (database, services) in [(c"hosts", c"files dns"), (c"group", c"files")] {
+        // SAFETY: the declaration is that of <nss.h>, and both arguments are static C strings.
+        unsafe { __nss_configure_lookup(database.as_ptr(), services.as_ptr()) };
+    }
 }
 
 /// Sets the name and the facility (numbered as in RFC 5424) for [`syslog`].

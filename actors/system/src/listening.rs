@@ -6,7 +6,7 @@
 //! Inherited sockets replace all the addresses of their port.
 
 use simurgh_kernel::actor::ActorRef;
-use simurgh_kernel::net::{Address, Listener};
+use simurgh_kernel::net::{Address, Listener, UnixAccess};
 use simurgh_protocol::config::{Config, ConfigKey, ConfigValues};
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -18,7 +18,8 @@ pub enum BindError {
     #[error("Could not create server TCP listening socket {address}: {error}. {}", advice(.error))]
     Tcp { address: String, error: io::Error },
     #[error(
-        "Failed opening Unix socket {path}: {error}. Set unixsocket to an unused name in a folder that this user may write"
+        "Failed opening Unix socket {path}: {error}. Set unixsocket to an unused name in a folder that this user may write, \
+         and unixsocketgroup, if any, to a group of this user"
     )]
     UnixSocket { path: String, error: io::Error },
     #[error("Configured to not listen anywhere; set port and bind, or unixsocket")]
@@ -141,7 +142,8 @@ pub(crate) fn bind(config: &Config) -> Result<Vec<Listener>, BindError> {
         let path = String::from_utf8_lossy(path).into_owned();
         let absolute = |path: &str| std::path::absolute(path).ok();
         let is_same = |address: &Address| matches!(address, Address::Unix(other) if absolute(other) == absolute(&path));
-        let bind = || Listener::bind_unix(&path, config.unix_socket_mode, config.tcp_backlog);
+        let access = UnixAccess { mode: config.unix_socket_mode, group: config.unix_socket_group.as_deref() };
+        let bind = || Listener::bind_unix(&path, access, config.tcp_backlog);
         let listener = Listener::inherit(is_same).pop().map_or_else(bind, Ok);
         listeners.push(listener.map_err(|error| BindError::UnixSocket { path, error })?);
     }

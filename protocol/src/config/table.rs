@@ -112,7 +112,7 @@ rows! {
     /// The mode of the Unix socket, in octal; 0 leaves it to the umask.
     UnixSocketPerm => special("unixsocketperm", "0", ConfigKind::Octal(0o777)).start_only();
     /// The group of the Unix socket.
-    UnixSocketGroup => text("unixsocketgroup", "").own_start_only().refused("the group of the socket is not changed; use unixsocketperm and the folder's group");
+    UnixSocketGroup => text("unixsocketgroup", "").own_start_only();
     /// How many connections may wait to be accepted.
     TcpBacklog => integer("tcp-backlog", "511", COUNT).start_only();
     /// Seconds between probes of an idle connection; 0 sends none.

@@ -21,6 +21,8 @@ pub struct Config {
     pub unix_socket: Option<Vec<u8>>,
     /// The mode of the Unix socket; `None` leaves it to the umask.
     pub unix_socket_mode: Option<u32>,
+    /// The name of the Unix socket's group.
+    pub unix_socket_group: Option<Vec<u8>>,
     /// How many connections may wait to be accepted.
     pub tcp_backlog: u32,
     /// Seconds between probes of an idle connection; 0 sends none.
@@ -174,6 +176,7 @@ impl ConfigValues {
             bind: self.words(ConfigKey::Bind),
             unix_socket: self.filled(ConfigKey::UnixSocket),
             unix_socket_mode: Some(self.number(ConfigKey::UnixSocketPerm)).filter(|&mode: &u32| mode != 0),
+            unix_socket_group: self.filled(ConfigKey::UnixSocketGroup),
             tcp_backlog: self.number(ConfigKey::TcpBacklog),
             tcp_keepalive_seconds: self.number(ConfigKey::TcpKeepalive),
             timeout_seconds: self.number(ConfigKey::Timeout),

@@ -2,6 +2,7 @@
 
 use crate::site::{Site, both};
 use simurgh_tests::kit::{ask, assert_has};
+use std::process::Command;
 
 #[test]
 fn only_the_value_in_force_is_judged() {
@@ -23,6 +24,21 @@ fn relative_paths_start_from_dir() {
         assert!(site.has("in/log") && site.has("in/pid") && site.has("in/socket"));
         site.stop();
         assert!(!site.has("in/pid") && !site.has("in/socket"));
+    }
+}
+
+#[test]
+fn the_unix_socket_gets_its_group_and_an_unknown_group_stops_the_start() {
+    let output = |script: &str| Command::new("sh").args(["-c", script]).output().unwrap().stdout;
+    // Only root may choose a group that it is not in.
+    let group = output(r#"[ "$(id -u)" = 0 ] && echo daemon || id -Gn"#);
+    let group = std::str::from_utf8(&group).unwrap().split_whitespace().last().unwrap();
+    for mut site in ["valkey-9.1", "ours"].map(Site::new) {
+        assert_has(&site.refusal("--unixsocket s --unixsocketgroup nonesuch"), "nonesuch");
+        let mut client = site.start(&format!("--unixsocket s --unixsocketperm 770 --unixsocketgroup {group}"));
+        assert_eq!(ask(&mut client, "PING"), "PONG");
+        let found = output(&format!("stat --printf '%G %a' {}/s", site.folder.display()));
+        assert_eq!(String::from_utf8_lossy(&found), format!("{group} 770"));
     }
 }
 

@@ -29,6 +29,15 @@ pub use resolve::connect_host;
 pub use simulated::{AcceptedSocket, Listener, NetStream, connect_tcp, connect_unix};
 pub use tokio::io::{AsyncRead, AsyncReadExt as ReadExt, AsyncWrite, AsyncWriteExt as WriteExt, ReadBuf, split};
 
+/// Who may connect to a Unix socket.
+#[derive(Debug, Clone, Copy, Default)]
+pub struct UnixAccess<'a> {
+    /// The permission bits; `None` leaves them to the umask.
+    pub mode: Option<u32>,
+    /// The name of the socket's group; `None` leaves it to the process and the folder.
+    pub group: Option<&'a [u8]>,
+}
+
 /// One end of a connection.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Address {

@@ -21,7 +21,8 @@ use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
 
 use super::inherited::{self, BoundSocket};
 use super::tls::stream::TlsStream;
-use super::{Address, PeerAddress};
+use super::{Address, PeerAddress, UnixAccess};
+use crate::service;
 
 /// A listening socket. It belongs to the event loop of the core that first accepts from it.
 #[derive(Debug)]
@@ -53,12 +54,17 @@ impl Listener {
     /// Listens on a Unix socket at `path`, replacing a socket left there by an earlier run. The permissions are set
     /// between bind and listen: no client can connect before `listen`, so the socket is never open to more users than
     /// asked for (CVE-2023-45145), and the process's umask need not be touched.
-    pub fn bind_unix(path: &str, permissions: Option<u32>, backlog: u32) -> io::Result<Self> {
+    pub fn bind_unix(path: &str, access: UnixAccess<'_>, backlog: u32) -> io::Result<Self> {
         remove_unix_socket(path)?;
         let socket = Socket::new(Domain::UNIX, Type::STREAM, None)?;
         socket.set_nonblocking(true)?;
         socket.bind(&SockAddr::unix(path)?)?;
-        if let Some(mode) = permissions {
+        if let Some(group) = access.group {
+            let changed = service::group_id(group).and_then(|id| std::os::unix::fs::chown(path, None, Some(id)));
+            changed
+                .map_err(|error| io::Error::new(error.kind(), format!("group {}: {error}", group.escape_ascii())))?;
+        }
+        if let Some(mode) = access.mode {
             std::fs::set_permissions(path, std::fs::Permissions::from_mode(mode))?;
         }
         socket.listen(clamp_backlog(backlog))?;

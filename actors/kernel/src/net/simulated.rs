@@ -42,7 +42,7 @@ impl Listener {
     }
 
     /// There are no Unix sockets in the simulation.
-    pub fn bind_unix(_path: &str, _permissions: Option<u32>, _backlog: u32) -> io::Result<Self> {
+    pub fn bind_unix(_path: &str, _access: super::UnixAccess<'_>, _backlog: u32) -> io::Result<Self> {
         Err(io::ErrorKind::Unsupported.into())
     }
 

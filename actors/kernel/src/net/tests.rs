@@ -48,12 +48,12 @@ fn c20_unix_socket_has_its_permissions_and_its_name() {
     core::run(async {
         for _ in 0..2 {
             // The second round replaces the file that the first left behind.
-            let listener = Listener::bind_unix(&path, Some(0o700), 16).unwrap();
+            let listener = Listener::bind_unix(&path, UnixAccess { mode: Some(0o700), group: None }, 16).unwrap();
             assert_eq!(std::fs::metadata(&path).unwrap().permissions().mode() & 0o777, 0o700);
             let (_client, _served, addresses) = pair(&listener).await;
             assert_eq!(addresses.remote.to_string(), format!("{path}:0"));
         }
-        Listener::bind_unix(&path, None, 16).unwrap().close().unwrap();
+        Listener::bind_unix(&path, UnixAccess::default(), 16).unwrap().close().unwrap();
         assert!(!std::path::Path::new(&path).exists());
     })
     .unwrap();
@@ -66,7 +66,7 @@ fn a_file_that_is_no_socket_is_not_replaced() {
     #[allow(clippy::disallowed_methods)]
     std::fs::write(&path, b"data").unwrap();
     core::run(async {
-        assert!(Listener::bind_unix(path.to_str().unwrap(), None, 16).is_err());
+        assert!(Listener::bind_unix(path.to_str().unwrap(), UnixAccess::default(), 16).is_err());
     })
     .unwrap();
     assert!(path.exists());
