@@ -4,7 +4,6 @@ import re
 # Every test in these files counts. The slowest come first.
 WHOLE_FILES = ["integration/replication", "integration/replication-psync", "integration/replication-*", "integration/psync2*",
                "integration/block-repl", "integration/failover", "unit/wait"]
-SECOND_CHANNEL = {"integration/replication-rdbchannel"}
 # Code that has the tag `repl` or `needs:repl`, starts a replica, or reads the stream. Python and Tcl both use the pattern.
 REPLICATES = r'needs:repl|tags[^\n]*[{" ]repl[}" ]|[{ ]repl}|(replicaof|slaveof) +[$\[]|attach_to_replication_stream'
 # In the other files under unit/, a test counts if it has such code or such a tag, or runs on a second server that replicates.
@@ -55,6 +54,9 @@ def prepare(tests, suite, file):
     if file == "unit/maxmemory":
         # The clean-up after an excluded test would wait for a process that the test has stopped.
         code = code.replace(b"resume_process $slave_pid", b"exec kill -SIGCONT $slave_pid")
+    if file == "unit/hashexpire":
+        # A helper reads this field of INFO keyspace, which has Redis's name here.
+        code = code.replace(b"{keys_with_volatile_items=", b"{subexpiry=")
     path.write_bytes(code if file in matching(tests, WHOLE_FILES) else ONLY_REPLICATION_TESTS.encode() + code)
     if suite == "valkey":
         with open(tests / "assets/default.conf", "a") as defaults:
