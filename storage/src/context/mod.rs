@@ -39,6 +39,8 @@ use simurgh_protocol::CommandError;
 use simurgh_protocol::command::Origin;
 use simurgh_protocol::config::Packing;
 use simurgh_protocol::resp::{Args, Reply};
+use simurgh_protocol::shared_bytes::RequestBuffer;
+use std::sync::Arc;
 
 /// The settings that handlers read.
 #[derive(Clone, Debug)]
@@ -298,6 +300,14 @@ impl<'a> Context<'a> {
         if old_type.is_some() {
             self.notify_overwritten(key, old_type, "string");
         }
+    }
+
+    /// Stores a string that the command has built, without an expiry. A large one keeps its buffer, as that of a request does.
+    pub(crate) fn store_built(&mut self, key: &Key<'_>, bytes: Vec<u8>) {
+        let bytes = Arc::new(bytes);
+        let request = std::mem::replace(&mut self.effects.request, RequestBuffer::of(&bytes));
+        self.store_as(key, StringValue::Bytes(&bytes), Encoding::Raw, Expiry::Clear);
+        self.effects.request = request;
     }
 
     /// Stores a value derived from the old one, so no `overwritten` event is emitted. Returns the old type.

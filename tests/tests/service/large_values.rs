@@ -17,7 +17,8 @@ fn pipelines_with_large_strings_answer_as_on_redis_and_survive_a_crash() {
     let rest = "GET k;GET k;SETRANGE k 5 changed;GET k;APPEND k more;GET k;OBJECT ENCODING k;INCR k;LLEN k;RENAME k r;PERSIST r;\
                 COPY r c REPLACE;SETBIT r 7 1;MGET r c;MULTI;GET r;SET r 12345678;EXEC;GET r;GET c;STRLEN c;\
                 GETRANGE c 3 -2;GETRANGE c 3 9;GETEX c;SET c x NX GET;MGET c none r c;SETEX g 999 12;SETRANGE g 131069 ab;\
-                APPEND g c;GET g;SETBIT g 9000000 1;PERSIST g;GETSET g 1;COPY c g REPLACE;GETDEL g";
+                APPEND g c;GET g;SETBIT g 9000000 1;PERSIST g;GETSET g 1;COPY c g REPLACE;GETDEL g;\
+                BITOP NOT b c;GET b;BITOP XOR b b c r;APPEND b x;GET b;OBJECT ENCODING b";
     let rest: Vec<Vec<&str>> = rest.split(';').map(|request| request.split(' ').collect()).collect();
     for length in [(128 << 10) - 1, 128 << 10, 3_000_000] {
         let value = numbered(length);

@@ -5,9 +5,6 @@
 
 use crate::context::Context;
 use crate::keyspace::notify::Class;
-use crate::values::entry::Encoding;
-use crate::values::entry::Expiry;
-use crate::values::string::StringValue;
 use simurgh_protocol::{Args, CommandError};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -130,14 +127,15 @@ pub fn bitop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
         }
     }
     let (result, target) = (combined.finish(), cx.key(args.at(2)));
-    if result.is_empty() {
+    let length = result.len();
+    if length == 0 {
         if cx.remove(&target) {
             cx.notify(Class::GENERIC, "del", &target);
         }
     } else {
-        cx.store_as(&target, StringValue::Bytes(&result), Encoding::Raw, Expiry::Clear);
+        cx.store_built(&target, result);
         cx.notify(Class::STRING, "set", &target);
     }
-    cx.reply.count(result.len());
+    cx.reply.count(length);
     Ok(())
 }
