@@ -15,7 +15,7 @@ const GARBAGE_MAX: usize = MEMORY_MAX / 4;
 /// A state that keeps more than this is not used again.
 const KEPT_MAX: usize = MEMORY_MAX;
 /// Loads of libraries cause a collection once they have added this many bytes, and one part in [`LOADED_SHARE`] of the state.
-const LOADED_MIN: usize = 1 << 20;
+const LOADED_MIN: usize = 512 << 10;
 const LOADED_SHARE: usize = 12;
 /// How long the collector waits in a run that has taken much: until memory has grown by a tenth.
 const EAGER_PAUSE: c_int = 110;

@@ -203,7 +203,7 @@ fn ten_thousand_libraries_are_loaded() {
 #[test]
 fn a_library_of_one_function_takes_little_memory() {
     let (mut engine, mut server) = (LuaEngine::for_functions().expect("an engine"), EchoHost::default());
-    let before = engine.memory();
+    let (before, mut peak) = (engine.memory(), 0);
     let watch: Rc<dyn Watchdog> = Rc::new(CountingWatchdog(Cell::new(u32::MAX)));
     for id in 1..=20_000 {
         let source = format!(
@@ -211,8 +211,10 @@ fn a_library_of_one_function_takes_little_memory() {
         );
         let library = Library::new(id, source.as_bytes()).expect("a library");
         engine.load(&library, watch.clone(), &mut server).expect("it loads");
+        // The peak does not depend on when the last collection happened.
+        peak = peak.max(engine.memory());
     }
-    let each = (engine.memory() - before) / 20_000;
+    let each = (peak - before) / 20_000;
     assert!(each < 290, "{each} bytes each");
 }
 
