@@ -11,7 +11,7 @@ const EARLIER_DEFAULT: &str = "data";
 pub fn find(settings: &ConfigValues) -> Result<PathBuf, LineError> {
     let config = settings.config();
     let refuse = |reason: String| settings.error_at(ConfigKey::Dir, &reason);
-    let given = path_of(&config.dir);
+    let given = path_of(&config.names.dir);
     let folder = given.canonicalize().and_then(|folder| folder.read_dir().map(|_| folder)).map_err(|error| {
         let folder = std::path::absolute(given).unwrap_or_else(|_| given.to_owned());
         refuse(format!(
@@ -38,6 +38,6 @@ pub fn find(settings: &ConfigValues) -> Result<PathBuf, LineError> {
 /// The first data file, or folder of append-only files, in `folder`.
 fn data_in(folder: &Path, config: &Config) -> Option<PathBuf> {
     let is_empty_folder = |path: &Path| path.read_dir().is_ok_and(|mut entries| entries.next().is_none());
-    let names = [&config.append_dir_name, &config.append_file_name, &config.db_file_name];
+    let names = [&config.names.append_dir_name, &config.names.append_file_name, &config.names.db_file_name];
     names.into_iter().map(|name| folder.join(name)).find(|path| path.exists() && !is_empty_folder(path))
 }

@@ -19,7 +19,7 @@ pub fn check(settings: &ConfigValues) -> Result<&'static str> {
     let password = std::env::var_os("REDISCLI_AUTH").map(OsStringExt::into_vec);
     let password = password.unwrap_or_else(|| settings.text(ConfigKey::RequirePass));
     if let Some(name) = &config.unix_socket {
-        let path = path_of(&config.dir).join(path_of(name));
+        let path = path_of(&config.names.dir).join(path_of(name));
         let socket = UnixStream::connect(&path).with_context(|| format!("cannot connect to {}", path.display()))?;
         socket.set_read_timeout(Some(TIMEOUT))?;
         return ping(socket, &password);
@@ -32,7 +32,7 @@ pub fn check(settings: &ConfigValues) -> Result<&'static str> {
 
 /// Connects to the first `bind` address that accepts.
 fn connect(config: &Config) -> io::Result<TcpStream> {
-    let hosts = config.bind.iter().map(|host| match host.trim_start_matches('-') {
+    let hosts = config.names.bind.iter().map(|host| match host.trim_start_matches('-') {
         "*" => "127.0.0.1",
         "::*" => "::1",
         other => other,

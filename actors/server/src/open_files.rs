@@ -26,7 +26,7 @@ fn for_http(settings: &ConfigValues) -> u64 {
 pub fn fit_clients(settings: &mut ConfigValues) -> anyhow::Result<()> {
     let config = settings.config();
     let threads = if config.threads == 0 { core::available_cores() as u64 } else { config.threads.into() };
-    let reserved = RESERVED + threads * PER_THREAD + config.bind.len() as u64 * PER_ADDRESS + for_http(settings);
+    let reserved = RESERVED + threads * PER_THREAD + config.names.bind.len() as u64 * PER_ADDRESS + for_http(settings);
     let wanted = reserved + u64::from(config.max_clients);
     let limit = service::raise_open_files(wanted).context("cannot read the limit of open files")?;
     let most = u32::try_from(limit.saturating_sub(reserved).max(1)).unwrap_or(u32::MAX);

@@ -33,18 +33,20 @@ pub fn check(folder: &Path, config: &Config) -> anyhow::Result<()> {
             "{other} is running in {}. If it saves to {} too, the two servers overwrite each other's data: stop one of them, or \
              choose another `dir`",
             folder.display(),
-            config.db_file_name
+            config.names.db_file_name
         );
     }
     Ok(())
 }
 
 fn append_only_files(folder: &Path, config: &Config) -> impl Iterator<Item = PathBuf> {
-    let prefix = format!("{}.", config.append_file_name);
+    let prefix = format!("{}.", config.names.append_file_name);
     let is_ours = move |path: &PathBuf| {
         path.file_name().is_some_and(|name| name.as_encoded_bytes().starts_with(prefix.as_bytes()))
     };
-    entries(&folder.join(&config.append_dir_name)).filter(is_ours).chain([folder.join(&config.append_file_name)])
+    entries(&folder.join(&config.names.append_dir_name))
+        .filter(is_ours)
+        .chain([folder.join(&config.names.append_file_name)])
 }
 
 /// The paths in a folder, as far as they can be read.

@@ -34,7 +34,7 @@ pub fn serve(sources: &Sources) -> anyhow::Result<ExitCode> {
     service::ignore_harmless_signals();
     let folder = data_folder::find(&loaded.settings)?;
     // Relative paths in the configuration start from `dir`, as in Redis.
-    std::env::set_current_dir(path_of(&config.dir)).map_err(|error| {
+    std::env::set_current_dir(path_of(&config.names.dir)).map_err(|error| {
         anyhow!("cannot enter the data folder {}: {error}. Check its permissions", folder.display())
     })?;
     loaded.settings.resolve_dir(folder.as_os_str().as_encoded_bytes());

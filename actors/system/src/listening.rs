@@ -208,7 +208,7 @@ fn addresses(config: &Config) -> Result<Vec<Wanted>, BindError> {
     if config.port != 0 && config.port == config.tls_port {
         return Err(BindError::SamePort);
     }
-    resolve_all(&config.bind, &[config.port, config.tls_port])
+    resolve_all(&config.names.bind, &[config.port, config.tls_port])
 }
 
 /// Binds `http-port` on the addresses of `http-bind`.

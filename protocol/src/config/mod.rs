@@ -16,6 +16,7 @@ mod document;
 mod encoding;
 mod events;
 mod memory;
+mod names;
 mod packing;
 mod redis_conf;
 mod replication;
@@ -33,6 +34,7 @@ mod value;
 mod tests;
 
 pub use memory::memory_of;
+pub use names::ConfigNames;
 pub use packing::Packing;
 pub use redis_conf::{
     Applied, ConfigLine, ConfigReader, INCLUDE_DEPTH_MAX, LINES_MAX, LineError, ReadFiles, VARIABLE_PREFIX, read_lines,

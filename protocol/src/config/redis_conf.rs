@@ -321,7 +321,7 @@ mod tests {
         let config = settings.config();
         assert_eq!(config.port, 7000);
         assert!(settings.users.authenticate(b"default", b"a A").is_some());
-        assert_eq!(config.bind, ["127.0.0.1", "::1"]);
+        assert_eq!(config.names.bind, ["127.0.0.1", "::1"]);
         assert_eq!(config.client_output_buffer_limits.normal.soft_seconds, 3);
         assert_eq!(settings.text(ConfigKey::Save), b"60 1 300 10 900 1");
         assert_eq!(settings.origin(ConfigKey::Port).to_string(), "a.conf:4");
@@ -395,7 +395,7 @@ mod tests {
             settings.apply_variable(variable, value.as_bytes()).unwrap();
         }
         assert_eq!(settings.config().port, 7000);
-        assert_eq!(settings.config().advertised_version, "7.4.0");
+        assert_eq!(settings.config().names.advertised_version, "7.4.0");
         assert_eq!(settings.text(ConfigKey::Save), b"60 1 5 2");
         assert_eq!(settings.origin(ConfigKey::Port).to_string(), "environment SIMURGH_PORT");
         let error = settings.apply_variable("SIMURGH_PRT", b"1").unwrap_err().to_string();

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use super::names::ConfigNames;
 use super::row::{ConfigKind, ConfigSupport, Mutability};
 use super::shared_array::SharedArray;
 use super::table::ConfigKey;
@@ -17,6 +18,8 @@ use crate::glob;
 pub struct ConfigValues {
     /// In the order of [`ConfigKey`].
     entries: SharedArray<ConfigEntry, { ConfigKey::ALL.len() }>,
+    /// Made anew from `entries` whenever a text changes.
+    pub(super) names: Arc<ConfigNames>,
     pub(super) renames: Renames,
     /// The users in force.
     pub users: AclUsers,
@@ -153,13 +156,16 @@ impl Default for ConfigValues {
     fn default() -> Self {
         let entry =
             |index: usize| ConfigEntry { value: default_value(ConfigKey::ALL[index]), origin: ConfigSource::Default };
-        ConfigValues {
+        let mut settings = ConfigValues {
             entries: SharedArray::from_fn(entry),
+            names: Arc::default(),
             renames: Renames::default(),
             users: AclUsers::new(b""),
             declared_users: Arc::default(),
             clients_max: u32::MAX,
-        }
+        };
+        settings.names = Arc::new(ConfigNames::of(&settings));
+        settings
     }
 }
 
@@ -176,8 +182,16 @@ impl ConfigValues {
         self.entries.get(key as usize)
     }
 
+    fn set_entry(&mut self, key: ConfigKey, entry: ConfigEntry) {
+        let is_text = matches!(entry.value, ConfigValue::Text(_) | ConfigValue::Words(_));
+        self.entries.set(key as usize, entry);
+        if is_text {
+            self.names = Arc::new(ConfigNames::of(self));
+        }
+    }
+
     fn set_value(&mut self, key: ConfigKey, value: ConfigValue) {
-        self.entries.set(key as usize, ConfigEntry { value, origin: self.origin(key).clone() });
+        self.set_entry(key, ConfigEntry { value, origin: self.origin(key).clone() });
     }
 
     /// The value of `key`.
@@ -222,7 +236,7 @@ impl ConfigValues {
         let changes_password = key == ConfigKey::RequirePass && value != current.value;
         let entry = ConfigEntry { value, origin };
         if entry != *current {
-            self.entries.set(key as usize, entry);
+            self.set_entry(key, entry);
         }
         if changes_password {
             self.apply_password();

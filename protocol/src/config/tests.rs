@@ -69,7 +69,7 @@ fn both_ends_of_all_bounds_fit_the_typed_fields() {
 fn typed_defaults() {
     let config = ConfigValues::default().config();
     assert_eq!(config.port, 6379);
-    assert_eq!(config.bind, ["*", "-::*"]);
+    assert_eq!(config.names.bind, ["*", "-::*"]);
     assert_eq!(config.append_fsync, AppendFsync::EverySecond);
     assert_eq!(config.max_memory_policy, MaxMemoryPolicy::NoEviction);
     assert_eq!(config.log_level.name(), "notice");

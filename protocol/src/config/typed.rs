@@ -1,6 +1,9 @@
 //! The typed configuration: one plain field for each key that works, made from [`ConfigValues`] at the start and after
 //! each `CONFIG SET`.
 
+use std::sync::Arc;
+
+use super::names::ConfigNames;
 use super::packing::Packing;
 use super::replication::ReplicationConfig;
 use super::row::ConfigKind;
@@ -11,12 +14,12 @@ use super::value::{BytesOrPercent, ConfigValue, OutputLimits, SavePoint};
 /// The configuration of a node.
 #[derive(Debug, Clone, PartialEq)]
 pub struct Config {
+    /// The names of addresses, files and the version.
+    pub names: Arc<ConfigNames>,
     /// The TCP port; 0 listens on none.
     pub port: u16,
     /// The TLS port; 0 for none.
     pub tls_port: u16,
-    /// The addresses to listen on, each perhaps after a `-`, which lets it be missing.
-    pub bind: Vec<String>,
     /// The path of a Unix socket.
     pub unix_socket: Option<Vec<u8>>,
     /// The mode of the Unix socket; `None` leaves it to the umask.
@@ -49,8 +52,6 @@ pub struct Config {
     pub log_io_uring: bool,
     /// How many databases.
     pub databases: u32,
-    /// The folder of the data files.
-    pub dir: Vec<u8>,
     /// Go to the background.
     pub daemonize: bool,
     /// The name in syslog, if the log also goes there.
@@ -69,8 +70,6 @@ pub struct Config {
     pub log_format: LogFormat,
     /// How often a second periodic work runs, from 1 to 500.
     pub hz: u32,
-    /// The version of Redis that INFO and HELLO name.
-    pub advertised_version: String,
     /// The connections that may use DEBUG.
     pub enable_debug_command: Permission,
     /// The connections that may set protected keys.
@@ -97,10 +96,6 @@ pub struct Config {
     pub append_only: bool,
     /// What a reply promises about the log.
     pub append_fsync: AppendFsync,
-    /// The base of the names of the log's files.
-    pub append_file_name: String,
-    /// The folder of the log's files, below `dir`.
-    pub append_dir_name: String,
     /// Start although the end of the log is cut.
     pub aof_load_truncated: bool,
     /// Whether the base of the log is a snapshot, or commands.
@@ -113,8 +108,6 @@ pub struct Config {
     pub auto_rewrite_bytes_least: u64,
     /// When a snapshot is due.
     pub save_points: Vec<SavePoint>,
-    /// The name of the snapshot's file, in `dir`.
-    pub db_file_name: String,
     /// Compress strings in snapshots.
     pub rdb_compression: bool,
     /// End snapshots in a sum.
@@ -171,9 +164,9 @@ impl ConfigValues {
     /// The configuration as plain fields.
     pub fn config(&self) -> Config {
         Config {
+            names: self.names.clone(),
             port: self.number(ConfigKey::Port),
             tls_port: self.number(ConfigKey::TlsPort),
-            bind: self.words(ConfigKey::Bind),
             unix_socket: self.filled(ConfigKey::UnixSocket),
             unix_socket_mode: Some(self.number(ConfigKey::UnixSocketPerm)).filter(|&mode: &u32| mode != 0),
             unix_socket_group: self.filled(ConfigKey::UnixSocketGroup),
@@ -190,7 +183,6 @@ impl ConfigValues {
             log_io_uring: self.on(ConfigKey::LogIoUring),
             packing: self.packing(),
             databases: self.number(ConfigKey::Databases),
-            dir: self.bytes(ConfigKey::Dir),
             daemonize: self.on(ConfigKey::Daemonize),
             syslog_ident: self.on(ConfigKey::SyslogEnabled).then(|| self.bytes(ConfigKey::SyslogIdent)),
             syslog_facility: self.chosen(ConfigKey::SyslogFacility, &[1, 16, 17, 18, 19, 20, 21, 22, 23]),
@@ -200,7 +192,6 @@ impl ConfigValues {
             log_file: self.filled(ConfigKey::LogFile),
             log_format: self.chosen(ConfigKey::LogFormat, &LogFormat::BY_NAME),
             hz: self.number(ConfigKey::Hz),
-            advertised_version: self.string(ConfigKey::AdvertisedVersion),
             enable_debug_command: self.chosen(ConfigKey::EnableDebugCommand, &Permission::BY_NAME),
             enable_protected_configs: self.chosen(ConfigKey::EnableProtectedConfigs, &Permission::BY_NAME),
             http_console: self.chosen(ConfigKey::HttpConsole, &Permission::BY_NAME),
@@ -214,15 +205,12 @@ impl ConfigValues {
             active_expire_effort: self.number(ConfigKey::ActiveExpireEffort),
             append_only: self.on(ConfigKey::AppendOnly),
             append_fsync: self.chosen(ConfigKey::AppendFsync, &AppendFsync::BY_NAME),
-            append_file_name: self.string(ConfigKey::AppendFileName),
-            append_dir_name: self.string(ConfigKey::AppendDirName),
             aof_load_truncated: self.on(ConfigKey::AofLoadTruncated),
             aof_use_rdb_preamble: self.on(ConfigKey::AofUseRdbPreamble),
             aof_rewrite_incremental_sync: self.on(ConfigKey::AofRewriteIncrementalFsync),
             auto_rewrite_percentage: self.number(ConfigKey::AutoAofRewritePercentage),
             auto_rewrite_bytes_least: self.number(ConfigKey::AutoAofRewriteMinSize),
             save_points: self.save_points(ConfigKey::Save),
-            db_file_name: self.string(ConfigKey::DbFileName),
             rdb_compression: self.on(ConfigKey::RdbCompression),
             rdb_checksum: self.on(ConfigKey::RdbChecksum),
             rdb_key_save_delay: self.integer(ConfigKey::RdbKeySaveDelay),
@@ -272,7 +260,7 @@ impl ConfigValues {
         T::try_from(self.integer(key)).ok().expect("the bounds in the table fit the field; a test checks both ends")
     }
 
-    fn bytes(&self, key: ConfigKey) -> Vec<u8> {
+    pub(super) fn bytes(&self, key: ConfigKey) -> Vec<u8> {
         let ConfigValue::Text(text) = self.value(key) else { other_kind(key) };
         text.clone()
     }

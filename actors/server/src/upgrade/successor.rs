@@ -93,7 +93,7 @@ impl PredecessorLink {
         let settings = settings_of_record(self.channel.receive().await?.words)?;
         let config = settings.config();
         let process = ServerProcess {
-            folder: path_of(&config.dir).into(),
+            folder: path_of(&config.names.dir).into(),
             config,
             installed: service.text(1).into(),
             config_file: Some(service.text(2).into_owned()).filter(|file| !file.is_empty()),

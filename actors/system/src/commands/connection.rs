@@ -149,7 +149,7 @@ pub fn hello(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
 }
 
 fn greet(client: &mut Client) {
-    let version = client.live().config.advertised_version.clone();
+    let version = client.live().config.names.advertised_version.clone();
     let id = i64::try_from(client.shared.id).unwrap_or(i64::MAX);
     let reply = &mut client.reply;
     reply.map(7);

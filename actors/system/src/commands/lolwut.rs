@@ -27,7 +27,7 @@ pub fn lolwut(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
         text = sky(&mut Random::new(random::entropy_u64()));
         text.push_str("\nThirty birds set out to find the Simurgh, and found that they were.\n");
     }
-    text.push_str(&format!("Redis ver. {}\n", client.live().config.advertised_version));
+    text.push_str(&format!("Redis ver. {}\n", client.live().config.names.advertised_version));
     client.reply.verbatim("txt", text.as_bytes());
     Ok(())
 }

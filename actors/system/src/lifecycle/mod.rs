@@ -116,7 +116,7 @@ impl Node {
             (None, Sealer::new(node.store.stream.head().offset, random::entropy_u64()), "disk")
         };
         // Removes the temporary file of an interrupted snapshot, if there is one.
-        let _ = node.store.disk.unlink(&temporary_name(&config.db_file_name)).await;
+        let _ = node.store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
         crate::persistence::discard_sync_files(&node.store).await;
         let keys: usize = loaded.iter().map(|shard| shard.keys()).sum();
         let mut held = hold_all(&node.store.shards).await;

@@ -86,7 +86,7 @@ impl Running {
     /// Logs what the next start will find. Returns false if that is less than `appendonly` promises.
     fn report(&self) -> bool {
         let (stage, live) = (self.node.store.log.stage(), self.node.configuration.current());
-        let (folder, snapshot) = (&live.config.append_dir_name, &live.config.db_file_name);
+        let (folder, snapshot) = (&live.config.names.append_dir_name, &live.config.names.db_file_name);
         if stage.lacks_base() {
             tracing::error!(
                 "stopped: the latest writes are missing from the append-only file in {folder}; the next start finds older data"

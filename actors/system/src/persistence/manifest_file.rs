@@ -17,7 +17,7 @@ impl AofLocation {
     /// From the current configuration.
     pub fn of(store: &Store) -> Self {
         let live = store.configuration.current();
-        Self { folder: live.config.append_dir_name.clone(), prefix: live.config.append_file_name.clone() }
+        Self { folder: live.config.names.append_dir_name.clone(), prefix: live.config.names.append_file_name.clone() }
     }
 
     /// The path of a file.

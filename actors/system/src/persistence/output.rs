@@ -121,7 +121,7 @@ pub(super) fn describe<'a>(store: &Store, version: &'a str) -> RdbOrigin<'a> {
 
 fn write_header(store: &Store, begun: &PendingSnapshot, out: &mut Vec<u8>) -> SnapshotFile {
     let (live, plan) = (store.configuration.current(), &begun.active.plan);
-    let mut origin = describe(store, &live.config.advertised_version);
+    let mut origin = describe(store, &live.config.names.advertised_version);
     origin.is_aof_base = begun.active.job == SnapshotJob::Rewrite;
     origin.replicated = begun.stream.as_ref().map(|head| {
         let database = if ReplicationMistake::NoSelectAfterCut.is_planted() { 0 } else { head.database };

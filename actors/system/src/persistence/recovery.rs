@@ -80,10 +80,10 @@ impl LoadedEnd {
 /// Loads the keyspace and opens the append-only file.
 pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Result<RecoveredAof, RecoveryError> {
     let (live, disk, place) = (store.configuration.current(), store.disk.as_ref(), AofLocation::of(store));
-    let snapshot = &live.config.db_file_name;
+    let snapshot = &live.config.names.db_file_name;
     let mut manifest = read_manifest(disk, &place).await?;
     let strays = Strays::find(disk, &place, &manifest).await?;
-    let folder = format!("{}/{}", String::from_utf8_lossy(&live.config.dir).trim_end_matches('/'), place.folder);
+    let folder = format!("{}/{}", String::from_utf8_lossy(&live.config.names.dir).trim_end_matches('/'), place.folder);
     strays.check(&manifest, folder)?;
     let source = BaseSource::find(disk, &place, snapshot, &mut manifest).await?;
     let path_of = |name: &str| source.path(&place, name);
@@ -165,7 +165,7 @@ pub(crate) async fn load_snapshot(
     shards: &mut Vec<Shard>,
     functions: PendingLibraries,
 ) -> Result<Option<SnapshotExtras>, RecoveryError> {
-    let path = store.configuration.current().config.db_file_name.clone();
+    let path = store.configuration.current().config.names.db_file_name.clone();
     let length = length_of(store.disk.as_ref(), &path).await?;
     if store.loading.is_loading.load(Ordering::Acquire) {
         unused::beside_snapshot(store.disk.as_ref(), &AofLocation::of(store), length.map(|_| path.as_str())).await;
@@ -358,7 +358,7 @@ fn empty_base(store: &Store) -> (BaseFormat, Vec<u8>) {
         return (BaseFormat::Aof, bytes);
     }
     let origin = simurgh_storage::rdb::write::RdbOrigin {
-        version: &live.config.advertised_version,
+        version: &live.config.names.advertised_version,
         created_s: u64::try_from(time::wall_ms() / 1000).unwrap_or(0),
         used_memory_bytes: 0,
         is_aof_base: true,

@@ -122,7 +122,7 @@ async fn reload_log(store: &Arc<Store>) -> Result<Vec<Shard>, RecoveryError> {
         core::yield_now().await;
     }
     let config = store.configuration.current();
-    let (folder, prefix) = (&config.config.append_dir_name, &config.config.append_file_name);
+    let (folder, prefix) = (&config.config.names.append_dir_name, &config.config.names.append_file_name);
     let path = format!("{folder}/{}", manifest_name(prefix));
     if store.log.safe() < end || store.log.stage().lacks_base() {
         return Err(disk_error(folder)(std::io::Error::other("the append-only file lacks the latest writes")));

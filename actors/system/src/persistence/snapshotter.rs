@@ -170,7 +170,7 @@ fn title(job: SnapshotJob) -> &'static str {
 /// Writes the file that `dbfilename` names.
 async fn save(store: &Arc<Store>, begun: &PendingSnapshot, held: Option<&mut AllHeld<'_>>) -> SnapshotOutcome {
     let live = store.configuration.current();
-    let name = &live.config.db_file_name;
+    let name = &live.config.names.db_file_name;
     let temporary = temporary_name(name);
     let written = write(store, &SnapshotTarget::File(temporary.clone()), begun, held).await;
     let renamed = match written {

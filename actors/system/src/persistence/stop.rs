@@ -108,7 +108,7 @@ impl Store {
     /// Pauses writes and saves a snapshot. If that fails, the pause ends and the result is false.
     pub async fn save_before_stop(&self) -> bool {
         let _alone = self.persistence.stopping.lock().await;
-        let name = self.configuration.current().config.db_file_name.clone();
+        let name = self.configuration.current().config.names.db_file_name.clone();
         tracing::info!("Saving the final snapshot to {name} before exiting");
         self.pause.begin(Paused::Writes, i64::MAX, time::wall_ms());
         let ended = loop {

@@ -41,7 +41,7 @@ pub(crate) async fn discard_sync_files(store: &Store) {
 /// A snapshot without keys.
 pub(crate) fn keyless_snapshot(store: &Store, has_functions: bool) -> Vec<u8> {
     let (live, mut bytes) = (store.configuration.current(), Vec::new());
-    let mut writer = RdbWriter::begin(&mut bytes, &describe(store, &live.config.advertised_version));
+    let mut writer = RdbWriter::begin(&mut bytes, &describe(store, &live.config.names.advertised_version));
     for library in store.scripting.libraries().all().filter(|_| has_functions) {
         writer.library(&mut bytes, &library.source);
     }

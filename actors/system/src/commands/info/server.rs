@@ -16,7 +16,7 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
     let config = &live.config;
     let uptime_s = (source.now_ms - node.process.started_ms).max(0) / 1000;
-    lines.field("redis_version", &config.advertised_version);
+    lines.field("redis_version", &config.names.advertised_version);
     lines.field("simurgh_version", env!("CARGO_PKG_VERSION"));
     // Redis reports this when it was not built from a Git checkout.
     lines.field("redis_git_sha1", "00000000");
@@ -43,7 +43,7 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let listeners = [("listener0", "tcp", config.port), ("listener2", "tls", config.tls_port)];
     for (field, name, port) in listeners.into_iter().filter(|(.., port)| *port != 0) {
         let any = ["*".to_owned(), "-::*".to_owned()];
-        let bound = if config.bind.is_empty() { &any[..] } else { &config.bind[..] };
+        let bound = if config.names.bind.is_empty() { &any[..] } else { &config.names.bind[..] };
         let bound: String = bound.iter().map(|address| format!("bind={address},")).collect();
         lines.field(field, format_args!("name={name},{bound}port={port}"));
     }

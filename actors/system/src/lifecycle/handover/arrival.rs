@@ -51,7 +51,7 @@ impl NodeImage {
         store.replication.awaits_base.store(config.append_only && file.is_none(), Release);
         self.fill(&store, sink).await;
         // A process that was killed may have left these.
-        let _ = store.disk.unlink(&temporary_name(&config.db_file_name)).await;
+        let _ = store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
         discard_sync_files(&store).await;
         let running = starting.run(supervisor, (file, sealer), lock);
         // Without a base the node answers reads, and refuses writes until a later attempt succeeds.
