@@ -33,3 +33,21 @@ impl ConfigNames {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::sync::Arc;
+
+    #[test]
+    fn names_follow_a_changed_text_and_are_shared_otherwise() {
+        let before = ConfigValues::default();
+        let changed = |name: &[u8], value: &[u8]| before.change(&[name, value], true).unwrap().settings.config().names;
+        assert_eq!(changed(b"bind", b"127.0.0.1 ::1").bind, ["127.0.0.1", "::1"]);
+        assert!(Arc::ptr_eq(&changed(b"hz", b"20"), &before.config().names));
+
+        let mut resolved = before.clone();
+        resolved.resolve_dir("/data");
+        assert_eq!(resolved.config().names.dir, b"/data");
+    }
+}
