@@ -48,6 +48,24 @@ fn an_unauthenticated_client_that_never_reads_is_disconnected() {
 }
 
 #[test]
+fn replies_from_before_a_reset_arrive_whole() {
+    let server = start(&["--requirepass", "secret"]);
+    // The larger reply exceeds the kernel's buffers, so most of it still waits after the first send.
+    for length in [50_000, 20_000_000] {
+        let mut stream = stream(&server);
+        let requests = format!("AUTH secret\r\nSETRANGE big {} x\r\nGET big\r\nRESET\r\nQUIT\r\n", length - 1);
+        stream.write_all(requests.as_bytes()).expect("the requests are sent");
+        let mut replies = Vec::new();
+        stream.read_to_end(&mut replies).expect("the replies arrive");
+        assert!(
+            replies.len() > length && replies.ends_with(b"x\r\n+RESET\r\n+OK\r\n"),
+            "{} of {length}",
+            replies.len()
+        );
+    }
+}
+
+#[test]
 fn output_limits_apply_below_and_above_the_backpressure_threshold() {
     for limit in ["normal 100000 0 0", "normal 20000000 0 0"] {
         let server = start(&["--client-output-buffer-limit", limit]);

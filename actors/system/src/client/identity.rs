@@ -23,6 +23,8 @@ pub(crate) struct ClientIdentity {
     pub user: Option<Arc<AclUser>>,
     /// Held while the connection is signed in.
     seat: Option<UserSeat>,
+    /// The connection was signed in until a RESET.
+    has_signed_out: bool,
     /// Its requests need a check.
     pub is_restricted: bool,
     /// Its commands count towards limits or hot keys, or may enter the audit trail.
@@ -33,6 +35,11 @@ pub(crate) struct ClientIdentity {
 impl Client {
     pub(crate) fn user_name(&self) -> &[u8] {
         self.session.identity.user.as_deref().map_or(DEFAULT_USER, AclUser::name)
+    }
+
+    /// Whether the connection is or was signed in. Replies from before a RESET may still wait, so RESET keeps the output limit.
+    pub(crate) fn has_ever_authenticated(&self) -> bool {
+        self.session.authenticated || self.session.identity.has_signed_out
     }
 
     /// Gives a new connection its user: the one that its certificate names, or else `default`.
@@ -84,7 +91,7 @@ impl Client {
     /// Returns to the default user. That signs in too if the user needs no password and has room for a connection.
     pub(crate) fn sign_out(&mut self) {
         let user = self.live.settings.users.default_user().clone();
-        self.session.identity.seat = None;
+        self.session.identity.has_signed_out |= self.session.identity.seat.take().is_some();
         if self.live.settings.users.is_open() {
             self.session.identity.seat = user.limits.take_seat().ok();
         }

@@ -9,7 +9,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::config::{BytesOrPercent, Config, OutputLimit};
 use std::sync::atomic::Ordering::Relaxed;
 
-/// Output that may wait for a client that has not authenticated.
+/// Output that may wait for a client that has never authenticated.
 const OUTPUT_UNAUTHENTICATED: u64 = 1024;
 
 /// The output limit of a client.
@@ -17,11 +17,11 @@ pub(crate) fn output_limit(
     config: &Config,
     is_monitor: bool,
     is_subscriber: bool,
-    is_authenticated: bool,
+    has_ever_authenticated: bool,
 ) -> OutputLimit {
     let limits = &config.client_output_buffer_limits;
     let normal = limits.normal;
-    if !is_authenticated {
+    if !has_ever_authenticated {
         return OutputLimit { hard_bytes: OUTPUT_UNAUTHENTICATED, ..normal };
     }
     let is_unlimited = normal.hard_bytes == 0 && normal.soft_bytes == 0;
@@ -66,8 +66,8 @@ impl Clients {
     }
 
     pub(crate) fn may_stay(&self, live: &Live, shared: &ClientShared) -> bool {
-        let (is_monitor, is_authenticated) = (shared.is_monitor.load(Relaxed), shared.is_authenticated.load(Relaxed));
-        let limit = output_limit(&live.config, is_monitor, shared.subscriptions.any(), is_authenticated);
+        let (is_monitor, is_known) = (shared.is_monitor.load(Relaxed), shared.has_ever_authenticated.load(Relaxed));
+        let limit = output_limit(&live.config, is_monitor, shared.subscriptions.any(), is_known);
         let waiting = shared.output.load(Relaxed) + shared.inbox.pushed() as u64;
         let mut since = shared.over_soft_since_ms.load(Relaxed);
         let exceeded = is_exceeded(&limit, waiting, &mut since, time::wall_ms());

@@ -66,7 +66,7 @@ pub struct ClientShared {
     pub measured_buffers: AtomicU64,
     /// Since when more output waits than the soft limit allows, in milliseconds of Unix time; 0 while it does not.
     pub over_soft_since_ms: AtomicI64,
-    pub is_authenticated: AtomicBool,
+    pub has_ever_authenticated: AtomicBool,
     pub net_input: AtomicU64,
     pub net_output: AtomicU64,
     pub commands: AtomicU64,
@@ -129,7 +129,7 @@ impl ClientShared {
             counted_memory: AtomicU64::new(0),
             measured_buffers: AtomicU64::new(u64::MAX),
             over_soft_since_ms: AtomicI64::new(0),
-            is_authenticated: AtomicBool::new(true),
+            has_ever_authenticated: AtomicBool::new(true),
             net_input: AtomicU64::new(0),
             net_output: AtomicU64::new(0),
             commands: AtomicU64::new(0),

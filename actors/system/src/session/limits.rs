@@ -39,7 +39,7 @@ fn may_send_much(node: &Node, client: &Client) -> bool {
         &client.live().config,
         client.session.is_monitor,
         shared.subscriptions.any(),
-        client.session.authenticated,
+        client.has_ever_authenticated(),
     );
     let exceeded = client.reply.is_stopped() || (limit.hard_bytes > 0 && waiting as u64 > limit.hard_bytes);
     if exceeded {
@@ -57,7 +57,7 @@ pub(crate) fn check_output(node: &Node, client: &Client) -> bool {
         return true;
     }
     client.publish_output();
-    client.shared.is_authenticated.store(client.session.authenticated, Relaxed);
+    client.shared.has_ever_authenticated.store(client.has_ever_authenticated(), Relaxed);
     measure(node, client);
     node.clients.may_stay(client.live(), &client.shared)
 }
