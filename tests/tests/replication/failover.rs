@@ -71,6 +71,27 @@ fn a_shutdown_waits_for_replicas_unless_it_is_aborted() {
 }
 
 #[test]
+fn one_abort_ends_every_waiting_shutdown() {
+    let (mut primary, mut replica) = lagging_pair();
+    let mut stoppers = [connect(&primary.server), connect(&primary.server)];
+    for stopper in &mut stoppers {
+        send(stopper, "SHUTDOWN");
+    }
+    wait_for_info(&mut primary.client, "blocked_clients", "2");
+    // A client counts as blocked a moment before its stop joins the wait.
+    wait_until("both stops wait", || primary.server.log().matches("Waiting for replicas").count() == 2);
+    assert!((1..=1_000_000).contains(&primary.info("shutdown_in_milliseconds").parse::<u64>().unwrap()));
+
+    assert_eq!(primary.ask("SHUTDOWN ABORT"), "OK");
+    replica.ask("CLIENT UNPAUSE");
+    for stopper in &mut stoppers {
+        assert_has(&read(stopper), "ERR Errors trying to SHUTDOWN");
+    }
+    assert_eq!(primary.ask("INCR n"), "2");
+    assert!(!primary.ask("INFO server").contains("shutdown_in_milliseconds"));
+}
+
+#[test]
 fn a_demoted_primary_unblocks_clients_and_drops_its_extra_writes() {
     let mut former = Peer::ours("");
     let mut promoted = former.replica("");

@@ -4,7 +4,6 @@ use crate::client::Client;
 use crate::client::wait::Wait;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use std::sync::atomic::Ordering;
 
 /// SHUTDOWN \[NOSAVE | SAVE\] \[NOW\] \[FORCE\] \[ABORT\].
 ///
@@ -26,7 +25,7 @@ pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
         return Err(CommandError::Syntax);
     }
     if abort {
-        if !client.node.store.replication.is_draining.swap(false, Ordering::AcqRel) {
+        if !client.node.store.replication.drain.abort() {
             return Err(CommandError::Text("ERR No shutdown in progress."));
         }
         tracing::info!("The shutdown was aborted");

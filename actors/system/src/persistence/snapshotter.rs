@@ -89,7 +89,7 @@ fn due(store: &Store) -> Option<SnapshotJob> {
     let log_bytes = (size, store.persistence.aof_base_size.load(Ordering::Relaxed));
     let state = store.persistence.state();
     // A stop that waits for its final snapshot would cancel whatever begins now.
-    let is_stopping = store.persistence.stopping.try_lock().is_err();
+    let is_stopping = store.persistence.stopping.try_lock().is_err() || store.replication.drain.running().is_some();
     if is_stopping {
         return None;
     }

@@ -4,7 +4,6 @@ use super::{AofLocation, SnapshotJob};
 use crate::control::pause::{Paused, WriteFence};
 use crate::persistence::Store;
 use crate::shards::{HeldShards, hold_all};
-use crate::stream::peers::seconds_since;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
@@ -34,10 +33,11 @@ impl Store {
         }
         if is_now {
             // Ends the wait of another stop.
-            self.replication.is_draining.store(false, Ordering::Release);
+            self.replication.drain.abort();
         }
         let stops = (is_now || self.drain_to_replicas().await) && self.write_last_files(saves, forced).await;
-        if !stops {
+        // A stop that began after SHUTDOWN ABORT needs the fence.
+        if !stops && self.replication.drain.running().is_none() {
             self.pause.lift_fence(WriteFence::Shutdown);
         }
         stops
@@ -50,27 +50,25 @@ impl Store {
         if seconds == 0 || self.replication.is_replica() || self.replication.peers().replicas.is_empty() {
             return true;
         }
-        let _alone = self.persistence.stopping.lock().await;
-        self.replication.is_draining.store(true, Ordering::Release);
+        let wait = self.replication.drain.join(seconds);
         self.pause.raise_fence(WriteFence::Shutdown);
-        let began_ns = time::monotonic_ns();
         // Writes under way end first. A script that does not end must not prevent the stop.
         drop(time::timeout(Duration::from_secs(1), hold_all(&self.shards)).await);
         if self.has_lagging_replica() {
             tracing::info!("Waiting for replicas before shutting down");
             self.request_acks(self.stream.head().offset);
         }
-        while self.replication.is_draining.load(Ordering::Acquire) {
+        while !wait.is_aborted() {
             if !self.has_lagging_replica() || self.shutdown.is_asked() {
                 break;
             }
-            if seconds_since(began_ns) >= seconds {
+            if wait.remaining_ms() == 0 {
                 tracing::warn!("Stopping although a replica lacks the latest writes after shutdown-timeout seconds");
                 break;
             }
             time::sleep(Duration::from_millis(5)).await;
         }
-        self.replication.is_draining.swap(false, Ordering::AcqRel)
+        self.replication.drain.finish(&wait)
     }
 
     fn has_lagging_replica(&self) -> bool {

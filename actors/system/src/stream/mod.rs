@@ -6,12 +6,14 @@
 //! | `subscribers` | the backlog and its readers |
 //! | `mirror` | the copy in the other process of an upgrade |
 //! | `peers` | the node's role, its primary and its replicas |
+//! | `drain` | the wait of a stop for replicas |
 //! | `idle_sockets` | connections that MIGRATE keeps |
 //! | `log` | records on their way to the append-only file, and the positions that replies wait for |
 //! | `embargo` | the position that a message waits for |
 
 pub mod backoff;
 mod change_stream;
+mod drain;
 pub mod embargo;
 pub mod idle_sockets;
 pub mod log;

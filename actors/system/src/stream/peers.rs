@@ -1,5 +1,6 @@
 //! A node's role in replication and its attached replicas, as commands and INFO read them.
 
+use super::drain::Drain;
 use super::idle_sockets::IdleSockets;
 use simurgh_cluster::replication::{IncrementIndex, ReplicaProfile};
 use simurgh_kernel::rehearsal::ReplicationMistake;
@@ -186,8 +187,7 @@ pub struct Replication {
     pub(crate) hides_data: AtomicBool,
     /// The same for commands that have the flag `no_async_loading`.
     pub(crate) loads_async: AtomicBool,
-    /// A stop waits for replicas. SHUTDOWN ABORT clears it.
-    pub(crate) is_draining: AtomicBool,
+    pub(crate) drain: Drain,
     /// A GETACK follows every offset below this.
     pub(crate) asked_at: AtomicU64,
     /// Wakes every waiter at a new epoch.

@@ -40,6 +40,9 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("threads", node.process.cores);
     lines.field("shards", node.store.layout.shards);
     lines.field("io_threads_active", 0);
+    if let Some(wait) = node.store.replication.drain.running() {
+        lines.field("shutdown_in_milliseconds", wait.remaining_ms());
+    }
     let listeners = [("listener0", "tcp", config.port), ("listener2", "tls", config.tls_port)];
     for (field, name, port) in listeners.into_iter().filter(|(.., port)| *port != 0) {
         let any = ["*".to_owned(), "-::*".to_owned()];

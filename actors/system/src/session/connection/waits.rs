@@ -48,7 +48,10 @@ impl Connection {
             Wait::Replicate => Box::pin(self.replicate()).await,
             Wait::Switchover => Box::pin(switch_over(&self.node)).await,
             Wait::Shutdown { saves, forced, is_now } => {
-                if !self.node.store.prepare_stop(saves, forced, is_now).await {
+                self.shared.note_paused(true);
+                let stops = self.node.store.prepare_stop(saves, forced, is_now).await;
+                self.shared.note_paused(false);
+                if !stops {
                     if let Some(client) = &mut self.client {
                         client.reply.error("ERR Errors trying to SHUTDOWN. Check logs.");
                     }
