@@ -213,7 +213,7 @@ fn document() -> String {
          The contract is Redis 8.2.3: replies, errors and side effects are compared with it byte for byte, by the cases in\n\
          `tests/cases`, by generated streams of commands, and by its own Tcl suite. Commands that only Redis 8.10 or Valkey 9.1\n\
          has are compared with those. A command that is not built is unknown, and says so; CLUSTER, ASKING, READONLY and\n\
-         READWRITE answer that cluster support is disabled.\n\n"
+         READWRITE answer that cluster support is disabled; the last two work after [CLIENT CAPA REDIRECT](replication.md#redirects).\n\n"
     );
     command_tables(&mut out, &groups(&read("compatibility/commands.txt")));
     differences(&mut out, &read("compatibility/differences.txt"));

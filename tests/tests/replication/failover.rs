@@ -1,7 +1,7 @@
 //! Changes of role: REPLICAOF, FAILOVER, and a shutdown that waits for replicas.
 
 use crate::group::{Peer, rounds};
-use simurgh_tests::kit::{ask, assert_has, connect, is_silent, read, send, wait_for_info, wait_until};
+use simurgh_tests::kit::{ask, assert_has, connect, info_field, is_silent, read, send, wait_for_info, wait_until};
 
 #[test]
 fn failovers_under_load_lose_nothing_and_need_no_full_sync() {
@@ -80,7 +80,8 @@ fn one_abort_ends_every_waiting_shutdown() {
     wait_for_info(&mut primary.client, "blocked_clients", "2");
     // A client counts as blocked a moment before its stop joins the wait.
     wait_until("both stops wait", || primary.server.log().matches("Waiting for replicas").count() == 2);
-    assert!((1..=1_000_000).contains(&primary.info("shutdown_in_milliseconds").parse::<u64>().unwrap()));
+    let remaining_ms: u64 = info_field(&primary.ask("INFO server"), "shutdown_in_milliseconds").parse().unwrap();
+    assert!((1..=1_000_000).contains(&remaining_ms));
 
     assert_eq!(primary.ask("SHUTDOWN ABORT"), "OK");
     replica.ask("CLIENT UNPAUSE");

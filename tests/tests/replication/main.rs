@@ -11,6 +11,7 @@ mod primary;
 mod proxy;
 mod reads;
 mod records;
+mod redirect;
 mod replica;
 mod restarts;
 mod sentinel;

@@ -19,7 +19,7 @@ fn a_lagging_replica_and_its_own_replica_refuse_or_redirect_reads() {
             assert_has(&middle.ask(read), "MASTERDOWN");
             assert_has(&last.ask(read), "MASTERDOWN");
         }
-        middle.ask("CLIENT CAPA REDIRECT");
+        assert_eq!([middle.ask("CLIENT CAPA REDIRECT"), middle.ask("READONLY")], ["OK", "OK"]);
         assert_eq!(middle.ask("GET k"), format!("REDIRECT 127.0.0.1:{}", primary.port()));
         assert_eq!([middle.ask("PING"), middle.ask("CLIENT UNPAUSE")], ["PONG", "OK"]);
         wait_for_reply(&mut last.client, "GET k", "new");

@@ -78,6 +78,7 @@ pub fn reset(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> 
     client.session.durability.reset();
     client.shared.no_touch.store(false, Relaxed);
     client.shared.is_import_source.store(false, Relaxed);
+    client.shared.is_read_only.store(false, Relaxed);
     client.choose_expiry();
     client.shared.no_evict.store(false, Relaxed);
     client.shared.texts().name = Vec::new();

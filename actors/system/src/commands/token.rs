@@ -81,7 +81,7 @@ impl TokenWait {
             client.reply.ok();
             Ok(())
         } else if is_replica {
-            Err(client.redirect_or(CommandError::Text("TRYAGAIN This replica has not reached the token.")))
+            Err(client.redirect().unwrap_or(CommandError::Text("TRYAGAIN This replica has not reached the token.")))
         } else {
             Err(CommandError::Text("ERR the token is not in this primary's history; its writes may be lost"))
         }

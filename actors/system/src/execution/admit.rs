@@ -78,6 +78,9 @@ impl Client {
         if cases.contains(SpecialCases::METERED) {
             self.check_limits(origin, command)?;
         }
+        if for_request(SpecialCases::ROLE) {
+            self.check_redirect(command, args)?;
+        }
         // The ownership of slots belongs here.
         refuse_if(cases.contains(SpecialCases::OUT_OF_MEMORY) && self.needs_memory(origin, command), OUT_OF_MEMORY)?;
         if cases.contains(SpecialCases::DISK_FAILING) && self.begins_to_write(origin, command) {
@@ -201,6 +204,7 @@ impl Client {
         }
         match (paused, &self.session.transaction) {
             (Paused::All, _) => true,
+            (Paused::Writes, _) if self.awaits_failover(command, &incoming.args(next)) => true,
             (Paused::Writes, Some(transaction)) if command == Command::EXEC => transaction.may_write(),
             (Paused::Writes, _) => may_write(&self.node.scripting, command, &incoming.args(next)),
         }

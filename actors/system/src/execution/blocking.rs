@@ -223,6 +223,16 @@ impl Client {
         if is_over { self.end_wait(WaitEnd::Timeout) } else { None }
     }
 
+    /// A client that cannot follow a redirect is closed, so that it looks for the primary again.
+    fn report_role_change(&mut self) {
+        if let Some(redirect) = self.redirect() {
+            redirect.reply(&mut self.reply);
+        } else {
+            self.reply.error(ROLE_CHANGED);
+            self.pending.close.get_or_insert(Close::AfterReply);
+        }
+    }
+
     /// The wait has ended without a reply of its own.
     pub(crate) fn end_wait(&mut self, ending: WaitEnd) -> Option<Arc<Waiter>> {
         let wait = self.pending.blocked.take()?;
@@ -230,17 +240,14 @@ impl Client {
         self.batch.commands += 1;
         self.publish_commands();
         let mark = self.reply.len();
-        if ending == WaitEnd::RoleChange {
-            self.pending.close.get_or_insert(Close::AfterReply);
-        }
-        if matches!(ending, WaitEnd::Error | WaitEnd::RoleChange) {
-            self.node.stats.failed_after_wait(wait.waiter.command, format!("-{UNBLOCKED}").as_bytes());
-        }
         match ending {
             WaitEnd::Denied(denial) => self.refuse_waiter(&wait.waiter, denial),
             WaitEnd::Timeout => self.reply.null_array(),
             WaitEnd::Error => self.reply.error(UNBLOCKED),
-            WaitEnd::RoleChange => self.reply.error(ROLE_CHANGED),
+            WaitEnd::RoleChange => self.report_role_change(),
+        }
+        if matches!(ending, WaitEnd::Error | WaitEnd::RoleChange) {
+            self.node.stats.failed_after_wait(wait.waiter.command, &self.reply.bytes()[mark..]);
         }
         if wait.is_silent {
             self.reply.truncate(mark);

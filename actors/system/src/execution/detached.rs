@@ -86,6 +86,7 @@ impl Client {
         add(session.no_touch, &[b"CLIENT", b"NO-TOUCH", b"ON"]);
         add(shared.no_evict.load(Relaxed), &[b"CLIENT", b"NO-EVICT", b"ON"]);
         add(shared.may_redirect.load(Relaxed), &[b"CLIENT", b"CAPA", b"REDIRECT"]);
+        add(shared.reads_on_replica(), &[b"READONLY"]);
         add(shared.is_import_source.load(Relaxed), &[b"CLIENT", b"IMPORT-SOURCE", b"ON"]);
         session
             .durability

@@ -28,6 +28,7 @@ mod permission;
 mod plain;
 mod prefetch;
 mod primary;
+mod redirect;
 mod refusal;
 mod role_rules;
 mod walk;

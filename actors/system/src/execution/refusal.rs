@@ -3,6 +3,7 @@
 use crate::client::Client;
 use crate::client::incoming::Prepared;
 use crate::client::wait::Close;
+use crate::execution::redirect::REDIRECT;
 use simurgh_protocol::command::{Command, CommandFlags, Lookup, TableError};
 use simurgh_protocol::{CommandError, ShardSet};
 
@@ -41,7 +42,9 @@ impl Client {
             let text = refusal.to_string();
             let reason = text.strip_prefix("ERR ").unwrap_or(&text);
             self.session.transaction = None;
-            self.reply.error(format_args!("EXECABORT Transaction discarded because of: {reason}"));
+            // Clients follow a redirect only if the error begins with it.
+            let front = if reason.starts_with(REDIRECT) { "" } else { "EXECABORT Transaction discarded because of: " };
+            self.reply.error(format_args!("{front}{reason}"));
             return;
         }
         if let Some(transaction) = &mut self.session.transaction {

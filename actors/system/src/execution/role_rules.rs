@@ -79,7 +79,7 @@ impl Client {
             self.check_stale(origin, command)?;
         }
         if origin == Origin::Client && self.lags() && self.commands_run_by(command).any(uses_data) {
-            return Err(self.redirect_or(LAGGING));
+            return Err(self.redirect().unwrap_or(LAGGING));
         }
         Ok(())
     }
@@ -100,18 +100,9 @@ impl Client {
     }
 
     /// The command, and those of the transaction if it is EXEC.
-    fn commands_run_by(&self, command: Command) -> impl Iterator<Item = Command> {
+    pub(super) fn commands_run_by(&self, command: Command) -> impl Iterator<Item = Command> {
         let queued = self.transaction_run_by(command).into_iter().flat_map(|transaction| transaction.commands());
         queued.map(|(command, _)| command).chain([command])
-    }
-
-    /// Sends the client to the primary, if it has announced CLIENT CAPA REDIRECT.
-    #[cold]
-    pub(crate) fn redirect_or(&self, error: CommandError) -> CommandError {
-        match self.node.store.replication.peers().upstream.as_ref().filter(|_| self.shared.may_redirect.load(Relaxed)) {
-            Some(upstream) => CommandError::Owned(format!("REDIRECT {}", upstream.address.to_string().escape_debug())),
-            None => error,
-        }
     }
 
     /// Whether `replica-serve-stale-data no` refuses reads now.

@@ -79,6 +79,7 @@ pub(crate) fn flags(client: &ClientShared) -> String {
         ('d', client.has_watched_in_vain()),
         ('A', client.close_asap.load(Relaxed)),
         ('U', matches!(client.address.remote, Address::Unix(_))),
+        ('r', client.reads_on_replica()),
         ('e', client.no_evict.load(Relaxed)),
         ('T', client.no_touch.load(Relaxed)),
         ('I', client.is_import_source.load(Relaxed)),

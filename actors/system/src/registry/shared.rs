@@ -7,6 +7,7 @@ use crate::registry::tracking_mode::TrackingMode;
 use simurgh_kernel::net::PeerAddress;
 use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
+use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_storage::WatchFlag;
 use simurgh_storage::blocking::Waiter;
 use std::sync::atomic::Ordering::{self, Relaxed};
@@ -76,6 +77,8 @@ pub struct ClientShared {
     pub is_import_source: AtomicBool,
     /// The client follows redirects (CLIENT CAPA REDIRECT).
     pub may_redirect: AtomicBool,
+    /// The client has sent READONLY.
+    pub is_read_only: AtomicBool,
     pub is_monitor: AtomicBool,
     /// The connection is a link to a replica.
     pub is_replica: AtomicBool,
@@ -137,6 +140,7 @@ impl ClientShared {
             no_touch: AtomicBool::new(false),
             is_import_source: AtomicBool::new(false),
             may_redirect: AtomicBool::new(false),
+            is_read_only: AtomicBool::new(false),
             is_replica: AtomicBool::new(false),
             is_primary: AtomicBool::new(false),
             is_monitor: AtomicBool::new(false),
@@ -211,6 +215,19 @@ impl ClientShared {
     /// Whether the connection is a link of replication, which neither `timeout` nor `maxmemory-clients` closes.
     pub(crate) fn is_link(&self) -> bool {
         self.is_replica.load(Relaxed) || self.is_primary.load(Relaxed)
+    }
+
+    /// Whether the client follows redirects, but has asked a replica to serve its reads.
+    pub(crate) fn reads_on_replica(&self) -> bool {
+        self.may_redirect.load(Relaxed) && self.is_read_only.load(Relaxed)
+    }
+
+    /// Whether the client is in a blocking command that only reads.
+    pub(crate) fn waits_to_read(&self) -> bool {
+        let waiter = self.waiter.lock().unwrap_or_else(PoisonError::into_inner);
+        waiter
+            .as_ref()
+            .is_some_and(|waiter| Command::Data(waiter.command).spec().flags.contains(CommandFlags::READONLY))
     }
 
     /// For a link, which needs no other message: ready once it is told to close.

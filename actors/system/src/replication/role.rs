@@ -18,9 +18,10 @@ impl Node {
         self.store.replication.set_primary(Some(primary));
     }
 
-    /// Served on a replica, a waiting pop would change the data.
+    /// Served on a replica, a waiting pop would change the data. A read goes on waiting if its client has sent READONLY.
     pub(super) fn end_waits(&self) {
-        for client in self.clients.all() {
+        for client in self.clients.all().iter().filter(|client| !(client.reads_on_replica() && client.waits_to_read()))
+        {
             client.unblock(WaitEnd::RoleChange);
         }
     }

@@ -1,0 +1,42 @@
+//! `-REDIRECT host:port`: a replica sends a client to its primary, if the client has announced CLIENT CAPA REDIRECT.
+//!
+//! The rules are Valkey's. Writes are always redirected, and reads unless the client has sent READONLY.
+
+use crate::client::Client;
+use crate::scripting::intent::declares_writes;
+use simurgh_protocol::command::{Command, CommandFlags};
+use simurgh_protocol::{Args, CommandError};
+use std::sync::atomic::Ordering::Relaxed;
+
+/// How the error begins.
+pub(super) const REDIRECT: &str = "REDIRECT ";
+
+impl Client {
+    /// The error that names the primary, if there is one and the client follows redirects.
+    #[cold]
+    pub(crate) fn redirect(&self) -> Option<CommandError> {
+        let peers = self.node.store.replication.peers();
+        let upstream = peers.upstream.as_ref().filter(|_| self.shared.may_redirect.load(Relaxed))?;
+        Some(CommandError::Owned(format!("{REDIRECT}{}", upstream.address.to_string().escape_debug())))
+    }
+
+    /// Refuses a request that belongs on the primary.
+    pub(super) fn check_redirect(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
+        self.belongs_on_primary(command, args).then(|| self.redirect()).flatten().map_or(Ok(()), Err)
+    }
+
+    /// Whether a redirect must wait, because the target of a FAILOVER may not be the primary yet.
+    pub(super) fn awaits_failover(&self, command: Command, args: &Args<'_>) -> bool {
+        self.belongs_on_primary(command, args) && self.node.store.replication.peers().failover.is_some()
+    }
+
+    fn belongs_on_primary(&self, command: Command, args: &Args<'_>) -> bool {
+        if !self.shared.may_redirect.load(Relaxed) || !self.node.store.replication.is_replica() {
+            return false;
+        }
+        let is_read = |command: Command| command.spec().flags.contains(CommandFlags::READONLY);
+        declares_writes(&self.node.scripting, command, args)
+            || self.transaction_run_by(command).is_some_and(|transaction| transaction.writes())
+            || (!self.shared.reads_on_replica() && self.commands_run_by(command).any(is_read))
+    }
+}
