@@ -2,7 +2,7 @@
 
 use crate::group::Peer;
 use simurgh_tests::kit::{
-    ask, assert_has, connect, connect_raw, is_silent, read, send, tool, wait_for_reply, wait_until,
+    ask, assert_has, connect, connect_raw, is_silent, read, send, tool, wait_for_info, wait_for_reply, wait_until,
 };
 use simurgh_tests::server::Program;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -73,6 +73,23 @@ fn wait_counts_only_replicas_that_have_the_write() {
     assert_eq!([read(&mut primary.client), paused.ask("GET k")], ["2", "v"]);
     assert_eq!([primary.ask("WAITAOF 0 1 0"), primary.ask("WAITAOF 0 2 20")], ["0 1", "0 1"]);
     assert_has(&paused.ask("WAIT 0 0"), "ERR WAIT cannot be used with replica instances");
+}
+
+#[test]
+fn info_counts_a_link_as_traffic_but_a_replica_not_as_a_client() {
+    for program in ["ours", "redis-8.2"] {
+        let (mut primary, mut replica) = (Peer::of(program, ""), Peer::of(program, ""));
+        replica.follow(primary.port());
+        replica.catch_up(&mut primary);
+        // The requests and replies of this test are far smaller than the value.
+        primary.ask(&format!("SET k {}", "x".repeat(10_000_000)));
+        assert_eq!(primary.ask("WAIT 1 0"), "1");
+        wait_for_info(&mut primary.client, "connected_clients", "1");
+        wait_for_info(&mut replica.client, "connected_clients", "2");
+        for (peer, field) in [(&mut primary, "total_net_output_bytes"), (&mut replica, "total_net_input_bytes")] {
+            assert!(peer.info(field).parse::<u64>().unwrap() > 10_000_000, "{program}: {field}");
+        }
+    }
 }
 
 #[test]

@@ -7,6 +7,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 /// Totals over all clients of a node, without those that have been told to close.
 #[derive(Debug, Default)]
 pub(crate) struct ClientCounts {
+    /// Without replicas, as in Redis.
     pub connected: AtomicUsize,
     pub blocked: AtomicUsize,
     pub subscribed: AtomicUsize,

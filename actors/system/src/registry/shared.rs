@@ -171,7 +171,7 @@ impl ClientShared {
     /// Updates the totals of `INFO clients`. Must follow each change of what it reads.
     pub(crate) fn recount(&self) {
         self.share.update(|| States {
-            connected: true,
+            connected: !self.is_replica.load(Relaxed),
             blocked: self.waits(),
             subscribed: self.subscriptions.any(),
             watching: self.watched.lock().unwrap_or_else(PoisonError::into_inner).is_some(),

@@ -285,6 +285,7 @@ impl<'a> PrimaryLink<'a> {
         let count = Some(read?).filter(|&count| count > 0).ok_or(LinkError::Closed)?;
         self.heard_ns = time::monotonic_ns();
         self.node.store.replication.update_upstream(self.epoch, |upstream| upstream.heard_ns = self.heard_ns);
+        self.node.stats.total_net_input_bytes.add(count as u64);
         self.node.stats.total_net_repl_input_bytes.add(count as u64);
         Ok(())
     }

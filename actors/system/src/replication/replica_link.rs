@@ -98,6 +98,7 @@ fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request:
         heard_ns: time::monotonic_ns(),
     };
     client.is_replica.store(true, Relaxed);
+    client.recount();
     node.store.replication.peers().replicas.insert(client.id, replica);
     tracing::info!("Replica {address} asks for synchronization");
     address
@@ -215,6 +216,7 @@ impl ReplicaLink<'_> {
             if count == 0 {
                 return Err(LinkError::Closed);
             }
+            self.node.stats.total_net_output_bytes.add(count as u64);
             self.node.stats.total_net_repl_output_bytes.add(count as u64);
             self.client.net_output.fetch_add(count as u64, Relaxed);
             bytes = &bytes[count..];
