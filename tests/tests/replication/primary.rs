@@ -93,6 +93,17 @@ fn info_counts_a_link_as_traffic_but_a_replica_not_as_a_client() {
 }
 
 #[test]
+fn the_link_to_the_primary_belongs_to_no_user() {
+    for program in ["ours", "redis-8.2"] {
+        let (mut primary, mut replica) = (Peer::of(program, ""), Peer::of(program, ""));
+        replica.follow(primary.port());
+        replica.catch_up(&mut primary);
+        assert_has(&replica.ask("CLIENT LIST TYPE master"), " user=(superuser) ");
+        assert_eq!(replica.ask("CLIENT KILL USER default"), "0", "{program}");
+    }
+}
+
+#[test]
 fn writes_need_min_replicas() {
     let mut primary = Peer::ours("--min-replicas-to-write 1");
     assert_eq!(primary.ask("SET k v"), "NOREPLICAS Not enough good replicas to write.");

@@ -67,7 +67,7 @@ impl ComparedText {
                 Address::Tcp(address) => address.ip().to_string().as_bytes() == wanted,
                 Address::Unix(path) => path.as_bytes() == wanted,
             },
-            Self::User => client.user_name() == wanted,
+            Self::User => client.with_user_name(|name| name == wanted),
             Self::Name => is_set_to(&client.texts().name),
             Self::LibraryName => is_set_to(&client.texts().lib_name),
             Self::LibraryVersion => is_set_to(&client.texts().lib_ver),

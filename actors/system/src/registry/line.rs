@@ -8,7 +8,6 @@ use crate::registry::shared::ClientShared;
 use crate::registry::subscriptions::SubscriptionKind;
 use crate::registry::tracking_mode::TrackingFlags;
 use simurgh_kernel::net::Address;
-use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
 use simurgh_protocol::command::Command;
 use std::io::Write;
 use std::net::SocketAddr;
@@ -138,7 +137,7 @@ pub(crate) fn write_line(out: &mut Vec<u8>, client: &ClientShared, argument_byte
     field(out, " tot-mem=", &total);
     field(out, " events=", if waiting > 0 { &"rw" } else { &"r" });
     field(out, " cmd=", &last_command(client));
-    field(out, " user=", &String::from_utf8_lossy(client.user().as_deref().map_or(DEFAULT_USER, AclUser::name)));
+    client.with_user_name(|name| field(out, " user=", &String::from_utf8_lossy(name)));
     field(out, " redir=", &client.tracking.redirect_told());
     field(out, " resp=", &client.resp.load(Relaxed));
     field(out, " lib-name=", &String::from_utf8_lossy(&client.texts().lib_name));

@@ -208,8 +208,10 @@ impl ClientShared {
         self.user.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn user_name(&self) -> Vec<u8> {
-        self.user().as_deref().map_or(DEFAULT_USER, AclUser::name).to_vec()
+    /// Calls `read` with the name of the user. No user's rules apply to the link to the primary, so that has Redis's name for none.
+    pub(crate) fn with_user_name<R>(&self, read: impl FnOnce(&[u8]) -> R) -> R {
+        let fallback = if self.is_primary.load(Relaxed) { b"(superuser)" } else { DEFAULT_USER };
+        read(self.user().as_deref().map_or(fallback, AclUser::name))
     }
 
     /// Whether the connection is a link of replication, which neither `timeout` nor `maxmemory-clients` closes.
