@@ -82,7 +82,7 @@ fn info_counts_a_link_as_traffic_but_a_replica_not_as_a_client() {
         replica.follow(primary.port());
         replica.catch_up(&mut primary);
         // The requests and replies of this test are far smaller than the value.
-        primary.ask(&format!("SET k {}", "x".repeat(10_000_000)));
+        primary.client.ask(&["SET", "k", &"x".repeat(10_000_000)]).unwrap();
         assert_eq!(primary.ask("WAIT 1 0"), "1");
         wait_for_info(&mut primary.client, "connected_clients", "1");
         wait_for_info(&mut replica.client, "connected_clients", "2");
