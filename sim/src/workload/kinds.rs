@@ -154,7 +154,7 @@ impl Kinds {
         let [list, hash, set, ranked, string, stream] = keys.each_ref().map(|key| key.as_bytes());
         let mut expiries: Vec<&[u8]> = vec![b"HPEXPIRETIME", hash, b"FIELDS", b"6"];
         expiries.extend(NAMES.iter().chain(&[COUNT, ALL]).map(|name| name.as_bytes()));
-        let from_ms = self.world.server_clock().ms;
+        let sent = self.world.server_clock();
         self.client
             .send(&[
                 &[b"MULTI"],
@@ -174,7 +174,9 @@ impl Kinds {
         }
         // A field may be gone if its moment was ever there; it may be there if the moment is still to come.
         let clock = self.world.server_clock();
-        let (from_ms, to_ms) = (from_ms.min(clock.ms), clock.latest_ms);
+        // A clock that was stepped meanwhile may have shown an earlier time than at either end of the read.
+        let from_ms = if clock.steps == sent.steps { sent.ms } else { i64::MIN };
+        let to_ms = clock.latest_ms;
         self.world.trace.note(&self.name, format_args!("finds {reply:?}"));
         match found(&reply) {
             Some(found) => self.judge(&found, from_ms, to_ms),
