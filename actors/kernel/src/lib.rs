@@ -10,6 +10,7 @@
 //! | [`random`] | entropy |
 //! | [`net`] | listeners and streams, TCP, TLS and Unix |
 //! | [`process`] | what the operating system knows of this process; the configuration file |
+//! | [`huge_pages`] | small pages for memory that is soon freed |
 //! | `service` | going to the background, the limit of open files, syslog |
 //! | `program`, `channel` | for an upgrade: verifying and running a binary, messages and descriptors between processes |
 //! | `secrecy` | hiding the command line, and memory from core dumps |
@@ -25,6 +26,7 @@ pub mod channel;
 pub mod core;
 pub mod disk;
 pub mod fiber;
+pub mod huge_pages;
 pub mod mailbox;
 pub mod net;
 pub mod process;

@@ -5,7 +5,7 @@ use super::{PROTOCOL, successor};
 use crate::server_process::ServerProcess;
 use anyhow::{Context as _, anyhow, bail, ensure};
 use simurgh_kernel::channel::{ChannelFrame, ProcessChannel};
-use simurgh_kernel::{program, time};
+use simurgh_kernel::{huge_pages, program, time};
 use std::os::fd::{BorrowedFd, OwnedFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
@@ -31,7 +31,8 @@ impl CandidateProcess {
             // All later processes share this group, and get signals from the stand-in only.
             command.process_group(0);
         }
-        let child = command.spawn().context("the binary does not run on this machine")?;
+        let child =
+            huge_pages::without_suspension(|| command.spawn()).context("the binary does not run on this machine")?;
         Ok(Self { child, channel, timeout: request.timeout, is_accepted: false })
     }
 

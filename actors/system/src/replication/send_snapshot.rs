@@ -16,6 +16,7 @@ use crate::stream::peers::{ReplicaStage, SyncRequest, seconds_since};
 use crate::stream::{StreamHead, SubscriptionEnd, fresh_id};
 use simurgh_cluster::replication::{FieldExpirySupport, SnapshotFilter};
 use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::huge_pages::SmallPages;
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::sync::oneshot::{self, error::TryRecvError};
@@ -37,6 +38,8 @@ const TICK: Duration = Duration::from_millis(5);
 impl<'a> ReplicaLink<'a> {
     /// Sends a snapshot, and subscribes to the stream after it.
     pub(super) async fn send_snapshot(&mut self) -> Result<(), LinkError> {
+        // The backlog and the queue of changed values grow while shards are held, and shrink again after the sync.
+        let _small_pages = SmallPages::begin();
         let is_diskless = self.node.configuration.current().config.replication.is_diskless;
         if self.profile.filter != SnapshotFilter::Everything {
             self.send_keyless().await

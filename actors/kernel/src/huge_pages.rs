@@ -1,0 +1,98 @@
+//! Keeps short-lived memory off huge pages.
+//!
+//! The first touch of a huge page clears two megabytes. That takes milliseconds in a virtual machine whose host hands out memory
+//! on demand, and every client that needs the thread's locks waits. Memory that is soon freed gains nothing in return.
+
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The process's switch for huge pages, as far as this module has changed it.
+#[derive(Debug)]
+struct Suspension {
+    guards: usize,
+    /// This module has switched huge pages off. If an administrator has, they stay off.
+    is_active: bool,
+    is_allowed: bool,
+}
+
+static SUSPENSION: Mutex<Suspension> = Mutex::new(Suspension { guards: 0, is_active: false, is_allowed: true });
+
+impl Suspension {
+    fn lock() -> MutexGuard<'static, Self> {
+        SUSPENSION.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn is_wanted(&self) -> bool {
+        self.is_allowed && self.guards > 0
+    }
+
+    /// A simulated node has no pages.
+    #[cfg(madsim)]
+    fn apply(&mut self) {
+        self.is_active = self.is_wanted();
+    }
+
+    /// If the system refuses, only latency suffers.
+    #[cfg(not(madsim))]
+    fn apply(&mut self) {
+        use rustix::thread::{disable_transparent_huge_pages, transparent_huge_pages_are_disabled};
+        if self.is_wanted() && !self.is_active && transparent_huge_pages_are_disabled() == Ok(false) {
+            self.is_active = disable_transparent_huge_pages(true).is_ok();
+        } else if !self.is_wanted() && self.is_active {
+            self.is_active = disable_transparent_huge_pages(false).is_err();
+        }
+    }
+}
+
+/// While one exists, memory that the process touches for the first time gets small pages. Existing huge pages stay.
+#[derive(Debug)]
+#[must_use = "huge pages are used again when the guard is dropped"]
+pub struct SmallPages(());
+
+impl SmallPages {
+    /// Suspends huge pages until the last guard is dropped.
+    pub fn begin() -> Self {
+        let mut suspension = Suspension::lock();
+        suspension.guards += 1;
+        suspension.apply();
+        Self(())
+    }
+}
+
+impl Drop for SmallPages {
+    fn drop(&mut self) {
+        let mut suspension = Suspension::lock();
+        suspension.guards -= 1;
+        suspension.apply();
+    }
+}
+
+/// Starts a child process with `spawn`. The child would inherit a suspension and never end it, so there is none meanwhile.
+pub fn without_suspension<T>(spawn: impl FnOnce() -> T) -> T {
+    let mut suspension = Suspension::lock();
+    let was_allowed = std::mem::replace(&mut suspension.is_allowed, false);
+    suspension.apply();
+    let child = spawn();
+    suspension.is_allowed = was_allowed;
+    suspension.apply();
+    child
+}
+
+#[cfg(all(test, not(madsim)))]
+mod tests {
+    use super::*;
+    use rustix::thread::{disable_transparent_huge_pages, transparent_huge_pages_are_disabled};
+
+    /// One test, because the switch belongs to the whole process.
+    #[test]
+    fn the_last_guard_restores_the_setting_and_a_child_inherits_only_that() {
+        for was_disabled in [true, false] {
+            disable_transparent_huge_pages(was_disabled).unwrap();
+            let (first, second) = (SmallPages::begin(), SmallPages::begin());
+            drop(first);
+            assert_eq!(without_suspension(transparent_huge_pages_are_disabled), Ok(was_disabled));
+            assert_eq!(transparent_huge_pages_are_disabled(), Ok(true));
+            drop(second);
+            assert_eq!(transparent_huge_pages_are_disabled(), Ok(was_disabled));
+        }
+    }
+}
