@@ -108,3 +108,21 @@ fn a_demoted_primary_unblocks_clients_and_drops_its_extra_writes() {
     former.assert_copy_of(&mut promoted);
     assert_eq!(former.ask("CONFIG GET replicaof"), format!("replicaof 127.0.0.1 {}", promoted.port()));
 }
+
+#[test]
+fn a_demotion_ends_wait_and_closes_its_connection() {
+    for program in ["ours", "redis-8.2", "valkey-9.1"] {
+        let (mut former, promoted) = (Peer::of(program, ""), Peer::of(program, ""));
+        let mut waiters = ["WAIT 1 0", "WAITAOF 0 1 0"].map(|wait| {
+            let mut waiter = connect(&former.server);
+            send(&mut waiter, format!("{wait}\r\nPING").as_str());
+            waiter
+        });
+        wait_for_info(&mut former.client, "blocked_clients", "2");
+        former.follow(promoted.port());
+        for waiter in &mut waiters {
+            assert_has(&read(waiter), "UNBLOCKED force unblock from blocking operation");
+            assert!(waiter.read().unwrap().is_none(), "{program}");
+        }
+    }
+}

@@ -22,6 +22,14 @@ impl Peer {
         Self::of("ours", options)
     }
 
+    /// A primary and its replica, which has caught up.
+    pub fn pair_of(program: &str) -> (Self, Self) {
+        let (mut primary, mut replica) = (Self::of(program, ""), Self::of(program, ""));
+        replica.follow(primary.port());
+        replica.catch_up(&mut primary);
+        (primary, replica)
+    }
+
     /// Starts a replica of ours, and waits until it has caught up.
     pub fn replica(&mut self, options: &str) -> Self {
         let mut replica = Self::ours(&format!("--replicaof 127.0.0.1 {} {options}", self.port()));

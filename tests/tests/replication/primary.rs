@@ -2,7 +2,7 @@
 
 use crate::group::Peer;
 use simurgh_tests::kit::{
-    ask, assert_has, connect, connect_raw, is_silent, read, send, tool, wait_for_info, wait_for_reply, wait_until,
+    ask, assert_has, connect, connect_raw, info, is_silent, read, send, tool, wait_for_info, wait_for_reply, wait_until,
 };
 use simurgh_tests::server::Program;
 use std::io::{BufRead, BufReader, Read, Write};
@@ -78,9 +78,7 @@ fn wait_counts_only_replicas_that_have_the_write() {
 #[test]
 fn info_counts_a_link_as_traffic_but_a_replica_not_as_a_client() {
     for program in ["ours", "redis-8.2"] {
-        let (mut primary, mut replica) = (Peer::of(program, ""), Peer::of(program, ""));
-        replica.follow(primary.port());
-        replica.catch_up(&mut primary);
+        let (mut primary, mut replica) = Peer::pair_of(program);
         // The requests and replies of this test are far smaller than the value.
         primary.client.ask(&["SET", "k", &"x".repeat(10_000_000)]).unwrap();
         assert_eq!(primary.ask("WAIT 1 0"), "1");
@@ -95,9 +93,7 @@ fn info_counts_a_link_as_traffic_but_a_replica_not_as_a_client() {
 #[test]
 fn the_link_to_the_primary_belongs_to_no_user() {
     for program in ["ours", "redis-8.2"] {
-        let (mut primary, mut replica) = (Peer::of(program, ""), Peer::of(program, ""));
-        replica.follow(primary.port());
-        replica.catch_up(&mut primary);
+        let (_primary, mut replica) = Peer::pair_of(program);
         assert_has(&replica.ask("CLIENT LIST TYPE master"), " user=(superuser) ");
         assert_eq!(replica.ask("CLIENT KILL USER default"), "0", "{program}");
     }
@@ -148,6 +144,21 @@ fn writes_during_a_full_sync_arrive_once() {
         primary.ask("CONFIG SET rdb-key-save-delay 0");
         replica.assert_copy_of(&mut primary);
     }
+}
+
+#[test]
+fn huge_pages_are_suspended_only_during_a_full_sync() {
+    let mut primary = Peer::ours("--rdb-key-save-delay 1000000");
+    primary.ask("DEBUG POPULATE 5000");
+    let status = format!("/proc/{}/status", info(&mut primary.client, "process_id"));
+    let has_huge_pages = || std::fs::read_to_string(&status).unwrap().contains("THP_enabled:\t1");
+    let (had_huge_pages, mut replica) = (has_huge_pages(), Peer::ours(""));
+    replica.follow(primary.port());
+    primary.wait_for("rdb_bgsave_in_progress", "1");
+    assert!(!has_huge_pages());
+    primary.ask("CONFIG SET rdb-key-save-delay 0");
+    replica.catch_up(&mut primary);
+    wait_until("the setting is restored", || has_huge_pages() == had_huge_pages);
 }
 
 #[test]

@@ -16,9 +16,8 @@ fn redirectable(peer: &Peer, mode: &str) -> TestClient {
 #[test]
 fn a_replica_redirects_writes_and_without_readonly_reads() {
     for program in PROGRAMS {
-        let (mut primary, mut replica) = (Peer::of(program, ""), Peer::of(program, ""));
+        let (mut primary, mut replica) = Peer::pair_of(program);
         primary.ask("SET k v");
-        replica.follow(primary.port());
         replica.catch_up(&mut primary);
         let redirect = format!("REDIRECT 127.0.0.1:{}", primary.port());
 
@@ -46,9 +45,7 @@ fn a_replica_redirects_writes_and_without_readonly_reads() {
 #[test]
 fn a_failover_redirects_transactions_and_waits_but_keeps_a_readonly_wait() {
     for program in PROGRAMS {
-        let (mut former, mut promoted) = (Peer::of(program, ""), Peer::of(program, ""));
-        promoted.follow(former.port());
-        promoted.catch_up(&mut former);
+        let (mut former, mut promoted) = Peer::pair_of(program);
         // FAILOVER needs a replica that has acknowledged its sync.
         assert_eq!([former.ask("SET k old"), former.ask("WAIT 1 0")], ["OK", "1"]);
         let [mut queuing, mut popping, mut reading] = [(); 3].map(|()| redirectable(&former, "READWRITE"));

@@ -127,7 +127,8 @@ impl Acknowledged {
         node.store.replication.peers().holding(self.offset, self.is_aof)
     }
 
-    fn is_outdated(&self, node: &Node) -> bool {
+    /// Whether the server's role has changed since the command was sent.
+    pub(crate) fn is_outdated(&self, node: &Node) -> bool {
         node.store.replication.epoch() != self.epoch
     }
 

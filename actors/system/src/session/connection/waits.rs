@@ -89,6 +89,10 @@ impl Connection {
             Ok(())
         };
         self.block_until(wanted.reached(&node, &shared), wanted.is_silent, reply).await;
+        // Like any blocked client, this one should look for the primary again.
+        if let Some(client) = self.client.as_mut().filter(|_| wanted.is_outdated(&node)) {
+            client.pending.close.get_or_insert(Close::AfterReply);
+        }
     }
 
     async fn wait_until_applied(&mut self) {
