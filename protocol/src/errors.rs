@@ -45,6 +45,9 @@ pub enum CommandError {
     OutOfMemory,
     #[error("ERR {0} is not an integer or out of range")]
     ArgumentNotAnInteger(&'static str),
+    /// The address of the primary, for a client that follows redirects.
+    #[error("REDIRECT {}", .0.escape_debug())]
+    Redirect(String),
     /// A text that one command alone has, complete with its code.
     #[error("{0}")]
     Text(&'static str),

@@ -230,6 +230,7 @@ impl ReplicationGroup {
             while text(&self.members[former].ask(&format!("FAILOVER TO {}", host_and_port(Some(node)))).await) != "OK" {
                 self.pause(200).await;
             }
+            self.follow_redirect(former, node).await;
         }
         while self.observe(former).await.field("master_failover_state") != "no-failover" {
             self.pause(100).await;
@@ -239,6 +240,21 @@ impl ReplicationGroup {
         self.require(has_taken_over, "FAILOVER was aborted");
         let is_partial = self.settle().await == full_syncs;
         self.require(is_partial, "FAILOVER led to a full sync");
+    }
+
+    /// FAILOVER redirects a request to its target, and only once the target is the primary.
+    async fn follow_redirect(&mut self, former: usize, target: usize) {
+        let request = format!("CLIENT CAPA REDIRECT;{}", self.random.pick(&["GET probe", "SET probe redirected"]));
+        let mut client = client_of(former);
+        // Reads are served while the target catches up.
+        let error = loop {
+            if let Ok(error @ Value::Error(_)) = call(&mut client, &request).await {
+                break text(&error);
+            }
+        };
+        self.require(error == format!("REDIRECT {}", address_of(target)), "FAILOVER gave an error but no redirect");
+        let is_primary = self.observe(target).await.field("role") == "master";
+        self.require(is_primary, "a redirect named a replica");
     }
 
     /// Sends what Sentinel sends, and waits until the former primary has disconnected its clients.

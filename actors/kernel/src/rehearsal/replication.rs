@@ -41,6 +41,8 @@ pub enum ReplicationMistake {
     HalfTransaction,
     /// FAILOVER promotes a replica that has not caught up.
     StaleFailoverTarget,
+    /// A read is redirected to the target of a FAILOVER before the target is the primary.
+    EarlyRedirect,
 }
 
 #[cfg(madsim)]
@@ -50,7 +52,7 @@ thread_local! {
 
 impl ReplicationMistake {
     /// Each with its name on the command line.
-    pub const ALL: [(Self, &'static str); 19] = [
+    pub const ALL: [(Self, &'static str); 20] = [
         (Self::StreamBeforeAck, "stream-before-ack"),
         (Self::AnnotationInStream, "annotation-in-stream"),
         (Self::NewlineInStream, "newline-in-stream"),
@@ -70,6 +72,7 @@ impl ReplicationMistake {
         (Self::WaitCountsLagging, "wait-counts-lagging"),
         (Self::HalfTransaction, "half-transaction"),
         (Self::StaleFailoverTarget, "stale-failover-target"),
+        (Self::EarlyRedirect, "early-redirect"),
     ];
 
     /// Always false outside the simulator.

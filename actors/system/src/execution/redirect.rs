@@ -4,12 +4,10 @@
 
 use crate::client::Client;
 use crate::scripting::intent::declares_writes;
+use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_protocol::{Args, CommandError};
 use std::sync::atomic::Ordering::Relaxed;
-
-/// How the error begins.
-pub(super) const REDIRECT: &str = "REDIRECT ";
 
 impl Client {
     /// The error that names the primary, if there is one and the client follows redirects.
@@ -17,7 +15,7 @@ impl Client {
     pub(crate) fn redirect(&self) -> Option<CommandError> {
         let peers = self.node.store.replication.peers();
         let upstream = peers.upstream.as_ref().filter(|_| self.shared.may_redirect.load(Relaxed))?;
-        Some(CommandError::Owned(format!("{REDIRECT}{}", upstream.address.to_string().escape_debug())))
+        Some(CommandError::Redirect(upstream.address.to_string()))
     }
 
     /// Refuses a request that belongs on the primary.
@@ -27,7 +25,9 @@ impl Client {
 
     /// Whether a redirect must wait, because the target of a FAILOVER may not be the primary yet.
     pub(super) fn awaits_failover(&self, command: Command, args: &Args<'_>) -> bool {
-        self.belongs_on_primary(command, args) && self.node.store.replication.peers().failover.is_some()
+        self.belongs_on_primary(command, args)
+            && self.node.store.replication.peers().failover.is_some()
+            && !ReplicationMistake::EarlyRedirect.is_planted()
     }
 
     fn belongs_on_primary(&self, command: Command, args: &Args<'_>) -> bool {

@@ -3,7 +3,6 @@
 use crate::client::Client;
 use crate::client::incoming::Prepared;
 use crate::client::wait::Close;
-use crate::execution::redirect::REDIRECT;
 use simurgh_protocol::command::{Command, CommandFlags, Lookup, TableError};
 use simurgh_protocol::{CommandError, ShardSet};
 
@@ -43,7 +42,8 @@ impl Client {
             let reason = text.strip_prefix("ERR ").unwrap_or(&text);
             self.session.transaction = None;
             // Clients follow a redirect only if the error begins with it.
-            let front = if reason.starts_with(REDIRECT) { "" } else { "EXECABORT Transaction discarded because of: " };
+            let is_redirect = matches!(refusal, Refusal::Command(CommandError::Redirect(_)));
+            let front = if is_redirect { "" } else { "EXECABORT Transaction discarded because of: " };
             self.reply.error(format_args!("{front}{reason}"));
             return;
         }
