@@ -214,7 +214,7 @@ rows! {
     /// The scores of the out-of-memory killer.
     OomScoreAdjValues => special("oom-score-adj-values", "0 200 800", ConfigKind::OomScores).no_meaning("the score is left to the service manager");
     /// Switch transparent huge pages off.
-    DisableThp => switch("disable-thp", "yes").start_only().no_meaning("nothing forks, so huge pages only help");
+    DisableThp => switch("disable-thp", "yes").start_only().no_meaning("nothing forks, so huge pages cause no copying");
     /// The cores of the server's threads.
     ServerCpulist => text("server-cpulist", "").aliases(&["server_cpulist"]).start_only().no_meaning(USE_TASKSET);
     /// The cores of background threads.
