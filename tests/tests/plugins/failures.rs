@@ -8,10 +8,13 @@ fn a_failure_in_webassembly_changes_no_value() {
     let (_server, mut client) = server_with("");
     let push = |at: u32, length: u32| format!("(call $call_push (i32.const {at}) (i32.const {length}))");
     let undeclared = format!("{} {} (drop (call $call))", push(6, 4), push(11, 5));
+    let large_write = "(drop (memory.grow (i32.const 100))) \
+        (call $value_write (i32.const 0) (i32.const 1) (i32.const 0) (i32.const 0) (i32.const 0) (i32.const 6000000))";
     for (body, error) in [
         ("unreachable", "trapped"),
         ("(loop (br 0))", "plugin-fuel"),
         ("(call $run (i32.const 0))", "trapped"),
+        (large_write, "plugin-fuel"),
         ("(drop (memory.grow (i32.const 1000)))", "trapped"),
         ("(call $reply_bulk (i32.const 65000) (i32.const 1000))", "out of bounds"),
         ("(call $value_resize (i32.const 0) (i32.const 1) (i32.const 1) (i32.const 9))", "declared keys"),

@@ -14,10 +14,15 @@ use wasmi::{Engine, Error, Linker, TrapCode};
 type Caller<'a> = wasmi::Caller<'a, GuestState>;
 
 /// Fuel for a small function, for one that looks up a key, for a command, and for a line of the log.
-const SMALL_FUEL: u64 = 20;
+const SMALL_FUEL: u64 = 30;
 const KEY_FUEL: u64 = 500;
 const CALL_FUEL: u64 = 2000;
 const LOG_FUEL: u64 = 50_000;
+
+/// Bytes for one unit of fuel, where the server copies them into new memory. A change is copied five times on its way to the value
+/// and the log, and a reply twice. The first touch of new memory costs more than the copy.
+const WRITTEN_BYTES_PER_FUEL: u64 = 1;
+const REPLIED_BYTES_PER_FUEL: u64 = 2;
 
 const LOG_BYTES_MAX: usize = 4096;
 const TYPES_MAX: usize = 64;
@@ -132,7 +137,7 @@ fn reply(mut caller: Caller<'_>, children: u64, write: impl FnOnce(&mut Reply)) 
 }
 
 fn reply_bytes(mut caller: Caller<'_>, pointer: u32, length: u32, write: fn(&mut Reply, &[u8])) -> Result<(), Error> {
-    let (memory, state) = enter(&mut caller, SMALL_FUEL * 2, length)?;
+    let (memory, state) = enter(&mut caller, SMALL_FUEL * 2 + u64::from(length) / REPLIED_BYTES_PER_FUEL, 0)?;
     let bytes = slice(memory, pointer, length)?;
     state.answer.add(0, |reply| write(reply, bytes))
 }
@@ -200,7 +205,7 @@ fn value_write(
     pointer: u32,
     length: u32,
 ) -> Result<(), Error> {
-    let (memory, state) = enter(&mut caller, KEY_FUEL, length)?;
+    let (memory, state) = enter(&mut caller, KEY_FUEL + u64::from(length) / WRITTEN_BYTES_PER_FUEL, 0)?;
     let key = state.typed_key(slice(memory, name, name_length)?, key)?;
     let bytes = slice(memory, pointer, length)?;
     state.with_host(|host| host.write(key, offset as usize, bytes))
@@ -219,7 +224,7 @@ fn value_expire_at(mut caller: Caller<'_>, name: u32, name_length: u32, key: u32
 }
 
 fn call_push(mut caller: Caller<'_>, pointer: u32, length: u32) -> Result<(), Error> {
-    let (memory, state) = enter(&mut caller, SMALL_FUEL * 10, length)?;
+    let (memory, state) = enter(&mut caller, SMALL_FUEL * 10 + u64::from(length) / WRITTEN_BYTES_PER_FUEL, 0)?;
     let word = slice(memory, pointer, length)?;
     if state.request.bytes() + word.len() > PLUGIN_BYTES_MAX {
         return Err(refusal("ERR the plug-in's request is too long"));
