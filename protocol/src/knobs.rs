@@ -28,6 +28,16 @@ knobs! {
     OutputPause = 64..=16_384,
     /// Bytes from which a string is shared and not copied.
     SharedString = 16..=256,
+    /// Bytes from which a stored string has an allocation of its own. It must exceed the longest `embstr`.
+    SeparateString = 45..=64,
+    /// Elements from which a command runs on a worker thread.
+    LongCommand = 1..=16,
+    /// Items in one chunk of the index of expiries.
+    ExpiryChunk = 4..=8,
+    /// The most requests of a batch that holds all its shards at once.
+    WholeBatch = 1..=4,
+    /// The most shards that a hold adds for later requests.
+    HoldWidth = 1..=3,
     /// Keys in one step of SCAN or KEYS.
     WalkStep = 1..=8,
     /// Keys up to which KEYS runs in one step.

@@ -50,6 +50,12 @@ impl ShardSet {
         self.0[index / 64] |= 1 << (index % 64);
     }
 
+    /// Removes shard `index`.
+    #[inline]
+    pub const fn remove(&mut self, index: usize) {
+        self.0[index / 64] &= !(1 << (index % 64));
+    }
+
     /// Whether shard `index` is a member.
     #[must_use]
     #[inline]

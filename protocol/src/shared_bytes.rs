@@ -4,8 +4,10 @@ use crate::knobs::Knob;
 use std::ops::{Deref, Range};
 use std::sync::{Arc, Weak};
 
-/// Strings of at least this many bytes are shared. Shorter ones are cheaper to copy.
+/// Arguments and replies of at least this many bytes keep their buffers. Shorter ones are cheaper to copy.
 pub const SHARED_BYTES_MIN: usize = 128 * 1024;
+/// Stored strings of at least this many bytes are sent from their own buffers.
+pub const SHARED_VALUE_MIN: usize = 16 * 1024;
 
 /// A range of a shared buffer. A change copies the buffer first if another holder still uses it.
 #[derive(Clone, Debug)]

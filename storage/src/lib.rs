@@ -26,7 +26,7 @@ mod primitives;
 pub mod values;
 
 pub use commands::stream::expire_producers;
-pub use commands::{hash, walk};
+pub use commands::{effort, hash, walk};
 pub use formats::{aof, rdb};
 pub use keyspace::{audit, blocking, eviction, expiry, snapshot};
 pub use values::{access, list};
@@ -39,7 +39,7 @@ pub use keyspace::effects::{CommandRules, Effects, RecordRun, Touched};
 pub use keyspace::key_sizes::KeySizes;
 pub use keyspace::notify::{Class, KeyspaceEvent};
 pub use keyspace::occupied::Occupied;
-pub use keyspace::shard::{Layout, Shard, ShardStats, Shards};
+pub use keyspace::shard::{Layout, Shard, ShardStats, ShardStep, Shards};
 pub use keyspace::wait_queues::WaitCursor;
 pub use keyspace::watch::WatchFlag;
 pub use primitives::key_hash::{Key, KeyHasher, SLOTS};

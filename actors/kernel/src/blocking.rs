@@ -35,6 +35,32 @@ pub async fn run<T: Send + 'static>(call: impl FnOnce() -> T + Send + 'static) -
     call()
 }
 
+/// Runs a long computation on a new thread, which the system's scheduler interleaves with the cores. If no thread can be started,
+/// the caller's core runs it. A panic in `work` must end the process.
+#[cfg(not(madsim))]
+#[expect(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
+pub async fn compute<T: Send + 'static, F: FnOnce() -> T + Send + 'static>(work: F) -> T {
+    // The work is sent only once the thread exists, because a failed start would drop it.
+    let (work_sender, work_receiver) = std::sync::mpsc::sync_channel::<F>(1);
+    let (result_sender, result) = tokio::sync::oneshot::channel();
+    let worker = move || work_receiver.recv().map(|work| drop(result_sender.send(work())));
+    let _ = std::thread::Builder::new().name("worker".into()).spawn(worker);
+    match work_sender.send(work) {
+        Ok(()) => result.await.expect("the work does not panic"),
+        Err(unsent) => unsent.0(),
+    }
+}
+
+/// Runs `work` after some time in which the node's other tasks go on.
+#[cfg(madsim)]
+pub async fn compute<T: Send + 'static, F: FnOnce() -> T + Send + 'static>(work: F) -> T {
+    let moment = std::time::Duration::from_micros(100);
+    crate::time::sleep(moment).await;
+    let result = work();
+    crate::time::sleep(moment).await;
+    result
+}
+
 /// Declares that the calling thread serves clients. The real disk then reads and deletes its files on other threads.
 pub fn mark_serving_thread() {
     IS_SERVING.set(true);

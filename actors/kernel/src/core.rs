@@ -9,6 +9,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::pin::Pin;
 use std::task::{Context, Poll};
 
+#[cfg(not(madsim))]
+mod busy_poll;
 mod turns;
 
 #[cfg(not(madsim))]
@@ -20,6 +22,14 @@ pub use turns::{Turns, TurnsSoFar, note_work};
 /// Lets the core's other tasks run.
 pub async fn yield_now() {
     tokio::task::yield_now().await;
+}
+
+/// [`yield_now`] for a function that polls: its task runs again after the core has looked at its sockets.
+pub fn poll_later<T>(cx: &mut Context<'_>) -> Poll<T> {
+    if std::pin::pin!(yield_now()).poll(cx).is_ready() {
+        cx.waker().wake_by_ref();
+    }
+    Poll::Pending
 }
 
 /// Lets other threads run that wait for this one's processor. The system would let a thread that always has work finish its time slice
@@ -41,6 +51,25 @@ pub async fn rest_after(_work: std::time::Duration) {
 #[cfg(madsim)]
 pub async fn rest_after(work: std::time::Duration) {
     crate::time::sleep(work).await;
+}
+
+/// How many rounds of a spin loop take about this long. A round takes from 1 to 60 nanoseconds, depending on the processor.
+#[cfg(not(madsim))]
+pub fn spins_in(time: std::time::Duration) -> u32 {
+    const ROUNDS: u32 = 500;
+    let measure = |_| {
+        let began_ns = crate::time::monotonic_ns();
+        (0..ROUNDS).for_each(|_| std::hint::spin_loop());
+        crate::time::monotonic_ns() - began_ns
+    };
+    let round_ns = (0..3).map(measure).min().unwrap_or(0) / u64::from(ROUNDS);
+    u32::try_from(time.as_nanos() / u128::from(round_ns.max(1))).unwrap_or(u32::MAX)
+}
+
+/// Nothing else runs while a simulated task spins, so one round shows all that more would.
+#[cfg(madsim)]
+pub fn spins_in(_time: std::time::Duration) -> u32 {
+    1
 }
 
 /// How many processors this process may use.
@@ -162,6 +191,7 @@ fn essential_code_panicked() {}
 #[cfg(not(madsim))]
 mod real {
     use super::Turns;
+    use super::busy_poll::BusyPoll;
     use std::io;
     use std::sync::{Arc, Mutex};
     use std::thread::JoinHandle;
@@ -180,14 +210,17 @@ mod real {
         stop: watch::Sender<bool>,
         thread: Mutex<Option<JoinHandle<()>>>,
         turns: Arc<Turns>,
+        busy_poll: Arc<BusyPoll>,
     }
 
     impl Core {
         /// Starts a core whose thread is called `name-index`.
         pub fn start(name: &str, index: usize) -> io::Result<Self> {
-            let turns = Arc::new(Turns::default());
-            let runtime = counted_loop(&turns)?;
+            let (turns, busy_poll) = (Arc::new(Turns::default()), Arc::new(BusyPoll::default()));
+            let runtime = counted_loop(&turns, &busy_poll)?;
             let handle = runtime.handle().clone();
+            let (poller, polled_turns) = (busy_poll.clone(), turns.clone());
+            handle.spawn(async move { poller.run(&polled_turns).await });
             let runtime = EventLoop(Some(runtime));
             let (stop, mut stopped) = watch::channel(false);
             let thread = std::thread::Builder::new().name(format!("{name}-{index}")).stack_size(STACK_BYTES).spawn(
@@ -197,7 +230,12 @@ mod real {
                     });
                 },
             )?;
-            Ok(Self { index, handle, stop, thread: Mutex::new(Some(thread)), turns })
+            Ok(Self { index, handle, stop, thread: Mutex::new(Some(thread)), turns, busy_poll })
+        }
+
+        /// Makes the core poll for this long after its last command, before it sleeps.
+        pub fn set_busy_poll(&self, limit: std::time::Duration) {
+            self.busy_poll.set(limit);
         }
 
         /// The core's number.
@@ -253,10 +291,15 @@ mod real {
         }
     }
 
-    fn counted_loop(turns: &Arc<Turns>) -> io::Result<Runtime> {
-        let (begins, ends) = (turns.clone(), turns.clone());
+    fn counted_loop(turns: &Arc<Turns>, busy_poll: &Arc<BusyPoll>) -> io::Result<Runtime> {
+        let (begins, ends, busy_poll) = (turns.clone(), turns.clone(), busy_poll.clone());
+        let before_sleep = move || {
+            if ends.end() {
+                busy_poll.after_work();
+            }
+        };
         let mut builder = Builder::new_current_thread();
-        builder.enable_all().on_thread_unpark(move || begins.begin()).on_thread_park(move || ends.end()).build()
+        builder.enable_all().on_thread_unpark(move || begins.begin()).on_thread_park(before_sleep).build()
     }
 
     fn event_loop() -> io::Result<Runtime> {
@@ -289,6 +332,9 @@ mod simulated {
         pub fn index(&self) -> usize {
             self.index
         }
+
+        /// A simulated core never sleeps, so this changes nothing.
+        pub fn set_busy_poll(&self, _limit: std::time::Duration) {}
 
         /// Always zero, because a simulated core has no event loop.
         pub fn turns(&self) -> Arc<Turns> {

@@ -42,8 +42,9 @@ pub trait Job<S: Send>: Send {
     fn check_released(_state: &mut S) {}
 }
 
-/// One actor's lane and state, on cache lines of its own.
-#[repr(align(128))]
+/// One actor's lane and state, on cache lines of its own. The first 48 bytes of the state share the lane's line, so they come
+/// to a core with the lock.
+#[repr(C, align(128))]
 struct Mailbox<S, J: ?Sized> {
     lane: Lane<J>,
     content: UnsafeCell<S>,
@@ -54,12 +55,11 @@ pub struct Mailboxes<S, J: ?Sized> {
     /// Unique in the process. An address would not do: later mailboxes may get the same one.
     id: u64,
     occupancy: Occupancy,
-    gate: Lane<J>,
+    /// Boxed, so that scripts do not write to the cache line that every hold reads.
+    gate: Box<Mailbox<(), J>>,
     boxes: Box<[Mailbox<S, J>]>,
     capacity: usize,
     spins: u32,
-    /// How often a job found an actor busy. It is only a hint, so the model check ignores it.
-    collisions: std::sync::atomic::AtomicU32,
 }
 
 // SAFETY: `content` is reached only through `Held`, which exists once for each mailbox at a time (see `hold` and `release`);
@@ -90,19 +90,11 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         Self {
             id,
             occupancy: Occupancy::new(),
-            gate: Lane::new(),
+            gate: Box::new(Mailbox { lane: Lane::new(), content: UnsafeCell::new(()) }),
             boxes: boxes.collect(),
             capacity,
             spins,
-            collisions: 0.into(),
         }
-    }
-
-    /// A wrapping count of jobs that found an actor busy. An unchanged count means that there was no contention.
-    #[must_use]
-    #[inline]
-    pub fn collisions(&self) -> u32 {
-        self.collisions.load(Ordering::Relaxed)
     }
 
     /// How many there are.
@@ -119,7 +111,7 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
 
     #[inline]
     fn lane(&self, index: usize) -> &Lane<J> {
-        if index == ShardSet::GATE_INDEX { &self.gate } else { &self.boxes[index].lane }
+        if index == ShardSet::GATE_INDEX { &self.gate.lane } else { &self.boxes[index].lane }
     }
 
     /// Takes `wanted` for `job`, or leaves the job with the first actor that is busy.
@@ -135,11 +127,24 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
         }
     }
 
+    /// Prepares for taking actor `index` soon. Another core may have its lock in its cache.
+    #[inline]
+    pub fn prefetch(&self, index: usize) {
+        self.boxes.get(index).inspect(|mailbox| mailbox.lane.prefetch());
+    }
+
+    /// A hold without actors, to be extended.
+    #[must_use]
+    #[inline]
+    pub fn hold_nothing(&self) -> Held<'_, S, J> {
+        Held::new(self, ShardSet::EMPTY)
+    }
+
     /// Takes `wanted` if all of it is idle.
     #[must_use]
     #[inline]
     pub fn try_hold(&self, wanted: ShardSet) -> Option<Held<'_, S, J>> {
-        let mut held = Held::new(self, ShardSet::EMPTY);
+        let mut held = self.hold_nothing();
         held.try_extend(wanted).then_some(held)
     }
 
@@ -202,7 +207,7 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
     fn acquire(&self, mut parked: Parked<J>, capacity: usize) -> Acquired<J> {
         for index in members(parked.wanted - parked.held) {
             let lane = self.lane(index);
-            if !lane.hold() && !self.hold_busy(lane) {
+            if !lane.hold() && !lane.hold_within(self.spins) {
                 assert!(precedes(parked.held, index), "a job waits for actor {index} while it holds {:?}", parked.held);
                 let is_holding = !parked.held.is_empty();
                 match lane.park(parked, capacity) {
@@ -223,16 +228,6 @@ impl<S: Send, J: Job<S> + ?Sized> Mailboxes<S, J> {
             parked.held.insert(index);
         }
         Acquired::All(parked)
-    }
-
-    /// Tries for a moment to take an actor that was busy.
-    #[cold]
-    fn hold_busy(&self, lane: &Lane<J>) -> bool {
-        self.collisions.fetch_add(1, Ordering::Relaxed);
-        (0..self.spins).any(|_| {
-            std::hint::spin_loop();
-            lane.is_idle() && lane.hold()
-        })
     }
 
     /// Releases `set`, and runs the jobs that wait for it.
@@ -315,6 +310,13 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         self.set - ShardSet::GATE
     }
 
+    /// Whether actor `index` may be used.
+    #[must_use]
+    #[inline]
+    pub fn has(&self, index: usize) -> bool {
+        self.set.has(index)
+    }
+
     /// The held actors, including the gate.
     #[must_use]
     #[inline]
@@ -336,13 +338,48 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         members(wanted - self.set).all(|index| self.try_take(index))
     }
 
+    /// Takes actor `index` if it is idle. It must not be held yet.
     #[inline]
-    fn try_take(&mut self, index: usize) -> bool {
+    pub fn try_take(&mut self, index: usize) -> bool {
         let is_taken = self.owner.lane(index).hold();
         if is_taken {
             self.set.insert(index);
         }
         is_taken
+    }
+
+    /// As [`Held::try_take`], but tries for a moment if the actor is busy. Giving up prevents a deadlock.
+    pub fn try_take_soon(&mut self, index: usize) -> bool {
+        self.try_take_within(index, self.owner.spins)
+    }
+
+    /// As [`Held::try_take_soon`], for a hold that others may be waiting for meanwhile.
+    pub fn try_take_very_soon(&mut self, index: usize) -> bool {
+        self.try_take_within(index, self.owner.spins.div_ceil(8))
+    }
+
+    fn try_take_within(&mut self, index: usize, spins: u32) -> bool {
+        let lane = self.owner.lane(index);
+        let is_taken = lane.hold() || lane.hold_within(spins);
+        if is_taken {
+            self.set.insert(index);
+        }
+        is_taken
+    }
+
+    /// Releases actor `index` in the middle of the hold, unless a job waits for it, which would have to run now. Returns whether it
+    /// did.
+    #[inline]
+    pub fn try_release(&mut self, index: usize) -> bool {
+        assert!(self.set.has(index) && !self.borrowed.has(index), "an actor is released that is not held");
+        // Lenders wait behind this hold, so an actor through which something is borrowed is wanted, and stays.
+        self.check_states();
+        self.owner.occupancy.leave(&mut self.visits);
+        let is_released = self.owner.boxes[index].lane.release_if_unwanted();
+        if is_released {
+            self.set.remove(index);
+        }
+        is_released
     }
 
     /// Borrows the actors of jobs queued behind this hold, and takes the idle ones. Returns whether all of `wanted` is

@@ -190,11 +190,19 @@ pub enum Point {
     ScriptWait,
     /// A script borrowed shards from a job queued behind it.
     ScriptBorrows,
+    /// A long command ran on a worker thread.
+    LongCommand,
+    /// A hold took the shards of later requests too.
+    WidenedHold,
+    /// A hold moved on to another shard.
+    SlidHold,
+    /// A connection moved to another core.
+    MovedConnection,
 }
 
 impl Point {
     /// Every point with its description.
-    pub const ALL: [(Self, &'static str); 15] = [
+    pub const ALL: [(Self, &'static str); 19] = [
         (Self::TornTail, "recovery cut a torn tail"),
         (Self::Settled, "recovery wrote again what was not known to be synced"),
         (Self::SyncErrorInGroupCommit, "a sync failed while more had queued behind it"),
@@ -210,6 +218,10 @@ impl Point {
         (Self::ScriptAgain, "a script began again with all shards"),
         (Self::ScriptWait, "a script waited for a shard that it had not named"),
         (Self::ScriptBorrows, "a script borrowed a shard"),
+        (Self::LongCommand, "a long command ran on a worker thread"),
+        (Self::WidenedHold, "a hold took the shards of later requests too"),
+        (Self::SlidHold, "a hold moved on to another shard"),
+        (Self::MovedConnection, "a connection moved to another core"),
     ];
 }
 

@@ -36,6 +36,25 @@ pub fn raise_open_files(wanted: u64) -> io::Result<u64> {
     Ok([wanted.max(limit.rlim_max), limit.rlim_max].into_iter().find(is_granted).unwrap_or(limit.rlim_cur))
 }
 
+/// The limit of address space (`ulimit -v`) in bytes, if there is one. This allocates nothing.
+#[must_use]
+pub fn address_space_limit() -> Option<u64> {
+    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: the pointer is to a live `rlimit`.
+    let is_known = unsafe { libc::getrlimit(libc::RLIMIT_AS, &raw mut limit) } == 0;
+    (is_known && limit.rlim_cur != libc::RLIM_INFINITY).then_some(limit.rlim_cur)
+}
+
+/// Makes all threads share one heap of the C library. It reserves 64 MiB of address space for each further one, although the
+/// server's own memory comes from another allocator.
+pub fn share_c_heap() {
+    #[cfg(target_env = "gnu")]
+    // SAFETY: the call takes no pointers.
+    unsafe {
+        libc::mallopt(libc::M_ARENA_MAX, 1);
+    }
+}
+
 /// The id of the group with this name.
 pub(crate) fn group_id(name: &[u8]) -> io::Result<u32> {
     // The entry includes the names of all members.

@@ -35,6 +35,8 @@ enum ThreadRole {
     Command,
     /// Then takes more if they are idle, to serve a waiting command.
     Waker,
+    /// Visits other actors beforehand, and then slides on to those of later requests.
+    Pipeline,
     /// Two scripts in one hold. Each wants more actors after its first change, and turns waiting jobs away between slices.
     Scripts,
     /// Takes the gate and then every actor, without ever queueing.
@@ -98,7 +100,26 @@ impl Work {
         if self.role == ThreadRole::Waker && held.try_extend(more) {
             changed |= self.begin(more, held);
         }
+        if self.role == ThreadRole::Pipeline {
+            return self.slide(changed, more, held);
+        }
         self.finish(changed, held)
+    }
+
+    /// Goes on to the `later` actors. Some steps keep the earlier ones, as a hold with records does.
+    fn slide(&self, mut changed: ShardSet, later: ShardSet, held: &mut ModelHold<'_>) -> ShardSet {
+        self.finish(changed, held);
+        for index in indices(later - changed) {
+            if !held.try_take_very_soon(index) {
+                break;
+            }
+            if let Some(done) = indices(held.set()).find(|done| *done != index && thread_rng().gen_bool(0.7)) {
+                held.try_release(done);
+            }
+            self.begin(ShardSet::one(index), held);
+            changed |= self.finish(ShardSet::one(index), held);
+        }
+        changed
     }
 
     fn scripts(&self, boxes: &Boxes, held: &mut ModelHold<'_>) -> ShardSet {
@@ -141,6 +162,16 @@ impl Job<ModelShard> for Work {
     }
 }
 
+/// Reads some actors in any order, as a prefetch does. None of them may be in the middle of a change.
+fn prefetch(boxes: &Boxes) {
+    let (mut held, first) = (boxes.hold_nothing(), thread_rng().gen_range(0..ACTORS));
+    held.try_take_soon(first);
+    held.try_take((first + 1) % ACTORS);
+    thread::yield_now();
+    let state = held.states();
+    assert!((0..ACTORS).filter_map(state).all(|state| state.inside.is_none()), "a prefetch beside a change");
+}
+
 /// Runs one job to its end, as a connection does. Returns the actors that it changed.
 fn perform(boxes: &Boxes, id: JobId, role: ThreadRole) -> ShardSet {
     let (back, outcomes) = mpsc::channel();
@@ -149,6 +180,10 @@ fn perform(boxes: &Boxes, id: JobId, role: ThreadRole) -> ShardSet {
     let mut work = Box::new(Work { id, role, named, back });
     let wanted = match role {
         ThreadRole::Command | ThreadRole::Waker => named,
+        ThreadRole::Pipeline => {
+            prefetch(boxes);
+            named
+        }
         ThreadRole::Scripts => named | ShardSet::GATE,
         ThreadRole::Snapshot => return work.snapshot(boxes),
         ThreadRole::Outsider => {
@@ -194,9 +229,9 @@ fn number_from(variable: &str, default: u64) -> u64 {
     std::env::var(variable).map_or(default, |text| text.parse().expect("a number"))
 }
 
-/// The tests below explore eight scenarios.
+/// The tests below explore ten scenarios.
 fn schedules() -> usize {
-    number_from("SIMURGH_SCHEDULES", 100_000) as usize / 8
+    number_from("SIMURGH_SCHEDULES", 100_000) as usize / 10
 }
 
 fn seed() -> u64 {
@@ -213,6 +248,12 @@ fn every_job_runs_once_alone_and_in_order() {
     let by_priority = PctScheduler::new_from_seed(seed(), 3, schedules());
     shuttle::Runner::new(by_priority, shuttle::Config::default())
         .run(|| scenario(&[ThreadRole::Command, ThreadRole::Command, ThreadRole::Waker], 8, 0));
+}
+
+#[test]
+fn pipelines_visit_and_slide_beside_other_holders() {
+    explore(&[ThreadRole::Pipeline, ThreadRole::Pipeline, ThreadRole::Command], 8, 1);
+    explore(&[ThreadRole::Pipeline, ThreadRole::Scripts, ThreadRole::Snapshot], 8, 1);
 }
 
 #[test]

@@ -4,10 +4,54 @@
 #![allow(unsafe_code)]
 
 use simurgh_system::{Allocator, AllocatorFigures};
+use std::alloc::{GlobalAlloc, Layout};
 use tikv_jemalloc_ctl::{background_thread, epoch, stats};
+use tikv_jemallocator::Jemalloc;
 
 #[global_allocator]
-static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
+static ALLOCATOR: FineJemalloc = FineJemalloc;
+
+/// jemalloc with size classes that are eight bytes apart (`.cargo/config.toml`). Its crate assumes sixteen, and asks for that
+/// alignment by size alone, so sizes are rounded up to their alignment here. A class that is a multiple of 16 is aligned to 16.
+struct FineJemalloc;
+
+// SAFETY: every call goes to `Jemalloc`, and one layout always becomes the same padded layout, which is at least as large.
+unsafe impl GlobalAlloc for FineJemalloc {
+    #[inline]
+    unsafe fn alloc(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller's layout is not empty.
+        checked(unsafe { Jemalloc.alloc(layout.pad_to_align()) })
+    }
+
+    #[inline]
+    unsafe fn alloc_zeroed(&self, layout: Layout) -> *mut u8 {
+        // SAFETY: the caller's layout is not empty.
+        checked(unsafe { Jemalloc.alloc_zeroed(layout.pad_to_align()) })
+    }
+
+    #[inline]
+    unsafe fn dealloc(&self, pointer: *mut u8, layout: Layout) {
+        // SAFETY: the caller passes the layout of the allocation.
+        unsafe { Jemalloc.dealloc(pointer, layout.pad_to_align()) }
+    }
+
+    #[inline]
+    unsafe fn realloc(&self, pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+        // SAFETY: the caller passes the layout of the allocation, and a size that is valid when it is rounded up.
+        unsafe {
+            let size = Layout::from_size_align_unchecked(size, layout.align()).pad_to_align().size();
+            checked(Jemalloc.realloc(pointer, layout.pad_to_align(), size))
+        }
+    }
+}
+
+#[inline]
+fn checked(pointer: *mut u8) -> *mut u8 {
+    if pointer.is_null() {
+        crate::address_space::report_exhaustion();
+    }
+    pointer
+}
 
 /// Read by jemalloc before `main`.
 // SAFETY: the name is jemalloc's own and the value is a NUL-terminated string that lives for ever, as it asks.
@@ -79,4 +123,25 @@ fn purge() {
             0,
         )
     };
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_small_size_gets_its_alignment_and_the_class_that_is_counted() {
+        for size in 1..300 {
+            let layout = Layout::from_size_align(size, 16).unwrap();
+            // SAFETY: the layout is not empty, and each allocation is freed once, with its last size.
+            unsafe {
+                let pointers = [(); 4].map(|()| ALLOCATOR.realloc(ALLOCATOR.alloc(layout), layout, size + 8));
+                assert!(pointers.iter().all(|pointer| pointer.addr() % 16 == 0), "{size}");
+                pointers
+                    .into_iter()
+                    .for_each(|pointer| ALLOCATOR.dealloc(pointer, Layout::from_size_align(size + 8, 16).unwrap()));
+                assert_eq!(tikv_jemalloc_sys::nallocx(size, 0), simurgh_storage::size_class(size));
+            }
+        }
+    }
 }

@@ -1,5 +1,6 @@
 //! The `simurgh` binary: parses the command line, then runs the server or a tool.
 
+mod address_space;
 mod allocator;
 mod arguments;
 mod check_aof;
@@ -30,6 +31,7 @@ use std::io::{self, Write};
 use std::process::ExitCode;
 
 use arguments::Start;
+use simurgh_kernel::huge_pages::SmallPages;
 
 /// Scripts take the third word, or the first number, for the version of Redis.
 const VERSION: &str = concat!(
@@ -41,7 +43,17 @@ const VERSION: &str = concat!(
 fn main() -> ExitCode {
     #[cfg(all(target_env = "gnu", target_feature = "crt-static"))]
     simurgh_kernel::service::use_builtin_name_lookup();
-    match run_upgrade_role().unwrap_or_else(run) {
+    simurgh_kernel::service::share_c_heap();
+    // Begun before the first allocation, or an empty server would keep huge pages that it hardly uses.
+    let small_pages = SmallPages::begin();
+    let ended = match upgrade_role() {
+        Some(role) => {
+            drop(small_pages);
+            role()
+        }
+        None => run(small_pages),
+    };
+    match ended {
         Ok(code) => code,
         Err(error) => {
             logging::report_fatal(&error);
@@ -50,17 +62,16 @@ fn main() -> ExitCode {
     }
 }
 
-/// Runs the role for which an upgrade has started this process, if any.
-fn run_upgrade_role() -> Option<anyhow::Result<ExitCode>> {
-    let mut words = std::env::args_os().skip(1);
-    match words.next()?.to_str()? {
-        upgrade::successor::FLAG => Some(serve::serve_as_successor()),
-        upgrade::stand_in::FLAG => Some(upgrade::stand_in::run(&words.next().unwrap_or_default())),
+/// The role for which an upgrade has started this process, if any.
+fn upgrade_role() -> Option<fn() -> anyhow::Result<ExitCode>> {
+    match std::env::args_os().nth(1)?.to_str()? {
+        upgrade::successor::FLAG => Some(serve::serve_as_successor),
+        upgrade::stand_in::FLAG => Some(|| upgrade::stand_in::run(&std::env::args_os().nth(2).unwrap_or_default())),
         _ => None,
     }
 }
 
-fn run() -> anyhow::Result<ExitCode> {
+fn run(small_pages: SmallPages) -> anyhow::Result<ExitCode> {
     let start = arguments::parse(std::env::args_os(), std::env::vars_os())?;
     let mut out = io::stdout().lock();
     match start {
@@ -73,12 +84,13 @@ fn run() -> anyhow::Result<ExitCode> {
         }
         Start::Health(sources) => writeln!(out, "{}", health::check(&load::load(&sources)?.settings)?)?,
         Start::Tool(tool) => {
+            drop(small_pages);
             let is_good = tool.run(&mut out)?;
             return Ok(if is_good { ExitCode::SUCCESS } else { ExitCode::FAILURE });
         }
         Start::Serve(sources) => {
             drop(out);
-            return serve::serve(&sources);
+            return serve::serve(&sources, small_pages);
         }
     }
     Ok(ExitCode::SUCCESS)

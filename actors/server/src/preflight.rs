@@ -26,6 +26,7 @@ pub fn enter_and_check(settings: &mut ConfigValues) -> Result<(PathBuf, Prefligh
             )
         });
     }
+    found.errors.extend(crate::address_space::refusal(&config));
     check_data_folder(&folder, &config, &mut found);
     found.check_node(settings, is_activated());
     Ok((folder, found))

@@ -11,6 +11,7 @@ use crate::upgrade::stand_in;
 use crate::upgrade::successor::PredecessorLink;
 use crate::{allocator, logging, other_server, preflight};
 use anyhow::{Context as _, anyhow};
+use simurgh_kernel::huge_pages::SmallPages;
 use simurgh_kernel::net::inherited;
 use simurgh_kernel::{core, service};
 use simurgh_protocol::config::{AppendFsync, Config};
@@ -19,8 +20,8 @@ use simurgh_system::{Node, NodeOptions, Running, StartError};
 use std::path::Path;
 use std::process::ExitCode;
 
-/// Serves until SHUTDOWN or a signal.
-pub fn serve(sources: &Sources) -> anyhow::Result<ExitCode> {
+/// Serves until SHUTDOWN or a signal. `small_pages` lasts until the node's timer chooses the size of pages.
+pub fn serve(sources: &Sources, small_pages: SmallPages) -> anyhow::Result<ExitCode> {
     inherited::offer_activated().map_err(|error| {
         anyhow!(
             "cannot use the sockets of the service manager: {error}. The socket unit needs ListenStream and Accept=no"
@@ -52,7 +53,7 @@ pub fn serve(sources: &Sources) -> anyhow::Result<ExitCode> {
     }
     let process = ServerProcess::first(config.clone(), loaded.file, folder).map_err(StartError::Thread)?;
     let options = process.node_options(loaded.settings)?;
-    let ended = core::run(run(process, options)).map_err(StartError::Thread)?.inspect_err(|error| {
+    let ended = core::run(run(process, options, small_pages)).map_err(StartError::Thread)?.inspect_err(|error| {
         if logging::is_redirected(&config) {
             tracing::error!("{error:#}");
         }
@@ -61,9 +62,13 @@ pub fn serve(sources: &Sources) -> anyhow::Result<ExitCode> {
     ended
 }
 
-async fn run(process: ServerProcess, options: NodeOptions) -> anyhow::Result<ExitCode> {
+async fn run(process: ServerProcess, options: NodeOptions, small_pages: SmallPages) -> anyhow::Result<ExitCode> {
     let (mut stops, mut files) = (StopRequests::catch(None)?, RuntimeFiles::default());
-    let running = match unless(stops.next(), Node::start_with(options, || files.claim(&process.config))).await {
+    let on_listening = || {
+        drop(small_pages);
+        files.claim(&process.config);
+    };
+    let running = match unless(stops.next(), Node::start_with(options, on_listening)).await {
         None => {
             tracing::warn!("Received shutdown signal during loading, exiting now.");
             return Ok(ExitCode::SUCCESS);

@@ -12,10 +12,10 @@ use crate::registry::Clients;
 use crate::registry::shared::ClientShared;
 use crate::scripting::Scripting;
 use crate::shards::census::LastVisits;
-use crate::shards::contention::Contention;
 use crate::stats::Stats;
+use simurgh_kernel::core::Core;
 use simurgh_protocol::config::LogLevel;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// A node.
 pub struct Node {
@@ -29,7 +29,8 @@ pub struct Node {
     /// The figures of INFO.
     pub stats: Arc<Stats>,
     pub(crate) process: NodeProcess,
-    pub(crate) contention: Contention,
+    /// The threads that serve connections, once they are started.
+    pub(crate) cores: OnceLock<Arc<Vec<Core>>>,
     pub(crate) last_visits: LastVisits,
     pub(crate) debug: DebugSwitches,
     pub(crate) tls: NodeTls,
@@ -69,7 +70,7 @@ impl Node {
             scripting: store.scripting.clone(),
             stats: store.stats.clone(),
             process,
-            contention: Contention::default(),
+            cores: OnceLock::new(),
             last_visits: LastVisits::new(store.layout.shards),
             debug: DebugSwitches::default(),
             tls: NodeTls::default(),

@@ -9,7 +9,7 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::Range;
 
 /// A batch ends at the first boundary after this many commands, which bounds how long readers wait for it.
-const BATCH_COMMANDS: usize = 128;
+const BATCH_COMMANDS: usize = 512;
 /// A type byte, 19 digits and CR LF.
 const HEADER_BYTES_MAX: usize = 22;
 
@@ -58,7 +58,7 @@ impl CommandSplitter {
     pub fn split<'a>(&'a mut self, input: &'a [u8]) -> Result<Option<StreamCommands<'a>>, PeerError> {
         if self.whole > 0 {
             self.ranges.clear();
-            self.ranges.shrink_to(BATCH_COMMANDS * 64);
+            self.ranges.shrink_to(BATCH_COMMANDS * 16);
             self.ends.clear();
             (self.scanned, self.arguments_left, self.whole, self.in_transaction) = (0, 0, 0, false);
         }
@@ -101,7 +101,20 @@ impl CommandSplitter {
 }
 
 /// The number in the line at `at`, which begins with `kind`, and where the line ends.
+#[inline]
 fn header(input: &[u8], at: usize, kind: u8) -> Result<Option<(u64, usize)>, PeerError> {
+    let digit = |byte: u8| u64::from(byte - b'0');
+    match input[at..] {
+        [first, ones @ b'0'..=b'9', b'\r', b'\n', ..] if first == kind => Ok(Some((digit(ones), at + 4))),
+        [first, tens @ b'1'..=b'9', ones @ b'0'..=b'9', b'\r', b'\n', ..] if first == kind => {
+            Ok(Some((digit(tens) * 10 + digit(ones), at + 5)))
+        }
+        _ => any_header(input, at, kind),
+    }
+}
+
+/// As [`header`], for a line of any length, also an incomplete one.
+fn any_header(input: &[u8], at: usize, kind: u8) -> Result<Option<(u64, usize)>, PeerError> {
     const BAD_LENGTH: PeerError = PeerError::Malformed("an invalid length");
     let line = &input[at..input.len().min(at + HEADER_BYTES_MAX)];
     if line.first().is_some_and(|&first| first != kind) {

@@ -11,6 +11,7 @@
 //! The module is pure. The caller supplies a closure to read files. `CONFIG SET` yields a value, which the node adopts
 //! after its side effects succeed.
 
+mod choices;
 #[cfg(test)]
 mod document;
 mod encoding;
@@ -33,6 +34,7 @@ mod value;
 #[cfg(test)]
 mod tests;
 
+pub use choices::{AppendFsync, IoBackend, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};
 pub use memory::memory_of;
 pub use names::ConfigNames;
 pub use packing::Packing;
@@ -44,5 +46,5 @@ pub use rewrite::rewrite;
 pub use row::{Bounds, ConfigEffect, ConfigKind, ConfigRow, ConfigSupport, Mutability, TextRule};
 pub use settings::{ConfigChange, ConfigSource, ConfigValues, Given, SetError};
 pub use table::{ConfigKey, DIRECTIVES, Directive, TABLE};
-pub use typed::{AppendFsync, Config, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};
+pub use typed::Config;
 pub use value::{BytesOrPercent, ConfigValue, OutputLimit, OutputLimits, SavePoint, ValueError};

@@ -14,6 +14,8 @@ pub struct Packing {
     pub list_size: i32,
     /// From how many bytes on an element of a list is a node of its own, where DEBUG QUICKLIST-PACKED-THRESHOLD has said so.
     pub list_plain: Option<u64>,
+    /// `list-compress-depth`.
+    pub list_compress_depth: usize,
     /// `set-max-intset-entries`.
     pub set_integers: u64,
     /// `set-max-listpack-entries`.
@@ -50,6 +52,7 @@ impl ConfigValues {
             hash_value: self.number(ConfigKey::HashMaxListpackValue),
             list_size: self.number(ConfigKey::ListMaxListpackSize),
             list_plain: None,
+            list_compress_depth: self.number(ConfigKey::ListCompressDepth),
             set_integers: self.number(ConfigKey::SetMaxIntsetEntries),
             set_entries: self.number(ConfigKey::SetMaxListpackEntries),
             set_value: self.number(ConfigKey::SetMaxListpackValue),

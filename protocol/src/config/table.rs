@@ -34,7 +34,7 @@ const NO_MPTCP: &str = "connections use ordinary TCP";
 const NO_FORK: &str = "there is no child process";
 const ALWAYS_LAZY: &str = "large values are always freed in the background";
 const USE_TASKSET: &str = "threads are not bound to cores; start the server under taskset or a cpuset";
-const COPIES: &str = "a string value of 128 KiB or more is sent without a copy; the size is fixed";
+const COPIES: &str = "a string value of 16 KiB or more is sent without a copy; the size is fixed";
 
 /// Names of the values of `maxmemory-policy`, in the order of Redis's error text.
 pub(super) const POLICIES: &[&str] = &[
@@ -55,6 +55,7 @@ pub(super) const FSYNC_MODES: &[&str] = &["everysec", "always", "no", "write"];
 pub(super) const LOG_LEVELS: &[&str] = &["debug", "verbose", "notice", "warning", "nothing"];
 /// Names of the values of `log-format`; `legacy` is Valkey's word for `text`.
 pub(super) const LOG_FORMATS: &[&str] = &["text", "json", "legacy"];
+pub(super) const IO_BACKENDS: &[&str] = &["auto", "epoll", "uring"];
 /// Names of the values of `supervised`.
 pub(super) const SUPERVISORS: &[&str] = &["upstart", "systemd", "auto", "no"];
 /// Names of the values of `enable-debug-command` and its kin.
@@ -157,6 +158,12 @@ rows! {
     Threads => integer("threads", "0", Bounds::new(0, 1024)).own_start_only();
     /// Into how many shards the keys are divided; 0 means the default for the number of threads.
     Shards => integer("shards", "0", Bounds::new(0, crate::SHARDS_MAX as i64)).own_start_only();
+    /// How the threads wait for their sockets. `uring` needs Linux 6.1, and falls back to `epoll` with a warning where the system
+    /// refuses it. `auto` takes `epoll`, which has measured no slower.
+    IoBackend => choice("io-backend", "auto", IO_BACKENDS).own_start_only();
+    /// For how many microseconds after a command a thread looks for the next one before it sleeps; 0 sleeps at once. This lowers
+    /// latency where the threads have processors to themselves, and costs CPU time.
+    BusyPollUs => integer("busy-poll-us", "0", Bounds::new(0, 1_000_000));
     /// Write the append-only file through io_uring where the kernel allows it. Plain system calls were faster on every disk
     /// measured so far: the kernel hands a ring's sync to a worker thread.
     LogIoUring => switch("log-io-uring", "no").own_start_only();
@@ -425,8 +432,9 @@ rows! {
     HashMaxListpackValue => memory("hash-max-listpack-value", "64", SIZE).aliases(&["hash-max-ziplist-value"]);
     /// How large a node of a list is.
     ListMaxListpackSize => integer("list-max-listpack-size", "-2", Bounds::new(i32::MIN as i64, INT_MAX)).aliases(&["list-max-ziplist-size"]);
-    /// How many nodes at each end of a list stay uncompressed.
-    ListCompressDepth => integer("list-compress-depth", "0", COUNT).no_meaning("nodes of lists are never compressed");
+    /// How many nodes at each end of a list stay uncompressed; 0 compresses none. A new value applies to nodes that are made or
+    /// changed later.
+    ListCompressDepth => integer("list-compress-depth", "0", COUNT);
     /// How many numbers a set of integers has.
     SetMaxIntsetEntries => integer("set-max-intset-entries", "512", SIZE);
     /// How many members a compact set has.

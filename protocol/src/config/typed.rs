@@ -3,12 +3,13 @@
 
 use std::sync::Arc;
 
+use super::choices::{AppendFsync, IoBackend, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};
 use super::names::ConfigNames;
 use super::packing::Packing;
 use super::replication::ReplicationConfig;
 use super::row::ConfigKind;
 use super::settings::ConfigValues;
-use super::table::{ConfigKey, FSYNC_MODES, LOG_FORMATS, LOG_LEVELS, PERMISSIONS, POLICIES, SUPERVISORS};
+use super::table::ConfigKey;
 use super::value::{BytesOrPercent, ConfigValue, OutputLimits, SavePoint};
 
 /// The configuration of a node.
@@ -48,6 +49,10 @@ pub struct Config {
     pub threads: u32,
     /// How many shards; 0 means the default.
     pub shards: u32,
+    /// How the cores wait for their sockets.
+    pub io_backend: IoBackend,
+    /// `busy-poll-us`.
+    pub busy_poll_microseconds: u64,
     /// Whether the log is written through io_uring.
     pub log_io_uring: bool,
     /// How many databases.
@@ -186,6 +191,8 @@ impl ConfigValues {
             client_output_buffer_limits: self.output_limits(ConfigKey::ClientOutputBufferLimit),
             threads: self.number(ConfigKey::Threads),
             shards: self.number(ConfigKey::Shards),
+            io_backend: self.chosen(ConfigKey::IoBackend, &IoBackend::BY_NAME),
+            busy_poll_microseconds: self.number(ConfigKey::BusyPollUs),
             log_io_uring: self.on(ConfigKey::LogIoUring),
             packing: self.packing(),
             databases: self.number(ConfigKey::Databases),
@@ -340,149 +347,4 @@ fn lossy_string(bytes: Vec<u8>) -> String {
 /// A value has the shape of its row's kind; a test reads every field, so a field that asks for another never ships.
 fn other_kind(key: ConfigKey) -> ! {
     unreachable!("{key:?} is {:?} in the table", key.row().kind)
-}
-
-/// An enum whose variants are the names of a choice in the table: `BY_NAME` has the variant of each name.
-macro_rules! chosen {
-    (
-        $(#[$about:meta])+ $name:ident by $names:ident: [$($listed:ident),+]
-        { $( $(#[$doc:meta])+ $variant:ident, )+ }
-    ) => {
-        $(#[$about])+
-        #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        pub enum $name { $( $(#[$doc])+ $variant, )+ }
-
-        impl $name {
-            const BY_NAME: [$name; $names.len()] = [$( $name::$listed ),+];
-
-            /// The value as redis.conf writes it.
-            pub fn name(self) -> &'static str {
-                let at = Self::BY_NAME.iter().position(|&other| other == self);
-                at.map_or("", |at| $names[at])
-            }
-        }
-    };
-}
-
-chosen! {
-    /// What a reply to a write promises.
-    AppendFsync by FSYNC_MODES: [EverySecond, Always, No, Write] {
-        /// In memory; the log is synced every second.
-        EverySecond,
-        /// On the disk.
-        Always,
-        /// In memory; the kernel decides when the log reaches the disk.
-        No,
-        /// Handed to the kernel; the log is synced every second.
-        Write,
-    }
-}
-
-chosen! {
-    /// The keys to evict when memory is full.
-    MaxMemoryPolicy by POLICIES: [
-        VolatileLru, VolatileLfu, VolatileRandom, VolatileTtl, VolatileLrm, AllkeysLru, AllkeysLfu, AllkeysRandom,
-        AllkeysLrm, NoEviction
-    ] {
-        /// The key with an expiry that was unused for longest.
-        VolatileLru,
-        /// The key with an expiry that is used least.
-        VolatileLfu,
-        /// Any key with an expiry.
-        VolatileRandom,
-        /// The key that expires next.
-        VolatileTtl,
-        /// The key with an expiry that was unchanged for longest.
-        VolatileLrm,
-        /// The key that was unused for longest.
-        AllkeysLru,
-        /// The key that is used least.
-        AllkeysLfu,
-        /// Any key.
-        AllkeysRandom,
-        /// The key that was unchanged for longest.
-        AllkeysLrm,
-        /// Nothing: commands that need memory are refused.
-        NoEviction,
-    }
-}
-
-impl MaxMemoryPolicy {
-    /// Whether access counters are kept instead of access times.
-    pub fn is_lfu(self) -> bool {
-        matches!(self, MaxMemoryPolicy::VolatileLfu | MaxMemoryPolicy::AllkeysLfu)
-    }
-
-    /// Whether the times of the last changes decide.
-    pub fn is_lrm(self) -> bool {
-        matches!(self, MaxMemoryPolicy::VolatileLrm | MaxMemoryPolicy::AllkeysLrm)
-    }
-
-    /// Whether access times decide.
-    pub fn is_lru(self) -> bool {
-        matches!(self, MaxMemoryPolicy::VolatileLru | MaxMemoryPolicy::AllkeysLru)
-    }
-}
-
-chosen! {
-    /// How much is logged.
-    LogLevel by LOG_LEVELS: [Debug, Verbose, Notice, Warning, Nothing] {
-        /// Everything.
-        Debug,
-        /// Much, but not everything.
-        Verbose,
-        /// Normal events.
-        Notice,
-        /// Problems only.
-        Warning,
-        /// Nothing.
-        Nothing,
-    }
-}
-
-chosen! {
-    /// The format of log lines.
-    LogFormat by LOG_FORMATS: [Text, Json, Text] {
-        /// For people.
-        Text,
-        /// For machines.
-        Json,
-    }
-}
-
-chosen! {
-    /// The service manager to notify when the server is ready.
-    Supervised by SUPERVISORS: [Upstart, Systemd, Auto, No] {
-        /// By stopping itself.
-        Upstart,
-        /// By a message to `NOTIFY_SOCKET`.
-        Systemd,
-        /// Whichever the environment shows.
-        Auto,
-        /// None.
-        No,
-    }
-}
-
-chosen! {
-    /// The connections that may use a protected feature.
-    Permission by PERMISSIONS: [Nobody, Everybody, Local] {
-        /// No connection.
-        Nobody,
-        /// All connections.
-        Everybody,
-        /// Connections from this machine.
-        Local,
-    }
-}
-
-impl Permission {
-    /// Whether a client may, which is `local` if it is on this machine.
-    pub fn allows(self, local: bool) -> bool {
-        match self {
-            Permission::Nobody => false,
-            Permission::Everybody => true,
-            Permission::Local => local,
-        }
-    }
 }

@@ -3,6 +3,7 @@
 pub mod array;
 pub mod bitmap;
 pub mod dump;
+pub mod effort;
 pub(crate) mod execute;
 pub mod expire;
 pub mod generic;

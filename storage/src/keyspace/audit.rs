@@ -3,9 +3,10 @@
 //! Every change keeps these figures up to date by small steps, so a forgotten step would otherwise show only much later.
 
 use crate::keyspace::database::{Database, GROUP};
+use crate::keyspace::expiry_index::ExpiryItem;
 use crate::keyspace::key_sizes::{KeySizes, bin_of};
 use crate::keyspace::shard::Shard;
-use crate::primitives::key_hash::KeyHasher;
+use crate::primitives::key_hash::{BucketKey, KeyHasher};
 use crate::values::collection::Collection;
 use crate::values::entry::EntryRef;
 use crate::values::tables::slot_table::SlotTable;
@@ -115,6 +116,7 @@ impl Shard {
         for (number, database) in self.databases.opened() {
             let mut recount = Recount::new(number, database, &self.hasher);
             recount.walk(coverage)?;
+            recount.expiries.sort_unstable();
             recount.compare()?;
             work += recount.work;
         }
@@ -131,7 +133,7 @@ struct Recount<'a> {
     bytes: usize,
     unwritten: usize,
     sizes: KeySizes,
-    expiries: BTreeSet<(i64, u64)>,
+    expiries: Vec<ExpiryItem>,
     field_expiries: BTreeSet<(i64, u64)>,
     newest_streams: BTreeSet<(i64, u64)>,
     prefix_bytes: Vec<usize>,
@@ -148,7 +150,7 @@ impl<'a> Recount<'a> {
             bytes: 0,
             unwritten: 0,
             sizes: KeySizes::default(),
-            expiries: BTreeSet::new(),
+            expiries: Vec::new(),
             field_expiries: BTreeSet::new(),
             newest_streams: BTreeSet::new(),
             prefix_bytes: database.prefix_sizes.as_ref().map_or_else(Vec::new, |sizes| sizes.empty_recount()),
@@ -207,10 +209,10 @@ impl<'a> Recount<'a> {
             return Err(KeyDamage::Repeated);
         }
         if let Some(at) = entry.expires_at() {
-            if !database.expiries.contains(&(at, key.hash)) {
+            if !database.expiries.contains(ExpiryItem::new(at, key.hash)) {
                 return Err(KeyDamage::UnindexedExpiry);
             }
-            self.expiries.insert((at, key.hash));
+            self.expiries.push(ExpiryItem::new(at, key.hash));
         }
         if let Some(collection) = entry.collection() {
             self.count_collection(key.hash, &collection)?;
@@ -251,7 +253,7 @@ impl<'a> Recount<'a> {
         let database = self.database;
         self.require(self.keys == database.len, Figure::Keys)?;
         self.require(self.bytes == database.bytes, Figure::Bytes)?;
-        self.compare_index(&database.expiries, &self.expiries, Figure::Expiries)?;
+        self.compare_expiries()?;
         self.compare_index(&database.field_expiries, &self.field_expiries, Figure::FieldExpiries)?;
         self.require(database.newest_streams == self.newest_streams, Figure::NewestStreams)?;
         self.require(*database.sizes().unwrap_or(&KeySizes::default()) == self.sizes, Figure::KeySizes)?;
@@ -268,13 +270,27 @@ impl<'a> Recount<'a> {
         figure: Figure,
     ) -> Result<(), AuditError> {
         let Some((_, hash)) = kept.difference(recounted).next() else { return Ok(()) };
+        Err(self.stale_item(BucketKey::of(*hash), figure))
+    }
+
+    fn compare_expiries(&self) -> Result<(), AuditError> {
+        let kept = &self.database.expiries;
+        let mut recounted = self.expiries.iter().copied();
+        match kept.iter().find(|item| recounted.next() != Some(*item)) {
+            Some(item) => Err(self.stale_item(item.bucket, Figure::Expiries)),
+            None => self.require(kept.len() == self.expiries.len(), Figure::Expiries),
+        }
+    }
+
+    /// The error for an item that no entry accounts for. It names the key if one lies there.
+    fn stale_item(&self, bucket: BucketKey, figure: Figure) -> AuditError {
         let mut error = AuditError::Database { database: self.number, figure };
         self.database.for_each(|entry| {
-            if self.hasher.hash(entry.key()) == *hash {
+            if BucketKey::of(self.hasher.hash(entry.key())) == bucket {
                 error = self.damaged(entry, KeyDamage::StaleExpiry);
             }
         });
-        Err(error)
+        error
     }
 }
 

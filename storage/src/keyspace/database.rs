@@ -1,16 +1,16 @@
 //! One shard's part of one numbered database: the tables of its slots, and which keys expire when.
 //!
-//! The expiry index holds `(when, hash)` of every key that has an expiry, in order of time, so that due keys are found
-//! by time and not by sampling. Keys without an expiry have no part in it. The memory of entries, tables and index is
+//! The expiry index has every key with an expiry in order of time, so that due keys are found without sampling. The memory of entries, tables and index is
 //! counted here, in the allocator's size classes, so that `maxmemory` and `MEMORY USAGE` need no allocator (and give
 //! the same figure in the simulator).
 
 use crate::formats::rdb::value::LoadedValue;
+use crate::keyspace::expiry_index::{ExpiryIndex, ExpiryItem, ITEM_BYTES};
 use crate::keyspace::key_sizes::{Bin, KeySizes, bin_of};
 use crate::keyspace::prefix_sizes::PrefixSizes;
 use crate::keyspace::snapshot::DatabaseCut;
 use crate::keyspace::tables::Tables;
-use crate::primitives::key_hash::{Key, slot_of};
+use crate::primitives::key_hash::{Key, KeyHasher, slot_of};
 use crate::values::collection::Collection;
 use crate::values::entry::{Encoding, Entry, EntryRef};
 use crate::values::string::StringValue;
@@ -23,7 +23,7 @@ use std::ops::Range;
 pub(crate) const GROUP: usize = 128;
 /// A sparse database gets a table for every slot when it outgrows this many keys.
 const SPARSE_KEYS_MAX: usize = 128;
-/// The bytes of an expiry in the index: two words, and the share of a B-tree's slack.
+/// The bytes of an item in the indexes of fields and streams: two words, and the share of a B-tree's slack.
 const INDEX_BYTES: usize = 24;
 
 /// A walk prefetches this many entries before it reads them, so that their cache misses overlap.
@@ -44,7 +44,7 @@ pub struct Database {
     begins_sparse: bool,
     pub(crate) groups: Vec<usize>,
     pub(crate) len: usize,
-    pub(crate) expiries: BTreeSet<(i64, u64)>,
+    pub(crate) expiries: ExpiryIndex,
     /// When the next field of a hash expires, and the hash of its key.
     pub(crate) field_expiries: BTreeSet<(i64, u64)>,
     /// The streams that need the newest form: when a producer's record expires next, and the hash of the key.
@@ -126,7 +126,8 @@ impl Database {
 
     /// The part of [`Database::bytes`] that removing all keys gives back.
     pub(crate) fn content_bytes(&self) -> usize {
-        self.bytes + (self.expiries.len() + self.field_expiries.len() + self.newest_streams.len()) * INDEX_BYTES
+        let parts = self.field_expiries.len() + self.newest_streams.len();
+        self.bytes + self.expiries.len() * ITEM_BYTES + parts * INDEX_BYTES
     }
 
     /// The slots that the shard owns.
@@ -219,7 +220,7 @@ impl Database {
         self.len += 1;
         self.groups[slot / GROUP] += 1;
         if let Some(at) = expires_at {
-            self.expiries.insert((at, key.hash));
+            self.expiries.insert(ExpiryItem::new(at, key.hash));
             self.count_expiring(slot, true);
         }
     }
@@ -259,35 +260,27 @@ impl Database {
 
     /// Removes every key whose expiry has passed, at most `limit` of them, calling `removed` for each. Returns whether more are
     /// due.
-    pub fn expire_due(&mut self, now_ms: i64, limit: usize, mut removed: impl FnMut(&[u8])) -> bool {
+    pub fn expire_due(
+        &mut self,
+        hasher: &KeyHasher,
+        now_ms: i64,
+        limit: usize,
+        mut removed: impl FnMut(Vec<u8>),
+    ) -> bool {
         for _ in 0..limit {
-            let Some((at, hash)) = self.expiries.first().copied() else { return false };
-            if at > now_ms {
-                return false;
-            }
-            let due = self.keys_due(at, hash);
-            self.expiries.remove(&(at, hash));
-            for key in due {
-                if let Some(entry) = self.occupied(&Key { bytes: &key, hash }) {
-                    entry.remove();
-                    removed(&key);
-                }
-            }
+            let Some(item) = self.expiries.first().filter(|item| item.at <= now_ms) else { return false };
+            let key = self.key_of(item).expect("each item of the index has its key").to_vec();
+            self.occupied(&hasher.key(&key)).expect("the key was found just now").remove();
+            removed(key);
         }
-        self.expiries.first().is_some_and(|(at, _)| *at <= now_ms)
+        self.expiries.first().is_some_and(|item| item.at <= now_ms)
     }
 
-    /// The keys behind one item of the index: one, unless two keys share hash and expiry.
-    fn keys_due(&self, at: i64, hash: u64) -> Vec<Vec<u8>> {
-        let mut keys = Vec::new();
-        if let Some(table) = self.table(hash) {
-            table.scan_hash(hash, |entry| {
-                if entry.expires_at() == Some(at) {
-                    keys.push(entry.key().to_vec());
-                }
-            });
-        }
-        keys
+    /// The key behind an item of the index. Of several keys with equal items, any will do.
+    pub(super) fn key_of(&self, item: ExpiryItem) -> Option<&[u8]> {
+        let ExpiryItem { at, bucket } = item;
+        let table = self.tables.get(bucket.slot().wrapping_sub(self.slots.start))?;
+        Some(table.find_by_low_bits(bucket.low_bits(), |entry| entry.expires_at() == Some(at))?.key())
     }
 
     /// Whether any hash has an expired field.
@@ -335,12 +328,7 @@ impl Database {
     /// The key that expires first, and when.
     #[must_use]
     pub fn next_to_expire(&self) -> Option<(i64, Vec<u8>)> {
-        self.expiries.iter().find_map(|(at, hash)| self.keys_due(*at, *hash).pop().map(|key| (*at, key)))
-    }
-
-    /// The expiries of at most `limit` keys, soonest first.
-    pub fn soonest_expiries(&self, limit: usize) -> impl Iterator<Item = i64> + '_ {
-        self.expiries.iter().take(limit).map(|(at, _)| *at)
+        self.expiries.iter().find_map(|item| Some((item.at, self.key_of(item)?.to_vec())))
     }
 
     /// The key that has `rank` others before it, in no particular order; every key has one rank below `len`.

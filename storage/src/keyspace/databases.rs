@@ -49,8 +49,8 @@ struct Expiries {
 
 impl Expiries {
     fn of(database: &Database) -> Self {
-        let first = |index: &BTreeSet<(i64, u64)>| index.first().map(|(at, _)| *at);
-        Self { key: first(&database.expiries), field: first(&database.field_expiries) }
+        let key = database.expiries.first().map(|item| item.at);
+        Self { key, field: database.field_expiries.first().map(|(at, _)| *at) }
     }
 }
 

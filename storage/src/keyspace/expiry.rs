@@ -20,7 +20,7 @@ pub fn expire_cycle(shard: &mut Shard, now_ms: i64, limit: usize, events: Class,
         if step == 0 {
             return true;
         }
-        shard.database_mut(database).expire_due(now_ms, step, |key| gone.push(key.to_vec()));
+        shard.databases.get_mut(database).expire_due(&shard.hasher, now_ms, step, |key| gone.push(key));
         shard.stats.expired += gone.len() as u64;
         for key in gone.drain(..) {
             shard.key_lost(database, &key, effects.lazy_free.expiry, effects);

@@ -8,6 +8,7 @@ pub mod edit;
 pub(crate) mod effects;
 pub mod eviction;
 pub mod expiry;
+pub(crate) mod expiry_index;
 mod key_map;
 pub(crate) mod key_sizes;
 pub(crate) mod notify;

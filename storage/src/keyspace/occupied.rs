@@ -5,6 +5,7 @@
 #![allow(unsafe_code)]
 
 use crate::keyspace::database::{Database, EntryPosition, GROUP};
+use crate::keyspace::expiry_index::ExpiryItem;
 use crate::keyspace::key_sizes::bin_of;
 use crate::primitives::key_hash::Key;
 use crate::values::collection::Collection;
@@ -178,11 +179,11 @@ impl<'a> Occupied<'a> {
     /// Moves the key in the index of expiries.
     fn index_expiry(&mut self, before: Option<i64>, after: Option<i64>) {
         if let Some(at) = before {
-            self.database.expiries.remove(&(at, self.hash));
+            self.database.expiries.remove(ExpiryItem::new(at, self.hash));
             self.database.count_expiring(self.slot, false);
         }
         if let Some(at) = after {
-            self.database.expiries.insert((at, self.hash));
+            self.database.expiries.insert(ExpiryItem::new(at, self.hash));
             self.database.count_expiring(self.slot, true);
         }
     }
@@ -234,7 +235,7 @@ impl<'a> Occupied<'a> {
         database.len -= 1;
         database.groups[slot / GROUP] -= 1;
         if let Some(at) = entry.view().expires_at() {
-            database.expiries.remove(&(at, hash));
+            database.expiries.remove(ExpiryItem::new(at, hash));
             database.count_expiring(slot, false);
         }
         if let Some(collection) = entry.view().collection() {

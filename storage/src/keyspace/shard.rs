@@ -69,26 +69,28 @@ pub struct ShardStats {
     pub evicted: u64,
 }
 
-/// One shard.
+/// One shard. The fields that every hold writes come first, where they share a cache line with the shard's lock. Those that every
+/// request reads come after some that are seldom used, because processors fetch neighbouring lines together.
 #[derive(Debug)]
+#[repr(C)]
 pub struct Shard {
-    index: usize,
-    pub(crate) databases: Databases,
-    /// Flushed databases that a snapshot has yet to write.
-    pub(crate) detached: Vec<Database>,
-    pub(super) watched: KeyMap<WatchedKey>,
-    /// Commands that wait for a key, in the order in which they came.
-    pub(super) waiting: WaitQueues,
-    /// The keys that are the first to go when memory is short.
-    pub(crate) eviction_pool: Pool,
     /// Counters for `INFO`.
     pub stats: ShardStats,
     /// Position in the log of the last record that changed this shard: what a read that saw it must wait for.
     pub log_position: u64,
-    /// The hash that has placed its keys.
-    pub(super) hasher: KeyHasher,
+    /// Flushed databases that a snapshot has yet to write.
+    pub(crate) detached: Vec<Database>,
+    /// The keys that are the first to go when memory is short.
+    pub(crate) eviction_pool: Pool,
     /// The work of the last audit that uses of the shard have yet to pay for.
     pub(super) audit_debt: usize,
+    index: usize,
+    pub(crate) databases: Databases,
+    pub(super) watched: KeyMap<WatchedKey>,
+    /// Commands that wait for a key, in the order in which they came.
+    pub(super) waiting: WaitQueues,
+    /// The hash that has placed its keys.
+    pub(super) hasher: KeyHasher,
 }
 
 impl Shard {
@@ -238,6 +240,17 @@ impl Shard {
     }
 }
 
+/// The result of [`Shards::step_to`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ShardStep {
+    /// The next shard is held. The last change of the shard that was given up has this position in the log.
+    Taken(u64),
+    /// The next shard is held, and so is the old one, because a job waits for it.
+    Wanted,
+    /// Nothing has changed.
+    Busy,
+}
+
 /// The shards that a command may use: those whose keys it names, or all.
 pub trait Shards {
     /// Shard `index`, which must be among those held.
@@ -251,6 +264,11 @@ pub trait Shards {
     /// The held shards that are borrowed from waiting jobs.
     fn borrowed(&self) -> ShardSet {
         ShardSet::EMPTY
+    }
+
+    /// Takes shard `next` if that needs no queueing, and then gives up shard `done`, if any.
+    fn step_to(&mut self, _next: usize, _done: Option<usize>) -> ShardStep {
+        ShardStep::Busy
     }
 
     /// Tries to take more shards without waiting, and returns whether they are held. `may_borrow` also allows shards of

@@ -49,6 +49,27 @@ pub(crate) fn tag_of(hash: u64) -> u8 {
     (hash >> 42) as u8
 }
 
+/// The bits of a hash that choose its slot and its bucket. They lead to the key, and now and then to a few others.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct BucketKey(u32);
+
+impl BucketKey {
+    pub const MIN: Self = Self(0);
+
+    pub fn of(hash: u64) -> Self {
+        Self((slot_of(hash) as u32) << u16::BITS | u32::from(hash as u16))
+    }
+
+    pub fn slot(self) -> usize {
+        (self.0 >> u16::BITS) as usize
+    }
+
+    /// The hash's bits for the bucket.
+    pub fn low_bits(self) -> u16 {
+        self.0 as u16
+    }
+}
+
 /// The process's keyed hash function.
 #[derive(Clone)]
 pub struct KeyHasher(Arc<Secrets>);

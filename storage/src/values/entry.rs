@@ -1,44 +1,37 @@
-//! An entry: a key, its value and their metadata, in one allocation.
+//! An entry: a key, its value and their metadata, in one allocation. `header.rs` has the layout.
 //!
-//! ```text
-//! 0         4             8               12        12+key        12+key+value
-//! [ meta u32 ][ key_length u32 ][ value_length u32 ][ key bytes ][ value bytes ][ expiry i64, if bit 31 of key_length ]
-//! meta: bits 0..4 encoding, 4 snapshot mark, 8..32 access (LRU clock or LFU counter, as Redis keeps them)
-//! encoding: 0..4 of a string, 4..10 a collection's type
-//! ```
-//!
-//! The value of a string is its bytes or eight bytes of integer; that of any other type is the word of a [`Collection`], which leads to
-//! everything else and is not aligned (`collection_word.rs`). A large string is a pointer to [`SharedBytes`], so that it can
-//! stay in the buffer that received it and be sent from there.
+//! The value area of a string is its bytes or eight bytes of integer; that of any other type is the word of a [`Collection`], which
+//! leads to everything else and is not aligned (`collection_word.rs`). Some strings lie outside the entry (`outside.rs`).
 //!
 //! One pointer leads from the table to everything a GET needs, and a key without an expiry pays nothing for those that
 //! have one. Allocations are whole size classes, so a value can change its length within the class without
 //! reallocating; the classes are at least an eighth apart, so appending stays amortised without a capacity field.
 //!
-//! The `unsafe` code relies on two rules. The header is written only in this file, and every safe method leaves both true.
+//! The `unsafe` code relies on two rules. The header is written only in this module, and every safe method leaves both true.
 //!
-//! * **Layout**: an [`Entry`] alone owns an allocation of `size_class(size())` bytes, whose first `size()` are initialised as above.
-//! * **Encoding**: the header names a collection type only while the value is the owning word of such a collection, and says
-//!   `Shared` only while the value is the owning pointer of a `Box<SharedBytes>`.
+//! * **Layout**: an [`Entry`] alone owns an allocation of `size_class(size())` bytes, whose first `size()` are initialised.
+//! * **Encoding**: the header names a collection type only while the value area is the owning word of such a collection. It says
+//!   `Shared` or `Separate` only while that area is an owning `Box<SharedBytes>` or `Box<[u8]>`.
 #![allow(unsafe_code)]
 
+mod header;
+mod outside;
 mod view;
 
+pub(crate) use header::EXPIRY;
 pub use view::EntryRef;
 
 use crate::values::collection::Collection;
 use crate::values::string::StringValue;
 use crate::values::string::encoding_beside;
+use header::{Header, LONG_KEY, SNAPSHOT_MARK, entry_size, key_start};
+use outside::{OutsideString, padded_copy};
 use simurgh_extension::size_class;
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::shared_bytes::{RequestBuffer, SHARED_BYTES_MIN, SharedBytes};
+use simurgh_protocol::shared_bytes::{RequestBuffer, SHARED_VALUE_MIN};
 use std::alloc::{Layout, alloc, dealloc, handle_alloc_error, realloc};
 use std::ptr::NonNull;
 
-const HEADER: usize = 12;
-pub(crate) const EXPIRY: usize = 8;
-const EXPIRY_FLAG: u32 = 1 << 31;
-const SNAPSHOT_MARK: u32 = 1 << 4;
 /// The longest key or value, in bytes.
 pub const LENGTH_MAX: usize = (1 << 31) - 1;
 const _: () = assert!(simurgh_protocol::resp::ARGUMENT_MAX <= LENGTH_MAX, "every argument fits an entry");
@@ -66,8 +59,10 @@ pub enum Encoding {
     Embstr = 2,
     /// A large string outside the entry. Clients see it as `raw`.
     Shared = 3,
+    /// A string in an allocation of its own, which it fills better. Clients see it as `raw`.
+    Separate = 4,
     /// A collection, which names its own representation.
-    Collection = 4,
+    Collection = 5,
 }
 
 impl Encoding {
@@ -77,13 +72,12 @@ impl Encoding {
             1 => Self::Int,
             2 => Self::Embstr,
             3 => Self::Shared,
+            4 => Self::Separate,
             _ => Self::Collection,
         }
     }
 }
 
-/// The bits of the encoding; the one above it is the snapshot mark, and three are free.
-const ENCODING: u32 = 0xf;
 /// A collection's encoding is this and its type.
 const FIRST_TYPE: u32 = Encoding::Collection as u32;
 /// Bytes of a collection's word in the value area.
@@ -95,15 +89,6 @@ pub struct Entry(NonNull<u8>);
 
 fn layout(size: usize) -> Layout {
     Layout::from_size_align(size_class(size), 4).expect("lengths are below 2^31 each")
-}
-
-/// Copies `bytes` and pads them with zeros to `length`. The copy can grow within its size class without moving.
-#[cold]
-fn padded_copy(bytes: &[u8], length: usize) -> SharedBytes {
-    let mut copy = Vec::with_capacity(size_class(length));
-    copy.extend_from_slice(bytes);
-    copy.resize(length, 0);
-    copy.into()
 }
 
 impl Entry {
@@ -123,27 +108,31 @@ impl Entry {
         request: &RequestBuffer,
     ) -> Self {
         assert!(key.len() <= LENGTH_MAX, "a key is below 2 GiB");
-        if let StringValue::Bytes(bytes) = value
-            && bytes.len() >= Knob::SharedString.or(SHARED_BYTES_MIN)
-        {
-            return Self::of_shared(key, request.share_or_copy(bytes), expires_at, access);
+        if let Some(string) = OutsideString::choose(key.len(), value, expires_at.is_some(), request) {
+            return Self::of_outside(key, string, expires_at, access);
         }
-        let size = HEADER + key.len() + value.stored_length() + if expires_at.is_some() { EXPIRY } else { 0 };
+        Self::inline(key, value, encoding, expires_at, access)
+    }
+
+    /// A new entry that holds its value itself.
+    #[inline]
+    fn inline(key: &[u8], value: StringValue<'_>, encoding: Encoding, expires_at: Option<i64>, access: u32) -> Self {
+        let encoding = encoding_beside(key.len(), value, encoding, expires_at.is_some());
+        let header = Header::new(encoding as u32 | access << 8, key.len(), value.stored_length(), expires_at.is_some());
+        let size = entry_size(key.len(), value.stored_length(), expires_at.is_some());
         // SAFETY: `alloc` needs a size above zero, and `size_class` is at least 8.
         let base = unsafe { alloc(layout(size)) };
         let Some(base) = NonNull::new(base) else { handle_alloc_error(layout(size)) };
         let mut entry = Self(base);
-        let encoding = encoding_beside(key.len(), value, encoding, expires_at.is_some());
-        // SAFETY: these writes fill the `size` bytes just allocated, header first. `encoding_beside` names no collection.
+        // SAFETY: these writes fill the `size` bytes just allocated, header first. `encoding_beside` names no pointer.
         unsafe {
-            entry.set_word(0, encoding as u32 | access << 8);
-            entry.set_word(1, key.len() as u32 | if expires_at.is_some() { EXPIRY_FLAG } else { 0 });
-            entry.set_word(2, value.stored_length() as u32);
-            entry.write(HEADER, key);
-            entry.write_value(value);
-            if let Some(at) = expires_at {
-                entry.write(size - EXPIRY, &at.to_ne_bytes());
+            base.cast::<Header>().write(header);
+            if key.len() >= LONG_KEY {
+                entry.write(size_of::<Header>(), &(key.len() as u32).to_ne_bytes());
             }
+            entry.write(key_start(key.len()), key);
+            entry.write_value(value);
+            entry.restore_expiry(expires_at);
         }
         entry
     }
@@ -151,44 +140,16 @@ impl Entry {
     /// A new entry that holds a collection.
     #[must_use]
     pub fn of_collection(key: &[u8], collection: Collection, expires_at: Option<i64>, access: u32) -> Self {
-        let mut entry = Self::new(key, StringValue::Bytes(&[0; COLLECTION]), Encoding::Raw, expires_at, access);
+        let mut entry = Self::inline(key, StringValue::Bytes(&[0; COLLECTION]), Encoding::Raw, expires_at, access);
         entry.put_collection(collection);
         entry
     }
 
-    #[cold]
-    fn of_shared(key: &[u8], bytes: SharedBytes, expires_at: Option<i64>, access: u32) -> Self {
-        let mut entry = Self::new(key, StringValue::Int(0), Encoding::Int, expires_at, access);
-        entry.put_shared(bytes, expires_at);
-        entry
-    }
-
-    /// Replaces value and expiry.
-    #[cold]
-    fn put_shared(&mut self, bytes: SharedBytes, expires_at: Option<i64>) {
-        assert!(bytes.len() <= LENGTH_MAX, "a value is below 2 GiB");
-        self.replace(StringValue::Bytes(&[0; COLLECTION]), Encoding::Raw, expires_at, RequestBuffer::NONE);
-        let (offset, pointer) = (HEADER + self.view().key_length(), Box::into_raw(Box::new(bytes)));
-        // SAFETY: the value area is one word of plain bytes (see above), and gets the pointer before the header says so.
-        unsafe {
-            self.0.add(offset).cast::<*mut SharedBytes>().write_unaligned(pointer);
-            self.set_word(0, self.view().word(0) & !ENCODING | Encoding::Shared as u32);
-        }
-    }
-
-    /// Takes a shared string out, leaving a string of no meaning.
-    fn take_shared(&mut self) -> Option<SharedBytes> {
-        let pointer = self.view().shared_pointer()?;
-        self.set_string_encoding(Encoding::Raw);
-        // SAFETY: by the encoding rule the pointer owned a box. The entry has just given it up.
-        Some(*unsafe { Box::from_raw(pointer.as_ptr()) })
-    }
-
-    /// Frees a collection or a shared string.
+    /// Frees a collection or a string outside the entry.
     #[inline]
     fn drop_indirect(&mut self) {
         if self.view().is_indirect() {
-            drop((self.take_collection(), self.take_shared()));
+            drop((self.take_collection(), self.take_outside()));
         }
     }
 
@@ -197,7 +158,7 @@ impl Entry {
     pub fn copy_of(source: EntryRef<'_>, key: &[u8], access: u32) -> Self {
         if let Some(bytes) = source.shared() {
             // Copied now, so that `maxmemory` sees the growth at this command and not at a later write.
-            return Self::of_shared(key, padded_copy(bytes, bytes.len()), source.expires_at(), access);
+            return Self::of_outside(key, padded_copy(bytes, bytes.len()), source.expires_at(), access);
         }
         match (source.collection(), source.string()) {
             (Some(collection), _) => Self::of_collection(key, (*collection).clone(), source.expires_at(), access),
@@ -209,11 +170,11 @@ impl Entry {
     /// Renames the entry.
     #[must_use]
     pub fn under(mut self, key: &[u8]) -> Self {
-        let (collection, shared, view) = (self.take_collection(), self.take_shared(), self.view());
+        let (collection, string, view) = (self.take_collection(), self.take_outside(), self.view());
         let (expires_at, access) = (view.expires_at(), view.access());
-        let renamed = match (collection, shared) {
+        let renamed = match (collection, string) {
             (Some(collection), _) => Self::of_collection(key, collection, expires_at, access),
-            (None, Some(bytes)) => Self::of_shared(key, bytes, expires_at, access),
+            (None, Some(string)) => Self::of_outside(key, string, expires_at, access),
             (None, None) => {
                 Self::new(key, view.string().expect("it is no collection"), view.encoding(), expires_at, access)
             }
@@ -235,12 +196,12 @@ impl Entry {
         if self.view().encoding() != Encoding::Raw || self.view().value_length() != COLLECTION {
             self.set_value(StringValue::Bytes(&[0; COLLECTION]), Encoding::Raw);
         }
-        let offset = HEADER + self.view().key_length();
+        let offset = self.view().value_start();
         let (of_type, word) = collection.into_word();
         // SAFETY: the value area holds `COLLECTION` plain bytes (see above), and gets the word before the header names its type.
         unsafe {
             self.0.as_ptr().add(offset).cast::<NonNull<u8>>().write_unaligned(word);
-            self.set_word(0, self.view().word(0) & !ENCODING | (FIRST_TYPE + of_type as u32));
+            self.header_mut().set_encoding(FIRST_TYPE + of_type as u32);
         }
     }
 
@@ -274,11 +235,11 @@ impl Entry {
     }
 
     /// # Safety
-    /// `index` is below 3, and the caller restores the layout and encoding rules before the entry is used.
-    unsafe fn set_word(&mut self, index: usize, word: u32) {
-        debug_assert!(index < 3);
-        // SAFETY: the allocation begins with three aligned words, the caller names one, and `&mut self` is exclusive.
-        unsafe { self.0.cast::<u32>().add(index).write(word) }
+    /// The caller restores the layout and encoding rules before the entry is used.
+    #[inline]
+    unsafe fn header_mut(&mut self) -> &mut Header {
+        // SAFETY: the allocation begins with an aligned header, and `&mut self` is exclusive.
+        unsafe { self.0.cast::<Header>().as_mut() }
     }
 
     /// # Safety
@@ -291,7 +252,7 @@ impl Entry {
     /// # Safety
     /// The header describes a string of this value's length, and the allocation has room for it.
     unsafe fn write_value(&mut self, value: StringValue<'_>) {
-        let offset = HEADER + self.view().key_length();
+        let offset = self.view().value_start();
         // SAFETY: the caller has made the value area as long as the value.
         unsafe {
             match value {
@@ -316,28 +277,24 @@ impl Entry {
 
     /// Replaces access field.
     pub fn set_access(&mut self, access: u32) {
-        let word = self.view().word(0);
         // SAFETY: the encoding and the lengths stay as they are.
-        unsafe {
-            self.set_word(0, word & 0xff | access << 8);
-        }
+        let header = unsafe { self.header_mut() };
+        header.meta = header.meta & 0xff | access << 8;
     }
 
     /// Marks the entry.
     #[inline]
     pub(crate) fn set_snapshot_mark(&mut self, snapshot_mark: bool) {
-        let word = self.view().word(0) & !SNAPSHOT_MARK;
         // SAFETY: the encoding and the lengths stay as they are.
-        unsafe {
-            self.set_word(0, if snapshot_mark { word | SNAPSHOT_MARK } else { word });
-        }
+        let header = unsafe { self.header_mut() };
+        header.meta = header.meta & !SNAPSHOT_MARK | if snapshot_mark { SNAPSHOT_MARK } else { 0 };
     }
 
     #[inline]
     fn set_string_encoding(&mut self, encoding: Encoding) {
-        assert!(!matches!(encoding, Encoding::Shared | Encoding::Collection), "bytes are never read as a pointer");
+        assert!((encoding as u32) < Encoding::Shared as u32, "bytes are never read as a pointer");
         // SAFETY: the lengths stay, and any bytes may be read as a string.
-        unsafe { self.set_word(0, self.view().word(0) & !ENCODING | encoding as u32) }
+        unsafe { self.header_mut().set_encoding(encoding as u32) }
     }
 
     /// Replaces the value; key, expiry and access field stay.
@@ -353,19 +310,23 @@ impl Entry {
         expires_at: Option<i64>,
         request: &RequestBuffer,
     ) {
-        if let StringValue::Bytes(bytes) = value
-            && bytes.len() >= Knob::SharedString.or(SHARED_BYTES_MIN)
-        {
-            return self.put_shared(request.share_or_copy(bytes), expires_at);
+        match OutsideString::choose(self.view().key_length(), value, expires_at.is_some(), request) {
+            Some(string) => self.put_outside(string, expires_at),
+            None => self.replace_inline(value, encoding, expires_at),
         }
+    }
+
+    /// Replaces value and expiry, and keeps the value in the entry.
+    #[inline]
+    fn replace_inline(&mut self, value: StringValue<'_>, encoding: Encoding, expires_at: Option<i64>) {
         let (size, key_length, length) = (self.view().size(), self.view().key_length(), value.stored_length());
+        Header::check_value(length);
         self.drop_indirect();
         // SAFETY: the value owns nothing now. Header, value and expiry are written for the new size; `length` was checked to fit.
         unsafe {
-            self.reallocate(size, HEADER + key_length + length + if expires_at.is_some() { EXPIRY } else { 0 });
+            self.reallocate(size, entry_size(key_length, length, expires_at.is_some()));
             self.set_string_encoding(encoding_beside(key_length, value, encoding, expires_at.is_some()));
-            self.set_word(1, key_length as u32 | if expires_at.is_some() { EXPIRY_FLAG } else { 0 });
-            self.set_word(2, length as u32);
+            self.header_mut().set_value(length, expires_at.is_some());
             self.write_value(value);
             self.restore_expiry(expires_at);
         }
@@ -380,7 +341,7 @@ impl Entry {
         self.set_access(access);
         // SAFETY: `is_plain` has checked that the value is a string of this length.
         unsafe {
-            self.write(HEADER + key_length, bytes);
+            self.write(self.view().value_start(), bytes);
         }
     }
 
@@ -399,25 +360,23 @@ impl Entry {
     /// Pads a byte string with zeros to `length`, and marks it `raw`.
     pub fn grow_value(&mut self, length: usize) {
         assert!(length <= LENGTH_MAX, "a value is below 2 GiB");
-        if let Some(mut pointer) = self.view().shared_pointer() {
-            // SAFETY: by the encoding rule the entry owns the box, and `&mut self` is exclusive.
-            let bytes = unsafe { pointer.as_mut() };
-            return bytes
-                .grow(length.checked_sub(bytes.len()).expect("a value does not shrink by growing"), size_class);
+        if self.grow_outside(length) {
+            return;
         }
         let (old, expires_at) = (self.view().value_length(), self.view().expires_at());
         assert!(matches!(self.view().encoding(), Encoding::Raw | Encoding::Embstr), "only bytes grow");
         let added = length.checked_sub(old).expect("a value does not shrink by growing");
-        if length >= Knob::SharedString.or(SHARED_BYTES_MIN) {
+        if length >= Knob::SharedString.or(SHARED_VALUE_MIN) {
             let grown = padded_copy(self.value_bytes_mut(), length);
-            return self.put_shared(grown, expires_at);
+            return self.put_outside(grown, expires_at);
         }
-        let (size, key_length) = (self.view().size(), self.view().key_length());
+        Header::check_value(length);
+        let (size, start) = (self.view().size(), self.view().value_start());
         // SAFETY: allocation and header both grow by `added` bytes, which are zeroed; the expiry is written again behind them.
         unsafe {
             self.reallocate(size, size + added);
-            self.set_word(2, length as u32);
-            std::ptr::write_bytes(self.0.as_ptr().add(HEADER + key_length + old), 0, added);
+            self.header_mut().set_value(length, expires_at.is_some());
+            std::ptr::write_bytes(self.0.as_ptr().add(start + old), 0, added);
             self.restore_expiry(expires_at);
         }
         self.set_string_encoding(Encoding::Raw);
@@ -426,20 +385,19 @@ impl Entry {
     /// The bytes of a value that is not an integer, to be changed in place.
     pub fn value_bytes_mut(&mut self) -> &mut [u8] {
         let view = self.view();
-        if let Some(mut pointer) = view.shared_pointer() {
-            // SAFETY: by the encoding rule the entry owns the box, and the result borrows `self` exclusively.
-            return unsafe { pointer.as_mut() }.make_mut();
+        if view.is_indirect() {
+            return self.outside_bytes_mut().expect("only bytes are edited");
         }
         assert!(matches!(view.encoding(), Encoding::Raw | Encoding::Embstr), "only bytes are edited");
-        let (offset, length) = (HEADER + view.key_length(), view.value_length());
-        // SAFETY: by the layout rule the value is initialised. It is no collection's word (checked above), and `&mut self` is exclusive.
+        let (offset, length) = (view.value_start(), view.value_length());
+        // SAFETY: by the layout rule the value is initialised. It is no pointer (checked above), and `&mut self` is exclusive.
         unsafe { std::slice::from_raw_parts_mut(self.0.as_ptr().add(offset), length) }
     }
 
     /// Sets or removes the expiry.
     pub fn set_expiry(&mut self, expires_at: Option<i64>) {
         let (size, had) = (self.view().size(), self.view().has_expiry());
-        let key_word = self.view().word(1) & !EXPIRY_FLAG;
+        let length = self.view().value_length();
         // SAFETY: the allocation, the flag and the expiry's bytes change together.
         unsafe {
             match (had, expires_at) {
@@ -447,7 +405,7 @@ impl Entry {
                 (true, None) => self.reallocate(size, size - EXPIRY),
                 (false, None) | (true, Some(_)) => {}
             }
-            self.set_word(1, key_word | if expires_at.is_some() { EXPIRY_FLAG } else { 0 });
+            self.header_mut().set_value(length, expires_at.is_some());
             self.restore_expiry(expires_at);
         }
         let view = self.view();

@@ -19,7 +19,7 @@ const EMBEDDED_MAX: usize = 41;
 /// The encoding that a value gets beside such a key. Here every string lies beside its key; Redis keeps only short ones there, and
 /// says `raw` of one that an expiry has once driven out, until the value is replaced.
 ///
-/// The value decides between integer and bytes, and the result is never `Shared` or `Collection`: an entry would read the bytes as a pointer.
+/// The value decides between integer and bytes, and the result is never `Shared`, `Separate` or `Collection`: an entry would read the bytes as a pointer.
 pub(crate) fn encoding_beside(
     key_length: usize,
     value: StringValue<'_>,

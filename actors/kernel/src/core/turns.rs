@@ -19,6 +19,7 @@ pub fn note_work(amount: u64) {
 
 /// The counters of one event loop.
 #[derive(Debug, Default)]
+#[repr(align(64))]
 pub struct Turns {
     /// The cycle counter when the turn under way began; 0 between two.
     began: AtomicU64,
@@ -50,19 +51,26 @@ impl Turns {
         self.began.store(ticks(), Relaxed);
     }
 
-    /// Ends the turn, because the thread is idle.
+    /// Ends the turn if it has done any work, and returns whether it has.
+    #[cfg(not(madsim))]
+    pub(super) fn end_if_worked(&self) -> bool {
+        WORK.get() > 0 && self.end()
+    }
+
+    /// Ends the turn, because the thread is idle. Returns whether the turn has done any work.
     #[cfg_attr(madsim, expect(dead_code, reason = "a simulated core has no loop"))]
-    pub(super) fn end(&self) {
+    pub(super) fn end(&self) -> bool {
         let began = self.began.swap(0, Relaxed);
         let work = WORK.take();
         if began == 0 {
-            return;
+            return false;
         }
         let nanos = ticks_to_ns(began, ticks());
         self.turns.store(self.turns.load(Relaxed) + 1, Relaxed);
         self.busy_ns.store(self.busy_ns.load(Relaxed) + nanos, Relaxed);
         self.longest_ns.fetch_max(nanos, Relaxed);
         self.most_work.fetch_max(work, Relaxed);
+        work > 0
     }
 
     /// The busy time including the turn under way, which never ends on a saturated core. Never decreases.

@@ -31,7 +31,7 @@ impl PlainDisk {
         Self { root: root.into(), ring: false }
     }
 
-    /// A disk that appends through io_uring, if the kernel allows it.
+    /// A disk that appends through io_uring, if the kernel allows it. A refusal is logged.
     pub fn with_ring(root: impl Into<PathBuf>) -> Self {
         Self { root: root.into(), ring: uring::available() }
     }
@@ -53,8 +53,10 @@ impl PlainDisk {
     fn open(&self, path: &str, fresh: bool) -> io::Result<LogFile> {
         let file = OpenOptions::new().read(true).write(true).create(fresh).truncate(fresh).open(self.at(path))?;
         let length = file.metadata()?.len();
-        let raw: Box<dyn RawFile> =
-            if self.ring { Box::new(uring::RingFile::new(file)?) } else { Box::new(PlainFile { file, done: None }) };
+        let raw: Box<dyn RawFile> = match self.ring.then(uring::new_queues).flatten() {
+            Some(queues) => Box::new(uring::RingFile::new(file, queues)),
+            None => Box::new(PlainFile { file, done: None }),
+        };
         Ok(LogFile::new(raw, length))
     }
 }

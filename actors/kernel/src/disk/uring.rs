@@ -32,15 +32,26 @@ const PART_LENGTH_MAX: usize = 1 << 30;
 
 /// Whether this kernel lets this process use a ring with the two operations. Asked once.
 pub fn available() -> bool {
-    static AVAILABLE: LazyLock<bool> = LazyLock::new(|| probe().unwrap_or(false));
+    static AVAILABLE: LazyLock<bool> = LazyLock::new(|| new_queues().is_some());
     *AVAILABLE
 }
 
-fn probe() -> io::Result<bool> {
+/// A ring for one file. A refusal is logged, and the caller falls back to plain system calls.
+pub fn new_queues() -> Option<IoUring> {
+    let warn = |error: &io::Error| {
+        tracing::warn!(
+            "log-io-uring: the system refuses io_uring: {error}. The append-only file uses plain system calls"
+        );
+    };
+    probe().inspect_err(warn).ok()
+}
+
+fn probe() -> io::Result<IoUring> {
     let ring = IoUring::new(ENTRIES)?;
     let mut probe = Probe::new();
     ring.submitter().register_probe(&mut probe)?;
-    Ok(probe.is_supported(opcode::Write::CODE) && probe.is_supported(opcode::Fsync::CODE))
+    let is_supported = probe.is_supported(opcode::Write::CODE) && probe.is_supported(opcode::Fsync::CODE);
+    if is_supported { Ok(ring) } else { Err(io::ErrorKind::Unsupported.into()) }
 }
 
 /// The queues of a ring. Tests replace them, because a kernel splits or refuses a submission only when it is short of memory.
@@ -107,9 +118,9 @@ impl Answers {
 }
 
 impl RingFile {
-    /// Sets up the ring.
-    pub fn new(file: File) -> io::Result<Self> {
-        Ok(Self { file, ring: IoUring::new(ENTRIES)?, done: None })
+    /// `ring` comes from [`new_queues`].
+    pub fn new(file: File, ring: IoUring) -> Self {
+        Self { file, ring, done: None }
     }
 }
 

@@ -32,25 +32,46 @@ pub(super) enum Acquired<J: ?Sized> {
 /// Whether an actor is held, and the jobs that wait for it.
 pub(super) struct Lane<J: ?Sized> {
     state: AtomicU8,
-    queue: Mutex<VecDeque<Parked<J>>>,
+    /// Boxed, to leave room in the cache line for the actor's state.
+    queue: Box<Mutex<VecDeque<Parked<J>>>>,
 }
 
 impl<J: ?Sized> Lane<J> {
     pub fn new() -> Self {
-        Self { state: AtomicU8::new(IDLE), queue: Mutex::new(VecDeque::new()) }
+        Self { state: AtomicU8::new(IDLE), queue: Box::new(Mutex::new(VecDeque::new())) }
     }
 
     pub fn queue(&self) -> MutexGuard<'_, VecDeque<Parked<J>>> {
         self.queue.lock().expect("no job panics under this lock")
     }
 
-    pub fn is_idle(&self) -> bool {
-        self.state.load(Ordering::Relaxed) == IDLE
+    /// Begins to bring the lane's cache line to this processor, for writing.
+    #[inline]
+    pub fn prefetch(&self) {
+        #[cfg(target_arch = "x86_64")]
+        // SAFETY: a prefetch has no effect but on the caches. The intrinsic would give this form only for chosen processors.
+        unsafe {
+            std::arch::asm!("prefetchw [{}]", in(reg) std::ptr::from_ref(self), options(nostack, readonly, preserves_flags));
+        }
     }
 
     #[inline]
     pub fn hold(&self) -> bool {
         self.state.compare_exchange(IDLE, HELD, Ordering::Acquire, Ordering::Relaxed).is_ok()
+    }
+
+    /// Tries so many times to take an actor that was busy. A queue ends the tries, because it shows that others have tried in vain.
+    #[cold]
+    pub fn hold_within(&self, spins: u32) -> bool {
+        for _ in 0..spins {
+            std::hint::spin_loop();
+            match self.state.load(Ordering::Relaxed) {
+                IDLE if self.hold() => return true,
+                QUEUED => break,
+                _ => {}
+            }
+        }
+        false
     }
 
     /// Queues a job. If the mailbox has become idle, takes it and returns the job instead.

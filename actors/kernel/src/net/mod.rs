@@ -16,18 +16,35 @@ pub mod inherited;
 #[cfg(not(madsim))]
 mod real;
 mod resolve;
+#[cfg(not(madsim))]
+mod ring;
 #[cfg(madsim)]
 mod simulated;
+#[cfg(not(madsim))]
+mod stream;
 pub mod tls;
 #[cfg(madsim)]
 pub mod wires;
 
 #[cfg(not(madsim))]
-pub use real::{AcceptedSocket, Listener, NetStream, connect_tcp, connect_unix};
+pub use real::{AcceptedSocket, Listener};
 pub use resolve::connect_host;
+#[cfg(not(madsim))]
+pub use ring::start as start_ring;
 #[cfg(madsim)]
-pub use simulated::{AcceptedSocket, Listener, NetStream, connect_tcp, connect_unix};
+pub use simulated::{AcceptedSocket, Listener, NetStream, connect_tcp, connect_unix, start_ring};
+#[cfg(not(madsim))]
+pub use stream::{NetStream, connect_tcp, connect_unix};
 pub use tokio::io::{AsyncRead, AsyncReadExt as ReadExt, AsyncWrite, AsyncWriteExt as WriteExt, ReadBuf, split};
+
+/// The bytes that a ring held for a socket which has left it.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub struct Leftovers {
+    /// Received, and not read yet.
+    pub unread: Vec<u8>,
+    /// Written, and not sent yet.
+    pub unsent: Vec<u8>,
+}
 
 /// Who may connect to a Unix socket.
 #[derive(Debug, Clone, Copy, Default)]
@@ -77,14 +94,16 @@ pub struct PeerAddress {
 }
 
 impl NetStream {
-    /// Pending if a read would find nothing, or if the task has used up its turn. Only a plain TCP socket can tell that without
-    /// reading; any other stream is always ready.
+    /// Pending if a read would find nothing, or if the task has used up its turn. Only a plain TCP socket and a ring can tell
+    /// that without reading; any other stream is always ready.
     #[inline]
     #[cfg_attr(madsim, expect(unused_variables, reason = "a simulated stream is always ready"))]
     pub fn poll_readable(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         #[cfg(not(madsim))]
-        if let Self::Tcp(stream) = self {
-            return stream.poll_read_ready(cx);
+        match self {
+            Self::Tcp(stream) => return stream.poll_read_ready(cx),
+            Self::Ring(socket, _) => return socket.poll_readable(cx).map(Ok),
+            Self::Unix(..) | Self::Tls(_) => {}
         }
         Poll::Ready(Ok(()))
     }
@@ -96,7 +115,7 @@ impl NetStream {
         #[cfg(not(madsim))]
         if let Self::Tcp(stream) = self
             && buffer.len() < buffer.capacity()
-            && let Some(result) = real::receive(stream, buffer)
+            && let Some(result) = stream::receive(stream, buffer)
         {
             return Poll::Ready(result);
         }

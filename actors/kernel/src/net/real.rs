@@ -1,27 +1,21 @@
-//! Sockets of the operating system.
+//! Listening sockets of the operating system, and the connections that they accept.
 
 use std::future::poll_fn;
-use std::io::{self, IoSlice};
+use std::io;
 use std::net::{Shutdown, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::os::unix::fs::PermissionsExt;
 use std::path::Path;
-use std::pin::Pin;
 use std::sync::atomic::Ordering::Acquire;
 use std::sync::{Arc, OnceLock};
 use std::task::{Context, Poll, ready};
-use std::time::Duration;
 
-use rustix::buffer::spare_capacity;
-use rustix::io::Errno;
-use rustix::net::{RecvFlags, SendFlags, recv, send};
-use socket2::{Domain, SockAddr, SockRef, Socket, TcpKeepalive, Type};
-use tokio::io::{AsyncRead, AsyncWrite, Interest, ReadBuf};
-use tokio::net::{TcpListener, TcpStream, UnixListener, UnixStream};
+use socket2::{Domain, SockAddr, Socket, Type};
+use tokio::net::{TcpListener, UnixListener};
 
 use super::inherited::{self, BoundSocket};
-use super::tls::stream::TlsStream;
-use super::{Address, PeerAddress, UnixAccess};
+use super::stream::NetStream;
+use super::{Address, Leftovers, PeerAddress, UnixAccess};
 use crate::service;
 
 /// A listening socket. It belongs to the event loop of the core that first accepts from it.
@@ -201,181 +195,9 @@ impl AcceptedSocket {
 
     /// Gives the connection to the core of the caller.
     pub fn open(self) -> io::Result<NetStream> {
-        Ok(match self.0 {
-            IncomingKind::Tcp(stream) => NetStream::Tcp(TcpStream::from_std(stream)?),
-            IncomingKind::Unix(stream, path) => NetStream::Unix(UnixStream::from_std(stream)?, path),
-        })
-    }
-}
-
-/// A connection.
-#[derive(Debug)]
-pub enum NetStream {
-    /// Over the internet protocols.
-    Tcp(TcpStream),
-    /// Over a Unix socket, with its path.
-    Unix(UnixStream, String),
-    /// Encrypted, over the internet protocols. A write that was left pending must be continued with the same bytes.
-    Tls(Box<TlsStream>),
-}
-
-/// Connects to an internet address.
-pub async fn connect_tcp(address: SocketAddr) -> io::Result<NetStream> {
-    Ok(NetStream::Tcp(TcpStream::connect(address).await?))
-}
-
-/// Connects to a Unix socket.
-pub async fn connect_unix(path: &str) -> io::Result<NetStream> {
-    Ok(NetStream::Unix(UnixStream::connect(path).await?, path.to_owned()))
-}
-
-impl NetStream {
-    /// Whether another process could serve the socket. A TLS session and a socket pair end with this one.
-    pub fn can_detach(&self) -> bool {
-        match self {
-            NetStream::Tcp(_) => true,
-            NetStream::Unix(stream, _) => stream.local_addr().is_ok_and(|address| address.as_pathname().is_some()),
-            NetStream::Tls(_) => false,
-        }
-    }
-
-    /// Takes the socket out of the event loop.
-    pub fn detach(self) -> io::Result<OwnedFd> {
-        match self {
-            NetStream::Tcp(stream) => Ok(stream.into_std()?.into()),
-            NetStream::Unix(stream, _) => Ok(stream.into_std()?.into()),
-            NetStream::Tls(_) => Err(io::ErrorKind::Unsupported.into()),
-        }
-    }
-
-    /// Sends small segments at once (a Unix socket always does).
-    pub fn set_nodelay(&self, on: bool) -> io::Result<()> {
-        match self {
-            NetStream::Tcp(stream) => stream.set_nodelay(on),
-            NetStream::Tls(stream) => stream.socket().set_nodelay(on),
-            NetStream::Unix(..) => Ok(()),
-        }
-    }
-
-    /// Probes a silent peer after `seconds`, then three times at a third of that; 0 switches probing off.
-    pub fn set_keepalive(&self, seconds: u32) -> io::Result<()> {
-        let socket = match self {
-            NetStream::Tcp(stream) => SockRef::from(stream),
-            NetStream::Tls(stream) => SockRef::from(stream.socket()),
-            NetStream::Unix(..) => return Ok(()),
-        };
-        socket.set_keepalive(seconds > 0)?;
-        if seconds == 0 {
-            return Ok(());
-        }
-        let probes = TcpKeepalive::new()
-            .with_time(Duration::from_secs(seconds.into()))
-            .with_interval(Duration::from_secs((seconds / 3).max(1).into()))
-            .with_retries(3);
-        socket.set_tcp_keepalive(&probes)
-    }
-
-    /// The peer's end.
-    pub fn remote_address(&self) -> io::Result<Address> {
-        match self {
-            NetStream::Tcp(stream) => Ok(Address::Tcp(stream.peer_addr()?)),
-            NetStream::Tls(stream) => Ok(Address::Tcp(stream.socket().peer_addr()?)),
-            NetStream::Unix(_, path) => Ok(Address::Unix(path.clone())),
-        }
-    }
-
-    /// Our end.
-    pub fn local_address(&self) -> io::Result<Address> {
-        match self {
-            NetStream::Tcp(stream) => Ok(Address::Tcp(stream.local_addr()?)),
-            NetStream::Tls(stream) => Ok(Address::Tcp(stream.socket().local_addr()?)),
-            NetStream::Unix(_, path) => Ok(Address::Unix(path.clone())),
-        }
-    }
-}
-
-impl NetStream {
-    /// Writes some of `bytes`, returning how many were taken. There is nearly always room, so that is tried before anything is
-    /// prepared for waiting.
-    #[inline(always)]
-    pub fn poll_write_some(&mut self, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        let written = match self {
-            NetStream::Tcp(stream) => {
-                stream.try_io(Interest::WRITABLE, || Ok(send(&*stream, bytes, SendFlags::NOSIGNAL)?))
-            }
-            NetStream::Unix(stream, _) => stream.try_write(bytes),
-            NetStream::Tls(stream) => return stream.poll_write(cx, bytes),
-        };
-        match written {
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => Pin::new(self).poll_write(cx, bytes),
-            written => Poll::Ready(written),
-        }
-    }
-}
-
-/// Receives into the spare capacity of `buffer`; `None` if nothing has arrived. The direct system call saves the layers of
-/// `AsyncRead` and libc's handling of thread cancellation, which together cost as much as finding a key.
-#[inline(always)]
-pub(super) fn receive(stream: &TcpStream, buffer: &mut Vec<u8>) -> Option<io::Result<usize>> {
-    let mut received = Err(Errno::AGAIN);
-    let _ = stream.try_io(Interest::READABLE, || {
-        received = recv(stream, spare_capacity(buffer), RecvFlags::empty()).map(|(count, _)| count);
-        // A short read has drained the socket too. `WouldBlock` clears its readiness, which saves the call that finds nothing.
-        let is_drained =
-            received.map_or_else(|error| error == Errno::AGAIN, |count| count > 0 && buffer.len() < buffer.capacity());
-        if is_drained { Err(io::ErrorKind::WouldBlock.into()) } else { Ok(()) }
-    });
-    (received != Err(Errno::AGAIN)).then(|| Ok(received?))
-}
-
-impl AsyncRead for NetStream {
-    #[inline]
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, into: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            NetStream::Tcp(stream) => Pin::new(stream).poll_read(cx, into),
-            NetStream::Unix(stream, _) => Pin::new(stream).poll_read(cx, into),
-            NetStream::Tls(stream) => stream.poll_read(cx, into),
-        }
-    }
-}
-
-impl AsyncWrite for NetStream {
-    #[inline]
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            NetStream::Tcp(stream) => Pin::new(stream).poll_write(cx, bytes),
-            NetStream::Unix(stream, _) => Pin::new(stream).poll_write(cx, bytes),
-            NetStream::Tls(stream) => stream.poll_write(cx, bytes),
-        }
-    }
-
-    fn poll_write_vectored(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-        slices: &[IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            NetStream::Tcp(stream) => Pin::new(stream).poll_write_vectored(cx, slices),
-            NetStream::Unix(stream, _) => Pin::new(stream).poll_write_vectored(cx, slices),
-            NetStream::Tls(stream) => {
-                stream.poll_write(cx, slices.iter().find(|slice| !slice.is_empty()).map_or(&[], |slice| slice))
-            }
-        }
-    }
-
-    fn is_write_vectored(&self) -> bool {
-        !matches!(self, NetStream::Tls(_))
-    }
-
-    fn poll_flush(self: Pin<&mut Self>, _cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            NetStream::Tcp(stream) => Pin::new(stream).poll_shutdown(cx),
-            NetStream::Unix(stream, _) => Pin::new(stream).poll_shutdown(cx),
-            NetStream::Tls(stream) => stream.poll_shutdown(cx),
+        match self.0 {
+            IncomingKind::Tcp(stream) => NetStream::open(stream.into(), None, Leftovers::default()),
+            IncomingKind::Unix(stream, path) => NetStream::open(stream.into(), Some(path), Leftovers::default()),
         }
     }
 }

@@ -29,7 +29,7 @@ async fn connect_from(source: &str, address: SocketAddr) -> io::Result<NetStream
         socket.bind(local.ok_or(io::ErrorKind::AddrNotAvailable)?)
     });
     bound.map_err(|error| io::Error::other(format!("bind-source-addr {source} cannot be used: {error}")))?;
-    Ok(NetStream::Tcp(socket.connect(address).await?))
+    NetStream::connected(socket.connect(address).await?)
 }
 
 /// A simulated machine has one address.

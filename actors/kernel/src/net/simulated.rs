@@ -178,6 +178,11 @@ pub async fn connect_unix(_path: &str) -> io::Result<NetStream> {
     Err(io::ErrorKind::Unsupported.into())
 }
 
+/// A simulated machine refuses io_uring, as a sandbox would.
+pub fn start_ring() -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
 impl NetStream {
     /// A simulated connection cannot leave its node.
     pub fn can_detach(&self) -> bool {
@@ -185,8 +190,14 @@ impl NetStream {
     }
 
     /// There are no descriptors in the simulation.
-    pub fn detach(self) -> io::Result<OwnedFd> {
+    pub async fn detach(self) -> io::Result<(OwnedFd, super::Leftovers)> {
         Err(io::ErrorKind::Unsupported.into())
+    }
+
+    /// A simulated connection belongs to no core.
+    pub async fn move_here(self) -> io::Result<Self> {
+        crate::core::yield_now().await;
+        Ok(self)
     }
 
     fn new(wire: SharedWire, side: usize) -> Self {

@@ -151,7 +151,7 @@ impl Acknowledged {
                 return;
             }
             if self.local {
-                node.store.log.want_synced(client.core, self.position);
+                node.store.log.want_synced(client.core(), self.position);
             }
             let pause = if self.is_local_met(node) { LOOK_RARELY_MS } else { LOOK_OFTEN_MS };
             let _ = time::timeout(Duration::from_millis(left.clamp(1, pause) as u64), acknowledged).await;

@@ -17,7 +17,7 @@ const BATCH_MAX: usize = 128;
 /// Before AUTH, requests are parsed one at a time: the limits for the next depend on whether this one signs in.
 const BATCH_UNAUTHENTICATED: usize = 1;
 /// The most keys to prefetch. More would leave the cache before they are used.
-const AHEAD_MAX: usize = 256;
+pub(crate) const AHEAD_MAX: usize = 256;
 
 /// The buffer of [`Incoming`] that holds a request's bytes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -123,6 +123,11 @@ impl Incoming {
     /// The hashes of the keys that this batch names.
     pub fn ahead(&self) -> &[u64] {
         &self.ahead
+    }
+
+    /// The batch's keys are prefetched.
+    pub fn forget_ahead(&mut self) {
+        self.ahead.clear();
     }
 
     /// Gives the next request all shards.

@@ -23,6 +23,8 @@ const LAST_BYTES_MAX: usize = 4096;
 
 /// A slow reader keeps a reply buffer of up to this size, however little of it is in use.
 const SLOW_READER_KEPT: usize = 256 * 1024;
+/// This many unsent bytes are moved in about two milliseconds.
+const MOVED_BYTES_MAX: usize = 8 << 20;
 /// The position of a hold whose embargo is not settled; no promise is ever kept that far.
 const UNSETTLED: u64 = u64::MAX;
 
@@ -79,6 +81,12 @@ fn output_pause(client: &Client) -> usize {
         .max(limit.hard_bytes as usize)
         .max(limit.soft_bytes as usize)
         .max(clients as usize)
+}
+
+/// Whether the unsent bytes should move to the front of their buffer. Moving them for every piece would take quadratic time, and
+/// moving half of a huge reply would stop the core for long.
+fn is_worth_moving(sent: usize, unsent: usize) -> bool {
+    sent > unsent && (unsent <= MOVED_BYTES_MAX || sent / 16 > unsent)
 }
 
 impl Client {
@@ -144,7 +152,7 @@ impl Client {
         if position > self.node.store.log.kept(promise) {
             self.add_hold(ReplyHold { start, position, promise, embargo: None, has_waker: false });
             if promise == Promise::Synced {
-                self.node.store.log.want_synced(self.shared.core, position);
+                self.node.store.log.want_synced(self.shared.core(), position);
             }
         }
     }
@@ -184,7 +192,7 @@ impl Client {
 
     /// Holds the latest reply until this log position is safe.
     pub(crate) fn wait_for_position(&mut self, position: u64) {
-        self.hold.waits_for = position;
+        self.hold.waits_for = self.hold.waits_for.max(position);
     }
 
     /// How many bytes of the replies may be sent.
@@ -218,12 +226,17 @@ impl Client {
         let has_ended = match &hold.embargo {
             Some(embargo) => embargo.position_or_wake(waker).is_some(),
             None => {
-                self.node.store.log.wake_when_kept(self.shared.core, hold.promise, hold.position, waker);
+                self.node.store.log.wake_when_kept(self.shared.core(), hold.promise, hold.position, waker);
                 // The position may have become safe before the waker was there.
                 hold.position <= self.node.store.log.kept(hold.promise)
             }
         };
         if has_ended { Poll::Ready(()) } else { Poll::Pending }
+    }
+
+    /// The connection has a new task, which the wakers left so far do not wake.
+    pub(crate) fn forget_wakers(&mut self) {
+        self.output.holds.iter_mut().for_each(|hold| hold.has_waker = false);
     }
 
     /// Whether the next `count` bytes are the connection's last, and fit into one write.
@@ -258,8 +271,7 @@ impl Client {
         self.output.sent += count;
         if self.output.sent == self.reply.len() {
             self.reply.buffer().clear();
-        } else if self.output.sent > self.reply.len() / 2 {
-            // Not sooner, or a large reply to a slow reader would be moved for every piece of it.
+        } else if is_worth_moving(self.output.sent, self.reply.len() - self.output.sent) {
             self.reply.drop_sent(self.output.sent);
         } else {
             return;

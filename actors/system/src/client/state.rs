@@ -6,6 +6,7 @@ use crate::client::identity::ClientIdentity;
 use crate::client::transaction::{Transaction, WatchedKeys};
 use crate::observers::tracking::Changed;
 use crate::registry::inbox::ServedCommand;
+use crate::shards::contention::Contention;
 use crate::stream::log::Promise;
 use crate::stream::peers::ReplicaCandidate;
 use simurgh_storage::Discarded;
@@ -48,9 +49,28 @@ pub(crate) struct BatchState {
     pub commands: u64,
     /// Within EXEC, the number of its commands; 0 within a script outside EXEC.
     pub executing: Option<usize>,
-    /// While the shards of the whole batch are held: the count of collisions when they were taken.
-    pub alone_since: Option<u32>,
+    /// While a hold serves requests of several shards: the cycle counter when it began.
+    pub wide_since: Option<u64>,
+    /// The hold's first run of plain commands may move from shard to shard.
+    pub slides: bool,
+    /// It outlasts the batch.
+    pub contention: Contention,
     pub room: Room,
+    pub venue: Venue,
+}
+
+/// Where the next request runs (`execution/long_command.rs`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Venue {
+    /// On the thread that holds its shards.
+    #[default]
+    Here,
+    /// The request is long, and waits for a hold of its own.
+    Due,
+    /// This is the worker.
+    Away,
+    /// This is the worker, and its one request has ended.
+    Done,
 }
 
 /// What the replies of one hold wait for. Each hold begins with a new one.

@@ -2,8 +2,9 @@
 
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
-use crate::client::state::Room;
+use crate::client::state::{Room, Venue};
 use crate::execution::eviction::make_room;
+use crate::execution::long_command::run_on_worker;
 use crate::execution::script::turns::run_in_turns;
 use crate::node::Node;
 use crate::shards::{HeldShards, NoShards, ShardHold, ShardJob};
@@ -26,7 +27,7 @@ const OUTPUT_STEP_UNAUTHENTICATED: usize = 1024;
 pub(crate) enum Ran {
     /// Here, with nothing left to execute, or something to wait for first.
     Here(Box<Client>),
-    /// In the queue of a busy shard, or in a long script. It will come back through its inbox.
+    /// In the queue of a busy shard, or in a long script or command. It will come back through its inbox.
     Away,
     /// Here, because a queue was full or other connections are due. It should run again soon.
     Busy(Box<Client>),
@@ -77,21 +78,29 @@ pub(crate) fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
 #[inline]
 fn enter(node: &Node, wanted: ShardSet, client: Box<Client>) -> Ran {
     match node.store.shards.enter(wanted, client) {
-        Entered::Here(mut held, job) => match run_with(Client::from_job(job), &mut held) {
-            Some(client) if client.is_walk_paused() => Ran::Busy(client),
-            Some(client) => Ran::Here(client),
-            None => Ran::Away,
-        },
+        Entered::Here(mut held, job) => {
+            let mut client = Client::from_job(job);
+            client.widen(node, &mut held);
+            match run_with(client, &mut held) {
+                Some(client) if client.is_walk_paused() => Ran::Busy(client),
+                Some(client) => Ran::Here(client),
+                None => Ran::Away,
+            }
+        }
         Entered::Queued => Ran::Away,
         Entered::Full(job) => Ran::Busy(Client::from_job(job)),
     }
 }
 
-/// Runs a client whose shards are held. Returns `None` if a long script has taken client and shards with it.
+/// Runs a client whose shards are held. Returns `None` if a long script or command has taken client and shards with it.
 #[inline]
 fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
     if client.pending.blocked.is_none() && client.incoming.peek().is_some_and(|next| client.needs_fiber(next)) {
         return run_in_turns(client, held);
+    }
+    if client.batch.venue == Venue::Due {
+        run_on_worker(client, held);
+        return None;
     }
     let _guard = AbortOnUnwind::new();
     client.run_held(held);
@@ -183,7 +192,6 @@ impl Client {
 
     /// Executes requests for as long as they need no other shards, then commits.
     pub(super) fn run_held(&mut self, held: &mut ShardHold<'_>) {
-        let set = held.set_with_gate();
         self.begin_hold();
         if self.pending.blocked.is_some() {
             self.retry(held);
@@ -191,16 +199,19 @@ impl Client {
         let mut lent = std::mem::take(&mut self.incoming);
         let incoming = &mut *lent;
         if incoming.is_fresh() {
-            self.prefetch(incoming, held);
+            self.prefetch(incoming.ahead(), held);
         }
-        while let Some(next) = incoming.peek().filter(|next| self.may_run_held(incoming, next, set)) {
-            if next.plain.is_some() && self.run_plain(incoming, held) {
+        while let Some(next) = incoming.peek().filter(|next| self.may_run_held(incoming, next, held.set_with_gate())) {
+            if next.plain.is_some() && self.batch.venue == Venue::Here && self.run_plain(incoming, held) {
                 continue;
             }
             let next = &incoming.waiting()[0];
             if incoming.is_outdated(next, &self.node.scripting) {
                 incoming.find_plugins(&self.node.scripting, &self.node.store.layout);
                 continue;
+            }
+            if self.needs_worker(incoming, next, held) {
+                break;
             }
             if !self.run_request(incoming, next, &mut HeldShards(held)) {
                 if self.script.wants_all {
@@ -227,6 +238,7 @@ impl Client {
                 set.covers(self.shards_wanted_by_state(next))
             }
             && !self.is_in_the_way()
+            && matches!(self.batch.venue, Venue::Here | Venue::Away)
             && (self.script.in_turns || !self.needs_fiber(next))
             && !self.is_held_back(incoming, next)
             && (max == 0 || self.batch.room != Room::Unknown || !self.node.store.exceeds_memory(max))
@@ -237,6 +249,15 @@ impl Client {
         self.incoming
             .peek()
             .is_some_and(|next| !held.set_with_gate().covers(self.shards_wanted(next)) || self.is_in_the_way())
+    }
+
+    /// Whether the next request runs to its end on this thread, in one hold.
+    #[inline]
+    pub(super) fn runs_in_place(&self) -> bool {
+        self.batch.venue == Venue::Here
+            && self.pending.blocked.is_none()
+            && self.is_ordinary()
+            && self.incoming.peek().is_some_and(|next| !next.needs_fiber)
     }
 
     /// Whether a request runs a script or MIGRATE, directly or by EXEC.

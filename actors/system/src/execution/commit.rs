@@ -54,10 +54,10 @@ impl Node {
         Some(position)
     }
 
-    /// Updates the memory gauge with the sizes of the `changed` shards.
+    /// Updates the memory gauge with the sizes of the `changed` shards. `max` is `maxmemory`.
     #[inline(never)]
-    pub(super) fn commit_memory(&self, shards: &mut dyn Shards, changed: ShardSet) {
-        changed.iter().for_each(|index| self.store.memory.publish(shards.shard(index)));
+    pub(super) fn commit_memory(&self, shards: &mut dyn Shards, changed: ShardSet, max: usize) {
+        changed.iter().for_each(|index| self.store.memory.publish_in_steps(shards.shard(index), max));
     }
 
     /// Makes and commits a change of [`Origin::Timer`] to the held shard `index`.
@@ -137,14 +137,14 @@ impl Client {
         }
         if self.live.config.max_memory_bytes > 0 {
             let changed = confined_to.map_or(held.set(), |own| own & held.set());
-            self.node.commit_memory(&mut HeldShards(held), changed);
+            self.node.commit_memory(&mut HeldShards(held), changed, self.live.config.max_memory_bytes as usize);
         }
     }
 
     /// Commits in the middle of a hold, for example before the cut of a snapshot.
     pub(crate) fn commit_so_far(&mut self, shards: &mut dyn Shards) {
         self.commit_flush();
-        if let Some(position) = self.node.commit(&mut self.effects, shards, self.shared.core, self.batch.now_ms) {
+        if let Some(position) = self.node.commit(&mut self.effects, shards, self.shared.core(), self.batch.now_ms) {
             self.session.durability.logged(position);
         }
     }
@@ -160,7 +160,8 @@ impl Client {
     /// Commits a batch from the primary, with all shards held. The stream gets `raw`, and the append-only file the effects.
     pub(super) fn commit_relayed(&mut self, held: &mut ShardHold<'_>, raw: &[u8]) {
         let (store, relayed) = (&self.node.store, (raw, self.session.database));
-        let position = store.stream.append_raw(&store.log, self.shared.core, &self.effects, self.batch.now_ms, relayed);
+        let position =
+            store.stream.append_raw(&store.log, self.shared.core(), &self.effects, self.batch.now_ms, relayed);
         self.effects.clear();
         for index in held.set().iter() {
             held.get(index).log_position = position;
@@ -199,7 +200,7 @@ impl Client {
         }
         let promise = self.promise().max(self.hold.promise).filter(|_| !has(Mistake::EarlyReply));
         let is_keyless = self.hold.keyless == Some((reply_start, self.reply.len()));
-        let change = self.node.commit(&mut self.effects, &mut HeldShards(held), self.shared.core, self.batch.now_ms);
+        let change = self.node.commit(&mut self.effects, &mut HeldShards(held), self.shared.core(), self.batch.now_ms);
         let mut needed = 0;
         if change.is_some() || (promise.is_some() && !is_keyless) {
             needed = change.unwrap_or_else(|| last_change(held)).max(self.hold.waits_for);

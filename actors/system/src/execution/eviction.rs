@@ -1,6 +1,7 @@
 //! Evicts keys to make room for the next command.
 //!
-//! Eviction runs before a command takes its shards. It visits the idle shards in turn and holds each for one key.
+//! Eviction runs before a command takes its shards. It visits the idle shards in turn and holds each for one key, or for one
+//! step of the gauge.
 //! `maxmemory-eviction-tenacity` limits the time of a pass; the next command or the timer continues it. As in Redis,
 //! commands are refused only when no key can be evicted.
 
@@ -91,6 +92,7 @@ fn evict(node: &Node, live: &Live, max: usize) -> Room {
     let began_ns = time::monotonic_ns();
     let end = began_ns.saturating_add(patience_ns(live.config.max_memory_eviction_tenacity));
     let (mut without, mut busy) = (0, 0);
+    let clock_step = if gauge.step_bytes(max) > 0 { 1 } else { Knob::EvictionStep.or(CLOCK_STEP) };
     for step in 1.. {
         match evict_from_next(node, live, &terms, &mut random) {
             Asked::Evicted => (without, busy) = (0, 0),
@@ -106,9 +108,7 @@ fn evict(node: &Node, live: &Live, max: usize) -> Room {
             return Room::None;
         }
         let is_too_busy = busy > 0 && without + busy >= node.store.layout.shards * BUSY_ROUNDS;
-        if is_too_busy
-            || (step % Knob::EvictionStep.or(CLOCK_STEP) == 0 && time::monotonic_ns() + step as u64 * STEP_NS > end)
-        {
+        if is_too_busy || (step % clock_step == 0 && time::monotonic_ns() + step as u64 * STEP_NS > end) {
             break;
         }
     }
@@ -132,16 +132,22 @@ fn evict_from_next(node: &Node, live: &Live, terms: &Eviction<'_>, random: &mut 
         return Asked::Busy;
     }
     let _guard = AbortOnUnwind::new();
-    let freed = node.change_in_background(live, &mut held, index, |shard, effects| {
-        let began_ns = time::monotonic_ns();
-        let freed = terms.evict_one(shard, random, effects);
+    let max = live.config.max_memory_bytes as usize;
+    let wanted = gauge.step_bytes(max).min(gauge.used().saturating_sub(max));
+    node.change_in_background(live, &mut held, index, |shard, effects| {
+        let (began_ns, mut keys, mut freed) = (time::monotonic_ns(), 0, 0);
+        while (keys == 0 || freed < wanted)
+            && let Some(bytes) = terms.evict_one(shard, random, effects)
+        {
+            (keys, freed) = (keys + 1, freed + bytes);
+        }
         node.stats.note_latency(&node.configuration, "eviction-del", time::monotonic_ns() - began_ns);
-        freed.inspect(|_| gauge.note_eviction(live.config.max_memory_bytes as usize))
-    });
-    match freed {
-        Some(_) => Asked::Evicted,
-        None => Asked::Nothing,
-    }
+        if keys == 0 {
+            return Asked::Nothing;
+        }
+        gauge.note_eviction(keys, max);
+        Asked::Evicted
+    })
 }
 
 #[cfg(test)]

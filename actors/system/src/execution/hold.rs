@@ -11,7 +11,7 @@
 //! that function has work.
 
 use crate::client::Client;
-use crate::client::state::{HoldState, Room};
+use crate::client::state::{HoldState, Room, Venue};
 use crate::shards::ShardHold;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
@@ -45,6 +45,7 @@ impl Client {
         }
         self.pending.census = None;
         self.batch.room = Room::Unknown;
+        self.batch.venue = if self.batch.venue == Venue::Away { Venue::Done } else { Venue::Here };
         self.keep_time(self.batch.ticks);
         let Some((held, own)) = held else { return };
         // Only a data command is known to change nothing but the shards of its own keys.
@@ -63,6 +64,7 @@ impl Client {
             self.commit_request(held, None);
         }
         self.commit(held);
+        (self.batch.wide_since, self.batch.slides) = (None, false);
         self.assert_nothing_left();
     }
 

@@ -26,7 +26,7 @@ impl Client {
     pub(super) fn plainly_permitted<'a>(&self, incoming: &'a Incoming, held: ShardSet) -> &'a [Prepared] {
         let (Some(user), waiting) = (self.session.identity.user.as_deref(), incoming.waiting()) else { return &[] };
         // The run checks the shards itself. Checking them here only avoids testing requests again in every later hold.
-        let holds_batch = self.batch.alone_since.is_some() || self.node.store.layout.shards == 1;
+        let holds_batch = self.node.store.layout.shards == 1;
         let words = incoming.plain_words();
         let is_permitted = |next: &&Prepared| {
             let command = next.plain.filter(|_| holds_batch || next.placement.is_within(&held)).map(Command::Data);

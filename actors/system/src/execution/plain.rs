@@ -5,6 +5,9 @@
 //! ends the run, and the general path concludes it.
 
 use super::cases::SpecialCases;
+use super::long_command::effort_of;
+use super::slide::Slide;
+use super::wide_hold::WIDE_NS_MAX;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::Room;
@@ -14,6 +17,7 @@ use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::{Command, Origin};
+use simurgh_protocol::config::Config;
 use simurgh_storage::Context;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -26,11 +30,18 @@ const ADMISSION_ONLY: SpecialCases = SpecialCases::DISK_FAILING
 /// A slower command ends the run, so that the latency monitor sees it and the next command gets a fresh time.
 const UNNOTICED_NS: u64 = 100_000;
 
+/// The time from which a command leaves the short path.
+#[inline]
+pub(super) fn slow_ns(config: &Config) -> u64 {
+    config.slowlog_microseconds_least.unwrap_or(u64::MAX).min(UNNOTICED_NS / 1000) * 1000
+}
+
 /// A run: its bounds, and how far it has come.
 struct PlainRun {
     held: ShardSet,
-    /// The run ends when the count of collisions differs from this, because another core wants a shard.
-    collisions: Option<u32>,
+    /// The time that is left to a wide hold.
+    left_ns: u64,
+    slide: Option<Slide>,
     /// From these values on, a request may belong in a command log, or output is due.
     slow_ns: u64,
     large_request: u64,
@@ -53,6 +64,10 @@ impl Client {
         let mut run = self.begin_run(held);
         let unusual = self
             .with_context_and_node(&mut HeldShards(held), None, |cx, node| run.execute(cx, node, incoming, requests));
+        if let Some(slide) = &run.slide {
+            self.batch.slides = false;
+            self.wait_for_position(slide.seen_position);
+        }
         let count = run.done + usize::from(unusual.is_some());
         let Some(last @ Prepared { plain: Some(command), .. }) = requests[..count].last() else { return false };
         let command = Command::Data(*command);
@@ -99,8 +114,9 @@ impl Client {
         let config = &self.live.config;
         PlainRun {
             held: held.set_with_gate(),
-            collisions: self.batch.alone_since,
-            slow_ns: config.slowlog_microseconds_least.unwrap_or(u64::MAX).min(UNNOTICED_NS / 1000) * 1000,
+            left_ns: if self.batch.wide_since.is_some() { WIDE_NS_MAX } else { u64::MAX },
+            slide: self.batch.slides.then(|| Slide::new(&self.node)),
+            slow_ns: slow_ns(config),
             large_request: config.large_request_bytes_least,
             reply_end: self.output.end.min(self.reply.len().saturating_add(config.large_reply_bytes_least as usize)),
             memory_max: config.max_memory_bytes as usize,
@@ -125,8 +141,17 @@ impl PlainRun {
         let (mut next, mut rest) = requests.split_first()?;
         loop {
             let command = next.plain?;
+            let effort = effort_of(command, cx.layout);
+            if let Some(effort) = effort {
+                cx.first_hash = next.placement.first_hash();
+                if effort.is_long(command, cx, &incoming.plain_parts(next).0) {
+                    return None;
+                }
+            }
+            // A command that may be long is examined for each request, so it passes the outer loop each time.
+            let repeated = Some(command).filter(|_| effort.is_none());
             let mut tally = node.stats.commands.tally(Command::Data(command), self.tracks_latency);
-            while next.plain == Some(command) {
+            loop {
                 let (mark, (args, raw)) = (cx.reply.len(), incoming.plain_parts(next));
                 cx.first_hash = next.placement.first_hash();
                 let succeeded = simurgh_storage::execute(command, cx, &args, Some(raw));
@@ -142,9 +167,13 @@ impl PlainRun {
                 if self.memory_max > 0 && self.fills_memory(cx, node, next) {
                     return None;
                 }
-                (next, rest) = rest.split_first().filter(|(next, _)| next.placement.is_within(&self.held))?;
-                if self.collisions.is_some_and(|before| before != node.store.shards.collisions()) {
-                    return None;
+                if !rest.first()?.placement.is_within(&self.held) {
+                    self.slide.as_mut()?.step(cx, node, &mut self.held, next, rest)?;
+                }
+                (next, rest) = rest.split_first()?;
+                self.left_ns = self.left_ns.checked_sub(nanos)?;
+                if next.plain.is_none() || next.plain != repeated {
+                    break;
                 }
             }
         }
@@ -153,7 +182,7 @@ impl PlainRun {
     /// Whether the request that has just run leaves more than `maxmemory` in use.
     #[inline]
     fn fills_memory(&self, cx: &mut Context<'_>, node: &Node, request: &Prepared) -> bool {
-        node.commit_memory(cx.shards, request.placement.shards());
+        node.commit_memory(cx.shards, request.placement.shards(), self.memory_max);
         node.store.memory.used() > self.memory_max
     }
 }

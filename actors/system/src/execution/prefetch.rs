@@ -1,75 +1,110 @@
-//! Work for a batch as a whole: its shards are held together, and the memory that it will touch is prefetched.
+//! Prefetches the memory that a batch will touch, so that its cache misses overlap.
 //!
-//! With several shards nearly every request of a pipeline needs another shard than the one before it, and taking a shard costs
-//! as much as finding a key. So a batch takes all of its shards at once, unless cores compete for them.
+//! Finding an entry's address reads its bucket, which needs the shard. A batch that cannot hold all its shards visits them a few
+//! at a time beforehand. What changes between the visit and the request only makes a prefetch useless.
 
+use super::wide_hold::hold_width;
 use crate::client::Client;
-use crate::client::incoming::Incoming;
+use crate::client::incoming::AHEAD_MAX;
 use crate::node::Node;
 use crate::shards::ShardHold;
-use crate::shards::placement::Placement;
-use crate::stream::log::Promise;
-use simurgh_kernel::core::AbortOnUnwind;
-use simurgh_protocol::ShardSet;
-use simurgh_storage::BucketHint;
+use simurgh_protocol::{SHARDS_MAX, ShardSet};
+use simurgh_storage::{BucketHint, Layout};
 
-/// Smaller batches take their shards request by request.
-const REQUESTS_LEAST: usize = 4;
 /// Keys whose loads overlap; more than a processor has under way at once.
-const PREFETCHED_TOGETHER: usize = u64::BITS as usize;
+pub(crate) const PREFETCHED_TOGETHER: usize = u64::BITS as usize;
+
+/// A visit takes no further shard once it has this many keys.
+const VISITED_KEYS: usize = 24;
+
+/// The keys of a batch as a list for each shard. A link is the key's place in the batch plus one, or 0 at the end.
+struct KeysByShard<'a> {
+    hashes: &'a [u64],
+    shards: ShardSet,
+    first: [u16; SHARDS_MAX],
+    next: [u16; AHEAD_MAX],
+}
+
+impl<'a> KeysByShard<'a> {
+    #[inline]
+    fn new(hashes: &'a [u64], layout: &Layout) -> Self {
+        let mut lists = Self { hashes, shards: ShardSet::EMPTY, first: [0; SHARDS_MAX], next: [0; AHEAD_MAX] };
+        for ((next, &hash), link) in lists.next.iter_mut().zip(hashes).zip(1..) {
+            let shard = layout.shard_of_hash(hash);
+            lists.shards.insert(shard);
+            *next = std::mem::replace(&mut lists.first[shard], link);
+        }
+        lists
+    }
+
+    /// Copies the hashes of one shard to the front of `into`, and returns their number.
+    #[inline]
+    fn copy(&self, shard: usize, into: &mut [u64]) -> usize {
+        let (mut link, mut count) = (self.first[shard], 0);
+        while let Some(place) = usize::from(link).checked_sub(1) {
+            (into[count], link) = (self.hashes[place], self.next[place]);
+            count += 1;
+        }
+        count
+    }
+}
 
 impl Client {
-    /// Runs as much of the batch as possible in one hold of idle shards. Never waits, and leaves scripts for later.
-    #[inline]
-    pub(super) fn run_ahead(&mut self, node: &Node) {
-        let (waiting, shards) = (self.incoming.waiting(), &node.store.shards);
-        if !self.may_continue() || node.scripting.running.is_busy() {
-            return;
-        }
-        if waiting.len() >= REQUESTS_LEAST && shards.count() > 1 {
-            self.run_with_all_its_shards(node);
-        } else if let Some(Placement::Key(key)) = waiting.first().map(|next| &next.placement)
-            && self.session.transaction.is_none()
-            && let Some(held) = &mut shards.try_hold_one(key.shard())
-        {
-            let _guard = AbortOnUnwind::new();
-            self.run_held(held);
-        }
-    }
-
-    fn run_with_all_its_shards(&mut self, node: &Node) {
-        let mut wanted = ShardSet::EMPTY;
-        for next in self.incoming.waiting() {
-            match &next.placement {
-                Placement::Key(key) => wanted.insert(key.shard()),
-                Placement::Shards(set) => wanted |= *set - ShardSet::GATE,
-            }
-        }
-        let collisions = node.store.shards.collisions();
-        let Some(held) = &mut node.store.shards.try_hold(wanted).filter(|_| !wanted.is_empty()) else { return };
-        // Where replies wait long for the disk, a read must not wait for the changes of every shard that the batch holds.
-        if self.promise().is_some_and(|promise| promise != Promise::Attempted)
-            || node.contention.is_recent(collisions, self.batch.ticks)
-        {
-            return self.prefetch(&self.incoming, held);
-        }
-        let _guard = AbortOnUnwind::new();
-        self.batch.alone_since = Some(collisions);
-        self.run_held(held);
-        self.batch.alone_since = None;
-    }
-
-    /// Whether the client holds the shards of its whole batch, and another job has found a shard busy since.
-    #[inline]
-    pub(super) fn is_in_the_way(&self) -> bool {
-        self.batch.alone_since.is_some_and(|collisions| collisions != self.node.store.shards.collisions())
-    }
-
-    /// Prefetches the buckets of the batch's keys and then their entries, so that the loads overlap.
+    /// Prefetches for a batch without holding more than a few shards at a time.
     #[inline(never)]
-    pub(super) fn prefetch(&self, incoming: &Incoming, held: &mut ShardHold<'_>) {
+    pub(super) fn prefetch_shard_by_shard(&mut self, node: &Node) {
+        let lists = KeysByShard::new(self.incoming.ahead(), &node.store.layout);
+        let busy = self.visit_shards(node, &lists, lists.shards, false);
+        if !busy.is_empty() {
+            self.batch.contention.note_collision();
+            self.visit_shards(node, &lists, busy, true);
+        }
+        self.incoming.forget_ahead();
+    }
+
+    /// Prefetches for the keys of `shards`, and returns those that were busy. A patient visit waits a moment for a busy shard, until
+    /// one outlasts that: a script may hold it for seconds.
+    fn visit_shards(
+        &self,
+        node: &Node,
+        lists: &KeysByShard<'_>,
+        mut shards: ShardSet,
+        mut is_patient: bool,
+    ) -> ShardSet {
+        let (mut busy, mut hashes) = (ShardSet::EMPTY, [0; AHEAD_MAX]);
+        let group_shards = hold_width(node).div_ceil(2);
+        let mut later = shards.iter();
+        later.by_ref().take(group_shards).for_each(|shard| node.store.shards.prefetch(shard));
+        while !shards.is_empty() {
+            later.by_ref().take(group_shards).for_each(|shard| node.store.shards.prefetch(shard));
+            let (mut held, mut keys, mut taken) = (node.store.shards.hold_nothing(), 0, 0);
+            while keys < VISITED_KEYS
+                && taken < group_shards
+                && let Some(shard) = shards.pop_first()
+            {
+                let waits = is_patient && taken == 0;
+                if if waits { held.try_take_soon(shard) } else { held.try_take(shard) } {
+                    keys += lists.copy(shard, &mut hashes[keys..]);
+                    taken += 1;
+                } else if is_patient && !waits {
+                    // It is waited for once nothing else is held.
+                    shards.insert(shard);
+                    break;
+                } else {
+                    busy.insert(shard);
+                    is_patient = false;
+                }
+            }
+            self.prefetch(&hashes[..keys], &mut held);
+        }
+        busy
+    }
+
+    /// Prefetches the buckets of those keys whose shards are held, and then their entries.
+    #[inline(never)]
+    pub(crate) fn prefetch(&self, hashes: &[u64], held: &mut ShardHold<'_>) {
         let (shard, layout, database) = (held.states(), &self.node.store.layout, self.session.database);
-        for hashes in incoming.ahead().chunks(PREFETCHED_TOGETHER) {
+        for hashes in hashes.chunks(PREFETCHED_TOGETHER) {
             let mut hints = [BucketHint::default(); PREFETCHED_TOGETHER];
             for (hint, &hash) in hints.iter_mut().zip(hashes) {
                 if let Some(shard) = shard(layout.shard_of_hash(hash)) {

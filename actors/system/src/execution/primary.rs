@@ -3,6 +3,7 @@
 
 use crate::client::Client;
 use crate::execution::eviction::make_room;
+use crate::execution::primary_run::PrimaryCommand;
 use crate::execution::refusal::Refusal;
 use crate::shards::{HeldShards, ShardHold};
 use crate::stream::log::FsyncMode;
@@ -33,9 +34,9 @@ impl Client {
         self.batch.executing = Some(0);
     }
 
-    /// Runs one command, and returns whether it succeeded.
-    pub(crate) fn run_from_primary(&mut self, held: &mut ShardHold<'_>, args: &Args<'_>, raw: &[u8]) -> bool {
-        let found = self.node.configuration.renames.lookup_recorded(args.at(0), args.get(1));
+    /// Runs one command on the general path, and returns whether it succeeded.
+    pub(super) fn run_one_from_primary(&mut self, held: &mut ShardHold<'_>, next: &PrimaryCommand<'_>) -> bool {
+        let &PrimaryCommand { ref args, raw, found, first_hash, .. } = next;
         match self.admit_from_primary(found, args) {
             Ok(command @ Command::Connection(ConnectionCommand::Multi | ConnectionCommand::Exec)) => {
                 if command == Command::EXEC {
@@ -46,15 +47,20 @@ impl Client {
                 self.batch.commands += 1;
                 self.conclude(command, args, Some(raw), (0, true), &mut HeldShards(held));
             }
-            Ok(command) => self.execute(command, args, Some(raw), None, &mut HeldShards(held)),
+            Ok(command) => self.execute(command, args, Some(raw), Some(first_hash), &mut HeldShards(held)),
             Err(refusal) => self.refuse(found, &refusal),
         }
+        self.end_from_primary(held, next)
+    }
+
+    /// Drops the reply of the command that has just run, and returns whether it succeeded.
+    pub(super) fn end_from_primary(&mut self, held: &mut ShardHold<'_>, done: &PrimaryCommand<'_>) -> bool {
         let has_failed = self.reply.bytes().starts_with(b"-");
         if has_failed {
-            self.report_divergence(args.at(0));
+            self.report_divergence(done.args.at(0));
         }
         self.reply.truncate(0);
-        self.end_request(found, None);
+        self.end_request(done.found, None);
         if !self.effects.ready.is_empty() && !self.effects.is_in_transaction() {
             self.serve_readers(held);
             self.begin_primary_hold();

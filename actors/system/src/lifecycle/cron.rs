@@ -1,6 +1,8 @@
-//! The timer actor: expires keys in bounded steps, closes idle clients, and enforces limits across clients.
+//! The timer actor: expires keys in bounded steps, closes idle clients, enforces limits across clients, and balances the cores.
 
 use crate::execution::eviction::keep_room;
+use crate::lifecycle::balance::Balancer;
+use crate::lifecycle::page_size::PageSize;
 use crate::lifecycle::prefix_count::PrefixCount;
 use crate::node::Node;
 use crate::observers::NO_CLIENT;
@@ -38,6 +40,8 @@ pub(crate) struct CronState {
     sampled_memory: usize,
     prefix_count: PrefixCount,
     local_expiry_cursor: Option<LocalKey>,
+    balancer: Balancer,
+    page_size: PageSize,
 }
 
 impl Actor for Cron {
@@ -47,12 +51,16 @@ impl Actor for Cron {
 
     async fn pre_start(&self, myself: ActorRef<CronMessage>, node: Arc<Node>) -> Result<CronState, ActorProcessingErr> {
         myself.cast(CronMessage::Tick)?;
+        let mut page_size = PageSize::default();
+        page_size.choose(&node);
         Ok(CronState {
             node,
             rounds: 0,
             sampled_memory: 0,
             prefix_count: PrefixCount::default(),
             local_expiry_cursor: None,
+            balancer: Balancer::default(),
+            page_size,
         })
     }
 
@@ -69,6 +77,12 @@ impl Actor for Cron {
         state.rounds += 1;
         if !node.store.shutdown.is_asked() && !node.debug.cron_paused.load(Relaxed) {
             sample(node);
+            state.page_size.choose(node);
+            if let Some(cores) = node.cores.get() {
+                let busy_poll = Duration::from_micros(node.configuration.current().config.busy_poll_microseconds);
+                cores.iter().for_each(|core| core.set_busy_poll(busy_poll));
+                state.balancer.tick(node, cores);
+            }
             sample_memory(node, state.rounds.is_multiple_of(hz), &mut state.sampled_memory);
             expire(node, &mut state.local_expiry_cursor).await;
             keep_room(node).await;

@@ -2,9 +2,11 @@
 //!
 //! The binary and the simulator both call [`Node::start`]. They differ only in the disk and in the kernel's runtime.
 
+mod balance;
 mod cron;
 pub mod handover;
 mod liveness;
+mod page_size;
 mod prefix_count;
 pub mod preflight;
 mod starting;

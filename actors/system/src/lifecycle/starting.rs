@@ -18,7 +18,7 @@ use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_kernel::disk::{DirectoryLock, LogFile};
 use simurgh_kernel::net::{Address, Listener};
 use simurgh_kernel::{blocking, time};
-use simurgh_protocol::config::Config;
+use simurgh_protocol::config::{Config, IoBackend};
 use simurgh_storage::aof::seal::Sealer;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -57,11 +57,15 @@ impl StartingNode {
         for core in cores.iter() {
             let (node, index) = (node.clone(), core.index());
             core.spawn(async { blocking::mark_serving_thread() });
+            if config.io_backend == IoBackend::Uring {
+                core.spawn(start_ring(node.clone(), index));
+            }
             // Without the relay, held replies would never be released.
             core.spawn(abort_on_panic(async move { node.store.log.relay(index).await }));
         }
         let listeners = start("listen", 0)?;
-        // This is the only `set`, so it cannot fail.
+        // These are the only calls of `set`, so they cannot fail.
+        let _ = node.cores.set(cores.clone());
         let _ = node.stats.turns.set(cores.iter().chain([&listeners]).map(Core::turns).collect());
         node.tls.replace(tls);
         let watched = node.clone();
@@ -104,6 +108,17 @@ impl StartingNode {
         node.store.loading.is_loading.store(false, Ordering::Release);
         node.listening.gate.open_after_loading();
         Running { node, cores, listeners, http_core, log_core, snapshot_core, writing, lock }
+    }
+}
+
+/// Runs on a core before its first connection.
+async fn start_ring(node: Arc<Node>, core: usize) {
+    match simurgh_kernel::net::start_ring() {
+        Ok(()) => node.stats.rings.add(1),
+        Err(error) => tracing::warn!(
+            "io-backend uring: the system refuses io_uring, so thread {core} uses epoll: {error}. It needs Linux 6.1, and a \
+             container must allow it"
+        ),
     }
 }
 

@@ -23,12 +23,13 @@ use simurgh_storage::{Discarded, KeyHasher, Layout, Shard};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 /// How many shards each thread gets, so that two threads seldom meet at one.
-const SHARDS_PER_CORE: usize = 8;
+const SHARDS_PER_CORE: usize = 32;
 
-/// How often a busy shard is tried before a client queues there. Nothing to gain where one thread does everything.
-const SPINS: u32 = 200;
+/// For how long a busy shard is tried before a client queues there, which costs it its caches and a wake-up. One thread never tries.
+const SPIN: Duration = Duration::from_micros(20);
 
 /// All that loading and saving need. A store knows no client, so the offline tools use one without a node.
 pub struct Store {
@@ -36,6 +37,7 @@ pub struct Store {
     pub shards: ShardMailboxes,
     /// The numbers of shards and databases, and the hash that places keys.
     pub(crate) layout: Layout,
+    pub(crate) shards_per_core: usize,
     /// The secret of that hash. An upgrade passes it on, so that SCAN cursors stay valid.
     pub hash_seed: u64,
     pub(crate) memory: Gauge,
@@ -79,10 +81,11 @@ impl Store {
         let shards = if config.shards == 0 { default_shards } else { config.shards as usize };
         let hash_seed = random::entropy_u64();
         let layout = Layout { shards, databases: config.databases as usize, hasher: KeyHasher::new(hash_seed) };
-        let (capacity, spins) = (config.max_clients as usize + 64, if cores == 1 { 0 } else { SPINS });
+        let (capacity, spins) = (config.max_clients as usize + 64, if cores == 1 { 0 } else { core::spins_in(SPIN) });
         Ok(Self {
             shards: Mailboxes::new(Shard::all(&layout), capacity, spins),
             layout,
+            shards_per_core: shards / cores,
             hash_seed,
             memory: Gauge::new(shards, allocator),
             log: AofLog::new(cores),
@@ -149,7 +152,7 @@ impl Store {
     /// Whether the append-only file or a snapshot is so far behind that connections should stop reading.
     #[must_use]
     pub fn is_congested(&self) -> bool {
-        self.log.queued_bytes() > CONGESTED_BYTES || self.persistence.handed_bytes() > CONGESTED_BYTES as u64
+        self.log.is_congested() || self.persistence.handed_bytes() > CONGESTED_BYTES as u64
     }
 
     /// Frees removed values on another thread.

@@ -45,6 +45,8 @@ pub enum ConnectionMessage {
     UserChanged,
     /// A condition that the connection may wait for has changed.
     Look,
+    /// Go on on the core with this number, which has less to do.
+    Move(usize),
     /// Time the stages of the next batch.
     Sample,
     /// The reply to a blocking command, to be sent once the log is safe up to `position`.

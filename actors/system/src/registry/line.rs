@@ -142,7 +142,7 @@ pub(crate) fn write_line(out: &mut Vec<u8>, client: &ClientShared, argument_byte
     field(out, " resp=", &client.resp.load(Relaxed));
     field(out, " lib-name=", &String::from_utf8_lossy(&client.texts().lib_name));
     field(out, " lib-ver=", &String::from_utf8_lossy(&client.texts().lib_ver));
-    field(out, " io-thread=", &client.core);
+    field(out, " io-thread=", &client.core());
     field(out, " tot-net-in=", &client.net_input.load(Relaxed));
     field(out, " tot-net-out=", &client.net_output.load(Relaxed));
     field(out, " tot-cmds=", &client.commands.load(Relaxed));

@@ -92,7 +92,17 @@ impl Clients {
         for address in tcp_addresses(&client) {
             clients.by_address.remove(&(address, id));
         }
-        clients.by_core.entry(client.core).and_modify(|count| *count -= 1);
+        clients.by_core.entry(client.core()).and_modify(|count| *count -= 1);
+    }
+
+    /// Notes that another core serves a client from now on.
+    pub(crate) fn move_to(&self, client: &ClientShared, core: usize) {
+        let mut clients = self.lock();
+        let before = client.core.swap(core, Ordering::Relaxed);
+        if clients.by_id.contains_key(&client.id) {
+            clients.by_core.entry(before).and_modify(|count| *count -= 1);
+            *clients.by_core.entry(core).or_default() += 1;
+        }
     }
 
     /// How many are connected.

@@ -35,7 +35,8 @@ impl ClientTexts {
 pub struct ClientShared {
     pub id: u64,
     pub address: PeerAddress,
-    pub core: usize,
+    /// The core that serves the connection. It changes only under the registry's lock.
+    pub(super) core: AtomicUsize,
     pub connected_ms: i64,
     pub inbox: Inbox,
     pub texts: Mutex<ClientTexts>,
@@ -111,7 +112,7 @@ impl ClientShared {
         Self {
             id,
             address,
-            core,
+            core: AtomicUsize::new(core),
             connected_ms: now_ms,
             inbox: Inbox::default(),
             texts: Mutex::default(),
@@ -239,6 +240,12 @@ impl ClientShared {
     pub(crate) fn poll_killed(&self, waker: &Waker) -> Poll<()> {
         while self.inbox.take(waker, false).is_some() {}
         if self.close_asap.load(Relaxed) { Poll::Ready(()) } else { Poll::Pending }
+    }
+
+    /// The core that serves the connection.
+    #[inline]
+    pub fn core(&self) -> usize {
+        self.core.load(Relaxed)
     }
 
     /// How the command logs name the client.

@@ -4,6 +4,8 @@
 
 use super::LinkError;
 use crate::client::Client;
+use crate::execution::prefetch::PREFETCHED_TOGETHER;
+use crate::execution::primary_run::PrimaryCommand;
 use crate::shards::hold_all;
 use crate::stream::StreamHead;
 use crate::stream::log::AofStage;
@@ -79,22 +81,38 @@ impl StreamApplier {
         }
         let _guard = AbortOnUnwind::new();
         client.begin_primary_hold();
-        for (args, raw) in commands.iter() {
-            if args.is(0, "REPLCONF") {
-                self.is_asked = true;
-            } else if !client.run_from_primary(&mut held, &args, raw) {
-                node.store.stream.note_dropped_writes(1);
-                if args.is(0, "SELECT") {
-                    // The next commands would change the wrong database.
-                    node.store.stream.forget_history();
-                    client.end_primary_batch(&mut held, &[]);
-                    return Err(too_few_databases());
-                }
+        let mut later = commands.iter();
+        let (mut group, mut hashes) = (Vec::new(), [0; PREFETCHED_TOGETHER]);
+        loop {
+            group.clear();
+            group.extend(
+                later.by_ref().take(PREFETCHED_TOGETHER).map(|(args, raw)| PrimaryCommand::new(&node, args, raw)),
+            );
+            if group.is_empty() {
+                break;
             }
-            if ReplicationMistake::HalfTransaction.is_planted() {
-                drop(held);
-                time::sleep(Duration::from_millis(1)).await;
-                held = hold_all(&node.store.shards).await;
+            hashes.iter_mut().zip(&group).for_each(|(hash, command)| *hash = command.first_hash);
+            client.prefetch(&hashes[..group.len()], &mut held);
+            let mut rest = &group[..];
+            while let Some(first) = rest.first() {
+                let is_question = first.args.is(0, "REPLCONF");
+                self.is_asked |= is_question;
+                let (count, succeeded) = if is_question { (1, true) } else { client.run_from_primary(&mut held, rest) };
+                if !succeeded {
+                    node.store.stream.note_dropped_writes(1);
+                    if rest[count - 1].args.is(0, "SELECT") {
+                        // The next commands would change the wrong database.
+                        node.store.stream.forget_history();
+                        client.end_primary_batch(&mut held, &[]);
+                        return Err(too_few_databases());
+                    }
+                }
+                rest = &rest[count..];
+                if ReplicationMistake::HalfTransaction.is_planted() {
+                    drop(held);
+                    time::sleep(Duration::from_millis(1)).await;
+                    held = hold_all(&node.store.shards).await;
+                }
             }
         }
         let is_dropped = ReplicationMistake::UncountedPing.is_planted() && commands.bytes == b"*1\r\n$4\r\nPING\r\n";
@@ -120,7 +138,7 @@ impl StreamApplier {
         self.is_withheld = withholds;
         let store = self.client.node.store.clone();
         let head = store.stream.head();
-        store.log.until_kept(self.client.shared.core, head.file_position).await;
+        store.log.until_kept(self.client.shared.core(), head.file_position).await;
         if std::mem::take(&mut self.is_asked) {
             self.asked_offset = head.offset;
         }

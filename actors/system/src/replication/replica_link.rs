@@ -173,7 +173,7 @@ impl ReplicaLink<'_> {
         if let Some(subscription) = self.node.store.stream.subscribe(id, offset) {
             return Ok(Some((self.subscription.insert(subscription).head.lineage.id, Vec::new())));
         }
-        let Some(mut files) = FileBacklog::open(&self.node.store, self.client.core, id, offset) else {
+        let Some(mut files) = FileBacklog::open(&self.node.store, self.client.core(), id, offset) else {
             return Ok(None);
         };
         let read = self.keep_alive(files.read()).await?;
@@ -212,7 +212,7 @@ impl ReplicaLink<'_> {
                 link.subscription.as_ref().expect("a sync has subscribed").poll_read(cx.waker(), &mut bytes)
             });
             let position = read.await??;
-            self.wait(node.store.log.until_kept(self.client.core, position)).await?;
+            self.wait(node.store.log.until_kept(self.client.core(), position)).await?;
             self.write(&bytes).await?;
             // Lets this core's clients run, so that one write carries all their changes.
             core::yield_now().await;
@@ -327,7 +327,7 @@ impl ReplicaLink<'_> {
         if checked == Err(SubscriptionEnd::TooSlow) && !self.is_streaming {
             let head = self.subscription.take().map(|subscription| subscription.head);
             self.files = head.and_then(|head| {
-                FileBacklog::open(&self.node.store, self.client.core, &head.lineage.id, head.offset)
+                FileBacklog::open(&self.node.store, self.client.core(), &head.lineage.id, head.offset)
                     .filter(|files| files.id == head.lineage.id)
             });
         }

@@ -288,7 +288,7 @@ impl<'a> ReplicaLink<'a> {
 
     async fn announce(&mut self, head: &StreamHead) -> Result<(), LinkError> {
         let node = self.node;
-        self.keep_alive(node.store.log.until_kept(self.client.core, head.file_position)).await?;
+        self.keep_alive(node.store.log.until_kept(self.client.core(), head.file_position)).await?;
         if self.request == SyncRequest::Legacy {
             return Ok(());
         }

@@ -5,6 +5,7 @@
 //! oldest reply waits for. A panic here closes this connection and no other.
 
 mod departure;
+mod relocation;
 mod sample;
 mod socket;
 mod waits;
@@ -64,7 +65,7 @@ pub(crate) async fn serve(
 pub(crate) async fn serve_client(mut client: Box<Client>, stream: NetStream) {
     client.reply.allow_attachments();
     let (node, shared, has_more) = (client.node.clone(), client.shared.clone(), !client.incoming.is_at_rest());
-    let mut connection = Connection {
+    let connection = Connection {
         node,
         shared,
         stream,
@@ -75,6 +76,7 @@ pub(crate) async fn serve_client(mut client: Box<Client>, stream: NetStream) {
         is_killed: false,
         has_more,
         departure: None,
+        destination: None,
         pause: None,
         timeout: None,
         rest: None,
@@ -82,24 +84,9 @@ pub(crate) async fn serve_client(mut client: Box<Client>, stream: NetStream) {
         early: Vec::new(),
         sample: None,
     };
-    // Unregisters before the socket closes, so a peer that sees the close finds the client unlisted.
     let registered = Registered { node: connection.node.clone(), shared: connection.shared.clone() };
-    while connection.run::<false>().await == LoopEnd::Switch {
-        if Box::pin(connection.run::<true>()).await == LoopEnd::Close {
-            break;
-        }
-    }
-    if let Some(collector) = connection.departure.take() {
-        if let Some(detached) = Box::pin(connection.depart()).await {
-            // If the upgrade has stopped waiting, this closes the socket.
-            let _ = collector.send(detached);
-        }
-    } else if let Some(mut client) = connection.client.take() {
-        if client.sendable() < client.output_waiting() {
-            reached(Point::UnsentReply);
-        }
-        leave_shards(&registered.node, client).await;
-    }
+    // Boxed, or the task would keep room for the connection twice.
+    Box::pin(connection.serve_here(registered)).await;
 }
 
 /// Ends the watches of a client that has gone, and its wait for a key.
@@ -131,6 +118,8 @@ struct Connection {
     is_killed: bool,
     /// Where the socket goes instead of being closed.
     departure: Option<DetachedSender>,
+    /// The core that the connection should move to.
+    destination: Option<usize>,
     /// Execution is paused until pending output is sent.
     has_more: bool,
     /// The end of the pause that the next request waits for.
@@ -152,6 +141,8 @@ enum LoopEnd {
     Close,
     /// A sample begins or has ended.
     Switch,
+    /// The connection goes on on this core.
+    Move(usize),
 }
 
 /// The event that woke a connection.
@@ -182,6 +173,31 @@ enum Executed {
 }
 
 impl Connection {
+    /// Serves until the connection ends or moves. `registered` is dropped before the socket closes, so a peer that sees the close
+    /// finds the client unlisted.
+    async fn serve_here(mut self, registered: Registered) {
+        let mut end = LoopEnd::Switch;
+        while end == LoopEnd::Switch {
+            end = self.run::<false>().await;
+            if end == LoopEnd::Switch {
+                end = Box::pin(self.run::<true>()).await;
+            }
+        }
+        if let LoopEnd::Move(core) = end {
+            self.move_to(core, registered);
+        } else if let Some(collector) = self.departure.take() {
+            if let Some(detached) = Box::pin(self.depart()).await {
+                // If the upgrade has stopped waiting, this closes the socket.
+                let _ = collector.send(detached);
+            }
+        } else if let Some(mut client) = self.client.take() {
+            if client.sendable() < client.output_waiting() {
+                reached(Point::UnsentReply);
+            }
+            leave_shards(&registered.node, client).await;
+        }
+    }
+
     /// The loop is compiled twice, so the ordinary copy has no instructions for sampling.
     async fn run<const SAMPLING: bool>(&mut self) -> LoopEnd {
         // The ordinary copy leaves in the middle of a turn, and the sampling copy finishes that turn.
@@ -212,6 +228,9 @@ impl Connection {
                     }
                     if !SAMPLING && self.sample.is_some() && !self.is_killed {
                         return LoopEnd::Switch;
+                    }
+                    if let Some(core) = self.take_destination() {
+                        return LoopEnd::Move(core);
                     }
                 }
             }
@@ -268,6 +287,7 @@ impl Connection {
             (ConnectionMessage::Kill, _) => self.is_killed = true,
             (ConnectionMessage::Detach(collector), _) => (self.is_killed, self.departure) = (true, Some(collector)),
             (ConnectionMessage::Look, _) => self.timeout = None,
+            (ConnectionMessage::Move(core), _) => self.destination = Some(core),
             (ConnectionMessage::Sample, _) => _ = self.sample.get_or_insert_default(),
             (message, None) => self.early.push(message),
             (ConnectionMessage::Served { command, position }, Some(client)) => client.accept_served(command, position),

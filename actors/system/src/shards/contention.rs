@@ -1,49 +1,39 @@
-//! Notices when cores compete for shards. While they do, a batch holds only the shards of one request at a time.
+//! Notices when a client competes with other cores for shards. While it does, its batches hold few shards at a time.
+//!
+//! Each client judges by its own collisions, so the cores share nothing for this.
 
-use simurgh_kernel::time;
-use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicU32, AtomicU64};
+/// Batches after a collision until a client holds all its shards at once again. That may stop another core for some microseconds.
+const CAUTIOUS_BATCHES: u8 = 200;
 
-/// How long a collision counts as recent. Another collision would cost some microseconds.
-const RECENT_NS: u64 = 10_000_000;
-
-/// When a job last found a shard busy.
-#[derive(Debug, Default)]
+/// How recently a client has found a shard busy.
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Contention {
-    /// The number of collisions at that time.
-    seen: AtomicU32,
-    /// The cycle counter at that time.
-    noticed: AtomicU64,
+    cautious_batches: u8,
 }
 
 impl Contention {
-    /// Whether a collision is recent at `ticks`, given the current count of collisions.
-    pub fn is_recent(&self, collisions: u32, ticks: u64) -> bool {
-        if self.seen.load(Relaxed) != collisions {
-            self.seen.store(collisions, Relaxed);
-            self.noticed.store(ticks, Relaxed);
-        }
-        let noticed = self.noticed.load(Relaxed);
-        noticed != 0 && time::ticks_to_ns(noticed, ticks) < RECENT_NS
+    pub fn note_collision(&mut self) {
+        self.cautious_batches = CAUTIOUS_BATCHES;
+    }
+
+    /// Counts a batch. Returns whether it should try to hold all its shards at once.
+    #[inline]
+    pub fn begin_batch(&mut self) -> bool {
+        let is_calm = self.cautious_batches == 0;
+        self.cautious_batches = self.cautious_batches.saturating_sub(1);
+        is_calm
     }
 }
 
-#[cfg(all(test, not(madsim)))]
+#[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn a_collision_is_recent_for_ten_milliseconds() {
-        time::prepare();
-        let (contention, begin) = (Contention::default(), time::ticks());
-        assert!(!contention.is_recent(0, begin));
-        assert!(contention.is_recent(1, begin));
-        assert!(contention.is_recent(1, begin + 1));
-        let mut later = begin;
-        while time::ticks_to_ns(begin, later) < RECENT_NS {
-            later += 1_000_000;
-        }
-        assert!(!contention.is_recent(1, later));
-        assert!(contention.is_recent(2, later));
+    fn a_collision_makes_the_next_batches_cautious() {
+        let mut contention = Contention::default();
+        assert!(contention.begin_batch());
+        contention.note_collision();
+        assert_eq!((0..1000).filter(|_| !contention.begin_batch()).count(), usize::from(CAUTIOUS_BATCHES));
     }
 }

@@ -8,7 +8,7 @@
 //! used  =  rest + keyspace now
 //! ```
 //!
-//! Writes count at once, and client buffers within milliseconds. Memory that evicting keys would not reduce is left out:
+//! Writes count at once or in small steps ([`Gauge::step_bytes`]), and client buffers within milliseconds. Memory that evicting keys would not reduce is left out:
 //!
 //! * The buffers of the log and of replication, and the latency histograms, are *exempt*: their sizes are subtracted.
 //! * While background work holds *transient* memory (`transient.rs`), `rest` cannot rise above its last value without any.
@@ -28,6 +28,8 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering}
 const READING_KEPT_NS: u64 = 2_000_000;
 /// Values that wait to be freed count again beyond this many bytes or `maxmemory`, whichever is more.
 const DISCARDED_BYTES_MAX: usize = 256 << 20;
+/// Evicting one step takes about a tenth of a millisecond.
+const STEP_BYTES_MAX: usize = 8 * 1024;
 /// There was no reading without transient memory since the limit was set.
 const NO_CEILING: i64 = i64::MIN;
 
@@ -55,10 +57,13 @@ pub struct EvictionFigures {
 
 /// The estimate of the memory in use, and the state of eviction.
 #[derive(Debug)]
+#[repr(align(64))]
 pub struct Gauge {
     /// Bytes of each shard as it last published them.
     published: Box<[AtomicUsize]>,
-    /// Their sum.
+    /// A shard's step for each mebibyte of the limit. With one shard there is no other core to spare.
+    step_per_mebibyte: usize,
+    /// The sum of the published sizes.
     keyspace: AtomicUsize,
     /// The memory outside the keyspace at the last reading.
     rest: AtomicI64,
@@ -97,6 +102,7 @@ impl Gauge {
     pub fn new(shards: usize, allocator: Option<Allocator>) -> Self {
         Self {
             published: (0..shards).map(|_| AtomicUsize::new(0)).collect(),
+            step_per_mebibyte: if shards > 1 { 1024 / shards } else { 0 },
             keyspace: AtomicUsize::new(0),
             rest: AtomicI64::new(0),
             ceiling: AtomicI64::new(NO_CEILING),
@@ -117,12 +123,30 @@ impl Gauge {
     /// Publishes the size of a held shard.
     #[inline]
     pub(crate) fn publish(&self, shard: &Shard) {
+        self.publish_beyond(shard, 0);
+    }
+
+    /// Publishes the size of a held shard once it has changed by a step.
+    #[inline]
+    pub(crate) fn publish_in_steps(&self, shard: &Shard, max: usize) {
+        self.publish_beyond(shard, self.step_bytes(max));
+    }
+
+    /// How far a shard may be from its published size under the limit `max`. The sum is one cache line for all cores, so they should
+    /// seldom write it. All shards together are off by a thousandth of the limit at most, and by nothing below a mebibyte.
+    #[inline]
+    pub(crate) fn step_bytes(&self, max: usize) -> usize {
+        ((max >> 20).wrapping_mul(self.step_per_mebibyte)).min(STEP_BYTES_MAX)
+    }
+
+    #[inline]
+    fn publish_beyond(&self, shard: &Shard, step: usize) {
         // The tables of one empty database exceed the small limits of the simulator.
         let bytes = if rehearsal::is_on() { shard.content_bytes() } else { shard.bytes() };
         // Only its holder writes here.
         let published = &self.published[shard.index()];
         let before = published.load(Ordering::Relaxed);
-        if bytes != before {
+        if bytes.abs_diff(before) > step {
             published.store(bytes, Ordering::Relaxed);
             // The addition wraps to subtract; the total itself never does.
             self.keyspace.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
@@ -144,10 +168,10 @@ impl Gauge {
         }
     }
 
-    /// Notes the eviction of a key, before its shard publishes the new size.
-    pub(crate) fn note_eviction(&self, max: usize) {
+    /// Notes the eviction of `keys` keys, before their shard publishes the new size.
+    pub(crate) fn note_eviction(&self, keys: u64, max: usize) {
         self.note_full(max);
-        self.evicted_keys.fetch_add(1, Ordering::Relaxed);
+        self.evicted_keys.fetch_add(keys, Ordering::Relaxed);
     }
 
     pub(crate) fn figures(&self) -> EvictionFigures {
@@ -264,6 +288,24 @@ mod tests {
         let overdue = TransientUsage { discarded_bytes: DISCARDED_BYTES_MAX + 5, ..held };
         assert_eq!(gauge.limit_rest(1 << 30, overdue, 1000), 105);
         assert_eq!(gauge.limit_rest(1 << 30, overdue, 1 << 29), 100);
+    }
+
+    #[test]
+    fn shards_that_publish_in_steps_stay_within_a_thousandth_of_the_limit() {
+        const MAX: usize = 4 << 20;
+        let layout = Layout { shards: 16, databases: 1, hasher: KeyHasher::new(1) };
+        let (mut shards, gauge, mut writes) = (Shard::all(&layout), Gauge::new(16, None), 0);
+        for number in 0..2000 {
+            let name = format!("k{number}");
+            let key = layout.hasher.key(name.as_bytes());
+            let (shard, before) = (&mut shards[layout.shard_of(&key)], gauge.used());
+            shard.database_mut(0).insert(&key, StringValue::Int(1), Encoding::Int, None, 0);
+            gauge.publish_in_steps(shard, MAX);
+            writes += usize::from(gauge.used() != before);
+            let exact: usize = shards.iter().filter(|shard| shard.keys() > 0).map(Shard::bytes).sum();
+            assert!(exact - gauge.used() <= MAX / 1024, "{exact} bytes, {} published", gauge.used());
+        }
+        assert!(writes < 800, "{writes} writes of the sum");
     }
 
     /// C21: the total equals the sum of the shards, in any order of publishing.

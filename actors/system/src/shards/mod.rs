@@ -15,7 +15,7 @@ use simurgh_kernel::mailbox::{Held, Job, Mailboxes};
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
-use simurgh_storage::{Shard, Shards};
+use simurgh_storage::{Shard, ShardStep, Shards};
 use std::any::Any;
 use std::time::Duration;
 
@@ -61,6 +61,16 @@ impl Shards for HeldShards<'_, '_> {
 
     fn borrowed(&self) -> ShardSet {
         self.0.borrowed()
+    }
+
+    fn step_to(&mut self, next: usize, done: Option<usize>) -> ShardStep {
+        // A hold that keeps several shards does not wait: it is likely to be what the other holder waits for.
+        if !(self.0.try_take(next) || (done.is_some() && self.0.try_take_very_soon(next))) {
+            return ShardStep::Busy;
+        }
+        let Some(done) = done else { return ShardStep::Taken(0) };
+        let position = self.0.get(done).log_position;
+        if self.0.try_release(done) { ShardStep::Taken(position) } else { ShardStep::Wanted }
     }
 
     fn try_take(&mut self, wanted: ShardSet, may_borrow: bool) -> bool {

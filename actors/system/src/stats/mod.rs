@@ -46,8 +46,8 @@ impl Counter {
     }
 }
 
-/// The lanes of a [`BusyCounter`]. Surplus threads share the last one.
-const LANES: usize = 16;
+/// The lanes of a [`BusyCounter`] besides those of the cores. Surplus threads share one more.
+const MORE_LANES: usize = 8;
 
 /// A place where one thread counts, on a cache line of its own.
 #[derive(Debug, Default)]
@@ -58,26 +58,32 @@ struct CounterLane(AtomicU64);
 /// lines. Readers sum the lanes.
 #[derive(Debug, Default)]
 pub struct BusyCounter {
-    lanes: [CounterLane; LANES],
+    lanes: Box<[CounterLane]>,
+    shared_lane: CounterLane,
     /// The total at the last reset.
     before: AtomicU64,
 }
 
 impl BusyCounter {
+    fn new(cores: usize) -> Self {
+        Self { lanes: (0..cores + MORE_LANES).map(|_| CounterLane::default()).collect(), ..Self::default() }
+    }
+
     /// Adds `amount` in this thread's lane.
     #[inline]
     pub fn add(&self, amount: u64) {
-        let number = thread_number();
-        if number < LANES - 1 {
-            let lane = &self.lanes[number].0;
+        if let Some(CounterLane(lane)) = self.lanes.get(thread_number()) {
             lane.store(lane.load(Ordering::Relaxed).wrapping_add(amount), Ordering::Relaxed);
         } else {
-            self.lanes[LANES - 1].0.fetch_add(amount, Ordering::Relaxed);
+            self.shared_lane.0.fetch_add(amount, Ordering::Relaxed);
         }
     }
 
     fn sum(&self) -> u64 {
-        self.lanes.iter().fold(0, |sum, lane| sum.wrapping_add(lane.0.load(Ordering::Relaxed)))
+        self.lanes
+            .iter()
+            .chain([&self.shared_lane])
+            .fold(0, |sum, lane| sum.wrapping_add(lane.0.load(Ordering::Relaxed)))
     }
 
     /// The sum of all lanes since the last reset.
@@ -147,12 +153,25 @@ pub struct Stats {
     pub lazyfree_pending: AtomicU64,
     /// Clients that queued at a busy shard.
     pub queued_at_shard: Counter,
+    /// Connections that have moved to a less busy core.
+    pub moved_connections: Counter,
+    /// The cores whose sockets use io_uring.
+    pub rings: Counter,
 }
 
 impl Stats {
     /// For a node with `cores` cores of connections.
     pub fn new(cores: usize) -> Self {
-        Self { commands: CommandStats::new(cores), ..Self::default() }
+        Self {
+            commands: CommandStats::new(cores),
+            total_commands_processed: BusyCounter::new(cores),
+            total_net_input_bytes: BusyCounter::new(cores),
+            total_net_output_bytes: BusyCounter::new(cores),
+            total_reads_processed: BusyCounter::new(cores),
+            total_writes_processed: BusyCounter::new(cores),
+            changes: BusyCounter::new(cores),
+            ..Self::default()
+        }
     }
 
     /// The event loop totals of all cores.
@@ -221,12 +240,12 @@ mod tests {
 
     #[test]
     fn a_busy_counter_has_what_all_threads_added_since_its_reset() {
-        let counter = BusyCounter::default();
+        let counter = BusyCounter::new(2);
         counter.add(7);
         counter.reset();
         let add = || (0..100).for_each(|_| counter.add(1));
-        std::thread::scope(|scope| (0..2 * LANES).for_each(|_| drop(scope.spawn(add))));
-        assert_eq!(counter.get(), 200 * LANES as u64);
+        std::thread::scope(|scope| (0..2 * MORE_LANES).for_each(|_| drop(scope.spawn(add))));
+        assert_eq!(counter.get(), 200 * MORE_LANES as u64);
         counter.reset();
         assert_eq!(counter.get(), 0);
     }

@@ -11,6 +11,7 @@ use super::log::{AofLog, FsyncMode};
 use super::mirror::StreamMirror;
 use super::naming::StreamNaming;
 use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
+use crossbeam_utils::CachePadded;
 use simurgh_cluster::replication::StreamInsertions;
 use simurgh_kernel::random;
 use simurgh_kernel::rehearsal::ReplicationMistake;
@@ -180,7 +181,8 @@ impl StreamState {
 /// The change stream of a node.
 #[derive(Debug)]
 pub struct ChangeStream {
-    state: Mutex<StreamState>,
+    /// Each commit writes here, and each hold reads the flags below.
+    state: CachePadded<Mutex<StreamState>>,
     has_backlog: AtomicBool,
     wants_records: AtomicBool,
 }
@@ -202,7 +204,11 @@ impl ChangeStream {
             is_relay: false,
             is_id_unused: false,
         };
-        Self { state: Mutex::new(state), has_backlog: AtomicBool::new(false), wants_records: AtomicBool::new(false) }
+        Self {
+            state: Mutex::new(state).into(),
+            has_backlog: AtomicBool::new(false),
+            wants_records: AtomicBool::new(false),
+        }
     }
 
     pub(super) fn state(&self) -> MutexGuard<'_, StreamState> {

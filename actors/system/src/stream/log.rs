@@ -21,6 +21,7 @@ pub(crate) use stage::{AofEvent, AofStage};
 
 use crate::stream::backoff::Backoff;
 use buffer::AofBuffer;
+use crossbeam_utils::CachePadded;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_storage::Effects;
@@ -41,24 +42,43 @@ const LEFT_MAX: u32 = 1024;
 
 /// The waiting connections of one core.
 #[derive(Default)]
+#[repr(align(64))]
 struct CoreWaiters {
     wakers: Mutex<Vec<(u64, Promise, Waker)>>,
     relay: Notify,
     /// Something was appended that replies wait for.
     appended: Notify,
+    /// The core's task was told so, and has not begun to act on it.
+    is_told: AtomicBool,
 }
 
 impl CoreWaiters {
+    #[inline]
+    fn tell(&self) {
+        if !self.is_told.swap(true, Ordering::AcqRel) {
+            self.appended.notify_one();
+        }
+    }
+
     fn wakers(&self) -> MutexGuard<'_, Vec<(u64, Promise, Waker)>> {
         self.wakers.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Figures of the buffer that can be read without its lock. Each append writes them, so they have a cache line of their own.
+#[derive(Default)]
+#[repr(align(64))]
+struct BufferFill {
+    appends: AtomicU64,
+    queued_bytes: AtomicU64,
+    capacity: AtomicU64,
 }
 
 /// The state that connections and the log writer share.
 pub struct AofLog {
     mode: AtomicU8,
     stage: Mutex<AofStage>,
-    buffer: Mutex<AofBuffer>,
+    buffer: CachePadded<Mutex<AofBuffer>>,
     /// Everything before this position is written, or was refused by the disk.
     attempted: AtomicU64,
     safe: AtomicU64,
@@ -68,20 +88,16 @@ pub struct AofLog {
     wanted: AtomicU64,
     /// `aof-timestamp-enabled`.
     has_timestamps: AtomicBool,
-    /// The writer was woken and has not taken the buffer yet.
-    told: AtomicBool,
-    /// The number of appends. It changes only under the buffer's lock.
-    appends: AtomicU64,
+    fill: BufferFill,
+    /// The buffer is larger than `CONGESTED_BYTES`. Every read from a socket asks, so this changes seldom.
+    is_congested: AtomicBool,
     /// Wakes the writer.
     pub(crate) writer: Notify,
     /// The groups that are left to the writer's thread before a core writes one itself.
     left_to_writer: Mutex<Backoff<LEFT_MAX>>,
     /// Whether that number is zero.
     is_disk_quick: AtomicBool,
-    /// The length of the buffer, readable without its lock.
-    queued_bytes: AtomicU64,
-    /// Memory of the buffer, and of the one that is being written.
-    capacity: AtomicU64,
+    /// Memory of the buffer that is being written.
     capacity_taken: AtomicU64,
     waiting: Vec<CoreWaiters>,
     refusal: Mutex<Option<String>>,
@@ -102,19 +118,17 @@ impl AofLog {
         Self {
             mode: AtomicU8::new(FsyncMode::Off as u8),
             stage: Mutex::new(AofStage::Loading),
-            buffer: Mutex::default(),
+            buffer: CachePadded::default(),
             attempted: AtomicU64::new(0),
             safe: AtomicU64::new(0),
             synced: AtomicU64::new(0),
             wanted: AtomicU64::new(0),
             has_timestamps: AtomicBool::new(false),
-            told: AtomicBool::new(false),
-            appends: AtomicU64::new(0),
+            fill: BufferFill::default(),
+            is_congested: AtomicBool::new(false),
             writer: Notify::new(),
             left_to_writer: Mutex::default(),
             is_disk_quick: AtomicBool::new(true),
-            queued_bytes: AtomicU64::new(0),
-            capacity: AtomicU64::new(0),
             capacity_taken: AtomicU64::new(0),
             waiting: (0..cores).map(|_| CoreWaiters::default()).collect(),
             refusal: Mutex::new(None),
@@ -179,23 +193,25 @@ impl AofLog {
 
     /// Adds records while their shards are held, and returns the position after them. `core` will wait for that position.
     pub(super) fn append(&self, core: usize, effects: &Effects, now_ms: i64, mark: StreamMark, is_own: bool) -> u64 {
-        let (end, waiting) = {
+        let end = {
             let mut buffer = self.buffer();
             buffer
                 .stamp(self.has_timestamps.load(Ordering::Relaxed).then(|| u64::try_from(now_ms).unwrap_or(0) / 1000));
             buffer.add(effects, mark, is_own);
-            self.capacity.store(buffer.bytes.capacity() as u64, Ordering::Relaxed);
-            self.appends.store(self.appends.load(Ordering::Relaxed) + 1, Ordering::Relaxed);
-            (buffer.end, buffer.bytes.len())
+            let fill = &self.fill;
+            fill.capacity.store(buffer.bytes.capacity() as u64, Ordering::Relaxed);
+            fill.appends.store(fill.appends.load(Ordering::Relaxed) + 1, Ordering::Relaxed);
+            fill.queued_bytes.store(buffer.bytes.len() as u64, Ordering::Relaxed);
+            if buffer.bytes.len() > CONGESTED_BYTES {
+                self.is_congested.store(true, Ordering::Relaxed);
+            }
+            buffer.end
         };
-        self.queued_bytes.store(waiting as u64, Ordering::Relaxed);
         if self.refuses() {
             // An expiry must not hold up reads until the writer's next attempt.
             self.attempted.fetch_max(end, Ordering::AcqRel);
         }
-        if !self.told.swap(true, Ordering::AcqRel) {
-            self.waiting[core].appended.notify_one();
-        }
+        self.waiting[core].tell();
         end
     }
 
@@ -217,12 +233,11 @@ impl AofLog {
 
     /// Takes the records for the current file, and leaves `spare` in their place.
     pub(crate) fn take(&self, spare: Vec<u8>) -> RecordGroup {
-        // Acquires `wanted` from a caller of `want_synced` that found the flag set.
-        self.told.swap(false, Ordering::AcqRel);
         let mut buffer = self.buffer();
         let taken = buffer.take(spare);
-        self.queued_bytes.store(buffer.bytes.len() as u64, Ordering::Relaxed);
-        self.capacity.store(buffer.bytes.capacity() as u64, Ordering::Relaxed);
+        self.is_congested.store(buffer.bytes.len() > CONGESTED_BYTES, Ordering::Relaxed);
+        self.fill.queued_bytes.store(buffer.bytes.len() as u64, Ordering::Relaxed);
+        self.fill.capacity.store(buffer.bytes.capacity() as u64, Ordering::Relaxed);
         self.capacity_taken.store(taken.group.capacity() as u64, Ordering::Relaxed);
         taken
     }
@@ -258,7 +273,7 @@ impl AofLog {
 
     /// The number of appends so far.
     pub(crate) fn appends(&self) -> u64 {
-        self.appends.load(Ordering::Relaxed)
+        self.fill.appends.load(Ordering::Relaxed)
     }
 
     /// Whether the disk is taken to be quick enough for a core to wait for it.
@@ -286,13 +301,21 @@ impl AofLog {
     /// Bytes that wait to be written.
     #[must_use]
     pub fn queued_bytes(&self) -> usize {
-        self.queued_bytes.load(Ordering::Relaxed) as usize
+        self.fill.queued_bytes.load(Ordering::Relaxed) as usize
+    }
+
+    /// Whether so much waits that connections should stop reading.
+    #[must_use]
+    #[inline]
+    pub fn is_congested(&self) -> bool {
+        self.is_congested.load(Ordering::Relaxed)
     }
 
     /// Memory of its buffers, in bytes.
     #[must_use]
     pub fn memory(&self) -> usize {
-        let capacities = [&self.capacity, &self.capacity_taken].map(|bytes| bytes.load(Ordering::Relaxed) as usize);
+        let capacities =
+            [&self.fill.capacity, &self.capacity_taken].map(|bytes| bytes.load(Ordering::Relaxed) as usize);
         capacities.into_iter().filter(|bytes| *bytes > 0).map(simurgh_storage::size_class).sum()
     }
 
@@ -323,9 +346,9 @@ impl AofLog {
     /// Asks for a sync of everything before `position`, without waiting for the mode's own time.
     pub fn want_synced(&self, core: usize, position: u64) {
         self.wanted.fetch_max(position, Ordering::AcqRel);
-        // In `always` the sync is on its way. If the flag is set, the writer reads `wanted` after it has cleared the flag.
-        if self.mode() != FsyncMode::Always && !self.told.swap(true, Ordering::AcqRel) {
-            self.waiting[core].appended.notify_one();
+        // In `always` the sync is on its way.
+        if self.mode() != FsyncMode::Always {
+            self.waiting[core].tell();
         }
     }
 
@@ -373,6 +396,8 @@ impl AofLog {
     /// Ready after this core's clients have appended and its other ready tasks have run, so one write serves them all.
     pub(crate) async fn appended(&self, core: usize) {
         self.waiting[core].appended.notified().await;
+        // Acquires the records and `wanted` from callers that found the flag set.
+        self.waiting[core].is_told.swap(false, Ordering::AcqRel);
     }
 
     /// Runs on each core: wakes its connections whose position has become safe. One wake-up crosses threads for all of them.

@@ -6,6 +6,9 @@
 use super::{Reply, write_header};
 use crate::shared_bytes::SharedBytes;
 
+/// The most attachments in one vectored write.
+const ATTACHMENTS_PER_WRITE: usize = 8;
+
 impl Reply {
     /// Allows attachments. The owner must then use [`Reply::slices`], or [`Reply::attachment_at`] with [`Reply::bytes`].
     pub fn allow_attachments(&mut self) {
@@ -59,24 +62,33 @@ impl Reply {
         self.attachments.truncate(self.attachments.partition_point(|(at, _)| *at <= offset));
     }
 
-    /// The output from offset `sent` to `end` or to the second attachment, for one vectored write.
+    /// The output from offset `sent` to `end`, as far as one vectored write takes it. Unused slices are empty.
     #[must_use]
-    pub fn slices(&self, sent: usize, end: usize) -> [&[u8]; 3] {
+    pub fn slices(&self, sent: usize, end: usize) -> [&[u8]; 2 * ATTACHMENTS_PER_WRITE + 1] {
+        let mut slices = [&[][..]; 2 * ATTACHMENTS_PER_WRITE + 1];
         let mut attachments = self.attachments.iter().take_while(|(at, _)| *at < end);
-        let Some((at, bytes)) = attachments.next() else { return [&self.out[sent..end], &[], &[]] };
-        [&self.out[sent..*at], bytes, &self.out[*at..attachments.next().map_or(end, |(next, _)| *next)]]
+        let (mut from, mut next) = (sent, 0);
+        for (at, bytes) in attachments.by_ref().take(ATTACHMENTS_PER_WRITE) {
+            (slices[next], slices[next + 1]) = (&self.out[from..*at], bytes);
+            (from, next) = (*at, next + 2);
+        }
+        slices[next] = &self.out[from..attachments.next().map_or(end, |(at, _)| *at)];
+        slices
     }
 
     /// Notes that `count` bytes of [`Reply::slices`] were written. Returns how many of them were the buffer's.
-    pub fn consume_slices(&mut self, sent: usize, count: usize) -> usize {
-        let Some((at, bytes)) = self.attachments.front_mut() else { return count };
-        let attached = count.saturating_sub(*at - sent).min(bytes.len());
-        bytes.advance(attached);
-        self.attached_bytes -= attached;
-        if bytes.is_empty() {
+    pub fn consume_slices(&mut self, sent: usize, mut count: usize) -> usize {
+        while let Some((at, bytes)) = self.attachments.front_mut() {
+            let attached = count.saturating_sub(*at - sent).min(bytes.len());
+            bytes.advance(attached);
+            self.attached_bytes -= attached;
+            count -= attached;
+            if !bytes.is_empty() {
+                break;
+            }
             self.attachments.pop_front();
         }
-        count - attached
+        count
     }
 
     /// Removes the first `sent` bytes from the buffer.

@@ -72,7 +72,7 @@ pub fn lrem(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     };
     let end = if count < 0 { ListEnd::Back } else { ListEnd::Front };
     let count_max = if count == 0 { usize::MAX } else { usize::try_from(count.unsigned_abs()).unwrap_or(usize::MAX) };
-    let removed = list.remove_equal(args.at(3).into(), end, count_max);
+    let removed = list.remove_equal(args.at(3).into(), end, count_max, limit);
     if removed > 0 {
         list.shrink(limit);
     }

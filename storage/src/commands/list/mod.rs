@@ -5,7 +5,7 @@
 mod edit;
 mod pop;
 mod push;
-mod read;
+pub(super) mod read;
 mod search;
 #[cfg(test)]
 mod tests;

@@ -67,7 +67,7 @@ pub fn pop_several(
         ListEnd::Front => (0, 0, ListEnd::Back),
         ListEnd::Back => (length - 1, length - count, ListEnd::Front),
     };
-    list.iter_from(first, towards).take(count).for_each(|item| item.write_to(reply));
+    list.for_each_from(first, towards, count, |item| item.write_to(reply));
     if count == 0 {
         return Ok(Some(0));
     }

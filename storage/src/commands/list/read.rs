@@ -23,9 +23,8 @@ pub fn lindex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
         return Ok(());
     };
     let index = parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)?;
-    match list.get(index) {
-        Some(item) => item.write_to(reply),
-        None => reply.null(),
+    if list.read(index, |item| item.write_to(reply)).is_none() {
+        reply.null();
     }
     Ok(())
 }
@@ -42,12 +41,12 @@ pub fn lrange(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     };
     let range = range(list.len(), start, stop);
     reply.array(range.len());
-    list.iter_from(range.start, ListEnd::Back).take(range.len()).for_each(|item| item.write_to(reply));
+    list.for_each_from(range.start, ListEnd::Back, range.len(), |item| item.write_to(reply));
     Ok(())
 }
 
 /// The elements that two indexes pick from a list of `length`: none if they are in the wrong order.
-pub(super) fn range(length: usize, start: i64, stop: i64) -> Range<usize> {
+pub(crate) fn range(length: usize, start: i64, stop: i64) -> Range<usize> {
     let number = |index: i64| match usize::try_from(index) {
         Ok(number) => Some(number),
         Err(_) => usize::try_from(index.unsigned_abs()).ok().and_then(|distance| length.checked_sub(distance)),

@@ -78,13 +78,17 @@ fn find(list: &List, wanted: Item<'_>, options: &LposOptions) -> Vec<usize> {
     let length = list.len();
     let towards = if options.end == ListEnd::Front { ListEnd::Back } else { ListEnd::Front };
     let first = if options.end == ListEnd::Front { 0 } else { length - 1 };
-    let skipped = usize::try_from(options.rank - 1).unwrap_or(usize::MAX);
-    list.iter_from(first, towards)
-        .take(limit(options.length_max))
-        .enumerate()
-        .filter(|(_, item)| item.same(&wanted))
-        .map(|(seen, _)| if options.end == ListEnd::Front { seen } else { length - 1 - seen })
-        .skip(skipped)
-        .take(options.count.map_or(1, limit))
-        .collect()
+    let (length_max, count_max) = (limit(options.length_max), options.count.map_or(1, limit));
+    let (mut seen, mut matches, mut found) = (0, 0, Vec::new());
+    list.visit(first, towards, |item| {
+        if item.same(&wanted) {
+            matches += 1;
+            if matches >= options.rank {
+                found.push(if options.end == ListEnd::Front { seen } else { length - 1 - seen });
+            }
+        }
+        seen += 1;
+        seen < length_max && found.len() < count_max
+    });
+    found
 }

@@ -73,7 +73,7 @@ fn elements(collection: &Collection, ranks: Range<usize>, is_reversed: bool) -> 
     let is_reversed = is_reversed && !matches!(collection, Collection::Set(_));
     let ranks = if is_reversed { collection.len() - ranks.end..collection.len() - ranks.start } else { ranks };
     match collection {
-        Collection::List(list) => list.iter_from(ranks.start, ListEnd::Back).take(ranks.len()).for_each(copy),
+        Collection::List(list) => list.for_each_from(ranks.start, ListEnd::Back, ranks.len(), copy),
         Collection::SortedSet(set) => set.members(ranks).for_each(|(member, _)| copy(member)),
         Collection::Set(set) => set.iter().skip(ranks.start).take(ranks.len()).for_each(copy),
         Collection::Hash(_) | Collection::Stream(_) | Collection::Extension(_) => return Err(CommandError::WrongType),

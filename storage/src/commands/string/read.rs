@@ -12,10 +12,12 @@ use simurgh_protocol::{Args, CommandError};
 pub fn get(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     match cx.lookup_inline(&key) {
-        (Some(entry), _) if entry.is_indirect() => {
+        (Some(entry), reply) if entry.is_indirect() => {
             std::hint::cold_path();
-            let bytes = entry.shared().ok_or(CommandError::WrongType)?.clone();
-            cx.reply_shared(bytes);
+            match entry.shared().cloned() {
+                Some(bytes) => cx.reply_shared(bytes),
+                None => reply_value(reply, entry.string()?),
+            }
         }
         (Some(entry), reply) => match entry.string()? {
             StringValue::Bytes(bytes) => reply.bulk_inline(bytes),

@@ -72,11 +72,14 @@ fn an_empty_stream_is_no_damage() {
 
 #[test]
 fn the_indexes_of_expiries_are_compared_in_both_directions() {
-    assert_eq!(found(|database, _| database.expiries.clear()), of_key("expiring", KeyDamage::UnindexedExpiry));
+    assert_eq!(
+        found(|database, _| database.expiries = Default::default()),
+        of_key("expiring", KeyDamage::UnindexedExpiry)
+    );
     assert_eq!(found(|database, _| database.field_expiries.clear()), of_key("hash", KeyDamage::UnindexedFieldExpiry));
-    let stale = found(|database, hasher| database.expiries.extend([(1, hasher.hash(b"plain"))]));
+    let stale = found(|database, hasher| database.expiries.insert(ExpiryItem::new(1, hasher.hash(b"plain"))));
     assert_eq!(stale, of_key("plain", KeyDamage::StaleExpiry));
-    assert_eq!(found(|database, _| database.expiries.extend([(1, 1)])), of_database(Figure::Expiries));
+    assert_eq!(found(|database, _| database.expiries.insert(ExpiryItem::new(1, 1))), of_database(Figure::Expiries));
     assert_eq!(found(|database, _| database.field_expiries.extend([(1, 1)])), of_database(Figure::FieldExpiries));
 }
 

@@ -14,8 +14,8 @@ fn keys_expire_in_time_order_and_within_the_limit() {
         database.insert(&hasher.key(name.as_bytes()), StringValue::Int(at), Encoding::Int, Some(at), 0);
     }
     let mut gone = Vec::new();
-    assert!(database.expire_due(49, 30, |key| gone.push(key.to_vec())));
-    assert!(!database.expire_due(49, 30, |key| gone.push(key.to_vec())));
+    assert!(database.expire_due(&hasher, 49, 30, |key| gone.push(key)));
+    assert!(!database.expire_due(&hasher, 49, 30, |key| gone.push(key)));
     let expected: Vec<Vec<u8>> = (0..50).map(|at| format!("k{at}").into_bytes()).collect();
     assert_eq!(gone, expected);
     assert_eq!((database.len(), database.expiring()), (50, 50));
@@ -51,7 +51,7 @@ fn c21_memory_is_counted_exactly() {
             database.insert(&key, StringValue::Bytes(b"v"), Encoding::Embstr, None, 0);
         }
         let (mut entries, mut tables) = (0, 0);
-        database.for_each(|entry| entries += size_class(entry.size()));
+        database.for_each(|entry| entries += entry.memory());
         for (_, table) in database.tables.range(0..SLOTS) {
             tables += table.bytes();
         }

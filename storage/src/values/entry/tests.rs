@@ -1,6 +1,7 @@
 //! Tests of entries: every part survives every change, and no bytes are read as a pointer.
 
 use super::*;
+use simurgh_protocol::shared_bytes::SHARED_BYTES_MIN;
 
 #[test]
 fn parts_survive_every_change() {
@@ -18,7 +19,7 @@ fn parts_survive_every_change() {
     assert_eq!((view.key(), view.expires_at(), view.access()), (&b"key"[..], None, 7));
     assert_eq!(view.string().unwrap(), StringValue::Bytes(&[&[0; 99][..], b"x"].concat()));
     assert_eq!(view.encoding(), Encoding::Raw);
-    assert_eq!(view.size(), HEADER + 3 + 100);
+    assert_eq!(view.size(), 8 + 3 + 100);
     entry.free();
 }
 
@@ -26,7 +27,7 @@ fn parts_survive_every_change() {
 fn a_value_that_stays_in_its_size_class_stays_where_it_is() {
     let mut entry = Entry::new(b"key", StringValue::Bytes(&[1; 40]), Encoding::Embstr, None, 0);
     let base = entry.0;
-    for length in [34, 49, 40] {
+    for length in [38, 45, 40] {
         entry.set_value(StringValue::Bytes(&vec![2; length]), Encoding::Raw);
         assert_eq!((entry.0, entry.view().string().unwrap()), (base, StringValue::Bytes(&vec![2; length])));
     }
@@ -37,7 +38,7 @@ fn a_value_that_stays_in_its_size_class_stays_where_it_is() {
 
 #[test]
 fn a_string_stays_a_string_whatever_encoding_is_asked_for() {
-    for encoding in [Encoding::Raw, Encoding::Int, Encoding::Embstr, Encoding::Collection] {
+    for encoding in [Encoding::Raw, Encoding::Int, Encoding::Embstr, Encoding::Separate, Encoding::Collection] {
         let mut entry = Entry::new(b"k", StringValue::Bytes(&[0x10; 8]), encoding, None, 0);
         assert_eq!(entry.view().string().unwrap(), StringValue::Bytes(&[0x10; 8]));
         entry.overwrite(&[0x20; 8], encoding, 0);
@@ -78,4 +79,47 @@ fn a_large_string_stays_in_its_request_buffer_until_a_change_meets_a_reader() {
     }
     entry.free();
     assert_eq!(std::sync::Arc::strong_count(&buffer), 1);
+}
+
+#[test]
+fn a_key_of_any_length_keeps_its_parts() {
+    for length in [0, 255, LONG_KEY - 1, LONG_KEY, LONG_KEY + 1, 1 << 20] {
+        let key = vec![b'k'; length];
+        let mut entry = Entry::new(&key, StringValue::Bytes(b"abc"), Encoding::Raw, Some(4), 1);
+        for value_length in [3, 1024, SHARED_VALUE_MIN - 1, SHARED_VALUE_MIN, 0] {
+            let value = vec![b'v'; value_length];
+            entry.set_value(StringValue::Bytes(&value), Encoding::Raw);
+            let view = entry.view();
+            assert!(view.key() == key && view.string() == Ok(StringValue::Bytes(&value)), "{length} {value_length}");
+            assert_eq!(view.expires_at(), Some(4));
+        }
+        entry.free();
+    }
+}
+
+#[test]
+fn a_string_that_fills_its_size_class_lies_separately_until_it_grows() {
+    let memory_of = |length: usize| {
+        let entry = Entry::new(&[b'k'; 16], StringValue::Bytes(&vec![1; length]), Encoding::Raw, None, 0);
+        let memory = entry.view().memory();
+        entry.free();
+        memory
+    };
+    assert_eq!([16, 1000, 1001, 1024, 1025, 4096].map(memory_of), [40, 1024, 1064, 1064, 1280, 4136]);
+
+    let mut entry = Entry::new(b"k", StringValue::Bytes(&[1; 1024]), Encoding::Raw, None, 3).under(b"other");
+    entry.set_expiry(Some(9));
+    entry.grow_value(1024);
+    entry.value_bytes_mut()[0] = 2;
+    assert_eq!((entry.view().encoding(), entry.view().encoding_name()), (Encoding::Separate, "raw"));
+    let copy = Entry::copy_of(entry.view(), b"copy", 0);
+    entry.grow_value(1026);
+    assert!(matches!(entry.view().string(), Ok(StringValue::Bytes([2, 1, .., 1, 0, 0]))));
+    assert_eq!(
+        (entry.view().encoding(), entry.view().expires_at(), entry.view().access()),
+        (Encoding::Raw, Some(9), 3)
+    );
+    assert!(matches!(copy.view().string(), Ok(StringValue::Bytes([2, 1, .., 1]))));
+    copy.free();
+    entry.free();
 }

@@ -1,11 +1,11 @@
 //! Reading an entry. The layout and encoding rules are stated in `entry.rs`.
 
-use super::{ENCODING, EXPIRY, EXPIRY_FLAG, Encoding, FIRST_TYPE, HEADER, SNAPSHOT_MARK};
+use super::header::{ENCODING, EXPIRY, Header, SNAPSHOT_MARK};
+use super::{Encoding, FIRST_TYPE};
 use crate::values::collection_word::{CollectionRef, Type};
 use crate::values::string::StringValue;
 use simurgh_extension::size_class;
 use simurgh_protocol::CommandError;
-use simurgh_protocol::shared_bytes::SharedBytes;
 use std::ptr::NonNull;
 
 /// A borrowed entry.
@@ -23,10 +23,9 @@ impl<'a> EntryRef<'a> {
     }
 
     #[inline]
-    pub(super) fn word(&self, index: usize) -> u32 {
-        assert!(index < 3, "the header has three words");
-        // SAFETY: by the layout rule an entry begins with three u32 words and is aligned for them.
-        unsafe { self.base.cast::<u32>().add(index).read() }
+    fn header(&self) -> Header {
+        // SAFETY: by the layout rule an entry begins with a header and is aligned for it.
+        unsafe { self.base.cast::<Header>().read() }
     }
 
     /// # Safety
@@ -37,59 +36,74 @@ impl<'a> EntryRef<'a> {
         unsafe { std::slice::from_raw_parts(self.base.as_ptr().add(offset), length) }
     }
 
+    /// # Safety
+    /// The value area holds a `P`. It need not be aligned.
+    #[inline]
+    pub(super) unsafe fn read_value_area<P>(&self) -> P {
+        // SAFETY: the caller knows the type, and by the layout rule the area is initialised.
+        unsafe { self.base.add(self.value_start()).cast::<P>().read_unaligned() }
+    }
+
+    /// The key's offset and length.
+    #[inline]
+    fn key_span(&self) -> (usize, usize) {
+        if let Some(length) = self.header().short_key_length() {
+            return (size_of::<Header>(), length);
+        }
+        std::hint::cold_path();
+        // SAFETY: by the layout rule a long key's length follows the header, which keeps it aligned.
+        let length = unsafe { self.base.cast::<Header>().add(1).cast::<u32>().read() };
+        (size_of::<Header>() + size_of::<u32>(), length as usize)
+    }
+
     #[inline]
     pub(super) fn key_length(&self) -> usize {
-        (self.word(1) & !EXPIRY_FLAG) as usize
+        self.key_span().1
+    }
+
+    #[inline]
+    pub(super) fn value_start(&self) -> usize {
+        let (start, length) = self.key_span();
+        start + length
     }
 
     #[inline]
     pub(super) fn value_length(&self) -> usize {
-        self.word(2) as usize
+        self.header().value_length()
     }
 
     #[inline]
     pub(super) fn has_expiry(&self) -> bool {
-        self.word(1) & EXPIRY_FLAG != 0
+        self.header().has_expiry()
     }
 
     /// The key.
     #[must_use]
     #[inline]
     pub fn key(&self) -> &'a [u8] {
+        let (start, length) = self.key_span();
         // SAFETY: the range is one of the parts that `size()` adds up.
-        unsafe { self.slice(HEADER, self.key_length()) }
+        unsafe { self.slice(start, length) }
     }
 
     /// The value, if it is a string; the error is the client's.
     #[inline]
     pub fn string(&self) -> Result<StringValue<'a>, CommandError> {
         if self.is_indirect() {
-            return self.shared().map(|bytes| StringValue::Bytes(bytes)).ok_or(CommandError::WrongType);
+            return self.outside_bytes().map(StringValue::Bytes).ok_or(CommandError::WrongType);
         }
         // SAFETY: the range is one of the parts that `size()` adds up.
-        let bytes = unsafe { self.slice(HEADER + self.key_length(), self.value_length()) };
+        let bytes = unsafe { self.slice(self.value_start(), self.value_length()) };
         if self.encoding() == Encoding::Int {
             return Ok(StringValue::Int(i64::from_ne_bytes(bytes.try_into().expect("an integer takes eight bytes"))));
         }
         Ok(StringValue::Bytes(bytes))
     }
 
-    /// Whether the value is a pointer: to a collection or to a shared string.
+    /// Whether the value is a pointer: to a collection or to a string outside the entry.
     #[inline]
     pub(crate) fn is_indirect(&self) -> bool {
-        self.word(0) & ENCODING >= Encoding::Shared as u32
-    }
-
-    /// The value, if it is a shared string.
-    pub(crate) fn shared(&self) -> Option<&'a SharedBytes> {
-        // SAFETY: by the encoding rule the entry owns the box, and the entry stays unchanged for `'a`.
-        self.shared_pointer().map(|pointer| unsafe { pointer.as_ref() })
-    }
-
-    pub(super) fn shared_pointer(&self) -> Option<NonNull<SharedBytes>> {
-        (self.encoding() == Encoding::Shared).then_some(())?;
-        // SAFETY: by the encoding rule the value is such a pointer. It need not be aligned.
-        Some(unsafe { self.base.add(HEADER + self.key_length()).cast::<NonNull<SharedBytes>>().read_unaligned() })
+        self.header().meta & ENCODING >= Encoding::Shared as u32
     }
 
     /// The value, if it is no string.
@@ -103,18 +117,18 @@ impl<'a> EntryRef<'a> {
     #[inline]
     pub(super) fn collection_word(&self) -> Option<(Type, NonNull<u8>)> {
         let of_type = self.collection_type()?;
-        // SAFETY: the header names a type, so by the encoding rule the value is a word. It need not be aligned.
-        Some((of_type, unsafe { self.base.add(HEADER + self.key_length()).cast::<NonNull<u8>>().read_unaligned() }))
+        // SAFETY: the header names a type, so by the encoding rule the value is a word.
+        Some((of_type, unsafe { self.read_value_area() }))
     }
 
     fn collection_type(&self) -> Option<Type> {
-        Type::ALL.get((self.word(0) & ENCODING).checked_sub(FIRST_TYPE)? as usize).copied()
+        Type::ALL.get((self.header().meta & ENCODING).checked_sub(FIRST_TYPE)? as usize).copied()
     }
 
     /// How the value is represented.
     #[must_use]
     pub fn encoding(&self) -> Encoding {
-        Encoding::from_bits(self.word(0) & ENCODING)
+        Encoding::from_bits(self.header().meta & ENCODING)
     }
 
     /// The representation as clients know it.
@@ -124,7 +138,7 @@ impl<'a> EntryRef<'a> {
             (_, Some(collection)) => collection.encoding_name(),
             (Encoding::Int, None) => "int",
             (Encoding::Embstr, None) => "embstr",
-            (Encoding::Raw | Encoding::Shared | Encoding::Collection, None) => "raw",
+            (Encoding::Raw | Encoding::Shared | Encoding::Separate | Encoding::Collection, None) => "raw",
         }
     }
 
@@ -145,14 +159,14 @@ impl<'a> EntryRef<'a> {
     /// The access field: LRU clock or LFU counter, 24 bits.
     #[must_use]
     pub fn access(&self) -> u32 {
-        self.word(0) >> 8
+        self.header().meta >> 8
     }
 
     /// One of two marks, by which a snapshot knows what it has seen (`snapshot/`).
     #[must_use]
     #[inline]
     pub(crate) fn snapshot_mark(&self) -> bool {
-        self.word(0) & SNAPSHOT_MARK != 0
+        self.header().meta & SNAPSHOT_MARK != 0
     }
 
     /// When the key expires, in milliseconds of Unix time.
@@ -163,7 +177,7 @@ impl<'a> EntryRef<'a> {
             return None;
         }
         // SAFETY: the range is one of the parts that `size()` adds up.
-        let bytes = unsafe { self.slice(HEADER + self.key_length() + self.value_length(), EXPIRY) };
+        let bytes = unsafe { self.slice(self.value_start() + self.value_length(), EXPIRY) };
         Some(i64::from_ne_bytes(bytes.try_into().expect("an expiry takes eight bytes")))
     }
 
@@ -177,7 +191,7 @@ impl<'a> EntryRef<'a> {
     /// Bytes that the entry fills of its allocation.
     #[must_use]
     pub fn size(&self) -> usize {
-        HEADER + self.key_length() + self.value_length() + if self.has_expiry() { EXPIRY } else { 0 }
+        self.value_start() + self.value_length() + if self.has_expiry() { EXPIRY } else { 0 }
     }
 
     /// Bytes that the key takes with all that belongs to it, in the allocator's size classes.
@@ -190,7 +204,7 @@ impl<'a> EntryRef<'a> {
     fn indirect_bytes(&self) -> usize {
         match self.collection() {
             Some(collection) => collection.bytes(),
-            None => self.shared().map_or(0, |bytes| size_class(bytes.capacity())),
+            None => self.outside_memory(),
         }
     }
 }

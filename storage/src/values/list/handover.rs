@@ -75,7 +75,10 @@ impl Quicklist {
     pub fn nodes_in_file(&self) -> usize {
         /// A listpack in an allocation of up to this size has no element whose encoding differs between servers.
         const SURE_MAX: usize = 16 << 10;
-        if self.packed_max <= SURE_MAX { self.nodes.len() } else { self.nodes().map(count_in_file).sum() }
+        if self.packed_max <= SURE_MAX {
+            return self.nodes.len();
+        }
+        self.nodes.iter().map(|node| node.read(count_in_file)).sum()
     }
 }
 
@@ -94,12 +97,12 @@ impl Stepwise for Quicklist {
         while unsaved.record.left > 0 {
             if let Some(node) = unsaved.kept.remove(&unsaved.next) {
                 unsaved.record.release(node.bytes());
-                looked_bytes += unsaved.write(node.as_ref(), piece);
+                looked_bytes += node.read(|node| unsaved.write(node, piece));
             } else {
                 let Some(node) = self.nodes.get_mut(unsaved.at) else { break };
                 unsaved.at += 1;
                 if std::mem::take(&mut node.number) == unsaved.next {
-                    looked_bytes += unsaved.write(node.as_ref(), piece);
+                    looked_bytes += node.read(|node| unsaved.write(node, piece));
                 }
             }
             looked += 1;
@@ -128,10 +131,7 @@ impl ListHandover {
             }
             1
         });
-        match node {
-            NodeRef::Packed(list) => list.as_bytes().len(),
-            NodeRef::Plain(text) => text.len(),
-        }
+        node.as_bytes().len()
     }
 }
 

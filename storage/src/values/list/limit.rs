@@ -1,4 +1,4 @@
-//! `list-max-listpack-size`: how large a node may be.
+//! `list-max-listpack-size`: how large a node may be. `list-compress-depth` travels with it.
 //!
 //! A negative setting, -1 to -5, limits a node's bytes to 4, 8, 16, 32 or 64 KiB. A positive one limits its elements, and its bytes
 //! to 8 KiB all the same, so that a change of one element never moves more than that.
@@ -23,6 +23,8 @@ pub struct ListLimit {
     pub(super) count: usize,
     /// Bytes from which on an element is a node of its own.
     pub(super) plain: usize,
+    /// Nodes at each end that stay uncompressed; 0 compresses none.
+    pub(super) depth: usize,
 }
 
 impl Default for ListLimit {
@@ -38,7 +40,7 @@ impl ListLimit {
     pub fn new(packing: &Packing) -> Self {
         let limit = Self::of(packing.list_size);
         let plain = packing.list_plain.map(|bytes| usize::try_from(bytes).unwrap_or(usize::MAX));
-        Self { plain: plain.unwrap_or(limit.plain), ..limit }
+        Self { plain: plain.unwrap_or(limit.plain), depth: packing.list_compress_depth, ..limit }
     }
 
     /// The limit that a setting of `list-max-listpack-size` means.
@@ -46,10 +48,10 @@ impl ListLimit {
     pub fn of(setting: i32) -> Self {
         match usize::try_from(setting) {
             // A node must have room for one element.
-            Ok(count) => Self { bytes: BYTES_MAX, count: count.max(1), plain: BYTES_MAX + 1 },
+            Ok(count) => Self { bytes: BYTES_MAX, count: count.max(1), plain: BYTES_MAX + 1, depth: 0 },
             Err(_) => {
                 let level = (setting.unsigned_abs() as usize - 1).min(BYTES.len() - 1);
-                Self { bytes: BYTES[level], count: usize::MAX, plain: BYTES[level] + 1 }
+                Self { bytes: BYTES[level], count: usize::MAX, plain: BYTES[level] + 1, depth: 0 }
             }
         }
     }
@@ -99,7 +101,7 @@ mod tests {
             (128, 8192, 128),
             (i32::MAX, 8192, 2_147_483_647),
         ] {
-            assert_eq!(ListLimit::of(setting), ListLimit { bytes, count, plain: bytes + 1 }, "{setting}");
+            assert_eq!(ListLimit::of(setting), ListLimit { bytes, count, plain: bytes + 1, depth: 0 }, "{setting}");
         }
         assert!(ListLimit::of(-2).packs((4096, 9999), true) && !ListLimit::of(-2).packs((4097, 1), true));
         assert!(ListLimit::of(-2).packs((8192, 9999), false) && !ListLimit::of(-2).packs((8193, 1), false));

@@ -1,5 +1,6 @@
 //! Lists: a packed list while it is small, a sequence of packed nodes (`quicklist.rs`) when it has outgrown one.
 
+mod compression;
 pub(crate) mod encode;
 mod handover;
 pub(crate) mod limit;
@@ -39,8 +40,8 @@ impl List {
         let mut quick = Quicklist::default();
         for node in nodes {
             match node {
-                OwnedNode::Packed(list) => quick.append(list),
-                OwnedNode::Plain(text) => quick.append_plain(text),
+                OwnedNode::Packed(list) => quick.append(list, limit),
+                OwnedNode::Plain(text) => quick.append_plain(text, limit),
             }
         }
         let mut list = Self(PackedOr::large(Box::new(quick)));
@@ -65,13 +66,12 @@ impl List {
         list
     }
 
-    /// The nodes, of which a small list is one.
-    pub fn nodes(&self) -> impl Iterator<Item = NodeRef<'_>> {
-        let (packed, large) = match self.0.get() {
-            PackedForm::Packed(list) => (Some(NodeRef::Packed(list)), None),
-            PackedForm::Large(list) => (None, Some(list.nodes())),
-        };
-        packed.into_iter().chain(large.into_iter().flatten())
+    /// Calls `with` for each node, of which a small list is one.
+    pub fn for_each_node(&self, mut with: impl FnMut(NodeRef<'_>)) {
+        match self.0.get() {
+            PackedForm::Packed(list) => with(NodeRef::Packed(list)),
+            PackedForm::Large(list) => list.nodes.iter().for_each(|node| node.read(&mut with)),
+        }
     }
 
     /// Number of elements.
@@ -122,25 +122,32 @@ impl List {
 
     /// Calls `with` for each element.
     pub fn for_each(&self, with: &mut dyn FnMut(&[&[u8]])) {
-        for item in self.iter() {
-            item.with_text(|text| with(&[text]));
+        self.for_each_from(0, ListEnd::Back, usize::MAX, |item| item.with_text(|text| with(&[text])));
+    }
+
+    /// Calls `with` for at most `count` elements, from the one with the number `index` on towards `end`.
+    #[inline]
+    pub(crate) fn for_each_from(&self, index: usize, end: ListEnd, mut count: usize, mut with: impl FnMut(Item<'_>)) {
+        if count > 0 {
+            self.visit(index, end, |item| {
+                with(item);
+                count -= 1;
+                count > 0
+            });
         }
     }
 
-    /// All elements in order.
-    pub fn iter(&self) -> impl Iterator<Item = Item<'_>> {
-        self.iter_from(0, ListEnd::Back)
-    }
-
-    /// The elements from the one with this number on, towards `end`; none if there is no such element.
-    pub(crate) fn iter_from(&self, index: usize, end: ListEnd) -> impl Iterator<Item = Item<'_>> {
+    /// Calls `with` for the elements from the one with the number `index` on towards `end`, until it returns false. This is no
+    /// iterator, because the elements of a compressed node exist only while it is read.
+    #[inline]
+    pub(crate) fn visit(&self, index: usize, end: ListEnd, with: impl FnMut(Item<'_>) -> bool) {
         let is_forward = end == ListEnd::Back;
         match self.0.get() {
             PackedForm::Packed(list) if index < list.len() => {
-                ListIter::Packed(NodeIter::from(NodeRef::Packed(list), index, is_forward))
+                NodeIter::from(NodeRef::Packed(list), index, is_forward).all(with);
             }
-            PackedForm::Packed(_) => ListIter::Packed(NodeIter::Plain(None)),
-            PackedForm::Large(list) => ListIter::Large(list.iter_from(index, is_forward)),
+            PackedForm::Packed(_) => {}
+            PackedForm::Large(list) => list.visit(index, is_forward, with),
         }
     }
 
@@ -154,13 +161,15 @@ impl List {
         (number < length).then_some(number)
     }
 
-    /// The element at an index, negative ones counting from the back.
-    #[must_use]
-    pub fn get(&self, index: i64) -> Option<Item<'_>> {
+    /// Calls `with` for the element at an index, if there is one. Negative indexes count from the back.
+    pub fn read<R>(&self, index: i64, with: impl FnOnce(Item<'_>) -> R) -> Option<R> {
         let number = self.number(index)?;
         match self.0.get() {
-            PackedForm::Packed(list) => Some(list.get(position(list, number))),
-            PackedForm::Large(list) => list.get(number),
+            PackedForm::Packed(list) => Some(with(list.get(position(list, number)))),
+            PackedForm::Large(list) => {
+                let place = list.locate(number)?;
+                Some(list.nodes[place.node].read(|node| with(node.get(place.offset))))
+            }
         }
     }
 
@@ -169,13 +178,16 @@ impl List {
         let PackedForm::Packed(list) = self.0.get_mut() else { return };
         if limit.is_exceeded(list.as_bytes().len().saturating_add(bytes), list.len() + count) {
             let mut quick = Quicklist::default();
-            quick.append(std::mem::take(list));
+            quick.append(std::mem::take(list), limit);
             self.0 = PackedOr::large(Box::new(quick));
         }
     }
 
     /// Packs a large list that has become small, after elements went.
     pub fn shrink(&mut self, limit: ListLimit) {
+        if let PackedForm::Large(list) = self.0.get_mut() {
+            list.expand_ends(limit);
+        }
         self.pack(limit, true);
     }
 
@@ -208,7 +220,15 @@ impl List {
 
     /// Puts an element beside the first that is `pivot`, seen from the front; whether there is one. Call [`List::make_room`] before.
     pub fn insert(&mut self, pivot: Item<'_>, side: InsertSide, item: Item<'_>, limit: ListLimit) -> bool {
-        let Some(number) = self.iter().position(|element| element.same(&pivot)) else { return false };
+        let mut number = 0;
+        self.visit(0, ListEnd::Back, |element| {
+            let is_other = !element.same(&pivot);
+            number += usize::from(is_other);
+            is_other
+        });
+        if number == self.len() {
+            return false;
+        }
         match self.0.get_mut() {
             PackedForm::Packed(list) => quicklist::insert(list, number + usize::from(side == InsertSide::After), item),
             PackedForm::Large(list) => {
@@ -277,10 +297,10 @@ impl List {
     }
 
     /// Removes up to `count` elements equal to `wanted` from one end on; how many. Call [`List::shrink`] after.
-    pub fn remove_equal(&mut self, wanted: Item<'_>, end: ListEnd, count: usize) -> usize {
+    pub fn remove_equal(&mut self, wanted: Item<'_>, end: ListEnd, count: usize, limit: ListLimit) -> usize {
         match self.0.get_mut() {
             PackedForm::Packed(list) => quicklist::remove_equal(list, wanted, end, count),
-            PackedForm::Large(list) => list.remove_equal(wanted, end, count),
+            PackedForm::Large(list) => list.remove_equal(wanted, end, count, limit),
         }
     }
 }
@@ -292,24 +312,4 @@ pub enum OwnedNode {
     Packed(Listpack),
     /// One large element.
     Plain(Vec<u8>),
-}
-
-/// The elements of a list, towards one end.
-enum ListIter<'a> {
-    /// Of a packed one.
-    Packed(NodeIter<'a>),
-    /// Of a large one.
-    Large(quicklist::QuicklistIter<'a>),
-}
-
-impl<'a> Iterator for ListIter<'a> {
-    type Item = Item<'a>;
-
-    #[inline]
-    fn next(&mut self) -> Option<Item<'a>> {
-        match self {
-            Self::Packed(items) => items.next(),
-            Self::Large(items) => items.next(),
-        }
-    }
 }

@@ -1,6 +1,9 @@
 //! A node of a large list: a packed list of some elements, or one element that is too large to be packed.
+//!
+//! Either may be compressed. A reader then gets a temporary copy, and a change expands the node.
 
 use super::limit::ListLimit;
+use crate::codec::lzf;
 use crate::values::packed::listpack::{self, Item, Listpack};
 use simurgh_extension::size_class;
 
@@ -17,7 +20,41 @@ pub(super) struct ListNode {
 #[derive(Clone, Debug)]
 enum Body {
     Packed(Listpack),
-    Plain(Box<[u8]>),
+    /// Boxed twice, so that each variant is one word.
+    #[expect(clippy::redundant_allocation, reason = "a node is three words with this, and four without")]
+    Plain(Box<Box<[u8]>>),
+    Compressed(Box<CompressedBody>),
+}
+
+#[derive(Clone, Debug)]
+struct CompressedBody {
+    lzf: Box<[u8]>,
+    /// Bytes before compression.
+    length: usize,
+    is_plain: bool,
+}
+
+/// A shorter node is not worth compressing.
+const COMPRESSED_BYTES_MIN: usize = 48;
+
+impl CompressedBody {
+    fn expand(&self) -> Body {
+        let bytes = lzf::decompress(&self.lzf, self.length).expect("this node has compressed the bytes itself");
+        if self.is_plain {
+            return Body::Plain(Box::new(bytes.into_boxed_slice()));
+        }
+        Body::Packed(Listpack::from_own_bytes(&bytes))
+    }
+}
+
+impl Body {
+    fn as_ref(&self) -> NodeRef<'_> {
+        match self {
+            Self::Packed(list) => NodeRef::Packed(list),
+            Self::Plain(text) => NodeRef::Plain(text),
+            Self::Compressed(_) => unreachable!("the caller has expanded the node"),
+        }
+    }
 }
 
 const _: () = assert!(size_of::<ListNode>() == 24, "below a node of Redis, which takes 32 bytes");
@@ -31,6 +68,25 @@ pub enum NodeRef<'a> {
     Plain(&'a [u8]),
 }
 
+impl<'a> NodeRef<'a> {
+    /// The packed list's bytes, or the element's.
+    #[must_use]
+    pub fn as_bytes(self) -> &'a [u8] {
+        match self {
+            Self::Packed(list) => list.as_bytes(),
+            Self::Plain(text) => text,
+        }
+    }
+
+    /// The element with this number, which must be there.
+    pub(super) fn get(self, offset: usize) -> Item<'a> {
+        match self {
+            Self::Packed(list) => list.get(position(list, offset)),
+            Self::Plain(text) => Item::Bytes(text),
+        }
+    }
+}
+
 impl ListNode {
     /// A node of one element.
     pub fn of(item: Item<'_>, limit: ListLimit) -> Self {
@@ -42,7 +98,7 @@ impl ListNode {
     }
 
     pub fn plain(text: Vec<u8>) -> Self {
-        Self { body: Body::Plain(text.into_boxed_slice()), count: 1, number: 0 }
+        Self { body: Body::Plain(Box::new(text.into_boxed_slice())), count: 1, number: 0 }
     }
 
     pub fn packed(list: Listpack) -> Self {
@@ -51,18 +107,54 @@ impl ListNode {
         Self { body: Body::Packed(list), count, number: 0 }
     }
 
-    pub fn as_ref(&self) -> NodeRef<'_> {
-        match &self.body {
-            Body::Packed(list) => NodeRef::Packed(list),
-            Body::Plain(text) => NodeRef::Plain(text),
+    /// Calls `with` for the node's content.
+    #[inline]
+    pub fn read<R>(&self, with: impl FnOnce(NodeRef<'_>) -> R) -> R {
+        let expanded;
+        let body = match &self.body {
+            Body::Compressed(body) => {
+                expanded = body.expand();
+                &expanded
+            }
+            Body::Packed(_) | Body::Plain(_) => &self.body,
+        };
+        with(body.as_ref())
+    }
+
+    #[inline]
+    pub fn is_compressed(&self) -> bool {
+        matches!(self.body, Body::Compressed(_))
+    }
+
+    /// Whether it is one large element.
+    #[inline]
+    pub fn is_plain(&self) -> bool {
+        self.size().is_none()
+    }
+
+    /// Compresses the node if that saves memory.
+    pub fn compress(&mut self) {
+        if self.is_compressed() {
+            return;
+        }
+        let bytes = self.body.as_ref().as_bytes();
+        let Some(lzf) = (bytes.len() >= COMPRESSED_BYTES_MIN).then(|| lzf::compress(bytes)).flatten() else { return };
+        if size_class(size_of::<CompressedBody>()) + size_class(lzf.len()) < self.bytes() {
+            let body = CompressedBody { lzf: lzf.as_slice().into(), length: bytes.len(), is_plain: self.is_plain() };
+            self.body = Body::Compressed(Box::new(body));
         }
     }
 
-    pub fn list(&self) -> Option<&Listpack> {
-        if let Body::Packed(list) = &self.body { Some(list) } else { None }
+    #[inline]
+    pub fn expand(&mut self) {
+        if let Body::Compressed(body) = &self.body {
+            std::hint::cold_path();
+            self.body = body.expand();
+        }
     }
 
-    pub fn into_list(self) -> Option<Listpack> {
+    pub fn into_list(mut self) -> Option<Listpack> {
+        self.expand();
         if let Body::Packed(list) = self.body { Some(list) } else { None }
     }
 
@@ -76,21 +168,26 @@ impl ListNode {
         match &self.body {
             Body::Packed(list) => list.bytes(),
             Body::Plain(text) => size_class(text.len()),
+            Body::Compressed(body) => size_class(size_of::<CompressedBody>()) + size_class(body.lzf.len()),
         }
     }
 
-    /// Allocated bytes of a packed node.
+    /// Allocated bytes of a packed node that is not compressed.
     #[inline]
     pub fn packed_bytes(&self) -> usize {
         match &self.body {
             Body::Packed(list) => list.bytes(),
-            Body::Plain(_) => 0,
+            Body::Plain(_) | Body::Compressed(_) => 0,
         }
     }
 
     /// Bytes and elements of a packed one, as limits count them.
     pub fn size(&self) -> Option<(usize, usize)> {
-        self.list().map(|list| (list.as_bytes().len(), self.len()))
+        match &self.body {
+            Body::Packed(list) => Some((list.as_bytes().len(), self.len())),
+            Body::Plain(_) => None,
+            Body::Compressed(body) => (!body.is_plain).then_some((body.length, self.len())),
+        }
     }
 
     /// Whether it is packed and has room for an element of this length.
@@ -98,16 +195,9 @@ impl ListNode {
         self.size().is_some_and(|(bytes, count)| limit.has_room(bytes, count, length))
     }
 
-    /// The element with this number, which must be there.
-    pub fn get(&self, offset: usize) -> Item<'_> {
-        match &self.body {
-            Body::Packed(list) => list.get(position(list, offset)),
-            Body::Plain(text) => Item::Bytes(text),
-        }
-    }
-
     /// Changes the packed list by `with`, which adds as many elements as `added` says (or removes them).
     pub fn change<R>(&mut self, added: isize, with: impl FnOnce(&mut Listpack) -> R) -> R {
+        self.expand();
         let Body::Packed(list) = &mut self.body else { unreachable!("only packed nodes are changed in part") };
         self.count = self.count.checked_add_signed(added as i32).expect("no more elements go than are there");
         with(list)

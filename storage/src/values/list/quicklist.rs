@@ -33,7 +33,7 @@ pub(super) struct Quicklist {
     /// Elements.
     count: usize,
     /// Bytes of the nodes' own allocations.
-    bytes: usize,
+    pub bytes: usize,
     /// No packed node has, or has had, more bytes than this.
     pub packed_max: usize,
     /// The state of a snapshot that has not finished this structure.
@@ -62,13 +62,9 @@ impl Quicklist {
         self.bytes + size_class(size_of::<Self>()) + if ring == 0 { 0 } else { size_class(ring) }
     }
 
-    pub fn nodes(&self) -> impl DoubleEndedIterator<Item = NodeRef<'_>> + ExactSizeIterator {
-        self.nodes.iter().map(ListNode::as_ref)
-    }
-
     /// The only node, if it is a packed one.
     pub fn only_node(&self) -> Option<&ListNode> {
-        if self.nodes.len() == 1 { self.nodes.front().filter(|node| node.list().is_some()) } else { None }
+        if self.nodes.len() == 1 { self.nodes.front().filter(|node| !node.is_plain()) } else { None }
     }
 
     pub fn into_only_list(mut self) -> Option<Listpack> {
@@ -99,23 +95,22 @@ impl Quicklist {
         unreachable!("the count is the sum of the nodes' counts")
     }
 
-    pub fn get(&self, index: usize) -> Option<Item<'_>> {
-        let place = self.locate(index)?;
-        Some(self.nodes[place.node].get(place.offset))
-    }
-
-    /// The elements from the one with the number `index` on, towards one end.
-    pub fn iter_from(&self, index: usize, is_forward: bool) -> QuicklistIter<'_> {
-        let Some(place) = self.locate(index) else {
-            return QuicklistIter { nodes: Nodes::Forward(self.nodes.range(..0)), current: NodeIter::Plain(None) };
-        };
-        let current = NodeIter::from(self.nodes[place.node].as_ref(), place.offset, is_forward);
-        let nodes = if is_forward {
-            Nodes::Forward(self.nodes.range(place.node + 1..))
-        } else {
-            Nodes::Backward(self.nodes.range(..place.node).rev())
-        };
-        QuicklistIter { nodes, current }
+    /// Calls `with` for the elements from the one with the number `index` on, towards one end, until it returns false.
+    #[inline]
+    pub fn visit(&self, index: usize, is_forward: bool, mut with: impl FnMut(Item<'_>) -> bool) {
+        let Some(ListPosition { node: mut index, offset }) = self.locate(index) else { return };
+        let mut offset = Some(offset);
+        while let Some(node) = self.nodes.get(index) {
+            let goes_on = node.read(|node| match offset.take() {
+                Some(offset) => NodeIter::from(node, offset, is_forward).all(&mut with),
+                None if is_forward => NodeIter::forward(node).all(&mut with),
+                None => NodeIter::backward(node).all(&mut with),
+            });
+            if !goes_on {
+                return;
+            }
+            index = if is_forward { index + 1 } else { index.wrapping_sub(1) };
+        }
     }
 
     fn insert_node(&mut self, index: usize, node: ListNode) {
@@ -176,15 +171,17 @@ impl Quicklist {
     }
 
     /// Puts a packed list behind the last node.
-    pub fn append(&mut self, list: Listpack) {
+    pub fn append(&mut self, list: Listpack, limit: ListLimit) {
         if !list.is_empty() {
             self.insert_node(self.nodes.len(), ListNode::packed(list));
+            self.compress_behind(ListEnd::Back, limit);
         }
     }
 
     /// Puts an element behind the last node, as a node of its own.
-    pub fn append_plain(&mut self, text: Vec<u8>) {
+    pub fn append_plain(&mut self, text: Vec<u8>, limit: ListLimit) {
         self.insert_node(self.nodes.len(), ListNode::plain(text));
+        self.compress_behind(ListEnd::Back, limit);
     }
 
     fn end_node(&self, end: ListEnd) -> Option<usize> {
@@ -198,6 +195,7 @@ impl Quicklist {
             None => {
                 let index = if end == ListEnd::Front { 0 } else { self.nodes.len() };
                 self.insert_node(index, ListNode::of(item, limit));
+                self.compress_behind(end, limit);
             }
         }
     }
@@ -206,8 +204,8 @@ impl Quicklist {
     pub fn pop<R>(&mut self, end: ListEnd, with: impl FnOnce(Item<'_>) -> R) -> Option<R> {
         let index = self.end_node(end)?;
         let node = &self.nodes[index];
-        if let NodeRef::Plain(text) = node.as_ref() {
-            let result = with(Item::Bytes(text));
+        if node.is_plain() {
+            let result = node.read(|node| with(node.get(0)));
             self.drop_node(index);
             return Some(result);
         }
@@ -216,6 +214,11 @@ impl Quicklist {
 
     /// Puts an element beside the one at `place`.
     pub fn insert(&mut self, place: ListPosition, side: InsertSide, item: Item<'_>, limit: ListLimit) {
+        self.insert_uncompressed(place, side, item, limit);
+        self.compress_around(place.node, limit);
+    }
+
+    fn insert_uncompressed(&mut self, place: ListPosition, side: InsertSide, item: Item<'_>, limit: ListLimit) {
         let length = item.text_length();
         let (index, node) = (place.node, &self.nodes[place.node]);
         let (is_at_edge, beside) = match side {
@@ -261,25 +264,22 @@ impl Quicklist {
     /// Puts an element in the place of the one at `place`.
     pub fn replace(&mut self, place: ListPosition, item: Item<'_>, limit: ListLimit) {
         let is_large = limit.is_large(item.text_length());
-        let (index, node) = (place.node, &self.nodes[place.node]);
-        match node.as_ref() {
-            NodeRef::Packed(list) if !is_large && list.fits(item.packed_length()) => self.change(index, |node| {
-                node.change(0, |list| {
-                    let at = position(list, place.offset);
-                    list.replace(at, item);
-                });
-            }),
-            NodeRef::Plain(_) => {
-                if !is_large {
-                    self.insert(place, InsertSide::After, item, limit);
-                }
-                self.drop_node(index);
-                if is_large {
-                    self.insert_node(index, ListNode::of(item, limit));
-                }
+        let index = place.node;
+        let has_room = |node: NodeRef<'_>| matches!(node, NodeRef::Packed(list) if list.fits(item.packed_length()));
+        if self.nodes[index].is_plain() {
+            if !is_large {
+                self.insert_uncompressed(place, InsertSide::After, item, limit);
             }
-            NodeRef::Packed(_) => self.replace_by_split(place, item, limit),
+            self.drop_node(index);
+            if is_large {
+                self.insert_node(index, ListNode::of(item, limit));
+            }
+        } else if !is_large && self.expanded(index).read(has_room) {
+            self.change(index, |node| node.change(0, |list| list.replace(position(list, place.offset), item)));
+        } else {
+            self.replace_by_split(place, item, limit);
         }
+        self.compress_around(index, limit);
     }
 
     /// Puts an element that its node cannot take in the place of another one: a node of its own, between the parts of that node.
@@ -353,24 +353,31 @@ impl Quicklist {
     }
 
     /// Removes elements equal to `wanted`, up to `count`, from one end on; how many.
-    pub fn remove_equal(&mut self, wanted: Item<'_>, end: ListEnd, count: usize) -> usize {
+    pub fn remove_equal(&mut self, wanted: Item<'_>, end: ListEnd, count: usize, limit: ListLimit) -> usize {
         let (mut removed, mut seen, nodes) = (0, 0, self.nodes.len());
         while seen < nodes && removed < count {
             // Nodes that go lie before the index from the front, behind it from the back.
             let index = if end == ListEnd::Front { seen - (nodes - self.nodes.len()) } else { nodes - 1 - seen };
-            removed += self.remove_equal_in(index, wanted, end, count - removed);
+            let removed_here = self.remove_equal_in(index, wanted, end, count - removed);
+            if removed_here > 0 {
+                self.compress_if_inner(index, limit);
+            }
+            removed += removed_here;
             seen += 1;
         }
         removed
     }
 
     fn remove_equal_in(&mut self, index: usize, wanted: Item<'_>, end: ListEnd, count: usize) -> usize {
-        if let NodeRef::Plain(text) = self.nodes[index].as_ref() {
-            let is_wanted = wanted.equals(text);
-            if is_wanted {
-                self.drop_node(index);
-            }
-            return usize::from(is_wanted);
+        let node = &self.nodes[index];
+        // A compressed node stays as it is unless it changes.
+        let has_wanted = || node.read(|node| NodeIter::forward(node).any(|item| item.same(&wanted)));
+        if (node.is_plain() || node.is_compressed()) && !has_wanted() {
+            return 0;
+        }
+        if node.is_plain() {
+            self.drop_node(index);
+            return 1;
         }
         self.change(index, |node| {
             let removed = node.change(0, |list| remove_equal(list, wanted, end, count));
@@ -413,32 +420,4 @@ pub(super) fn remove_equal(list: &mut Listpack, wanted: Item<'_>, end: ListEnd, 
         removed += usize::from(is_wanted);
     }
     removed
-}
-
-enum Nodes<'a> {
-    Forward(std::collections::vec_deque::Iter<'a, ListNode>),
-    Backward(std::iter::Rev<std::collections::vec_deque::Iter<'a, ListNode>>),
-}
-
-/// The elements of a large list, from some one on towards one end.
-pub(super) struct QuicklistIter<'a> {
-    nodes: Nodes<'a>,
-    current: NodeIter<'a>,
-}
-
-impl<'a> Iterator for QuicklistIter<'a> {
-    type Item = Item<'a>;
-
-    #[inline]
-    fn next(&mut self) -> Option<Item<'a>> {
-        loop {
-            if let Some(item) = self.current.next() {
-                return Some(item);
-            }
-            self.current = match &mut self.nodes {
-                Nodes::Forward(nodes) => NodeIter::forward(nodes.next()?.as_ref()),
-                Nodes::Backward(nodes) => NodeIter::backward(nodes.next()?.as_ref()),
-            };
-        }
-    }
 }

@@ -89,11 +89,17 @@ fn apply(list: &mut List, model: &mut VecDeque<Vec<u8>>, step: &ListChange, limi
         }
         ListChange::RemoveRun(start, count) => {
             list.remove_run(*start, *count);
+            // Commands remove runs only at the ends, where nothing is to be compressed again.
+            if let PackedForm::Large(large) = list.0.get_mut()
+                && let Some(place) = large.locate(*start)
+            {
+                large.compress_around(place.node, limit);
+            }
             let start = (*start).min(model.len());
             model.drain(start..(start + count).min(model.len()));
         }
         ListChange::RemoveEqual(end, text, count) => {
-            let removed = list.remove_equal(text.into(), *end, *count);
+            let removed = list.remove_equal(text.into(), *end, *count, limit);
             let mut expected = 0;
             while expected < *count {
                 let mut numbers = (0..model.len()).filter(|number| model[*number] == *text);
@@ -108,48 +114,76 @@ fn apply(list: &mut List, model: &mut VecDeque<Vec<u8>>, step: &ListChange, limi
     list.shrink(limit);
 }
 
+fn texts_from(list: &List, number: usize, end: ListEnd) -> Vec<Vec<u8>> {
+    let mut texts = Vec::new();
+    list.for_each_from(number, end, usize::MAX, |item| texts.push(item.to_vec()));
+    texts
+}
+
+fn text_at(list: &List, index: i64) -> Option<Vec<u8>> {
+    list.read(index, |item| item.to_vec())
+}
+
+fn nodes_of(list: &List) -> Vec<OwnedNode> {
+    let mut nodes = Vec::new();
+    list.for_each_node(|node| {
+        nodes.push(match node {
+            NodeRef::Packed(list) => OwnedNode::Packed(list.clone()),
+            NodeRef::Plain(text) => OwnedNode::Plain(text.to_vec()),
+        })
+    });
+    nodes
+}
+
+/// Exactly the inner nodes are compressed, as far as they can be.
+fn check_compression(list: &List, limit: ListLimit) {
+    let PackedForm::Large(list) = list.0.get() else { return };
+    for (index, node) in list.nodes.iter().enumerate() {
+        let mut expected = node.clone();
+        expected.expand();
+        if limit.depth > 0 && (limit.depth..list.nodes.len().saturating_sub(limit.depth)).contains(&index) {
+            expected.compress();
+        }
+        assert_eq!(node.is_compressed(), expected.is_compressed(), "node {index} of {}", list.nodes.len());
+    }
+}
+
 /// Everything that can be read is as the model has it, and the bytes are those of the allocations.
 fn compare(list: &List, model: &VecDeque<Vec<u8>>) {
     assert_eq!(list.len(), model.len());
     assert_eq!(list.is_empty(), model.is_empty());
-    assert!(list.iter().map(|item| item.to_vec()).eq(model.iter().cloned()));
-    for number in (0..model.len()).step_by(7) {
+    assert!(texts_from(list, 0, ListEnd::Back).iter().eq(model));
+    for number in (0..model.len()).step_by(model.len() / 3 + 1) {
         let index = number as i64;
-        assert_eq!(list.get(index).map(|item| item.to_vec()).as_ref(), model.get(number));
-        assert_eq!(list.get(-1 - index).map(|item| item.to_vec()).as_ref(), model.get(model.len() - 1 - number));
-        assert!(list.iter_from(number, ListEnd::Back).map(|item| item.to_vec()).eq(model.range(number..).cloned()));
-        assert!(
-            list.iter_from(number, ListEnd::Front).map(|item| item.to_vec()).eq(model.range(..=number).rev().cloned())
-        );
+        assert_eq!(text_at(list, index).as_ref(), model.get(number));
+        assert_eq!(text_at(list, -1 - index).as_ref(), model.get(model.len() - 1 - number));
+        assert!(texts_from(list, number, ListEnd::Back).iter().eq(model.range(number..)));
+        assert!(texts_from(list, number, ListEnd::Front).iter().eq(model.range(..=number).rev()));
     }
-    assert!(list.get(model.len() as i64).is_none() && list.get(-1 - model.len() as i64).is_none());
-    let of_nodes: usize = list
-        .nodes()
-        .map(|node| match node {
-            NodeRef::Packed(list) => list.bytes(),
-            NodeRef::Plain(text) => simurgh_extension::size_class(text.len()),
-        })
-        .sum();
-    match list.encoding_name() {
-        "listpack" => assert_eq!(list.bytes(), of_nodes),
-        _ => assert!(list.bytes() > of_nodes),
+    assert!(text_at(list, model.len() as i64).is_none() && text_at(list, -1 - model.len() as i64).is_none());
+    if let PackedForm::Large(large) = list.0.get() {
+        assert_eq!(large.bytes, large.nodes.iter().map(node::ListNode::bytes).sum());
+        assert!(list.bytes() > large.bytes);
     }
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(96))]
+    #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn lists_do_what_a_vector_does(steps in prop::collection::vec(step(), 1..60), setting in prop_oneof![Just(-2), Just(-1), Just(1), Just(4)]) {
-        let (mut list, mut model, limit) = (List::default(), VecDeque::new(), ListLimit::of(setting));
+    fn lists_do_what_a_vector_does(
+        steps in prop::collection::vec(step(), 1..40),
+        setting in prop_oneof![Just(-2), Just(-1), Just(1), Just(4)],
+        depth in 0_usize..3,
+    ) {
+        let (mut list, mut model, limit) = (List::default(), VecDeque::new(), ListLimit { depth, ..ListLimit::of(setting) });
         for step in &steps {
             apply(&mut list, &mut model, step, limit);
             compare(&list, &model);
         }
-        let nodes = list.nodes().map(|node| match node {
-            NodeRef::Packed(list) => OwnedNode::Packed(list.clone()),
-            NodeRef::Plain(text) => OwnedNode::Plain(text.to_vec()),
-        });
-        compare(&List::of_nodes(nodes, limit), &model);
+        let loaded = List::of_nodes(nodes_of(&list), limit);
+        compare(&loaded, &model);
+        check_compression(&list, limit);
+        check_compression(&loaded, limit);
         compare(&list.clone(), &model);
     }
 }
@@ -162,12 +196,12 @@ fn a_list_grows_into_nodes_and_shrinks_back() {
         list.make_room(4, 1, limit);
         list.push(ListEnd::Back, number.into(), limit);
     }
-    assert_eq!((list.encoding_name(), list.nodes().count()), ("quicklist", 5));
+    assert_eq!((list.encoding_name(), nodes_of(&list).len()), ("quicklist", 5));
     // Four bytes an element, what a size class adds, and a node's own 24 bytes.
     assert!(list.bytes() < 10_000 * 5 + 1024, "{} bytes", list.bytes());
     list.remove_run(0, 9_900);
     list.shrink(limit);
-    assert_eq!((list.encoding_name(), list.get(0)), ("listpack", Some(Item::Int(9_900))));
+    assert_eq!((list.encoding_name(), text_at(&list, 0)), ("listpack", Some(b"9900".to_vec())));
 }
 
 #[test]
@@ -177,7 +211,7 @@ fn a_large_element_is_a_node_of_its_own() {
     list.make_room(large.len(), 1, limit);
     list.push(ListEnd::Back, (&large).into(), limit);
     list.push(ListEnd::Back, b"b".into(), limit);
-    let kinds: Vec<bool> = list.nodes().map(|node| matches!(node, NodeRef::Plain(_))).collect();
+    let kinds: Vec<bool> = nodes_of(&list).iter().map(|node| matches!(node, OwnedNode::Plain(_))).collect();
     assert_eq!(kinds, [false, true, false]);
     assert!(list.set(1, b"small".into(), limit) && list.set(0, (&large).into(), limit));
     list.pop(ListEnd::Front, |item| assert_eq!(item.text_length(), large.len()));

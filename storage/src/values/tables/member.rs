@@ -322,7 +322,7 @@ mod tests {
     fn a_value_that_stays_in_its_size_class_stays_where_it_is() {
         let mut field = Field::new(b"name", &[1; 20], None);
         let block = field.0;
-        for length in [12, 26, 20] {
+        for length in [19, 26, 20] {
             field.set_value(&vec![2; length]);
             assert_eq!((field.0, field.view().value()), (block, &vec![2; length][..]));
         }

@@ -2,9 +2,10 @@
 
 use crate::client::Client;
 use simurgh_kernel::rehearsal;
+use simurgh_protocol::config::Packing;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_storage::list::{List, NodeRef};
+use simurgh_storage::list::List;
 use simurgh_storage::rdb::value::write_value;
 use simurgh_storage::rdb::write::string_length;
 use simurgh_storage::{Collection, EntryRef, Expiry, Shards, StringValue, access};
@@ -15,7 +16,7 @@ const POPULATE_SIZE_MAX: i64 = 512 << 20;
 /// DEBUG OBJECT key.
 pub(super) fn object(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (now_ms, live) = (client.batch.now_ms, client.live().clone());
-    let (policy, list_size) = (live.storage.access, live.storage.packing.list_size);
+    let policy = live.storage.access;
     let text = client.with_context(shards, None, |cx| {
         let key = cx.key(args.at(2));
         // Includes expired keys that are not removed yet.
@@ -28,7 +29,7 @@ pub(super) fn object(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shar
             access::AccessPolicy::Lfu { .. } => (entry.access(), 0),
         };
         let nodes = match entry.collection().as_deref() {
-            Some(Collection::List(list)) if encoding == "quicklist" => describe_nodes(list, list_size),
+            Some(Collection::List(list)) if encoding == "quicklist" => describe_nodes(list, &live.storage.packing),
             _ => String::new(),
         };
         Ok(format!(
@@ -50,19 +51,17 @@ fn serialized_length(entry: EntryRef<'_>) -> usize {
     out.len()
 }
 
-/// How many nodes a large list has, and how large they are. None is ever compressed.
-fn describe_nodes(list: &List, list_size: i32) -> String {
+/// How many nodes a large list has, and how large they are before compression.
+fn describe_nodes(list: &List, packing: &Packing) -> String {
     let (mut nodes, mut bytes) = (0usize, 0usize);
-    for node in list.nodes() {
+    list.for_each_node(|node| {
         nodes += 1;
-        bytes += match node {
-            NodeRef::Packed(list) => list.as_bytes().len(),
-            NodeRef::Plain(text) => text.len(),
-        };
-    }
+        bytes += node.as_bytes().len();
+    });
+    let (list_size, compresses) = (packing.list_size, u8::from(packing.list_compress_depth > 0));
     let average = list.len() as f64 / nodes.max(1) as f64;
     format!(
-        " ql_nodes:{nodes} ql_avg_node:{average:.2} ql_listpack_max:{list_size} ql_compressed:0 \
+        " ql_nodes:{nodes} ql_avg_node:{average:.2} ql_listpack_max:{list_size} ql_compressed:{compresses} \
          ql_uncompressed_size:{bytes}"
     )
 }

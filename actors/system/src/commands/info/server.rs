@@ -24,6 +24,7 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("redis_mode", "standalone");
     lines.field("os", &about().os);
     lines.field("arch_bits", usize::BITS);
+    lines.field("multiplexing_api", if node.stats.rings.get() > 0 { "io_uring" } else { "epoll" });
     lines.field("process_id", about().id);
     lines
         .field("process_supervised", if config.supervised == Supervised::No { "no" } else { config.supervised.name() });
@@ -75,6 +76,7 @@ pub(super) fn threads(source: &mut InfoSource<'_>, lines: &mut Lines) {
         let served = source.node.clients.count_on(core);
         lines.field(&format!("io_thread_{core}"), format_args!("clients={served}"));
     }
+    lines.field("moved_connections", source.node.stats.moved_connections.get());
 }
 
 pub(super) fn cpu(source: &mut InfoSource<'_>, lines: &mut Lines) {

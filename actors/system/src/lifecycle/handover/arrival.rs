@@ -109,7 +109,7 @@ impl PausedNode {
         node.clients.skip_ids(self.last_client_id);
         node.store.pause.lift_fence(WriteFence::Upgrade);
         for (client, socket) in clients {
-            self.running.cores[client.shared.core].spawn(async move {
+            self.running.cores[client.shared.core()].spawn(async move {
                 match socket.open() {
                     Ok(stream) => serve_client(client, stream).await,
                     Err(_) => client.node.forget_client(&client.shared),

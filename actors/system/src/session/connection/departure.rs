@@ -23,11 +23,19 @@ impl Connection {
             return None;
         }
         if client.can_detach() && self.stream.can_detach() {
-            let (id, connected_ms, session) =
-                (self.shared.id, self.shared.connected_ms, client.detach(waiter.as_deref(), deadline_ns));
-            return Some(DetachedConnection { socket: self.stream.detach().ok()?, id, connected_ms, session });
+            let (socket, leftovers) = self.stream.detach().await.ok()?;
+            let mut session = client.detach(waiter.as_deref(), deadline_ns);
+            session.input.extend(leftovers.unread);
+            session.output.splice(..0, leftovers.unsent);
+            return Some(DetachedConnection {
+                socket,
+                id: self.shared.id,
+                connected_ms: self.shared.connected_ms,
+                session,
+            });
         }
         client.take_pushes();
+        client.pending.close.get_or_insert(Close::AfterReply);
         poll_fn(|cx| match self.shared.poll_killed(cx.waker()) {
             Poll::Ready(()) => Poll::Ready(None),
             Poll::Pending => self.poll_write(cx).map(|_| None),

@@ -3,10 +3,12 @@
 use super::{BLOCKED_INPUT_MAX, Connection, ConnectionEvent};
 use crate::session::buffers::{lend_buffers, read_room, take_buffers_back};
 use crate::session::limits;
-use simurgh_kernel::time;
+use simurgh_kernel::net::AsyncWrite;
+use simurgh_kernel::{core, time};
 use simurgh_protocol::config::Config;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::shared_bytes::SHARED_BYTES_MIN;
+use std::pin::Pin;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
@@ -21,6 +23,8 @@ const OPTIONS_ROOM: usize = 128;
 const CONGESTED: Duration = Duration::from_millis(5);
 /// How much unwanted input is read at once.
 const DISCARDED_BYTES: usize = 16 * 1024;
+/// After a write of this size the core's other connections get their turn.
+const LARGE_WRITE: usize = 1 << 20;
 /// Reply buffers above this are given back once they are empty.
 const REPLY_KEPT: usize = 64 * 1024;
 
@@ -58,7 +62,7 @@ impl Connection {
             if sendable == 0 {
                 if client.output.holds.is_empty() {
                     limits::check_output(&self.node, client);
-                    return Poll::Ready(Ok(client.pending.close.is_some()));
+                    return self.poll_sent(cx);
                 }
                 ready!(client.poll_hold(cx.waker()));
                 continue;
@@ -67,7 +71,7 @@ impl Connection {
                 // Unregister first, so that the client is unlisted on every core once its last reply arrives.
                 self.node.forget_client(&self.shared);
             }
-            match client.poll_send(&mut self.stream, cx, sendable) {
+            match client.poll_send(&mut self.stream, cx, sendable.min(LARGE_WRITE)) {
                 Poll::Pending => {
                     client.free_sent_output();
                     return if limits::check_output(&self.node, client) { Poll::Pending } else { Poll::Ready(Err(())) };
@@ -83,12 +87,24 @@ impl Connection {
                     }
                     client.publish_output();
                     if client.reply.is_empty() && client.output.holds.is_empty() {
-                        return Poll::Ready(Ok(client.pending.close.is_some()));
+                        return self.poll_sent(cx);
+                    }
+                    if count >= LARGE_WRITE {
+                        return core::poll_later(cx);
                     }
                 }
                 Poll::Ready(_) => return Poll::Ready(Err(())),
             }
         }
+    }
+
+    /// All output is written. Ready with `true` if the connection is to close, once a ring has passed the output on.
+    #[inline]
+    fn poll_sent(&mut self, cx: &mut Context<'_>) -> Poll<Result<bool, ()>> {
+        if self.client.as_ref().is_none_or(|client| client.pending.close.is_none()) {
+            return Poll::Ready(Ok(false));
+        }
+        Pin::new(&mut self.stream).poll_flush(cx).map(|flushed| flushed.map(|()| true).map_err(drop))
     }
 
     #[inline(always)]

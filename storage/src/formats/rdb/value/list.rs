@@ -44,5 +44,5 @@ fn read_node(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Re
 /// Servers disagree about the heads of very long elements in a packed node; such a node is written element by element.
 pub(super) fn write(out: &mut Sink<'_>, list: &List) {
     write_length(out, list.nodes_in_file() as u64);
-    list.nodes().for_each(|node| write_node(out, node));
+    list.for_each_node(|node| write_node(out, node));
 }

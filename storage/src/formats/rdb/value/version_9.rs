@@ -25,7 +25,7 @@ pub(crate) fn write(out: &mut Sink<'_>, entry: EntryRef<'_>) {
     match &*collection {
         Collection::List(list) => {
             write_length(out, list.len() as u64);
-            list.iter().for_each(|item| item.with_text(|text| out.string(text)));
+            list.for_each(&mut |parts| out.string(parts[0]));
         }
         Collection::Set(set) => set::write(out, set),
         Collection::SortedSet(set) => sorted_set::write_members(out, set),

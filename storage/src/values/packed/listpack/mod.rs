@@ -79,6 +79,11 @@ impl Listpack {
         Ok(list)
     }
 
+    /// Takes back what [`Listpack::as_bytes`] gave, without checking the elements.
+    pub(crate) fn from_own_bytes(bytes: &[u8]) -> Self {
+        Self(PackedBlock::new(ListpackHeader::read(bytes), &bytes[ListpackHeader::BYTES..]))
+    }
+
     /// Whether every server reads the bytes as they are. Of elements of 16383 bytes and two other lengths (head included) Redis up
     /// to 8.2 writes something else than newer servers, and neither takes the other's: a list that holds one must be given away in
     /// another form. Walks, but only a list that is long enough for one.

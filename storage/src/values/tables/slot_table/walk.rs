@@ -212,6 +212,16 @@ impl<E: Element> SlotTable<E> {
         }
     }
 
+    /// The first element that `is_wanted`, among those whose hash ends with `low_bits`.
+    pub fn find_by_low_bits(&self, low_bits: u16, is_wanted: impl Fn(E::View<'_>) -> bool) -> Option<E::View<'_>> {
+        let words = self
+            .chain(low_bits.into())
+            .flat_map(|bucket| (0..WAYS).filter(|way| bucket.used() & (1 << way) != 0).map(|way| bucket.words[way]));
+        let candidates = words.filter(|word| word >> 48 == u64::from(low_bits));
+        // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
+        candidates.map(|word| unsafe { E::view(element_of(word)) }).find(|element| is_wanted(*element))
+    }
+
     /// The elements of one group.
     pub fn for_group<'a>(&'a self, group: u32, mut with: impl FnMut(E::View<'a>)) {
         let first = if self.buckets.is_null() { 0 } else { group as usize & usize::from(self.mask) };

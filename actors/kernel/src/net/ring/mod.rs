@@ -1,0 +1,224 @@
+//! Sockets on io_uring. Each core has one ring, and one task that drives it.
+//!
+//! ```text
+//! connection ── write ──> queued ─┐                      ┌─> received ── read ──> connection
+//!                                 └─> one submission ──> completions
+//! ```
+//!
+//! * A socket has one multishot receive. Its bytes arrive in buffers that the ring provides (`buffers.rs`), and are copied out at
+//!   once, so a connection that does not read keeps none of them.
+//! * Small writes are copied and queued. The driver runs behind the tasks that are ready, and submits all their sends together.
+//! * The ring signals an eventfd in the core's epoll set, so timers and wake-ups work as without it. The ring's own descriptor
+//!   would not do: it does not become readable for work that the kernel has deferred.
+#![allow(unsafe_code, reason = "a submission names a buffer by its address")]
+
+mod buffers;
+mod channel;
+mod socket;
+
+pub use socket::RingSocket;
+
+use buffers::ProvidedBuffers;
+use channel::{Channel, Operation};
+use io_uring::{IoUring, cqueue, squeue};
+use rustix::event::{EventfdFlags, eventfd};
+use rustix::io::Errno;
+use slab::Slab;
+use std::cell::RefCell;
+use std::future::poll_fn;
+use std::io;
+use std::os::fd::{AsRawFd, OwnedFd};
+use std::sync::atomic::{Ordering, fence};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Context, Poll, Waker};
+use tokio::io::Interest;
+use tokio::io::unix::AsyncFd;
+
+const SUBMISSIONS: u32 = 256;
+const COMPLETIONS: u32 = 2048;
+
+thread_local! {
+    static CURRENT: RefCell<Option<SharedRing>> = const { RefCell::new(None) };
+}
+
+/// Gives the calling core a ring, which the sockets that it opens from now on use.
+///
+/// # Errors
+/// The kernel is older than 6.1, or it or a sandbox refuses io_uring.
+pub fn start() -> io::Result<()> {
+    let ring = Ring::new()?;
+    let signal = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
+    ring.queues.submitter().register_eventfd(signal.as_raw_fd())?;
+    // SAFETY: the registration owns the descriptor, so nothing else can close it.
+    let signal = unsafe { AsyncFd::register_with_interest(signal, Interest::READABLE) }?;
+    let ring = SharedRing(Arc::new(Mutex::new(ring)));
+    CURRENT.set(Some(ring.clone()));
+    crate::core::spawn(crate::core::abort_on_panic(RingDriver { signal, ring }.run()));
+    Ok(())
+}
+
+/// The ring of the calling core, if it has one.
+pub(super) fn current() -> Option<SharedRing> {
+    CURRENT.with_borrow(Clone::clone)
+}
+
+/// Sockets share their ring with its driver. The lock is contended only while a socket moves to another core.
+#[derive(Clone)]
+pub(super) struct SharedRing(Arc<Mutex<Ring>>);
+
+impl SharedRing {
+    #[inline]
+    fn lock(&self) -> MutexGuard<'_, Ring> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+struct Ring {
+    queues: IoUring,
+    buffers: ProvidedBuffers,
+    channels: Slab<Channel>,
+    /// The channels that may have something to submit.
+    due: Vec<usize>,
+    driver: Option<Waker>,
+}
+
+impl Ring {
+    fn new() -> io::Result<Self> {
+        let mut builder = IoUring::builder();
+        // The kernel then receives only when the driver asks, so it interrupts no command and batches its work.
+        builder.setup_single_issuer().setup_defer_taskrun().setup_taskrun_flag();
+        let queues = builder.setup_submit_all().setup_cqsize(COMPLETIONS).build(SUBMISSIONS)?;
+        let buffers = ProvidedBuffers::register(&queues)?;
+        Ok(Self { queues, buffers, channels: Slab::new(), due: Vec::new(), driver: None })
+    }
+
+    /// Asks the driver to look at a channel.
+    #[inline]
+    fn schedule(&mut self, index: usize) {
+        if !std::mem::replace(&mut self.channels[index].is_due, true) {
+            self.due.push(index);
+        }
+        if let Some(driver) = self.driver.take() {
+            driver.wake();
+        }
+    }
+
+    /// Submits what the channels need, and hands out the completions. Only the ring's own thread may call this.
+    fn turn(&mut self) {
+        // The completions of this turn need no signal.
+        self.queues.completion().disable_eventfd();
+        let mut due = std::mem::take(&mut self.due);
+        for index in due.drain(..) {
+            self.channels[index].is_due = false;
+            while let Some(entry) = self.channels[index].next_submission(index) {
+                self.push(&entry);
+            }
+            self.remove_if_done(index);
+        }
+        self.due = due;
+        self.enter();
+        while let Some(completion) = { self.queues.completion().next() } {
+            self.complete(&completion);
+        }
+        self.queues.completion().enable_eventfd();
+        // Work that was deferred without a signal must be visible to `has_work`.
+        fence(Ordering::SeqCst);
+    }
+
+    fn push(&mut self, entry: &squeue::Entry) {
+        // SAFETY: an entry names its channel's descriptor and unsent bytes. The channel keeps both unchanged until the completion.
+        while unsafe { self.queues.submission().push(entry) }.is_err() {
+            self.enter();
+        }
+    }
+
+    /// Submits, and lets the kernel do the receiving that is due. Never waits.
+    fn enter(&mut self) {
+        let count = self.queues.submission().len() as u32;
+        // SAFETY: the call has no further argument.
+        let entered =
+            unsafe { self.queues.submitter().enter::<()>(count, 0, io_uring::EnterFlags::GETEVENTS.bits(), None) };
+        let Err(error) = entered else { return };
+        // After these the entries are still queued, and the next call takes them.
+        if !matches!(Errno::from_io_error(&error), Some(Errno::INTR | Errno::AGAIN | Errno::BUSY | Errno::NOMEM)) {
+            tracing::error!("io_uring failed: {error}. The server stops; restart it with io-backend epoll");
+            crate::core::abort_node();
+        }
+    }
+
+    fn complete(&mut self, completion: &cqueue::Entry) {
+        let Some((index, operation)) = Operation::of(completion.user_data()) else { return };
+        let (channel, flags) = (&mut self.channels[index], completion.flags());
+        match operation {
+            Operation::Send => channel.sent(completion.result()),
+            Operation::Receive => {
+                if let Some(id) = cqueue::buffer_select(flags) {
+                    let length = usize::try_from(completion.result()).unwrap_or(0);
+                    // SAFETY: the completion hands this buffer over, with that many bytes in it.
+                    unsafe { self.buffers.consume(id, length, |bytes| channel.add_received(bytes)) };
+                }
+                channel.receive_completed(completion.result(), cqueue::more(flags));
+            }
+        }
+        if channel.has_submission() {
+            self.schedule(index);
+        } else {
+            self.remove_if_done(index);
+        }
+    }
+
+    /// Closes the socket of a dropped channel once the kernel has let go of it.
+    fn remove_if_done(&mut self, index: usize) {
+        if self.channels[index].is_done() {
+            self.channels.remove(index);
+        }
+    }
+
+    /// Whether another turn is needed although no signal may come.
+    fn has_work(&mut self) -> bool {
+        let submissions = self.queues.submission();
+        !self.due.is_empty() || submissions.taskrun() || submissions.cq_overflow() || !submissions.is_empty()
+    }
+}
+
+impl Drop for Ring {
+    /// The kernel ends a closed ring's operations later, so it may still use their memory.
+    fn drop(&mut self) {
+        self.channels.drain().for_each(Channel::leak_if_sending);
+    }
+}
+
+struct RingDriver {
+    /// Never read: epoll reports each of its edges, and its counter has 64 bits.
+    signal: AsyncFd<OwnedFd>,
+    ring: SharedRing,
+}
+
+impl RingDriver {
+    async fn run(self) {
+        poll_fn(|cx| self.poll(cx)).await
+    }
+
+    /// Makes at most one turn, so that the connections which it wakes run before the next.
+    fn poll(&self, cx: &mut Context<'_>) -> Poll<()> {
+        let mut is_signalled = false;
+        while let Poll::Ready(readiness) = self.signal.poll_read_ready(cx) {
+            // An error means that the core is stopping.
+            let Ok(mut guard) = readiness else { return Poll::Ready(()) };
+            guard.clear_ready();
+            is_signalled = true;
+        }
+        let mut ring = self.ring.lock();
+        ring.driver = None;
+        if is_signalled || ring.has_work() {
+            ring.turn();
+        }
+        if ring.has_work() {
+            // A task that wakes itself runs behind those that are ready.
+            cx.waker().wake_by_ref();
+        } else {
+            ring.driver = Some(cx.waker().clone());
+        }
+        Poll::Pending
+    }
+}

@@ -1,0 +1,40 @@
+//! The limit of address space (`ulimit -v`). Threads and the allocator reserve more than they use, so it can be too small while there
+//! is memory left.
+
+use simurgh_kernel::{core, service};
+use simurgh_protocol::config::Config;
+use std::io::Write;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// Mebibytes for the program, the allocator and the background threads of an empty server.
+const BASE_MIB: u64 = 144;
+/// Mebibytes for the stacks of a thread that serves clients, of one that loads data, and of a script.
+const PER_THREAD_MIB: u64 = 26;
+
+/// Why the server cannot start under the limit, if so.
+pub fn refusal(config: &Config) -> Option<String> {
+    let limit_mib = service::address_space_limit()? >> 20;
+    let threads = if config.threads == 0 { core::available_cores() as u64 } else { config.threads.into() };
+    let needed_mib = BASE_MIB + threads * PER_THREAD_MIB;
+    (limit_mib < needed_mib).then(|| {
+        format!(
+            "the limit of address space is {limit_mib} MiB, and {threads} threads need {needed_mib} MiB before any data. Raise it \
+             with ulimit -v, or LimitAS under systemd, or lower threads"
+        )
+    })
+}
+
+/// Names the limit when an allocation first fails. The process usually ends next, so this allocates nothing.
+#[cold]
+pub fn report_exhaustion() {
+    static IS_REPORTED: AtomicBool = AtomicBool::new(false);
+    if let Some(limit) = service::address_space_limit()
+        && !IS_REPORTED.swap(true, Ordering::Relaxed)
+    {
+        let _ = writeln!(
+            std::io::stderr(),
+            "out of memory under a limit of address space of {} MiB. Raise it with ulimit -v, or LimitAS under systemd, or set maxmemory",
+            limit >> 20
+        );
+    }
+}

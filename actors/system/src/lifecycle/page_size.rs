@@ -1,0 +1,28 @@
+//! Keeps a small server on small pages.
+//!
+//! Memory on huge pages becomes resident two megabytes at a time, in each arena of the allocator. That is nothing beside a large
+//! keyspace, which is read much faster from them, but it can double a small one.
+
+use crate::node::Node;
+use simurgh_kernel::huge_pages::SmallPages;
+
+/// Huge pages begin once this much memory is in use.
+const HUGE_FROM_BYTES: usize = 16 << 20;
+/// Under a `maxmemory` of up to this size they never begin.
+const SMALL_LIMIT_BYTES: u64 = 64 << 20;
+
+#[derive(Debug, Default)]
+pub(super) struct PageSize(Option<SmallPages>);
+
+impl PageSize {
+    /// Applies to the memory that is first touched from now on.
+    pub fn choose(&mut self, node: &Node) {
+        let Some(allocator) = node.store.memory.allocator else { return };
+        let is_limited = (1..=SMALL_LIMIT_BYTES).contains(&node.configuration.current().config.max_memory_bytes);
+        if is_limited || (allocator.page_bytes)() < HUGE_FROM_BYTES {
+            self.0.get_or_insert_with(SmallPages::begin);
+        } else {
+            self.0 = None;
+        }
+    }
+}

@@ -1,0 +1,86 @@
+//! The eight bytes at the start of an entry, and where its other parts lie.
+//!
+//! ```text
+//! 0           4          6            8
+//! [ meta u32 ][ key u16 ][ value u16 ][ key length u32, if `key` is 65,535 ][ key ][ value area ][ expiry i64, if flagged ]
+//!
+//! meta:   bits 0..5 encoding, 5 snapshot mark, 6..8 free, 8..32 access (LRU clock or LFU counter, as Redis keeps them)
+//! value:  bits 0..15 length of the value area, 15 expiry flag
+//! ```
+//!
+//! Encodings 0 to 4 are strings, and 5 to 10 the types of collections. A longer string than the length can say lies outside the entry.
+
+use simurgh_protocol::shared_bytes::SHARED_VALUE_MIN;
+
+/// Bytes of an expiry.
+pub(crate) const EXPIRY: usize = 8;
+/// The bits of `meta` that hold the encoding.
+pub(super) const ENCODING: u32 = 0x1f;
+pub(super) const SNAPSHOT_MARK: u32 = 1 << 5;
+/// A key of this length or more has its length behind the header.
+pub(super) const LONG_KEY: usize = u16::MAX as usize;
+const EXPIRY_FLAG: u16 = 1 << 15;
+const _: () = assert!(SHARED_VALUE_MIN <= EXPIRY_FLAG as usize, "every string in an entry fits the length");
+
+#[derive(Clone, Copy, Debug)]
+#[repr(C)]
+pub(super) struct Header {
+    pub meta: u32,
+    key: u16,
+    value: u16,
+}
+
+impl Header {
+    #[inline]
+    pub fn new(meta: u32, key_length: usize, value_length: usize, has_expiry: bool) -> Self {
+        Self::check_value(value_length);
+        let mut header = Self { meta, key: key_length.min(LONG_KEY) as u16, value: 0 };
+        header.set_value(value_length, has_expiry);
+        header
+    }
+
+    /// Panics if a header cannot describe a value area of this length.
+    #[inline]
+    pub fn check_value(length: usize) {
+        assert!(length < usize::from(EXPIRY_FLAG), "a longer string lies outside its entry");
+    }
+
+    /// The length must have passed [`Header::check_value`].
+    #[inline]
+    pub fn set_value(&mut self, length: usize, has_expiry: bool) {
+        self.value = length as u16 | if has_expiry { EXPIRY_FLAG } else { 0 };
+    }
+
+    #[inline]
+    pub fn set_encoding(&mut self, bits: u32) {
+        self.meta = self.meta & !ENCODING | bits;
+    }
+
+    /// The key's length, unless it stands behind the header.
+    #[inline]
+    pub fn short_key_length(self) -> Option<usize> {
+        (self.key != u16::MAX).then_some(self.key.into())
+    }
+
+    #[inline]
+    pub fn value_length(self) -> usize {
+        usize::from(self.value & !EXPIRY_FLAG)
+    }
+
+    #[inline]
+    pub fn has_expiry(self) -> bool {
+        self.value & EXPIRY_FLAG != 0
+    }
+}
+
+/// The offset of a key of this length.
+#[inline]
+pub(super) fn key_start(key_length: usize) -> usize {
+    size_of::<Header>() + if key_length < LONG_KEY { 0 } else { size_of::<u32>() }
+}
+
+/// The bytes of an entry with these parts.
+#[inline]
+pub(super) fn entry_size(key_length: usize, value_length: usize, has_expiry: bool) -> usize {
+    key_start(key_length) + key_length + value_length + if has_expiry { EXPIRY } else { 0 }
+}

@@ -1,0 +1,65 @@
+//! `list-compress-depth`: the nodes that are at least that far from both ends are compressed, as in Redis.
+//!
+//! Compression changes no element, so a snapshot need not hear of it.
+
+use super::ListEnd;
+use super::limit::ListLimit;
+use super::node::ListNode;
+use super::quicklist::Quicklist;
+
+/// A change in the middle splits and merges nodes within this distance.
+const CHANGE_REACH: usize = 3;
+
+impl Quicklist {
+    /// Compresses the node that a new node at this end has moved inwards.
+    #[inline]
+    pub fn compress_behind(&mut self, end: ListEnd, limit: ListLimit) {
+        let from_back = self.nodes.len().saturating_sub(limit.depth + 1);
+        self.compress_if_inner(if end == ListEnd::Front { limit.depth } else { from_back }, limit);
+    }
+
+    /// Follows a change of the node at `index`, which may have added or removed nodes beside it.
+    pub fn compress_around(&mut self, index: usize, limit: ListLimit) {
+        if limit.depth == 0 {
+            return;
+        }
+        for step in 0..=CHANGE_REACH {
+            let from_back = self.nodes.len().saturating_sub(limit.depth + 1 + step);
+            for near in [index + step, index.saturating_sub(step), limit.depth + step, from_back] {
+                self.compress_if_inner(near, limit);
+            }
+        }
+        self.expand_ends(limit);
+    }
+
+    #[inline]
+    pub fn compress_if_inner(&mut self, index: usize, limit: ListLimit) {
+        if limit.depth > 0 && index >= limit.depth && index + limit.depth < self.nodes.len() {
+            self.recode(index, ListNode::compress);
+        }
+    }
+
+    /// Expands the nodes that removals have moved near an end.
+    #[inline]
+    pub fn expand_ends(&mut self, limit: ListLimit) {
+        for distance in 0..limit.depth.min(self.nodes.len().div_ceil(2)) {
+            self.expanded(distance);
+            self.expanded(self.nodes.len() - 1 - distance);
+        }
+    }
+
+    /// Expands the node at `index`, and returns it.
+    pub fn expanded(&mut self, index: usize) -> &ListNode {
+        if self.nodes[index].is_compressed() {
+            self.recode(index, ListNode::expand);
+        }
+        &self.nodes[index]
+    }
+
+    fn recode(&mut self, index: usize, with: fn(&mut ListNode)) {
+        let node = &mut self.nodes[index];
+        self.bytes -= node.bytes();
+        with(node);
+        self.bytes += node.bytes();
+    }
+}
