@@ -235,6 +235,9 @@ impl Server {
         for variable in HARNESS_VARIABLES {
             command.env_remove(variable);
         }
+        if self.program != Program::Ours {
+            command.env_remove("SIMURGH_IO_BACKEND");
+        }
         command.args(["--port", &self.address.port().to_string(), "--bind", "127.0.0.1", "--dir"]).arg(&self.folder);
         command.args(["--save", ""]).args(&self.options).current_dir(&self.folder).stdin(Stdio::null())
     }

@@ -3,6 +3,7 @@
 
 mod admission;
 mod connections;
+mod cores;
 mod failures;
 mod fixture;
 mod long_scripts;

@@ -2,11 +2,13 @@
 //! A test that loops over `both()` makes the same assertions about Redis 8.2 and about our binary.
 
 mod activation;
+mod backends;
 mod check_config;
 mod command_line;
 mod commands;
 mod data_folder;
 mod files;
+mod footprint;
 mod health;
 mod indexes;
 mod input_limits;

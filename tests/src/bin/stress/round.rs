@@ -16,11 +16,13 @@ const LOAD_NS: u64 = 3_000_000_000;
 pub fn run(options: &StressOptions, seed: u64, tally: &StressTally) -> Result<Option<String>> {
     let mut random = SeededRandom::of(seed, "round");
     let arguments = format!(
-        "--threads {} --shards {} --busy-reply-threshold {} --appendonly yes --appendfsync {} --enable-debug-command yes",
+        "--threads {} --shards {} --busy-reply-threshold {} --appendonly yes --appendfsync {} --enable-debug-command yes \
+         --io-backend {}",
         random.between(4, 16),
         random.pick(&[0, 150, 4, 9]),
         random.pick(&[5, 10, 20]),
         random.pick(&["always", "write", "everysec", "no"]),
+        random.pick(&["epoll", "uring"]),
     );
     let mut server = Server::start(&Program::Ours, &arguments.split(' ').collect::<Vec<_>>())?;
     let world = StressWorld::new(options, tally, seed, server.address, server.folder().to_owned());

@@ -1,6 +1,7 @@
 //! The workloads. One step of a workload makes a short history on fresh keys and judges it.
 
 mod caches;
+mod pipelines;
 mod queues;
 mod registers;
 mod transactions;
@@ -15,12 +16,13 @@ pub type WorkloadClients<'a> = [StressConnection<'a>; 5];
 
 type WorkloadStep = fn(&StressWorld<'_>, &mut WorkloadClients<'_>) -> Result<()>;
 
-pub const ALL: [(&str, WorkloadStep); 5] = [
+pub const ALL: [(&str, WorkloadStep); 6] = [
     ("registers", registers::step),
     ("transactions", transactions::step),
     ("values", values::step),
     ("queues", queues::step),
     ("caches", caches::step),
+    ("pipelines", pipelines::step),
 ];
 
 /// Runs `work` for each client on a thread of its own. These clients may be killed.

@@ -1,0 +1,111 @@
+//! What several cores do for each other: connections move, long commands step aside, and an idle core sleeps.
+
+use crate::fixture::key_apart_from;
+use simurgh_tests::client::TestClient;
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, connect_resp3, info_number, read, send, start, wait_until};
+use std::fmt::Display;
+use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
+use std::time::Duration;
+
+fn thread_of(client: &mut TestClient) -> String {
+    ask(client, "CLIENT INFO").split("io-thread=").nth(1).unwrap().split_whitespace().next().unwrap().into()
+}
+
+#[test]
+fn two_busy_connections_of_one_core_end_on_two_and_miss_no_reply() {
+    for backend in ["epoll", "uring"] {
+        let server = start(&["--threads", "2", "--io-backend", backend]);
+        let mut clients: Vec<TestClient> = (0..4).map(|_| connect(&server)).collect();
+        clients.retain_mut(|client| thread_of(client) == "0");
+        assert_eq!(clients.len(), 2);
+        let (mut observer, is_done) = (connect(&server), AtomicBool::new(false));
+        ask_ok(&mut observer, "SETRANGE bits 1000000 x");
+        std::thread::scope(|scope| {
+            for (number, client) in clients.iter_mut().enumerate() {
+                let is_done = &is_done;
+                scope.spawn(move || {
+                    for count in (1..).take_while(|_| !is_done.load(SeqCst)) {
+                        client
+                            .send(format!("{}INCR n{number}\r\n", "BITCOUNT bits\r\n".repeat(20)).as_bytes())
+                            .unwrap();
+                        (0..20).for_each(|_| assert_eq!(read(client), "4"));
+                        assert_eq!(read(client), count.to_string());
+                    }
+                });
+            }
+            let has_moved = || wait_until("a connection moves", || info_number(&mut observer, "moved_connections") > 0);
+            let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(has_moved));
+            is_done.store(true, SeqCst);
+            outcome.unwrap();
+        });
+        assert_ne!(thread_of(&mut clients[0]), thread_of(&mut clients[1]), "{backend}");
+    }
+}
+
+fn fill_set(client: &mut TestClient, key: &str, count: usize) {
+    let script = "for i = 1, ARGV[1] do redis.call('SADD', KEYS[1], 'member ' .. i) end";
+    ask_ok(client, &["EVAL", script, "1", key, &count.to_string()]);
+}
+
+fn has_worker(process: impl Display) -> bool {
+    let threads = std::fs::read_dir(format!("/proc/{process}/task"));
+    let is_worker = |name: String| name.trim() == "worker";
+    threads.unwrap().flatten().any(|thread| std::fs::read_to_string(thread.path().join("comm")).is_ok_and(is_worker))
+}
+
+#[test]
+fn another_shard_is_served_during_a_long_command_of_the_same_core() {
+    let server = start(&["--threads", "1", "--shards", "16"]);
+    let (other, mut long, mut short) = (key_apart_from(&server, "big"), connect(&server), connect(&server));
+    fill_set(&mut long, "big", 300_000);
+    let process = info_number(&mut short, "process_id");
+    wait_until("a reply overtakes the union", || {
+        send(&mut long, "SUNIONSTORE big big big");
+        let is_running = has_worker(process);
+        assert_eq!(ask(&mut short, &["EXISTS", &other]), "0");
+        let was_served = is_running && !long.has_reply(Duration::from_millis(1)).unwrap();
+        assert_eq!(read(&mut long), "300000");
+        was_served
+    });
+}
+
+#[test]
+fn a_long_command_keeps_its_place_in_a_pipeline_and_has_all_its_effects() {
+    let mut server = start(&["--threads", "2", "--notify-keyspace-events", "Es"]);
+    let (mut client, mut subscriber, mut waiter) = (connect(&server), connect_resp3(&server), connect(&server));
+    fill_set(&mut client, "big", 40_000);
+    ask(&mut subscriber, "SUBSCRIBE __keyevent@0__:sunionstore");
+    send(&mut waiter, "BZPOPMIN scored 0");
+    let requests = "CONFIG RESETSTAT; SADD big x; SUNIONSTORE copy big; SREM big x; SINTERCARD 2 big copy; SCARD copy; \
+        ZUNIONSTORE scored 1 big; SUNIONSTORE; COPY big; MULTI; SUNIONSTORE inside big; EXEC; ";
+    client.send(requests.replace("; ", "\r\n").as_bytes()).unwrap();
+    let replies: Vec<String> = (0..12).map(|_| read(&mut client)).collect();
+    assert_eq!(replies[..7], ["OK", "1", "40001", "1", "40000", "40001", "40000"]);
+    assert!(replies[7..9].iter().all(|reply| reply.contains("wrong number")), "{replies:?}");
+    assert_eq!(replies[11], "40000");
+    assert_has(&read(&mut subscriber), "copy");
+    assert_has(&read(&mut waiter), "scored member 1 1");
+    assert_has(&ask(&mut client, "INFO commandstats"), "cmdstat_sintercard:calls=1,");
+    server.kill();
+    server.launch().unwrap();
+    let mut client = connect(&server);
+    assert_eq!([ask(&mut client, "SCARD copy"), ask(&mut client, "ZCARD scored")], ["40001", "39999"]);
+}
+
+#[test]
+fn a_core_polls_after_a_command_and_sleeps_when_none_comes() {
+    let server = start(&["--threads", "1", "--busy-poll-us", "1000000"]);
+    let mut client = connect(&server);
+    let threads = std::fs::read_dir(format!("/proc/{}/task", info_number(&mut client, "process_id"))).unwrap();
+    let stats: Vec<_> = threads.map(|thread| thread.unwrap().path().join("stat")).collect();
+    let is_in = |state: &str| {
+        let has_state =
+            |stat| std::fs::read_to_string(stat).is_ok_and(|text| text.contains(&format!("(core-0) {state}")));
+        (0..20).all(|_| {
+            std::thread::sleep(Duration::from_millis(2));
+            stats.iter().any(has_state)
+        })
+    };
+    wait_until("the core stays runnable", || ask(&mut client, "PING") == "PONG" && is_in("R"));
+    wait_until("the core stays asleep", || is_in("S"));
+}

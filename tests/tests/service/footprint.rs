@@ -1,0 +1,51 @@
+//! How much memory and address space the server takes.
+
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, run_background_job, start};
+use simurgh_tests::server::{Program, Server};
+
+fn start_within(mebibytes: u64) -> anyhow::Result<Server> {
+    let (limit, options) = (format!("--as={}", mebibytes << 20), ["--threads", "2", "--enable-debug-command", "yes"]);
+    Server::start_wrapped(&Program::Ours, &options, &["prlimit", &limit])
+}
+
+#[test]
+fn the_server_works_in_256_mebibytes_of_address_space() {
+    let mut server = start_within(256).unwrap();
+    let mut client = connect(&server);
+    ask_ok(&mut client, "DEBUG POPULATE 200000");
+    assert_eq!(ask(&mut client, &["EVAL", "return redis.call('INCR', KEYS[1])", "1", "n"]), "1");
+    run_background_job(&mut client, "BGSAVE");
+    run_background_job(&mut client, "BGREWRITEAOF");
+    server.kill();
+    server.launch().unwrap();
+    assert_eq!(ask(&mut connect(&server), "DBSIZE"), "200001");
+}
+
+#[test]
+fn too_little_address_space_is_named() {
+    let refusal = start_within(100).err().expect("the start is refused");
+    assert_has(&refusal.to_string(), "the limit of address space is 100 MiB");
+    let mut server = start_within(256).unwrap();
+    let _ = connect(&server).ask(&["SETRANGE", "k", "400000000", "x"]);
+    simurgh_tests::kit::wait_until("the server ends", || !server.is_alive());
+    assert_has(&server.log(), "out of memory under a limit of address space of 256 MiB");
+}
+
+#[test]
+fn a_compressed_list_is_smaller_and_reads_the_same_after_a_reload() {
+    let figures = ["0", "1"].map(|depth| {
+        let server = start(&["--list-compress-depth", depth, "--enable-debug-command", "yes"]);
+        let mut client = connect(&server);
+        let script =
+            "for i = 1, 20000 do redis.call('RPUSH', KEYS[1], 'request finished with status 200, number ' .. i) end";
+        ask_ok(&mut client, &["EVAL", script, "1", "log"]);
+        for request in ["LSET log 9000 changed", "LINSERT log AFTER changed new", "LPOP log 500", "DEBUG RELOAD"] {
+            ask_ok(&mut client, request);
+        }
+        let texts = ["DEBUG DIGEST-VALUE log", "LRANGE log 8499 8502", "LPOS log new RANK -1"]
+            .map(|read| ask(&mut client, read));
+        (texts, ask(&mut client, "MEMORY USAGE log").parse::<usize>().unwrap())
+    });
+    assert_eq!(figures[0].0, figures[1].0);
+    assert!(figures[1].1 < figures[0].1 / 4, "{figures:?}");
+}
