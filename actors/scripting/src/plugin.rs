@@ -9,7 +9,7 @@ pub type PluginError = Cow<'static, str>;
 pub const PLUGIN_BYTES_MAX: usize = 16 << 20;
 
 /// The reply of a command that has used all its fuel.
-pub const OUT_OF_FUEL: &str = "ERR the plug-in has run for too long (plugin-fuel)";
+pub const OUT_OF_FUEL: &str = "ERR the plug-in has used up its fuel (plugin-fuel)";
 
 pub(crate) const BAD_TYPE_NAME: &str =
     "ERR a type's name must be 1 to 32 small letters, digits, - or _, and not that of a built-in type";

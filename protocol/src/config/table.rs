@@ -457,7 +457,7 @@ rows! {
     BusyReplyThreshold => integer("busy-reply-threshold", "5000", LONG).aliases(&["lua-time-limit"]);
     /// The memory that one run of a script or function may take.
     ScriptMaxMemory => memory("script-max-memory", "1gb", Bounds::new(16 << 20, 1 << 40));
-    /// The work that one command of a plug-in may do, in instructions of WebAssembly. One of Lua counts as four.
+    /// The work that one command of a plug-in may do, in instructions of WebAssembly. One of Lua counts as four. Copied bytes count too.
     PluginFuel => integer("plugin-fuel", "4000000", Bounds::new(100_000, 1 << 40));
     /// Let no key expire by itself, and evict none, while data is imported (CLIENT IMPORT-SOURCE).
     ImportMode => switch("import-mode", "no");

@@ -42,9 +42,14 @@ impl PluginValue {
 
     /// Keeps the first `kept` bytes, and adds zeros up to `length`.
     pub(crate) fn reshape(&mut self, kept: usize, length: usize) -> &mut [u8] {
+        let (kept, capacity) = (kept.min(length).min(self.bytes.len()), size_class(length));
+        if Arc::get_mut(&mut self.bytes).is_none() {
+            let mut copy = Vec::with_capacity(capacity);
+            copy.extend_from_slice(&self.bytes[..kept]);
+            self.bytes = Arc::new(copy);
+        }
         let bytes = Arc::make_mut(&mut self.bytes);
-        bytes.truncate(kept.min(length));
-        let capacity = size_class(length);
+        bytes.truncate(kept);
         bytes.shrink_to(capacity);
         bytes.reserve_exact(capacity - bytes.len());
         bytes.resize(length, 0);

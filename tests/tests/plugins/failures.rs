@@ -53,12 +53,30 @@ fn a_failure_in_lua_changes_no_value() {
             "local s = string.rep('x', 12000) for i = 1, 1000 do t.write(k, 0, s) end while true do t.read(k, 0, 12000) end",
             "too often",
         ),
+        ("for i = 1, 1000 do t.write(k, i, 'x') end for i = 1, 3000 do t.read(k, 0, 1) end", "too often"),
         ("for i = 1, 1024 do t.write(k, i, 'x') end", "1024 writes"),
     ] {
         load_lua(&mut client, &format!("t.write(k, 0, 'x') {body}"));
         assert_has(&ask(&mut client, "T.RUN k"), error);
         assert_eq!(ask(&mut client, "DBSIZE"), "0", "{body}");
     }
+}
+
+#[test]
+fn large_values_and_long_keys_bound_the_work_of_a_command() {
+    let (_server, mut client) = server_with("--plugin-fuel 100000000");
+    let library = "#!lua name=t\nlocal t = redis.register_type('t') \
+        redis.register_command{name='t.touch', arity=6, keys=3, callback=function(keys, args) \
+            for i = 1, args[1] do t.length(keys[3]) end \
+            for _, key in ipairs(keys) do t.write(key, tonumber(args[2]), 'x') end return 1 end}";
+    assert_eq!(load(&mut client, library.as_bytes()), "t");
+    assert_eq!(ask(&mut client, "T.TOUCH a a a 0 12000000"), "1");
+    assert_eq!([ask(&mut client, "COPY a b"), ask(&mut client, "COPY a c")], ["1"; 2]);
+    assert_has(&ask(&mut client, "T.TOUCH a b c 0 0"), "32 MiB together");
+    assert_eq!(ask(&mut client, "T.TOUCH a b b 0 0"), "1");
+    let [first, second, third] = ["1", "2", "3"].map(|end| "k".repeat(16_000) + end);
+    assert_has(&ask(&mut client, &["T.TOUCH", &first, &second, &third, "5000", "0"]), "too often");
+    assert_eq!(ask(&mut client, &["T.TOUCH", &first, &second, &third, "1000", "0"]), "1");
 }
 
 #[test]
@@ -89,7 +107,7 @@ fn a_library_that_cannot_be_a_plug_in_is_refused() {
         (wasm_library("t", b"text"), "refused"),
         (wasm("(module)"), "must export"),
         (wasm(r#"(module (import "wasi_snapshot_preview1" "fd_write" (func)))"#), "fd_write"),
-        (wasm(endless), "too long"),
+        (wasm(endless), "fuel"),
     ] {
         assert_has(&load(&mut client, &library), error);
     }

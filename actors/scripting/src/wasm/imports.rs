@@ -1,6 +1,6 @@
 //! The functions that a guest may import from the module `simurgh`.
 //!
-//! Each checks the guest's pointers, and takes fuel for its work before doing it.
+//! Each checks the guest's pointers, and takes fuel for its work: before doing it, or afterwards if only then its size is known.
 
 use super::state::GuestState;
 use super::{BYTES_PER_FUEL, refusal};
@@ -113,8 +113,10 @@ fn argument_count(mut caller: Caller<'_>) -> Result<u32, Error> {
 }
 
 fn argument(mut caller: Caller<'_>, index: u32, pointer: u32, capacity: u32) -> Result<u32, Error> {
-    let (memory, state) = enter(&mut caller, SMALL_FUEL, capacity)?;
-    copy_out(memory, pointer, capacity, state.argument(index)?)
+    let (memory, state) = enter(&mut caller, SMALL_FUEL, 0)?;
+    let length = copy_out(memory, pointer, capacity, state.argument(index)?)?;
+    charge(&mut caller, 0, length.min(capacity).into())?;
+    Ok(length)
 }
 
 fn now_us(mut caller: Caller<'_>) -> Result<i64, Error> {
@@ -190,10 +192,12 @@ fn value_read(
     pointer: u32,
     capacity: u32,
 ) -> Result<u32, Error> {
-    let (memory, state) = enter(&mut caller, KEY_FUEL, capacity)?;
+    let (memory, state) = enter(&mut caller, KEY_FUEL, 0)?;
     let key = state.typed_key(slice(memory, name, name_length)?, key)?;
     let target = range(memory, pointer, capacity)?;
-    Ok(state.with_host(|host| host.read(key, offset as usize, &mut memory[target]))? as u32)
+    let count = state.with_host(|host| host.read(key, offset as usize, &mut memory[target]))?;
+    charge(&mut caller, 0, count as u64)?;
+    Ok(count as u32)
 }
 
 fn value_write(
@@ -240,6 +244,8 @@ fn call(mut caller: Caller<'_>) -> Result<u32, Error> {
 }
 
 fn call_reply(mut caller: Caller<'_>, pointer: u32, capacity: u32) -> Result<u32, Error> {
-    let (memory, state) = enter(&mut caller, SMALL_FUEL, capacity)?;
-    copy_out(memory, pointer, capacity, state.called.bytes())
+    let (memory, state) = enter(&mut caller, SMALL_FUEL, 0)?;
+    let length = copy_out(memory, pointer, capacity, state.called.bytes())?;
+    charge(&mut caller, 0, length.min(capacity).into())?;
+    Ok(length)
 }

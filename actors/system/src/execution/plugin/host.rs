@@ -14,8 +14,10 @@ use simurgh_storage::{CollectionKind, Shards};
 
 /// A read looks at every earlier write, so their number is bounded.
 const WRITES_MAX: usize = 1024;
-/// Fuel pays for one copy of what is read, but a read also copies from each earlier write that it overlaps.
-const REREAD_BYTES_MAX: usize = 128 << 20;
+/// Bounds the work that fuel does not see: a read goes through the earlier writes, and a key is compared with the keys before it.
+const UNPAID_BYTES_MAX: usize = 128 << 20;
+/// A change copies a value that a snapshot or COPY shares, so the values that a command changes are bounded together.
+const CHANGED_BYTES_MAX: usize = 2 * VALUE_BYTES_MAX;
 /// The time of a called command costs no fuel. Calls beyond this number are refused once `CALLS_NS_MAX` have passed since the first.
 const UNTIMED_CALLS: u32 = 16;
 const CALLS_NS_MAX: u64 = 25_000_000;
@@ -36,7 +38,8 @@ pub(super) struct CommandHost<'a> {
     writes: usize,
     written_bytes: usize,
     added_bytes: usize,
-    reread_bytes: usize,
+    changed_bytes: usize,
+    unpaid_bytes: usize,
     calls: u32,
     first_call_ns: u64,
 }
@@ -52,7 +55,8 @@ impl<'a> CommandHost<'a> {
             writes: 0,
             written_bytes: 0,
             added_bytes: 0,
-            reread_bytes: 0,
+            changed_bytes: 0,
+            unpaid_bytes: 0,
             calls: 0,
             first_call_ns: 0,
         }
@@ -76,6 +80,21 @@ impl<'a> CommandHost<'a> {
         self.keys.iter().position(|declared| *declared == key)
     }
 
+    /// The first place of a key whose value is used.
+    fn find(&mut self, key: &[u8]) -> Result<usize, PluginError> {
+        let index = self.index_of(key).ok_or(UNDECLARED)?;
+        self.count_unpaid(index * key.len())?;
+        Ok(index)
+    }
+
+    fn count_unpaid(&mut self, bytes: usize) -> Result<(), PluginError> {
+        self.unpaid_bytes += bytes;
+        if self.unpaid_bytes > UNPAID_BYTES_MAX {
+            return Err("ERR the plug-in's command has read its own changes or used long keys too often".into());
+        }
+        Ok(())
+    }
+
     fn patch_of(&self, index: usize) -> Option<usize> {
         self.patches.iter().position(|(patched, _)| *patched == index)
     }
@@ -83,7 +102,7 @@ impl<'a> CommandHost<'a> {
     /// Calls `with` for the stored bytes of a key and its patch. Only the first look counts as a use of the key.
     fn look<R>(&mut self, key: TypedKey<'_>, with: impl FnOnce(&[u8], Option<&Patch>) -> R) -> Result<R, PluginError> {
         let wrong_type = || CommandError::WrongType.to_string().into();
-        let index = self.index_of(key.key).ok_or(UNDECLARED)?;
+        let index = self.find(key.key)?;
         let patch = self.patch_of(index).map(|at| &self.patches[at].1);
         if patch.is_some_and(|patch| !patch.has_type(key.type_name)) {
             return Err(wrong_type());
@@ -110,11 +129,15 @@ impl<'a> CommandHost<'a> {
         if self.client.script.rules.reads_only {
             return Err("ERR a command with the flag no-writes cannot change a value".into());
         }
-        let index = self.index_of(key.key).ok_or(UNDECLARED)?;
+        let index = self.find(key.key)?;
         let at = match self.patch_of(index) {
             Some(at) if self.patches[at].1.has_type(key.type_name) => at,
             Some(_) | None => {
                 let length = self.look(key, |stored, _| stored.len())?;
+                self.changed_bytes += length;
+                if self.changed_bytes > CHANGED_BYTES_MAX {
+                    return Err("ERR the values that a plug-in's command changes may have 32 MiB together".into());
+                }
                 self.patches.push((index, Patch::new(key.type_name, length)));
                 self.patches.len() - 1
             }
@@ -258,10 +281,7 @@ impl PluginHost for CommandHost<'_> {
             Some(patch) => (patch.read(stored, offset, into), patch.read_cost(into.len())),
             None => (overlay(into, offset, stored, 0), 0),
         })?;
-        self.reread_bytes += cost;
-        if self.reread_bytes > REREAD_BYTES_MAX {
-            return Err("ERR the plug-in's command has read its own changes too often".into());
-        }
+        self.count_unpaid(cost)?;
         Ok(count)
     }
 

@@ -4,6 +4,9 @@ use simurgh_protocol::resp::WordBuffer;
 use simurgh_storage::commands::plugin::KEEP_EXPIRY;
 use std::ops::Range;
 
+/// Looking at one write takes as long as copying this many bytes.
+const WRITE_COST_BYTES: usize = 64;
+
 /// A value as the stored bytes up to `kept`, zeros up to `length`, and then the writes in their order.
 #[derive(Debug)]
 pub(super) struct Patch {
@@ -61,9 +64,9 @@ impl Patch {
         count
     }
 
-    /// The most bytes of earlier writes that a read of `count` bytes copies.
+    /// The work that earlier writes cause for a read of `count` bytes, in bytes that are copied.
     pub fn read_cost(&self, count: usize) -> usize {
-        self.written.len().min(self.writes.len().saturating_mul(count))
+        self.writes.len() * WRITE_COST_BYTES + self.written.len().min(self.writes.len().saturating_mul(count))
     }
 
     /// Appends the words of the PLUGIN.PATCH that has this effect.
