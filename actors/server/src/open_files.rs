@@ -4,8 +4,6 @@ use anyhow::Context as _;
 use simurgh_kernel::{core, service};
 use simurgh_protocol::config::{ConfigKey, ConfigValues, IoBackend};
 
-/// Descriptors of a socket ring: its own, and the one that it signals.
-const PER_RING: u64 = 2;
 /// Descriptors for the standard streams, the background threads, the data files and the log.
 const RESERVED: u64 = 52;
 /// Descriptors for two event loops: one that serves clients and one that loads data.
@@ -28,7 +26,7 @@ fn for_http(settings: &ConfigValues) -> u64 {
 pub fn fit_clients(settings: &mut ConfigValues) -> anyhow::Result<()> {
     let config = settings.config();
     let threads = if config.threads == 0 { core::available_cores() as u64 } else { config.threads.into() };
-    let per_thread = PER_THREAD + if config.io_backend == IoBackend::Uring { PER_RING } else { 0 };
+    let per_thread = PER_THREAD + u64::from(config.io_backend == IoBackend::Uring);
     let reserved = RESERVED + threads * per_thread + config.names.bind.len() as u64 * PER_ADDRESS + for_http(settings);
     let wanted = reserved + u64::from(config.max_clients);
     let limit = service::raise_open_files(wanted).context("cannot read the limit of open files")?;

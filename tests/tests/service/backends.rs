@@ -4,6 +4,7 @@ use simurgh_tests::kit::{ask, ask_ok, connect, connect_raw, info, info_number, s
 use simurgh_tests::server::{Program, Server};
 use std::io::{Read, Write};
 use std::net::Shutdown;
+use std::os::unix::net::UnixStream;
 use std::time::{Duration, Instant};
 
 /// Runs a program under a seccomp filter that answers `io_uring_setup` with EPERM, as Docker's does.
@@ -74,6 +75,31 @@ fn a_client_that_never_reads_can_be_killed_and_leaves_no_descriptor() {
     wait_until("its output waits", || info_number(&mut client, "client_recent_max_output_buffer") > 100_000);
     assert_eq!(ask(&mut client, "CLIENT KILL TYPE normal"), "1");
     wait_until("its socket is closed", || descriptors() <= before);
+}
+
+#[test]
+fn a_half_closed_client_stays_listed_until_the_ring_has_sent_its_reply() {
+    let path = std::env::temp_dir().join(format!("simurgh-ring-{}", std::process::id()));
+    let server = start(&["--io-backend", "uring", "--unixsocket", path.to_str().unwrap()]);
+    let mut client = connect(&server);
+    let process = info_number(&mut client, "process_id");
+    let descriptors = || std::fs::read_dir(format!("/proc/{process}/fd")).unwrap().count();
+    // A little more than a Unix socket takes, so that the rest fits into the ring.
+    ask_ok(&mut client, "SETRANGE k 259999 x");
+    wait_for_info(&mut client, "connected_clients", "1");
+    let before = descriptors();
+    let [mut reader, _stuck] = [(); 2].map(|()| {
+        let mut stream = UnixStream::connect(&path).unwrap();
+        stream.write_all(b"GET k\r\n").unwrap();
+        std::thread::sleep(Duration::from_millis(50));
+        stream.shutdown(Shutdown::Write).unwrap();
+        stream
+    });
+    std::thread::sleep(Duration::from_millis(50));
+    assert_eq!(reader.read_to_end(&mut Vec::new()).unwrap(), 260_011);
+    ask_ok(&mut client, "CLIENT KILL TYPE normal");
+    wait_until("both sockets are closed", || descriptors() <= before);
+    std::fs::remove_file(path).unwrap();
 }
 
 #[test]

@@ -23,7 +23,7 @@ fn the_server_works_in_256_mebibytes_of_address_space() {
 
 #[test]
 fn too_little_address_space_is_named() {
-    let refusal = start_within(100).err().expect("the start is refused");
+    let refusal = start_within(100).expect_err("the start is refused");
     assert_has(&refusal.to_string(), "the limit of address space is 100 MiB");
     let mut server = start_within(256).unwrap();
     let _ = connect(&server).ask(&["SETRANGE", "k", "400000000", "x"]);

@@ -1,7 +1,7 @@
 //! What a ring knows of one socket: its bytes in both directions, and the operations that the kernel has under way.
 
 use super::buffers::GROUP;
-use io_uring::types::Fd;
+use io_uring::types::{Fd, Timespec};
 use io_uring::{opcode, squeue};
 use rustix::io::Errno;
 use socket2::Socket;
@@ -13,7 +13,14 @@ const UNREAD_BYTES_MAX: usize = 64 * 1024;
 /// The user data of cancellations, whose completions say nothing new.
 const CANCELLATION: u64 = u64::MAX;
 
-/// What a completion belongs to.
+/// The pauses between sends that find the socket full although a poll has ended.
+static PAUSES: [Timespec; 4] = [milliseconds(1), milliseconds(4), milliseconds(16), milliseconds(100)];
+
+const fn milliseconds(count: u32) -> Timespec {
+    Timespec::new().nsec(count * 1_000_000)
+}
+
+/// What a completion belongs to. A wait for room counts as part of the send.
 #[derive(Clone, Copy)]
 pub(super) enum Operation {
     Receive,
@@ -64,6 +71,10 @@ pub(super) struct Channel {
     pub send: Stage,
     /// It must not change while the kernel has a send.
     pub unsent: Vec<u8>,
+    /// Sends in a row that have found the socket full.
+    refusals: usize,
+    /// The send is at its wait for room.
+    awaits_room: bool,
     pub send_error: Option<Errno>,
     pub writer: Option<Waker>,
     /// The socket leaves the ring, so its operations are cancelled.
@@ -98,8 +109,8 @@ impl Channel {
         let cancel = |what: Operation| opcode::AsyncCancel::new(what.user_data(index)).build().user_data(CANCELLATION);
         if self.send == Stage::Wanted {
             self.send = Stage::Submitted;
-            let send = opcode::Send::new(socket, self.unsent.as_ptr(), self.unsent.len() as u32);
-            Some(send.flags(libc::MSG_NOSIGNAL).build().user_data(Operation::Send.user_data(index)))
+            self.awaits_room &= !self.is_leaving;
+            Some(self.send_step().user_data(Operation::Send.user_data(index)))
         } else if self.receive == Stage::Wanted && !self.is_leaving {
             self.receive = Stage::Submitted;
             Some(opcode::RecvMulti::new(socket, GROUP).build().user_data(Operation::Receive.user_data(index)))
@@ -111,6 +122,20 @@ impl Channel {
             Some(cancel(Operation::Send))
         } else {
             None
+        }
+    }
+
+    /// A send never waits in the kernel. A ring's poll also ends when the peer has half-closed, so such a send would move to a
+    /// kernel thread that cannot be cancelled reliably. For the same reason, timers take over from a poll that has brought no room.
+    fn send_step(&self) -> squeue::Entry {
+        let socket = Fd(self.descriptor);
+        if !self.awaits_room {
+            let send = opcode::Send::new(socket, self.unsent.as_ptr(), self.unsent.len() as u32);
+            send.flags(libc::MSG_NOSIGNAL | libc::MSG_DONTWAIT).build()
+        } else if let Some(pauses) = self.refusals.checked_sub(2) {
+            opcode::Timeout::new(&raw const PAUSES[pauses.min(PAUSES.len() - 1)]).build()
+        } else {
+            opcode::PollAdd::new(socket, libc::POLLOUT as u32).build()
         }
     }
 
@@ -137,12 +162,17 @@ impl Channel {
         }
     }
 
-    /// Notes the completion of the send.
+    /// Notes the completion of the send, or of its wait.
     #[inline]
     pub fn sent(&mut self, result: i32) {
         match usize::try_from(result) {
-            Ok(count) if count < self.unsent.len() => drop(self.unsent.drain(..count)),
-            Ok(_) => self.unsent = Vec::new(),
+            _ if self.awaits_room => self.awaits_room = false,
+            Ok(count) if count < self.unsent.len() => {
+                self.unsent.drain(..count);
+                self.refusals = 0;
+            }
+            Ok(_) => (self.unsent, self.refusals) = (Vec::new(), 0),
+            Err(_) if result == -libc::EAGAIN => (self.awaits_room, self.refusals) = (true, self.refusals + 1),
             Err(_) => self.send_error = lasting_error(result),
         }
         let goes_on = !self.unsent.is_empty() && self.send_error.is_none() && !self.is_leaving;

@@ -8,8 +8,7 @@
 //! * A socket has one multishot receive. Its bytes arrive in buffers that the ring provides (`buffers.rs`), and are copied out at
 //!   once, so a connection that does not read keeps none of them.
 //! * Small writes are copied and queued. The driver runs behind the tasks that are ready, and submits all their sends together.
-//! * The ring signals an eventfd in the core's epoll set, so timers and wake-ups work as without it. The ring's own descriptor
-//!   would not do: it does not become readable for work that the kernel has deferred.
+//! * The ring's descriptor is in the core's epoll set, so timers and wake-ups work as without it.
 #![allow(unsafe_code, reason = "a submission names a buffer by its address")]
 
 mod buffers;
@@ -21,14 +20,12 @@ pub use socket::RingSocket;
 use buffers::ProvidedBuffers;
 use channel::{Channel, Operation};
 use io_uring::{IoUring, cqueue, squeue};
-use rustix::event::{EventfdFlags, eventfd};
 use rustix::io::Errno;
 use slab::Slab;
 use std::cell::RefCell;
 use std::future::poll_fn;
 use std::io;
-use std::os::fd::{AsRawFd, OwnedFd};
-use std::sync::atomic::{Ordering, fence};
+use std::os::fd::{AsRawFd, RawFd};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
 use tokio::io::Interest;
@@ -47,13 +44,11 @@ thread_local! {
 /// The kernel is older than 6.1, or it or a sandbox refuses io_uring.
 pub fn start() -> io::Result<()> {
     let ring = Ring::new()?;
-    let signal = eventfd(0, EventfdFlags::CLOEXEC | EventfdFlags::NONBLOCK)?;
-    ring.queues.submitter().register_eventfd(signal.as_raw_fd())?;
-    // SAFETY: the registration owns the descriptor, so nothing else can close it.
-    let signal = unsafe { AsyncFd::register_with_interest(signal, Interest::READABLE) }?;
+    // SAFETY: the driver keeps the ring, and so its descriptor, for longer than this registration.
+    let descriptor = unsafe { AsyncFd::register_with_interest(ring.queues.as_raw_fd(), Interest::READABLE) }?;
     let ring = SharedRing(Arc::new(Mutex::new(ring)));
     CURRENT.set(Some(ring.clone()));
-    crate::core::spawn(crate::core::abort_on_panic(RingDriver { signal, ring }.run()));
+    crate::core::spawn(crate::core::abort_on_panic(RingDriver { descriptor, ring }.run()));
     Ok(())
 }
 
@@ -85,8 +80,9 @@ struct Ring {
 impl Ring {
     fn new() -> io::Result<Self> {
         let mut builder = IoUring::builder();
-        // The kernel then receives only when the driver asks, so it interrupts no command and batches its work.
-        builder.setup_single_issuer().setup_defer_taskrun().setup_taskrun_flag();
+        // The kernel then receives at the thread's next system call, so it interrupts no command. Deferring that until the driver asks
+        // would not wake a core that sleeps in epoll: the ring's descriptor stays quiet, and an eventfd is signalled milliseconds late.
+        builder.setup_single_issuer().setup_coop_taskrun().setup_taskrun_flag();
         let queues = builder.setup_submit_all().setup_cqsize(COMPLETIONS).build(SUBMISSIONS)?;
         let buffers = ProvidedBuffers::register(&queues)?;
         Ok(Self { queues, buffers, channels: Slab::new(), due: Vec::new(), driver: None })
@@ -105,8 +101,6 @@ impl Ring {
 
     /// Submits what the channels need, and hands out the completions. Only the ring's own thread may call this.
     fn turn(&mut self) {
-        // The completions of this turn need no signal.
-        self.queues.completion().disable_eventfd();
         let mut due = std::mem::take(&mut self.due);
         for index in due.drain(..) {
             self.channels[index].is_due = false;
@@ -116,13 +110,12 @@ impl Ring {
             self.remove_if_done(index);
         }
         self.due = due;
-        self.enter();
+        if self.needs_kernel() {
+            self.enter();
+        }
         while let Some(completion) = { self.queues.completion().next() } {
             self.complete(&completion);
         }
-        self.queues.completion().enable_eventfd();
-        // Work that was deferred without a signal must be visible to `has_work`.
-        fence(Ordering::SeqCst);
     }
 
     fn push(&mut self, entry: &squeue::Entry) {
@@ -176,8 +169,12 @@ impl Ring {
 
     /// Whether another turn is needed although no signal may come.
     fn has_work(&mut self) -> bool {
+        !self.due.is_empty() || self.needs_kernel()
+    }
+
+    fn needs_kernel(&mut self) -> bool {
         let submissions = self.queues.submission();
-        !self.due.is_empty() || submissions.taskrun() || submissions.cq_overflow() || !submissions.is_empty()
+        submissions.taskrun() || submissions.cq_overflow() || !submissions.is_empty()
     }
 }
 
@@ -189,8 +186,8 @@ impl Drop for Ring {
 }
 
 struct RingDriver {
-    /// Never read: epoll reports each of its edges, and its counter has 64 bits.
-    signal: AsyncFd<OwnedFd>,
+    /// Declared first, so that it leaves the epoll set before the ring can be closed.
+    descriptor: AsyncFd<RawFd>,
     ring: SharedRing,
 }
 
@@ -202,7 +199,7 @@ impl RingDriver {
     /// Makes at most one turn, so that the connections which it wakes run before the next.
     fn poll(&self, cx: &mut Context<'_>) -> Poll<()> {
         let mut is_signalled = false;
-        while let Poll::Ready(readiness) = self.signal.poll_read_ready(cx) {
+        while let Poll::Ready(readiness) = self.descriptor.poll_read_ready(cx) {
             // An error means that the core is stopping.
             let Ok(mut guard) = readiness else { return Poll::Ready(()) };
             guard.clear_ready();

@@ -166,7 +166,10 @@ impl Connection {
                 Poll::Pending
             }
             // While the disk takes no writes, replies may wait for ever, and clients that give up must not pile up.
-            Poll::Ready(Ok(0)) if client.output_waiting() > 0 && !self.node.store.log.refuses() => {
+            Poll::Ready(Ok(0))
+                if (client.output_waiting() > 0 || Pin::new(&mut self.stream).poll_flush(cx).is_pending())
+                    && !self.node.store.log.refuses() =>
+            {
                 self.at_end = true;
                 Poll::Ready(ConnectionEvent::Resume)
             }
