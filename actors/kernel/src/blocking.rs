@@ -38,7 +38,6 @@ pub async fn run<T: Send + 'static>(call: impl FnOnce() -> T + Send + 'static) -
 /// Runs a long computation on a new thread, which the system's scheduler interleaves with the cores. If no thread can be started,
 /// the caller's core runs it. A panic in `work` must end the process.
 #[cfg(not(madsim))]
-#[expect(clippy::disallowed_methods, reason = "this is the seam that the ban points to")]
 pub async fn compute<T: Send + 'static, F: FnOnce() -> T + Send + 'static>(work: F) -> T {
     // The work is sent only once the thread exists, because a failed start would drop it.
     let (work_sender, work_receiver) = std::sync::mpsc::sync_channel::<F>(1);

@@ -20,6 +20,8 @@ pub enum Effort {
     FirstKey,
     /// The collections under all its keys.
     AllKeys,
+    /// The collection under its first key, from this argument on.
+    FirstSource(u8),
     /// The smallest of the collections under its keys, from this argument on.
     SmallestKey(u8),
     /// The elements between arguments 2 and 3.
@@ -35,8 +37,9 @@ impl Effort {
         use DataCommand::*;
         match command {
             Smembers | Hgetall | Hkeys | Hvals | Copy | Dump | Sort | SortRo => Some(Self::FirstKey),
-            Sunion | Sunionstore | Sunioncard | Sdiff | Sdiffstore | Sdiffcard => Some(Self::AllKeys),
-            Zunion | Zunionstore | Zdiff | Zdiffstore => Some(Self::AllKeys),
+            Sunion | Sunionstore | Sunioncard | Zunion | Zunionstore => Some(Self::AllKeys),
+            Sdiff | Sdiffcard | Zdiff => Some(Self::FirstSource(1)),
+            Sdiffstore | Zdiffstore => Some(Self::FirstSource(2)),
             Sinter | Sintercard | Zinter | Zintercard => Some(Self::SmallestKey(1)),
             Sinterstore | Zinterstore => Some(Self::SmallestKey(2)),
             Lrange | Zrange | Zrevrange | Zrangebyscore | Zrevrangebyscore | Xrange | Xrevrange => Some(Self::Range),
@@ -49,12 +52,24 @@ impl Effort {
     pub fn is_long(self, command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>) -> bool {
         let elements = match self {
             Self::FirstKey => first_length(cx, args),
-            Self::Range => range_length(first_length(cx, args), args),
+            Self::Range => range_length(command, first_length(cx, args), args),
+            Self::FirstSource(first) => lengths(command, cx, args, first.into()).first().copied().unwrap_or(0),
             Self::AllKeys => lengths(command, cx, args, 1).into_iter().fold(0, usize::saturating_add),
             Self::SmallestKey(first) => lengths(command, cx, args, first.into()).into_iter().min().unwrap_or(0),
         };
-        elements >= Knob::LongCommand.or(LONG_ELEMENTS_MIN)
+        elements >= Knob::LongCommand.or(LONG_ELEMENTS_MIN) && !ends_early(command, args)
     }
+}
+
+/// Whether an option ends the command after some elements. SORT with LIMIT still sorts.
+#[expect(clippy::wildcard_enum_match_arm, reason = "nearly all commands name the option alike")]
+fn ends_early(command: DataCommand, args: &Args<'_>) -> bool {
+    let option = match command {
+        DataCommand::Sort | DataCommand::SortRo => return false,
+        DataCommand::Xrange | DataCommand::Xrevrange => "COUNT",
+        _ => "LIMIT",
+    };
+    (3..args.len()).any(|at| args.is(at, option))
 }
 
 fn length_under(cx: &mut Context<'_>, key: &Key<'_>) -> usize {
@@ -86,17 +101,17 @@ fn lengths(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>, first: u
     lengths
 }
 
-/// Two numbers are taken for ranks. Other bounds count only if they cover everything.
-fn range_length(length: usize, args: &Args<'_>) -> usize {
+/// Ranks give the length. Other bounds count only if they cover everything.
+fn range_length(command: DataCommand, length: usize, args: &Args<'_>) -> usize {
     let (Some(start), Some(stop)) = (args.get(2), args.get(3)) else { return 0 };
-    if length < Knob::LongCommand.or(LONG_ELEMENTS_MIN)
-        || (4..args.len()).any(|at| args.is(at, "LIMIT") || args.is(at, "COUNT"))
-    {
+    if length < Knob::LongCommand.or(LONG_ELEMENTS_MIN) {
         return 0;
     }
+    let has_ranks = matches!(command, DataCommand::Lrange | DataCommand::Zrange | DataCommand::Zrevrange)
+        && !(4..args.len()).any(|at| args.is(at, "BYSCORE") || args.is(at, "BYLEX"));
     let is_open = |at| ["-", "+", "-inf", "+inf", "inf"].iter().any(|word| args.is(at, word));
     match (parse_i64(start), parse_i64(stop)) {
-        (Some(start), Some(stop)) => range(length, start, stop).len(),
+        (Some(start), Some(stop)) if has_ranks => range(length, start, stop).len(),
         _ if is_open(2) && is_open(3) => length,
         _ => 0,
     }

@@ -70,6 +70,25 @@ fn another_shard_is_served_during_a_long_command_of_the_same_core() {
 }
 
 #[test]
+fn the_wait_behind_a_long_command_is_not_the_waiters_time() {
+    let server = start(&["--threads", "2"]);
+    let (mut long, mut waiter) = (connect(&server), connect(&server));
+    fill_set(&mut long, "big", 300_000);
+    wait_until("a waiter is charged less than a tenth of the union", || {
+        ask_ok(&mut long, "CONFIG RESETSTAT");
+        send(&mut long, "SUNIONSTORE big big big");
+        std::thread::sleep(Duration::from_millis(5));
+        assert_eq!([ask(&mut waiter, "SCARD big"), read(&mut long)], ["300000"; 2]);
+        let stats = ask(&mut long, "INFO commandstats");
+        let micros = |name: &str| -> u64 {
+            let rest = stats.split(&format!("cmdstat_{name}:calls=1,usec=")).nth(1).unwrap();
+            rest.split(',').next().unwrap().parse().unwrap()
+        };
+        micros("scard") * 10 < micros("sunionstore")
+    });
+}
+
+#[test]
 fn a_long_command_keeps_its_place_in_a_pipeline_and_has_all_its_effects() {
     let mut server = start(&["--threads", "2", "--notify-keyspace-events", "Es"]);
     let (mut client, mut subscriber, mut waiter) = (connect(&server), connect_resp3(&server), connect(&server));

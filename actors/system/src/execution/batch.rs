@@ -108,11 +108,13 @@ fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Cli
 }
 
 impl ShardJob for Client {
-    fn run_queued(self: Box<Self>, held: &mut ShardHold<'_>) {
+    fn run_queued(mut self: Box<Self>, held: &mut ShardHold<'_>) {
         self.node.stats.queued_at_shard.add(1);
         if has(Mistake::LostWakeUp) && self.node.stats.queued_at_shard.get().is_multiple_of(16) {
             return;
         }
+        // The wait in the queue is not the next command's time.
+        self.batch.ticks = time::ticks();
         let shared = self.shared.clone();
         if let Some(client) = run_with(self, held) {
             shared.inbox.give_back(client);

@@ -20,7 +20,7 @@ use simurgh_storage::effort::Effort;
 
 /// How to tell whether a command is long. With one shard nobody could be served meanwhile, so none is.
 #[inline]
-pub(super) fn effort_of(command: DataCommand, layout: &Layout) -> Option<Effort> {
+fn effort_of(command: DataCommand, layout: &Layout) -> Option<Effort> {
     if layout.shards > 1 { Effort::of(command) } else { None }
 }
 
@@ -46,7 +46,8 @@ impl Client {
 #[cold]
 pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
     reached(Point::LongCommand);
-    let (node, detached) = (client.node.clone(), held.detach());
+    let (node, core, detached) = (client.node.clone(), client.shared.core(), held.detach());
+    let cores = node.cores.get().expect("clients exist only once the cores do").clone();
     let work = move || {
         let _guard = AbortOnUnwind::new();
         let node = client.node.clone();
@@ -56,7 +57,8 @@ pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
         client.batch.venue = Venue::Here;
         (client, held.detach())
     };
-    core::spawn(core::abort_on_panic(async move {
+    // The calling thread may be one that waits for the disk.
+    cores[core].spawn(core::abort_on_panic(async move {
         let (client, detached) = blocking::compute(work).await;
         // Releasing runs the queued clients. A script among them needs a thread that outlives it.
         drop(node.store.shards.attach(detached));

@@ -5,7 +5,6 @@
 //! ends the run, and the general path concludes it.
 
 use super::cases::SpecialCases;
-use super::long_command::effort_of;
 use super::slide::Slide;
 use super::wide_hold::WIDE_NS_MAX;
 use crate::client::Client;
@@ -19,6 +18,7 @@ use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::{Command, Origin};
 use simurgh_protocol::config::Config;
 use simurgh_storage::Context;
+use simurgh_storage::effort::Effort;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Cases that matter to `admit` alone. With these, each request is admitted by itself and still takes the short path.
@@ -62,8 +62,13 @@ impl Client {
     pub(super) fn run_plain(&mut self, incoming: &mut Incoming, held: &mut ShardHold<'_>) -> bool {
         let requests = self.admit_plain(incoming, held);
         let mut run = self.begin_run(held);
-        let unusual = self
-            .with_context_and_node(&mut HeldShards(held), None, |cx, node| run.execute(cx, node, incoming, requests));
+        let unusual = self.with_context_and_node(&mut HeldShards(held), None, |cx, node| {
+            if cx.layout.shards > 1 {
+                run.execute_on_several_shards(cx, node, incoming, requests)
+            } else {
+                run.execute::<false>(cx, node, incoming, requests)
+            }
+        });
         if let Some(slide) = &run.slide {
             self.batch.slides = false;
             self.wait_for_position(slide.seen_position);
@@ -131,7 +136,7 @@ impl PlainRun {
     /// Executes requests while they are plain. If the last one had an unusual outcome, it is not counted, and the result is
     /// the start of its reply and whether it succeeded.
     #[inline(always)]
-    fn execute(
+    fn execute<const HAS_SEVERAL_SHARDS: bool>(
         &mut self,
         cx: &mut Context<'_>,
         node: &Node,
@@ -141,19 +146,14 @@ impl PlainRun {
         let (mut next, mut rest) = requests.split_first()?;
         loop {
             let command = next.plain?;
-            let effort = effort_of(command, cx.layout);
-            if let Some(effort) = effort {
-                cx.first_hash = next.placement.first_hash();
-                if effort.is_long(command, cx, &incoming.plain_parts(next).0) {
-                    return None;
-                }
-            }
-            // A command that may be long is examined for each request, so it passes the outer loop each time.
-            let repeated = Some(command).filter(|_| effort.is_none());
+            let effort = if HAS_SEVERAL_SHARDS { Effort::of(command) } else { None };
             let mut tally = node.stats.commands.tally(Command::Data(command), self.tracks_latency);
-            loop {
+            while next.plain == Some(command) {
                 let (mark, (args, raw)) = (cx.reply.len(), incoming.plain_parts(next));
                 cx.first_hash = next.placement.first_hash();
+                if effort.is_some_and(|effort| effort.is_long(command, cx, &args)) {
+                    return None;
+                }
                 let succeeded = simurgh_storage::execute(command, cx, &args, Some(raw));
                 let ticks = time::ticks();
                 let nanos = time::ticks_to_ns(self.ticks, ticks);
@@ -168,15 +168,26 @@ impl PlainRun {
                     return None;
                 }
                 if !rest.first()?.placement.is_within(&self.held) {
-                    self.slide.as_mut()?.step(cx, node, &mut self.held, next, rest)?;
+                    self.slide.as_mut().filter(|_| HAS_SEVERAL_SHARDS)?.step(cx, node, &mut self.held, next, rest)?;
                 }
                 (next, rest) = rest.split_first()?;
-                self.left_ns = self.left_ns.checked_sub(nanos)?;
-                if next.plain.is_none() || next.plain != repeated {
-                    break;
+                if HAS_SEVERAL_SHARDS {
+                    self.left_ns = self.left_ns.checked_sub(nanos)?;
                 }
             }
         }
+    }
+
+    /// A copy of its own, so that a server with one shard pays nothing for sliding and for long commands.
+    #[inline(never)]
+    fn execute_on_several_shards(
+        &mut self,
+        cx: &mut Context<'_>,
+        node: &Node,
+        incoming: &Incoming,
+        requests: &[Prepared],
+    ) -> Option<(usize, bool)> {
+        self.execute::<true>(cx, node, incoming, requests)
     }
 
     /// Whether the request that has just run leaves more than `maxmemory` in use.

@@ -30,7 +30,9 @@ impl<'a> PrimaryCommand<'a> {
             Lookup::Found(command @ Command::Data(data)) if check_arity(command.spec(), args.len()).is_ok() => {
                 Some(data)
             }
-            _ => None,
+            Lookup::Found(_) | Lookup::UnknownCommand | Lookup::UnknownSubcommand(_) | Lookup::MissingSubcommand(_) => {
+                None
+            }
         };
         Self { args, raw, found, first_hash: node.store.layout.hasher.hash(args.get(1).unwrap_or_default()), plain }
     }

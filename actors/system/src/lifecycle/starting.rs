@@ -56,7 +56,11 @@ impl StartingNode {
         let cores = Arc::new((0..core_count).map(|index| start("core", index)).collect::<Result<Vec<_>, _>>()?);
         for core in cores.iter() {
             let (node, index) = (node.clone(), core.index());
-            core.spawn(async { blocking::mark_serving_thread() });
+            core.spawn(async {
+                blocking::mark_serving_thread();
+                // The first threads to ask get counters of their own, so the cores ask before any worker can.
+                crate::stats::commands::thread_number();
+            });
             if config.io_backend == IoBackend::Uring {
                 core.spawn(start_ring(node.clone(), index));
             }

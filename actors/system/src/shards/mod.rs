@@ -84,6 +84,9 @@ impl Shards for HeldShards<'_, '_> {
 /// Retries of a busy shard before sleeping, since a script may hold it for long.
 const TURNS: u32 = 64;
 const REST: Duration = Duration::from_micros(100);
+/// A shard that is busy for some milliseconds has a long command.
+const TRIES_BEFORE_GIVING_WAY: u32 = TURNS + 3;
+const GIVING_WAY_MAX: u32 = 2;
 
 /// Takes `set` as soon as all of it is idle.
 pub(crate) async fn hold_set<S: Send, J: Job<S> + ?Sized>(
@@ -99,17 +102,36 @@ pub(crate) async fn hold_set<S: Send, J: Job<S> + ?Sized>(
     }
 }
 
-/// Takes all shards in ascending order, which ends even under load. The gate comes first, because a running script may
-/// still want a shard that it has not named.
+/// Takes all shards. It gives way to a few long commands, so that the other shards are served meanwhile, and then insists.
 pub(crate) async fn hold_all<S: Send, J: Job<S> + ?Sized>(mailboxes: &Mailboxes<S, J>) -> Held<'_, S, J> {
+    let mut given_way = 0;
+    loop {
+        let tries_max = if given_way < GIVING_WAY_MAX { TRIES_BEFORE_GIVING_WAY } else { u32::MAX };
+        match hold_in_order(mailboxes, tries_max).await {
+            Ok(held) => return held,
+            Err(busy) => drop(hold_set(mailboxes, ShardSet::one(busy)).await),
+        }
+        given_way += 1;
+    }
+}
+
+/// Takes all shards in ascending order, which ends even under load. The gate comes first, because a running script may
+/// still want a shard that it has not named. Fails with a shard that has stayed busy for `tries_max` tries.
+async fn hold_in_order<S: Send, J: Job<S> + ?Sized>(
+    mailboxes: &Mailboxes<S, J>,
+    tries_max: u32,
+) -> Result<Held<'_, S, J>, usize> {
     let mut held = hold_set(mailboxes, ShardSet::GATE).await;
     for index in 0..mailboxes.count() {
         let mut tries = 0;
         while !held.try_extend(ShardSet::one(index)) {
+            if tries == tries_max {
+                return Err(index);
+            }
             wait(&mut tries).await;
         }
     }
-    held
+    Ok(held)
 }
 
 /// Yields before the next retry, or sleeps after many retries.

@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::primitives::key_hash::{KeyHasher, SLOTS};
-use simurgh_extension::size_class;
 use simurgh_protocol::shared_bytes::RequestBuffer;
 
 #[test]

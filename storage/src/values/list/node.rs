@@ -21,7 +21,6 @@ pub(super) struct ListNode {
 enum Body {
     Packed(Listpack),
     /// Boxed twice, so that each variant is one word.
-    #[expect(clippy::redundant_allocation, reason = "a node is three words with this, and four without")]
     Plain(Box<Box<[u8]>>),
     Compressed(Box<CompressedBody>),
 }
