@@ -1,7 +1,7 @@
 //! The limit of address space (`ulimit -v`). Threads and the allocator reserve more than they use, so it can be too small while there
 //! is memory left.
 
-use simurgh_kernel::{core, service};
+use simurgh_kernel::service;
 use simurgh_protocol::config::Config;
 use std::io::Write;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -14,7 +14,7 @@ const PER_THREAD_MIB: u64 = 26;
 /// Why the server cannot start under the limit, if so.
 pub fn refusal(config: &Config) -> Option<String> {
     let limit_mib = service::address_space_limit()? >> 20;
-    let threads = if config.threads == 0 { core::available_cores() as u64 } else { config.threads.into() };
+    let threads = simurgh_system::core_count(config) as u64;
     let needed_mib = BASE_MIB + threads * PER_THREAD_MIB;
     (limit_mib < needed_mib).then(|| {
         format!(

@@ -1,7 +1,7 @@
 //! Fits `maxclients` to the limit of open files, so that clients cannot take the descriptors that a snapshot needs.
 
 use anyhow::Context as _;
-use simurgh_kernel::{core, service};
+use simurgh_kernel::service;
 use simurgh_protocol::config::{ConfigKey, ConfigValues, IoBackend};
 
 /// Descriptors for the standard streams, the background threads, the data files and the log.
@@ -25,7 +25,7 @@ fn for_http(settings: &ConfigValues) -> u64 {
 /// Raises the limit as far as it goes, and lowers `maxclients` to what is left.
 pub fn fit_clients(settings: &mut ConfigValues) -> anyhow::Result<()> {
     let config = settings.config();
-    let threads = if config.threads == 0 { core::available_cores() as u64 } else { config.threads.into() };
+    let threads = simurgh_system::core_count(&config) as u64;
     let per_thread = PER_THREAD + u64::from(config.io_backend == IoBackend::Uring);
     let reserved = RESERVED + threads * per_thread + config.names.bind.len() as u64 * PER_ADDRESS + for_http(settings);
     let wanted = reserved + u64::from(config.max_clients);

@@ -46,7 +46,7 @@ mod stream;
 
 pub use lifecycle::handover;
 pub use lifecycle::preflight::Preflight;
-pub use lifecycle::{NodeOptions, Running, StartError};
+pub use lifecycle::{NodeOptions, Running, StartError, core_count};
 pub use listening::AcceptPause;
 pub use node::Node;
 pub use persistence::offline;

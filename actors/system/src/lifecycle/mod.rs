@@ -138,7 +138,9 @@ impl Node {
     }
 }
 
-fn core_count(config: &Config) -> usize {
+/// The number of threads that serve clients: `threads`, or one for each processor.
+#[must_use]
+pub fn core_count(config: &Config) -> usize {
     if config.threads == 0 { core::available_cores() } else { config.threads as usize }
 }
 
