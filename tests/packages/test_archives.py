@@ -26,6 +26,7 @@ COMPLETIONS = {
     "check-config --appendonly y": "check-config --appendonly yes",
     "check-aof --f": "check-aof --fix",
     "check-aof --maxmemory-po": "check-aof --maxmemory-po",
+    "group swi": "group switchover",
     "completions z": "completions zsh",
     "exam": "example.conf",
     "--aclfile exam": "--aclfile example.conf",

@@ -72,6 +72,9 @@ fn upgrade_role() -> Option<fn() -> anyhow::Result<ExitCode>> {
 }
 
 fn run(small_pages: SmallPages) -> anyhow::Result<ExitCode> {
+    if std::env::args_os().nth(1).is_some_and(|word| word == tool::local_cluster::NODE_FLAG) {
+        return serve::serve_in_local_cluster(small_pages);
+    }
     let start = arguments::parse(std::env::args_os(), std::env::vars_os())?;
     let mut out = io::stdout().lock();
     match start {

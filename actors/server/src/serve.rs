@@ -17,11 +17,26 @@ use simurgh_kernel::{core, service};
 use simurgh_protocol::config::{AppendFsync, Config};
 use simurgh_system::offline::RecoveryError;
 use simurgh_system::{Node, NodeOptions, Running, StartError};
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixStream;
 use std::path::Path;
 use std::process::ExitCode;
 
 /// Serves until SHUTDOWN or a signal. `small_pages` lasts until the node's timer chooses the size of pages.
 pub fn serve(sources: &Sources, small_pages: SmallPages) -> anyhow::Result<ExitCode> {
+    serve_with(sources, None, small_pages)
+}
+
+/// Serves as a child of `local-cluster`, and stops when that process closes the socket on standard input.
+pub fn serve_in_local_cluster(small_pages: SmallPages) -> anyhow::Result<ExitCode> {
+    let lifeline = UnixStream::from(std::io::stdin().as_fd().try_clone_to_owned()?);
+    lifeline.local_addr().context("this option is for the nodes that `simurgh local-cluster` starts")?;
+    let sources = Sources { file: std::env::args_os().nth(2).map(Into::into), ..Sources::default() };
+    serve_with(&sources, Some(lifeline), small_pages)
+}
+
+/// The end of `lifeline` counts as SIGTERM.
+fn serve_with(sources: &Sources, lifeline: Option<UnixStream>, small_pages: SmallPages) -> anyhow::Result<ExitCode> {
     inherited::offer_activated().map_err(|error| {
         anyhow!(
             "cannot use the sockets of the service manager: {error}. The socket unit needs ListenStream and Accept=no"
@@ -42,6 +57,7 @@ pub fn serve(sources: &Sources, small_pages: SmallPages) -> anyhow::Result<ExitC
     crate::secrets::hide(&loaded.settings);
     other_server::check(&folder, &config)?;
     if supervision::is_daemon(&config) {
+        anyhow::ensure!(lifeline.is_none(), "local-cluster cannot watch a node in the background; set daemonize no");
         service::daemonize().context("cannot go to the background; set daemonize no")?;
     }
     logging::start_threads();
@@ -53,7 +69,8 @@ pub fn serve(sources: &Sources, small_pages: SmallPages) -> anyhow::Result<ExitC
     }
     let process = ServerProcess::first(config.clone(), loaded.file, folder).map_err(StartError::Thread)?;
     let options = process.node_options(loaded.settings)?;
-    let ended = core::run(run(process, options, small_pages)).map_err(StartError::Thread)?.inspect_err(|error| {
+    let serving = run(process, options, lifeline, small_pages);
+    let ended = core::run(serving).map_err(StartError::Thread)?.inspect_err(|error| {
         if logging::is_redirected(&config) {
             tracing::error!("{error:#}");
         }
@@ -62,8 +79,13 @@ pub fn serve(sources: &Sources, small_pages: SmallPages) -> anyhow::Result<ExitC
     ended
 }
 
-async fn run(process: ServerProcess, options: NodeOptions, small_pages: SmallPages) -> anyhow::Result<ExitCode> {
-    let (mut stops, mut files) = (StopRequests::catch(None)?, RuntimeFiles::default());
+async fn run(
+    process: ServerProcess,
+    options: NodeOptions,
+    lifeline: Option<UnixStream>,
+    small_pages: SmallPages,
+) -> anyhow::Result<ExitCode> {
+    let (mut stops, mut files) = (StopRequests::catch(lifeline.as_ref())?, RuntimeFiles::default());
     let on_listening = || {
         drop(small_pages);
         files.claim(&process.config);

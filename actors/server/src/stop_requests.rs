@@ -1,4 +1,4 @@
-//! Requests to stop that come from outside: signals, and after an upgrade the end of the stand-in.
+//! Requests to stop that come from outside: signals, and the end of an upgrade's stand-in or of `local-cluster`.
 
 use crate::supervision;
 use simurgh_kernel::channel::ProcessChannel;
@@ -31,7 +31,7 @@ impl StopRequests {
         }
         let Some(lifeline) = &mut self.lifeline else { return self.signals.next().await };
         unless(lifeline.receive(), self.signals.next()).await.unwrap_or_else(|| {
-            tracing::warn!("The process that the server was started as has been killed, which counts as SIGTERM");
+            tracing::warn!("The process that started this one has been killed, which counts as SIGTERM");
             self.lifeline = None;
             Signal::Terminate
         })

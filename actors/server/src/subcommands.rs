@@ -89,6 +89,33 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
         example: "redis://old.example:6379 127.0.0.1:6379",
     },
     Subcommand {
+        name: "group",
+        summary: "Show a group's health, move its primary, restart it, remove a node, or recover it",
+        arguments: Some(group_arguments),
+        details: &[
+            "status prints the group's health. The exit code is 1 unless its state is ok.",
+            "switchover makes another node the primary, and waits until that is done.",
+            "restart restarts the nodes one by one, the primary last and after a switchover. It must reach every node.",
+            "It sends SHUTDOWN, so a supervisor must start the node again. Under the packaged systemd unit, use --command.",
+            "remove takes NODE out of the group.",
+            "recover is for a majority that is gone for good: the node at ADDRESS becomes the only member of a new group.",
+            "Without --accept-loss it only prints what may be lost, and the exit code is 1.",
+            "ADDRESS is [redis[s]://][[USER]:PASSWORD@]HOST[:PORT]. REDISCLI_AUTH may hold the password.",
+        ],
+        example: "restart db1:6379 --command 'ssh \"$NODE_HOST\" sudo systemctl restart simurgh'",
+    },
+    Subcommand {
+        name: "local-cluster",
+        summary: "Run a group on this machine until Ctrl-C",
+        arguments: Some(local_cluster_arguments),
+        details: &[
+            "The nodes listen on 127.0.0.1, each on its port and on that port + 10000. A node that ends is started again.",
+            "Each has a subfolder with its data, simurgh.log and simurgh.conf. You may edit that file. Variables do not apply.",
+            "A later run in the same folder resumes the group, with the same number of nodes and the same ports.",
+        ],
+        example: "--nodes 3 --port 7000 --dir group",
+    },
+    Subcommand {
         name: "upgrade",
         summary: "Replace the binary of a running server, and go back if the new one fails",
         arguments: Some(upgrade_arguments),
@@ -170,10 +197,42 @@ fn restore_arguments() -> Vec<Arg> {
 }
 
 fn follow_arguments() -> Vec<Arg> {
-    vec![
+    let own = vec![
         Arg::new("SOURCE").required(true).help("The primary that has the data"),
         Arg::new("TARGET").required(true).help("The empty server that becomes its replica"),
-        switch("tls", "Use TLS with both servers. rediss:// chooses it for one"),
+    ];
+    [own, tls_arguments("Use TLS with both servers. rediss:// chooses it for one")].concat()
+}
+
+fn group_arguments() -> Vec<Arg> {
+    let actions = ["status", "switchover", "restart", "remove", "recover"];
+    let own = vec![
+        Arg::new("ACTION").required(true).value_parser(actions).help("What to do"),
+        Arg::new("ADDRESS").required(true).help("Any node of the group"),
+        Arg::new("NODE").help("With remove: the node's name, as status prints it"),
+        option("to", "NODE", "With switchover: the name of the new primary. Default: the group chooses"),
+        option("command", "COMMAND", "With restart: run this in sh, with NODE_NAME, NODE_HOST and NODE_PORT set"),
+        switch("accept-loss", "With recover: do it, although acknowledged writes may be lost"),
+        option("timeout", "SECONDS", "How long to wait for each step. Default: 300 with restart, else 30")
+            .value_parser(|text: &str| seconds(text, 0.1)),
+    ];
+    [own, tls_arguments("Use TLS, as rediss:// does")].concat()
+}
+
+fn local_cluster_arguments() -> Vec<Arg> {
+    vec![
+        path_option("dir", "FOLDER", "The folder for all nodes. It is created if it is missing").required(true),
+        option("nodes", "COUNT", "The number of nodes, up to 7. Default: 3")
+            .value_parser(value_parser!(u16).range(1..=7)),
+        option("port", "PORT", "The first node's port; the others follow. Default: 7000")
+            .value_parser(value_parser!(u16).range(1..)),
+    ]
+}
+
+/// `summary` describes `--tls`.
+fn tls_arguments(summary: &'static str) -> Vec<Arg> {
+    vec![
+        switch("tls", summary),
         path_option(
             "cacert",
             "FILE",

@@ -2,10 +2,16 @@
 
 pub mod folder;
 mod follow;
+mod group;
+mod group_view;
+pub mod local_cluster;
 mod moment;
 pub mod permissions;
 mod rebuild_manifest;
+mod remote;
+mod tls_options;
 pub mod torn_tail;
+mod url;
 pub mod usage;
 
 use crate::check_aof::{Repair, check_aof};
@@ -16,6 +22,8 @@ use crate::subcommands::path;
 use crate::upgrade::tool::UpgradeOrder;
 use clap::ArgMatches;
 use follow::FollowOrder;
+use group::GroupOrder;
+use local_cluster::LocalClusterOrder;
 use std::io::Write;
 use std::path::PathBuf;
 
@@ -56,6 +64,10 @@ pub enum Tool {
     },
     /// Makes one running server the replica of another.
     Follow(FollowOrder),
+    /// Shows or changes a running group.
+    Group(GroupOrder),
+    /// Runs a group on this machine.
+    LocalCluster(LocalClusterOrder),
     /// Replaces the binary of a running server.
     Upgrade(UpgradeOrder),
     /// A new manifest for the files in a folder.
@@ -91,6 +103,8 @@ impl Tool {
             "backup" => copy(None)?,
             "restore" => copy(matches.get_one("to").cloned())?,
             "follow" => Self::Follow(FollowOrder::from_matches(matches)?),
+            "group" => Self::Group(GroupOrder::from_matches(matches)?),
+            "local-cluster" => Self::LocalCluster(LocalClusterOrder::from_matches(matches)?),
             "upgrade" => Self::Upgrade(UpgradeOrder::from_matches(matches)?),
             "rebuild-manifest" => Self::RebuildManifest { folder: path("FOLDER")? },
             _ => return None,
@@ -108,6 +122,8 @@ impl Tool {
                 copy_log(source, target, until, *allows_outdated, out)
             }
             Self::Follow(order) => order.run(out),
+            Self::Group(order) => order.run(out),
+            Self::LocalCluster(order) => order.run(out),
             Self::Upgrade(order) => order.run(out),
             Self::RebuildManifest { folder } => rebuild_manifest::rebuild_manifest(folder, out),
         }

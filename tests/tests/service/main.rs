@@ -9,6 +9,7 @@ mod commands;
 mod data_folder;
 mod files;
 mod footprint;
+mod group_tools;
 mod health;
 mod indexes;
 mod input_limits;

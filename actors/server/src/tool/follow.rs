@@ -5,36 +5,27 @@ mod differences;
 mod pair;
 mod profile;
 mod progress;
-mod remote;
 mod sample;
-mod url;
 mod users;
 
-use crate::subcommands::path;
-use crate::tool::folder::shell_word;
-use anyhow::{Context as _, Result, ensure};
+use super::folder::shell_word;
+use super::remote::RemoteServer;
+use super::tls_options::TlsOptions;
+use super::url::ServerUrl;
+use anyhow::{Context as _, Result};
 use clap::ArgMatches;
 use differences::{Differences, Severity};
 use pair::ServerPair;
 use profile::ServerProfile;
-use remote::RemoteServer;
 use simurgh_kernel::core;
-use simurgh_kernel::net::tls::{IdentityFiles, TlsClient, TlsClientSettings};
 use std::io::Write;
-use std::path::PathBuf;
-use url::ServerUrl;
 
 /// The arguments of the tool.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FollowOrder {
     source: String,
     target: String,
-    /// Whether both servers speak TLS, whatever their URLs say.
-    is_tls: bool,
-    authority_file: Option<PathBuf>,
-    authority_folder: Option<PathBuf>,
-    certificate: Option<PathBuf>,
-    key: Option<PathBuf>,
+    tls: TlsOptions,
 }
 
 impl FollowOrder {
@@ -43,57 +34,20 @@ impl FollowOrder {
         Some(Self {
             source: matches.get_one("SOURCE").cloned()?,
             target: matches.get_one("TARGET").cloned()?,
-            is_tls: matches.get_flag("tls"),
-            authority_file: path(matches, "cacert"),
-            authority_folder: path(matches, "cacertdir"),
-            certificate: path(matches, "cert"),
-            key: path(matches, "key"),
+            tls: TlsOptions::from_matches(matches),
         })
     }
 
     /// Returns false if a switch would lose data or break clients.
     pub fn run(&self, out: &mut impl Write) -> Result<bool> {
-        let source = ServerUrl::parse(&self.source, self.is_tls).context("cannot read the source's address")?;
-        let target = ServerUrl::parse(&self.target, self.is_tls).context("cannot read the target's address")?;
-        let uses_tls = source.is_tls || target.is_tls;
-        ensure!(uses_tls || self.tls_options().is_empty(), "certificates need TLS. Add --tls, or use rediss://");
-        let tls = uses_tls.then(|| self.load_certificates()).transpose()?;
-        for warning in tls.iter().flat_map(TlsClient::warnings) {
-            writeln!(out, "warning: {warning}")?;
-        }
+        let source = ServerUrl::parse(&self.source, self.tls.is_forced).context("cannot read the source's address")?;
+        let target = ServerUrl::parse(&self.target, self.tls.is_forced).context("cannot read the target's address")?;
+        let tls = self.tls.client(source.is_tls || target.is_tls, out)?;
         core::run(async {
             let source = RemoteServer::connect(source, tls.as_ref()).await?;
             let target = RemoteServer::connect(target, tls.as_ref()).await?;
             self.follow(ServerPair::new(source, target, tls), out).await
         })?
-    }
-
-    fn load_certificates(&self) -> Result<TlsClient> {
-        let identity = self.certificate.clone().zip(self.key.clone());
-        let mut settings = TlsClientSettings {
-            identity: identity.map(|(certificate, key)| IdentityFiles { certificate, key, passphrase: Vec::new() }),
-            authority_file: self.authority_file.clone(),
-            authority_folder: self.authority_folder.clone(),
-            checks_name: false,
-        };
-        if settings.authority_file.is_none() && settings.authority_folder.is_none() {
-            let file = openssl_probe::probe().cert_file;
-            settings.authority_file = Some(file.context("this system has no trusted certificates. Add --cacert")?);
-            settings.checks_name = true;
-        }
-        Ok(TlsClient::load(&settings)?)
-    }
-
-    /// The options about certificates, as redis-cli takes them.
-    fn tls_options(&self) -> String {
-        let options = [
-            ("cacert", &self.authority_file),
-            ("cacertdir", &self.authority_folder),
-            ("cert", &self.certificate),
-            ("key", &self.key),
-        ];
-        let given = options.into_iter().filter_map(|(name, path)| Some((name, path.as_ref()?.to_string_lossy())));
-        given.map(|(name, path)| format!(" --{name} {}", shell_word(&path))).collect()
     }
 
     async fn follow(&self, mut pair: ServerPair, out: &mut impl Write) -> Result<bool> {
@@ -112,7 +66,7 @@ impl FollowOrder {
 
         let mut differences = Differences::between(&original, &copy);
         differences.add_unknown_commands(&copy, pair.target.unknown_among(&original.used_commands).await?.as_deref());
-        if pair.has_offsets {
+        if obstacle_to_failover(&pair, &original).is_none() {
             differences.add_failover_needs(&original, &copy);
         }
         differences.print(Severity::Note, "These differ, and may be meant to:", out)?;
@@ -137,14 +91,14 @@ impl FollowOrder {
 
     fn tell_how_to_switch(&self, pair: &ServerPair, original: &ServerProfile, out: &mut impl Write) -> Result<()> {
         let (source, target) = (&pair.source.url, &pair.target.url);
-        if pair.has_offsets {
+        if let Some(obstacle) = obstacle_to_failover(pair, original) {
+            writeln!(out, "  {} {obstacle}, so FAILOVER cannot be used.", source.address)?;
+            writeln!(out, "  Stop the clients that write, and run this command again. After that:")?;
+            writeln!(out, "  {} replicaof no one", self.client_command(target))?;
+        } else {
             let has_others = original.info.number("connected_slaves") > 1;
             let choice = if has_others { " to HOST PORT   # as ROLE lists the target" } else { "" };
             writeln!(out, "  {} failover{choice}", self.client_command(source))?;
-        } else {
-            writeln!(out, "  {} has only SYNC, so FAILOVER cannot be used.", source.address)?;
-            writeln!(out, "  Stop the clients that write, and run this command again. After that:")?;
-            writeln!(out, "  {} replicaof no one", self.client_command(target))?;
         }
         Ok(writeln!(out, "Then point the clients at {}.", target.address)?)
     }
@@ -153,11 +107,20 @@ impl FollowOrder {
     fn client_command(&self, url: &ServerUrl) -> String {
         let mut command = format!("redis-cli -h {} -p {}", url.address.host, url.address.port);
         if url.is_tls {
-            command += &format!(" --tls{}", self.tls_options());
+            command += &format!(" --tls{}", self.tls.for_redis_cli());
         }
         if !url.login.user.is_empty() {
             command += &format!(" --user {}", shell_word(&String::from_utf8_lossy(&url.login.user)));
         }
         command
+    }
+}
+
+/// Why the source cannot hand its role to the target, if it cannot.
+fn obstacle_to_failover(pair: &ServerPair, original: &ServerProfile) -> Option<&'static str> {
+    if original.info.is_in_group() {
+        Some("hands its role only to members of its group")
+    } else {
+        (!pair.has_offsets).then_some("has only SYNC")
     }
 }

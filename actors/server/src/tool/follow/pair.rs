@@ -1,8 +1,9 @@
 //! The two servers: starts replication, waits for it, and compares the keys.
 
 use super::progress::{bar, show_progress};
-use super::remote::{RemoteInfo, RemoteServer, text_of};
 use super::sample::KeySample;
+use crate::tool::group_view::GroupView;
+use crate::tool::remote::{RemoteInfo, RemoteServer, text_of};
 use anyhow::{Context as _, Result, bail, ensure};
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_kernel::{random, time};
@@ -41,6 +42,15 @@ impl ServerPair {
         let (url, target) = (self.source.url.clone(), self.target.url.address.clone());
         let (host, port) = (url.address.host.as_str(), url.address.port.to_string());
         ensure!(original.text("run_id") != copy.text("run_id"), "the source and the target are the same server");
+        ensure!(
+            !copy.is_in_group(),
+            "{target} is in a group, which follows no other server. Copy into a single node, switch to it, and then send \
+             GROUP CREATE there"
+        );
+        if let Some(view) = GroupView::of(&original).filter(|view| !view.is_from_primary()) {
+            let primary = view.primary_node().map_or_else(|| "missing".to_owned(), ToString::to_string);
+            bail!("{} is not a primary. The primary of its group is {primary}", url.address);
+        }
         ensure!(original.text("role") == "master", "{} is not a primary", url.address);
         if (copy.text("master_host"), copy.text("master_port")) != (host, &port) {
             ensure!(copy.text("role") == "master", "{target} already follows another address");

@@ -1,8 +1,8 @@
 //! What a server says about itself, as far as it decides how the server behaves after a switch.
 
-use super::remote::{RemoteInfo, RemoteServer, fields_of, text_of};
-use super::url::ServerUrl;
 use super::users::UserRules;
+use crate::tool::remote::{RemoteInfo, RemoteServer, fields_of, text_of};
+use crate::tool::url::ServerUrl;
 use anyhow::Result;
 use simurgh_protocol::resp::decode::Value;
 use std::collections::{BTreeMap, BTreeSet};

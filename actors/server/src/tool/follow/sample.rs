@@ -1,6 +1,6 @@
 //! Reads a key in a form that is equal on every server, whatever its encoding.
 
-use super::remote::RemoteServer;
+use crate::tool::remote::RemoteServer;
 use anyhow::Result;
 use simurgh_protocol::resp::decode::Value;
 

@@ -1,4 +1,5 @@
 //! A connection to a running server.
+#![allow(clippy::wildcard_enum_match_arm, reason = "all other reply types of a remote server are treated alike")]
 
 use super::url::{Login, ServerUrl};
 use anyhow::{Context, Result, anyhow, bail, ensure};
@@ -27,6 +28,10 @@ impl RemoteInfo {
 
     pub fn number(&self, name: &str) -> u64 {
         self.text(name).parse().unwrap_or(0)
+    }
+
+    pub fn is_in_group(&self) -> bool {
+        self.number("group_enabled") == 1
     }
 
     /// How much a counter has grown.

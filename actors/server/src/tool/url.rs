@@ -42,7 +42,7 @@ impl ServerUrl {
         }
         let (login, place) = text.rsplit_once('@').unwrap_or(("", text));
         ensure!(!place.contains("://"), "the scheme is neither redis:// nor rediss://");
-        ensure!(!place.contains('?'), "leave out the options after '?'. `simurgh help follow` lists those for TLS");
+        ensure!(!place.contains('?'), "leave out the options after '?'. `--help` lists those for TLS");
         let (address, database) = place.trim_end().split_once('/').unwrap_or((place.trim_end(), ""));
         ensure!(database.bytes().all(|byte| byte.is_ascii_digit()), "only a database's number may follow the '/'");
         let (host, port) = address.rsplit_once(':').filter(|_| !address.ends_with(']')).unwrap_or((address, "6379"));

@@ -1,0 +1,123 @@
+//! `simurgh local-cluster`: runs a group on this machine, with a child process for each node.
+
+mod layout;
+mod node;
+
+use super::group_view::GroupView;
+use crate::stop_requests::unless;
+use crate::subcommands::path;
+use anyhow::{Context as _, Result};
+use clap::ArgMatches;
+use layout::ClusterLayout;
+use node::LocalNode;
+use simurgh_kernel::signal::Signals;
+use simurgh_kernel::{core, time};
+use std::io::Write;
+use std::path::PathBuf;
+use std::time::Duration;
+
+/// The first argument of a node. The second is its configuration file.
+pub const NODE_FLAG: &str = "--local-cluster-node";
+
+const POLL_PAUSE: Duration = Duration::from_millis(250);
+
+/// The arguments of the tool. An absent number is taken from an earlier run.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LocalClusterOrder {
+    folder: PathBuf,
+    nodes: Option<u16>,
+    first_port: Option<u16>,
+}
+
+impl LocalClusterOrder {
+    /// The order in the arguments of `local-cluster`.
+    pub fn from_matches(matches: &ArgMatches) -> Option<Self> {
+        Some(Self {
+            folder: path(matches, "dir")?,
+            nodes: matches.get_one("nodes").copied(),
+            first_port: matches.get_one("port").copied(),
+        })
+    }
+
+    /// Runs until SIGINT or SIGTERM. Returns false if a node did not stop in an orderly way.
+    pub fn run(&self, out: &mut impl Write) -> Result<bool> {
+        let layout = ClusterLayout::open(&self.folder, self.nodes, self.first_port)?;
+        // Each start uses the path, so that `group restart` picks up a new binary.
+        let program = std::env::current_exe().context("cannot find this program's file")?;
+        let nodes = layout.nodes().map(|place| LocalNode::new(program.clone(), place)).collect();
+        let mut cluster = LocalCluster { nodes, primary: None, is_ready: false };
+        core::run(cluster.run(out))?
+    }
+}
+
+struct LocalCluster {
+    nodes: Vec<LocalNode>,
+    /// The primary that was printed last.
+    primary: Option<String>,
+    /// Whether the group has been ok since a node last failed to answer.
+    is_ready: bool,
+}
+
+impl LocalCluster {
+    async fn run(&mut self, out: &mut impl Write) -> Result<bool> {
+        let mut signals = Signals::catch()?;
+        let supervised = unless(signals.next(), self.supervise(out)).await;
+        // The nodes must stop even if the output is closed.
+        let _ = writeln!(out, "Stopping the nodes. A second Ctrl-C kills them.");
+        let is_orderly = unless(signals.next(), self.stop(out)).await.unwrap_or(false);
+        self.nodes.iter_mut().for_each(LocalNode::kill);
+        supervised.transpose()?;
+        Ok(is_orderly)
+    }
+
+    /// Returns only with an error.
+    async fn supervise(&mut self, out: &mut impl Write) -> Result<()> {
+        for place in self.nodes.iter().map(|node| &node.place) {
+            writeln!(out, "{}: {}, data and log in {}", place.name, place.address, place.folder.display())?;
+        }
+        loop {
+            let mut views = Vec::new();
+            for node in &mut self.nodes {
+                node.keep_running(out)?;
+                views.extend(node.view().await);
+            }
+            self.report(&views, out)?;
+            time::sleep(POLL_PAUSE).await;
+        }
+    }
+
+    /// Prints what has changed. `views` are those of the nodes that have answered.
+    fn report(&mut self, views: &[GroupView], out: &mut impl Write) -> Result<()> {
+        // A deposed primary may not know it yet.
+        let newest = views.iter().filter(|view| view.is_from_primary()).max_by_key(|view| view.epoch);
+        let primary = newest.and_then(GroupView::primary_node).map(ToString::to_string);
+        if primary != self.primary {
+            match &primary {
+                Some(node) => writeln!(out, "The primary is {node}.")?,
+                None => writeln!(out, "There is no primary.")?,
+            }
+            self.primary = primary;
+        }
+        let is_ok = newest.is_some_and(|view| {
+            view.nodes.iter().all(|node| views.iter().any(|other| other.own_name == node.name && other.is_ok()))
+        });
+        if is_ok && !self.is_ready {
+            writeln!(out, "All nodes are ready.")?;
+        }
+        self.is_ready = is_ok || (self.is_ready && views.len() == self.nodes.len());
+        Ok(())
+    }
+
+    /// Stops the primary last, because its stop would start an election. Returns false if a node has failed to stop.
+    async fn stop(&mut self, out: &mut impl Write) -> bool {
+        let mut is_orderly = true;
+        self.nodes.sort_by_key(LocalNode::was_primary);
+        for node in &mut self.nodes {
+            if let Err(error) = node.stop().await {
+                let _ = writeln!(out, "{error:#}");
+                is_orderly = false;
+            }
+        }
+        is_orderly
+    }
+}

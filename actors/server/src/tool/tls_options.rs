@@ -1,0 +1,69 @@
+//! The options with which a tool reaches servers over TLS.
+
+use super::folder::shell_word;
+use crate::subcommands::path;
+use anyhow::{Context as _, Result, ensure};
+use clap::ArgMatches;
+use simurgh_kernel::net::tls::{IdentityFiles, TlsClient, TlsClientSettings};
+use std::io::Write;
+use std::path::PathBuf;
+
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct TlsOptions {
+    /// Whether every server speaks TLS, whatever its URL says.
+    pub is_forced: bool,
+    authority_file: Option<PathBuf>,
+    authority_folder: Option<PathBuf>,
+    certificate: Option<PathBuf>,
+    key: Option<PathBuf>,
+}
+
+impl TlsOptions {
+    pub fn from_matches(matches: &ArgMatches) -> Self {
+        Self {
+            is_forced: matches.get_flag("tls"),
+            authority_file: path(matches, "cacert"),
+            authority_folder: path(matches, "cacertdir"),
+            certificate: path(matches, "cert"),
+            key: path(matches, "key"),
+        }
+    }
+
+    /// Loads the certificates if a server `uses_tls`, and prints the warnings about them.
+    pub fn client(&self, uses_tls: bool, out: &mut impl Write) -> Result<Option<TlsClient>> {
+        ensure!(uses_tls || self.for_redis_cli().is_empty(), "certificates need TLS. Add --tls, or use rediss://");
+        let tls = uses_tls.then(|| self.load_certificates()).transpose()?;
+        for warning in tls.iter().flat_map(TlsClient::warnings) {
+            writeln!(out, "warning: {warning}")?;
+        }
+        Ok(tls)
+    }
+
+    fn load_certificates(&self) -> Result<TlsClient> {
+        let identity = self.certificate.clone().zip(self.key.clone());
+        let mut settings = TlsClientSettings {
+            identity: identity.map(|(certificate, key)| IdentityFiles { certificate, key, passphrase: Vec::new() }),
+            authority_file: self.authority_file.clone(),
+            authority_folder: self.authority_folder.clone(),
+            checks_name: false,
+        };
+        if settings.authority_file.is_none() && settings.authority_folder.is_none() {
+            let file = openssl_probe::probe().cert_file;
+            settings.authority_file = Some(file.context("this system has no trusted certificates. Add --cacert")?);
+            settings.checks_name = true;
+        }
+        Ok(TlsClient::load(&settings)?)
+    }
+
+    /// The options about certificates, as redis-cli takes them.
+    pub fn for_redis_cli(&self) -> String {
+        let options = [
+            ("cacert", &self.authority_file),
+            ("cacertdir", &self.authority_folder),
+            ("cert", &self.certificate),
+            ("key", &self.key),
+        ];
+        let given = options.into_iter().filter_map(|(name, path)| Some((name, path.as_ref()?.to_string_lossy())));
+        given.map(|(name, path)| format!(" --{name} {}", shell_word(&path))).collect()
+    }
+}

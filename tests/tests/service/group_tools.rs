@@ -1,0 +1,258 @@
+//! `simurgh local-cluster`, and `simurgh group` and `simurgh follow` on the group that it runs.
+
+use crate::site::Site;
+use simurgh_tests::client::TestClient;
+use simurgh_tests::kit::{
+    ask, assert_has, connect, failing_tool, info, info_field, start, tool, wait_for_reply, wait_until,
+};
+use simurgh_tests::server::our_tool;
+use std::net::{SocketAddr, TcpListener};
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::atomic::{AtomicU16, Ordering};
+
+const NODES: [u16; 3] = [1, 2, 3];
+const GROUP_PORT_DISTANCE: u16 = 10_000;
+
+/// The first of three free ports. They and their group ports lie below those of outgoing connections, which could
+/// take a port while its node restarts.
+fn free_ports() -> u16 {
+    static TRIED: AtomicU16 = AtomicU16::new(0);
+    let is_free = |port: u16| TcpListener::bind(("127.0.0.1", port)).is_ok();
+    let own_place = (std::process::id() % 25) as u16 * 12;
+    let blocks = (0..300).map(|_| 19_000 + (own_place + TRIED.fetch_add(1, Ordering::Relaxed)) % 300 * 3);
+    let mut free =
+        blocks.filter(|&first| (first..first + 3).all(|port| is_free(port) && is_free(port + GROUP_PORT_DISTANCE)));
+    free.next().expect("three free ports")
+}
+
+struct LocalCluster {
+    site: Site,
+    first_port: u16,
+    process: Option<Child>,
+}
+
+impl LocalCluster {
+    fn start() -> Self {
+        let mut cluster = Self { site: Site::new("ours"), first_port: free_ports(), process: None };
+        cluster.spawn(&["--nodes", "3", "--port", &cluster.first_port.to_string()]);
+        cluster.wait_for_output("All nodes are ready");
+        cluster
+    }
+
+    fn folder(&self) -> String {
+        self.site.folder.join("group").display().to_string()
+    }
+
+    fn spawn(&mut self, options: &[&str]) {
+        let output = std::fs::File::create(self.site.folder.join("output")).unwrap();
+        let mut command = Command::new(&self.site.program);
+        command.args(["local-cluster", "--dir", &self.folder()]).args(options);
+        // No node could start with these.
+        command.env("SIMURGH_PORT", "none").env("SIMURGH_DIR", "/missing");
+        command.stdin(Stdio::null()).stdout(output.try_clone().unwrap()).stderr(output);
+        self.process = Some(command.spawn().unwrap());
+    }
+
+    #[track_caller]
+    fn wait_for_output(&self, text: &str) {
+        wait_until(text, || self.site.read("output").contains(text));
+    }
+
+    fn end_with(&mut self, name: &str) -> ExitStatus {
+        let mut process = self.process.take().unwrap();
+        signal(name, &process.id().to_string());
+        process.wait().unwrap()
+    }
+
+    fn socket(&self, node: u16) -> SocketAddr {
+        SocketAddr::from(([127, 0, 0, 1], self.first_port + node - 1))
+    }
+
+    fn address(&self, node: u16) -> String {
+        self.socket(node).to_string()
+    }
+
+    fn client(&self, node: u16) -> TestClient {
+        TestClient::connect(self.socket(node)).unwrap()
+    }
+
+    fn is_listening(&self, node: u16) -> bool {
+        TestClient::connect(self.socket(node)).is_ok()
+    }
+
+    fn primary(&self) -> u16 {
+        info(&mut self.client(1), "group_primary").strip_prefix("node-").unwrap().parse().unwrap()
+    }
+
+    fn replicas(&self) -> [u16; 2] {
+        let primary = self.primary();
+        [primary % 3 + 1, (primary + 1) % 3 + 1]
+    }
+
+    fn run_ids(&self) -> [String; 3] {
+        NODES.map(|node| info(&mut self.client(node), "run_id"))
+    }
+
+    /// Stops a node, and keeps it down with a configuration that cannot be loaded.
+    fn break_node(&self, node: u16) {
+        self.site.write(&format!("group/node-{node}/simurgh.conf"), "maxmemory plenty\n");
+        signal("KILL", &info(&mut self.client(node), "process_id"));
+    }
+}
+
+impl Drop for LocalCluster {
+    fn drop(&mut self) {
+        if self.process.is_some() {
+            self.end_with("TERM");
+        }
+    }
+}
+
+fn signal(name: &str, process: &str) {
+    assert!(Command::new("kill").arg(format!("-{name}")).arg(process).status().unwrap().success());
+}
+
+#[test]
+fn a_local_cluster_replaces_a_dead_primary_and_resumes_with_its_data() {
+    let mut cluster = LocalCluster::start();
+    let first = cluster.primary();
+    cluster.wait_for_output(&format!("The primary is node-{first} at {}.", cluster.address(first)));
+    assert_eq!(ask(&mut cluster.client(first), "SET key value"), "OK");
+    assert_has(&failing_tool(&["local-cluster", "--dir", &cluster.folder()]), "another local-cluster is running");
+
+    signal("KILL", &info(&mut cluster.client(first), "process_id"));
+    cluster.wait_for_output(&format!("node-{first} has ended"));
+    wait_until("a whole group", || cluster.site.read("output").matches("All nodes are ready").count() > 1);
+    assert!(cluster.end_with("INT").success());
+    assert!(!NODES.iter().any(|&node| cluster.is_listening(node)));
+
+    assert_has(&failing_tool(&["local-cluster", "--dir", &cluster.folder(), "--nodes", "5"]), "made with --nodes 3");
+    cluster.spawn(&[]);
+    cluster.wait_for_output("All nodes are ready");
+    assert_eq!(ask(&mut cluster.client(cluster.primary()), "GET key"), "value");
+}
+
+#[test]
+fn the_nodes_of_a_killed_local_cluster_stop() {
+    let mut cluster = LocalCluster::start();
+    cluster.end_with("KILL");
+    wait_until("the end of the nodes", || !NODES.iter().any(|&node| cluster.is_listening(node)));
+}
+
+#[test]
+fn a_local_cluster_gives_up_with_the_error_of_a_node_that_cannot_start() {
+    let mut cluster = LocalCluster::start();
+    assert!(cluster.end_with("TERM").success());
+    cluster.site.write("group/node-2/simurgh.conf", "maxmemory plenty\n");
+    let output = failing_tool(&["local-cluster", "--dir", &cluster.folder()]);
+    assert_has(&output, "node-2 cannot start");
+    assert_has(&output, "maxmemory plenty");
+    assert!(!NODES.iter().any(|&node| cluster.is_listening(node)));
+}
+
+#[test]
+fn a_local_cluster_records_no_ports_that_it_cannot_use() {
+    let (site, port) = (Site::new("ours"), free_ports());
+    let folder = site.folder.display().to_string();
+    let _taken = TcpListener::bind(("127.0.0.1", port + 1)).unwrap();
+    assert_has(&failing_tool(&["local-cluster", "--dir", &folder, "--port", &port.to_string()]), "another --port");
+    assert_has(&failing_tool(&["local-cluster", "--dir", &folder, "--port", "55534"]), "at most 55533");
+    assert_eq!(site.folder.read_dir().unwrap().count(), 0);
+}
+
+#[test]
+fn a_switchover_is_done_when_the_tool_returns() {
+    let cluster = LocalCluster::start();
+    let (first, [asked, chosen]) = (cluster.primary(), cluster.replicas());
+    let (address, name) = (cluster.address(asked), format!("node-{chosen}"));
+    assert_has(&tool(&["group", "status", &address]), &name);
+    assert_has(&tool(&["group", "switchover", &address, "--to", &name]), &format!("now {name}"));
+    assert_eq!(ask(&mut cluster.client(chosen), "SET key value"), "OK");
+    assert!(ask(&mut cluster.client(first), "SET key other").starts_with("READONLY"));
+    assert_has(&tool(&["group", "switchover", &address, "--to", &name]), "already");
+    assert_has(&failing_tool(&["group", "switchover", &address, "--to", "nobody"]), "refused");
+}
+
+#[test]
+fn a_restart_reaches_every_node_and_the_primary_last() {
+    let cluster = LocalCluster::start();
+    let (first, before) = (cluster.primary(), cluster.run_ids());
+    assert_eq!(ask(&mut cluster.client(first), "SET key value"), "OK");
+    let output = tool(&["group", "restart", &cluster.address(first)]);
+    let steps: Vec<&str> = output.lines().filter_map(|line| line.split(' ').next()).collect();
+    assert_eq!(steps, ["Restarting", "Restarting", "Switching", "The", "Restarting", "All"], "{output}");
+    assert!(cluster.run_ids().iter().all(|run| !before.contains(run)));
+    assert_eq!(ask(&mut cluster.client(cluster.primary()), "GET key"), "value");
+}
+
+#[test]
+fn a_restart_stops_at_a_command_that_fails_or_restarts_nothing() {
+    let cluster = LocalCluster::start();
+    let (address, before) = (cluster.address(1), cluster.run_ids());
+    let next = cluster.replicas().into_iter().min().unwrap();
+    let failing = "echo \"got $NODE_NAME $NODE_HOST:$NODE_PORT\"; exit 3";
+    let output = failing_tool(&["group", "restart", &address, "--command", failing]);
+    assert_has(&output, &format!("got node-{next} {}", cluster.address(next)));
+    assert_has(&output, "after 0 of 3 nodes: the command failed");
+    let output = failing_tool(&["group", "restart", &address, "--command", "true", "--timeout", "2"]);
+    assert_has(&output, "the old process still answers");
+    assert_eq!(cluster.run_ids(), before);
+}
+
+#[test]
+fn a_group_with_a_dead_node_is_not_restarted_until_that_node_is_removed() {
+    let cluster = LocalCluster::start();
+    let [alive, dead] = cluster.replicas();
+    let (address, name) = (cluster.address(alive), format!("node-{dead}"));
+    cluster.break_node(dead);
+    wait_until("a bad status", || !our_tool(&["group", "status", &address]).0);
+    assert_has(&failing_tool(&["group", "restart", &address]), "no node was restarted");
+    assert_has(&tool(&["group", "remove", &address, &name]), "no longer in the group");
+    wait_until("a good status", || our_tool(&["group", "status", &address]).0);
+    assert_eq!(info(&mut cluster.client(alive), "group_nodes"), "2");
+}
+
+#[test]
+fn recovery_acts_only_without_a_majority_and_when_the_loss_is_accepted() {
+    let cluster = LocalCluster::start();
+    let (primary, [survivor, other]) = (cluster.primary(), cluster.replicas());
+    let address = cluster.address(survivor);
+    assert_eq!(ask(&mut cluster.client(primary), "SET key value"), "OK");
+    wait_for_reply(&mut cluster.client(survivor), "GET key", "value");
+    assert_has(&failing_tool(&["group", "recover", &address, "--accept-loss"]), "refused");
+
+    cluster.break_node(other);
+    cluster.break_node(primary);
+    let state = || info_field(&ask(&mut cluster.client(survivor), "INFO group"), "group_state").to_owned();
+    wait_until("the loss of the majority", || state() == "no-majority");
+    assert_has(&failing_tool(&["group", "recover", &address]), "Nothing was changed");
+    assert_eq!(state(), "no-majority");
+    assert_has(&tool(&["group", "recover", &address, "--accept-loss"]), "only member");
+    assert_eq!(ask(&mut cluster.client(survivor), "APPEND key s"), "6");
+}
+
+#[test]
+fn follow_copies_from_a_group_and_not_into_one() {
+    let (cluster, single) = (LocalCluster::start(), start(&[]));
+    let (primary, outside) = (cluster.address(cluster.primary()), single.address.to_string());
+    assert_has(&failing_tool(&["follow", &outside, &primary]), "GROUP CREATE");
+    assert_has(&failing_tool(&["follow", &cluster.address(cluster.replicas()[0]), &outside]), &primary);
+    assert_eq!(ask(&mut cluster.client(cluster.primary()), "SET key value"), "OK");
+    assert_has(&tool(&["follow", &primary, &outside]), "replicaof no one");
+    assert_eq!(ask(&mut connect(&single), "GET key"), "value");
+}
+
+#[test]
+fn the_group_tool_refuses_a_single_node_and_arguments_of_another_action() {
+    let single = start(&[]);
+    let address = single.address.to_string();
+    for (words, reason) in [
+        (&["status"][..], "is not in a group"),
+        (&["restart"], "is not in a group"),
+        (&["restart", "node-1"], "only `group remove` takes NODE"),
+        (&["status", "--accept-loss"], "only `group recover`"),
+        (&["remove"], "name the node"),
+    ] {
+        assert_has(&failing_tool(&[&["group", words[0], address.as_str()][..], &words[1..]].concat()), reason);
+    }
+}
