@@ -145,3 +145,56 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a certificate that expires within 14 days"
           description: Replace the certificate's files.
+
+  # Only nodes of a group have these metrics. Rules about other nodes use the primary's view, so that each fires once.
+  - name: simurgh-group
+    rules:
+      - alert: SimurghGroupHasNoPrimary
+        expr: simurgh_group_state{job="simurgh", state="no-primary"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} is in a group without a primary"
+          description: Writes are refused. `simurgh group status` says what the group waits for.
+
+      - alert: SimurghGroupHasNoMajority
+        expr: simurgh_group_state{job="simurgh", state="no-majority"} == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot reach a majority of its group"
+          description: Start the other nodes, or repair the network. If they are gone for good, see `simurgh group recover`.
+
+      - alert: SimurghGroupNodeOutside
+        expr: simurgh_group_state{job="simurgh", state=~"joining|removed"} == 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is not part of its group: {{ $labels.state }}"
+          description: Check group-peers and group-secret of a joining node. Stop a removed node.
+
+      - alert: SimurghGroupNodeDown
+        expr: simurgh_group_node_up{job="simurgh"}
+          * on (job, instance) group_left () (simurgh_group_is_primary{job="simurgh"} == 1) == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node_name }} is down in the group of {{ $labels.instance }}"
+          description: Another failure may stop writes. Start the node, or replace it.
+
+      - alert: SimurghGroupMemberLags
+        expr: simurgh_group_node_lag_bytes{job="simurgh"} * simurgh_group_node_up{job="simurgh"}
+          * on (job, instance) group_left () (simurgh_group_is_primary{job="simurgh"} == 1) > 16777216
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.node_name }} is over 16 MiB behind its primary {{ $labels.instance }}"
+          description: Writes would wait for it if another member failed. Check its load, disk and network.
+
+      # The epoch would also count changes of members.
+      - alert: SimurghGroupFailsOverOften
+        expr: sum by (job, instance) (resets(simurgh_group_node_role{job="simurgh", role="primary"}[30m])) > 3
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has seen the primary change more than 3 times in 30 minutes"
+          description: Look for restarts, stalls and packet loss in the logs. A slow network needs a higher group-timeout-ms.

@@ -8,6 +8,7 @@ import "./cases/browsing.js";
 import "./cases/connection.js";
 import "./cases/edits.js";
 import "./cases/formats.js";
+import "./cases/group.js";
 import "./cases/million.js";
 import "./cases/parsing.js";
 import "./cases/questions.js";

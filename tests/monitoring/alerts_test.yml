@@ -48,3 +48,32 @@ tests:
           - {labels: '{alertname="SimurghAuditFileFails"}', value: 1}
           - {labels: '{alertname="SimurghAuditFileStalls"}', value: 1}
           - {labels: '{alertname="SimurghAuditLinesDropped"}', value: 1}
+
+  # A group is healthy for 20 minutes, apart from one failover and one restart. Then it has every fault.
+  - interval: 1m
+    input_series:
+      - {series: 'simurgh_group_is_primary{job="simurgh", instance="a"}', values: 1x51}
+      - {series: 'simurgh_group_node_up{job="simurgh", instance="a", node_name="b"}', values: 1x17 0 1x1 0x30}
+      - {series: 'simurgh_group_node_lag_bytes{job="simurgh", instance="a", node_name="b"}', values: 0x20 90000000x30}
+      - {series: 'simurgh_group_node_up{job="simurgh", instance="a", node_name="c"}', values: 1x51}
+      - {series: 'simurgh_group_node_lag_bytes{job="simurgh", instance="a", node_name="c"}', values: 900x20 90000000x30}
+      - {series: 'simurgh_group_is_primary{job="simurgh", instance="c"}', values: 0x51}
+      - {series: 'simurgh_group_node_up{job="simurgh", instance="c", node_name="b"}', values: 1x20 0x30}
+      - {series: 'simurgh_group_state{job="simurgh", instance="d", state="no-primary"}', values: 0x9 1 0x9 1x30}
+      - {series: 'simurgh_group_state{job="simurgh", instance="e", state="no-majority"}', values: 0x20 1x30}
+      - {series: 'simurgh_group_state{job="simurgh", instance="f", state="joining"}', values: 1x2 0x17 1x30}
+      - series: 'simurgh_group_node_role{job="simurgh", instance="g", node_name="g", role="primary"}'
+        values: 1x9 0x20 1 0 1 0x20
+      - series: 'simurgh_group_node_role{job="simurgh", instance="g", node_name="h", role="primary"}'
+        values: 0x9 1x20 0 1 0 1x20
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 19m, exp_samples: []}
+      - expr: count by (alertname, instance, node_name) (ALERTS{alertstate="firing"})
+        eval_time: 50m
+        exp_samples:
+          - {labels: '{alertname="SimurghGroupNodeDown", instance="a", node_name="b"}', value: 1}
+          - {labels: '{alertname="SimurghGroupMemberLags", instance="a", node_name="c"}', value: 1}
+          - {labels: '{alertname="SimurghGroupHasNoPrimary", instance="d"}', value: 1}
+          - {labels: '{alertname="SimurghGroupHasNoMajority", instance="e"}', value: 1}
+          - {labels: '{alertname="SimurghGroupNodeOutside", instance="f"}', value: 1}
+          - {labels: '{alertname="SimurghGroupFailsOverOften", instance="g"}', value: 1}

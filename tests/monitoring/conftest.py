@@ -3,7 +3,7 @@ import subprocess
 
 import pytest
 from nodes import Node
-from pykit import ENVIRONMENT, OURS
+from pykit import ENVIRONMENT, OURS, free_port, wait_for
 
 
 @pytest.fixture
@@ -31,3 +31,17 @@ def spawn(tmp_path):
 @pytest.fixture
 def start(spawn):
     return lambda options="", program=OURS, **more: Node(spawn, program, options, **more)
+
+
+@pytest.fixture
+def group(start, request):
+    """Three nodes by their names, once all of them find their group ok. A parameter has options for each name."""
+    options = getattr(request, "param", {})
+    ports = {name: (free_port(), free_port()) for name in "abc"}
+    peers = " ".join(f"127.0.0.1:{port}@{group_port}" for port, group_port in ports.values())
+    nodes = {
+        name: start(f"--group-node-name {name} --group-port {group_port} --group-peers {peers} {options.get(name, '')}", port=port)
+        for name, (port, group_port) in ports.items()
+    }
+    wait_for(lambda: all(node.metrics().get("simurgh_group_state{state=ok}") for node in nodes.values()))
+    return nodes

@@ -33,8 +33,8 @@ def series(page):
 
 
 class Node:
-    def __init__(self, spawn, program, options, until="Ready to accept"):
-        self.port, self.http_port = free_port(), free_port()
+    def __init__(self, spawn, program, options, until="Ready to accept", port=None):
+        self.port, self.http_port = port or free_port(), free_port()
         base = f"--bind 127.0.0.1 --port {self.port} --http-port {self.http_port} --threads 2 --save '' --enable-debug-command yes"
         self.process = spawn(program, *shlex.split(f"{base} {options}"))
         wait_for(lambda: self.process.poll() is not None or until in self.process.output())

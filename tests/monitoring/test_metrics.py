@@ -71,8 +71,8 @@ def check_with_promtool(page):
     assert checked.returncode == 3 and all(line.startswith("redis_") for line in checked.stderr.splitlines()), checked.stderr
 
 
-def test_promtool_takes_the_pages_and_sees_every_alert_fire(pair):
-    for node in pair:
+def test_promtool_takes_the_pages_and_sees_every_alert_fire(pair, group):
+    for node in *pair, *group.values():
         check_with_promtool(node.get("/metrics").text)
     subprocess.run([PROMETHEUS / "promtool", "check", "rules", SHIPPED / "alerts.yml"], check=True)
     subprocess.run([PROMETHEUS / "promtool", "test", "rules", REPOSITORY / "tests/monitoring/alerts_test.yml"], check=True)
@@ -80,7 +80,9 @@ def test_promtool_takes_the_pages_and_sees_every_alert_fire(pair):
 
 def shipped_queries():
     dashboard = json.loads((SHIPPED / "dashboard.json").read_text())
-    for target in (target for panel in dashboard["panels"] for target in panel["targets"]):
+    # A collapsed row holds its panels.
+    panels = [panel for item in dashboard["panels"] for panel in item.get("panels", [item])]
+    for target in (target for panel in panels for target in panel["targets"]):
         yield target["expr"].replace("$instance", ".+").replace("$__rate_interval", "1m")
     yield re.match(r"label_values\((\w+)", dashboard["templating"]["list"][1]["query"])[1]
     # The rules without their thresholds. The test of HTTPS covers the metric of certificates.
@@ -88,11 +90,15 @@ def shipped_queries():
     yield from (rule for rule in rules if "certificate" not in rule)
 
 
-def test_prometheus_has_data_for_every_query_of_the_dashboard_and_the_alerts(pair, spawn, tmp_path):
+def test_prometheus_has_data_for_every_query_of_the_dashboard_and_the_alerts(pair, group, spawn, tmp_path):
+    nodes = [*pair, *group.values()]
     for node in pair:
         node.client().execute_command("ACL", "SETUSER", "prometheus", "on", ">secret", "+info")
+    # The users of a group come from its primary.
+    (primary,) = (node for node in group.values() if node.metrics()["simurgh_group_is_primary"])
+    primary.client().execute_command("ACL", "SETUSER", "prometheus", "on", ">secret", "+info")
     job = {"job_name": "simurgh", "scrape_interval": "1s", "basic_auth": {"username": "prometheus", "password": "secret"},
-           "static_configs": [{"targets": [f"127.0.0.1:{node.http_port}" for node in pair]}]}
+           "static_configs": [{"targets": [f"127.0.0.1:{node.http_port}" for node in nodes]}]}
     config, port, client = tmp_path / "prometheus.yml", free_port(), pair[0].client()
     config.write_text(json.dumps({"scrape_configs": [job], "rule_files": [str(SHIPPED / "alerts.yml")]}))
     spawn(PROMETHEUS / "prometheus", f"--config.file={config}", "--storage.tsdb.path=data", f"--web.listen-address=127.0.0.1:{port}")

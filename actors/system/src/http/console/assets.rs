@@ -80,6 +80,7 @@ const FILES: &[(&str, &[u8])] = embed![
     "views/clients.js",
     "views/commands.js",
     "views/durability.js",
+    "views/group.js",
     "views/hot-keys.js",
     "views/keys.js",
     "views/memory.js",

@@ -4,6 +4,7 @@
 
 mod commands;
 mod exposition;
+mod group;
 mod info_fields;
 mod internals;
 mod keyspace;
@@ -25,6 +26,7 @@ pub(super) async fn scrape(server: &HttpServer) -> HttpResponse {
     info.write(&mut page);
     server::write(node, &info, &mut page);
     replication::write(node, &info, &mut page);
+    group::write(&info, &mut page);
     commands::write(node, &mut page);
     internals::write(server, &mut page);
     page.gauge("simurgh_scrape_complete", "0 if a long command kept the keyspace from being counted.")

@@ -12,7 +12,8 @@ pub(super) fn write(node: &Node, info: &InfoFields<'_>, page: &mut Exposition) {
     page.gauge("simurgh_change_stream_memory_bytes", "Memory of the backlog and of output for replicas.")
         .value(node.store.stream.memory());
     replicas(info, page);
-    if info.get("role") == "slave" {
+    // An arbiter never has a link, and must not set off the alert about a link that is down.
+    if info.get("role") == "slave" && info.get("group_role") != "arbiter" {
         primary(info, page);
     }
 }

@@ -9,6 +9,7 @@ import { brand, facts } from "./ui/widgets.js";
 import { clients } from "./views/clients.js";
 import { commands } from "./views/commands.js";
 import { durability } from "./views/durability.js";
+import { group, isInGroup } from "./views/group.js";
 import { hotKeys } from "./views/hot-keys.js";
 import { keys } from "./views/keys.js";
 import { memory } from "./views/memory.js";
@@ -30,10 +31,11 @@ const VIEWS = [
   { hash: "#replication", title: "Replication", render: replication },
   { hash: "#terminal", title: "Terminal", render: terminal },
   { hash: "#pubsub", title: "Pub/Sub", render: pubSub },
+  { hash: "#group", title: "Group", render: group, key: "g", isOffered: isInGroup },
 ];
 
 const SHORTCUTS = {
-  "Go to a view": "1 to 9, and 0",
+  "Go to a view": "1 to 9, and 0; g in a group",
   "Search, or type a command": "/",
   "Move through keys or history": "↑ ↓",
   "Close or open a folder": "← →",
@@ -43,7 +45,7 @@ const SHORTCUTS = {
 };
 
 /** @param {number} at the position of a view */
-const digitOf = (at) => String((at + 1) % 10);
+const keyOf = (at) => VIEWS[at].key ?? String((at + 1) % 10);
 
 const showShortcuts = () => dialog({ title: "Shortcuts", body: [facts(SHORTCUTS)] });
 
@@ -52,7 +54,7 @@ function onShortcut(event) {
   const target = /** @type {HTMLElement} */ (event.target);
   if (event.ctrlKey || event.metaKey || event.altKey || document.querySelector("dialog")) return;
   if (target.matches("input, textarea, select")) return event.key === "Escape" ? target.blur() : undefined;
-  const view = VIEWS.find((_, at) => digitOf(at) === event.key);
+  const view = VIEWS.find((_, at) => keyOf(at) === event.key);
   if (view) location.hash = view.hash;
   else if (event.key === "/") focusOn("[type=search], [autofocus]");
   else if (event.key === "?") showShortcuts();
@@ -64,11 +66,16 @@ function onShortcut(event) {
 const focusOn = (selector) =>
   /** @type {HTMLElement | null} */ (document.querySelector(selector))?.focus({ preventScroll: true });
 
-/** @param {Session} session */
-function sidebar(session) {
+/** @param {Session} session @param {Poller} poller */
+function sidebar(session, poller) {
   const links = VIEWS.map(({ hash, title }, at) =>
-    el("a", { href: hash }, title, el("kbd", { ariaHidden: "true" }, digitOf(at))),
+    el("a", { href: hash }, title, el("kbd", { ariaHidden: "true" }, keyOf(at))),
   );
+  // A node may enter a group while the page is open.
+  const offerViews = () =>
+    VIEWS.forEach(({ isOffered }, at) => (links[at].hidden = isOffered?.(poller.info) === false));
+  poller.addEventListener("reading", offerViews);
+  offerViews();
   const address = el("p", "address", session.user ? `${session.user}@${location.host}` : location.host);
   const signOut = button("Sign out", () => session.end());
   const footer = el("footer", {}, themePicker(), button("Shortcuts", showShortcuts, "wide-only"), signOut);
@@ -102,7 +109,7 @@ export function showShell(session) {
   const poller = new Poller(session);
   const main = el("main");
   const banner = el("p", { className: "banner", role: "alert" });
-  const shell = el("div", "shell connected", sidebar(session), el("div", {}, banner, el("div", "jobs"), main));
+  const shell = el("div", "shell connected", sidebar(session, poller), el("div", {}, banner, el("div", "jobs"), main));
   let view = new AbortController();
   /** @type {ViewContext["route"]} */
   let current = {};

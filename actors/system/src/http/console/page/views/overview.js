@@ -6,6 +6,7 @@ import { compact, count, counted, duration, micros, percent, size } from "../ui/
 import { followInfo } from "../ui/loading.js";
 import { Plot } from "../ui/plot.js";
 import { note, tile } from "../ui/widgets.js";
+import { groupWarning } from "./group.js";
 /** @import { Fields } from "../client/info.js" */
 /** @import { ViewContext } from "../ui/loading.js" */
 
@@ -15,12 +16,15 @@ function warnings(info) {
     +info.maxmemory > 0 && +info.used_memory > 0.9 * +info.maxmemory && info.maxmemory_policy === "noeviction";
   return [
     info.loading === "1" && `The data is loading: ${info.loading_loaded_perc} done.`,
+    groupWarning(info),
     info.aof_last_write_status === "err" &&
       "The append-only file cannot be written, so writes are refused. Check the disk.",
     info.aof_last_bgrewrite_status === "err" &&
       "The last rewrite of the append-only file failed. The log names the cause.",
     info.rdb_last_bgsave_status === "err" && "The last snapshot failed. The log names the cause.",
-    info.master_link_status === "down" && "The link to the primary is down, so the data may be stale.",
+    info.master_link_status === "down" &&
+      info.group_role !== "arbiter" &&
+      "The link to the primary is down, so the data may be stale.",
     isNearlyFull && "Over 90% of maxmemory is in use. At the limit, writes are refused.",
     +info.connected_clients > 0.9 * +info.maxclients && "Over 90% of maxclients are connected.",
   ].map((text) => text && el("p", "notice", text));
@@ -51,7 +55,7 @@ export function overview(context) {
   ];
   const content = el("div", "stack", notices, tiles, el("div", "columns", ...plots.map((plot) => plot.element)));
   return followInfo(context, content, (info) => {
-    const role = info.role === "master" ? "Primary" : "Replica";
+    const role = info.group_role === "arbiter" ? "Arbiter" : info.role === "master" ? "Primary" : "Replica";
     fill(
       tools,
       note(

@@ -1,0 +1,80 @@
+// Group: the state of the group as this node sees it, and the role and lag of each node.
+
+import { parseFields } from "../client/info.js";
+import { el, fill, isInUse } from "../ui/dom.js";
+import { count, size } from "../ui/format.js";
+import { followInfo } from "../ui/loading.js";
+import { Table, column, numeric } from "../ui/table.js";
+import { card, data, empty, facts } from "../ui/widgets.js";
+/** @import { Fields } from "../client/info.js" */
+/** @import { ViewContext } from "../ui/loading.js" */
+
+/** @type {Fields} */
+const WARNINGS = {
+  degraded: "A node of the group is down or syncing. Writes work.",
+  "no-primary": "The group has no primary, so writes are refused.",
+  "no-majority": "This node cannot reach a majority of the group, so writes are refused.",
+  joining: "This node has not joined its group yet.",
+  removed: "This node was removed from its group.",
+};
+
+const COLUMNS = [
+  column("Name", ({ name }) => data(name)),
+  column("Address", ({ host, port }) => data(`${host}:${port}`)),
+  column("Role", ({ role }) => role),
+  column("Votes", ({ voter }) => (voter === "1" ? "yes" : "no")),
+  column("State", ({ state }) => state),
+  numeric("Behind by", "lag_bytes", size),
+];
+
+/** @param {Fields | undefined} info */
+export const isInGroup = (info) => info?.group_enabled === "1";
+
+/** What is wrong with the group, if anything. @param {Fields} info @returns {string | undefined} */
+export const groupWarning = (info) => WARNINGS[info.group_state];
+
+/** @param {Fields} info */
+function wholeGroup(info) {
+  return facts({
+    Name: data(info.group_name),
+    State: info.group_state,
+    Primary: info.group_primary ? data(info.group_primary) : "none",
+    Epoch: count(info.group_epoch),
+    Quorum: `${info.group_acks} of ${info.group_members} members`,
+  });
+}
+
+/** @param {Fields} info */
+function thisNode(info) {
+  return facts({
+    Name: data(info.group_node_name),
+    Role: info.group_role,
+    "Default durability": info.group_durability,
+    "Committed offset": count(info.group_committed_offset),
+    "Raft leader": info.group_leader ? data(info.group_leader) : "none",
+  });
+}
+
+/** @param {Fields} info */
+function nodeRows(info) {
+  const lines = Object.entries(info).filter(([field]) => /^group_node\d+$/.test(field));
+  return lines.map(([, line]) => parseFields(line, ",", "="));
+}
+
+/** @param {ViewContext} context */
+export function group(context) {
+  const [notices, cards] = [el("div", "stack"), el("div", "columns")];
+  const nodes = new Table(COLUMNS, empty("No nodes yet", "A group forms once all nodes of group-peers are up."));
+  const content = el("div", "stack", notices, cards, card("Nodes", nodes.element));
+  const outside = empty("This node is not in a group", "Set group-peers, or run GROUP CREATE.");
+  const page = el("div");
+  return followInfo(context, page, (info) => {
+    const shown = isInGroup(info) ? content : outside;
+    if (!shown.parentNode) fill(page, shown);
+    if (!isInGroup(info)) return;
+    const warning = groupWarning(info);
+    fill(notices, warning && el("p", "notice", warning));
+    if (!isInUse(cards)) fill(cards, card("Group", wholeGroup(info)), card("This node", thisNode(info)));
+    nodes.show(nodeRows(info));
+  });
+}

@@ -1,0 +1,57 @@
+// The view of a group, with three real nodes.
+
+import assert from "node:assert/strict";
+import { browserTest } from "../fixture/browser.js";
+import { Server, freePort, until } from "../fixture/server.js";
+
+const NAMES = ["a", "b", "c"];
+
+/** Returns the servers by their names in the group. */
+async function startGroup(t) {
+  const ports = [];
+  for (const _ of NAMES) ports.push({ client: await freePort(), group: await freePort() });
+  const peers = ports.map(({ client, group }) => `127.0.0.1:${client}@${group}`).join(" ");
+  const starts = NAMES.map(async (name, at) => {
+    const options = `--group-node-name ${name} --group-port ${ports[at].group} --group-peers ${peers}`;
+    return [name, await Server.start(t, options, ports[at].client)];
+  });
+  return Object.fromEntries(await Promise.all(starts));
+}
+
+browserTest("a single node offers no view of a group", async ({ tab, page }) => {
+  await tab.open("group");
+  await tab.sees("This node is not in a group");
+  assert.equal(await page.getByRole("link", { name: "Group", exact: true }).count(), 0);
+});
+
+browserTest(
+  "the view of a group follows a failover and the loss of the majority",
+  async ({ tab, page, t }) => {
+    const nodes = await startGroup(t);
+    const primaryIn = (info) => /group_state:ok.*group_primary:(\w+)/s.exec(info)?.[1];
+    const primary = await until(() => nodes.a.call("INFO group").then(primaryIn));
+    const [watched, other] = NAMES.filter((name) => name !== primary);
+    const row = (name) => tab.row(`127.0.0.1:${nodes[name].port}`);
+    const epoch = () => tab.labelled("Group").locator("dt:text('Epoch') + dd").textContent();
+
+    await page.goto(nodes[watched].url);
+    await tab.visit("Group");
+    await tab.sees("2 of 3 members", "Group");
+    await tab.sees(/^replica$/, "This node");
+    await tab.sees(/^primary$/, row(primary));
+    await tab.sees(/^member$/, row(other));
+    await tab.sees(/^0 B$/, row(other));
+    await tab.looksRight("Group");
+
+    const firstEpoch = +(await epoch());
+    await nodes[primary].kill();
+    await tab.sees("A node of the group is down");
+    await tab.sees(/^down$/, row(primary));
+    await until(async () => +(await epoch()) > firstEpoch);
+
+    await nodes[other].kill();
+    await tab.visit("Overview");
+    await tab.sees("cannot reach a majority");
+  },
+  { viewport: { width: 360, height: 740 } },
+);
