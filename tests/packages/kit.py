@@ -27,8 +27,8 @@ def wait_until(what, condition):
     return pykit.wait_for(condition, what, seconds=90, pause=0.1, passing=(OSError, redis.ConnectionError))
 
 
-def client(**options):
-    return redis.Redis("127.0.0.1", decode_responses=True, socket_timeout=90, retry=Retry(NoBackoff(), 0), **options)
+def client(host="127.0.0.1", **options):
+    return redis.Redis(host, decode_responses=True, socket_timeout=90, retry=Retry(NoBackoff(), 0), **options)
 
 
 def only(items):

@@ -76,8 +76,8 @@ def container(image, spawn, tmp_path):
     shutil.rmtree(root / "usr")
 
 
-def http_status(port, path, **headers):
-    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=90)
+def http_status(port, path, address="127.0.0.1", **headers):
+    connection = http.client.HTTPConnection(address, port, timeout=90)
     connection.request("GET", path, headers=headers)
     return connection.getresponse().status
 
@@ -154,7 +154,7 @@ def manifests(*values):
     found = list(yaml.safe_load_all(run("helm", "template", "cache", CHART, REQUIRED, *values, stderr=None)))
     for manifest in found:
         kubernetes_validate.validate(manifest, kubernetes_validate.latest_version(), strict=True)
-    return {manifest["kind"]: manifest for manifest in found}
+    return {"headless Service" if "clusterIP" in one.get("spec", {}) else one["kind"]: one for one in found}
 
 
 def test_the_chart_takes_its_values_and_refuses_missing_or_mistyped_ones():
@@ -181,3 +181,78 @@ def test_the_pod_of_the_chart_starts_and_passes_its_probes(container):
     labels = [service["name"], service["namespace"], "svc", "cluster.local"]
     for host, status in [*((".".join(labels[:count]), 401) for count in range(1, 5)), ("other.test", 421)]:
         assert http_status(ports["http"], "/metrics", Host=f"{host}:{ports['http']}") == status
+
+
+@pytest.fixture
+def start_group(container):
+    """Starts a container for each set of variables. An address of loopback stands in for each one's own network."""
+
+    def start(all_variables, arguments=(), config=""):
+        addresses = {one["SIMURGH_REPLICA_ANNOUNCE_IP"]: f"127.0.0.{at + 2}" for at, one in enumerate(all_variables)}
+        (container.root / "etc/hosts").write_text("".join(f"{ip} {name}\n" for name, ip in addresses.items()))
+        (container.root / "etc/simurgh/simurgh.conf").write_text(config)
+        for variables, ip in zip(all_variables, addresses.values(), strict=True):
+            run("install", "-d", "-o", 999, container.root / "data" / ip)
+            own = {"SIMURGH_BIND": ip, "SIMURGH_HTTP_BIND": ip, "SIMURGH_DIR": f"/data/{ip}"}
+            container.variables = variables | own
+            container.spawn(*container.command([*container.settings["Entrypoint"], *arguments]))
+        for ip in addresses.values():
+            wait_until("a ready node", lambda ip=ip: http_status(9121, "/readyz", address=ip) == 200)
+        assert container.is_healthy()
+        return addresses
+
+    return start
+
+
+def assert_sentinel_names_the_primary(addresses, port):
+    for ip in addresses.values():
+        sentinel = client(ip, port=port, password="secret")
+        name, primary_port = sentinel.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+        assert client(addresses[name], port=int(primary_port), password="secret").set("key", "value")
+
+
+def test_the_compose_file_for_a_group_needs_a_secret_and_its_nodes_elect_a_primary(start_group):
+    config = ["docker-compose", "-f", PACKAGING / "container/compose-group.yaml", "config"]
+    variables = os.environ | {"SIMURGH_REQUIREPASS": "secret"}
+    assert "only the nodes know" in attempt(*config, env=variables).stdout
+    services = yaml.safe_load(run(*config, env=variables | {"SIMURGH_GROUP_SECRET": "shared"}, stderr=None))["services"]
+    assert len({only(service["volumes"])["source"] for service in services.values()}) == 3
+    assert {service["restart"] for service in services.values()} == {"unless-stopped"}
+    addresses = start_group([service["environment"] for service in services.values()])
+    assert addresses.keys() == services.keys()
+    assert_sentinel_names_the_primary(addresses, 26379)
+
+
+def test_the_chart_keeps_the_nodes_of_a_group_apart():
+    def affinity(values):
+        return manifests("--set", f"group.enabled=true,{values}")["StatefulSet"]["spec"]["template"]["spec"]["affinity"]
+
+    assert manifests().keys() == {"ConfigMap", "Service", "StatefulSet"}
+    found = manifests("--set", "group.enabled=true,group.nodes=5")
+    pods, budget = found["StatefulSet"]["spec"], found["PodDisruptionBudget"]["spec"]
+    assert (pods["replicas"], budget["maxUnavailable"], budget["selector"]) == (5, 1, pods["selector"])
+    rules = pods["template"]["spec"]["affinity"]["podAntiAffinity"]
+    assert only(rules["requiredDuringSchedulingIgnoredDuringExecution"])["labelSelector"] == pods["selector"]
+    assert only(affinity("group.antiAffinity=preferred")["podAntiAffinity"]).startswith("preferred")
+    own = "affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=rack"
+    assert only(only(affinity(own)["podAntiAffinity"].values())) == {"topologyKey": "rack"}
+    assert "nodes" in attempt("helm", "template", CHART, REQUIRED, "--set", "group.nodes=2").stdout
+
+
+def test_the_pods_of_the_chart_elect_a_primary_that_clients_find_through_the_service(start_group):
+    found = manifests("--set", "group.enabled=true")
+    pods, headless = found["StatefulSet"], found["headless Service"]
+    assert pods["spec"]["serviceName"] == headless["metadata"]["name"] and headless["spec"]["publishNotReadyAddresses"]
+    pod = only(pods["spec"]["template"]["spec"]["containers"])
+
+    def variables(name):
+        values = {entry["name"]: entry.get("value", "secret") for entry in pod["env"]}
+        values["SIMURGH_GROUP_NODE_NAME"] = name
+        return {key: value.replace("$(SIMURGH_GROUP_NODE_NAME)", name) for key, value in values.items()}
+
+    names = [f"{pods['metadata']['name']}-{index}" for index in range(pods["spec"]["replicas"])]
+    config = found["ConfigMap"]["data"]["simurgh.conf"]
+    addresses = start_group([variables(name) for name in names], pod["args"], config)
+    assert list(addresses) == [f"{name}.{headless['metadata']['name']}.default.svc.cluster.local" for name in names]
+    ports = {port["name"]: port["containerPort"] for port in pod["ports"]}
+    assert_sentinel_names_the_primary(addresses, ports[found["Service"]["spec"]["ports"][0]["targetPort"]])

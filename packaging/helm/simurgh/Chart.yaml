@@ -1,6 +1,6 @@
 apiVersion: v2
 name: simurgh
-description: One Simurgh server, which is compatible with Redis, on a persistent volume
+description: Simurgh, which is compatible with Redis, as one server or as a group that elects its primary
 type: application
 version: 0.3.0
 appVersion: "0.3.0"

@@ -11,6 +11,21 @@ password:
   secret: ""
   key: password
 
+# Several nodes with the same data that elect their primary. An installed release cannot change `enabled`.
+group:
+  enabled: false
+  # 3, 5 or 7. Before you lower it, take the last nodes out with `simurgh group remove`.
+  nodes: 3
+  # The name that clients ask Sentinel for.
+  name: mymaster
+  # The name of a Secret that holds the nodes' shared secret, and its key. password.secret if the name is empty.
+  secret: ""
+  secretKey: group-secret
+  # Whether two nodes never share a machine (required), or only if they must (preferred).
+  antiAffinity: required
+  # The label that tells machines apart. topology.kubernetes.io/zone spreads the nodes over zones.
+  topologyKey: kubernetes.io/hostname
+
 # Lines of redis.conf. A change restarts the server. The chart sets dir, port, requirepass, http-port and http-bind.
 config: |
   appendfsync everysec

@@ -22,5 +22,8 @@ labels:
 {{- $name := include "simurgh.name" . -}}
 {{- $qualified := printf "%s.%s" $name .Release.Namespace -}}
 http-hosts {{ $name }} {{ $qualified }} {{ $qualified }}.svc {{ $qualified }}.svc.{{ .Values.clusterDomain | default "cluster.local" }}
+{{- if include "simurgh.isGroup" . }}
+group-peers{{ include "simurgh.peers" . }}
+{{- end }}
 {{ .Values.config }}
 {{- end }}

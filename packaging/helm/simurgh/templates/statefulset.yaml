@@ -3,11 +3,20 @@ kind: StatefulSet
 metadata:
   {{- include "simurgh.metadata" . | nindent 2 }}
 spec:
+  {{- if include "simurgh.isGroup" . }}
+  replicas: {{ .Values.group.nodes }}
+  # A group forms only when all its nodes are up, and no node is ready before that.
+  podManagementPolicy: Parallel
+  serviceName: {{ include "simurgh.nodesService" . }}
+  # In an update, DNS caches need this long to learn a pod's new address before the next pod stops.
+  minReadySeconds: 30
+  {{- else }}
   # A second pod would be a separate server with other data behind the same Service.
   replicas: 1
   # With OrderedReady, a pod that refuses its configuration would block the update that corrects it.
   podManagementPolicy: Parallel
   serviceName: {{ include "simurgh.name" . }}
+  {{- end }}
   selector:
     matchLabels:
       {{- include "simurgh.selector" . | nindent 6 }}
@@ -23,7 +32,7 @@ spec:
       imagePullSecrets: {{ toJson .Values.image.pullSecrets }}
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
-      affinity: {{ toJson .Values.affinity }}
+      affinity: {{ include "simurgh.affinity" . }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 999
@@ -46,9 +55,16 @@ spec:
                 secretKeyRef:
                   name: {{ required "set password.secret to the name of a Secret" .Values.password.secret | quote }}
                   key: {{ .Values.password.key | quote }}
+            {{- if include "simurgh.isGroup" . }}
+            {{- include "simurgh.groupVariables" . | nindent 12 }}
+            {{- end }}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: http, containerPort: 9121}
+            {{- if include "simurgh.isGroup" . }}
+            - {name: group, containerPort: 16379}
+            - {name: sentinel, containerPort: 26379}
+            {{- end }}
           # /livez also answers while data loads, so there is no startup probe.
           livenessProbe:
             httpGet: {path: /livez, port: http}
