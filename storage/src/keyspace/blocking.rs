@@ -218,7 +218,8 @@ impl Waiter {
             if self.turn(WaiterState::Waiting, WaiterState::Ended) {
                 return true;
             }
-            if self.state() != WaiterState::Served {
+            // A run that failed since the attempt above has left it waiting again.
+            if self.state() == WaiterState::Ended {
                 return false;
             }
             std::hint::spin_loop();
