@@ -75,6 +75,7 @@ impl Actor for Cron {
         time::sleep(Duration::from_micros(1_000_000 / hz)).await;
         let began_ns = time::monotonic_ns();
         state.rounds += 1;
+        node.stats.cron_rounds.fetch_add(1, Relaxed);
         if !node.store.shutdown.is_asked() && !node.debug.cron_paused.load(Relaxed) {
             sample(node);
             state.page_size.choose(node);

@@ -147,6 +147,7 @@ pub struct Stats {
     pub lazyfreed_objects: Counter,
     /// Nanoseconds in the timer's rounds, including tasks that ran while it yielded.
     pub cron_ns: Counter,
+    pub(crate) cron_rounds: AtomicU64,
     /// Nanoseconds that writing the log has taken.
     pub log_ns: Counter,
     /// Objects that are being freed in the background.
@@ -177,7 +178,12 @@ impl Stats {
     /// The event loop totals of all cores.
     #[must_use]
     pub fn turns_so_far(&self) -> TurnsSoFar {
-        self.turns.get().into_iter().flatten().fold(TurnsSoFar::default(), |sum, turns| sum.and(turns.so_far()))
+        let Some((listeners, cores)) = self.turns.get().and_then(|all| all.split_last()) else {
+            return TurnsSoFar::default();
+        };
+        // The runtime wakes that thread several times on the way to one tick of the timer, and Redis counts one cycle for it.
+        let timer = TurnsSoFar { turns: self.cron_rounds.load(Ordering::Relaxed), ..listeners.so_far() };
+        cores.iter().fold(timer, |sum, turns| sum.and(turns.so_far()))
     }
 
     /// An error is answered, or given to a script: its line, with the `-`.
