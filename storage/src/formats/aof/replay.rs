@@ -62,6 +62,8 @@ pub struct ReplayOptions {
     pub group_bytes_max: usize,
     /// How many of the change stream's last bytes to recover.
     pub backlog_bytes: usize,
+    /// Records without a seal are cut, so that what is kept ends at a known place of the change stream.
+    pub needs_seal: bool,
 }
 
 impl Default for ReplayOptions {
@@ -73,6 +75,7 @@ impl Default for ReplayOptions {
             before: PrecedingFile::Unknown,
             group_bytes_max: GROUP_BYTES_MAX,
             backlog_bytes: 0,
+            needs_seal: false,
         }
     }
 }
@@ -328,7 +331,7 @@ impl Replay {
         let records = self.held.records.len();
         if let Some(sealed) = &mut self.seals {
             sealed.units.push(RecordBoundary { end, records });
-            sealed.streaming |= end - sealed.end > self.options.group_bytes_max as u64;
+            sealed.streaming |= !self.options.needs_seal && end - sealed.end > self.options.group_bytes_max as u64;
             if sealed.streaming {
                 self.accept_units(end);
             }

@@ -53,7 +53,7 @@ impl Replay {
 
     /// Takes the whole units that end at `limit` or before into what counts.
     pub(super) fn accept_units(&mut self, limit: u64) {
-        let Some(sealed) = &mut self.seals else { return };
+        let Some(sealed) = self.seals.as_mut().filter(|_| !self.options.needs_seal) else { return };
         let from = (sealed.summed - self.buffer_offset) as usize;
         let to = (limit - self.buffer_offset) as usize;
         let tail = &self.buffer[from..to];

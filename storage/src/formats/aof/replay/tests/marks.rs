@@ -40,6 +40,17 @@ fn a_cut_file_keeps_its_whole_records_and_its_last_sealed_mark() {
 }
 
 #[test]
+fn a_file_that_needs_seals_ends_at_its_last_mark() {
+    let (bytes, ends) = file(&[true; 3]);
+    for length in ends[0].0..=bytes.len() {
+        let mut replay = Replay::new(ReplayOptions { needs_seal: true, group_bytes_max: 1, ..Default::default() });
+        replay.feed(&bytes[..length]);
+        let (end, groups) = (replay.finish().unwrap(), ends.iter().filter(|(end, _)| *end <= length).count());
+        assert_eq!((end.records, end.keep), (groups as u64, ends[groups - 1].0 as u64), "{length}");
+    }
+}
+
+#[test]
 fn the_backlog_reaches_back_to_the_last_group_that_differs_from_the_stream() {
     let (bytes, _) = file(&[true, true, false, true, true]);
     assert_eq!(read(&bytes).1.unwrap().backlog, RECORD.repeat(2));
