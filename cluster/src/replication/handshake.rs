@@ -2,7 +2,7 @@
 //!
 //! A primary that refuses PSYNC is asked for SYNC, whose answer is the snapshot itself.
 
-use super::{PeerError, parse_count};
+use super::{MemberClaim, PeerError, parse_count};
 use simurgh_protocol::resp::encode_command;
 use std::collections::VecDeque;
 
@@ -29,6 +29,8 @@ pub struct Greeting<'a> {
     pub history: Option<(&'a str, u64)>,
     /// The peer is still a replica, and is asked to take over.
     pub is_failover: bool,
+    /// The replica is a member of the peer's group.
+    pub member: Option<MemberClaim>,
 }
 
 /// What a reply leads to.
@@ -79,6 +81,9 @@ impl ReplicaHandshake {
         }
         handshake
             .add("REPLCONF", &[b"capa", b"eof", b"capa", b"psync2", b"capa", b"simurgh", b"capa", b"simurgh-ancestry"]);
+        if let Some(member) = greeting.member {
+            handshake.add("REPLCONF", &[b"simurgh-member", member.to_string().as_bytes()]);
+        }
         // Valkey sends hashes with expiring fields only to replicas of this version or later.
         handshake.add("REPLCONF", &[b"version", b"9.0.0"]);
         let (id, next) = greeting.history.map_or(("?", "-1".into()), |(id, offset)| (id, (offset + 1).to_string()));

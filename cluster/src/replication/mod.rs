@@ -24,7 +24,7 @@ pub use handshake::{Greeting, HandshakeStep, ReplicaHandshake};
 pub use increment_index::{IncrementIndex, IncrementPlace};
 pub use insertions::StreamInsertions;
 pub use payload::{EOF_MARK_BYTES, PayloadFrame};
-pub use profile::{FieldExpirySupport, ReplicaProfile, SnapshotFilter};
+pub use profile::{FieldExpirySupport, MemberClaim, ReplicaProfile, SnapshotFilter};
 pub use report::ReplicaReport;
 pub use splitter::{CommandSplitter, StreamCommands};
 

@@ -1,5 +1,6 @@
 //! What a replica announces with REPLCONF before it asks for the stream.
 
+use crate::group::{GroupId, NodeId};
 use simurgh_protocol::CommandError;
 use simurgh_protocol::number::parse_i64;
 
@@ -28,6 +29,31 @@ pub enum FieldExpirySupport {
     Unknown,
 }
 
+/// A node of a group, and the epoch that it follows. Its link belongs to that epoch until it ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MemberClaim {
+    /// The group.
+    pub group: GroupId,
+    /// The epoch.
+    pub epoch: u64,
+    /// The node.
+    pub node: NodeId,
+}
+
+impl MemberClaim {
+    fn parse(text: &[u8]) -> Option<Self> {
+        let numbers = std::str::from_utf8(text).ok()?.splitn(4, ':').map(|number| number.parse().ok());
+        let [group, epoch, node] = numbers.collect::<Option<Vec<u64>>>()?.try_into().ok()?;
+        Some(Self { group: GroupId(group), epoch, node: NodeId(node) })
+    }
+}
+
+impl std::fmt::Display for MemberClaim {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "{}:{}:{}", self.group.0, self.epoch, self.node.0)
+    }
+}
+
 /// The announcements of one connection.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReplicaProfile {
@@ -45,6 +71,8 @@ pub struct ReplicaProfile {
     pub snapshot_only: bool,
     /// What it wants in the snapshot.
     pub filter: SnapshotFilter,
+    /// It is a node of this node's group.
+    pub member: Option<MemberClaim>,
     reads_version_12: bool,
     is_simurgh: bool,
     valkey_major: Option<u8>,
@@ -71,6 +99,7 @@ impl ReplicaProfile {
                 _ => return Err(CommandError::Text("ERR value is out of range, value must between 0 and 1")),
             },
             b"rdb-filter-only" => self.filter = parse_filter(value)?,
+            b"simurgh-member" => self.member = Some(MemberClaim::parse(value).ok_or(CommandError::Syntax)?),
             b"version" => self.valkey_major = Some(parse_major(value)?),
             _ => return Err(CommandError::repeats("ERR Unrecognized REPLCONF option: ", option, "")),
         }

@@ -1,4 +1,4 @@
-//! What a replica sends after PSYNC: `REPLCONF ACK <applied> [FACK <synced>]`, and newlines while it loads.
+//! What a replica sends after PSYNC: `REPLCONF ACK <applied> [FACK <synced> [ROUND <round>]]`, and newlines while it loads.
 
 use super::{LINE_BYTES_MAX, PeerError, parse_count, take_line};
 use simurgh_protocol::command::{Lookup, lookup};
@@ -14,6 +14,8 @@ pub struct ReplicaReport {
     pub applied: Option<u64>,
     /// The offset that its append-only file has synced.
     pub synced: Option<u64>,
+    /// The last round that a member of a group has received.
+    pub round: Option<u64>,
 }
 
 impl ReplicaReport {
@@ -23,7 +25,7 @@ impl ReplicaReport {
         let is = |at: usize, name: &str| words.get(at).is_some_and(|word| word.eq_ignore_ascii_case(name.as_bytes()));
         let offset = |at, name| words.get(at + 1).filter(|_| is(at, name)).and_then(|word: &Vec<u8>| parse_count(word));
         if words.is_empty() || ["REPLCONF", "PSYNC", "SYNC"].iter().any(|name| is(0, name)) {
-            Ok(Some(Self { applied: offset(1, "ACK"), synced: offset(3, "FACK") }))
+            Ok(Some(Self { applied: offset(1, "ACK"), synced: offset(3, "FACK"), round: offset(5, "ROUND") }))
         } else if let Lookup::Found(command) = lookup(&words[0], words.get(1).map(Vec::as_slice)) {
             Err(PeerError::Command(command.spec().name.to_owned()))
         } else {
@@ -37,6 +39,7 @@ impl ReplicaReport {
         let Some(applied) = self.applied else { return b"\n".to_vec() };
         let mut words = vec!["REPLCONF".to_owned(), "ACK".to_owned(), applied.to_string()];
         words.extend(self.synced.iter().flat_map(|synced| ["FACK".to_owned(), synced.to_string()]));
+        words.extend(self.synced.and(self.round).iter().flat_map(|round| ["ROUND".to_owned(), round.to_string()]));
         let mut bytes = Vec::new();
         encode_command(&mut bytes, words.iter().map(String::as_bytes));
         bytes
@@ -66,8 +69,11 @@ mod tests {
 
     #[test]
     fn reports_are_read_back_byte_by_byte() {
-        let sent = [(Some(7), None), (None, None), (Some(90), Some(8))]
-            .map(|(applied, synced)| ReplicaReport { applied, synced });
+        let sent = [(Some(7), None), (None, None), (Some(90), Some(8))].map(|(applied, synced)| ReplicaReport {
+            applied,
+            synced,
+            round: None,
+        });
         let (mut input, mut read) = (Vec::new(), Vec::new());
         for byte in sent.iter().flat_map(|report| report.encode()) {
             input.push(byte);

@@ -1,0 +1,173 @@
+//! What goes into a controller, and what comes out.
+
+use crate::group::map::UserChanges;
+use crate::group::message::{Envelope, LinkReport};
+use crate::group::names::{GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId};
+use bytes::Bytes;
+use simurgh_protocol::config::HostPort;
+
+/// The directives of a node.
+#[derive(Clone, Debug)]
+pub struct GroupSettings {
+    /// `group-name`.
+    pub service: String,
+    /// `group-node-name`.
+    pub node_name: Option<String>,
+    /// `group-peers`.
+    pub peers: Vec<NodeAddress>,
+    /// `replica-announce-ip`.
+    pub announced_host: Option<String>,
+    /// The announced port for clients.
+    pub port: u16,
+    /// The group's port.
+    pub group_port: u16,
+    /// `group-sentinel-port`.
+    pub sentinel_port: u16,
+    /// `group-arbiter`.
+    pub is_arbiter: bool,
+    /// `group-timeout-ms`.
+    pub timeout_ms: u64,
+}
+
+/// The node's data, as it is when an event arrives.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct DataStatus {
+    /// The end of what a restart would find, if the files name a stream.
+    pub synced: Option<LogPlace>,
+    /// The node had keys or functions when it started.
+    pub has_keys: bool,
+    /// On a member.
+    pub link: Option<LinkReport>,
+    /// On a primary: its epoch, and the committed offset.
+    pub committed: Option<LogEnd>,
+    /// The append-only file refuses writes.
+    pub is_disk_failing: bool,
+    /// `replica-priority`.
+    pub priority: u64,
+    /// `min-replicas-to-write` is set.
+    pub needs_replica: bool,
+}
+
+/// What an operator asks of the group.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Order {
+    /// Moves the primary's role to the node of this name, or to the best member. It is answered when it begins.
+    Switchover(Option<String>),
+    /// Removes the node of this name.
+    Remove(String),
+    /// Changes users on all nodes.
+    SetUsers(UserChanges),
+    /// Makes this node the only member of a new group, with the data that it has.
+    Found {
+        /// The node's address, if it knows no better one.
+        host: String,
+    },
+}
+
+/// Something that has happened to a node.
+#[derive(Debug)]
+pub enum GroupEvent {
+    /// About a tenth of the timeout has passed.
+    Ticked,
+    /// A peer's message has arrived.
+    Received(Envelope),
+    /// A connection to `address` has been made.
+    Connected {
+        /// What was dialled.
+        address: NodeAddress,
+        /// The run of the process that has answered, which may be this one.
+        run: u64,
+        /// This end's IP address.
+        local_host: String,
+    },
+    /// The [`DataStatus`] has changed in a way that others wait for.
+    DataChanged,
+    /// After [`Duty::Promise`]: the log stands still and is synced.
+    LogSettled {
+        /// The election.
+        epoch: u64,
+        /// The log's end, if the files name a stream.
+        end: Option<LogPlace>,
+    },
+    /// After [`Duty::Lead`] with a successor: writes wait, and the successor has them all.
+    SuccessorCaughtUp {
+        /// The reign.
+        epoch: u64,
+    },
+    /// An operator's order. [`GroupAction::Answer`] follows with the same ticket.
+    Ordered {
+        /// Chosen by the caller.
+        ticket: u64,
+        /// The order.
+        order: Order,
+    },
+    /// The node is about to stop.
+    Stopping,
+}
+
+/// What the node's data must do.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Duty {
+    /// Take no write from anyone.
+    Idle,
+    /// The same, and report [`GroupEvent::LogSettled`].
+    Promise {
+        /// The election.
+        epoch: u64,
+    },
+    /// Follow the primary of an epoch.
+    Follow {
+        /// The reign.
+        epoch: u64,
+        /// Its primary.
+        primary: HostPort,
+    },
+    /// Be the primary.
+    Lead {
+        /// The reign.
+        epoch: u64,
+        /// Its members.
+        members: Members,
+        /// Writes wait until this member has caught up, and afterwards.
+        successor: Option<NodeId>,
+    },
+}
+
+/// A duty, with the names under which it is done.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Assignment {
+    /// The group. Without one the duty is idle.
+    pub group: Option<GroupId>,
+    /// This node.
+    pub node: NodeId,
+    /// The duty.
+    pub duty: Duty,
+}
+
+/// Something for the actor to do. An action may begin only when those before it are done.
+#[derive(Debug)]
+pub enum GroupAction {
+    /// Replace the state file, and sync it.
+    Save(Vec<u8>),
+    /// Keep a connection to the address.
+    Connect(NodeAddress),
+    /// Send a frame, or drop it if the connection is down.
+    Send(NodeAddress, Bytes),
+    /// Change the node's role.
+    Assign(Assignment),
+    /// Put these users in force.
+    SetUsers(UserChanges),
+    /// Answer an order.
+    Answer {
+        /// Its ticket.
+        ticket: u64,
+        /// The error is a sentence for the operator.
+        outcome: Result<(), String>,
+    },
+    /// End the connection that has brought the message, for this reason.
+    Disconnect(&'static str),
+    /// Log a line.
+    Inform(String),
+    /// Log a warning.
+    Warn(String),
+}

@@ -1,0 +1,245 @@
+//! Forming a group, joining one, and leaving it.
+//!
+//! A group forms only when every node of `group-peers` is there, has never been in a group, and names the same nodes. So a node
+//! that returns empty cannot form a second one. A node never gives up keys that the group has not written.
+
+use super::GroupController;
+use crate::group::consensus::{self, AppliedState, ControlLog};
+use crate::group::map::{GroupMap, MapEntry, NodeEntry};
+use crate::group::message::{Applicant, Expulsion};
+use crate::group::names::{GroupId, Members, NodeId};
+use crate::group::peers::Peer;
+use std::collections::{BTreeMap, BTreeSet};
+
+impl GroupController {
+    fn choose_name(&mut self) {
+        if self.identity.name.is_none() {
+            self.identity.name = self.settings.node_name.clone().or(self.own_address().map(|own| own.to_string()));
+            self.must_save |= self.identity.name.is_some();
+        }
+    }
+
+    /// Takes the next step of a node without a group.
+    pub(super) fn seek_group(&mut self) {
+        self.choose_name();
+        if self.raft.is_some() || self.identity.is_removed {
+            return;
+        }
+        let obstacle = match self.offered_group() {
+            Some(group) => self.check_joining(group).err(),
+            None => self.try_to_form().err(),
+        };
+        // At first the peers are merely starting too.
+        if obstacle != self.obstacle && self.now_ms - self.started_ms >= self.settings.timeout_ms {
+            self.obstacle.clone_from(&obstacle);
+            if let Some(obstacle) = obstacle {
+                self.warn(format!("This node is in no group yet: {obstacle}"));
+            }
+        }
+    }
+
+    fn alive(&self) -> impl Iterator<Item = (NodeId, &Peer)> {
+        self.peers.alive(self.now_ms, self.settings.timeout_ms)
+    }
+
+    fn offered_group(&self) -> Option<GroupId> {
+        self.alive().filter_map(|(_, peer)| peer.group).max_by_key(|group| Some(*group) == self.identity.former_group)
+    }
+
+    /// What the beacon of a node without a group says.
+    pub(super) fn applicant(&self) -> Option<Applicant> {
+        if self.raft.is_some() {
+            return None;
+        }
+        Some(match (self.offered_group(), self.roster()) {
+            (Some(group), _) if self.may_give_up_data(group) => Applicant::Joins(group),
+            (None, Ok(roster)) => Applicant::Forms { roster, has_keys: self.data.has_keys },
+            _ => Applicant::Waiting,
+        })
+    }
+
+    fn may_give_up_data(&self, group: GroupId) -> bool {
+        !self.data.has_keys
+            || self.identity.former_group == Some(group)
+            || self.data.synced.is_some_and(|place| place.group == group)
+    }
+
+    fn check_joining(&self, group: GroupId) -> Result<(), String> {
+        if !self.may_give_up_data(group) {
+            return Err("it has keys that the group has not written, and joining would erase them. Start it with an \
+                        empty folder"
+                .to_owned());
+        }
+        match self.alive().find(|(_, peer)| Some(&peer.beacon.node.name) == self.identity.name.as_ref()) {
+            Some((_, peer)) => Err(format!("the node at {} has the same group-node-name", peer.beacon.node.address)),
+            None if self.alive().all(|(_, peer)| peer.beacon.leader.is_none()) => {
+                Err("the group has no leader that could admit it, because a majority of the voters is away".to_owned())
+            }
+            None => Ok(()),
+        }
+    }
+
+    /// The nodes of `group-peers`, if all of them are there.
+    fn roster(&self) -> Result<Vec<NodeId>, String> {
+        if self.identity.former_group.is_some() {
+            return Err("it has been in a group, and hears no node of it. If that group is gone for good, see GROUP \
+                        RECOVER"
+                .to_owned());
+        }
+        let node_at = |address| {
+            let run = *self.addresses.listed_runs.get(address)?;
+            let own = Some(self.identity.id).filter(|_| run == self.run);
+            own.or_else(|| self.alive().find(|(_, peer)| peer.run == run).map(|(node, _)| node))
+        };
+        let missing = self.settings.peers.iter().filter(|address| node_at(*address).is_none());
+        let missing: Vec<String> = missing.map(ToString::to_string).collect();
+        if !missing.is_empty() {
+            return Err(format!("it waits for {} of group-peers", missing.join(", ")));
+        }
+        if self.listed_address().is_none() {
+            return Err("group-peers names neither this node nor a node that is in a group".to_owned());
+        }
+        Ok(self.settings.peers.iter().filter_map(node_at).collect::<Members>().into_iter().collect())
+    }
+
+    /// Forms the group if this node is the one to do so: the one with keys, or else the one with the first name.
+    fn try_to_form(&mut self) -> Result<(), String> {
+        let roster = self.roster()?;
+        let Some(own) = self.as_peer() else { return Ok(()) };
+        let peer_of = |node: &NodeId| self.peers.heard.get(node).unwrap_or(&own);
+        let mut holders = Members::new();
+        for node in &roster {
+            match &peer_of(node).beacon.applicant {
+                Some(Applicant::Forms { roster: theirs, has_keys }) if *theirs == roster => {
+                    holders.extend(has_keys.then_some(*node));
+                }
+                _ => {
+                    let name = &peer_of(node).beacon.node.name;
+                    return Err(format!("{name} lists other nodes, cannot reach them all, or has been in a group"));
+                }
+            }
+        }
+        let nodes: BTreeMap<NodeId, NodeEntry> =
+            roster.iter().map(|node| (*node, peer_of(node).beacon.node.clone())).collect();
+        check_founders(&nodes, &holders)?;
+        let founder = holders.first().or(roster.iter().min_by_key(|node| &nodes[*node].name));
+        if founder == Some(&self.identity.id) {
+            if holders.is_empty() {
+                holders.extend(nodes.iter().filter(|(_, entry)| !entry.is_arbiter).map(|(node, _)| *node));
+            }
+            let map = GroupMap::new(GroupId::from_random(self.draw()), nodes, holders);
+            self.inform(format!("A new group of {} nodes is formed", roster.len()));
+            self.found(map);
+        }
+        Ok(())
+    }
+
+    /// Becomes the primary and the only member of a new group.
+    pub(super) fn found_alone(&mut self, host: String) -> Result<(), String> {
+        if self.settings.is_arbiter {
+            return Err("an arbiter has no data. Use a node that has".to_owned());
+        }
+        // The operator may have come by loopback, so the first connection to a peer still decides the address.
+        let found = self.addresses.local_host.clone();
+        self.addresses.local_host.get_or_insert(host);
+        self.choose_name();
+        let entry = self.own_entry().filter(NodeEntry::is_valid);
+        self.addresses.local_host = found;
+        let entry = entry.ok_or("this node does not know its own address. Set replica-announce-ip")?;
+        self.forget_group();
+        let (node, members) = (self.identity.id, Members::from([self.identity.id]));
+        let mut map = GroupMap::new(GroupId::from_random(self.draw()), [(node, entry)].into(), members.clone());
+        let epoch = map.epoch();
+        map.apply(epoch, &MapEntry::Appoint { epoch, primary: node, run: self.run, members });
+        map.users = self.users.clone();
+        self.inform("This node is now the only member of a new group".to_owned());
+        self.found(map);
+        Ok(())
+    }
+
+    fn found(&mut self, map: GroupMap) {
+        let voters = map.nodes.keys().copied().collect();
+        self.enter(AppliedState { index: GroupMap::FIRST_INDEX, term: 1, voters, learners: Members::new(), map });
+    }
+
+    pub(super) fn accept_invitation(&mut self, applied: AppliedState) {
+        if applied.map.nodes.contains_key(&self.identity.id) && self.may_give_up_data(applied.map.id) {
+            self.inform(format!("This node has joined a group of {} nodes", applied.map.nodes.len()));
+            self.enter(applied);
+        }
+    }
+
+    /// This id has never voted or acknowledged, so it needs no vetting.
+    fn enter(&mut self, applied: AppliedState) {
+        self.raft = consensus::start(self.identity.id, ControlLog::at(applied));
+        self.is_vetted = true;
+        self.obstacle = None;
+        self.must_save = true;
+    }
+
+    /// Leaves once neither the map nor Raft knows this node.
+    pub(super) fn notice_own_departure(&mut self) {
+        let id = self.identity.id;
+        let Some(applied) = self.raft.as_ref().map(|raft| &raft.log().applied) else { return };
+        if !applied.includes(id) && !applied.map.nodes.contains_key(&id) && !self.identity.is_removed {
+            self.leave(if applied.map.removed.contains(&id) { Expulsion::Removed } else { Expulsion::Outdated });
+        }
+    }
+
+    pub(super) fn leave(&mut self, cause: Expulsion) {
+        match cause {
+            Expulsion::Outdated => self.take_new_id("the group knows that it once had more, or has replaced it"),
+            Expulsion::Removed => {
+                self.identity.is_removed = true;
+                self.must_save = true;
+                self.warn(
+                    "This node has been removed from its group. To add it again, start it with an empty folder".into(),
+                );
+            }
+        }
+    }
+
+    /// Gives up the votes and promises of the old id. The data stays until the primary replaces it.
+    pub(super) fn take_new_id(&mut self, reason: &str) {
+        self.warn(format!("This node joins its group again as a new node, because {reason}"));
+        self.forget_group();
+    }
+
+    fn forget_group(&mut self) {
+        let former_group = self.group().or(self.identity.former_group);
+        // Without `group-peers`, these are the only addresses that the node has.
+        let known = self.map().into_iter().flat_map(|map| map.nodes.values()).map(|entry| entry.address.clone());
+        let known: Vec<_> = known.collect();
+        if self.settings.peers.is_empty() {
+            self.settings.peers = known;
+        }
+        let id = NodeId::from_random(self.draw());
+        let identity = &mut self.identity;
+        identity.id = id;
+        identity.former_group = former_group;
+        identity.former_users = self.users.clone();
+        identity.synced = Default::default();
+        identity.is_removed = false;
+        identity.name = self.settings.node_name.clone().or(identity.name.take());
+        self.life = identity.version + 1;
+        self.raft = None;
+        self.end_at_start = self.synced_end();
+        self.peers.memories.clear();
+        (self.promise, self.resigned, self.handover) = (None, None, None);
+        self.must_save = true;
+    }
+}
+
+fn check_founders(nodes: &BTreeMap<NodeId, NodeEntry>, holders: &Members) -> Result<(), String> {
+    if holders.len() > 1 {
+        let names: Vec<&str> = holders.iter().map(|node| nodes[node].name.as_str()).collect();
+        return Err(format!("{} all have keys. Only one node may bring data, so empty the others", names.join(", ")));
+    }
+    if nodes.values().map(|entry| &entry.name).collect::<BTreeSet<_>>().len() < nodes.len() {
+        return Err("two nodes have the same group-node-name".to_owned());
+    }
+    if holders.iter().any(|node| nodes[node].is_arbiter) || nodes.values().all(|entry| entry.is_arbiter) {
+        return Err("an arbiter has keys, or all nodes are arbiters".to_owned());
+    }
+    Ok(())
+}

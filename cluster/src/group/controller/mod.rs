@@ -1,0 +1,372 @@
+//! One node's machine: events in, actions out.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `events` | the inputs and outputs |
+//! | `inbox` | messages of peers |
+//! | `outbox` | beacons, and where they go |
+//! | `joining` | forming a group, joining one, and leaving it |
+//! | `orders` | what operators ask for |
+//! | `survey` | the [`GroupView`](super::GroupView) |
+
+mod events;
+mod inbox;
+mod joining;
+mod orders;
+mod outbox;
+mod survey;
+
+pub use events::{Assignment, DataStatus, Duty, GroupAction, GroupEvent, GroupSettings, Order};
+
+use super::consensus::{self, Consensus, ELECTION_TICKS};
+use super::map::{GroupMap, UserChanges, majority_of};
+use super::message::{Beacon, Message};
+use super::mistake::GroupMistake;
+use super::names::{GroupId, LogEnd, LogPlace, NodeId};
+use super::peers::PeerTable;
+use super::planner::{Decision, Planner};
+use super::saved::{Identity, SavedState};
+use orders::{Handover, PendingRequest};
+use outbox::Addresses;
+use std::collections::{BTreeMap, VecDeque};
+
+/// A primary that hears no majority of its members for this many timeouts steps down, so that its clients look elsewhere.
+const ALONE_TIMEOUTS: u64 = 3;
+/// A leader that is the only voter decides without waiting for anyone.
+const DECISIONS_PER_EVENT_MAX: usize = 8;
+
+/// The machine.
+pub struct GroupController {
+    settings: GroupSettings,
+    identity: Identity,
+    /// Drawn at each start.
+    run: u64,
+    /// The version of the saved state, and the end of the log, when this run or this id began.
+    life: u64,
+    end_at_start: LogEnd,
+    random: u64,
+    started_ms: u64,
+    now_ms: u64,
+    data: DataStatus,
+    raft: Option<Box<dyn Consensus>>,
+    peers: PeerTable,
+    addresses: Addresses,
+    /// The peers have had their chance to recognise an old copy. Until then the node neither votes nor follows.
+    is_vetted: bool,
+    is_stopping: bool,
+    /// The newest epoch, and since when it is known.
+    epoch_seen: (u64, u64),
+    promise: Option<(u64, LogEnd)>,
+    /// The epoch that this node has given up.
+    resigned: Option<u64>,
+    handover: Option<Handover>,
+    requests: VecDeque<PendingRequest>,
+    request_count: u64,
+    /// What the actor was told last.
+    assignment: Option<Assignment>,
+    users: UserChanges,
+    last_beacon: Option<Beacon>,
+    /// Why the node is not in a group yet.
+    obstacle: Option<String>,
+    must_save: bool,
+    actions: Vec<GroupAction>,
+}
+
+impl std::fmt::Debug for GroupController {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "GroupController({})", self.identity.id)
+    }
+}
+
+impl GroupController {
+    /// A node that has just loaded its data. `random` seeds its ids.
+    #[must_use]
+    pub fn new(settings: GroupSettings, saved: Option<SavedState>, data: DataStatus, random: u64, now_ms: u64) -> Self {
+        let users = saved.as_ref().map(|saved| saved.users().clone()).unwrap_or_default();
+        let mut controller = Self {
+            settings,
+            identity: Identity::new(NodeId(1)),
+            run: 0,
+            life: 0,
+            end_at_start: LogEnd::default(),
+            random,
+            started_ms: now_ms,
+            now_ms,
+            data,
+            raft: None,
+            peers: PeerTable { heard: BTreeMap::new(), memories: BTreeMap::new(), watching_since_ms: now_ms },
+            addresses: Addresses::default(),
+            is_vetted: false,
+            is_stopping: false,
+            epoch_seen: (0, now_ms),
+            promise: None,
+            resigned: None,
+            handover: None,
+            requests: VecDeque::new(),
+            request_count: 0,
+            assignment: None,
+            users,
+            last_beacon: None,
+            obstacle: None,
+            must_save: true,
+            actions: Vec::new(),
+        };
+        controller.run = controller.draw();
+        controller.identity.id = NodeId::from_random(controller.draw());
+        if let Some(saved) = saved {
+            controller.resume(saved);
+        }
+        controller.life = controller.identity.version + 1;
+        controller.end_at_start = controller.synced_end();
+        controller
+    }
+
+    fn resume(&mut self, SavedState { identity, memories, log }: SavedState) {
+        self.identity = identity;
+        self.peers.memories = memories;
+        let Some(log) = log else { return };
+        let was_arbiter = log.applied.map.nodes.get(&self.identity.id).map(|entry| entry.is_arbiter);
+        self.identity.former_group = Some(log.applied.map.id);
+        self.raft = consensus::start(self.identity.id, log);
+        if self.identity.is_removed {
+            return;
+        }
+        if self.raft.is_none() {
+            self.take_new_id("its saved state contradicts itself");
+        } else if self.synced_end() < self.identity.synced && !GroupMistake::OldCopyTrusted.is_planted() {
+            self.take_new_id("its append-only file has less than it once had");
+        } else if self.settings.node_name.is_some() && self.settings.node_name != self.identity.name {
+            self.take_new_id("group-node-name has changed, or its folder is a copy of another node's");
+        } else if was_arbiter.is_some_and(|was| was != self.settings.is_arbiter) {
+            self.take_new_id("group-arbiter has changed");
+        }
+    }
+
+    /// What a connection to this node is told, so that the node recognises itself among its peers.
+    #[must_use]
+    pub fn run(&self) -> u64 {
+        self.run
+    }
+
+    /// The time between two [`GroupEvent::Ticked`]. It varies, so that two nodes seldom ask for votes at once.
+    pub fn next_tick_ms(&mut self) -> u64 {
+        let mean_ms = self.settings.timeout_ms / ELECTION_TICKS;
+        mean_ms * 3 / 4 + self.draw() % (mean_ms / 2 + 1)
+    }
+
+    /// Handles an event.
+    pub fn on(&mut self, event: GroupEvent, data: DataStatus, now_ms: u64) -> Vec<GroupAction> {
+        if now_ms.saturating_sub(self.now_ms) > self.settings.timeout_ms / 2 {
+            self.peers.watching_since_ms = now_ms;
+        }
+        self.now_ms = now_ms;
+        self.data = data;
+        let is_tick = matches!(event, GroupEvent::Ticked);
+        match event {
+            GroupEvent::Ticked => self.tick(),
+            GroupEvent::Received(envelope) => self.receive(envelope),
+            GroupEvent::Connected { address, run, local_host } => self.note_connection(address, run, local_host),
+            GroupEvent::DataChanged => {}
+            GroupEvent::LogSettled { epoch, end } => self.note_settled(epoch, end),
+            GroupEvent::SuccessorCaughtUp { epoch } => self.note_successor_ready(epoch),
+            GroupEvent::Ordered { ticket, order } => self.take_order(ticket, order),
+            GroupEvent::Stopping => self.is_stopping = true,
+        }
+        self.seek_group();
+        self.check_vetting();
+        self.advance_requests(is_tick);
+        self.decide(is_tick);
+        self.follow_map();
+        self.finish(is_tick)
+    }
+
+    fn tick(&mut self) {
+        if let Some(raft) = self.raft.as_mut().filter(|_| self.is_vetted && !self.identity.is_removed) {
+            raft.tick();
+        }
+        let applied = self.raft.as_ref().map(|raft| &raft.log().applied);
+        let is_known = |node| applied.is_some_and(|state| state.includes(node) || state.map.nodes.contains_key(&node));
+        self.peers.forget_strangers(is_known, self.now_ms.saturating_sub(ALONE_TIMEOUTS * self.settings.timeout_ms));
+        self.review_leading();
+    }
+
+    /// A member that could not apply the stream has lost its place in it. It promises nothing, because its log would rank below
+    /// the writes that it has acknowledged.
+    fn note_settled(&mut self, epoch: u64, place: Option<LogPlace>) {
+        let end = self.end_of(place);
+        if end >= self.synced_end() && self.promise.is_none_or(|(promised, _)| promised < epoch) {
+            self.promise = Some((epoch, end));
+        }
+    }
+
+    fn check_vetting(&mut self) {
+        let Some(map) = self.map() else { return };
+        let has_accepted = |node: &NodeId| {
+            *node == self.identity.id
+                || self.peers.heard.get(node).is_some_and(|peer| peer.beacon.trusted_runs.contains(&self.run))
+        };
+        let is_over = self.now_ms - self.started_ms >= self.settings.timeout_ms || map.nodes.keys().all(has_accepted);
+        self.is_vetted |= is_over;
+    }
+
+    /// A primary steps down if it is cut off, and hands over if its disk fails.
+    fn review_leading(&mut self) {
+        self.handover.take_if(|handover| self.now_ms >= handover.until_ms);
+        let Duty::Lead { epoch, members, .. } = self.duty() else { return };
+        let patience_ms = ALONE_TIMEOUTS * self.settings.timeout_ms;
+        let is_near =
+            |node: &&NodeId| **node == self.identity.id || self.peers.silent_ms(**node, self.now_ms) <= patience_ms;
+        if members.iter().filter(is_near).count() < majority_of(members.len()) {
+            self.resigned = Some(epoch);
+            self.warn("This node hears no majority of the members, so it stops being the primary".to_owned());
+        } else if self.data.is_disk_failing
+            && self.handover.is_none()
+            && let Ok(successor) = self.choose_successor(None)
+        {
+            self.begin_handover(epoch, successor);
+        }
+    }
+
+    /// On Raft's leader: proposes what the planner decides.
+    fn decide(&mut self, is_tick: bool) {
+        for _ in 0..DECISIONS_PER_EVENT_MAX {
+            self.note_epoch();
+            let Some(decision) = self.plan() else { return };
+            let Some(raft) = &mut self.raft else { return };
+            match decision {
+                Decision::Propose(entry) => raft.propose(entry),
+                Decision::ChangeVoters(change) => raft.change_voters(change),
+                Decision::Transfer(node) if is_tick => return raft.transfer(node),
+                Decision::Transfer(_) => return,
+            }
+        }
+    }
+
+    fn plan(&self) -> Option<Decision> {
+        let raft = self.raft.as_ref().filter(|raft| raft.may_decide() && self.is_vetted)?;
+        let (own, applied) = (self.as_peer()?, &raft.log().applied);
+        let nodes = || applied.map.nodes.keys().copied();
+        let timeout_ms = self.settings.timeout_ms;
+        let has_stopped = |node: &NodeId| self.peers.heard.get(node).is_some_and(|peer| peer.beacon.is_stopping);
+        let is_lost = |node: &NodeId| {
+            *node != self.identity.id && (self.peers.silent_ms(*node, self.now_ms) > timeout_ms || has_stopped(node))
+        };
+        let planner = Planner {
+            leader: self.identity.id,
+            applied,
+            alive: self.peers.alive(self.now_ms, timeout_ms).chain([(self.identity.id, &own)]).collect(),
+            lost: nodes().filter(is_lost).collect(),
+            in_step: nodes().filter(|node| raft.has_caught_up(*node)).collect(),
+            now_ms: self.now_ms,
+            timeout_ms,
+            epoch_age_ms: self.now_ms - self.epoch_seen.1.max(self.peers.watching_since_ms),
+        };
+        planner.decide()
+    }
+
+    fn note_epoch(&mut self) {
+        let epoch = self.map().map_or(0, GroupMap::epoch);
+        if epoch != self.epoch_seen.0 {
+            self.epoch_seen = (epoch, self.now_ms);
+        }
+    }
+
+    /// What the map asks of this node's data.
+    fn duty(&self) -> Duty {
+        let id = self.identity.id;
+        let takes_part = self.is_vetted && !self.identity.is_removed && !self.settings.is_arbiter;
+        let Some(map) = self.map().filter(|map| takes_part && map.nodes.contains_key(&id)) else { return Duty::Idle };
+        match (map.election, &map.reign) {
+            (Some(election), _) => Duty::Promise { epoch: election.epoch },
+            (None, Some(reign)) if reign.primary == id => {
+                let is_same_run = reign.run == self.run || GroupMistake::LeadsAfterCrash.is_planted();
+                if !is_same_run || self.resigned == Some(reign.epoch) {
+                    return Duty::Idle;
+                }
+                let successor = self.handover.filter(|handover| handover.epoch == reign.epoch).map(|it| it.successor);
+                Duty::Lead { epoch: reign.epoch, members: reign.members.clone(), successor }
+            }
+            (None, Some(reign)) => map
+                .nodes
+                .get(&reign.primary)
+                .map_or(Duty::Idle, |entry| Duty::Follow { epoch: reign.epoch, primary: entry.address.for_clients() }),
+            (None, None) => Duty::Idle,
+        }
+    }
+
+    /// Passes on what has changed in the map.
+    fn follow_map(&mut self) {
+        self.note_epoch();
+        self.notice_own_departure();
+        if let Some(map) = self.map().filter(|map| map.users != self.users) {
+            let users = map.users.clone();
+            let changed = users.iter().filter(|(name, rules)| self.users.get(*name) != Some(rules));
+            let changed = changed.map(|(name, rules)| (name.clone(), rules.clone())).collect();
+            self.users = users;
+            self.actions.push(GroupAction::SetUsers(changed));
+        }
+        self.answer_requests();
+        let assignment = Assignment { group: self.group(), node: self.identity.id, duty: self.duty() };
+        if self.assignment.as_ref() != Some(&assignment) {
+            self.assignment = Some(assignment.clone());
+            self.actions.push(GroupAction::Assign(assignment));
+        }
+    }
+
+    /// Returns the actions, after the save that they rest on.
+    fn finish(&mut self, is_tick: bool) -> Vec<GroupAction> {
+        let output = self.raft.as_mut().map(|raft| raft.take_ready()).unwrap_or_default();
+        let save = (std::mem::take(&mut self.must_save) || output.must_save).then(|| self.save());
+        self.send_beacons(is_tick);
+        for (node, message) in output.messages {
+            self.send(node, Message::Raft(message));
+        }
+        let place = if GroupMistake::SentBeforeSaved.is_planted() { self.actions.len() } else { 0 };
+        self.actions.splice(place..place, save);
+        std::mem::take(&mut self.actions)
+    }
+
+    fn save(&mut self) -> GroupAction {
+        self.identity.version += 1;
+        self.identity.synced = self.identity.synced.max(self.synced_end());
+        let log = self.raft.as_ref().map(|raft| raft.log().clone());
+        let state = SavedState { identity: self.identity.clone(), memories: self.peers.memories.clone(), log };
+        GroupAction::Save(state.encode())
+    }
+
+    /// The map, if the node is in a group.
+    #[must_use]
+    pub fn map(&self) -> Option<&GroupMap> {
+        self.raft.as_ref().map(|raft| &raft.log().applied.map)
+    }
+
+    fn group(&self) -> Option<GroupId> {
+        self.map().map(|map| map.id)
+    }
+
+    /// Data from before the group ranks above no data, and below every epoch.
+    fn end_of(&self, place: Option<LogPlace>) -> LogEnd {
+        let own = place.filter(|place| Some(place.group) == self.group());
+        own.map_or(LogEnd { epoch: 0, offset: self.data.has_keys.into() }, |place| place.end)
+    }
+
+    fn synced_end(&self) -> LogEnd {
+        self.end_of(self.data.synced)
+    }
+
+    /// SplitMix64.
+    fn draw(&mut self) -> u64 {
+        self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
+        let mixed = (self.random ^ (self.random >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+        mixed ^ (mixed >> 31)
+    }
+
+    fn inform(&mut self, line: String) {
+        self.actions.push(GroupAction::Inform(line));
+    }
+
+    fn warn(&mut self, line: String) {
+        self.actions.push(GroupAction::Warn(line));
+    }
+}

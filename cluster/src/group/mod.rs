@@ -1,0 +1,47 @@
+//! A group: nodes with the same data that elect their primary. `docs/cluster.md` has the promises, and
+//! `docs/decisions/0011-groups.md` the protocol.
+//!
+//! Raft agrees on a small *map*: the nodes, the primary, and the members whose copies count. Data does not go through Raft.
+//! Members follow the primary's change stream, and a reply waits until a majority of them has synced it.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `names` | ids, addresses, and the end of a log |
+//! | `map` | what Raft agrees on, and the entries that change it |
+//! | `consensus` | Raft, behind one trait |
+//! | `message`, `wire` | what nodes tell each other, and its bytes |
+//! | `peers` | what a node has heard of the others |
+//! | `planner` | the leader's decisions: elections, members, joining nodes |
+//! | `controller` | one node's machine: events in, actions out |
+//! | `saved` | the file that a node keeps between starts |
+//! | `quorum` | the primary's count of acknowledgements |
+//! | `link` | the frames on the stream's link to a member |
+//! | `view`, `sentinel` | the group as operators and clients see it |
+//! | `mistake` | what the simulator plants |
+
+mod consensus;
+mod controller;
+mod link;
+mod map;
+mod message;
+mod mistake;
+mod names;
+mod peers;
+mod planner;
+mod quorum;
+mod saved;
+pub mod sentinel;
+#[cfg(test)]
+mod tests;
+mod view;
+pub mod wire;
+
+pub use controller::{Assignment, DataStatus, Duty, GroupAction, GroupController, GroupEvent, GroupSettings, Order};
+pub use link::{LinkFrame, LinkReader};
+pub use map::{GroupMap, NodeEntry, UserChanges, majority_of};
+pub use message::{Envelope, LinkReport};
+pub use mistake::GroupMistake;
+pub use names::{EpochStart, GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId, is_valid_name};
+pub use quorum::{Checkpoints, Quorum};
+pub use saved::SavedState;
+pub use view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView};

@@ -1,0 +1,78 @@
+//! What a node has heard of the others, and how it recognises one that has lost data.
+
+use super::map::NODES_MAX;
+use super::message::Beacon;
+use super::mistake::GroupMistake;
+use super::names::{GroupId, LogEnd, NodeId};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+/// Room for the group and for nodes that want to join.
+const PEERS_MAX: usize = 4 * NODES_MAX;
+
+/// The most that a peer is known to have had on its disk.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Memory {
+    run: u64,
+    version: u64,
+    synced: LogEnd,
+}
+
+/// A peer's last beacon.
+#[derive(Clone, Debug)]
+pub(super) struct Peer {
+    pub run: u64,
+    pub group: Option<GroupId>,
+    pub beacon: Beacon,
+    pub heard_ms: u64,
+}
+
+#[derive(Debug)]
+pub(super) struct PeerTable {
+    pub heard: BTreeMap<NodeId, Peer>,
+    pub memories: BTreeMap<NodeId, Memory>,
+    /// Since when this node has run without a break. Silence before that says nothing about the others.
+    pub watching_since_ms: u64,
+}
+
+impl PeerTable {
+    /// Whether the peer has started with less than it once had. It may then have forgotten votes or acknowledged writes.
+    pub fn is_outdated(&self, node: NodeId, run: u64, beacon: &Beacon) -> bool {
+        let has_less = |memory: &Memory| beacon.life <= memory.version || beacon.end_at_start < memory.synced;
+        self.memories.get(&node).is_some_and(|memory| memory.run != run && has_less(memory))
+            && !GroupMistake::OldCopyTrusted.is_planted()
+    }
+
+    pub fn note(&mut self, node: NodeId, peer: Peer, is_in_map: bool) {
+        if is_in_map {
+            let Beacon { version, synced, .. } = peer.beacon;
+            let memory = self.memories.entry(node).or_insert(Memory { run: peer.run, version, synced });
+            *memory = Memory { run: peer.run, version: version.max(memory.version), synced: synced.max(memory.synced) };
+        }
+        if is_in_map || self.heard.contains_key(&node) || self.heard.len() < PEERS_MAX - NODES_MAX {
+            self.heard.insert(node, peer);
+        }
+    }
+
+    /// Whether a beacon of this run has been accepted.
+    pub fn trusts(&self, node: NodeId, run: u64) -> bool {
+        self.heard.get(&node).is_some_and(|peer| peer.run == run)
+    }
+
+    /// The peers that were heard within `timeout_ms`.
+    pub fn alive(&self, now_ms: u64, timeout_ms: u64) -> impl Iterator<Item = (NodeId, &Peer)> {
+        let is_alive = move |peer: &Peer| now_ms.saturating_sub(peer.heard_ms) <= timeout_ms;
+        self.heard.iter().filter(move |(_, peer)| is_alive(peer)).map(|(node, peer)| (*node, peer))
+    }
+
+    /// For how long this node has listened for the peer in vain.
+    pub fn silent_ms(&self, node: NodeId, now_ms: u64) -> u64 {
+        now_ms.saturating_sub(self.heard.get(&node).map_or(0, |peer| peer.heard_ms).max(self.watching_since_ms))
+    }
+
+    /// Forgets the nodes outside the group that have been silent since `before_ms`.
+    pub fn forget_strangers(&mut self, is_known: impl Fn(NodeId) -> bool, before_ms: u64) {
+        self.heard.retain(|node, peer| is_known(*node) || peer.heard_ms >= before_ms);
+        self.memories.retain(|node, _| is_known(*node));
+    }
+}

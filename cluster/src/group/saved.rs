@@ -1,0 +1,95 @@
+//! The file `cluster/state`: a node's id, Raft's log, and what it remembers of its peers. It is small, so it is replaced as a
+//! whole.
+//!
+//! ```text
+//! SIMURGH-GROUP, one byte of version, CRC-32C of the rest, bincode
+//! ```
+
+use super::consensus::ControlLog;
+use super::map::{GroupMap, UserChanges};
+use super::names::{GroupId, LogEnd, NodeId};
+use super::peers::Memory;
+use super::wire::{checksum, from_bytes, to_bytes};
+use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
+
+const MAGIC: &[u8] = b"SIMURGH-GROUP";
+const VERSION: u8 = 1;
+
+/// A node's own part of the file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Identity {
+    pub id: NodeId,
+    /// `None` until the node knows its address.
+    pub name: Option<String>,
+    /// Grows at each save, so that peers recognise an old copy of the file.
+    pub version: u64,
+    /// The end of the append-only file at the last save.
+    pub synced: LogEnd,
+    /// The group that the node belonged to under an earlier id. It joins no other, and forms none.
+    pub former_group: Option<GroupId>,
+    /// That group's users, which stay in force until the node has joined again.
+    pub former_users: UserChanges,
+    pub is_removed: bool,
+}
+
+impl Identity {
+    pub fn new(id: NodeId) -> Self {
+        Self {
+            id,
+            name: None,
+            version: 0,
+            synced: LogEnd::default(),
+            former_group: None,
+            former_users: UserChanges::new(),
+            is_removed: false,
+        }
+    }
+}
+
+/// The contents of the file.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SavedState {
+    pub(super) identity: Identity,
+    pub(super) memories: BTreeMap<NodeId, Memory>,
+    pub(super) log: Option<ControlLog>,
+}
+
+impl SavedState {
+    pub(super) fn encode(&self) -> Vec<u8> {
+        let body = to_bytes(self);
+        [MAGIC, &[VERSION], &checksum(&body).to_le_bytes(), &body].concat()
+    }
+
+    /// Reads the file. The error completes the sentence "the file ...".
+    pub fn decode(bytes: &[u8]) -> Result<Self, &'static str> {
+        const DAMAGED: &str = "is damaged";
+        let (version, rest) = bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or(DAMAGED)?;
+        if *version != VERSION {
+            return Err("was written by a newer version of Simurgh, or is damaged");
+        }
+        let (_, body) = rest
+            .split_first_chunk()
+            .filter(|(sum, body)| u32::from_le_bytes(**sum) == checksum(body))
+            .ok_or(DAMAGED)?;
+        from_bytes::<Self>(body).filter(|saved| saved.log.iter().all(|log| log.applied.is_valid())).ok_or(DAMAGED)
+    }
+
+    /// The map, if the node is in a group.
+    #[must_use]
+    pub fn map(&self) -> Option<&GroupMap> {
+        self.log.as_ref().map(|log| &log.applied.map)
+    }
+
+    /// Whether the node has joined a group.
+    #[must_use]
+    pub fn is_in_group(&self) -> bool {
+        self.log.is_some()
+    }
+
+    /// The users that replace those of the configuration.
+    #[must_use]
+    pub fn users(&self) -> &UserChanges {
+        self.map().map_or(&self.identity.former_users, |map| &map.users)
+    }
+}

@@ -1,0 +1,319 @@
+//! Controllers on a network without delay, with logs that are only their ends. The simulator tests whole nodes.
+
+use super::consensus::{RaftKind, RaftMessage};
+use super::message::Message;
+use super::*;
+use bytes::BytesMut;
+use proptest::prelude::*;
+use std::collections::VecDeque;
+
+const TICK_MS: u64 = 100;
+
+#[derive(Default)]
+struct TestNode {
+    controller: Option<GroupController>,
+    file: Option<Vec<u8>>,
+    data: DataStatus,
+    assignment: Option<Assignment>,
+    is_arbiter: bool,
+}
+
+struct TestGroup {
+    nodes: Vec<TestNode>,
+    queue: VecDeque<(usize, GroupEvent)>,
+    answers: Vec<Result<(), String>>,
+    now_ms: u64,
+}
+
+fn address_of(node: usize) -> NodeAddress {
+    NodeAddress { host: "host".into(), port: node as u16, group_port: 1 }
+}
+
+impl TestGroup {
+    fn new(count: usize) -> Self {
+        let nodes = (0..count).map(|_| TestNode::default()).collect();
+        Self { nodes, queue: VecDeque::new(), answers: Vec::new(), now_ms: 0 }
+    }
+
+    fn formed(count: usize) -> Self {
+        let mut group = Self::new(count);
+        group.start_all();
+        assert_eq!(group.state(0), GroupState::Ok);
+        group
+    }
+
+    fn start_all(&mut self) {
+        (0..self.nodes.len()).for_each(|node| self.start(node));
+        self.run(5000);
+    }
+
+    fn start(&mut self, index: usize) {
+        let peers = (0..self.nodes.len()).map(address_of).collect();
+        let node = &mut self.nodes[index];
+        let settings = GroupSettings {
+            service: "mymaster".into(),
+            node_name: Some(format!("n{index}")),
+            peers,
+            announced_host: None,
+            port: index as u16,
+            group_port: 1,
+            sentinel_port: 0,
+            is_arbiter: node.is_arbiter,
+            timeout_ms: 1000,
+        };
+        let saved = node.file.as_ref().map(|file| SavedState::decode(file).unwrap());
+        node.data = DataStatus { link: None, committed: None, priority: 100, ..node.data };
+        node.assignment = None;
+        node.controller =
+            Some(GroupController::new(settings, saved, node.data, self.now_ms * 16 + index as u64, self.now_ms));
+    }
+
+    fn kill(&mut self, node: usize) {
+        (self.nodes[node].controller, self.nodes[node].assignment) = (None, None);
+    }
+
+    fn run(&mut self, ms: u64) {
+        for _ in 0..ms / TICK_MS {
+            self.now_ms += TICK_MS;
+            self.move_data();
+            for node in 0..self.nodes.len() {
+                self.queue.push_back((node, GroupEvent::Ticked));
+                while let Some((node, event)) = self.queue.pop_front() {
+                    self.deliver(node, event);
+                }
+            }
+        }
+    }
+
+    /// The primary writes a byte, and its followers sync it.
+    fn move_data(&mut self) {
+        let lead = self.primary().map(|primary| &self.nodes[primary]).and_then(|node| {
+            let Assignment { group: Some(group), duty: Duty::Lead { epoch, .. }, .. } = node.assignment.clone()? else {
+                return None;
+            };
+            Some(LogPlace { group, end: LogEnd { epoch, offset: self.now_ms } })
+        });
+        for node in &mut self.nodes {
+            let silent_ms = node.data.link.map_or(0, |link| link.silent_ms + TICK_MS);
+            (node.data.link, node.data.committed) = (None, None);
+            match node.assignment.as_ref().map(|assignment| &assignment.duty) {
+                Some(Duty::Lead { .. }) => {
+                    (node.data.synced, node.data.committed) = (lead, lead.map(|place| place.end))
+                }
+                Some(Duty::Follow { epoch, .. }) => {
+                    let followed = lead.filter(|place| place.end.epoch == *epoch);
+                    let silent_ms = if followed.is_some() { 0 } else { silent_ms };
+                    node.data.synced = followed.or(node.data.synced);
+                    node.data.link =
+                        Some(LinkReport { epoch: *epoch, silent_ms, stalled_ms: silent_ms, is_up: followed.is_some() });
+                }
+                _ => {}
+            }
+        }
+    }
+
+    fn deliver(&mut self, index: usize, event: GroupEvent) {
+        let node = &mut self.nodes[index];
+        let Some(controller) = &mut node.controller else { return };
+        for action in controller.on(event, node.data, self.now_ms) {
+            match action {
+                GroupAction::Save(file) => self.nodes[index].file = Some(file),
+                GroupAction::Connect(address) => {
+                    if let Some(run) = self.nodes[address.port as usize].controller.as_ref().map(GroupController::run) {
+                        self.queue
+                            .push_back((index, GroupEvent::Connected { address, run, local_host: "host".into() }));
+                    }
+                }
+                GroupAction::Send(address, frame) => {
+                    let envelope = wire::decode(&mut BytesMut::from(&frame[..])).unwrap().unwrap();
+                    self.queue.push_back((address.port as usize, GroupEvent::Received(envelope)));
+                }
+                GroupAction::Assign(assignment) => self.assign(index, assignment),
+                GroupAction::Answer { outcome, .. } => self.answers.push(outcome),
+                GroupAction::SetUsers(_)
+                | GroupAction::Disconnect(_)
+                | GroupAction::Inform(_)
+                | GroupAction::Warn(_) => {}
+            }
+        }
+    }
+
+    fn assign(&mut self, index: usize, assignment: Assignment) {
+        let end = self.nodes[index].data.synced;
+        match assignment.duty {
+            Duty::Promise { epoch } => self.queue.push_back((index, GroupEvent::LogSettled { epoch, end })),
+            Duty::Lead { epoch, successor: Some(_), .. } => {
+                self.queue.push_back((index, GroupEvent::SuccessorCaughtUp { epoch }));
+            }
+            Duty::Idle | Duty::Follow { .. } | Duty::Lead { .. } => {}
+        }
+        self.nodes[index].assignment = Some(assignment);
+    }
+
+    fn order(&mut self, node: usize, order: Order) -> Result<(), String> {
+        self.queue.push_back((node, GroupEvent::Ordered { ticket: 0, order }));
+        self.run(6000);
+        self.answers.pop().expect("every order is answered")
+    }
+
+    fn primary(&self) -> Option<usize> {
+        self.nodes.iter().position(|node| matches!(node.assignment, Some(Assignment { duty: Duty::Lead { .. }, .. })))
+    }
+
+    fn view(&self, node: usize) -> GroupView {
+        self.nodes[node].controller.as_ref().unwrap().view()
+    }
+
+    fn state(&self, node: usize) -> GroupState {
+        self.view(node).state
+    }
+}
+
+#[test]
+fn a_group_forms_only_when_all_its_nodes_are_there() {
+    let mut group = TestGroup::new(3);
+    group.start(0);
+    group.start(1);
+    group.run(5000);
+    assert_eq!(group.view(0).obstacle.as_deref(), Some("it waits for host:2 of group-peers"));
+    group.start(2);
+    group.run(5000);
+    let view = group.view(2);
+    assert_eq!((view.state, view.members, view.acks()), (GroupState::Ok, 3, 2));
+    assert_ne!(view.leader, view.last_primary);
+}
+
+#[test]
+fn the_only_node_with_keys_becomes_the_primary() {
+    let mut group = TestGroup::new(3);
+    group.nodes[2].data.has_keys = true;
+    group.start_all();
+    assert_eq!(group.primary(), Some(2));
+
+    let mut group = TestGroup::new(3);
+    (group.nodes[0].data.has_keys, group.nodes[2].data.has_keys) = (true, true);
+    group.start_all();
+    assert!(group.view(1).describe().contains("Only one node may bring data"));
+}
+
+#[test]
+fn a_dead_primary_is_replaced_soon_after_the_timeout() {
+    let mut group = TestGroup::formed(3);
+    let former = group.primary().unwrap();
+    group.kill(former);
+    group.run(1300);
+    assert!(group.primary().is_some());
+    group.start(former);
+    group.run(2000);
+    assert_eq!(group.state(former), GroupState::Ok);
+}
+
+#[test]
+fn a_node_that_returns_empty_or_old_joins_under_a_new_id() {
+    for is_empty in [true, false] {
+        let mut group = TestGroup::formed(3);
+        let node = group.primary().unwrap();
+        let (id, file, data) = (group.view(node).own_id, group.nodes[node].file.clone(), group.nodes[node].data);
+        group.run(1000);
+        group.kill(node);
+        (group.nodes[node].file, group.nodes[node].data) = if is_empty { Default::default() } else { (file, data) };
+        group.start(node);
+        group.run(6000);
+        assert_eq!((group.state(node), group.view(node).nodes.len()), (GroupState::Ok, 3));
+        assert_ne!(group.view(node).own_id, id);
+        assert_ne!(group.primary(), Some(node));
+    }
+}
+
+#[test]
+fn two_empty_nodes_outvote_nobody_until_an_operator_recovers() {
+    let mut group = TestGroup::formed(3);
+    for node in [0, 1] {
+        group.nodes[node] = TestNode::default();
+        group.start(node);
+    }
+    group.run(10_000);
+    assert_eq!((group.primary(), group.state(2)), (None, GroupState::NoMajority));
+    assert!(group.view(2).describe_recovery().unwrap().contains("may have later writes"));
+    assert_eq!(group.order(2, Order::Found { host: "host".into() }), Ok(()));
+    assert_eq!((group.primary(), group.state(0), group.view(0).members), (Some(2), GroupState::Ok, 3));
+}
+
+#[test]
+fn two_nodes_and_an_arbiter_go_on_alone_but_never_from_the_older_copy() {
+    let mut group = TestGroup::new(3);
+    group.nodes[2].is_arbiter = true;
+    group.start_all();
+    let first = group.primary().unwrap();
+    group.kill(first);
+    group.run(4000);
+    assert_eq!((group.primary(), group.view(2).members), (Some(1 - first), 1));
+    group.kill(1 - first);
+    group.start(first);
+    group.run(10_000);
+    assert_eq!(group.primary(), None);
+}
+
+#[test]
+fn operators_switch_over_and_remove_nodes() {
+    let mut group = TestGroup::formed(4);
+    let former = group.primary().unwrap();
+    let next = (former + 1) % 4;
+    assert!(group.order(next, Order::Remove(format!("n{former}"))).unwrap_err().contains("is the primary"));
+    assert_eq!(group.order((former + 2) % 4, Order::Switchover(Some(format!("n{next}")))), Ok(()));
+    assert_eq!(group.primary(), Some(next));
+    assert_eq!(group.order(next, Order::Remove(format!("n{former}"))), Ok(()));
+    assert_eq!(
+        (group.state(former), group.state(next), group.view(next).members),
+        (GroupState::Removed, GroupState::Ok, 3)
+    );
+}
+
+#[test]
+fn at_most_five_nodes_vote_and_a_lost_voter_is_replaced() {
+    let mut group = TestGroup::formed(7);
+    let voters = |group: &TestGroup, node| -> Vec<usize> {
+        group.view(node).nodes.iter().filter(|it| it.is_voter).map(|it| it.entry.address.port.into()).collect()
+    };
+    let before = voters(&group, 0);
+    group.kill(before[0]);
+    group.run(6000);
+    let after = voters(&group, before[1]);
+    assert_eq!((before.len(), after.len(), after.contains(&before[0])), (5, 5, false));
+}
+
+#[test]
+fn a_damaged_state_file_is_refused() {
+    let mut file = TestGroup::formed(1).nodes[0].file.clone().unwrap();
+    *file.last_mut().unwrap() ^= 1;
+    assert_eq!(SavedState::decode(&file), Err("is damaged"));
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(24))]
+
+    #[test]
+    fn no_raft_message_of_a_peer_ends_the_node(messages in prop::collection::vec((0..4usize, prop::array::uniform5(0..40u64)), 1..12)) {
+        let mut group = TestGroup::formed(3);
+        let sender = group.nodes[1].controller.as_ref().unwrap();
+        let (from, run, id) = (sender.view().own_id, sender.run(), sender.map().map(|map| map.id));
+        for (kind, [term, log_term, index, commit, rejection_hint]) in messages {
+            let message = Message::Raft(RaftMessage {
+                kind: [RaftKind::Heartbeat, RaftKind::Append, RaftKind::AppendReply, RaftKind::Vote][kind],
+                term: term + 1,
+                log_term,
+                index,
+                commit,
+                commit_term: log_term,
+                is_rejection: rejection_hint % 2 == 0,
+                rejection_hint,
+                is_transfer: false,
+                entries: Vec::new(),
+                snapshot: None,
+            });
+            group.deliver(0, GroupEvent::Received(Envelope { from, run, group: id, message }));
+            group.run(TICK_MS);
+        }
+        prop_assert_eq!(group.view(0).nodes.len(), 3);
+    }
+}
