@@ -354,6 +354,11 @@ impl Server {
         }
     }
 
+    /// The id of the process, if one was started.
+    pub fn process_id(&self) -> Option<u32> {
+        self.child.as_ref().map(Child::id)
+    }
+
     /// Whether the process still runs.
     pub fn is_alive(&mut self) -> bool {
         match &mut self.child {

@@ -260,16 +260,24 @@ mod mode {
     /// Does nothing outside the simulator.
     #[inline(always)]
     pub const fn reached(_point: Point) {}
+
+    /// Does nothing outside the simulator.
+    #[inline(always)]
+    pub fn testify<T: 'static>(_fact: impl FnOnce() -> T) {}
 }
 
 #[cfg(madsim)]
 mod mode {
+    use std::any::Any;
     use std::cell::{Cell, RefCell};
     use std::collections::BTreeMap;
 
     use super::{Leak, Mistake, Point};
 
+    type Judge = Box<dyn FnMut(&dyn Any)>;
+
     thread_local! {
+        static JUDGE: RefCell<Option<Judge>> = const { RefCell::new(None) };
         static LEAKING: Cell<Option<Leak>> = const { Cell::new(None) };
         static PLANTED: Cell<Option<Mistake>> = const { Cell::new(None) };
         static REACHED: RefCell<BTreeMap<Point, u64>> = const { RefCell::new(BTreeMap::new()) };
@@ -290,6 +298,16 @@ mod mode {
     /// Counts that the point was reached.
     pub fn reached(point: Point) {
         REACHED.with_borrow_mut(|points| *points.entry(point).or_default() += 1);
+    }
+
+    /// Shows the timeline's judge a fact, at the moment at which it becomes true.
+    pub fn testify<T: 'static>(fact: impl FnOnce() -> T) {
+        JUDGE.with_borrow_mut(|judge| judge.iter_mut().next().map(|judge| judge(&fact())));
+    }
+
+    /// Sets the judge of [`testify`]. For the simulator alone.
+    pub fn set_judge(judge: impl FnMut(&dyn Any) + 'static) {
+        JUDGE.set(Some(Box::new(judge)));
     }
 
     /// Plants a mistake, or none. For the simulator alone.

@@ -8,6 +8,7 @@
 //! | `http`, `sampling` | the HTTP port: health and metrics; choosing and exporting traces |
 //! | `session` | the listener and connection actors, their buffers and limits |
 //! | `commands` | commands about clients and the server |
+//! | `group` | the actor that elects a primary with other nodes, and its sockets |
 //! | `replication` | the links to replicas and to a primary, changes of role |
 //! | `execution` | `admit`, `execute`, `commit`; batches, waiting commands, running scripts, eviction |
 //! | `client` | the state of one connection: requests, replies, transaction |
@@ -28,6 +29,7 @@ mod control;
 mod execution;
 #[cfg(test)]
 mod fixture;
+mod group;
 mod http;
 mod lifecycle;
 mod listening;
@@ -53,3 +55,10 @@ pub use persistence::offline;
 pub use shards::gauge::EvictionFigures;
 pub use stats::allocator::{Allocator, AllocatorFigures};
 pub use status::NodeStatus;
+
+/// What the nodes of a group show the simulator's judges.
+pub mod facts {
+    pub use crate::group::GroupStep;
+    pub use crate::replication::EpochBegun;
+    pub use crate::stream::commitment::Committed;
+}

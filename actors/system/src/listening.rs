@@ -11,7 +11,7 @@ pub(crate) mod probe;
 pub use gate::AcceptPause;
 
 use gate::AcceptGate;
-use simurgh_kernel::actor::ActorRef;
+use simurgh_kernel::actor::{ActorCell, ActorRef};
 use simurgh_kernel::net::{Address, Listener, UnixAccess};
 use simurgh_protocol::config::{Config, ConfigKey, ConfigValues};
 use std::io;
@@ -103,6 +103,11 @@ impl Listening {
         }
     }
 
+    /// The supervisor, once it runs.
+    pub fn supervisor(&self) -> Option<ActorCell> {
+        self.sockets.lock().unwrap_or_else(PoisonError::into_inner).as_ref().map(|it| it.supervisor.get_cell())
+    }
+
     /// DEBUG STOP-SUPERVISOR.
     pub fn stop_supervisor(&self) {
         if let Some(sockets) = &*self.sockets.lock().unwrap_or_else(PoisonError::into_inner) {
@@ -184,6 +189,11 @@ pub(crate) fn bind(config: &Config) -> Result<Vec<Listener>, BindError> {
         return Err(BindError::NoAddress);
     }
     Ok(listeners)
+}
+
+/// Binds a further port on the addresses of `bind`. Port 0 gives no socket.
+pub(crate) fn bind_port(config: &Config, port: u16) -> Result<Vec<Listener>, BindError> {
+    bind_all(resolve_all(&config.names.bind, &[port])?.iter(), config.tcp_backlog)
 }
 
 /// Names are looked up only for ports without an inherited socket, because clients wait while an upgrade does this.

@@ -5,6 +5,7 @@ use crate::access::log::AclLog;
 use crate::access::tls::NodeTls;
 use crate::configuration::Configuration;
 use crate::control::debug::DebugSwitches;
+use crate::control::group::GroupHandle;
 use crate::listening::Listening;
 use crate::observers::Observers;
 use crate::persistence::Store;
@@ -13,8 +14,10 @@ use crate::registry::shared::ClientShared;
 use crate::scripting::Scripting;
 use crate::shards::census::LastVisits;
 use crate::stats::Stats;
+use crate::stream::peers::UpstreamStage;
 use simurgh_kernel::core::Core;
 use simurgh_protocol::config::LogLevel;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
 /// A node.
@@ -33,6 +36,7 @@ pub struct Node {
     pub(crate) cores: OnceLock<Arc<Vec<Core>>>,
     pub(crate) last_visits: LastVisits,
     pub(crate) debug: DebugSwitches,
+    pub(crate) group: GroupHandle,
     pub(crate) tls: NodeTls,
     pub(crate) audit: Option<Arc<AuditTrail>>,
     acl_log: Mutex<AclLog>,
@@ -73,6 +77,7 @@ impl Node {
             cores: OnceLock::new(),
             last_visits: LastVisits::new(store.layout.shards),
             debug: DebugSwitches::default(),
+            group: GroupHandle::default(),
             tls: NodeTls::default(),
             audit,
             acl_log: Mutex::default(),
@@ -83,6 +88,22 @@ impl Node {
     /// The entries of ACL LOG.
     pub(crate) fn acl_log(&self) -> MutexGuard<'_, AclLog> {
         self.acl_log.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Closes a client's connection. The client is unlisted and gets no more output at once, before its socket closes.
+    pub(crate) fn kill_client(&self, shared: &Arc<ClientShared>) {
+        let (replication, epoch) = (&self.store.replication, self.store.replication.epoch());
+        shared.kill();
+        if shared.is_primary.load(Relaxed) {
+            // The link's own task may notice only after the next INFO.
+            replication.update_upstream(epoch, |upstream| {
+                if upstream.stage == UpstreamStage::Connected {
+                    upstream.lose_link();
+                }
+            });
+        }
+        self.clients.remove(shared.id);
+        self.observers.pubsub.unsubscribe_all(&self.store.layout.hasher, shared);
     }
 
     /// Removes a client from the registry and from all that it observes.

@@ -43,7 +43,7 @@ impl Node {
                 .upstream
                 .as_ref()
                 .is_some_and(|link| matches!(link.stage, UpstreamStage::Sync { read: 1.., .. })),
-            is_failing_over: peers.failover.is_some(),
+            is_failing_over: peers.role().is_failing_over(),
             is_loading: store.loading.is_loading.load(Relaxed) || store.replication.hides_data.load(Relaxed),
             is_stopping: store.shutdown.is_asked(),
         }

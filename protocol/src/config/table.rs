@@ -523,6 +523,29 @@ rows! {
     /// Send the snapshot beside the stream.
     DualChannelReplicationEnabled => switch("dual-channel-replication-enabled", "no").no_meaning("a full sync uses one connection, and the primary keeps the stream meanwhile");
 
+    // Groups.
+
+    /// The nodes with which this one forms or joins a group, each as `host:port` or `host:port@group-port`.
+    GroupPeers => special("group-peers", "", ConfigKind::Words(16)).own_start_only();
+    /// The port for messages between the nodes of a group; 0 is 10000 above the port for clients.
+    GroupPort => integer("group-port", "0", PORT).own_start_only();
+    /// The secret that the nodes of a group share. Without it, only peers on this machine or with a TLS certificate are accepted.
+    GroupSecret => text("group-secret", "").own_start_only().secret();
+    /// The name by which Sentinel's clients ask for the group.
+    GroupName => text("group-name", "mymaster").own_start_only();
+    /// This node's name in its group; empty takes its address at the first start.
+    GroupNodeName => text("group-node-name", "").own_start_only();
+    /// Vote in the group, and hold no data.
+    GroupArbiter => switch("group-arbiter", "no").own_start_only();
+    /// What a reply in a group waits for: the disks of a majority, or with `async` only what `appendfsync` says.
+    GroupDurability => choice("group-durability", "quorum", &["quorum", "async"]).effect(ConfigEffect::SetFsync);
+    /// After how many milliseconds of silence a node of the group counts as lost.
+    GroupTimeoutMs => integer("group-timeout-ms", "1000", Bounds::new(200, 600_000)).own_start_only();
+    /// A port on which a node of a group answers only Sentinel's commands; 0 for none.
+    GroupSentinelPort => integer("group-sentinel-port", "0", PORT).own_start_only();
+    /// The password of that port.
+    GroupSentinelPassword => text("group-sentinel-password", "").own_start_only().secret();
+
     // Cluster.
 
     /// Be a node of a cluster.

@@ -141,6 +141,10 @@ pub struct Config {
     pub plugin_fuel: u64,
     /// Data is imported: nothing expires by itself.
     pub import_mode: bool,
+    /// `group-durability` is `quorum`.
+    pub waits_for_quorum: bool,
+    /// `group-timeout-ms`.
+    pub group_timeout_ms: u64,
     /// Replication.
     pub replication: ReplicationConfig,
     /// Log commands that took so long; `None` logs none.
@@ -239,6 +243,8 @@ impl ConfigValues {
             script_memory_max: self.number(ConfigKey::ScriptMaxMemory),
             replication: self.replication(),
             import_mode: self.on(ConfigKey::ImportMode),
+            waits_for_quorum: self.choice(ConfigKey::GroupDurability) == "quorum",
+            group_timeout_ms: self.number(ConfigKey::GroupTimeoutMs),
             slowlog_microseconds_least: u64::try_from(self.integer(ConfigKey::SlowlogLogSlowerThan)).ok(),
             slowlog_words_max: self.number(ConfigKey::SlowlogEntryMaxArgc),
             slowlog_word_bytes_max: self.number(ConfigKey::SlowlogEntryMaxStringLen),

@@ -2,7 +2,7 @@
 
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
-use crate::stream::log::{AofStage, FsyncMode};
+use crate::stream::log::{AofStage, DurabilityLevel, FsyncMode};
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
 use simurgh_protocol::{CommandError, Reply};
@@ -21,9 +21,9 @@ pub(crate) const WAITAOF_OFF: CommandError =
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Durability {
     /// The mode for all of the client's commands.
-    pub lasting: Option<FsyncMode>,
+    pub lasting: Option<DurabilityLevel>,
     /// The mode for its next command or transaction that writes.
-    pub next: Option<FsyncMode>,
+    pub next: Option<DurabilityLevel>,
     /// The running request has written, so `next` ends with it.
     pub(crate) is_next_used: bool,
     /// The log position after its last write.
@@ -33,13 +33,13 @@ pub struct Durability {
 impl Durability {
     /// The chosen mode that applies now.
     #[must_use]
-    pub fn in_force(self) -> Option<FsyncMode> {
+    pub fn in_force(self) -> Option<DurabilityLevel> {
         self.next.or(self.lasting)
     }
 
     /// Whether the choice promises something that only a working append-only file keeps.
     pub fn needs_aof(self) -> bool {
-        matches!(self.in_force(), Some(FsyncMode::Write | FsyncMode::Always))
+        matches!(self.in_force(), Some(DurabilityLevel::Local(FsyncMode::Write | FsyncMode::Always)))
     }
 
     /// Clears both choices.

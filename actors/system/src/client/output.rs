@@ -8,6 +8,7 @@ use crate::client::reply_mode::ReplyMode;
 use crate::registry::limits::clients_max;
 use crate::stream::embargo::Embargo;
 use crate::stream::log::Promise;
+use simurgh_cluster::group::GroupMistake;
 use simurgh_kernel::net::{AsyncWrite, NetStream};
 use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
 use simurgh_protocol::Reply;
@@ -16,6 +17,7 @@ use std::collections::VecDeque;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, Waker, ready};
 
 /// This many bytes fit into any empty socket buffer.
@@ -149,11 +151,28 @@ impl Client {
 
     /// The replies from byte `start` on wait until a promise is kept up to `position` of the log.
     pub(crate) fn hold_from(&mut self, start: usize, position: u64, promise: Promise) {
-        if position > self.node.store.log.kept(promise) {
+        if !self.is_kept(promise, position) {
             self.add_hold(ReplyHold { start, position, promise, embargo: None, has_waker: false });
-            if promise == Promise::Synced {
+            if matches!(promise, Promise::Synced | Promise::Quorum) {
                 self.node.store.log.want_synced(self.shared.core(), position);
             }
+        }
+    }
+
+    /// A node closes its clients when their writes may never be committed. Their positions are reached later all the same.
+    #[inline]
+    fn is_kept(&self, promise: Promise, position: u64) -> bool {
+        position <= self.node.store.log.kept(promise)
+            && (promise < Promise::Quorum || !self.shared.close_asap.load(Relaxed))
+    }
+
+    /// On the primary of a group, the replies from byte `start` on wait until it is known that it still was the primary.
+    #[cold]
+    pub(crate) fn hold_until_confirmed(&mut self, start: usize) {
+        let store = &self.node.store;
+        if !store.replication.is_replica() && !GroupMistake::UnconfirmedReads.is_planted() {
+            let round = store.commitment.ask_round(&store.log);
+            self.hold_from(start, round, Promise::Confirmed);
         }
     }
 
@@ -187,7 +206,7 @@ impl Client {
 
     /// The promise for this client's replies, from the server's mode and its own choice.
     pub(crate) fn promise(&self) -> Option<Promise> {
-        Promise::of(self.node.store.log.mode(), self.session.durability.in_force())
+        self.node.store.log.promise(self.session.durability.in_force())
     }
 
     /// Holds the latest reply until this log position is safe.
@@ -208,7 +227,7 @@ impl Client {
                 let (start, promise) = (hold.start, hold.promise);
                 self.output.holds.pop_front();
                 self.hold_from(start, position, promise);
-            } else if hold.position <= self.node.store.log.kept(hold.promise) {
+            } else if self.is_kept(hold.promise, hold.position) {
                 self.output.holds.pop_front();
             } else {
                 return hold.start.min(self.reply.len());

@@ -2,6 +2,7 @@
 
 use crate::client::blocking::BlockingCall;
 use crate::client::durability::{Acknowledged, AofWait};
+use crate::control::group::OrderOutcome;
 use crate::persistence::{Reload, SnapshotOutcome};
 use crate::shards::census::{Census, CensusDetail};
 use simurgh_kernel::sync::oneshot;
@@ -56,6 +57,8 @@ pub enum Wait {
     Switchover,
     /// INFO: the figures of the shards. The INFO runs afterwards.
     Census(CensusDetail),
+    /// GROUP, and changes of users in a group: the group's answer.
+    Order,
     /// DEBUG PANIC-CONNECTION: panics in the connection's task.
     Panic,
 }
@@ -76,12 +79,21 @@ pub(crate) struct Pending {
     /// The call of [`Wait::Blocking`].
     pub blocking_call: Option<Box<BlockingCall>>,
     pub token: Option<Box<TokenWait>>,
+    pub order: Option<Box<OrderWait>>,
     /// The result of [`Wait::Census`], until its request ends.
     pub census: Option<Box<Census>>,
     /// A command waits for a key.
     pub blocked: Option<KeyWait>,
     /// KEYS or SCAN has further steps to take.
     pub walking: Option<Box<Walking>>,
+}
+
+/// The answer that [`Wait::Order`] waits for.
+#[derive(Debug)]
+pub(crate) struct OrderWait {
+    pub outcome: oneshot::Receiver<OrderOutcome>,
+    /// The reply, if it is not OK.
+    pub count: Option<usize>,
 }
 
 /// The place in the change stream that CLIENT AWAIT waits for.

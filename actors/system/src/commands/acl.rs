@@ -1,11 +1,14 @@
 //! ACL: shows and changes users. Their rules are in `simurgh_protocol::acl`.
 
+use super::group::give_order;
 use crate::client::Client;
 use crate::client::blocking::BlockingCall;
+use crate::group::changed_users;
+use simurgh_cluster::group::Order;
 use simurgh_kernel::{process, random};
 use simurgh_protocol::acl::DEFAULT_USER;
 use simurgh_protocol::command::{Categories, Command, CommandSpec, Lookup, ServerCommand, check_arity, top_level};
-use simurgh_protocol::config::ConfigKey;
+use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -141,11 +144,29 @@ pub fn log(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Re
 /// ACL SETUSER username \[rule ...\].
 pub fn setuser(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let rules: Vec<&[u8]> = args.from(3).collect();
-    client.change_users(|settings| {
+    change_users(client, |settings| {
         let changed = settings.users.change(args.at(2), &rules, settings.channel_default());
-        changed.map_err(|error| CommandError::Owned(format!("ERR {error}")))
-    })?;
-    client.reply.ok();
+        changed.map(|()| None).map_err(|error| CommandError::Owned(format!("ERR {error}")))
+    })
+}
+
+/// Puts the users in force as `edit` leaves them, on all nodes of a group. Replies with its count, or else with OK.
+fn change_users(
+    client: &mut Client,
+    edit: impl FnOnce(&mut ConfigValues) -> Result<Option<usize>, CommandError>,
+) -> Result<(), CommandError> {
+    if client.node.store.commitment.is_in_group() {
+        let before = client.node.configuration.current();
+        let mut settings = before.settings.clone();
+        let count = edit(&mut settings)?;
+        return give_order(client, Order::SetUsers(changed_users(&before.settings.users, &settings.users)), count);
+    }
+    let count = client.node.change_users(Some(client.shared.id), edit)?;
+    client.recheck_user();
+    match count {
+        Some(count) => client.reply.count(count),
+        None => client.reply.ok(),
+    }
     Ok(())
 }
 
@@ -154,10 +175,7 @@ pub fn deluser(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     if args.from(2).any(|name| name == DEFAULT_USER) {
         return Err(CommandError::Text("ERR The 'default' user cannot be removed"));
     }
-    let removed =
-        client.change_users(|settings| Ok(args.from(2).filter(|name| settings.users.remove(name)).count()))?;
-    client.reply.count(removed);
-    Ok(())
+    change_users(client, |settings| Ok(Some(args.from(2).filter(|name| settings.users.remove(name)).count())))
 }
 
 fn acl_file(client: &Client) -> Result<PathBuf, CommandError> {
@@ -178,11 +196,10 @@ pub fn load(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
     };
     BlockingCall::start(client, Command::Server(ServerCommand::AclLoad), read, |client, text| {
         let text = text?;
-        client.change_users(|settings| {
-            settings.load_users(&text).map_err(|errors| CommandError::Owned(format!("ERR {errors} {UNCHANGED}")))
-        })?;
-        client.reply.ok();
-        Ok(())
+        change_users(client, |settings| {
+            let loaded = settings.load_users(&text);
+            loaded.map(|()| None).map_err(|errors| CommandError::Owned(format!("ERR {errors} {UNCHANGED}")))
+        })
     })
 }
 

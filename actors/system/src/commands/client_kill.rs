@@ -6,13 +6,8 @@
 use crate::client::Client;
 use crate::client::wait::Close;
 use crate::commands::client_filter::Filter;
-use crate::node::Node;
-use crate::registry::shared::ClientShared;
-use crate::stream::peers::UpstreamStage;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
-use std::sync::Arc;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// CLIENT KILL address, or CLIENT KILL option value \[option value ...\].
 pub fn kill(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -44,22 +39,4 @@ pub fn kill(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
         client.output.mode.off(&client.reply);
     }
     Ok(())
-}
-
-impl Node {
-    /// Closes a client's connection. The client is unlisted and gets no more output at once, before its socket closes.
-    pub(crate) fn kill_client(&self, shared: &Arc<ClientShared>) {
-        let (replication, epoch) = (&self.store.replication, self.store.replication.epoch());
-        shared.kill();
-        if shared.is_primary.load(Relaxed) {
-            // The link's own task may notice only after the next INFO.
-            replication.update_upstream(epoch, |upstream| {
-                if upstream.stage == UpstreamStage::Connected {
-                    upstream.lose_link();
-                }
-            });
-        }
-        self.clients.remove(shared.id);
-        self.observers.pubsub.unsubscribe_all(&self.store.layout.hasher, shared);
-    }
 }

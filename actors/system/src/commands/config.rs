@@ -10,6 +10,7 @@ use crate::client::Client;
 use crate::client::blocking::BlockingCall;
 use crate::client::durability::AofWait;
 use crate::client::wait::Wait;
+use crate::group::conflict_with_group;
 use crate::listening::{BindError, ListenAddresses};
 use crate::node::Node;
 use crate::persistence::SnapshotJob;
@@ -134,6 +135,15 @@ impl PreparedChange {
 
     /// Binds the addresses, which may still fail, and puts the change in force. The caller holds `Configuration::changing`.
     fn apply(self, node: &Node) -> Result<(), SetError> {
+        if node.store.commitment.is_in_group()
+            && let Some(&key) = self.change.changed.first()
+        {
+            let moves =
+                self.addresses.as_ref().map(|_| "the addresses of a node of a group change only with a restart");
+            conflict_with_group(&self.change.settings.config())
+                .or(moves)
+                .map_or(Ok(()), |why| Err(SetError::failed(key, why)))?;
+        }
         if let Some((addresses, key)) = &self.addresses {
             node.listening.listen_at(addresses).map_err(|error| cannot_listen(*key, &error))?;
         }
@@ -171,14 +181,19 @@ fn perform(client: &mut Client, effect: ConfigEffect, config: &Config, shards: &
     match effect {
         ConfigEffect::SwitchAof if config.append_only => start_aof(client, shards),
         ConfigEffect::SwitchAof => stop_aof(client, shards),
-        ConfigEffect::SetFsync if log.mode() != FsyncMode::Off => log.set_mode(mode_of(config)),
+        ConfigEffect::SetFsync => {
+            log.set_quorum_default(config.waits_for_quorum && node.store.commitment.is_in_group());
+            if log.mode() != FsyncMode::Off {
+                log.set_mode(mode_of(config));
+            }
+        }
         ConfigEffect::SetTimestamps => log.set_timestamps(config.aof_tells_time),
         ConfigEffect::LimitClients => {
             node.clients.enforce_limits(&node.configuration.current());
             node.store.stream.set_limits(BacklogLimits::of(config));
         }
         ConfigEffect::SetLogLevel => node.process.set_log_level.into_iter().for_each(|set| set(config.log_level)),
-        ConfigEffect::MoveData | ConfigEffect::Listen | ConfigEffect::SetFsync => {}
+        ConfigEffect::MoveData | ConfigEffect::Listen => {}
     }
 }
 

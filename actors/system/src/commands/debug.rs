@@ -51,6 +51,11 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         (b"DIGEST", 2 | 3) => digest::all(client, args, shards),
         (b"DIGEST-VALUE", 2..) => digest::values(client, args, shards),
         (b"CHANGE-REPL-ID", 2) => {
+            if client.node.store.commitment.is_in_group() {
+                return Err(CommandError::Text(
+                    "ERR the replication id of a group names its epoch, so it cannot change",
+                ));
+            }
             client.node.store.stream.forget_history();
             client.reply.ok();
             Ok(())

@@ -2,14 +2,15 @@
 //! (<https://redis.io/docs/latest/commands/waitaof/>).
 //!
 //! After `CLIENT DURABILITY always`, a connection's replies wait for a sync, which is requested at once. Other
-//! connections are not delayed. A mode weaker than the server's has no effect.
+//! connections are not delayed. A mode weaker than the server's has no effect. In a group the default
+//! is `quorum`, and any other mode is less.
 
 use crate::client::Client;
 use crate::client::durability::{Acknowledged, AofWait, Durability, WAITAOF_OFF};
 use crate::client::wait::Wait;
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
-use crate::stream::log::{AofStage, FsyncMode};
+use crate::stream::log::{AofStage, DurabilityLevel};
 use simurgh_kernel::time;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -17,19 +18,17 @@ use simurgh_storage::Shards;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
-const MODES: [Option<FsyncMode>; 5] =
-    [None, Some(FsyncMode::No), Some(FsyncMode::EverySecond), Some(FsyncMode::Write), Some(FsyncMode::Always)];
-
 const NO_AOF: CommandError = CommandError::Text("ERR there is no log: appendonly is off");
 const AOF_NOT_READY: CommandError =
     CommandError::Text("ERR the append-only file has no base yet; see INFO persistence");
 
-fn name_of(mode: Option<FsyncMode>) -> &'static str {
-    mode.map_or("default", FsyncMode::name)
+fn name_of(mode: Option<DurabilityLevel>) -> &'static str {
+    mode.map_or("default", DurabilityLevel::name)
 }
 
-fn mode_named(args: &Args<'_>, index: usize) -> Result<Option<FsyncMode>, CommandError> {
-    let found = MODES.into_iter().find(|&mode| args.at(index).eq_ignore_ascii_case(name_of(mode).as_bytes()));
+fn mode_named(args: &Args<'_>, index: usize) -> Result<Option<DurabilityLevel>, CommandError> {
+    let mut modes = DurabilityLevel::ALL.into_iter().map(Some).chain([None]);
+    let found = modes.find(|&mode| args.at(index).eq_ignore_ascii_case(name_of(mode).as_bytes()));
     found.ok_or(CommandError::Text("ERR durability must be always, write, everysec, no or default"))
 }
 
@@ -53,6 +52,9 @@ pub fn durability(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards
 }
 
 fn choose(client: &mut Client, chosen: Durability) -> Result<(), CommandError> {
+    if chosen.in_force() == Some(DurabilityLevel::Quorum) && !client.node.store.commitment.is_in_group() {
+        return Err(CommandError::Text("ERR durability quorum needs a group, and this server is in none"));
+    }
     let stage = client.node.store.log.stage();
     if chosen.needs_aof() && stage != AofStage::On {
         return Err(if stage.lacks_base() { AOF_NOT_READY } else { NO_AOF });

@@ -3,6 +3,7 @@
 mod access;
 mod counts;
 mod data;
+mod group;
 mod memory;
 mod replication;
 mod server;
@@ -95,6 +96,7 @@ const SECTIONS: &[Section] = &[
     section("Threads", true, server::threads),
     section("Stats", true, counts::stats).needs(CensusDetail::Sums),
     section("Replication", true, replication::replication),
+    section("Group", true, group::group),
     section("CPU", true, server::cpu),
     section("Modules", true, server::modules),
     section("Commandstats", false, counts::commandstats),
@@ -124,7 +126,8 @@ fn is_wanted(section: &Section, args: &Args<'_>) -> bool {
 /// INFO \[section ...\].
 pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, begin) = (client.node.clone(), client.reply.len());
-    let wanted = || SECTIONS.iter().filter(|section| is_wanted(section, args));
+    let is_shown = |section: &Section| section.name != "Group" || node.store.commitment.is_in_group();
+    let wanted = || SECTIONS.iter().filter(|section| is_wanted(section, args) && is_shown(section));
     let census = match (wanted().filter_map(|section| section.census).max(), client.pending.census.take()) {
         (None, _) => Census::default(),
         (Some(detail), _) if shards.held().covers(node.store.shards.all()) => {
@@ -152,7 +155,8 @@ pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
 
 /// The sections that `/metrics` reads. No shard is held, so fields that are sums over shards are 0.
 pub(crate) fn info_without_shards(node: &Node) -> String {
-    const WANTED: [&str; 8] = ["Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "CPU", "Cluster"];
+    const WANTED: [&str; 9] =
+        ["Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "Group", "CPU", "Cluster"];
     let mut source = InfoSource { node, census: &Census::default(), now_ms: time::wall_ms() };
     let mut lines = Lines::default();
     for section in SECTIONS.iter().filter(|section| WANTED.contains(&section.name)) {

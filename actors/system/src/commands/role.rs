@@ -1,7 +1,9 @@
 //! ROLE, REPLICAOF and FAILOVER.
 
 use crate::client::Client;
-use crate::stream::peers::{FailoverOrder, ReplicaStage, ReplicationPeers, UpstreamStage};
+use crate::shards::AllShards;
+use crate::stream::peers::{ReplicaStage, ReplicationPeers, UpstreamStage};
+use simurgh_cluster::role::{FailoverOrder, RoleEvent};
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
 use simurgh_protocol::number::parse_i64;
@@ -42,7 +44,10 @@ pub fn role(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 
 /// REPLICAOF host port | NO ONE.
 pub fn replicaof(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if client.node.store.replication.peers().failover.is_some() {
+    if client.node.store.commitment.is_in_group() {
+        return Err(CommandError::Text("ERR REPLICAOF not allowed in a group, which chooses its own primary."));
+    }
+    if client.node.store.replication.peers().role().is_failing_over() {
         return Err(CommandError::Text("ERR REPLICAOF not allowed while failing over."));
     }
     if args.is(1, "NO") && args.is(2, "ONE") {
@@ -56,10 +61,14 @@ pub fn replicaof(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) 
     if client.node.store.replication.peers().upstream.as_ref().is_some_and(|old| old.address.is_same(&primary)) {
         client.reply.simple("OK Already connected to specified master");
     } else {
-        client.node.follow(primary);
+        change_role(client, shards, RoleEvent::FollowAsked(primary));
         client.reply.ok();
     }
     Ok(())
+}
+
+fn change_role(client: &Client, shards: &dyn Shards, event: RoleEvent) {
+    client.node.change_role(AllShards::of_command(shards, &client.node.store.shards), event);
 }
 
 /// Promotes the node in the middle of a hold of all shards.
@@ -67,26 +76,32 @@ pub(super) fn promote(client: &mut Client, shards: &mut dyn Shards) {
     if client.batch.executing.is_none() {
         client.commit_so_far(shards);
     }
-    client.node.promote();
+    change_role(client, shards, RoleEvent::PromotionAsked);
     client.choose_expiry();
 }
 
 /// FAILOVER \[TO host port \[FORCE\]\] \[ABORT\] \[TIMEOUT milliseconds\].
-pub fn failover(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+pub fn failover(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, replication) = (&client.node, &client.node.store.replication);
     if args.len() == 2 && args.is(1, "ABORT") {
-        if replication.peers().failover.is_none() {
+        if !replication.peers().role().is_failing_over() {
             return Err(CommandError::Text("ERR No failover in progress."));
         }
-        node.abort_failover("a client sent FAILOVER ABORT");
+        change_role(client, shards, RoleEvent::FailoverAborted);
         client.choose_expiry();
     } else {
         let order = parse_failover(args)?;
+        if node.store.commitment.is_in_group() {
+            if order.is_forced || order.deadline_ns.is_some() {
+                return Err(CommandError::Text("ERR FAILOVER in a group takes neither FORCE nor TIMEOUT."));
+            }
+            return super::group::fail_over(client, order.target.map(|target| target.to_string()));
+        }
         check_failover(&order, &replication.peers()).map_err(CommandError::Text)?;
         if node.scripting.plugins_version() != 0 && may_choose_foreign(&order, &replication.peers()) {
             return Err(CommandError::Text("ERR FAILOVER to Redis or Valkey would lose the values of plug-ins."));
         }
-        node.begin_failover(order);
+        change_role(client, shards, RoleEvent::FailoverAsked(order));
     }
     client.reply.ok();
     Ok(())
@@ -117,7 +132,7 @@ fn parse_failover(args: &Args<'_>) -> Result<FailoverOrder, CommandError> {
 
 fn check_failover(order: &FailoverOrder, peers: &ReplicationPeers) -> Result<(), &'static str> {
     let refuse_if = |condition: bool, text| if condition { Err(text) } else { Ok(()) };
-    refuse_if(peers.failover.is_some(), "ERR FAILOVER already in progress.")?;
+    refuse_if(peers.role().is_failing_over(), "ERR FAILOVER already in progress.")?;
     refuse_if(peers.upstream.is_some(), "ERR FAILOVER is not valid when server is a replica.")?;
     refuse_if(peers.replicas.is_empty(), "ERR FAILOVER requires connected replicas.")?;
     refuse_if(

@@ -2,8 +2,10 @@
 
 use crate::client::Client;
 use crate::client::wait::Wait;
+use crate::persistence::Store;
+use crate::stream::commitment::CopyState;
 use crate::stream::peers::SyncRequest;
-use simurgh_cluster::replication::SnapshotFilter;
+use simurgh_cluster::replication::{MemberClaim, SnapshotFilter};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -38,6 +40,11 @@ pub fn psync(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         return Err(CommandError::NotAnInteger);
     };
     if args.len() > 3 && args.is(3, "FAILOVER") {
+        if client.node.store.commitment.is_in_group() {
+            return Err(CommandError::Text(
+                "ERR PSYNC FAILOVER not allowed in a group, which chooses its own primary.",
+            ));
+        }
         if !client.node.store.replication.is_replica() {
             return Err(CommandError::Text("ERR PSYNC FAILOVER can't be sent to a master."));
         }
@@ -52,10 +59,22 @@ pub fn psync(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
 }
 
 fn check_no_failover(client: &Client) -> Result<(), CommandError> {
-    match client.node.store.replication.peers().failover {
-        Some(_) => Err(CommandError::Text("NOMASTERLINK Can't SYNC while failing over")),
-        None => Ok(()),
+    if client.node.store.replication.peers().role().is_failing_over() {
+        return Err(CommandError::Text("NOMASTERLINK Can't SYNC while failing over"));
     }
+    Ok(())
+}
+
+/// In a group, a member is served by the primary of its epoch, and any other replica by a node whose data is committed.
+fn check_group(store: &Store, member: Option<MemberClaim>) -> Result<(), CommandError> {
+    let commitment = &store.commitment;
+    let may_serve = match member {
+        Some(claim) => commitment.leads(claim),
+        None => {
+            !commitment.is_in_group() || commitment.committed().is_some() || commitment.copy() == CopyState::Current
+        }
+    };
+    if may_serve { Ok(()) } else { Err(CommandError::Text("NOMASTERLINK Can't SYNC until the group has a primary")) }
 }
 
 fn become_replica(client: &mut Client, request: SyncRequest) -> Result<(), CommandError> {
@@ -65,6 +84,7 @@ fn become_replica(client: &mut Client, request: SyncRequest) -> Result<(), Comma
         return Err(CommandError::Text("NOMASTERLINK Can't SYNC while not connected with my master"));
     }
     let replica = client.session.replica.get_or_insert_default();
+    check_group(&client.node.store, replica.profile.member)?;
     if replica.profile.filter != SnapshotFilter::Everything && !replica.profile.reads_eof {
         return Err(CommandError::Text("ERR Filtered replica requires EOF capability"));
     }

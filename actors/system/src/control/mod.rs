@@ -1,5 +1,6 @@
 //! Switches that hold back or stop the work of a whole node.
 
 pub mod debug;
+pub mod group;
 pub mod pause;
 pub mod shutdown;

@@ -31,6 +31,8 @@ pub enum WriteFence {
     Upgrade = 16,
     /// The last snapshot before a stop. A later write would be lost.
     FinalSnapshot = 32,
+    /// The primary of a group hands over.
+    Switchover = 64,
 }
 
 /// The pause of a node.

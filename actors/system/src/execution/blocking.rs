@@ -18,6 +18,7 @@ use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, ServedCommand, WaitEnd};
 use crate::shards::placement::place;
 use crate::shards::{HeldShards, ShardHold, hold_set};
+use crate::stream::log::Promise;
 use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand, Lookup};
@@ -187,7 +188,7 @@ impl Client {
     fn run_waiting(&mut self, waiter: &Arc<Waiter>, held: &mut ShardHold<'_>) -> Option<ServedCommand> {
         // During a failover's last step, a pop would no longer reach the new primary.
         let replication = &self.node.store.replication;
-        let is_demoted = replication.is_replica() && replication.peers().failover.is_some();
+        let is_demoted = replication.is_replica() && replication.peers().role().is_failing_over();
         if is_demoted || !waiter.turn(WaiterState::Waiting, WaiterState::Served) {
             return None;
         }
@@ -307,7 +308,13 @@ impl Client {
             let mark = client.reply.len();
             match ending {
                 WaitEnd::Denied(denial) => return client.refuse_waiter(waiter, denial),
-                WaitEnd::Timeout => client.reply.null_array(),
+                WaitEnd::Timeout => {
+                    // A deposed primary does not know what has been pushed meanwhile.
+                    if client.promise() == Some(Promise::Quorum) {
+                        client.hold_until_confirmed(mark);
+                    }
+                    client.reply.null_array();
+                }
                 WaitEnd::Error => client.reply.error(UNBLOCKED),
                 WaitEnd::RoleChange => client.report_role_change(),
             }

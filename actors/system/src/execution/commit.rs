@@ -75,7 +75,7 @@ impl Node {
         self.commit(&mut effects, &mut HeldShards(held), 0, time::wall_ms());
         let shard = held.get(index);
         if effects.has_news() {
-            let (embargo, mut for_prefixes) = (Embargo::new(Promise::of(self.store.log.mode(), None)), Vec::new());
+            let (embargo, mut for_prefixes) = (Embargo::new(self.store.log.promise(None)), Vec::new());
             embargo.settle(shard.log_position);
             let runner = Publisher { client: NO_CLIENT, embargo: Some(embargo) };
             let author = Author { origin: Origin::Timer, client: NO_CLIENT, runner };
@@ -209,6 +209,10 @@ impl Client {
             }
             if let Some(promise) = promise.filter(|_| self.reply.len() > reply_start) {
                 self.hold_from(reply_start, needed, promise);
+                // The acknowledgements of a write confirm the primary too.
+                if promise == Promise::Quorum && change.is_none() {
+                    self.hold_until_confirmed(reply_start);
+                }
             }
         }
         if let Some(position) = change {

@@ -5,7 +5,7 @@ use crate::client::incoming::Incoming;
 use crate::registry::detached::DetachedSession;
 use crate::registry::subscriptions::SubscriptionKind;
 use crate::registry::tracking_mode::TrackingFlags;
-use crate::stream::log::FsyncMode;
+use crate::stream::log::DurabilityLevel;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, Lookup};
 use simurgh_protocol::resp::{Limits, encode_command};
@@ -173,8 +173,8 @@ impl Client {
         match command.spec().name {
             "client|import-source" => self.shared.is_import_source.store(true, Relaxed),
             "client|durability" => {
-                let modes = [FsyncMode::No, FsyncMode::EverySecond, FsyncMode::Write, FsyncMode::Always];
-                let mode = modes.into_iter().find(|mode| mode.name().as_bytes() == args.at(args.len() - 1));
+                let mode =
+                    DurabilityLevel::ALL.into_iter().find(|mode| mode.name().as_bytes() == args.at(args.len() - 1));
                 let durability = &mut self.session.durability;
                 *(if args.is(2, "NEXT") { &mut durability.next } else { &mut durability.lasting }) = mode;
             }

@@ -126,6 +126,10 @@ impl Client {
             self.reply.truncate(mark);
             error.reply(&mut self.reply);
         }
+        // Operators need these most when the group has no quorum, and a member needs the refusal of its PSYNC to try again.
+        if self.node.store.commitment.is_in_group() && command.spec().flags.contains(CommandFlags::ADMIN) {
+            self.note_keyless(mark);
+        }
         result.is_ok()
     }
 

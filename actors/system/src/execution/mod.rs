@@ -35,6 +35,7 @@ mod primary;
 pub(crate) mod primary_run;
 mod redirect;
 mod refusal;
+mod revocation;
 mod role_rules;
 mod slide;
 mod walk;

@@ -4,10 +4,13 @@
 
 use crate::client::Client;
 use crate::scripting::intent::declares_writes;
+use simurgh_cluster::role::Role;
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_protocol::command::{Command, CommandFlags};
 use simurgh_protocol::{Args, CommandError};
 use std::sync::atomic::Ordering::Relaxed;
+
+const NO_PRIMARY: CommandError = CommandError::Text("MASTERDOWN This node knows of no primary in its group.");
 
 impl Client {
     /// The error that names the primary, if there is one and the client follows redirects.
@@ -15,6 +18,9 @@ impl Client {
     pub(crate) fn redirect(&self) -> Option<CommandError> {
         let peers = self.node.store.replication.peers();
         let upstream = peers.upstream.as_ref().filter(|_| self.shared.may_redirect.load(Relaxed))?;
+        if *peers.role() == Role::Idle {
+            return Some(NO_PRIMARY);
+        }
         Some(CommandError::Redirect(upstream.address.to_string()))
     }
 
@@ -26,7 +32,7 @@ impl Client {
     /// Whether a redirect must wait, because the target of a FAILOVER may not be the primary yet.
     pub(super) fn awaits_failover(&self, command: Command, args: &Args<'_>) -> bool {
         self.belongs_on_primary(command, args)
-            && self.node.store.replication.peers().failover.is_some()
+            && self.node.store.replication.peers().role().is_failing_over()
             && !ReplicationMistake::EarlyRedirect.is_planted()
     }
 

@@ -2,6 +2,8 @@
 
 use crate::client::Client;
 use crate::client::wait::Wait;
+use crate::stream::commitment::CopyState;
+use crate::stream::log::Promise;
 use simurgh_protocol::CommandError;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin};
 use simurgh_scripting::ScriptFlags;
@@ -13,6 +15,8 @@ const LINK_DOWN: CommandError =
     CommandError::Text("MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.");
 const LAGGING: CommandError =
     CommandError::Text("MASTERDOWN This replica may be further behind than replica-max-lag-ms allows.");
+const NOT_IN_STEP: CommandError =
+    CommandError::Text("MASTERDOWN This node is not in step with a primary of its group. See GROUP STATUS.");
 const NO_BASE: CommandError = CommandError::Text("LOADING the append-only file is being rewritten after a full sync");
 
 /// A primary changes data, functions and scripts, and publishes. It cannot administer its replicas.
@@ -43,6 +47,7 @@ impl Client {
         let Some(transaction) = &mut self.session.transaction else { return false };
         let is_sentinel = |name: &[u8]| name.starts_with(b"sentinel-") && name.ends_with(b"-cmd");
         let begins = self.node.store.replication.is_replica()
+            && !self.node.store.commitment.is_in_group()
             && !(transaction.is_aborted || transaction.has_waited)
             && transaction.commands().next().is_some_and(|(command, args)| {
                 matches!(command.spec().name, "replicaof" | "slaveof") && args.is(1, "NO") && args.is(2, "ONE")
@@ -81,7 +86,21 @@ impl Client {
         if origin == Origin::Client && self.lags() && self.commands_run_by(command).any(uses_data) {
             return Err(self.redirect().unwrap_or(LAGGING));
         }
+        if origin == Origin::Client && !self.may_see_copy() && self.commands_run_by(command).any(uses_data) {
+            return Err(self.redirect().unwrap_or(NOT_IN_STEP));
+        }
         Ok(())
+    }
+
+    /// Whether this node's data is good enough for the client. Only a replica in a group has doubts.
+    fn may_see_copy(&self) -> bool {
+        let store = &self.node.store;
+        !(store.commitment.is_in_group() && store.replication.is_replica())
+            || match store.commitment.copy() {
+                CopyState::Unknown => false,
+                CopyState::Doubtful => self.promise() < Some(Promise::Quorum),
+                CopyState::Current => true,
+            }
     }
 
     /// Whether `repl-diskless-load` refuses the command until the primary's snapshot is loaded.

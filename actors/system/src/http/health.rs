@@ -1,15 +1,21 @@
-//! `/livez`, `/readyz` and `/readyz/writes`. None waits for a shard or a core.
+//! `/livez`, `/readyz`, `/readyz/writes`, `/primary` and `/replica`. None waits for a shard.
 
 use super::HttpServer;
 use super::response::HttpResponse;
+use crate::node::Node;
+use crate::stream::log::Promise;
+use simurgh_cluster::group::{GroupView, NodeHealth, NodeRole};
 use simurgh_kernel::core::Core;
 use simurgh_kernel::time;
+use simurgh_protocol::config::ConfigKey;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::time::Duration;
 
 const HEARTBEAT: Duration = Duration::from_secs(1);
+/// How long `/primary` waits for the members.
+const CONFIRMATION_NS: u64 = 500_000_000;
 /// The listeners' thread counts as stuck once its heartbeat is this old.
 const STUCK_NS: u64 = 5_000_000_000;
 
@@ -59,16 +65,54 @@ pub(super) fn readiness(server: &HttpServer, traffic: Traffic) -> HttpResponse {
     if lines.is_empty() { HttpResponse::text(200, "ok") } else { HttpResponse::text(503, lines.join("\n")) }
 }
 
+/// 200 on a primary. In a group, a majority of the members must first confirm that it still is one.
+pub(super) async fn primary(server: &HttpServer) -> HttpResponse {
+    let store = &server.node.store;
+    if store.commitment.led().is_some() {
+        let (round, began_ns) = (store.commitment.ask_round(&store.log), time::monotonic_ns());
+        while store.log.kept(Promise::Confirmed) < round {
+            if time::monotonic_ns() - began_ns > CONFIRMATION_NS {
+                return HttpResponse::text(503, "no majority of the group confirms this primary");
+            }
+            time::sleep(Duration::from_millis(1)).await;
+        }
+    }
+    if store.replication.is_replica() {
+        return HttpResponse::text(503, "this server is not the primary");
+    }
+    readiness(server, Traffic::Reads)
+}
+
+/// 200 on a replica that serves reads.
+pub(super) fn replica(server: &HttpServer) -> HttpResponse {
+    if !server.node.store.replication.is_replica() || is_arbiter(&server.node) {
+        return HttpResponse::text(503, "this server is not a replica");
+    }
+    readiness(server, Traffic::Reads)
+}
+
+fn is_arbiter(node: &Node) -> bool {
+    node.store.commitment.is_in_group() && node.configuration.current().settings.on(ConfigKey::GroupArbiter)
+}
+
+/// Whether the node counts in its group. A rollout then goes on to the next node.
+fn does_its_part(view: &GroupView) -> bool {
+    view.node(view.own_id).is_some_and(|own| own.health == NodeHealth::Online && own.role != NodeRole::Joining)
+}
+
 /// A failing disk stops only writes. It must not take a node out of service for readers.
 pub(super) fn readiness_checks(server: &HttpServer, traffic: Traffic) -> Vec<ReadinessCheck> {
     let (store, config) = (&server.node.store, &server.node.configuration.current().config);
-    let is_link_down = store.replication.peers().is_link_down();
+    let is_link_down = store.replication.peers().is_link_down() && !is_arbiter(&server.node);
     let mut checks = vec![
         ("loading", store.loading.is_loading.load(Acquire), "the data is being loaded"),
         ("primary", is_link_down, "the link to the primary is down or still syncing"),
         ("stopping", store.shutdown.is_asked(), "the server is shutting down"),
         ("listener", server.listener_heartbeat.is_stuck(), "the thread that accepts clients is stuck"),
     ];
+    if let Some(view) = server.node.group.view() {
+        checks.push(("group", !does_its_part(&view), "this node has not joined its group, or has not caught up"));
+    }
     if traffic == Traffic::ReadsAndWrites {
         let awaits_base = !store.replication.is_replica() && store.awaits_base();
         let needs_snapshots = config.stop_writes_on_save_error && !config.save_points.is_empty();

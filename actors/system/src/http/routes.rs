@@ -14,6 +14,8 @@ pub(super) async fn route(server: &Arc<HttpServer>, request: &HttpRequest) -> Ht
         "/livez" => health::liveness(),
         "/readyz" => health::readiness(server, Traffic::Reads),
         "/readyz/writes" => health::readiness(server, Traffic::ReadsAndWrites),
+        "/primary" => health::primary(server).await,
+        "/replica" => health::replica(server),
         // HAProxy's `option httpchk` asks this unless it is given a path.
         "/" | "*" if is_options => health::readiness(server, Traffic::Reads).with_header("Allow", METHODS),
         _ if is_options => HttpResponse::text(200, METHODS).with_header("Allow", METHODS),

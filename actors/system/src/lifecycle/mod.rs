@@ -13,6 +13,7 @@ mod starting;
 mod stop;
 mod supervisor;
 
+use crate::group::{GroupError, PreparedGroup};
 use crate::lifecycle::starting::StartingNode;
 pub use crate::lifecycle::stop::Running;
 use crate::listening::{BindError, bind};
@@ -66,6 +67,8 @@ pub enum StartError {
     #[error("cannot write the audit file {0}. Set audit-file to a name in a folder that this user may write")]
     Audit(io::Error),
     #[error(transparent)]
+    Group(#[from] GroupError),
+    #[error(transparent)]
     Bind(#[from] BindError),
     #[error(transparent)]
     Collector(#[from] CollectorError),
@@ -86,11 +89,18 @@ impl Node {
     pub async fn start_with(options: NodeOptions, on_listening: impl FnOnce()) -> Result<Running, StartError> {
         let lock = lock_folder(options.disk.as_ref()).await?;
         let mut starting = StartingNode::new(options, None)?;
+        let mut group = PreparedGroup::at_start(&starting.node).await?;
         let supervisor = starting.listen(bind(&starting.config)?).await?;
         on_listening();
         let aof = Self::load(&starting.node, &starting.config).await?;
+        if let Some(group) = &mut group {
+            group.note_loaded(&starting.node).await;
+        }
         let running = starting.run(supervisor, aof, lock);
         running.start_replication();
+        if let Some(group) = group {
+            group.start(&running.node, None);
+        }
         Ok(running)
     }
 

@@ -32,6 +32,9 @@ impl Preflight {
         if let Err(error) = crate::sampling::check(settings) {
             self.errors.push(error.to_string());
         }
+        if let Err(error) = crate::group::check_directives(settings) {
+            self.errors.push(error.to_string());
+        }
         let addresses = AddressFindings::of(settings, is_activated);
         self.errors.extend(addresses.errors.iter().map(ToString::to_string));
         self.warnings.extend(addresses.doubts.iter().map(|doubt| format!("a start would fail right now: {doubt}")));

@@ -10,7 +10,7 @@ use crate::node::{Node, NodeProcess};
 use crate::persistence::Store;
 use crate::persistence::log_writer::{AofWriter, LogWriter, write_for};
 use crate::persistence::snapshotter::Snapshotter;
-use crate::replication::{follow_primaries, run_heartbeat};
+use crate::replication::RoleActor;
 use crate::stream::fresh_id;
 use crate::stream::log::mode_of;
 use simurgh_kernel::actor::{Actor, ActorCell};
@@ -136,7 +136,7 @@ fn spawn_supervised<A: Actor>(core: &Core, actor: A, arguments: A::Arguments, su
 impl Running {
     /// The last step of a start.
     pub(super) fn start_replication(&self) {
-        self.cores[0].spawn(abort_on_panic(follow_primaries(self.node.clone(), crate::commands::dispatch)));
-        self.listeners.spawn(abort_on_panic(run_heartbeat(self.node.clone())));
+        let supervisor = self.node.listening.supervisor().expect("the supervisor runs before the data is loaded");
+        spawn_supervised(&self.cores[0], RoleActor, (self.node.clone(), crate::commands::dispatch), supervisor);
     }
 }

@@ -47,6 +47,7 @@ impl Running {
         for client in self.node.clients.all() {
             client.kill();
         }
+        crate::group::announce_stop(&self.node).await;
         let patience = time::monotonic_ns() + 5_000_000_000;
         while !self.node.clients.is_empty() && time::monotonic_ns() < patience {
             time::sleep(Duration::from_millis(1)).await;
@@ -61,6 +62,7 @@ impl Running {
         if let Some(trail) = &self.node.audit {
             trail.close().await;
         }
+        self.node.group.stop_cores();
         self.http_core.iter().for_each(Core::stop);
         self.listeners.stop();
         for core in self.cores.iter() {

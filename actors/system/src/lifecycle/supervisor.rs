@@ -4,7 +4,7 @@
 //! | --- | --- |
 //! | listener | it is started again on the same socket; one whose socket was stopped ends |
 //! | cron | it is started again |
-//! | log writer, snapshotter | the node stops: recovery goes by what is on the disk |
+//! | log writer, snapshotter, role, group | the node stops: recovery goes by what is on the disk |
 //! | the supervisor itself | the node stops, because the children end with it |
 //!
 //! Connections and shards are not supervised. A panic in a connection closes it, and a panic with a shard held stops
@@ -139,11 +139,15 @@ impl Actor for Supervisor {
             && state.remove(actor).is_none()
             && !state.node.store.shutdown.is_asked()
         {
-            stop_node("the writer of the append-only file or of snapshots has ended");
+            stop_node(
+                "the writer of the append-only file or of snapshots, or the actor of the role or group, has ended",
+            );
         }
         let SupervisionEvent::ActorFailed(actor, error) = event else { return Ok(()) };
         let Some(child) = state.remove(&actor) else {
-            stop_node(&format!("the writer of the append-only file or of snapshots has failed: {error}"));
+            stop_node(&format!(
+                "the writer of the append-only file or of snapshots, or the actor of the role or group, has failed: {error}"
+            ));
         };
         let name = if matches!(child, Child::Cron) { "the timer" } else { "a listener" };
         tracing::error!("internal error, please report it: {name} has failed and is started again: {error}");

@@ -280,6 +280,9 @@ impl AofWriter {
         }
         self.store.log.note_synced(self.synced);
         self.store.log.announce(self.sealer.position(), self.core);
+        if self.store.commitment.is_in_group() {
+            self.store.commitment.note_own_sync(&self.store.log, self.core);
+        }
     }
 
     /// Writes a group, and syncs it if that is due.

@@ -91,7 +91,7 @@ async fn reload_snapshot(
 }
 
 /// Replaces the current data with the loaded shards.
-pub(super) fn replace(store: &Arc<Store>, held: &mut AllHeld<'_>, loaded: Vec<Shard>) {
+pub(crate) fn replace(store: &Arc<Store>, held: &mut AllHeld<'_>, loaded: Vec<Shard>) {
     for (index, mut shard) in loaded.into_iter().enumerate() {
         for database in 0..store.layout.databases {
             let content = shard.take_database(database);

@@ -10,6 +10,7 @@ use crate::shards::gauge::{EvictionFigures, ExemptMemory, Gauge};
 use crate::shards::{ShardHold, ShardMailboxes};
 use crate::stats::Stats;
 use crate::stats::allocator::Allocator;
+use crate::stream::commitment::Commitment;
 use crate::stream::log::{AofLog, CONGESTED_BYTES, FsyncMode};
 use crate::stream::peers::Replication;
 use crate::stream::{BacklogLimits, ChangeStream};
@@ -44,6 +45,7 @@ pub struct Store {
     pub(crate) stream: ChangeStream,
     pub(crate) log: AofLog,
     pub(crate) replication: Replication,
+    pub(crate) commitment: Commitment,
     /// The data folder.
     pub(crate) disk: Arc<dyn Disk>,
     pub(crate) persistence: Persistence,
@@ -91,6 +93,7 @@ impl Store {
             log: AofLog::new(cores),
             stream: ChangeStream::new(BacklogLimits::of(config), settings.renames()),
             replication: Replication::new(config.replication.primary.clone()),
+            commitment: Commitment::default(),
             disk,
             persistence: Persistence::default(),
             loading: LoadProgress { is_loading: AtomicBool::new(true), ..LoadProgress::default() },

@@ -6,6 +6,7 @@ use super::{PendingSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, Store}
 use crate::shards::ShardHold;
 use crate::stream::StreamHead;
 use crate::stream::log::AofStage;
+use simurgh_cluster::group::GroupMistake;
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::sync::oneshot;
 use simurgh_storage::aof::lineage::ReplicationId;
@@ -86,7 +87,8 @@ impl Store {
         id: ReplicationId,
         offset: u64,
     ) {
-        if self.log.stage() != AofStage::Off && !ReplicationMistake::StaleFile.is_planted() {
+        let keeps_file = ReplicationMistake::StaleFile.is_planted() || GroupMistake::GapAfterSnapshot.is_planted();
+        if self.log.stage() != AofStage::Off && !keeps_file {
             let _peers = self.replication.peers();
             self.disable_aof();
             self.enable_aof();

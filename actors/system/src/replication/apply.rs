@@ -37,6 +37,10 @@ fn too_few_databases() -> LinkError {
     LinkError::Refused("the primary uses a database that this server lacks. Raise the directive databases".to_owned())
 }
 
+fn not_exact() -> LinkError {
+    LinkError::Refused("one of its commands has failed here, so this member makes a full sync".to_owned())
+}
+
 /// The whole batch is refused, so that the data stays at an offset from which the stream can go on.
 fn refuse_missing_types(commands: StreamCommands<'_>) -> Result<(), LinkError> {
     let Some(key) = commands.iter().find_map(|(args, _)| MissingKey::of_command(&args)) else { return Ok(()) };
@@ -100,11 +104,12 @@ impl StreamApplier {
                 let (count, succeeded) = if is_question { (1, true) } else { client.run_from_primary(&mut held, rest) };
                 if !succeeded {
                     node.store.stream.note_dropped_writes(1);
-                    if rest[count - 1].args.is(0, "SELECT") {
-                        // The next commands would change the wrong database.
+                    let is_select = rest[count - 1].args.is(0, "SELECT");
+                    // The next commands would change the wrong database. And a member's copy must be exact.
+                    if is_select || node.store.commitment.is_in_group() {
                         node.store.stream.forget_history();
                         client.end_primary_batch(&mut held, &[]);
-                        return Err(too_few_databases());
+                        return Err(if is_select { too_few_databases() } else { not_exact() });
                     }
                 }
                 rest = &rest[count..];
@@ -145,7 +150,10 @@ impl StreamApplier {
         self.unsynced.truncate(UNSYNCED_MAX - 1);
         self.unsynced.push_back(head);
         self.note_syncs();
-        Some(ReplicaReport { applied: Some(if withholds { 0 } else { head.offset }), synced: self.synced }.encode())
+        Some(
+            ReplicaReport { applied: Some(if withholds { 0 } else { head.offset }), synced: self.synced, round: None }
+                .encode(),
+        )
     }
 
     /// Returns whether more of the stream is on the disk than before.

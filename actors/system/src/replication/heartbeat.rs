@@ -1,48 +1,43 @@
-//! A primary's timers: PINGs for replicas, the lifetime of the backlog, and the steps of a failover.
+//! A primary's timers: PINGs for replicas, and the lifetime of the backlog.
 
 use super::file_backlog::index_increment;
 use crate::node::Node;
 use crate::stream::peers::seconds_since;
 use simurgh_kernel::time;
-use std::sync::Arc;
 use std::time::Duration;
 
 const TICK: Duration = Duration::from_millis(250);
-/// How often a failover checks whether replicas have caught up.
-const CATCH_UP_TICK: Duration = Duration::from_millis(5);
 
-/// Runs as long as the node. Without a backlog it sleeps until it is woken.
-pub(crate) async fn run_heartbeat(node: Arc<Node>) {
-    let mut pinged_ns = time::monotonic_ns();
-    loop {
-        let woken = node.store.replication.heartbeat.notified();
-        if node.store.replication.is_replica() {
-            woken.await;
-        } else if node.store.replication.peers().failover.is_some() {
-            node.advance_failover().await;
-            time::sleep(CATCH_UP_TICK).await;
-        } else if node.store.stream.has_backlog() {
-            index_increment(&node.store);
-            beat(&node, &mut pinged_ns);
-            let _ = time::timeout(TICK, woken).await;
-        } else {
-            woken.await;
-            pinged_ns = time::monotonic_ns();
-        }
-    }
+#[derive(Debug, Default)]
+pub(super) struct Heartbeat {
+    /// `None` while there is no replica.
+    pinged_ns: Option<u64>,
 }
 
-fn beat(node: &Node, pinged_ns: &mut u64) {
-    let (live, peers) = (node.configuration.current(), node.store.replication.peers());
-    let config = &live.config.replication;
-    if peers.replicas.is_empty() {
-        *pinged_ns = time::monotonic_ns();
-        let seconds = config.backlog_seconds;
-        if seconds > 0 && seconds_since(peers.alone_since_ns) >= seconds && node.store.stream.free_backlog() {
-            tracing::info!("Replication backlog freed after {seconds} seconds without replicas");
+impl Heartbeat {
+    /// Does what is due. Returns when to call again, unless the stream has no backlog.
+    pub fn beat(&mut self, node: &Node) -> Option<Duration> {
+        let store = &node.store;
+        if !store.stream.has_backlog() {
+            self.pinged_ns = None;
+            return None;
         }
-    } else if seconds_since(*pinged_ns) >= config.ping_seconds && !node.store.pause.is_fenced() {
-        *pinged_ns = time::monotonic_ns();
-        node.store.stream.append_transient(&node.store.log, None, &[b"PING"]);
+        index_increment(store);
+        let (live, peers) = (node.configuration.current(), store.replication.peers());
+        let config = &live.config.replication;
+        if peers.replicas.is_empty() {
+            self.pinged_ns = None;
+            // The id of a group's epoch must stay.
+            let seconds = if store.commitment.is_in_group() { 0 } else { config.backlog_seconds };
+            if seconds > 0 && seconds_since(peers.alone_since_ns) >= seconds && store.stream.free_backlog() {
+                tracing::info!("Replication backlog freed after {seconds} seconds without replicas");
+            }
+        } else if seconds_since(*self.pinged_ns.get_or_insert_with(time::monotonic_ns)) >= config.ping_seconds
+            && !store.pause.is_fenced()
+        {
+            self.pinged_ns = Some(time::monotonic_ns());
+            store.stream.append_transient(&store.log, None, &[b"PING"]);
+        }
+        Some(TICK)
     }
 }

@@ -2,7 +2,9 @@
 //!
 //! | file | subject |
 //! | --- | --- |
-//! | `role` | promotion and demotion |
+//! | `role`, `role_actor` | changes of role, and the actor that follows them up |
+//! | `duty` | the role that a group assigns |
+//! | `member_feed`, `member_link` | the two ends of the link to a member of a group |
 //! | `replica_link` | a primary's connection to one replica |
 //! | `send_snapshot` | a full sync on that connection |
 //! | `version_probe` | which snapshots a Redis replica reads |
@@ -11,7 +13,6 @@
 //! | `primary_link` | a replica's connection to its primary |
 //! | `receive_snapshot` | a full sync on that connection |
 //! | `apply` | batches of the primary's commands, and acknowledgements |
-//! | `failover` | FAILOVER |
 //! | `switchover` | a FAILOVER before a promotion by Sentinel |
 //! | `lag_probe` | how old a replica's data is |
 //! | `migration` | the network side of MIGRATE |
@@ -21,24 +22,27 @@
 //! while it holds the shards, so nothing from a former primary is applied after REPLICAOF has answered.
 
 mod apply;
-mod failover;
+mod duty;
 mod file_backlog;
 mod heartbeat;
 mod lag_probe;
+mod member_feed;
+mod member_link;
 mod migration;
 mod outgoing;
 mod primary_link;
 mod receive_snapshot;
 mod replica_link;
 mod role;
+mod role_actor;
 mod send_snapshot;
 mod switchover;
 mod version_probe;
 
-pub(crate) use heartbeat::run_heartbeat;
+pub use duty::EpochBegun;
 pub(crate) use migration::Migration;
-pub(crate) use primary_link::follow_primaries;
 pub(crate) use replica_link::serve_replica;
+pub(crate) use role_actor::RoleActor;
 pub(crate) use switchover::switch_over;
 
 use crate::persistence::SnapshotError;
@@ -73,7 +77,7 @@ enum LinkError {
 }
 
 /// The result of `work`, or nothing if `stop` is ready first.
-async fn unless<T>(stop: impl Future<Output = ()>, work: impl Future<Output = T>) -> Option<T> {
+pub(crate) async fn unless<T>(stop: impl Future<Output = ()>, work: impl Future<Output = T>) -> Option<T> {
     let (mut stop, mut work) = (pin!(stop), pin!(work));
     poll_fn(|cx| match stop.as_mut().poll(cx) {
         Poll::Ready(()) => Poll::Ready(None),

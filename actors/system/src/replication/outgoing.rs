@@ -59,11 +59,18 @@ pub(super) fn timeout_of(node: &Node) -> Duration {
     Duration::from_secs(node.configuration.current().config.replication.timeout_seconds)
 }
 
+/// `masterauth`. The nodes of a group mostly have one password, so there `requirepass` stands in for it.
+pub(super) fn password_of(node: &Node) -> Option<Vec<u8>> {
+    let live = node.configuration.current();
+    let own = || live.settings.filled(ConfigKey::RequirePass).filter(|_| node.store.commitment.is_in_group());
+    live.config.replication.password.clone().or_else(own)
+}
+
 /// A further connection to a primary, with the credentials of the link.
 pub(super) async fn sign_in(node: &Node, primary: &HostPort) -> Result<NetStream, LinkError> {
     let (live, connected) = (node.configuration.current(), node.connect_to(primary, ConfigKey::TlsReplication));
     let mut socket = time::timeout(timeout_of(node), connected).await.map_err(|_| LinkError::Timeout)??;
-    if let Some(password) = live.config.replication.password.as_deref() {
+    if let Some(password) = password_of(node).as_deref() {
         let words = [Some(&b"AUTH"[..]), live.config.replication.user.as_deref(), Some(password)];
         let mut request = Vec::new();
         encode_command(&mut request, words.into_iter().flatten().collect::<Vec<_>>().into_iter());

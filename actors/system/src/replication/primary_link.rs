@@ -2,16 +2,20 @@
 
 use super::apply::StreamApplier;
 use super::lag_probe::measure_lag;
-use super::outgoing::timeout_of;
+use super::outgoing::{password_of, timeout_of};
 use super::{LinkError, unless};
 use crate::client::{Client, Dispatch};
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
-use crate::shards::hold_all;
+use crate::shards::{AllShards, hold_all};
 use crate::stream::ancestry::Ancestry;
-use crate::stream::peers::{Upstream, UpstreamStage, seconds_since};
+use crate::stream::peers::{UpstreamStage, seconds_since};
 use crate::stream::{StreamHead, fresh_id};
-use simurgh_cluster::replication::{CommandSplitter, Greeting, HandshakeStep, PeerError, ReplicaHandshake, take_line};
+use simurgh_cluster::replication::{
+    CommandSplitter, Greeting, HandshakeStep, MemberClaim, PeerError, ReplicaHandshake, take_line,
+};
+use simurgh_cluster::role::{Role, RoleEvent};
+use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::net::{NetStream, PeerAddress, WriteExt};
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::{core, time};
@@ -32,29 +36,63 @@ const TICK: Duration = Duration::from_millis(100);
 /// The same while the link also waits for the disk or the end of a pause.
 const SHORT_TICK: Duration = Duration::from_millis(5);
 
-/// Runs as long as the node, on the first connection core.
-pub(crate) async fn follow_primaries(node: Arc<Node>, dispatch: Dispatch) {
-    loop {
-        let changed = node.store.replication.role_changed.notified();
-        let (epoch, upstream) = {
-            let peers = node.store.replication.peers();
-            (node.store.replication.epoch(), peers.upstream.clone())
+/// The longest pause of a member, whose primary may merely not have heard of its election yet.
+const MEMBER_RETRY_MAX: Duration = Duration::from_millis(50);
+/// A primary that prepares a snapshot sends a byte each second.
+const MEMBER_PATIENCE_MIN: Duration = Duration::from_secs(3);
+
+/// The link that a role asks for.
+pub(super) struct LinkOrder {
+    node: Arc<Node>,
+    dispatch: Dispatch,
+    pub epoch: u64,
+    primary: HostPort,
+    member: Option<MemberClaim>,
+}
+
+impl LinkOrder {
+    /// `None` if the node follows no primary.
+    pub fn of(node: &Arc<Node>, dispatch: Dispatch) -> Option<Self> {
+        let peers = node.store.replication.peers();
+        let (Role::Replica(primary) | Role::Handing { target: primary, .. }) = peers.role().clone() else {
+            return None;
         };
-        match upstream.filter(|_| !node.store.shutdown.is_asked()) {
-            Some(Upstream { address, .. }) => {
-                let followed = unless(measure_lag(&node, epoch, &address), follow(&node, dispatch, epoch, &address));
-                unless(changed, Box::pin(followed)).await;
-            }
-            None => changed.await,
-        }
+        Some(Self {
+            node: node.clone(),
+            dispatch,
+            epoch: node.store.replication.epoch(),
+            primary,
+            member: peers.member,
+        })
     }
 }
 
-async fn follow(node: &Arc<Node>, dispatch: Dispatch, epoch: u64, primary: &HostPort) {
+/// The link as a child of the role's actor, which kills it when the role changes.
+pub(super) struct PrimaryLinkActor;
+
+impl Actor for PrimaryLinkActor {
+    type Msg = ();
+    type State = LinkOrder;
+    type Arguments = LinkOrder;
+
+    async fn pre_start(&self, _myself: ActorRef<()>, order: LinkOrder) -> Result<LinkOrder, ActorProcessingErr> {
+        Ok(order)
+    }
+
+    /// Its input is the socket, so it takes no messages.
+    async fn post_start(&self, _myself: ActorRef<()>, order: &mut LinkOrder) -> Result<(), ActorProcessingErr> {
+        Box::pin(unless(measure_lag(&order.node, order.epoch, &order.primary), follow(order))).await;
+        Ok(())
+    }
+}
+
+async fn follow(order: &LinkOrder) {
+    let LinkOrder { node, epoch, primary, .. } = order;
+    let (epoch, pause_max) = (*epoch, if order.member.is_some() { MEMBER_RETRY_MAX } else { RETRY.1 });
     let (mut pause, mut logged) = (RETRY.0, String::new());
     while !node.store.shutdown.is_asked() {
         let offset = node.store.stream.head().offset;
-        let Err(error) = PrimaryLink::run(node, dispatch, epoch, primary).await;
+        let Err(error) = PrimaryLink::run(order).await;
         // Each new attempt would cost the primary another snapshot.
         let was_in_full_sync = node.store.replication.peers().is_receiving_snapshot();
         node.store.replication.update_upstream(epoch, |upstream| {
@@ -64,7 +102,10 @@ async fn follow(node: &Arc<Node>, dispatch: Dispatch, epoch: u64, primary: &Host
             }
             upstream.pending = 0;
         });
-        if error.to_string() != logged && !node.store.shutdown.is_asked() {
+        let is_early = order.member.is_some()
+            && pause < pause_max
+            && matches!(error, LinkError::Peer(_) | LinkError::Subscription(_));
+        if error.to_string() != logged && !is_early && !node.store.shutdown.is_asked() {
             logged = error.to_string();
             tracing::warn!("The link to the primary {primary} is down: {logged}. Trying again");
         }
@@ -73,7 +114,7 @@ async fn follow(node: &Arc<Node>, dispatch: Dispatch, epoch: u64, primary: &Host
         {
             RETRY.1
         } else if node.store.stream.head().offset == offset {
-            (pause * 2).min(RETRY.1)
+            (pause * 2).min(pause_max)
         } else {
             RETRY.0
         };
@@ -84,6 +125,8 @@ async fn follow(node: &Arc<Node>, dispatch: Dispatch, epoch: u64, primary: &Host
 pub(super) struct PrimaryLink<'a> {
     pub node: &'a Arc<Node>,
     pub epoch: u64,
+    /// In a group, the epoch that this link follows.
+    pub member: Option<MemberClaim>,
     pub input: Vec<u8>,
     /// When something was last sent to the primary.
     pub sent_ns: u64,
@@ -96,7 +139,9 @@ pub(super) struct PrimaryLink<'a> {
     heard_ns: u64,
     socket: NetStream,
     /// The link in CLIENT LIST. A shutdown waits until it is gone.
-    client: Option<Arc<ClientShared>>,
+    pub client: Option<Arc<ClientShared>>,
+    /// The primary has accepted PSYNC, or is preparing its answer.
+    is_fed: bool,
 }
 
 impl Drop for PrimaryLink<'_> {
@@ -105,6 +150,12 @@ impl Drop for PrimaryLink<'_> {
             self.node.forget_client(client);
         }
     }
+}
+
+/// A member's primary sends all the time, so a silent connection is soon given up.
+fn patience_of(node: &Node, member: Option<MemberClaim>) -> Duration {
+    let group_timeout = || Duration::from_millis(node.configuration.current().config.group_timeout_ms);
+    member.map_or_else(|| timeout_of(node), |_| (group_timeout() * 2).max(MEMBER_PATIENCE_MIN))
 }
 
 fn parse_id(text: &str) -> Result<ReplicationId, PeerError> {
@@ -123,40 +174,43 @@ impl Node {
 }
 
 impl<'a> PrimaryLink<'a> {
-    async fn run(
-        node: &'a Arc<Node>,
-        dispatch: Dispatch,
-        epoch: u64,
-        primary: &HostPort,
-    ) -> Result<Infallible, LinkError> {
+    async fn run(order: &'a LinkOrder) -> Result<Infallible, LinkError> {
+        let &LinkOrder { ref node, dispatch, epoch, ref primary, member } = order;
         // Not in REPLICAOF itself: the writes of its own transaction still belong in the stream.
         let held = hold_all(&node.store.shards).await;
         node.check_epoch(epoch)?;
         let history = node.store.stream.begin_relay();
         drop(held);
-        let mut link = Self::connect(node, epoch, primary).await?;
+        let mut link = Self::connect(order).await?;
         let step = link.negotiate(history).await?;
         let client = link.register()?;
         let killed = poll_fn(|cx| client.poll_killed(cx.waker()));
         let followed = async {
+            let applier = || StreamApplier::new(Client::new(node.clone(), client.clone(), dispatch), epoch);
+            if let Some(claim) = member {
+                link.synchronize_member(step, claim).await?;
+                return link.follow_as_member(applier()?).await;
+            }
             link.synchronize(step, primary).await?;
-            link.follow_stream(StreamApplier::new(Client::new(node.clone(), client.clone(), dispatch), epoch)?).await
+            link.follow_stream(applier()?).await
         };
         unless(killed, followed).await.unwrap_or(Err(LinkError::Killed))
     }
 
-    async fn connect(node: &'a Arc<Node>, epoch: u64, primary: &HostPort) -> Result<Self, LinkError> {
+    async fn connect(order: &'a LinkOrder) -> Result<Self, LinkError> {
+        let &LinkOrder { ref node, epoch, ref primary, member, .. } = order;
         node.store.replication.update_upstream(epoch, |upstream| {
             upstream.stage = UpstreamStage::Connecting;
             upstream.attempts = (upstream.attempts.0 + 1, upstream.attempts.1 + 1);
         });
-        let socket = time::timeout(timeout_of(node), node.connect_to(primary, ConfigKey::TlsReplication))
+        let socket = time::timeout(patience_of(node, member), node.connect_to(primary, ConfigKey::TlsReplication))
             .await
             .map_err(|_| LinkError::Timeout)??;
         let now_ns = time::monotonic_ns();
         Ok(Self {
             node,
             epoch,
+            member,
             input: Vec::new(),
             sent_ns: now_ns,
             ancestry: Ancestry::default(),
@@ -165,6 +219,7 @@ impl<'a> PrimaryLink<'a> {
             heard_ns: now_ns,
             socket,
             client: None,
+            is_fed: false,
         })
     }
 
@@ -177,18 +232,19 @@ impl<'a> PrimaryLink<'a> {
 
     /// The handshake, and what its result means for a failover.
     async fn negotiate(&mut self, history: Option<StreamHead>) -> Result<HandshakeStep, LinkError> {
-        let Some(order) = self.node.store.replication.peers().failover.clone() else {
-            return self.shake_hands(history, false).await;
+        let (is_failover, mut has_asked) = (self.node.store.replication.peers().role().is_failing_over(), false);
+        let step = self.shake_hands(history, is_failover, &mut has_asked).await;
+        self.is_fed = step.is_ok();
+        let event = match &step {
+            _ if !is_failover => return step,
+            Ok(_) => RoleEvent::TargetAnswered,
+            Err(LinkError::Peer(error)) => RoleEvent::TargetRefused(error.to_string()),
+            Err(_) if has_asked => RoleEvent::TakeoverUnanswered,
+            Err(_) => return step,
         };
-        let step = self.shake_hands(history, true).await;
-        let _held = hold_all(&self.node.store.shards).await;
+        let held = hold_all(&self.node.store.shards).await;
         self.node.check_epoch(self.epoch)?;
-        match &step {
-            Err(LinkError::Peer(error)) if !order.is_in_doubt => self.node.abort_failover(&error.to_string()),
-            // A target that has taken over refuses a second request. Going back would make two primaries.
-            Ok(_) | Err(LinkError::Peer(_)) => self.node.end_failover(),
-            Err(_) => {}
-        }
+        self.node.change_role(AllShards::of_hold(&held, &self.node.store.shards), event);
         step
     }
 
@@ -196,25 +252,26 @@ impl<'a> PrimaryLink<'a> {
         &mut self,
         history: Option<StreamHead>,
         is_failover: bool,
+        has_asked: &mut bool,
     ) -> Result<HandshakeStep, LinkError> {
         self.set_stage(UpstreamStage::Handshake);
         let live = self.node.configuration.current();
         let (config, slip) = (&live.config.replication, u64::from(ReplicationMistake::PsyncOffByOne.is_planted()));
+        let password = password_of(self.node);
         let mut handshake = ReplicaHandshake::new(&Greeting {
             user: config.user.as_deref(),
-            password: config.password.as_deref(),
+            password: password.as_deref(),
             port: config.announced_port,
             address: config.announced_address.as_deref(),
             history: history.as_ref().map(|head| (head.lineage.id.as_str(), head.offset - slip)),
             is_failover,
+            member: self.member,
         });
         loop {
-            if is_failover && let Some(order) = &mut self.node.store.replication.peers().failover {
-                order.is_in_doubt |= handshake.is_at_psync();
-            }
+            *has_asked = handshake.is_at_psync();
             self.send(handshake.request()).await?;
             let step = handshake.reply(&self.read_line().await?)?;
-            if step == HandshakeStep::LegacySync {
+            if step == HandshakeStep::LegacySync && self.member.is_none() {
                 self.send(handshake.request()).await?;
             }
             if step != HandshakeStep::Next {
@@ -273,7 +330,7 @@ impl<'a> PrimaryLink<'a> {
     }
 
     /// Applies the whole commands in the input. Returns false if some must wait.
-    async fn apply_input(
+    pub(super) async fn apply_input(
         &mut self,
         splitter: &mut CommandSplitter,
         applier: &mut StreamApplier,
@@ -313,22 +370,35 @@ impl<'a> PrimaryLink<'a> {
     pub async fn receive(&mut self, patience: Duration) -> Result<(), LinkError> {
         self.input.reserve(Knob::PrimaryRead.or(READ_BYTES));
         let Ok(read) = time::timeout(patience, self.socket.read_into(&mut self.input)).await else {
-            let is_late = seconds_since(self.heard_ns) > timeout_of(self.node).as_secs();
+            let is_late = seconds_since(self.heard_ns) > self.patience().as_secs();
             return if is_late { Err(LinkError::Timeout) } else { Ok(()) };
         };
         let count = Some(read?).filter(|&count| count > 0).ok_or(LinkError::Closed)?;
-        self.heard_ns = time::monotonic_ns();
-        self.node.store.replication.update_upstream(self.epoch, |upstream| upstream.heard_ns = self.heard_ns);
+        self.note_heard();
         self.node.stats.total_net_input_bytes.add(count as u64);
         self.node.stats.total_net_repl_input_bytes.add(count as u64);
         Ok(())
+    }
+
+    pub fn note_heard(&mut self) {
+        self.heard_ns = time::monotonic_ns();
+        self.node.store.replication.update_upstream(self.epoch, |upstream| {
+            upstream.heard_ns = self.heard_ns;
+            upstream.fed_ns = if self.is_fed { self.heard_ns } else { upstream.fed_ns };
+        });
+    }
+
+    /// A snapshot may pause for long, also in a group.
+    fn patience(&self) -> Duration {
+        let is_loading = self.node.store.replication.peers().is_receiving_snapshot();
+        patience_of(self.node, self.member.filter(|_| !is_loading))
     }
 
     /// The next line that is not a keep-alive.
     pub async fn read_line(&mut self) -> Result<Vec<u8>, LinkError> {
         loop {
             match take_line(&mut self.input)? {
-                Some(line) if line.is_empty() => {}
+                Some(line) if line.is_empty() => self.is_fed = true,
                 Some(line) => return Ok(line),
                 None => self.receive(TICK).await?,
             }

@@ -6,8 +6,11 @@ use super::LinkError;
 use super::primary_link::PrimaryLink;
 use crate::persistence::loading::{LoadedData, Loader};
 use crate::shards::hold_all;
+use crate::stream::commitment::CopyState;
 use crate::stream::fresh_id;
+use crate::stream::log::Promise;
 use crate::stream::peers::{Replication, UpstreamStage, seconds_since};
+use simurgh_cluster::group::GroupMistake;
 use simurgh_cluster::replication::{PayloadFrame, PeerError};
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::rehearsal::ReplicationMistake;
@@ -48,7 +51,7 @@ impl PrimaryLink<'_> {
     pub(super) async fn receive_snapshot(&mut self, id: ReplicationId, offset: u64) -> Result<(), LinkError> {
         let (node, store) = (self.node, &self.node.store);
         self.set_stage(UpstreamStage::Sync { read: 0, total: 0 });
-        if ReplicationMistake::EarlySwap.is_planted() {
+        if ReplicationMistake::EarlySwap.is_planted() || GroupMistake::DataDroppedEarly.is_planted() {
             let empty = Loader::start(store, Shard::all(&store.layout)).await?.finish().await?;
             store.adopt_snapshot(&mut hold_all(&store.shards).await, empty, id, offset);
         }
@@ -82,6 +85,13 @@ impl PrimaryLink<'_> {
         let mut held = hold_all(&store.shards).await;
         node.check_epoch(self.epoch)?;
         let _guard = AbortOnUnwind::new();
+        if self.member.is_some() {
+            // Replies that wait have seen writes that the group has not kept.
+            if store.stream.head().file_position > store.log.kept(Promise::Quorum) {
+                node.close_clients();
+            }
+            store.commitment.set_copy(CopyState::Doubtful);
+        }
         store.replication.is_flushed.store(history.is_none(), Relaxed);
         store.adopt_snapshot(&mut held, loaded, id, offset);
         if history.is_some() {

@@ -4,13 +4,16 @@
 //! that a crash of the primary would undo. Whatever the link waits for, it also reads acknowledgements and checks its limits.
 
 use super::file_backlog::FileBacklog;
+use super::member_feed::MemberFeed;
 use super::{LinkError, unless};
 use crate::node::Node;
 use crate::persistence::SnapshotError;
 use crate::registry::shared::ClientShared;
 use crate::stream::ancestry::Ancestry;
+use crate::stream::log::Promise;
 use crate::stream::peers::{AttachedReplica, ReplicaCandidate, ReplicaStage, SyncRequest, seconds_since};
 use crate::stream::{StreamSubscription, SubscriptionEnd};
+use simurgh_cluster::group::GroupMistake;
 use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
 use simurgh_kernel::net::{Address, AsyncWrite, NetStream};
 use simurgh_kernel::rehearsal::ReplicationMistake;
@@ -41,6 +44,7 @@ pub(super) struct ReplicaLink<'a> {
     /// The snapshot that advances only as fast as this replica reads.
     pub snapshot: Option<Arc<SnapshotPlan>>,
     pub has_acknowledged: bool,
+    pub feed: MemberFeed,
     /// Takes the place of the subscription while the replica is further behind than memory reaches.
     files: Option<FileBacklog<'a>>,
     is_streaming: bool,
@@ -69,6 +73,7 @@ pub(crate) async fn serve_replica(
         subscription: None,
         snapshot: None,
         has_acknowledged: false,
+        feed: MemberFeed::default(),
         files: None,
         is_streaming: false,
         socket,
@@ -84,7 +89,10 @@ pub(crate) async fn serve_replica(
         node.stats.client_output_buffer_limit_disconnections.add(1);
     }
     let phase = if link.is_streaming { "" } else { " during its full sync" };
-    tracing::warn!("Connection with replica {address} lost{phase}: {error}");
+    // Members connect again at each new epoch.
+    if link.profile.member.is_none() || !matches!(error, LinkError::Subscription(SubscriptionEnd::NewHistory)) {
+        tracing::warn!("Connection with replica {address} lost{phase}: {error}");
+    }
     let would_recur = matches!(error, LinkError::Refused(_) | LinkError::Snapshot(SnapshotError::Disk { .. }));
     if would_recur && !link.is_streaming {
         drop(link);
@@ -125,6 +133,8 @@ impl ReplicaLink<'_> {
         let readable_from = if self.profile.needs_new_names() { self.node.store.stream.use_new_names() } else { 0 };
         if self.try_continue(readable_from).await? {
             tracing::info!("Partial resynchronization request from {address} accepted");
+        } else if GroupMistake::NoFullSync.is_planted() && self.request != SyncRequest::Full {
+            return Err(LinkError::Closed);
         } else {
             self.node.stats.sync_full.add(1);
             self.send_snapshot().await?;
@@ -155,7 +165,7 @@ impl ReplicaLink<'_> {
         if ReplicationMistake::SelectAfterContinue.is_planted() {
             self.write(b"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n").await?;
         }
-        self.write(&first_bytes).await?;
+        self.write_from_files(&first_bytes).await?;
         Ok(true)
     }
 
@@ -170,7 +180,7 @@ impl ReplicaLink<'_> {
         id: &ReplicationId,
         offset: u64,
     ) -> Result<Option<(ReplicationId, Vec<u8>)>, LinkError> {
-        if let Some(subscription) = self.node.store.stream.subscribe(id, offset) {
+        if let Some(subscription) = self.node.store.stream.subscribe(id, offset, self.profile.member.is_some()) {
             return Ok(Some((self.subscription.insert(subscription).head.lineage.id, Vec::new())));
         }
         let Some(mut files) = FileBacklog::open(&self.node.store, self.client.core(), id, offset) else {
@@ -184,7 +194,7 @@ impl ReplicaLink<'_> {
     async fn send_from_files(&mut self, mut files: FileBacklog<'_>) -> Result<(), LinkError> {
         tracing::info!("A replica continues from the append-only file after offset {}", files.offset);
         loop {
-            self.subscription = self.node.store.stream.subscribe(&files.id, files.offset);
+            self.subscription = self.node.store.stream.subscribe(&files.id, files.offset, false);
             if let Some(subscription) = &self.subscription {
                 return if subscription.head.lineage.id == files.id {
                     Ok(())
@@ -193,8 +203,23 @@ impl ReplicaLink<'_> {
                 };
             }
             let bytes = self.wait(files.read()).await??;
-            self.write(&bytes).await?;
+            self.write_from_files(&bytes).await?;
         }
+    }
+
+    async fn write_from_files(&mut self, bytes: &[u8]) -> Result<(), LinkError> {
+        if bytes.is_empty() || GroupMistake::GapInStream.is_planted() {
+            return Ok(());
+        }
+        let store = &self.node.store;
+        self.wait(store.log.until_promised(self.client.core(), self.promise(), store.stream.head().file_position))
+            .await?;
+        self.write_stream(bytes).await
+    }
+
+    /// What bytes wait for before they leave. Only a member of the group gets what is not committed.
+    pub fn promise(&self) -> Option<Promise> {
+        self.node.store.log.promise(None).filter(|_| self.profile.member.is_none())
     }
 
     async fn send_stream(&mut self) -> Result<(), LinkError> {
@@ -204,6 +229,9 @@ impl ReplicaLink<'_> {
         if let Some(files) = self.files.take() {
             self.send_from_files(files).await?;
         }
+        if let Some(claim) = self.profile.member {
+            return self.feed_member(claim).await;
+        }
         if ReplicationMistake::NewlineInStream.is_planted() {
             self.write(b"\n").await?;
         }
@@ -212,7 +240,7 @@ impl ReplicaLink<'_> {
                 link.subscription.as_ref().expect("a sync has subscribed").poll_read(cx.waker(), &mut bytes)
             });
             let position = read.await??;
-            self.wait(node.store.log.until_kept(self.client.core(), position)).await?;
+            self.wait(node.store.log.until_promised(self.client.core(), self.promise(), position)).await?;
             self.write(&bytes).await?;
             // Lets this core's clients run, so that one write carries all their changes.
             core::yield_now().await;
@@ -293,7 +321,12 @@ impl ReplicaLink<'_> {
                 replica.applied = replica.applied.max(report.applied.unwrap_or(0));
                 replica.synced = replica.synced.max(report.synced);
             });
-            self.node.store.replication.acknowledged.notify_waiters();
+            let store = &self.node.store;
+            if let (Some(claim), Some(offset), Some(round)) = (self.profile.member, report.synced, report.round) {
+                self.feed.answered_round = round;
+                store.commitment.note_ack(&store.log, self.client.core(), claim, offset, round);
+            }
+            store.replication.acknowledged.notify_waiters();
         }
         Ok(())
     }

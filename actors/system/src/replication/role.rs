@@ -1,25 +1,52 @@
-//! Promotion and demotion. All shards are held.
+//! Changes of role. The machine in `simurgh_cluster::role` decides, and this file performs its actions.
+//!
+//! A command such as REPLICAOF changes the role before it answers, also inside a transaction. So the actions run in the caller's
+//! hold of all shards. What takes time, such as the link to a new primary, follows in the role's actor.
 
+use crate::control::pause::WriteFence;
 use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, WaitEnd};
+use crate::shards::AllShards;
+use crate::stream::role_messages::RoleMessage;
+use simurgh_cluster::role::{RoleAction, RoleEvent};
 use simurgh_protocol::config::{ConfigKey, ConfigSource, Given, HostPort};
 use std::sync::PoisonError;
 use std::sync::atomic::Ordering::Relaxed;
 
 impl Node {
-    /// Becomes a replica of `primary`. The link is made in the background.
-    pub(crate) fn follow(&self, primary: HostPort) {
-        tracing::info!("This server is now a replica of {primary}");
-        // A failover may still be aborted, so waits last until its end.
-        if self.store.replication.peers().failover.is_none() {
-            self.end_waits();
+    /// The only way in which the role changes.
+    pub(crate) fn change_role(&self, _held: AllShards<'_>, event: RoleEvent) {
+        let actions = self.store.replication.advance_role(event);
+        for action in actions {
+            self.perform(action);
         }
-        self.note_replicaof(&primary.host, &primary.port.to_string());
-        self.store.replication.set_primary(Some(primary));
+        self.store.replication.role_actor.tell(RoleMessage::RoleChanged);
+    }
+
+    fn perform(&self, action: RoleAction) {
+        let store = &self.store;
+        match action {
+            RoleAction::FenceWrites => {
+                tracing::info!("FAILOVER requested: writes wait until a replica has caught up");
+                store.pause.raise_fence(WriteFence::Failover);
+            }
+            RoleAction::LiftFence => store.pause.lift_fence(WriteFence::Failover),
+            RoleAction::EndWaits => self.end_waits(),
+            RoleAction::RetryWaits => self.retry_waits(),
+            RoleAction::CloseClients => self.close_clients(),
+            RoleAction::Follow(Some(primary)) => tracing::info!("This server is now a replica of {primary}"),
+            RoleAction::Follow(None) | RoleAction::TakeWrites => {}
+            RoleAction::DrawNewId => {
+                store.stream.end_relay();
+                tracing::info!("This server is now a primary, with replication id {}", store.stream.head().lineage.id);
+            }
+            RoleAction::Configure(primary) => self.note_replicaof(primary),
+            RoleAction::Warn(warning) => tracing::warn!("{warning}"),
+        }
     }
 
     /// Served on a replica, a waiting pop would change the data. A read goes on waiting if its client has sent READONLY.
-    pub(super) fn end_waits(&self) {
+    fn end_waits(&self) {
         for client in self.clients.all().iter().filter(|client| !(client.reads_on_replica() && client.waits_to_read()))
         {
             client.unblock(WaitEnd::RoleChange);
@@ -33,20 +60,16 @@ impl Node {
         }
     }
 
-    /// Becomes a primary, unless it is one.
-    pub(crate) fn promote(&self) {
-        if self.store.replication.is_replica() {
-            self.note_replicaof("no", "one");
-            self.store.replication.set_primary(None);
-            self.store.stream.end_relay();
-            tracing::info!("This server is now a primary, with replication id {}", self.store.stream.head().lineage.id);
-        }
+    /// Closes all connections but the link to a primary. Their replies that wait for a quorum are never sent.
+    pub(super) fn close_clients(&self) {
+        self.clients.all().iter().filter(|client| !client.is_primary.load(Relaxed)).for_each(|client| client.kill());
     }
 
     /// For CONFIG GET and CONFIG REWRITE.
-    fn note_replicaof(&self, host: &str, port: &str) {
+    fn note_replicaof(&self, primary: Option<HostPort>) {
         let _alone = self.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
-        let (mut settings, words) = (self.configuration.current().settings.clone(), [host.into(), port.into()]);
+        let words = primary.map_or(["no".into(), "one".into()], |it| [it.host.into(), it.port.to_string().into()]);
+        let mut settings = self.configuration.current().settings.clone();
         settings
             .put(ConfigKey::ReplicaOf, Given::Words(&words), ConfigSource::Client)
             .expect("any host and a valid port are accepted");

@@ -14,6 +14,7 @@ use crate::persistence::{
 use crate::shards::{HeldShards, ShardHold, hold_all};
 use crate::stream::log::AofStage;
 use crate::stream::peers::{ReplicaStage, SyncRequest, seconds_since};
+use crate::stream::role_messages::RoleMessage;
 use crate::stream::{StreamHead, SubscriptionEnd, fresh_id};
 use simurgh_cluster::replication::{FieldExpirySupport, SnapshotFilter};
 use simurgh_kernel::core::{self, AbortOnUnwind};
@@ -175,7 +176,8 @@ impl<'a> ReplicaLink<'a> {
     /// A snapshot that this link begins, or that another waiting link begins first.
     async fn share_snapshot(&mut self) -> Result<SnapshotShare, LinkError> {
         let (node, since_ns) = (self.node, time::monotonic_ns());
-        if self.profile.snapshot_only || node.configuration.current().config.replication.sync_delay_seconds == 0 {
+        let is_urgent = self.profile.snapshot_only || self.profile.member.is_some();
+        if is_urgent || node.configuration.current().config.replication.sync_delay_seconds == 0 {
             let held = self.hold_when(may_cut).await?;
             let held = self.refuse_unreadable(held).await?;
             return self.cut_for_links(held, Vec::new());
@@ -203,7 +205,8 @@ impl<'a> ReplicaLink<'a> {
     /// Subscribes at another link's cut, from which that link keeps the stream in memory.
     fn accept_share(&mut self, share: SnapshotShare) -> Result<SnapshotShare, LinkError> {
         let head = share.snapshot.head;
-        let found = self.node.store.stream.subscribe(&head.lineage.id, head.offset).ok_or(SnapshotError::Cancelled)?;
+        let found =
+            self.node.store.stream.subscribe(&head.lineage.id, head.offset, false).ok_or(SnapshotError::Cancelled)?;
         if found.head.lineage.id != head.lineage.id {
             return Err(SubscriptionEnd::NewHistory.into());
         }
@@ -282,13 +285,13 @@ impl<'a> ReplicaLink<'a> {
         index_increment(&self.node.store);
         let head =
             self.subscription.insert(self.node.store.stream.subscribe_at_cut(&self.node.store.log, allows_zero)).head;
-        self.node.store.replication.heartbeat.notify_one();
+        self.node.store.replication.role_actor.tell(RoleMessage::BacklogStarted);
         head
     }
 
     async fn announce(&mut self, head: &StreamHead) -> Result<(), LinkError> {
         let node = self.node;
-        self.keep_alive(node.store.log.until_kept(self.client.core(), head.file_position)).await?;
+        self.keep_alive(node.store.log.until_promised(self.client.core(), self.promise(), head.file_position)).await?;
         if self.request == SyncRequest::Legacy {
             return Ok(());
         }

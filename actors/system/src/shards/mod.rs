@@ -17,6 +17,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
 use simurgh_storage::{Shard, ShardStep, Shards};
 use std::any::Any;
+use std::marker::PhantomData;
 use std::time::Duration;
 
 /// All shards of a node.
@@ -43,6 +44,27 @@ impl Job<Shard> for dyn ShardJob {
             let _stop = AbortOnUnwind::new();
             panic!("shard {} fails its audit: {error}", shard.index());
         }
+    }
+}
+
+/// Proof that all shards are held for as long as it lives.
+#[derive(Clone, Copy)]
+pub(crate) struct AllShards<'a>(PhantomData<&'a ()>);
+
+impl<'a> AllShards<'a> {
+    /// Panics unless `held` has all of `mailboxes`.
+    pub fn of_hold(held: &'a ShardHold<'_>, mailboxes: &ShardMailboxes) -> Self {
+        Self::checked(held.set(), mailboxes)
+    }
+
+    /// The same for a command whose row says `shards = "all"`.
+    pub fn of_command(shards: &'a dyn Shards, mailboxes: &ShardMailboxes) -> Self {
+        Self::checked(shards.held(), mailboxes)
+    }
+
+    fn checked(held: ShardSet, mailboxes: &ShardMailboxes) -> Self {
+        assert!(held.covers(mailboxes.all() - ShardSet::GATE), "all shards are held");
+        Self(PhantomData)
     }
 }
 

@@ -29,6 +29,10 @@ impl Ancestry {
         self.0.iter().any(|(ancestor, end)| ancestor == id && offset <= *end)
     }
 
+    pub fn ids(&self) -> impl Iterator<Item = ReplicationId> {
+        self.0.iter().map(|(id, _)| *id)
+    }
+
     /// The stream leaves `id` at `offset`. A replica that was behind thereby leaves the earlier ids too.
     pub fn branch(&mut self, id: ReplicationId, offset: u64) {
         for (_, end) in &mut self.0 {

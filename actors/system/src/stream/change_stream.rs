@@ -12,6 +12,7 @@ use super::mirror::StreamMirror;
 use super::naming::StreamNaming;
 use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
 use crossbeam_utils::CachePadded;
+use simurgh_cluster::group::{EpochStart, GroupMistake};
 use simurgh_cluster::replication::StreamInsertions;
 use simurgh_kernel::random;
 use simurgh_kernel::rehearsal::ReplicationMistake;
@@ -20,6 +21,7 @@ use simurgh_protocol::resp::encode_command;
 use simurgh_storage::Effects;
 use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
 use simurgh_storage::aof::mark::StreamMark;
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -81,10 +83,12 @@ pub(super) struct StreamState {
     pub is_relay: bool,
     /// The id was drawn at a restart, and no other node has seen it.
     pub is_id_unused: bool,
+    /// On a member of a group: the epochs that the primary's stream has beyond this one's end.
+    pub later_epochs: VecDeque<EpochStart>,
 }
 
 impl StreamState {
-    fn mark(&self) -> StreamMark {
+    pub fn mark(&self) -> StreamMark {
         let StreamHead { lineage, offset, database, .. } = self.head;
         StreamMark { offset, replicated: self.marks_id.then_some((lineage.id, database)) }
     }
@@ -110,7 +114,7 @@ impl StreamState {
 
     /// Adds SELECT, after the MULTI that `run` may begin with. Returns the rest of `run`.
     #[cold]
-    fn select<'a>(&mut self, database: usize, run: &'a [u8]) -> &'a [u8] {
+    pub fn select<'a>(&mut self, database: usize, run: &'a [u8]) -> &'a [u8] {
         let (multi, rest) = Effects::split_for_select(run);
         if !multi.is_empty() {
             self.push(multi);
@@ -172,7 +176,7 @@ impl StreamState {
     }
 
     /// Goes on with the same data under `lineage`. Tokens of the old id stay valid up to here.
-    fn branch(&mut self, lineage: Lineage) {
+    pub fn branch(&mut self, lineage: Lineage) {
         self.ancestry.branch(self.head.lineage.id, self.head.offset);
         self.head.lineage = lineage;
     }
@@ -203,6 +207,7 @@ impl ChangeStream {
             must_select: true,
             is_relay: false,
             is_id_unused: false,
+            later_epochs: VecDeque::new(),
         };
         Self {
             state: Mutex::new(state).into(),
@@ -244,7 +249,7 @@ impl ChangeStream {
         self.has_backlog.load(Ordering::Acquire)
     }
 
-    fn start_backlog(&self, state: &mut StreamState) {
+    pub(super) fn start_backlog(&self, state: &mut StreamState) {
         state.subscribers.start_backlog(state.head.offset);
         self.note_source(state);
     }
@@ -295,7 +300,11 @@ impl ChangeStream {
         let mut state = self.state();
         assert!(state.is_relay, "a primary's bytes enter only the stream of a replica");
         state.push(bytes);
-        (state.head.database, state.head.last_write) = (database as u32, state.head.offset);
+        let end = state.head.offset;
+        (state.head.database, state.head.last_write) = (database as u32, end);
+        if !state.later_epochs.is_empty() {
+            state.enter_epochs_before(end);
+        }
         state.write(log, core, effects, now_ms, false)
     }
 
@@ -326,11 +335,14 @@ impl ChangeStream {
         log.note_mark(state.mark());
     }
 
-    /// The bytes after `offset`, if history `id` is this stream's up to there and the backlog has them.
-    pub(crate) fn subscribe(&self, id: &ReplicationId, offset: u64) -> Option<StreamSubscription<'_>> {
+    /// The bytes after `offset`, if history `id` is this stream's up to there and the backlog has them. A member of a group may
+    /// be several ids behind, because it learns where each ends.
+    pub(crate) fn subscribe(&self, id: &ReplicationId, offset: u64, is_member: bool) -> Option<StreamSubscription<'_>> {
         let mut state = self.state();
-        let shared_up_to = if ReplicationMistake::EndlessSecondId.is_planted() { 0 } else { offset };
-        let cursor = state.head.lineage.contains(id, shared_up_to).then(|| state.subscribers.add(offset))??;
+        let is_endless = ReplicationMistake::EndlessSecondId.is_planted() || GroupMistake::PartedLogKept.is_planted();
+        let is_shared = state.head.lineage.contains(id, if is_endless { 0 } else { offset })
+            || (is_member && state.ancestry.contains(id, offset));
+        let cursor = is_shared.then(|| state.subscribers.add(offset))??;
         state.is_id_unused = false;
         Some(StreamSubscription::new(self, cursor, state.head))
     }
@@ -364,6 +376,7 @@ impl ChangeStream {
     pub(crate) fn begin_relay(&self) -> Option<StreamHead> {
         let mut state = self.state();
         state.is_relay = true;
+        state.later_epochs.clear();
         self.note_source(&mut state);
         if std::mem::take(&mut state.is_id_unused)
             && let Some((id, end)) = state.head.lineage.before
@@ -408,6 +421,7 @@ impl ChangeStream {
     pub(crate) fn forget_history(&self) {
         let mut state = self.state();
         (state.head.lineage, state.ancestry) = (Lineage::new(fresh_id()), Ancestry::default());
+        state.later_epochs.clear();
     }
 
     /// Takes the id that a first base stores in its manifest, unless replicas share the current one. All shards are held.

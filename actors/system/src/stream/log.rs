@@ -10,13 +10,14 @@
 
 mod buffer;
 mod promise;
+mod quorum;
 mod stage;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use buffer::{LogCut, NextIncrement, RecordGroup};
 pub(crate) use promise::mode_of;
-pub use promise::{FsyncMode, Promise};
+pub use promise::{DurabilityLevel, FsyncMode, Promise};
 pub(crate) use stage::{AofEvent, AofStage};
 
 use crate::stream::backoff::Backoff;
@@ -77,6 +78,11 @@ struct BufferFill {
 /// The state that connections and the log writer share.
 pub struct AofLog {
     mode: AtomicU8,
+    /// The mode, with `QUORUM_BIT` in a group whose replies wait for a quorum.
+    promise_bits: AtomicU8,
+    /// In a group: everything before this position is committed, and every round up to this one is confirmed.
+    committed: AtomicU64,
+    confirmed: AtomicU64,
     stage: Mutex<AofStage>,
     buffer: CachePadded<Mutex<AofBuffer>>,
     /// Everything before this position is written, or was refused by the disk.
@@ -117,6 +123,9 @@ impl AofLog {
     pub fn new(cores: usize) -> Self {
         Self {
             mode: AtomicU8::new(FsyncMode::Off as u8),
+            promise_bits: AtomicU8::new(FsyncMode::Off as u8),
+            committed: AtomicU64::new(0),
+            confirmed: AtomicU64::new(0),
             stage: Mutex::new(AofStage::Loading),
             buffer: CachePadded::default(),
             attempted: AtomicU64::new(0),
@@ -165,6 +174,7 @@ impl AofLog {
     /// Changes what replies promise from now on.
     pub fn set_mode(&self, mode: FsyncMode) {
         self.mode.store(mode as u8, Ordering::Release);
+        self.promise_bits.update(Ordering::AcqRel, Ordering::Acquire, |bits| bits & promise::QUORUM_BIT | mode as u8);
         self.writer.notify_one();
     }
 
@@ -249,14 +259,19 @@ impl AofLog {
         }
     }
 
-    /// Waits on `core` for as long as a reply that depends on `position` would.
+    /// Waits on `core` until this node's own file keeps the promise of `appendfsync` up to `position`.
     pub(crate) async fn until_kept(&self, core: usize, position: u64) {
-        let Some(promise) = Promise::of(self.mode(), None) else { return };
+        self.until_promised(core, Promise::of(self.mode(), None), position).await;
+    }
+
+    /// Waits on `core` until a promise is kept up to `position`.
+    pub(crate) async fn until_promised(&self, core: usize, promise: Option<Promise>, position: u64) {
+        let Some(promise) = promise else { return };
         let mut has_waker = false;
         poll_fn(|cx| {
             if self.kept(promise) < position && !std::mem::replace(&mut has_waker, true) {
                 self.wake_when_kept(core, promise, position, cx.waker());
-                if promise == Promise::Synced {
+                if matches!(promise, Promise::Synced | Promise::Quorum) {
                     self.want_synced(core, position);
                 }
             }
@@ -340,6 +355,8 @@ impl AofLog {
             Promise::Attempted => self.attempted.load(Ordering::Acquire),
             Promise::InForce => self.safe(),
             Promise::Synced => self.synced(),
+            Promise::Quorum => self.committed.load(Ordering::Acquire),
+            Promise::Confirmed => self.confirmed.load(Ordering::Acquire),
         }
     }
 
@@ -368,6 +385,11 @@ impl AofLog {
         let position = if has(Mistake::EndAnnounced) { self.end() } else { position };
         self.safe.fetch_max(position, Ordering::AcqRel);
         self.attempted.fetch_max(position, Ordering::AcqRel);
+        self.wake_waiting(core);
+    }
+
+    /// Wakes the connections whose positions have been reached. `core` is the caller's, if it runs on one.
+    pub(crate) fn wake_waiting(&self, core: Option<usize>) {
         if let Some(core) = core {
             self.wake_kept(core);
         }

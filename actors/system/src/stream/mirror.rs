@@ -105,6 +105,11 @@ impl ChangeStream {
         }
     }
 
+    /// Whether an upgrade is under way.
+    pub(crate) fn is_mirrored(&self) -> bool {
+        self.state().mirror.is_some()
+    }
+
     /// Tells the mirror that the data was replaced as a whole. All shards are held.
     pub(crate) fn void_mirror(&self) {
         if let Some(mirror) = &self.state().mirror {

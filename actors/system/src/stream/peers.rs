@@ -2,7 +2,9 @@
 
 use super::drain::Drain;
 use super::idle_sockets::IdleSockets;
-use simurgh_cluster::replication::{IncrementIndex, ReplicaProfile};
+use super::role_messages::RoleHandle;
+use simurgh_cluster::replication::{IncrementIndex, MemberClaim, ReplicaProfile};
+use simurgh_cluster::role::{Role, RoleAction, RoleEvent};
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
@@ -85,6 +87,9 @@ pub(crate) struct Upstream {
     pub address: HostPort,
     pub stage: UpstreamStage,
     pub heard_ns: u64,
+    /// In a group: when the primary last sent more than a refusal, and when this member could last acknowledge.
+    pub fed_ns: u64,
+    pub in_step_ns: u64,
     /// When the link was last up.
     pub lost_ns: Option<u64>,
     /// Bytes that were received and are not applied.
@@ -129,29 +134,26 @@ impl LinkUptime {
     }
 }
 
-/// A FAILOVER under way. It waits for a replica until this node has an upstream.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct FailoverOrder {
-    pub target: Option<HostPort>,
-    pub deadline_ns: Option<u64>,
-    pub is_forced: bool,
-    /// A PSYNC FAILOVER got no answer, so the target may be a primary already.
-    pub is_in_doubt: bool,
-}
-
 /// The peers of a node.
 #[derive(Debug, Default)]
 pub(crate) struct ReplicationPeers {
+    role: Role,
+    /// The link of a role that is no primary. In the idle role its address is `?:0`.
     pub upstream: Option<Upstream>,
+    /// In a group, the epoch that the link follows.
+    pub member: Option<MemberClaim>,
     pub uptime: LinkUptime,
     /// By client id.
     pub replicas: BTreeMap<u64, AttachedReplica>,
-    pub failover: Option<FailoverOrder>,
     /// When a replica last left, or this node was promoted.
     pub alone_since_ns: u64,
 }
 
 impl ReplicationPeers {
+    pub fn role(&self) -> &Role {
+        &self.role
+    }
+
     pub fn online(&self) -> impl Iterator<Item = &AttachedReplica> {
         self.replicas.values().filter(|replica| replica.stage == ReplicaStage::Online)
     }
@@ -202,12 +204,9 @@ pub struct Replication {
     pub(crate) drain: Drain,
     /// A GETACK follows every offset below this.
     pub(crate) asked_at: AtomicU64,
-    /// Wakes every waiter at a new epoch.
-    pub(crate) role_changed: Notify,
+    pub(crate) role_actor: RoleHandle,
     /// Wakes every waiter when a replica acknowledges.
     pub(crate) acknowledged: Notify,
-    /// Wakes the heartbeat.
-    pub(crate) heartbeat: Notify,
     /// Wakes every waiter when this replica has applied more of the stream.
     pub(crate) applied: Notify,
     /// This replica has every write that its primary had at this time. `i64::MIN` if no such time is known.
@@ -220,7 +219,10 @@ pub struct Replication {
 impl Replication {
     pub(crate) fn new(primary: Option<HostPort>) -> Self {
         let replication = Self::default();
-        replication.set_primary(primary);
+        let mut peers = replication.peers();
+        peers.role = primary.clone().map_or(Role::Primary, Role::Replica);
+        replication.set_primary(&mut peers, primary);
+        drop(peers);
         replication
     }
 
@@ -258,9 +260,25 @@ impl Replication {
         self.epoch.load(Ordering::Acquire)
     }
 
+    /// Gives the role's machine an event, and publishes the result. Only `Node::change_role` calls this.
+    pub(crate) fn advance_role(&self, event: RoleEvent) -> Vec<RoleAction> {
+        let mut peers = self.peers();
+        let actions = peers.role.on(event);
+        for action in &actions {
+            if let RoleAction::Follow(primary) = action {
+                let unknown = || HostPort { host: "?".to_owned(), port: 0 };
+                self.set_primary(&mut peers, Some(primary.clone().unwrap_or_else(unknown)));
+            } else if *action == RoleAction::TakeWrites {
+                self.set_primary(&mut peers, None);
+            }
+        }
+        assert_eq!(self.is_replica(), peers.role.is_replica(), "the request path reads the machine's role");
+        actions
+    }
+
     /// Starts a new epoch.
-    pub(crate) fn set_primary(&self, primary: Option<HostPort>) {
-        let (mut peers, now_ns) = (self.peers(), time::monotonic_ns());
+    fn set_primary(&self, peers: &mut ReplicationPeers, primary: Option<HostPort>) {
+        let now_ns = time::monotonic_ns();
         self.is_replica.store(primary.is_some(), Ordering::Release);
         self.is_flushed.fetch_and(primary.is_some(), Ordering::AcqRel);
         let was_up = peers.upstream.is_some() && !peers.is_link_down();
@@ -269,6 +287,8 @@ impl Replication {
             address,
             stage: UpstreamStage::Down,
             heard_ns: now_ns,
+            fed_ns: now_ns,
+            in_step_ns: now_ns,
             lost_ns,
             pending: 0,
             attempts: (0, 0),
@@ -278,8 +298,6 @@ impl Replication {
         self.current_at_ms.store(i64::MIN, Ordering::Release);
         self.asked_at.store(0, Ordering::Relaxed);
         self.epoch.fetch_add(1, Ordering::AcqRel);
-        self.role_changed.notify_waiters();
-        self.heartbeat.notify_one();
     }
 
     /// Changes what is known of the primary, unless `epoch` is over.

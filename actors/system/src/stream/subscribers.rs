@@ -1,6 +1,7 @@
 //! The readers of the change stream. The backlog keeps what the slowest one lacks, up to a limit; writers never wait.
 
 use super::change_stream::{ChangeStream, StreamHead};
+use super::log::AofLog;
 use simurgh_cluster::replication::Backlog;
 use simurgh_protocol::config::Config;
 use simurgh_protocol::knobs::Knob;
@@ -196,6 +197,17 @@ impl<'a> StreamSubscription<'a> {
     pub fn poll_read(&self, waker: &Waker, out: &mut Vec<u8>) -> Poll<Result<u64, SubscriptionEnd>> {
         let mut state = self.stream.state();
         state.subscribers.poll_read(self.number, waker, out).map_ok(|()| state.head.file_position)
+    }
+
+    /// The same for a member of a group. Returns the stream's head, with the position that makes its offset durable.
+    pub fn poll_read_marked(
+        &self,
+        waker: &Waker,
+        out: &mut Vec<u8>,
+        log: &AofLog,
+    ) -> Poll<Result<StreamHead, SubscriptionEnd>> {
+        let mut state = self.stream.state();
+        state.subscribers.poll_read(self.number, waker, out).map_ok(|()| state.marked_head(log))
     }
 
     /// Bytes that are not read yet.

@@ -3,6 +3,7 @@
 use super::{InfoSource, Lines};
 use crate::stream::peers::{ReplicaStage, Upstream, UpstreamStage, seconds_since};
 use crate::stream::{ChangeStream, StreamHead};
+use simurgh_cluster::role::Role;
 
 pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (store, live) = (&source.node.store, source.node.configuration.current());
@@ -44,10 +45,10 @@ pub(super) fn replication(source: &mut InfoSource<'_>, lines: &mut Lines) {
     }
     // Valkey counts the replicas of its dual channel here.
     lines.field("replicas_waiting_psync", 0);
-    let failover = match (&peers.failover, &peers.upstream) {
-        (None, _) => "no-failover",
-        (Some(_), None) => "waiting-for-sync",
-        (Some(_), Some(_)) => "failover-in-progress",
+    let failover = match peers.role() {
+        Role::Primary | Role::Replica(_) | Role::Idle => "no-failover",
+        Role::Fenced(_) => "waiting-for-sync",
+        Role::Handing { .. } => "failover-in-progress",
     };
     lines.field("master_failover_state", failover);
     history(&head, lines);

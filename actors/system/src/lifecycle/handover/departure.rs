@@ -71,6 +71,9 @@ impl Running {
     /// Fails in the states that a hand-over cannot carry.
     pub fn check_movable(&self) -> Result<(), HandoverError> {
         let store = &self.node.store;
+        if store.commitment.is_in_group() {
+            return Err(HandoverError::InGroup);
+        }
         let receives_snapshot = store.replication.peers().is_receiving_snapshot();
         let obstacles = [
             (store.shutdown.is_asked(), "the server is stopping"),

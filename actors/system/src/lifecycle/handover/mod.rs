@@ -36,6 +36,8 @@ use crate::persistence::loading::RecoveryError;
 pub enum HandoverError {
     #[error("{0}; try again afterwards")]
     Busy(&'static str),
+    #[error("this server is in a group. Install the new binary, and run `simurgh group restart`")]
+    InGroup,
     #[error("the data changes faster than the new process takes it; try again under less load")]
     TooSlow,
     #[error("a full sync or DEBUG RELOAD has replaced the data")]

@@ -318,6 +318,7 @@ impl<'a> Loader<'a> {
             offset,
             before: self.before,
             backlog_bytes: self.context.live.config.replication.backlog_bytes as usize,
+            needs_seal: self.store.loading.needs_seals.load(Ordering::Relaxed),
             ..ReplayOptions::default()
         });
         let shared: Arc<str> = path.into();

@@ -6,10 +6,11 @@
 use super::{RecoveryError, copy_file, disk_error, length_of};
 use crate::persistence::AofLocation;
 use crate::persistence::loading::PIECE;
+use simurgh_cluster::group::EpochStart;
 use simurgh_kernel::disk::Disk;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
-use simurgh_storage::aof::lineage::Lineage;
+use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
@@ -99,6 +100,13 @@ async fn uncontained(
     if let (Some(id), Some(offset), Some((position, lineage))) = (&front.stream, front.offset, end)
         && manifest.lineage.iter().chain([&lineage]).any(|lineage| lineage.contains(id, offset))
         && front.position.is_some_and(|taken_at| taken_at <= position)
+    {
+        return Ok(None);
+    }
+    // A group's log replaces whatever one of its nodes has saved, and a lineage names only the last of its epochs.
+    let group_of = |id: ReplicationId| EpochStart::parse(id.as_str()).map(|start| start.group);
+    if let Some(group) = front.stream.and_then(group_of)
+        && end.and_then(|(_, lineage)| group_of(lineage.before?.0)) == Some(group)
     {
         return Ok(None);
     }

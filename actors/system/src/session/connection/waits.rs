@@ -61,6 +61,7 @@ impl Connection {
                     client.pending.census = Some(Box::new(census));
                 }
             }
+            Wait::Order => self.wait_for_group().await,
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
             Wait::Replicate => Box::pin(self.replicate()).await,
             Wait::Switchover => Box::pin(switch_over(&self.node)).await,
@@ -80,6 +81,19 @@ impl Connection {
                 self.node.store.shutdown.finished().await;
             }
         }
+    }
+
+    async fn wait_for_group(&mut self) {
+        let Some(client) = &mut self.client else { return };
+        let Some(wait) = client.pending.order.take() else { return };
+        // The group answers within five of its timeouts.
+        match (wait.outcome.await, wait.count) {
+            (Ok(Ok(())), Some(count)) => client.reply.count(count),
+            (Ok(Ok(())), None) => client.reply.ok(),
+            (Ok(Err(refusal)), _) => client.reply.error(format_args!("ERR {refusal}")),
+            (Err(_), _) => client.reply.error("LOADING This node has not taken up its part in the group yet"),
+        }
+        client.recheck_user();
     }
 
     /// Sends the earlier replies, then hands the socket to the link until that ends.

@@ -103,6 +103,11 @@ impl AofBuffer {
         self.mark = mark;
     }
 
+    /// A position whose group holds the last mark.
+    pub fn position_after_mark(&self) -> u64 {
+        self.end + u64::from(self.unwritten_mark.is_some())
+    }
+
     fn write_mark(&mut self) {
         if let Some(is_same) = self.unwritten_mark.take() {
             let before = self.bytes.len();

@@ -2,6 +2,9 @@
 
 use simurgh_protocol::config::{AppendFsync, Config};
 
+/// Added to a mode in the bits of [`Promise::of_bits`], where replies wait for a quorum by default.
+pub(super) const QUORUM_BIT: u8 = 8;
+
 /// What a reply promises about the append-only file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[repr(u8)]
@@ -49,6 +52,37 @@ pub enum Promise {
     InForce,
     /// On the disk, whatever the mode in force.
     Synced,
+    /// On the disks of a majority of the group's members.
+    Quorum,
+    /// No record, but a round of confirmation has been answered. It follows a read under `Quorum`.
+    Confirmed,
+}
+
+/// A mode of CLIENT DURABILITY.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DurabilityLevel {
+    /// About this node's file alone.
+    Local(FsyncMode),
+    /// About the group.
+    Quorum,
+}
+
+impl DurabilityLevel {
+    pub(crate) const ALL: [Self; 5] = [
+        Self::Local(FsyncMode::No),
+        Self::Local(FsyncMode::EverySecond),
+        Self::Local(FsyncMode::Write),
+        Self::Local(FsyncMode::Always),
+        Self::Quorum,
+    ];
+
+    /// Its word in CLIENT DURABILITY.
+    pub(crate) fn name(self) -> &'static str {
+        match self {
+            Self::Local(mode) => mode.name(),
+            Self::Quorum => "quorum",
+        }
+    }
 }
 
 impl Promise {
@@ -61,6 +95,21 @@ impl Promise {
             (FsyncMode::Write, _) | (_, Some(FsyncMode::Write)) => Some(Self::InForce),
             (FsyncMode::No | FsyncMode::EverySecond, _) => Some(Self::Attempted),
         }
+    }
+
+    /// What replies wait for by default, from the bits of the log's mode.
+    #[inline]
+    pub(super) fn of_bits(bits: u8) -> Option<Self> {
+        const BY_MODE: [Option<Promise>; 16] = {
+            let mut promises = [Some(Promise::Quorum); 16];
+            promises[FsyncMode::Off as usize] = None;
+            promises[FsyncMode::No as usize] = Some(Promise::Attempted);
+            promises[FsyncMode::EverySecond as usize] = Some(Promise::Attempted);
+            promises[FsyncMode::Write as usize] = Some(Promise::InForce);
+            promises[FsyncMode::Always as usize] = Some(Promise::Synced);
+            promises
+        };
+        BY_MODE[usize::from(bits) % BY_MODE.len()]
     }
 }
 

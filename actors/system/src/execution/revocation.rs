@@ -9,7 +9,6 @@ use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, WaitEnd};
 use crate::registry::shared::ClientShared;
 use crate::registry::subscriptions::SubscriptionKind::{Channel, Pattern, ShardChannel};
-use simurgh_protocol::CommandError;
 use simurgh_protocol::acl::{AclRequest, AclUser, AclUsers};
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::config::ConfigValues;
@@ -17,25 +16,6 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, PoisonError};
 
 impl Client {
-    /// Puts the users in force as `edit` leaves them, unless it fails.
-    pub(super) fn change_users<R>(
-        &mut self,
-        edit: impl FnOnce(&mut ConfigValues) -> Result<R, CommandError>,
-    ) -> Result<R, CommandError> {
-        let node = self.node.clone();
-        let _alone = node.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
-        let before = node.configuration.current();
-        let mut settings = before.settings.clone();
-        let outcome = edit(&mut settings)?;
-        let users = settings.users.clone();
-        node.configuration.replace(settings);
-        for other in node.clients.all().iter().filter(|other| other.id != self.shared.id) {
-            node.revoke(other, &before.settings.users, &users);
-        }
-        self.recheck_user();
-        Ok(outcome)
-    }
-
     /// Ends what this connection's user may no longer do.
     pub(crate) fn recheck_user(&mut self) {
         self.refresh();
@@ -49,6 +29,24 @@ impl Client {
 }
 
 impl Node {
+    /// Puts the users in force as `edit` leaves them, unless it fails. The client `author` checks itself afterwards.
+    pub(crate) fn change_users<R, E>(
+        &self,
+        author: Option<u64>,
+        edit: impl FnOnce(&mut ConfigValues) -> Result<R, E>,
+    ) -> Result<R, E> {
+        let _alone = self.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        let before = self.configuration.current();
+        let mut settings = before.settings.clone();
+        let outcome = edit(&mut settings)?;
+        let users = settings.users.clone();
+        self.configuration.replace(settings);
+        for other in self.clients.all().iter().filter(|other| Some(other.id) != author) {
+            self.revoke(other, &before.settings.users, &users);
+        }
+        Ok(outcome)
+    }
+
     fn revoke(&self, client: &Arc<ClientShared>, before: &AclUsers, now: &AclUsers) {
         let Some(user) = client.user().clone() else { return };
         match now.successor_of(&user) {

@@ -1,0 +1,37 @@
+//! INFO group.
+
+use super::{InfoSource, Lines};
+use simurgh_cluster::group::{NodeRole, NodeView};
+
+pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
+    let Some(view) = source.node.group.view() else { return };
+    let role = match view.node(view.own_id).map(|own| own.role) {
+        None => "none",
+        Some(NodeRole::Arbiter) => "arbiter",
+        Some(_) if source.node.store.replication.is_replica() => "replica",
+        Some(_) => "primary",
+    };
+    let name_of = |node: Option<&NodeView>| node.map(|node| node.entry.name.clone()).unwrap_or_default();
+    let waits_for_quorum = source.node.configuration.current().config.waits_for_quorum;
+    lines.field("group_enabled", 1);
+    lines.field("group_name", &view.service);
+    lines.field("group_state", view.state.name());
+    lines.field("group_node_name", &view.own_name);
+    lines.field("group_role", role);
+    lines.field("group_epoch", view.epoch);
+    lines.field("group_primary", name_of(view.primary()));
+    lines.field("group_leader", name_of(view.leader.and_then(|leader| view.node(leader))));
+    lines.field("group_durability", if waits_for_quorum { "quorum" } else { "async" });
+    lines.field("group_nodes", view.nodes.len());
+    lines.field("group_members", view.members);
+    lines.field("group_acks", view.acks());
+    lines.field("group_committed_offset", view.committed_offset);
+    for (index, node) in view.nodes.iter().enumerate() {
+        let (name, host, port) = (&node.entry.name, &node.entry.address.host, node.entry.address.port);
+        let (role, voter, state, lag) = (node.role.name(), u8::from(node.is_voter), node.health.name(), node.lag_bytes);
+        lines.field(
+            &format!("group_node{index}"),
+            format_args!("name={name},host={host},port={port},role={role},voter={voter},state={state},lag_bytes={lag}"),
+        );
+    }
+}

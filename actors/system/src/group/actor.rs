@@ -1,0 +1,233 @@
+//! The group's actor: gives the controller its events, and performs its actions in order.
+//!
+//! It waits for each save. So a node whose disk fails falls silent, and the others take it for lost.
+
+use super::bus::{Bus, Dialers};
+use super::data_status::DataWatch;
+use super::users;
+use crate::control::group::{GroupMessage, OrderOutcome};
+use crate::node::Node;
+use crate::observers::NO_CLIENT;
+use crate::observers::pubsub::Publisher;
+use crate::persistence::write_new;
+use crate::stream::peers::monotonic_ms;
+use crate::stream::role_messages::RoleMessage;
+use simurgh_cluster::group::sentinel::{self, AskedPort, SentinelEvent};
+use simurgh_cluster::group::{
+    GroupAction, GroupController, GroupEvent, GroupMap, GroupSettings, GroupView, NodeHealth, Order, SavedState,
+};
+use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
+use simurgh_kernel::net::Listener;
+use simurgh_kernel::sync::{broadcast, oneshot};
+use simurgh_kernel::{core, random, rehearsal, time};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+
+const FOLDER: &str = "cluster";
+pub(super) const STATE_FILE: &str = "cluster/state";
+const NEXT_STATE_FILE: &str = "cluster/state.new";
+const SAVE_RETRY: Duration = Duration::from_millis(200);
+
+/// For the simulator's judges: a node's controller has handled an event, and its actions are done.
+#[derive(Clone, Debug)]
+pub struct GroupStep {
+    /// What the node sees.
+    pub view: Arc<GroupView>,
+    /// Its map.
+    pub map: Option<GroupMap>,
+}
+
+pub(super) struct GroupActor;
+
+pub(super) struct GroupArguments {
+    pub node: Arc<Node>,
+    pub settings: GroupSettings,
+    pub saved: Option<SavedState>,
+    pub listeners: Vec<Listener>,
+    pub has_keys: bool,
+    pub events: broadcast::Sender<SentinelEvent>,
+    pub first: Option<(Order, oneshot::Sender<OrderOutcome>)>,
+}
+
+pub(super) struct GroupState {
+    node: Arc<Node>,
+    controller: GroupController,
+    data: DataWatch,
+    dialers: Dialers,
+    /// For the subscribers of the Sentinel port.
+    events: broadcast::Sender<SentinelEvent>,
+    /// The clients that wait, by ticket.
+    waiting: BTreeMap<u64, oneshot::Sender<OrderOutcome>>,
+    last_ticket: u64,
+    has_folder: bool,
+}
+
+impl Actor for GroupActor {
+    type Msg = GroupMessage;
+    type State = GroupState;
+    type Arguments = GroupArguments;
+
+    async fn pre_start(
+        &self,
+        myself: ActorRef<GroupMessage>,
+        GroupArguments { node, settings, saved, listeners, has_keys, events, first }: GroupArguments,
+    ) -> Result<GroupState, ActorProcessingErr> {
+        while !node.store.replication.role_actor.is_connected() {
+            time::sleep(Duration::from_millis(1)).await;
+        }
+        // On a node that has been serving, the head may not be on the disk yet.
+        let loaded = node.store.stream.marked_head(&node.store.log).filter(|_| first.is_none());
+        let mut data = DataWatch::new(has_keys, loaded.and_then(|head| head.place()));
+        let (status, now_ms) = (data.status(&node), monotonic_ms() as u64);
+        let controller = GroupController::new(settings, saved, status, random::entropy_u64(), now_ms);
+        if let Some((order, answer)) = first {
+            myself.cast(GroupMessage::Ordered(order, answer))?;
+        }
+        myself.cast(GroupMessage::Happened(GroupEvent::Ticked))?;
+        node.group.connect(myself);
+        let bus = Bus::new(node.clone(), controller.run());
+        listeners.into_iter().for_each(|listener| core::spawn(bus.clone().accept(listener)));
+        core::spawn(forward_changes(node.clone()));
+        let dialers = Dialers::new(bus);
+        Ok(GroupState {
+            node,
+            controller,
+            data,
+            dialers,
+            events,
+            waiting: BTreeMap::new(),
+            last_ticket: 0,
+            has_folder: false,
+        })
+    }
+
+    async fn handle(
+        &self,
+        _myself: ActorRef<GroupMessage>,
+        message: GroupMessage,
+        state: &mut GroupState,
+    ) -> Result<(), ActorProcessingErr> {
+        match message {
+            GroupMessage::Happened(GroupEvent::Ticked) => state.tick().await,
+            GroupMessage::Happened(event) => _ = state.step(event).await,
+            GroupMessage::Received(envelope, verdict) => {
+                _ = verdict.send(state.step(GroupEvent::Received(envelope)).await)
+            }
+            GroupMessage::Ordered(order, answer) => {
+                state.last_ticket += 1;
+                state.waiting.insert(state.last_ticket, answer);
+                let _ = state.step(GroupEvent::Ordered { ticket: state.last_ticket, order }).await;
+            }
+        }
+        Ok(())
+    }
+}
+
+async fn forward_changes(node: Arc<Node>) {
+    loop {
+        node.store.commitment.changed.notified().await;
+        node.group.tell(GroupEvent::DataChanged);
+    }
+}
+
+impl GroupState {
+    async fn tick(&mut self) {
+        // The log writer announces nothing when a new base makes its position count again.
+        self.node.store.commitment.note_own_sync(&self.node.store.log, None);
+        let _ = self.step(GroupEvent::Ticked).await;
+        self.dialers.close_unused();
+        let (node, pause) = (self.node.clone(), Duration::from_millis(self.controller.next_tick_ms()));
+        core::spawn(async move {
+            time::sleep(pause).await;
+            node.group.tell(GroupEvent::Ticked);
+        });
+    }
+
+    /// The error is the reason to end the connection that has brought the event.
+    async fn step(&mut self, event: GroupEvent) -> Result<(), &'static str> {
+        let (status, mut verdict, mut answers) = (self.data.status(&self.node), Ok(()), Vec::new());
+        for action in self.controller.on(event, status, monotonic_ms() as u64) {
+            match action {
+                GroupAction::Save(bytes) => self.save(bytes).await,
+                GroupAction::Connect(address) => _ = self.dialers.to(address),
+                GroupAction::Send(address, frame) => _ = self.dialers.to(address).try_send(frame),
+                GroupAction::Assign(duty) => {
+                    self.node.store.replication.role_actor.tell(RoleMessage::DutyAssigned(duty))
+                }
+                GroupAction::SetUsers(changes) => users::put_in_force(&self.node, &changes),
+                GroupAction::Answer { ticket, outcome } => {
+                    answers.extend(self.waiting.remove(&ticket).zip(Some(outcome)))
+                }
+                GroupAction::Disconnect(reason) => verdict = Err(reason),
+                GroupAction::Inform(line) => tracing::info!("{line}"),
+                GroupAction::Warn(line) => tracing::warn!("{line}"),
+            }
+        }
+        self.publish(Arc::new(self.controller.view()));
+        // A client's next command sees the result of its order.
+        for (client, outcome) in answers {
+            let _ = client.send(outcome);
+        }
+        verdict
+    }
+
+    async fn save(&mut self, bytes: Vec<u8>) {
+        let mut has_failed = false;
+        while let Err(error) = self.replace_file(bytes.clone()).await {
+            if !std::mem::replace(&mut has_failed, true) {
+                tracing::error!(
+                    "Cannot write {STATE_FILE}: {error}. This node takes no part in its group until it can"
+                );
+            }
+            time::sleep(SAVE_RETRY).await;
+        }
+    }
+
+    async fn replace_file(&mut self, bytes: Vec<u8>) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
+        let disk = self.node.store.disk.as_ref();
+        if !self.has_folder {
+            disk.create_directory(FOLDER).await?;
+            self.has_folder = true;
+        }
+        write_new(disk, NEXT_STATE_FILE, bytes).await?;
+        disk.rename(NEXT_STATE_FILE, STATE_FILE).await?;
+        Ok(disk.sync_directory(FOLDER).await?)
+    }
+
+    /// Sentinel's events stay on this node. They never enter the change stream.
+    fn publish(&self, view: Arc<GroupView>) {
+        rehearsal::testify(|| GroupStep { view: view.clone(), map: self.controller.map().cloned() });
+        let Some(before) = self.node.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
+            return;
+        };
+        log_changes(&before, &view);
+        let (live, sender) = (self.node.configuration.current(), Publisher { client: NO_CLIENT, embargo: None });
+        for SentinelEvent { channel, text } in sentinel::events(&before, &view, AskedPort::Data) {
+            self.node.observers.publish(&live.config, channel.as_bytes(), text.as_bytes(), &sender);
+        }
+        for event in sentinel::events(&before, &view, AskedPort::Sentinel) {
+            // An error means that nobody listens.
+            let _ = self.events.send(event);
+        }
+    }
+}
+
+fn has_news(before: &GroupView, now: &GroupView) -> bool {
+    (before.epoch, before.is_electing, before.nodes.len()) != (now.epoch, now.is_electing, now.nodes.len())
+        || before.nodes.iter().zip(&now.nodes).any(|(old, new)| (old.health, &old.entry) != (new.health, &new.entry))
+}
+
+fn log_changes(before: &GroupView, now: &GroupView) {
+    for node in now.nodes.iter().filter(|node| node.id != now.own_id) {
+        let (name, was_down) = (&node.entry.name, before.node(node.id).map(|old| old.health == NodeHealth::Down));
+        match (was_down, node.health == NodeHealth::Down) {
+            (Some(false), true) => tracing::warn!("The node {name} of the group is silent or has stopped"),
+            (Some(true), false) => tracing::info!("The node {name} of the group answers"),
+            _ => {}
+        }
+    }
+    if now.is_electing && !before.is_electing {
+        tracing::info!("The group elects a primary for epoch {}", now.epoch);
+    }
+}

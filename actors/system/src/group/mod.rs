@@ -1,0 +1,28 @@
+//! A node in a group: the actor around `simurgh_cluster::group`, and its sockets. `docs/cluster.md` has the promises.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `settings` | the directives of a group, and those that it forbids |
+//! | `start` | the state file, the ports and the thread, before the actor runs |
+//! | `actor` | performs the controller's actions |
+//! | `data_status` | what the controller is told about the node's data |
+//! | `bus` | connections between nodes |
+//! | `sentinel_port` | a port that speaks only Sentinel's commands |
+//! | `users` | the users that all nodes share |
+//!
+//! The group has a thread of its own, so a slow command does not make a node look dead. What concerns the data is in
+//! `replication`: `duty`, `member_feed` and `member_link`.
+
+mod actor;
+mod bus;
+mod data_status;
+mod sentinel_port;
+mod settings;
+mod start;
+mod users;
+
+pub use actor::GroupStep;
+pub(crate) use settings::{check_directives, conflict_with_group};
+pub use start::GroupError;
+pub(crate) use start::{PreparedGroup, announce_stop};
+pub(crate) use users::changed_users;

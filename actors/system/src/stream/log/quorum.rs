@@ -1,0 +1,39 @@
+//! The positions that replies wait for in a group.
+
+use super::promise::QUORUM_BIT;
+use super::{AofLog, DurabilityLevel, Promise};
+use std::sync::atomic::Ordering::{AcqRel, Acquire};
+
+impl AofLog {
+    /// What a reply waits for, with the client's choice if it has made one. `None` if it need not wait.
+    #[inline]
+    pub(crate) fn promise(&self, chosen: Option<DurabilityLevel>) -> Option<Promise> {
+        match chosen {
+            None => Promise::of_bits(self.promise_bits.load(Acquire)),
+            Some(DurabilityLevel::Local(mode)) => Promise::of(self.mode(), Some(mode)),
+            Some(DurabilityLevel::Quorum) => Some(Promise::Quorum),
+        }
+    }
+
+    /// Whether replies wait for a quorum unless their client chooses less.
+    pub(crate) fn set_quorum_default(&self, is_on: bool) {
+        self.promise_bits.update(AcqRel, Acquire, |bits| if is_on { bits | QUORUM_BIT } else { bits & !QUORUM_BIT });
+    }
+
+    /// Returns whether either figure has moved. [`AofLog::wake_waiting`] must then follow.
+    pub(crate) fn note_commit(&self, position: u64, round: u64) -> bool {
+        (self.committed.fetch_max(position, AcqRel) < position) | (self.confirmed.fetch_max(round, AcqRel) < round)
+    }
+
+    /// A position from which a restart finds the stream's present id and offset.
+    pub(in crate::stream) fn position_after_mark(&self) -> u64 {
+        self.buffer().position_after_mark()
+    }
+
+    /// As [`AofLog::want_synced`], also for a mark that follows no record.
+    pub(crate) fn sync_soon(&self, core: usize, position: u64) {
+        if self.wanted.fetch_max(position, AcqRel) < position {
+            self.waiting[core].tell();
+        }
+    }
+}

@@ -1,0 +1,61 @@
+//! The way to the role's actor (`replication/role_actor.rs`), for the code below it.
+
+use simurgh_cluster::group::Assignment;
+use simurgh_kernel::actor::ActorRef;
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// What has happened.
+pub(crate) enum RoleMessage {
+    /// The node has another primary or none, or a FAILOVER has begun.
+    RoleChanged,
+    /// A replica has begun a full sync, so the stream has a backlog.
+    BacklogStarted,
+    /// The timer of this number has run out.
+    TimerFired(u64),
+    /// The group has decided what this node does.
+    DutyAssigned(Assignment),
+}
+
+/// Clients can cause the first two messages at any rate, so at most one of each waits in the mailbox.
+#[derive(Debug, Default)]
+pub(crate) struct RoleHandle {
+    actor: OnceLock<ActorRef<RoleMessage>>,
+    is_change_told: AtomicBool,
+    is_backlog_told: AtomicBool,
+}
+
+impl RoleHandle {
+    pub fn connect(&self, actor: ActorRef<RoleMessage>) {
+        self.actor.get_or_init(|| actor);
+    }
+
+    pub fn is_connected(&self) -> bool {
+        self.actor.get().is_some()
+    }
+
+    fn flag_of(&self, message: &RoleMessage) -> Option<&AtomicBool> {
+        match message {
+            RoleMessage::RoleChanged => Some(&self.is_change_told),
+            RoleMessage::BacklogStarted => Some(&self.is_backlog_told),
+            RoleMessage::TimerFired(_) | RoleMessage::DutyAssigned(_) => None,
+        }
+    }
+
+    /// Does nothing before the actor has started. It reads the role then.
+    pub fn tell(&self, message: RoleMessage) {
+        if let Some(actor) = self.actor.get()
+            && !self.flag_of(&message).is_some_and(|flag| flag.swap(true, Ordering::AcqRel))
+        {
+            // This fails only while the node stops.
+            let _ = actor.cast(message);
+        }
+    }
+
+    /// The actor has taken the message, and is about to look at the state.
+    pub fn note_taken(&self, message: &RoleMessage) {
+        if let Some(flag) = self.flag_of(message) {
+            flag.swap(false, Ordering::AcqRel);
+        }
+    }
+}

@@ -1,0 +1,8 @@
+//! Groups of running servers. `tests/group` has the checks under network faults, and the simulator has the rare orders of events.
+
+mod membership;
+mod nodes;
+mod peers;
+mod promises;
+mod sentinel;
+mod settings;

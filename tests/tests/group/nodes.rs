@@ -1,0 +1,90 @@
+//! A group that begins with GROUP CREATE, and that further nodes join.
+
+use simurgh_tests::kit::{ask, connect, info_field, start, wait_until};
+use simurgh_tests::server::{Server, free_address};
+
+pub struct GroupNode {
+    pub server: Server,
+    pub name: String,
+    pub group_port: u16,
+}
+
+pub fn free_port() -> u16 {
+    free_address().expect("a free port").port()
+}
+
+impl GroupNode {
+    /// A server that is in no group, unless `options` say so. They are separated by spaces.
+    pub fn start(name: &str, options: &str) -> Self {
+        let group_port = free_port();
+        let all = format!(
+            "--appendonly yes --enable-debug-command yes --group-port {group_port} --group-node-name {name} {options}"
+        );
+        Self { server: start(&all.split_whitespace().collect::<Vec<_>>()), name: name.to_owned(), group_port }
+    }
+
+    /// A node that asks this one to let it join.
+    pub fn start_beside(&self, name: &str, options: &str) -> Self {
+        Self::start(name, &format!("--group-peers {}@{} {options}", self.server.address, self.group_port))
+    }
+
+    /// Asks on a new connection, because a deposed primary closes the old ones.
+    #[track_caller]
+    pub fn ask(&self, request: &str) -> String {
+        ask(&mut connect(&self.server), request)
+    }
+
+    /// A field of INFO group, or nothing if the connection ends first.
+    pub fn field(&self, name: &str) -> String {
+        let reply = connect(&self.server).ask(&["INFO", "group"]);
+        reply.map(|reply| info_field(&simurgh_tests::kit::text(&reply), name).to_owned()).unwrap_or_default()
+    }
+
+    #[track_caller]
+    pub fn wait_for(&self, name: &str, value: &str) {
+        wait_until(&format!("{} says {name}:{value}", self.name), || self.field(name) == value);
+    }
+
+    pub fn signal(&self, signal: &str) {
+        let process = self.server.process_id().expect("the server runs").to_string();
+        assert!(std::process::Command::new("kill").args([signal, &process]).status().unwrap().success());
+    }
+}
+
+impl Drop for GroupNode {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("log of {}:\n{}", self.name, self.server.log());
+        }
+    }
+}
+
+/// Waits until all nodes say that exactly these nodes are a healthy group, in one epoch.
+#[track_caller]
+pub fn wait_until_whole(nodes: &[&GroupNode]) {
+    wait_until("the group is whole", || {
+        let (count, epoch) = (nodes.len().to_string(), nodes[0].field("group_epoch"));
+        nodes.iter().all(|node| {
+            node.field("group_state") == "ok"
+                && node.field("group_nodes") == count
+                && node.field("group_epoch") == epoch
+        })
+    });
+}
+
+/// Three nodes with these options. The first is the primary.
+pub fn three(options: &str) -> [GroupNode; 3] {
+    let first = GroupNode::start("a", options);
+    assert_eq!(first.ask("GROUP CREATE"), "OK");
+    let (second, third) = (first.start_beside("b", options), first.start_beside("c", options));
+    wait_until_whole(&[&first, &second, &third]);
+    [first, second, third]
+}
+
+/// Waits until one of the nodes is the primary.
+#[track_caller]
+pub fn primary_of<'a>(nodes: &[&'a GroupNode]) -> &'a GroupNode {
+    let find = || nodes.iter().copied().find(|node| node.field("group_role") == "primary");
+    wait_until("one node is the primary", || find().is_some());
+    find().expect("the primary stays")
+}

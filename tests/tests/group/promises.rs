@@ -1,0 +1,75 @@
+//! What a reply means in a group.
+
+use crate::nodes::{primary_of, three, wait_until_whole};
+use simurgh_tests::kit::{ask, assert_has, connect, is_silent, read, send, wait_until};
+
+#[test]
+fn replies_wait_for_a_majority_unless_a_client_chooses_less() {
+    let [a, b, c] = three("--group-timeout-ms 20000");
+    assert_eq!(a.ask("SET k old"), "OK");
+    b.signal("-STOP");
+    assert_eq!(a.ask("SET k one"), "OK");
+    c.signal("-STOP");
+    let [mut writer, mut reader, mut hasty] = [(); 3].map(|()| connect(&a.server));
+    send(&mut reader, "GET other");
+    send(&mut writer, "SET k two");
+    assert!(is_silent(&mut writer) && is_silent(&mut reader));
+    assert_eq!([ask(&mut hasty, "CLIENT DURABILITY NEXT everysec"), ask(&mut hasty, "SET j 1")], ["OK", "OK"]);
+    assert_eq!(a.ask("CONFIG SET group-durability async"), "OK");
+    assert_eq!(ask(&mut hasty, "GET j"), "1");
+    assert_eq!(ask(&mut hasty, "CLIENT DURABILITY quorum"), "OK");
+    send(&mut hasty, "SET j 2");
+    assert!(is_silent(&mut hasty) && is_silent(&mut writer));
+    c.signal("-CONT");
+    assert_eq!([read(&mut writer), read(&mut reader), read(&mut hasty)], ["OK", "Nil", "OK"]);
+}
+
+#[test]
+fn a_woken_primary_answers_nothing_and_then_follows() {
+    let [a, b, c] = three("");
+    let (mut writer, mut reader) = (connect(&a.server), connect(&a.server));
+    assert_eq!([ask(&mut writer, "SET k old"), ask(&mut reader, "GET k")], ["OK", "old"]);
+    a.signal("-STOP");
+    let primary = primary_of(&[&b, &c]);
+    assert_eq!([primary.ask("GET k"), primary.ask("SET k new")], ["old", "OK"]);
+    send(&mut writer, "SET k lost");
+    send(&mut reader, "GET k");
+    a.signal("-CONT");
+    for client in [&mut writer, &mut reader] {
+        let reply = client.read().ok().flatten().map(|reply| simurgh_tests::kit::text(&reply.value));
+        assert!(reply.iter().all(|text| text.starts_with("READONLY") || text.starts_with("MASTERDOWN")), "{reply:?}");
+    }
+    wait_until_whole(&[&a, &b, &c]);
+    assert_eq!(a.ask("GET k"), "new");
+    assert_has(&a.ask("SET k 1"), "READONLY");
+}
+
+#[test]
+fn a_switchover_needs_no_full_sync_and_keeps_functions_and_users() {
+    let [a, b, c] = three("");
+    let library = "#!lua name=one\nredis.register_function('one', function() return 1 end)";
+    assert_eq!(ask(&mut connect(&a.server), &["FUNCTION", "LOAD", library]), "one");
+    assert_eq!(c.ask("ACL SETUSER app on >secret ~app:* +get (~other:* +set)"), "OK");
+    assert_eq!(c.ask("GROUP SWITCHOVER b"), "OK");
+    b.wait_for("group_role", "primary");
+    wait_until_whole(&[&a, &b, &c]);
+    assert_has(&b.ask("INFO stats"), "sync_full:0");
+    assert_eq!(b.ask("FCALL one 0"), "1");
+    assert_has(&a.ask("ACL LIST"), "user app on");
+    assert_eq!(a.ask("ACL LIST"), c.ask("ACL LIST"));
+    assert_eq!(a.ask("ACL DELUSER app nobody"), "1");
+    wait_until("the user is gone everywhere", || b.ask("ACL USERS") == "default");
+}
+
+#[test]
+fn a_restart_of_all_nodes_keeps_the_group_its_data_and_its_users() {
+    let mut nodes = three("");
+    assert_eq!([nodes[0].ask("SET k kept"), nodes[0].ask("ACL SETUSER app on >secret")], ["OK", "OK"]);
+    nodes.iter_mut().for_each(|node| node.server.kill());
+    nodes[0].server.launch().unwrap();
+    assert_has(&nodes[0].ask("SET k 1"), "READONLY");
+    assert_has(&nodes[0].ask("GET k"), "MASTERDOWN");
+    assert_eq!(nodes[0].ask("AUTH app secret"), "OK");
+    nodes[1].server.launch().unwrap();
+    assert_eq!(primary_of(&[&nodes[0], &nodes[1]]).ask("GET k"), "kept");
+}
