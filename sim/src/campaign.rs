@@ -16,7 +16,7 @@ use crate::options::{Scenario, TimelineOptions};
 use crate::runner::{TALLY, TimelineResult};
 use crate::subprocess;
 use crate::swarm::reach;
-use crate::tally::{TimelineTally, all_points};
+use crate::tally::{GROUP_POINTS, TimelineTally, all_points};
 
 /// Where each campaign leaves a line.
 const LEDGER: &str = "target/sim/ledger.txt";
@@ -198,6 +198,9 @@ pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Res
         println!("{}", coverage.missed());
         let unreached: Vec<&str> = all_points().filter(|point| !sum.reached.contains_key(*point)).collect();
         println!("reached by no seed: {}", if unreached.is_empty() { "nothing".into() } else { unreached.join("; ") });
+    }
+    if plan.scenario == Scenario::Group(None) {
+        GROUP_POINTS.iter().for_each(|point| println!("{point}: {} timelines", coverage.point(point)));
     }
     if plan.must_reach_all {
         let missing = reach::missing(&sum.used);

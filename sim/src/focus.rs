@@ -23,6 +23,7 @@ pub fn apply(options: &mut TimelineOptions) {
         Scenario::Mutant(mistake) if shows_in_node(mistake).starts_with("swarm") => {
             return options.director = Director::Swarm;
         }
+        Scenario::Group(_) => return options.director = Director::Group,
         Scenario::Swarm => return options.director = Director::Swarm,
         Scenario::Replication(mistake) => {
             let is_swarm = mistake.is_some_and(|mistake| shows_in_group(mistake).starts_with("swarm"));
@@ -149,6 +150,7 @@ fn add_all(options: &mut TimelineOptions, parts: &str) {
 fn add(options: &mut TimelineOptions, part: &str) {
     match part {
         "operator" => options.director = Director::Operator,
+        "group" => options.director = Director::Group,
         "replication" => options.director = Director::Replication,
         "swarm" => options.director = Director::Swarm,
         "always" => options.mode = DurabilityMode::Always,

@@ -14,6 +14,8 @@ pub mod coverage;
 pub mod disk;
 pub mod flawed;
 pub mod focus;
+#[cfg(madsim)]
+pub mod group;
 pub mod judge;
 #[cfg(madsim)]
 pub mod lives;

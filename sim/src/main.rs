@@ -19,6 +19,9 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         SimTask::Mutants(seeds) if scenario == Scenario::Replication(None) => {
             campaign::mutants(&seeds, Scenario::with_replication_mistakes(), &plan)?
         }
+        SimTask::Mutants(seeds) if scenario == Scenario::Group(None) => {
+            campaign::mutants(&seeds, Scenario::with_group_mistakes(), &plan)?
+        }
         SimTask::Mutants(seeds) if scenario != Scenario::Node => {
             campaign::mutants(&seeds, [scenario].into_iter(), &plan)?
         }

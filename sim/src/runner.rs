@@ -78,6 +78,7 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
         Scenario::Mutant(mistake) => rehearsal::plant(options.is_planted.then_some(mistake)),
         Scenario::Leaking(leak) => rehearsal::leak(leak),
         Scenario::Replication(Some(mistake)) if options.is_planted => mistake.plant(),
+        Scenario::Group(Some(mistake)) if options.is_planted => mistake.plant(),
         _ => {}
     }
     let may_diverge = options.swarm.may_diverge();

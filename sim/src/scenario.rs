@@ -3,6 +3,7 @@
 use std::fmt;
 use std::str::FromStr;
 
+use simurgh_cluster::group::GroupMistake;
 use simurgh_kernel::rehearsal;
 
 /// The kind of server under test.
@@ -24,6 +25,8 @@ pub enum Scenario {
     Canary(ToyMistake),
     /// Several nodes that replicate, with or without a planted mistake.
     Replication(Option<rehearsal::ReplicationMistake>),
+    /// Nodes that elect their primary, with or without a planted mistake.
+    Group(Option<GroupMistake>),
 }
 
 /// A mistake that a node makes with its files.
@@ -95,6 +98,11 @@ impl Scenario {
         rehearsal::ReplicationMistake::ALL.iter().map(|(mistake, _)| Self::Replication(Some(*mistake)))
     }
 
+    /// Every scenario with a mistake in a group.
+    pub fn with_group_mistakes() -> impl Iterator<Item = Self> {
+        GroupMistake::ALL.iter().map(|(mistake, _)| Self::Group(Some(*mistake)))
+    }
+
     /// Every scenario with a planted mistake.
     pub fn with_mistakes() -> impl Iterator<Item = Self> {
         let mutants = rehearsal::Mistake::ALL.iter().map(|(mistake, _)| Self::Mutant(*mistake));
@@ -110,9 +118,13 @@ impl Scenario {
     /// Whether a whole node runs.
     pub fn is_node(self) -> bool {
         match self {
-            Self::Node | Self::Swarm | Self::Mutant(_) | Self::Flawed(_) | Self::Leaking(_) | Self::Replication(_) => {
-                true
-            }
+            Self::Node
+            | Self::Swarm
+            | Self::Mutant(_)
+            | Self::Flawed(_)
+            | Self::Leaking(_)
+            | Self::Replication(_)
+            | Self::Group(_) => true,
             Self::Toy | Self::Canary(_) => false,
         }
     }
@@ -122,9 +134,10 @@ impl FromStr for Scenario {
     type Err = anyhow::Error;
 
     fn from_str(word: &str) -> anyhow::Result<Self> {
-        let known = [Self::Node, Self::Swarm, Self::Toy, Self::Replication(None)]
+        let known = [Self::Node, Self::Swarm, Self::Toy, Self::Replication(None), Self::Group(None)]
             .into_iter()
             .chain(Self::with_replication_mistakes())
+            .chain(Self::with_group_mistakes())
             .chain(Self::with_mistakes())
             .chain(Self::leaking());
         known
@@ -144,6 +157,10 @@ impl fmt::Display for Scenario {
                     None => f.write_str("replication"),
                 }
             }
+            Self::Group(mistake) => match GroupMistake::ALL.iter().find(|(known, _)| Some(*known) == *mistake) {
+                Some((_, name)) => write!(f, "group-{name}"),
+                None => f.write_str("group"),
+            },
             Self::Swarm => f.write_str("swarm"),
             Self::Toy => f.write_str("toy"),
             Self::Mutant(mistake) => {

@@ -72,6 +72,14 @@ pub const POINTS: [&str; 30] = [
     "the promise of an exit code was judged",
 ];
 
+/// The points that only the director of a group reaches.
+pub const GROUP_POINTS: [&str; 4] = [
+    "a primary was struck at the start of its epoch",
+    "a member of a group made a full sync",
+    "a node has joined its group again under a new id",
+    "the trips and syncs of a request were counted",
+];
+
 /// Everything counted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TimelineTally {
@@ -159,7 +167,7 @@ pub fn fired_times(class: &'static str, times: u64) {
 
 /// A point was reached.
 pub fn reach(point: &'static str) {
-    debug_assert!(POINTS.contains(&point), "{point} is a point");
+    debug_assert!(POINTS.contains(&point) || GROUP_POINTS.contains(&point), "{point} is a point");
     TALLY.with_borrow_mut(|tally| *tally.reached.entry(point.into()).or_default() += 1);
 }
 

@@ -18,7 +18,7 @@ use crate::trace::Trace;
 use crate::verdict::{self, LastLook};
 use crate::workload::{self, Histories, append, bank, counter, expiry, groups, kinds, mirror, queue, swap};
 use crate::world::{Finding, SimWorld};
-use crate::{operator, recording, replication, swarm, tally, trouble};
+use crate::{group, operator, recording, replication, swarm, tally, trouble};
 
 /// How long anything may take once nothing goes wrong any more.
 pub const PATIENCE: Duration = Duration::from_secs(400);
@@ -43,6 +43,10 @@ pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String
         }
         Director::Replication => {
             machine.spawn(replication::run(world.clone())).output().await;
+            clients.finish_and_judge(&world).await;
+        }
+        Director::Group => {
+            machine.spawn(group::run(world.clone())).output().await;
             clients.finish_and_judge(&world).await;
         }
         Director::Operator => _ = machine.spawn(operator::lives::run(world.clone())).output().await,

@@ -95,10 +95,11 @@ impl RawFile for SimFile {
     fn start(&mut self, offset: u64, buffer: Vec<u8>, sync: Sync) {
         let offset = size(offset);
         let written = self.first_step(offset, &buffer);
+        let mut delay = self.disk.alive().map(|mut state| state.delay()).unwrap_or_default();
         if let (Sync::Data, Ok(mut state)) = (sync, self.disk.alive()) {
             state.syncing += 1;
+            delay += state.sync_time;
         }
-        let delay = self.disk.alive().map(|mut state| state.delay()).unwrap_or_default();
         let delay = Box::pin(pass(delay));
         let submitted = Submitted { buffer, offset, written, sync, delay };
         self.early_result = self.syncs_early.then(|| self.second_step(&submitted));

@@ -53,6 +53,8 @@ struct DiskState {
     /// No operation completes.
     hangs: bool,
     is_quick: bool,
+    /// Added to each sync of an open file.
+    sync_time: Duration,
     /// Sectors that cannot be read.
     unreadable: BTreeSet<(Inode, usize)>,
 }
@@ -87,6 +89,7 @@ impl Platter {
             syncing: 0,
             hangs: false,
             is_quick: false,
+            sync_time: Duration::ZERO,
             unreadable: BTreeSet::new(),
         })))
     }
@@ -95,6 +98,17 @@ impl Platter {
     pub fn fork(&self, seed: u64) -> Self {
         let random = SeededRandom::of(seed, "disk");
         Self(Arc::new(Mutex::new(DiskState { random, syncing: 0, ..self.state().clone() })))
+    }
+
+    /// A second disk with what a power loss would leave now. This is no fault of the timeline, so it is not counted.
+    pub fn after_power_loss(&self, seed: u64) -> Self {
+        let copy = self.fork(seed);
+        {
+            let DiskState { names, files, random, .. } = &mut *copy.state();
+            files.values_mut().for_each(|file| _ = file.lose_power(random));
+            names.lose_power(random);
+        }
+        copy
     }
 
     /// Begins a life; the one before ends.
@@ -179,6 +193,11 @@ impl Platter {
     /// Whether a power loss followed a lying sync, which leaves the contents unknown.
     pub fn is_betrayed(&self) -> bool {
         self.state().is_betrayed
+    }
+
+    /// Makes each sync of an open file take this much longer.
+    pub fn set_sync_time(&self, time: Duration) {
+        self.state().sync_time = time;
     }
 
     /// Whether operations that do not stall take no time.

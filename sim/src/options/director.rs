@@ -19,6 +19,8 @@ pub enum Director {
     Operator,
     /// Two to five nodes replicate and fail over.
     Replication,
+    /// Three to seven nodes elect their primary.
+    Group,
     /// [`crate::swarm`] runs any command with any directive, on one to three nodes.
     Swarm,
 }
@@ -42,6 +44,7 @@ impl TimelineOptions {
             Director::Faults => {}
             Director::Operator => self.fit_operator(),
             Director::Replication => self.fit_replication(),
+            Director::Group => self.fit_group(),
             Director::Swarm => self.fit_swarm(),
         }
         self
@@ -66,6 +69,19 @@ impl TimelineOptions {
         self.clients = ["register", "append"].map(|name| (name, *random.pick(&[0, 2]))).into();
         self.network = NetworkFaults { reset_one_in: *random.pick(&[0, 40, 200]), ..NetworkFaults::default() };
         (self.faults, self.trouble, self.is_disk_quick) = (DiskFaults::default(), Trouble::default(), false);
+        self.crashes.clear();
+        self.busy.hold_us_max = 0;
+    }
+
+    /// Every pair of nodes talks, so large groups are dear and come seldom. A disk that lies about its syncs counts as lost.
+    fn fit_group(&mut self) {
+        let mut random = SeededRandom::of(self.seed, "size of the group");
+        self.nodes = if random.chance(5) { *random.pick(&[4, 4, 5, 5, 5, 6, 7]) } else { 3 };
+        self.steps = 2 + random.index(3);
+        self.clients = ["register", "append"].map(|name| (name, *random.pick(&[0, 2]))).into();
+        self.faults = DiskFaults { short_one_in: self.faults.short_one_in, ..DiskFaults::default() };
+        self.network.window_bytes = self.network.window_bytes.start.max(2048)..self.network.window_bytes.end.max(4097);
+        self.trouble = Trouble { drift_ppm: self.trouble.drift_ppm, ..Trouble::default() };
         self.crashes.clear();
         self.busy.hold_us_max = 0;
     }

@@ -25,7 +25,7 @@ pub mod directives;
 #[cfg(madsim)]
 mod ending;
 #[cfg(madsim)]
-mod fleet;
+pub(crate) mod fleet;
 pub mod habits;
 pub mod marks;
 pub mod plan;

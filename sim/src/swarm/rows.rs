@@ -14,6 +14,7 @@ const CHOSEN: &[&str] = &[
     "replicaof",
     "slaveof",
     "failover",
+    "group|create",
     "sync",
     "psync",
     "replconf",

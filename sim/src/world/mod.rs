@@ -138,6 +138,11 @@ impl SimWorld {
         self.shared().is_resting = is_resting;
     }
 
+    /// Whether writers must rest.
+    pub fn is_resting(&self) -> bool {
+        self.shared().is_resting
+    }
+
     /// Waits while writers must rest.
     pub async fn rest(&self) {
         while self.shared().is_resting && !self.is_stopping() {

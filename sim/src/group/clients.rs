@@ -1,0 +1,108 @@
+//! Clients that stay with one node, so that they meet deposed primaries and members whose history has parted.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use simurgh_grammar::SwarmGenerator;
+use simurgh_kernel::{core, time};
+use simurgh_protocol::resp::decode::Value;
+
+use super::nodes::{SimGroup, try_ask};
+use crate::client::SimClient;
+use crate::random::SeededRandom;
+use crate::recording;
+use crate::request::Request;
+use crate::swarm::marks;
+
+/// Apart from the workloads and from the swarm's commands.
+pub const DATABASE: u64 = 12;
+/// A client waits this long for a frozen node, which is longer than any pause.
+const PATIENCE_MS: u64 = 6000;
+
+/// What a client does with the journal.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Habit {
+    Appends,
+    /// It follows redirects, so only a primary answers, and must show all that is known.
+    ReadsLatest,
+    /// A member answers too, with any committed prefix.
+    ReadsAny,
+}
+
+pub fn start(group: &Arc<SimGroup>) {
+    for node in 0..group.data_nodes {
+        for (name, habit) in [("writer", Habit::Appends), ("reader", Habit::ReadsLatest), ("observer", Habit::ReadsAny)]
+        {
+            let random = SeededRandom::of(group.world.options.seed, &format!("{name} of {node}"));
+            core::spawn(recording::named(name, node as u64, use_journal(group.clone(), node, habit, random)));
+        }
+    }
+    core::spawn(recording::named("swarm", 0, send_any_commands(group.clone())));
+}
+
+async fn use_journal(group: Arc<SimGroup>, node: usize, habit: Habit, mut random: SeededRandom) {
+    let world = &group.world;
+    let mut client = SimClient::of(node).in_database(DATABASE);
+    if habit != Habit::ReadsAny {
+        client = client.greeting("CLIENT CAPA REDIRECT");
+    }
+    for count in 0_u64.. {
+        // These clients never rest altogether, because a failover happens while the others do.
+        time::sleep(Duration::from_millis(random.below(if world.is_resting() { 400 } else { 25 }))).await;
+        if world.is_stopping() || world.is_healed() {
+            return;
+        }
+        let (entry, least) = (format!("{node}.{count},"), group.state().journal.length());
+        let request =
+            if habit == Habit::Appends { format!("APPEND journal {entry}") } else { "GET journal".to_owned() };
+        let (bytes, end) = match try_ask(&mut client, &request, PATIENCE_MS).await {
+            Some(Value::Integer(length)) => (entry.into_bytes(), length as usize),
+            Some(Value::Bulk(text)) => (text.clone(), text.len()),
+            Some(Value::Null) => (Vec::new(), 0),
+            _ => {
+                // Waking with a new epoch lets a read meet a primary that has committed nothing yet.
+                let _ = time::timeout(Duration::from_millis(300), group.epoch_begun.notified()).await;
+                continue;
+            }
+        };
+        world.trace.note("journal", format_args!("node {node} answers {request} with {end} bytes"));
+        let learned = group.state().journal.learn(&bytes, end);
+        if let Err(what) = learned {
+            group.find(format!("node {node}: {what}"));
+        } else if habit != Habit::ReadsAny && end < least {
+            group.find(format!("node {node} answers {request} with {end} bytes, although {least} were known before"));
+        }
+    }
+}
+
+/// Whether the request could touch the keys that are judged.
+fn is_destructive(request: &Request) -> bool {
+    marks::erases(request) || request.iter().any(|word| word.eq_ignore_ascii_case(b"swapdb"))
+}
+
+/// The swarm's data commands. No model predicts their replies, but members must apply them alike.
+async fn send_any_commands(group: Arc<SimGroup>) {
+    let world = &group.world;
+    let mut random = SeededRandom::of(world.options.seed, "swarm of the group");
+    let mut grammar = SwarmGenerator::new(world.options.seed).fork(random.bits());
+    let mut client = world.client_in(0);
+    while !world.is_stopping() && !world.is_healed() {
+        time::sleep(Duration::from_millis(random.below(20))).await;
+        world.rest().await;
+        let mut requests = grammar.requests(world.server_clock().ms);
+        requests.retain(|request| !is_destructive(request));
+        let exchange = async {
+            if !client.is_connected() && !client.open().await? {
+                return Ok(());
+            }
+            client.send_all(&requests).await?;
+            for _ in &requests {
+                while matches!(client.receive().await?, Value::Push(_)) {}
+            }
+            std::io::Result::Ok(())
+        };
+        if !matches!(time::timeout(Duration::from_millis(500), exchange).await, Ok(Ok(()))) {
+            client.disconnect();
+        }
+    }
+}

@@ -1,0 +1,33 @@
+//! Whether a node's disk would keep a place of the stream if its power went now.
+
+use simurgh_cluster::group::{EpochStart, LogPlace};
+use simurgh_storage::aof::manifest::Manifest;
+use simurgh_storage::rdb::front::RdbAuxFields;
+
+use crate::disk::Platter;
+
+const FOLDER: &str = "appendonlydir";
+
+/// The place that a mark names, from the text after its prefix: `offset:database:id`.
+fn place_of_mark(text: &str) -> Option<LogPlace> {
+    let mut fields = text.lines().next()?.split(':');
+    let offset = fields.next()?.parse().ok()?;
+    Some(EpochStart::parse(fields.nth(1)?)?.at(offset))
+}
+
+fn place_of_base(bytes: &[u8]) -> Option<LogPlace> {
+    let fields = RdbAuxFields::read(bytes);
+    Some(EpochStart::parse(fields.stream?.as_str())?.at(fields.offset?))
+}
+
+/// Errs only on the side of yes, because it believes the marks of a torn tail.
+pub fn would_keep(platter: &Platter, wanted: LogPlace, seed: u64) -> bool {
+    let platter = platter.after_power_loss(seed);
+    let read = |name: &str| platter.get(&format!("{FOLDER}/{name}")).unwrap_or_default();
+    let covers = |place: LogPlace| place.group == wanted.group && place.end >= wanted.end;
+    let Ok(manifest) = Manifest::parse(&read("appendonly.aof.manifest")) else { return false };
+    manifest.base().and_then(|base| place_of_base(&read(&base.name))).is_some_and(covers)
+        || manifest.increments().iter().any(|file| {
+            String::from_utf8_lossy(&read(&file.name)).rsplit("#OFFSET:").filter_map(place_of_mark).any(covers)
+        })
+}

@@ -1,0 +1,72 @@
+//! What must hold once all faults have ended: the group is whole, takes a write, has lost nothing, and its members are alike.
+
+use std::time::Duration;
+
+use simurgh_kernel::time;
+use simurgh_protocol::resp::decode::Value;
+
+use super::clients::DATABASE;
+use super::nodes::{SimGroup, try_ask};
+use crate::client::{SimClient, text};
+use crate::swarm::contents::Contents;
+use crate::world::Finding;
+
+/// How often the end is tried, 100 ms apart. A pause or a restart may still be under way at first.
+const ROUNDS: usize = 600;
+
+pub async fn judge(group: &SimGroup) {
+    group.world.heal();
+    let mut missing = "a write";
+    for _ in 0..ROUNDS {
+        if !group.until_whole().await {
+            return;
+        }
+        match look(group).await {
+            Ok(()) => return,
+            Err(what) => missing = what,
+        }
+        time::sleep(Duration::from_millis(100)).await;
+    }
+    group.world.find(Finding::Stuck, format!("the healed group does not get to {missing}"));
+}
+
+/// The error names what is not there yet.
+async fn look(group: &SimGroup) -> Result<(), &'static str> {
+    let mut client = group.world.client_in(DATABASE);
+    let least = group.state().journal.length();
+    let Some(Value::Integer(_)) = try_ask(&mut client, "APPEND journal end,", 1000).await else {
+        return Err("a write");
+    };
+    let Some(Value::Bulk(journal)) = try_ask(&mut client, "GET journal", 1000).await else { return Err("a read") };
+    let learned = group.state().journal.learn(&journal, journal.len());
+    if learned.is_err() || journal.len() < least {
+        group.find(format!("the journal ends with {} bytes, and {least} were known: {learned:?}", journal.len()));
+    }
+    let mut users = Vec::new();
+    for node in 0..group.world.nodes.len() {
+        let Some(Value::Array(lines)) = try_ask(&mut SimClient::of(node), "ACL LIST", 1000).await else {
+            return Err("ACL LIST");
+        };
+        users.push(lines.iter().map(text).collect::<Vec<_>>());
+    }
+    if users.iter().any(|list| *list != users[0]) {
+        return Err("the same users on all nodes");
+    }
+    compare_copies(group)
+}
+
+fn compare_copies(group: &SimGroup) -> Result<(), &'static str> {
+    let nodes = &group.world.nodes[..group.data_nodes];
+    let copies: Option<Vec<_>> = nodes.iter().map(|node| Contents::read(&*node.server()?)).collect();
+    let copies = copies.ok_or("a moment without work")?;
+    let (status, first) = &copies[0];
+    if copies.iter().any(|(other, _)| (&other.id, other.offset) != (&status.id, status.offset)) {
+        return Err("one offset");
+    }
+    for (node, (_, contents)) in copies.iter().enumerate() {
+        if let Some(difference) = first.difference(contents, None) {
+            group.find(format!("I15: nodes 0 and {node} differ at one offset: {difference}"));
+        }
+    }
+    Ok(())
+}

@@ -1,0 +1,160 @@
+//! The judges of what nodes testify, at the moment at which it becomes true. `docs/simulation.md` lists the invariants.
+
+use std::any::Any;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use simurgh_cluster::group::{GroupMap, LogEnd, LogPlace, NodeId, majority_of};
+use simurgh_system::facts::{Committed, EpochBegun, GroupStep};
+
+use super::copies::would_keep;
+use super::nodes::SimGroup;
+use crate::random::SeededRandom;
+use crate::tally;
+
+/// One commit in so many is looked up on the disks, and the first of each epoch.
+const DISKS_READ_ONE_IN: u64 = 12;
+
+type Verdict = Result<(), String>;
+
+fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Verdict {
+    if holds { Ok(()) } else { Err(otherwise()) }
+}
+
+struct EpochFacts {
+    /// The end of the log that it goes on from.
+    after: LogEnd,
+    members: usize,
+    committed: Option<u64>,
+}
+
+pub struct Invariants {
+    group: Arc<SimGroup>,
+    random: SeededRandom,
+    leaders: BTreeMap<u64, NodeId>,
+    maps: BTreeMap<u64, GroupMap>,
+    /// The newest epoch that each id has obeyed.
+    promised: BTreeMap<NodeId, u64>,
+    ids: BTreeMap<usize, NodeId>,
+    epochs: BTreeMap<u64, EpochFacts>,
+    /// Each value that a user has had, with the index of the map that first had it.
+    user_rules: BTreeMap<Vec<u8>, u64>,
+}
+
+impl Invariants {
+    pub fn new(group: Arc<SimGroup>) -> Self {
+        Self {
+            random: SeededRandom::of(group.world.options.seed, "invariants"),
+            group,
+            leaders: BTreeMap::new(),
+            maps: BTreeMap::new(),
+            promised: BTreeMap::new(),
+            ids: BTreeMap::new(),
+            epochs: BTreeMap::new(),
+            user_rules: BTreeMap::new(),
+        }
+    }
+
+    pub fn judge(&mut self, fact: &dyn Any) {
+        let verdict = match (fact.downcast_ref(), fact.downcast_ref(), fact.downcast_ref()) {
+            (Some(step), _, _) => self.judge_step(step),
+            (_, Some(begun), _) => self.judge_epoch(begun),
+            (_, _, Some(Committed(place))) => self.judge_commit(*place),
+            _ => Ok(()),
+        };
+        if let Err(what) = verdict
+            && self.group.world.findings().is_empty()
+        {
+            self.group.find(what);
+        }
+    }
+
+    fn judge_step(&mut self, GroupStep { view, map }: &GroupStep) -> Verdict {
+        let Some(node) = view.own_name.strip_prefix('n').and_then(|index| index.parse::<usize>().ok()) else {
+            return Ok(());
+        };
+        self.group.state().nodes[node].view = Some(view.clone());
+        let Some(map) = map.as_ref().filter(|_| view.map_index > 0) else { return Ok(()) };
+        if self.ids.insert(node, view.own_id).is_some_and(|old| old != view.own_id) {
+            tally::reach("a node has joined its group again under a new id");
+            let was_allowed = std::mem::take(&mut self.group.state().nodes[node].may_change_id);
+            require(was_allowed, || format!("I14: node {node} has lost its id, although its disk has lost nothing"))?;
+        }
+        if let Some(leader) = view.leader {
+            let first = *self.leaders.entry(view.term).or_insert(leader);
+            require(first == leader, || format!("I1: two nodes lead term {}", view.term))?;
+        }
+        if !self.maps.contains_key(&view.map_index) {
+            self.judge_new_map(view.map_index, map)?;
+        }
+        let is_same = self.maps[&view.map_index] == *map;
+        require(is_same, || format!("I2, I3: node {node} has another map at index {}", view.map_index))?;
+        let promised = self.promised.insert(view.own_id, view.epoch).unwrap_or(0);
+        require(view.epoch >= promised, || {
+            format!("I4, I14: node {node} goes back from epoch {promised} to {}", view.epoch)
+        })?;
+        let has_first_byte =
+            self.epochs.get(&view.own_end.epoch).is_none_or(|it| view.own_end.offset > it.after.offset);
+        require(has_first_byte, || format!("I6: the log of node {node} names an epoch of which it has nothing"))
+    }
+
+    /// Each change of a user has other rules, so rules that come back were applied twice.
+    fn judge_new_map(&mut self, index: u64, map: &GroupMap) -> Verdict {
+        self.maps.insert(index, map.clone());
+        let Some(rules) = map.users.values().flatten().next() else { return Ok(()) };
+        let first = *self.user_rules.entry(rules.clone()).or_insert(index);
+        let is_unbroken = self.maps.range(first.min(index)..=index).all(|(_, between)| between.users == map.users);
+        require(is_unbroken, || format!("the change of a user from index {first} is applied again at {index}"))
+    }
+
+    fn judge_epoch(&mut self, EpochBegun { node, members, start, after }: &EpochBegun) -> Verdict {
+        let epoch = start.epoch;
+        let after_epoch = after.filter(|place| place.group == start.group).map_or(0, |place| place.end.epoch);
+        let after = LogEnd { epoch: after_epoch, offset: start.offset };
+        let earlier = self.epochs.insert(epoch, EpochFacts { after, members: *members, committed: None });
+        require(earlier.is_none(), || format!("I5: epoch {epoch} is begun twice"))?;
+        if let Some((index, _)) = self.ids.iter().find(|(_, id)| *id == node)
+            && self.epochs.last_key_value().is_some_and(|(newest, _)| *newest == epoch)
+        {
+            self.group.world.set_primary(*index);
+            self.group.world.note_event(
+                &self.group.world.nodes[*index],
+                &format!("leads epoch {epoch} after {after:?}"),
+                None,
+            );
+        }
+        self.group.epoch_begun.notify_waiters();
+        for (earlier, facts) in self.epochs.range(..epoch) {
+            facts.committed.map_or(Ok(()), |offset| self.judge_history(epoch, LogEnd { epoch: *earlier, offset }))?;
+        }
+        Ok(())
+    }
+
+    /// The history of `epoch` must include what an earlier one has committed.
+    fn judge_history(&self, epoch: u64, committed: LogEnd) -> Verdict {
+        let mut forks =
+            std::iter::successors(Some(self.epochs[&epoch].after), |end| Some(self.epochs.get(&end.epoch)?.after));
+        let has_it = forks.any(|fork| fork.epoch == committed.epoch && fork.offset >= committed.offset);
+        require(has_it, || format!("I9: the log of epoch {epoch} lacks the committed {committed:?}"))
+    }
+
+    fn judge_commit(&mut self, place: LogPlace) -> Verdict {
+        let LogEnd { epoch, offset } = place.end;
+        let facts = self.epochs.get_mut(&epoch).ok_or("an epoch commits before it has begun")?;
+        let (before, needed) = (facts.committed.replace(offset), majority_of(facts.members));
+        require(before < Some(offset), || format!("I7: the committed offset of epoch {epoch} goes down"))?;
+        require(offset > facts.after.offset, || format!("I7: epoch {epoch} commits without its first record"))?;
+        self.epochs.range(epoch + 1..).try_for_each(|(later, _)| self.judge_history(*later, place.end))?;
+        if before.is_some() && !self.random.chance(DISKS_READ_ONE_IN) {
+            return Ok(());
+        }
+        let (seed, state) = (self.random.bits(), self.group.state());
+        let nodes = self.group.world.nodes.iter();
+        let is_excused = |node: usize| state.nodes[node].may_change_id;
+        let copies = nodes.filter(|node| is_excused(node.index) || would_keep(&node.platter, place, seed)).take(needed);
+        let copies = copies.count();
+        require(copies == needed, || {
+            format!("I8: {:?} is committed with {copies} of {needed} copies on disks", place.end)
+        })
+    }
+}

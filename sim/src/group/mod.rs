@@ -1,0 +1,50 @@
+//! The director of a group: three to seven nodes that elect their primary. No fault permits a loss, so the workloads' judges see
+//! one history from the first write to the last.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `nodes` | the nodes' settings; each is started again when it ends |
+//! | `steps` | faults and operators' orders, which overlap |
+//! | `clients`, `journal` | clients that stay with one node whatever its role, and the judge of what they are told |
+//! | `invariants`, `copies` | the judges of what nodes testify after each step |
+//! | `ending` | what must hold once all faults have ended |
+//! | `cost` | the trips and syncs of a write and of a read |
+
+mod clients;
+mod copies;
+mod cost;
+mod ending;
+mod invariants;
+mod journal;
+mod nodes;
+mod steps;
+
+use simurgh_kernel::{core, rehearsal};
+
+use crate::world::SimWorld;
+use invariants::Invariants;
+use nodes::SimGroup;
+use steps::GroupDirector;
+
+/// Counting the cost of requests takes several seconds of a timeline.
+const COST_COUNTED_ONE_IN: u64 = 10;
+
+/// Runs the steps until they end or something is found, then tells the workloads to end.
+pub async fn run(world: SimWorld) {
+    let group = SimGroup::draw(&world);
+    let mut invariants = Invariants::new(group.clone());
+    rehearsal::set_judge(move |fact| invariants.judge(fact));
+    world.set_resting(true);
+    for node in 0..world.nodes.len() {
+        core::spawn(group.clone().keep_running(node));
+    }
+    clients::start(&group);
+    GroupDirector::new(group.clone()).run().await;
+    if world.findings().is_empty() {
+        ending::judge(&group).await;
+    }
+    if world.findings().is_empty() && world.options.seed.is_multiple_of(COST_COUNTED_ONE_IN) {
+        cost::judge(&group).await;
+    }
+    world.stop();
+}

@@ -1,0 +1,170 @@
+//! The nodes of a group, and the state that the director and the judges share.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use simurgh_cluster::group::{GroupState, GroupView};
+use simurgh_kernel::sync::Notify;
+use simurgh_kernel::time;
+use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use simurgh_protocol::resp::decode::Value;
+
+use super::journal::Journal;
+use crate::client::SimClient;
+use crate::options::Crash;
+use crate::random::SeededRandom;
+use crate::settings::{self, PersistenceSettings, persistence_settings, yes_or_no};
+use crate::world::{Finding, SimWorld};
+
+#[derive(Default)]
+pub struct NodeState {
+    is_alive: bool,
+    /// For how long it stays down after its next end.
+    pub down_ms: u64,
+    /// It has lost data, so it may come back under a new id.
+    pub may_change_id: bool,
+    /// What it saw at its last step of this life.
+    pub view: Option<Arc<GroupView>>,
+}
+
+#[derive(Default)]
+pub struct SharedState {
+    pub nodes: Vec<NodeState>,
+    pub journal: Journal,
+}
+
+pub struct SimGroup {
+    pub world: SimWorld,
+    /// The last node may be an arbiter.
+    pub data_nodes: usize,
+    /// Wakes the director when a node begins an epoch.
+    pub epoch_begun: Notify,
+    settings: Vec<ConfigValues>,
+    state: Mutex<SharedState>,
+}
+
+/// `group-node-name`.
+pub fn name_of(node: usize) -> String {
+    format!("n{node}")
+}
+
+fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut SeededRandom) -> ConfigValues {
+    let persistence = PersistenceSettings { append_only: true, preamble: true, ..PersistenceSettings::draw(random) };
+    let mut values = persistence_settings(random.between(1, 2), random.between(1, 3), persistence);
+    let peers: Vec<String> = world.nodes.iter().map(|node| node.address.to_string()).collect();
+    for (key, value) in [
+        (ConfigKey::GroupPeers, peers.join(" ").as_str()),
+        (ConfigKey::GroupSecret, "secret"),
+        (ConfigKey::GroupNodeName, &name_of(node)),
+        (ConfigKey::GroupArbiter, yes_or_no(is_arbiter)),
+        (ConfigKey::ReplDisklessSync, random.pick::<&str>(&["yes", "yes", "no"])),
+        (ConfigKey::ReplDisklessLoad, random.pick::<&str>(&["disabled", "swapdb", "on-empty-db"])),
+        (ConfigKey::ReplBacklogSize, random.pick::<&str>(&["16kb", "1mb"])),
+        (ConfigKey::ReplicaPriority, random.pick::<&str>(&["100", "100", "1"])),
+        (ConfigKey::ReplPingReplicaPeriod, random.pick::<&str>(&["1", "10"])),
+        (ConfigKey::ReplTimeout, "5"),
+        (ConfigKey::ShutdownTimeout, "1"),
+        (ConfigKey::Hz, "2"),
+    ] {
+        settings::set(&mut values, key, value);
+    }
+    values
+}
+
+impl SimGroup {
+    pub fn draw(world: &SimWorld) -> Arc<Self> {
+        let mut random = SeededRandom::of(world.options.seed, "nodes of the group");
+        let count = world.nodes.len();
+        let data_nodes = count - usize::from(random.chance(4));
+        let settings = (0..count).map(|node| draw_settings(world, node, node >= data_nodes, &mut random)).collect();
+        let state = SharedState { nodes: (0..count).map(|_| NodeState::default()).collect(), ..SharedState::default() };
+        Arc::new(Self {
+            world: world.clone(),
+            data_nodes,
+            epoch_begun: Notify::new(),
+            settings,
+            state: Mutex::new(state),
+        })
+    }
+
+    pub fn state(&self) -> MutexGuard<'_, SharedState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn find(&self, what: String) {
+        self.world.find(Finding::Broken, what);
+    }
+
+    /// Ends the node's life at once, if it has one. It starts again after `down_ms`.
+    pub fn crash(&self, node: usize, crash: Crash, down_ms: u64) {
+        let was_alive = {
+            let own = &mut self.state().nodes[node];
+            (own.down_ms, own.view) = (down_ms, None);
+            std::mem::take(&mut own.is_alive)
+        };
+        if was_alive {
+            self.world.nodes[node].machine.resume();
+            self.world.crash(&self.world.nodes[node], crash);
+        }
+    }
+
+    /// Keeps a node running. Only a failing disk or a request may end it.
+    pub async fn keep_running(self: Arc<Self>, node: usize) {
+        let place = &self.world.nodes[node];
+        while self.world.findings().is_empty() {
+            let injected = place.platter.injected();
+            self.state().nodes[node].is_alive = true;
+            let outcome = self.world.start(place, self.settings[node].clone()).output().await;
+            let (is_alive, down_ms) = {
+                let own = &self.state().nodes[node];
+                (own.is_alive, own.down_ms)
+            };
+            if is_alive && !matches!(outcome, Some(Ok(()))) && place.platter.injected() == injected {
+                return self.find(format!("node {node} ended by itself: {outcome:?}"));
+            }
+            self.crash(node, Crash::Kill, 0);
+            time::sleep(Duration::from_millis(down_ms.max(20))).await;
+        }
+    }
+
+    /// Whether every node says that the group is whole, in one epoch, under the ids that the nodes have now.
+    pub fn is_whole(&self) -> bool {
+        let state = self.state();
+        let Some(views) = state.nodes.iter().map(|node| node.view.as_deref()).collect::<Option<Vec<_>>>() else {
+            return false;
+        };
+        views.iter().all(|view| {
+            (view.state, view.epoch, view.nodes.len()) == (GroupState::Ok, views[0].epoch, views.len())
+                && views.iter().all(|other| view.node(other.own_id).is_some())
+        })
+    }
+
+    /// Waits until the group is whole. Returns false, with a finding, if it is not after a minute.
+    pub async fn until_whole(&self) -> bool {
+        for _ in 0..1200 {
+            if self.is_whole() || !self.world.findings().is_empty() {
+                return self.world.findings().is_empty();
+            }
+            time::sleep(Duration::from_millis(50)).await;
+        }
+        let views: Vec<_> =
+            self.state().nodes.iter().map(|node| node.view.as_ref().map(|view| view.describe())).collect();
+        self.world.find(Finding::Stuck, format!("the group is not whole a minute after the last fault: {views:?}"));
+        false
+    }
+}
+
+/// Sends commands once, and returns the last reply unless it takes longer than `patience_ms`.
+pub async fn try_ask(client: &mut SimClient, commands: &str, patience_ms: u64) -> Option<Value> {
+    let asked = async {
+        if !client.is_connected() {
+            client.open().await.ok().filter(|is_open| *is_open)?;
+        }
+        client.ask(commands).await.ok()
+    };
+    let reply = time::timeout(Duration::from_millis(patience_ms), asked).await.ok().flatten();
+    if reply.is_none() {
+        client.disconnect();
+    }
+    reply
+}

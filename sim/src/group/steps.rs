@@ -1,0 +1,318 @@
+//! What happens to a group. Most steps do not wait for it to recover, so they overlap.
+//!
+//! Only the loss of a disk waits for a whole group: a second fault at the same time is more than a majority can survive.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use simurgh_cluster::group::GroupState;
+use simurgh_kernel::net::faults::Faults;
+use simurgh_kernel::net::wires;
+use simurgh_kernel::{core, time};
+
+use super::nodes::{SimGroup, name_of, try_ask};
+use crate::client::{SimClient, text};
+use crate::disk::DiskFaults;
+use crate::options::Crash;
+use crate::random::SeededRandom;
+use crate::swarm::fleet::files_of;
+use crate::tally;
+use crate::timeline::CLIENTS;
+use crate::trouble::{self, TroubleKind};
+use crate::world::{Finding, SimWorld};
+
+/// About the time of a failover, and more.
+const OUTAGE_MS_MAX: u64 = 2500;
+
+pub struct GroupDirector {
+    group: Arc<SimGroup>,
+    world: SimWorld,
+    random: SeededRandom,
+    user_changes: u64,
+}
+
+impl GroupDirector {
+    pub fn new(group: Arc<SimGroup>) -> Self {
+        let world = group.world.clone();
+        Self { random: SeededRandom::of(world.options.seed, "steps of the group"), group, world, user_changes: 0 }
+    }
+
+    pub async fn run(mut self) {
+        for node in self.world.nodes.iter() {
+            self.world.step_clock(node, self.random.below(200_000).cast_signed());
+        }
+        // Faults also meet a group that is forming.
+        if !self.random.chance(6) && !self.group.until_whole().await {
+            return;
+        }
+        for _ in 0..self.world.options.steps {
+            if self.world.is_stopping() {
+                return;
+            }
+            wires::set_faults(self.world.options.network.clone());
+            self.work(60).await;
+            self.step().await;
+            self.work(40).await;
+            self.aftermath().await;
+        }
+        self.heal();
+    }
+
+    /// All clients work for up to `ms_max`.
+    async fn work(&mut self, ms_max: u64) {
+        self.world.set_resting(false);
+        self.pause(ms_max).await;
+    }
+
+    async fn pause(&mut self, ms_max: u64) {
+        time::sleep(Duration::from_millis(self.random.below(ms_max))).await;
+    }
+
+    /// Lets time pass. The first moments of an epoch are the weakest, so its primary is often struck then.
+    async fn aftermath(&mut self) {
+        self.world.set_resting(true);
+        let (group, patience) = (self.group.clone(), Duration::from_millis(self.random.below(OUTAGE_MS_MAX)));
+        if time::timeout(patience, group.epoch_begun.notified()).await.is_err() {
+            return;
+        }
+        self.world.set_resting(false);
+        if self.random.chance(2) {
+            tally::reach("a primary was struck at the start of its epoch");
+            let primary = self.primary();
+            if self.random.chance(2) {
+                self.pause(30).await;
+            }
+            self.strand(primary).await;
+            self.world.set_resting(true);
+            self.pause(OUTAGE_MS_MAX).await;
+        }
+    }
+
+    fn primary(&self) -> usize {
+        self.world.primary().index
+    }
+
+    fn any_node(&mut self) -> usize {
+        self.random.index(self.world.nodes.len())
+    }
+
+    fn note(&self, node: usize, what: &str) {
+        self.world.note_event(&self.world.nodes[node], what, None);
+    }
+
+    async fn step(&mut self) {
+        let node = if self.random.chance(2) { self.primary() } else { self.any_node() };
+        match self.random.below(22) {
+            0..3 => self.crash(node),
+            3 => (0..self.world.nodes.len())
+                .for_each(|node| self.group.crash(node, Crash::Power, self.random.below(500))),
+            4 => self.stop(node),
+            5 | 6 => self.trouble(node, TroubleKind::Pause),
+            7 | 8 => self.isolate(node),
+            9 => {
+                let kind =
+                    *self.random.pick(&[TroubleKind::Cut, TroubleKind::CutIn, TroubleKind::Flap, TroubleKind::Step]);
+                self.trouble(node, kind);
+            }
+            10..13 => self.strand(self.primary()).await,
+            13 | 14 => self.fail_disk(node),
+            15 => self.order(node),
+            16 => self.change_user(),
+            17 | 18 => self.outrun_backlog().await,
+            19 => self.lose_disk(node).await,
+            20 => self.restore_old_copy(node).await,
+            _ => self.remove_and_add().await,
+        }
+    }
+
+    fn crash(&mut self, node: usize) {
+        let down_ms_max = *self.random.pick(&[100, OUTAGE_MS_MAX]);
+        self.group.crash(node, *self.random.pick(&[Crash::Kill, Crash::Power]), self.random.below(down_ms_max));
+    }
+
+    fn stop(&mut self, node: usize) {
+        self.note(node, "gets SIGTERM");
+        self.group.state().nodes[node].down_ms = self.random.below(OUTAGE_MS_MAX);
+        if self.world.nodes[node].is_serving() {
+            self.world.nodes[node].machine.terminate();
+        }
+    }
+
+    fn trouble(&mut self, node: usize, kind: TroubleKind) {
+        let peer = if self.random.chance(5) {
+            CLIENTS
+        } else {
+            self.world.nodes[self.random.index(self.world.nodes.len())].address.ip()
+        };
+        let (world, lasts_ms) = (self.world.clone(), self.random.between(1, OUTAGE_MS_MAX));
+        let mut random = SeededRandom::of(self.random.bits(), "trouble");
+        core::spawn(
+            async move { trouble::strike(&world, kind, lasts_ms, (&world.nodes[node], peer), &mut random).await },
+        );
+    }
+
+    fn cut(&self, from: usize, to: usize, ms: u64) {
+        if from != to {
+            let address = |node: usize| self.world.nodes[node].address.ip();
+            wires::cut(address(from), address(to), time::monotonic_ns() + ms * 1_000_000);
+        }
+    }
+
+    /// Parts a node from all others, in one direction or both. Its clients still reach it.
+    fn isolate(&mut self, node: usize) {
+        let (ms, (is_deaf, is_mute)) = (
+            self.random.between(200, 2 * OUTAGE_MS_MAX),
+            *self.random.pick(&[(true, true), (true, false), (false, true)]),
+        );
+        self.note(node, &format!("is parted from the others for {ms} ms; deaf: {is_deaf}, mute: {is_mute}"));
+        tally::fired(if is_deaf && is_mute { "N5" } else { "N6" });
+        for other in 0..self.world.nodes.len() {
+            self.cut(other, node, if is_deaf { ms } else { 0 });
+            self.cut(node, other, if is_mute { ms } else { 0 });
+        }
+    }
+
+    /// The primary's last writes reach only some members, and then it dies, freezes or stays cut off.
+    async fn strand(&mut self, primary: usize) {
+        let ms = self.random.between(1200, 2 * OUTAGE_MS_MAX);
+        self.note(primary, &format!("reaches only some nodes for {ms} ms"));
+        for other in 0..self.world.nodes.len() {
+            if !self.random.chance(3) {
+                self.cut(primary, other, ms);
+            }
+        }
+        self.work(100).await;
+        match self.random.below(4) {
+            0 => self.trouble(primary, TroubleKind::Pause),
+            1 => self.isolate(primary),
+            _ => self.crash(primary),
+        }
+    }
+
+    fn fail_disk(&mut self, node: usize) {
+        let calm = self.world.options.faults.clone();
+        let faults = match self.random.below(5) {
+            0 => DiskFaults { write_fails_one_in: 3, ..calm },
+            1 => DiskFaults { sync_fails_one_in: 4, read_fails_one_in: 5, ..calm },
+            2 => DiskFaults { capacity: 0, ..calm },
+            _ => DiskFaults { stall_one_in: 2, stall_ms_max: *self.random.pick(&[50, 700]), ..calm },
+        };
+        self.note(node, &format!("has a failing disk: {faults:?}"));
+        let (world, lasts) = (self.world.clone(), Duration::from_millis(self.random.below(OUTAGE_MS_MAX)));
+        world.nodes[node].platter.set_faults(faults);
+        core::spawn(async move {
+            time::sleep(lasts).await;
+            world.nodes[node].platter.set_faults(DiskFaults::default());
+        });
+    }
+
+    fn send(&self, node: usize, commands: String) {
+        self.note(node, &format!("gets {commands:.60}"));
+        core::spawn(async move { drop(try_ask(&mut SimClient::of(node), &commands, 6000).await) });
+    }
+
+    fn order(&mut self, node: usize) {
+        let named = format!("GROUP SWITCHOVER {}", name_of(self.any_node()));
+        let orders =
+            [&named, "GROUP SWITCHOVER", "SENTINEL FAILOVER mymaster", "FAILOVER", "BGREWRITEAOF", "BGREWRITEAOF"];
+        let order = *self.random.pick(&orders);
+        self.send(node, format!("GROUP STATUS;SENTINEL MASTERS;SENTINEL REPLICAS mymaster;INFO group;{order}"));
+    }
+
+    /// Two nodes change one user. The first hears nothing for a while, so it sends its request again.
+    fn change_user(&mut self) {
+        let first = self.any_node();
+        (0..self.world.nodes.len()).for_each(|other| self.cut(other, first, 600));
+        for node in [first, (first + 1) % self.world.nodes.len()] {
+            self.user_changes += 1;
+            self.send(node, format!("ACL SETUSER app reset on ~{}", self.user_changes));
+        }
+    }
+
+    /// A member misses more than a small backlog holds, so it continues from the primary's files or makes a full sync. It often
+    /// crashes in the middle of that.
+    async fn outrun_backlog(&mut self) {
+        let (primary, data_nodes) = (self.primary(), self.group.data_nodes);
+        let member = (primary + 1 + self.random.index(data_nodes - 1)) % data_nodes;
+        self.group.crash(member, Crash::Kill, 400);
+        let rewrite = *self.random.pick(&["BGREWRITEAOF", "PING"]);
+        self.send(primary, format!("{}DEL burst;{rewrite}", format!("SET burst {};", "x".repeat(8000)).repeat(5)));
+        for _ in 0..400 {
+            time::sleep(Duration::from_millis(2)).await;
+            if self.world.nodes[member].server().is_some_and(|server| server.status().is_syncing) {
+                tally::reach("a member of a group made a full sync");
+                self.pause(60).await;
+                let victim = if self.random.chance(4) { primary } else { member };
+                return self.crash(victim);
+            }
+        }
+    }
+
+    fn heal(&self) {
+        wires::heal();
+        wires::set_faults(Faults::default());
+        self.world.nodes.iter().for_each(|node| node.platter.set_faults(DiskFaults::default()));
+        self.world.set_resting(true);
+    }
+
+    /// Returns false if the group does not become whole. Faults that are under way end first.
+    async fn calm(&mut self) -> bool {
+        self.heal();
+        time::sleep(Duration::from_millis(OUTAGE_MS_MAX)).await;
+        self.heal();
+        self.group.until_whole().await
+    }
+
+    async fn lose_disk(&mut self, node: usize) {
+        if self.calm().await {
+            self.work(60).await;
+            self.replace_disk(node, &[]).await;
+        }
+    }
+
+    async fn replace_disk(&mut self, node: usize, files: &[(String, Vec<u8>)]) {
+        self.group.state().nodes[node].may_change_id = true;
+        self.group.crash(node, Crash::Wipe, self.random.below(OUTAGE_MS_MAX));
+        files.iter().for_each(|(path, bytes)| self.world.nodes[node].platter.put(path, bytes));
+        self.world.set_resting(true);
+        if self.group.until_whole().await && self.group.state().nodes[node].may_change_id {
+            self.group.find(format!("I14: node {node} has lost data, and is trusted under its old id"));
+        }
+    }
+
+    async fn restore_old_copy(&mut self, node: usize) {
+        if node >= self.group.data_nodes || !self.calm().await {
+            return;
+        }
+        self.note(node, "has its folder copied");
+        let files = files_of(&self.world.nodes[node].platter);
+        let written = try_ask(&mut self.world.client(), "SET later 1", 1000).await;
+        // The others learn of the write by the node's next beacons.
+        time::sleep(Duration::from_millis(500)).await;
+        if written.is_some_and(|reply| text(&reply) == "OK") {
+            self.replace_disk(node, &files).await;
+        }
+    }
+
+    async fn remove_and_add(&mut self) {
+        if !self.calm().await {
+            return;
+        }
+        let (primary, count) = (self.primary(), self.world.nodes.len());
+        let (node, asked) = ((primary + 1 + self.random.index(count - 1)) % count, self.any_node());
+        self.note(node, &format!("is removed by way of node {asked}"));
+        self.work(20).await;
+        let reply = try_ask(&mut SimClient::of(asked), &format!("GROUP REMOVE {}", name_of(node)), 6000).await;
+        self.world.set_resting(true);
+        for _ in 0..200 {
+            let state = self.group.state().nodes[node].view.as_ref().map(|view| view.state);
+            if state == Some(GroupState::Removed) {
+                return self.replace_disk(node, &[]).await;
+            }
+            time::sleep(Duration::from_millis(50)).await;
+        }
+        if reply.is_some_and(|reply| text(&reply) == "OK") {
+            self.world.find(Finding::Stuck, format!("node {node} does not learn that it was removed"));
+        }
+    }
+}
