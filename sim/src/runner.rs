@@ -13,6 +13,7 @@ use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::util::SubscriberInitExt;
 
 use crate::campaign::CampaignPlan;
+use crate::group::SPOILED_COMMAND;
 use crate::options::Scenario;
 use crate::tally::{self, TimelineTally};
 use crate::trace::Trace;
@@ -195,7 +196,7 @@ impl Write for LogLine {
             print!("{line}");
         }
         // Skipping a record is only a warning, but every record of a timeline is one that must replay.
-        if line.trim_start().starts_with("ERROR")
+        if line.trim_start().starts_with("ERROR") && !line.contains(SPOILED_COMMAND)
             || line.contains("failed on replay")
             || line.contains("is down: protocol error")
         {

@@ -27,6 +27,7 @@ mod commands;
 mod configuration;
 mod control;
 mod execution;
+pub mod facts;
 #[cfg(test)]
 mod fixture;
 mod group;
@@ -55,10 +56,3 @@ pub use persistence::offline;
 pub use shards::gauge::EvictionFigures;
 pub use stats::allocator::{Allocator, AllocatorFigures};
 pub use status::NodeStatus;
-
-/// What the nodes of a group show the simulator's judges.
-pub mod facts {
-    pub use crate::group::GroupStep;
-    pub use crate::replication::EpochBegun;
-    pub use crate::stream::commitment::Committed;
-}

@@ -87,7 +87,11 @@ pub struct RequestNumber {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Request {
     Remove(NodeId),
-    SetUsers(UserChanges),
+    /// `seen` is the index of the map on which the new rules rest.
+    SetUsers {
+        changes: UserChanges,
+        seen: u64,
+    },
 }
 
 /// An entry of Raft's log.
@@ -129,7 +133,7 @@ impl MapEntry {
         match self {
             Self::Join { node, entry, .. } => node.0 != 0 && entry.is_valid(),
             Self::Appoint { members, .. } | Self::Reconfigure { members, .. } => are_valid(members),
-            Self::Requested { request: Request::SetUsers(users), .. } => bytes_of(users) <= USERS_BYTES_MAX,
+            Self::Requested { request: Request::SetUsers { changes, .. }, .. } => users_fit(changes),
             Self::Elect { .. } | Self::Activate { .. } | Self::Requested { .. } => true,
         }
     }
@@ -139,8 +143,11 @@ fn are_valid(members: &Members) -> bool {
     (1..=2 * NODES_MAX).contains(&members.len())
 }
 
-pub(super) fn bytes_of(users: &UserChanges) -> usize {
-    users.iter().map(|(name, rules)| name.len() + rules.as_ref().map_or(0, Vec::len) + 16).sum()
+/// Whether a map has room for these users.
+#[must_use]
+pub fn users_fit(users: &UserChanges) -> bool {
+    users.iter().map(|(name, rules)| name.len() + rules.as_ref().map_or(0, Vec::len) + 16).sum::<usize>()
+        <= USERS_BYTES_MAX
 }
 
 /// The agreed state of a group.
@@ -160,6 +167,10 @@ pub struct GroupMap {
     pub removed: Vec<NodeId>,
     /// The users that commands have changed. They replace those of a node's configuration.
     pub users: UserChanges,
+    /// The index at which each user has last changed.
+    pub users_changed_at: BTreeMap<Vec<u8>, u64>,
+    /// The nodes whose last request rested on users that had changed since.
+    pub overtaken: Members,
     /// Each node's last request that was applied.
     pub requests: BTreeMap<NodeId, RequestNumber>,
 }
@@ -178,6 +189,8 @@ impl GroupMap {
             member_sets: vec![holders],
             removed: Vec::new(),
             users: UserChanges::new(),
+            users_changed_at: BTreeMap::new(),
+            overtaken: Members::new(),
             requests: BTreeMap::new(),
         }
     }
@@ -234,7 +247,7 @@ impl GroupMap {
                     self.member_sets = vec![reign.members.clone()];
                 }
             }
-            MapEntry::Requested { by, number, request } => self.fulfil(*by, *number, request),
+            MapEntry::Requested { by, number, request } => self.fulfil(index, *by, *number, request),
             MapEntry::Elect { .. }
             | MapEntry::Appoint { .. }
             | MapEntry::Reconfigure { .. }
@@ -253,6 +266,7 @@ impl GroupMap {
         if let Some(old) = replaces {
             self.nodes.remove(&old);
             self.requests.remove(&old);
+            self.overtaken.remove(&old);
         }
         let is_name_taken = self.nodes.iter().any(|(other, known)| *other != node && known.name == entry.name);
         let has_room = self.nodes.len() < NODES_MAX || self.nodes.contains_key(&node);
@@ -261,12 +275,13 @@ impl GroupMap {
         }
     }
 
-    fn fulfil(&mut self, by: NodeId, number: RequestNumber, request: &Request) {
+    fn fulfil(&mut self, index: u64, by: NodeId, number: RequestNumber, request: &Request) {
         if self.has_applied(by, number) && !GroupMistake::RepeatedRequest.is_planted() {
             return;
         }
         let last = self.requests.entry(by).or_default();
         *last = number.max(*last);
+        self.overtaken.remove(&by);
         match request {
             // An election may need the node's promise.
             Request::Remove(node) if self.current_reign().is_some_and(|reign| reign.primary != *node) => {
@@ -275,9 +290,21 @@ impl GroupMap {
                     self.removed.drain(..self.removed.len().saturating_sub(REMOVED_MAX));
                 }
             }
-            Request::SetUsers(changes) if self.has_room_for(changes) => self.users.extend(changes.clone()),
-            Request::Remove(_) | Request::SetUsers(_) => {}
+            Request::SetUsers { changes, seen } if self.has_changed_since(changes, *seen) => {
+                self.overtaken.insert(by);
+            }
+            Request::SetUsers { changes, .. } if self.has_room_for(changes) => {
+                self.users.extend(changes.clone());
+                self.users_changed_at.extend(changes.keys().map(|name| (name.clone(), index)));
+            }
+            Request::Remove(_) | Request::SetUsers { .. } => {}
         }
+    }
+
+    /// A request holds a user's whole rules, so it would undo a change that it has not seen.
+    fn has_changed_since(&self, changes: &UserChanges, seen: u64) -> bool {
+        changes.keys().any(|name| self.users_changed_at.get(name).is_some_and(|index| *index > seen))
+            && !GroupMistake::RepeatedRequest.is_planted()
     }
 
     pub(super) fn has_applied(&self, by: NodeId, number: RequestNumber) -> bool {
@@ -287,6 +314,6 @@ impl GroupMap {
     pub(super) fn has_room_for(&self, changes: &UserChanges) -> bool {
         let mut users = self.users.clone();
         users.extend(changes.clone());
-        bytes_of(&users) <= USERS_BYTES_MAX
+        users_fit(&users)
     }
 }

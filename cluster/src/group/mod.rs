@@ -38,7 +38,7 @@ pub mod wire;
 
 pub use controller::{Assignment, DataStatus, Duty, GroupAction, GroupController, GroupEvent, GroupSettings, Order};
 pub use link::{LinkFrame, LinkReader};
-pub use map::{GroupMap, NodeEntry, UserChanges, majority_of};
+pub use map::{GroupMap, NodeEntry, UserChanges, majority_of, users_fit};
 pub use message::{Envelope, LinkReport};
 pub use mistake::GroupMistake;
 pub use names::{EpochStart, GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId, is_valid_name};

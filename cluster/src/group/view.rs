@@ -219,7 +219,7 @@ impl GroupView {
 
     fn verdict(&self) -> String {
         let (service, primary) = (&self.service, self.primary().map_or("", |node| node.entry.name.as_str()));
-        let copies = format!("a write needs {} of {} copies", self.acks(), self.members);
+        let copies = format!("a quorum is {} of {} copies", self.acks(), self.members);
         match self.state {
             GroupState::Ok => format!("The group {service} is healthy: {primary} is the primary, and {copies}."),
             GroupState::Degraded => {

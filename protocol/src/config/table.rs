@@ -530,7 +530,8 @@ rows! {
     /// The port for messages between the nodes of a group; 0 is 10000 above the port for clients.
     GroupPort => integer("group-port", "0", PORT).own_start_only();
     /// The secret that the nodes of a group share. Without it, only peers on this machine or with a TLS certificate are accepted.
-    GroupSecret => text("group-secret", "").own_start_only().secret();
+    /// It can change until the node is in a group.
+    GroupSecret => text("group-secret", "").secret();
     /// The name by which Sentinel's clients ask for the group.
     GroupName => text("group-name", "mymaster").own_start_only();
     /// This node's name in its group; empty takes its address at the first start.

@@ -4,8 +4,8 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use simurgh_cluster::group::{GroupMap, LogEnd, LogPlace, NodeId, majority_of};
-use simurgh_system::facts::{Committed, EpochBegun, GroupStep};
+use simurgh_cluster::group::{EpochStart, GroupMap, GroupView, LogEnd, LogPlace, Members, NodeId, majority_of};
+use simurgh_system::facts::GroupFact;
 
 use super::copies::would_keep;
 use super::nodes::SimGroup;
@@ -24,7 +24,7 @@ fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Verdict {
 struct EpochFacts {
     /// The end of the log that it goes on from.
     after: LogEnd,
-    members: usize,
+    members: Members,
     committed: Option<u64>,
 }
 
@@ -35,6 +35,8 @@ pub struct Invariants {
     maps: BTreeMap<u64, GroupMap>,
     /// The newest epoch that each id has obeyed.
     promised: BTreeMap<NodeId, u64>,
+    /// The nodes that have reported their logs for each election.
+    promises: BTreeMap<u64, Members>,
     ids: BTreeMap<usize, NodeId>,
     epochs: BTreeMap<u64, EpochFacts>,
     /// Each value that a user has had, with the index of the map that first had it.
@@ -49,6 +51,7 @@ impl Invariants {
             leaders: BTreeMap::new(),
             maps: BTreeMap::new(),
             promised: BTreeMap::new(),
+            promises: BTreeMap::new(),
             ids: BTreeMap::new(),
             epochs: BTreeMap::new(),
             user_rules: BTreeMap::new(),
@@ -56,11 +59,29 @@ impl Invariants {
     }
 
     pub fn judge(&mut self, fact: &dyn Any) {
-        let verdict = match (fact.downcast_ref(), fact.downcast_ref(), fact.downcast_ref()) {
-            (Some(step), _, _) => self.judge_step(step),
-            (_, Some(begun), _) => self.judge_epoch(begun),
-            (_, _, Some(Committed(place))) => self.judge_commit(*place),
-            _ => Ok(()),
+        let Some(fact) = fact.downcast_ref::<GroupFact>() else { return };
+        let verdict = match fact {
+            GroupFact::Stepped { view, map } => self.judge_step(view, map.as_ref()),
+            GroupFact::Promised { node, epoch } => {
+                self.promises.entry(*epoch).or_default().insert(*node);
+                Ok(())
+            }
+            GroupFact::EpochBegun { node, members, start, after } => {
+                self.judge_promises(start.epoch).and_then(|()| self.judge_epoch(*node, members, *start, *after))
+            }
+            GroupFact::Acknowledged { node, epoch } => {
+                let has_promised = self.promises.range(epoch + 1..).any(|(_, nodes)| nodes.contains(node));
+                require(!has_promised, || {
+                    format!("I4: {node} acknowledges epoch {epoch} after it has promised a later one")
+                })
+            }
+            GroupFact::Committed(place) => self.judge_commit(*place),
+            GroupFact::ReadsConfirmed { epoch } => require(self.committed_in(*epoch).is_some(), || {
+                format!("I12: epoch {epoch} answers a read before it commits")
+            }),
+            GroupFact::Shown(end) => require(self.committed_in(end.epoch) >= Some(end.offset), || {
+                format!("I11: a member shows {end:?}, which is not committed")
+            }),
         };
         if let Err(what) = verdict
             && self.group.world.findings().is_empty()
@@ -69,12 +90,31 @@ impl Invariants {
         }
     }
 
-    fn judge_step(&mut self, GroupStep { view, map }: &GroupStep) -> Verdict {
+    fn committed_in(&self, epoch: u64) -> Option<u64> {
+        self.epochs.get(&epoch)?.committed
+    }
+
+    /// After an election, no earlier epoch may have a majority left that has not promised. It could still commit.
+    fn judge_promises(&self, epoch: u64) -> Verdict {
+        let Some(promises) = self.promises.get(&epoch) else { return Ok(()) };
+        for (earlier, facts) in self.epochs.range(..epoch).rev() {
+            let is_fenced = facts.members.difference(promises).count() < majority_of(facts.members.len());
+            require(is_fenced, || {
+                format!("I9: epoch {epoch} begins while a majority of epoch {earlier} has not promised")
+            })?;
+            if facts.committed.is_some() {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    fn judge_step(&mut self, view: &Arc<GroupView>, map: Option<&GroupMap>) -> Verdict {
         let Some(node) = view.own_name.strip_prefix('n').and_then(|index| index.parse::<usize>().ok()) else {
             return Ok(());
         };
         self.group.state().nodes[node].view = Some(view.clone());
-        let Some(map) = map.as_ref().filter(|_| view.map_index > 0) else { return Ok(()) };
+        let Some(map) = map.filter(|_| view.map_index > 0) else { return Ok(()) };
         if self.ids.insert(node, view.own_id).is_some_and(|old| old != view.own_id) {
             tally::reach("a node has joined its group again under a new id");
             let was_allowed = std::mem::take(&mut self.group.state().nodes[node].may_change_id);
@@ -107,13 +147,13 @@ impl Invariants {
         require(is_unbroken, || format!("the change of a user from index {first} is applied again at {index}"))
     }
 
-    fn judge_epoch(&mut self, EpochBegun { node, members, start, after }: &EpochBegun) -> Verdict {
+    fn judge_epoch(&mut self, node: NodeId, members: &Members, start: EpochStart, after: Option<LogPlace>) -> Verdict {
         let epoch = start.epoch;
         let after_epoch = after.filter(|place| place.group == start.group).map_or(0, |place| place.end.epoch);
         let after = LogEnd { epoch: after_epoch, offset: start.offset };
-        let earlier = self.epochs.insert(epoch, EpochFacts { after, members: *members, committed: None });
+        let earlier = self.epochs.insert(epoch, EpochFacts { after, members: members.clone(), committed: None });
         require(earlier.is_none(), || format!("I5: epoch {epoch} is begun twice"))?;
-        if let Some((index, _)) = self.ids.iter().find(|(_, id)| *id == node)
+        if let Some((index, _)) = self.ids.iter().find(|(_, id)| **id == node)
             && self.epochs.last_key_value().is_some_and(|(newest, _)| *newest == epoch)
         {
             self.group.world.set_primary(*index);
@@ -141,7 +181,7 @@ impl Invariants {
     fn judge_commit(&mut self, place: LogPlace) -> Verdict {
         let LogEnd { epoch, offset } = place.end;
         let facts = self.epochs.get_mut(&epoch).ok_or("an epoch commits before it has begun")?;
-        let (before, needed) = (facts.committed.replace(offset), majority_of(facts.members));
+        let (before, needed) = (facts.committed.replace(offset), majority_of(facts.members.len()));
         require(before < Some(offset), || format!("I7: the committed offset of epoch {epoch} goes down"))?;
         require(offset > facts.after.offset, || format!("I7: epoch {epoch} commits without its first record"))?;
         self.epochs.range(epoch + 1..).try_for_each(|(later, _)| self.judge_history(*later, place.end))?;

@@ -26,6 +26,9 @@ use invariants::Invariants;
 use nodes::SimGroup;
 use steps::GroupDirector;
 
+/// A command that no node knows. A primary is told to send it, so its members log an error.
+pub const SPOILED_COMMAND: &str = "spoiled-command";
+
 /// Counting the cost of requests takes several seconds of a timeline.
 const COST_COUNTED_ONE_IN: u64 = 10;
 

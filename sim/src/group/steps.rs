@@ -10,6 +10,7 @@ use simurgh_kernel::net::faults::Faults;
 use simurgh_kernel::net::wires;
 use simurgh_kernel::{core, time};
 
+use super::SPOILED_COMMAND;
 use super::nodes::{SimGroup, name_of, try_ask};
 use crate::client::{SimClient, text};
 use crate::disk::DiskFaults;
@@ -102,7 +103,7 @@ impl GroupDirector {
 
     async fn step(&mut self) {
         let node = if self.random.chance(2) { self.primary() } else { self.any_node() };
-        match self.random.below(22) {
+        match self.random.below(25) {
             0..3 => self.crash(node),
             3 => (0..self.world.nodes.len())
                 .for_each(|node| self.group.crash(node, Crash::Power, self.random.below(500))),
@@ -121,7 +122,9 @@ impl GroupDirector {
             17 | 18 => self.outrun_backlog().await,
             19 => self.lose_disk(node).await,
             20 => self.restore_old_copy(node).await,
-            _ => self.remove_and_add().await,
+            21 => self.remove_and_add().await,
+            22 => self.spoil_stream(),
+            _ => self.strike_at_change_of_members().await,
         }
     }
 
@@ -246,6 +249,22 @@ impl GroupDirector {
                 return self.crash(victim);
             }
         }
+    }
+
+    /// The primary sends a command that fails on every member, in the middle of a batch.
+    fn spoil_stream(&self) {
+        self.send(self.primary(), format!("INCR spoiled;DEBUG REPLICATE {SPOILED_COMMAND};INCR spoiled"));
+    }
+
+    /// A member stays away until a group of two copies has gone on without it. The primary fails as one of the next epochs begins.
+    async fn strike_at_change_of_members(&mut self) {
+        let data_nodes = self.group.data_nodes;
+        self.group.crash((self.primary() + 1) % data_nodes, Crash::Kill, 1500);
+        self.world.set_resting(true);
+        for _ in 0..self.random.between(1, 2) {
+            let _ = time::timeout(Duration::from_millis(1500), self.group.epoch_begun.notified()).await;
+        }
+        self.isolate(self.primary());
     }
 
     fn heal(&self) {

@@ -6,3 +6,4 @@ mod peers;
 mod promises;
 mod sentinel;
 mod settings;
+mod users;

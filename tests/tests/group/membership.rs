@@ -13,7 +13,7 @@ fn a_single_node_becomes_the_first_member_and_keeps_its_data_and_its_clients() {
     let b = a.start_beside("b", "");
     wait_until_whole(&[&a, &b]);
     assert_eq!([ask(&mut client, "SET j after"), b.ask("GET k")], ["OK", "before"]);
-    assert_has(&b.ask("GROUP STATUS"), "a is the primary, and a write needs 2 of 2 copies");
+    assert_has(&b.ask("GROUP STATUS"), "a is the primary, and a quorum is 2 of 2 copies");
     assert_has(&a.ask("GROUP CREATE"), "in a group already");
 }
 
@@ -64,6 +64,7 @@ fn a_removed_node_stays_out() {
     assert_has(&b.ask("GROUP REMOVE x"), "Its nodes are: a, b, c");
     assert_eq!(b.ask("GROUP REMOVE c"), "OK");
     c.wait_for("group_state", "removed");
+    wait_until("the removed node refuses reads", || c.ask("GET k").starts_with("MASTERDOWN"));
     c.server.kill();
     c.server.launch().unwrap();
     c.wait_for("group_state", "removed");

@@ -73,3 +73,26 @@ fn a_restart_of_all_nodes_keeps_the_group_its_data_and_its_users() {
     nodes[1].server.launch().unwrap();
     assert_eq!(primary_of(&[&nodes[0], &nodes[1]]).ask("GET k"), "kept");
 }
+
+#[test]
+fn members_that_cannot_apply_a_command_keep_their_logs_for_the_election() {
+    let [mut a, b, c] = three("--rdb-key-save-delay 3000000");
+    assert_eq!([a.ask("SET k kept"), a.ask("DEBUG REPLICATE nosuch")], ["OK", "OK"]);
+    wait_until("both members have failed", || {
+        [&b, &c].iter().all(|node| node.server.log().contains("has failed here"))
+    });
+    a.server.kill();
+    assert_eq!(primary_of(&[&b, &c]).ask("GET k"), "kept");
+}
+
+#[test]
+fn a_client_that_leaves_while_its_reply_waits_is_closed() {
+    let [a, b, c] = three("");
+    assert_eq!([b.ask("CLIENT PAUSE 60000 WRITE"), c.ask("CLIENT PAUSE 60000 WRITE")], ["OK", "OK"]);
+    let mut client = connect(&a.server);
+    assert_eq!(ask(&mut client, "CLIENT SETNAME leaves"), "OK");
+    send(&mut client, "SET k 1");
+    assert!(is_silent(&mut client));
+    drop(client);
+    wait_until("the connection is gone", || !a.ask("CLIENT LIST").contains("name=leaves"));
+}

@@ -7,7 +7,9 @@ use simurgh_tests::kit::{assert_has, failing_tool};
 fn a_node_of_a_group_refuses_them() {
     let a = GroupNode::start("a", "--replica-read-only no");
     assert_has(&a.ask("GROUP CREATE"), "needs replica-read-only yes");
-    assert_eq!([a.ask("CONFIG SET replica-read-only yes"), a.ask("GROUP CREATE")], ["OK", "OK"]);
+    assert_eq!([a.ask("CONFIG SET replica-read-only yes group-secret one"), a.ask("GROUP CREATE")], ["OK", "OK"]);
+    assert_has(&a.ask("CONFIG SET group-secret two"), "only with a restart");
+    assert_has(&a.ask("DEBUG RELOAD NOSAVE"), "behind the back of its group");
     assert_has(&a.ask("CONFIG SET appendonly no"), "needs appendonly yes");
     assert_has(&a.ask("CONFIG SET repl-diskless-load flushdb"), "must not drop the data");
     assert_has(&a.ask("REPLICAOF NO ONE"), "not allowed in a group");

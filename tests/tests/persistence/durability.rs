@@ -86,7 +86,10 @@ fn client_durability_inside_multi_ends_with_the_transaction() {
     assert_eq!(synced, info_number(&mut client, "aof_position"), "the transaction is on the disk");
     assert_eq!(ask(&mut client, &["CLIENT", "DURABILITY"]).expect("a reply"), RespValue::Bulk(b"default".to_vec()));
     for (request, text) in [
-        (&["CLIENT", "DURABILITY", "sometimes"][..], "ERR durability must be always, write, everysec, no or default"),
+        (
+            &["CLIENT", "DURABILITY", "sometimes"][..],
+            "ERR durability must be quorum, always, write, everysec, no or default",
+        ),
         (&["CLIENT", "DURABILITY", "a", "b"], "ERR syntax error"),
     ] {
         assert_eq!(client.ask(request).expect("a reply"), RespValue::Error(text.as_bytes().to_vec()));

@@ -143,6 +143,12 @@ impl Client {
         self.output.holds.front().is_some_and(|hold| hold.start <= self.output.sent)
     }
 
+    /// The last position that a reply needs from the group.
+    pub(crate) fn awaited_of_group(&self) -> Option<(Promise, u64)> {
+        let hold = self.output.holds.iter().rfind(|hold| hold.promise >= Promise::Quorum)?;
+        Some((hold.promise, hold.position))
+    }
+
     /// Marks the reply at `begin` as independent of the keyspace.
     pub(crate) fn note_keyless(&mut self, begin: usize) {
         let begin = self.hold.keyless.filter(|(_, end)| *end == begin).map_or(begin, |(before, _)| before);

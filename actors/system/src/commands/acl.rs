@@ -4,6 +4,7 @@ use super::group::give_order;
 use crate::client::Client;
 use crate::client::blocking::BlockingCall;
 use crate::group::changed_users;
+use crate::replication::admits_members;
 use simurgh_cluster::group::Order;
 use simurgh_kernel::{process, random};
 use simurgh_protocol::acl::DEFAULT_USER;
@@ -17,6 +18,10 @@ use std::os::unix::ffi::OsStringExt;
 use std::path::PathBuf;
 use std::sync::PoisonError;
 
+const LOCKS_MEMBERS_OUT: CommandError = CommandError::Text(
+    "ERR after this change the members could not log in at their primary. First set masteruser and masterauth on all \
+     nodes to a login that stays valid",
+);
 /// The default count of ACL LOG.
 const LOG_ANSWERED: usize = 10;
 /// Bits of the longest password that ACL GENPASS makes up.
@@ -144,7 +149,7 @@ pub fn log(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Re
 /// ACL SETUSER username \[rule ...\].
 pub fn setuser(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let rules: Vec<&[u8]> = args.from(3).collect();
-    change_users(client, |settings| {
+    change_users(client, &[args.at(2)], |settings| {
         let changed = settings.users.change(args.at(2), &rules, settings.channel_default());
         changed.map(|()| None).map_err(|error| CommandError::Owned(format!("ERR {error}")))
     })
@@ -153,13 +158,19 @@ pub fn setuser(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
 /// Puts the users in force as `edit` leaves them, on all nodes of a group. Replies with its count, or else with OK.
 fn change_users(
     client: &mut Client,
+    named: &[&[u8]],
     edit: impl FnOnce(&mut ConfigValues) -> Result<Option<usize>, CommandError>,
 ) -> Result<(), CommandError> {
-    if client.node.store.commitment.is_in_group() {
+    // The view comes first, because its users are in force before it is published.
+    if let Some(view) = client.node.group.view() {
         let before = client.node.configuration.current();
         let mut settings = before.settings.clone();
         let count = edit(&mut settings)?;
-        return give_order(client, Order::SetUsers(changed_users(&before.settings.users, &settings.users)), count);
+        if admits_members(&client.node, &before.settings.users) && !admits_members(&client.node, &settings.users) {
+            return Err(LOCKS_MEMBERS_OUT);
+        }
+        let changes = changed_users(&before.settings.users, &settings.users, named);
+        return give_order(client, Order::SetUsers { changes, seen: view.map_index }, count);
     }
     let count = client.node.change_users(Some(client.shared.id), edit)?;
     client.recheck_user();
@@ -175,7 +186,8 @@ pub fn deluser(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     if args.from(2).any(|name| name == DEFAULT_USER) {
         return Err(CommandError::Text("ERR The 'default' user cannot be removed"));
     }
-    change_users(client, |settings| Ok(Some(args.from(2).filter(|name| settings.users.remove(name)).count())))
+    let names: Vec<&[u8]> = args.from(2).collect();
+    change_users(client, &names, |settings| Ok(Some(names.iter().filter(|name| settings.users.remove(name)).count())))
 }
 
 fn acl_file(client: &Client) -> Result<PathBuf, CommandError> {
@@ -196,7 +208,7 @@ pub fn load(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
     };
     BlockingCall::start(client, Command::Server(ServerCommand::AclLoad), read, |client, text| {
         let text = text?;
-        change_users(client, |settings| {
+        change_users(client, &[], |settings| {
             let loaded = settings.load_users(&text);
             loaded.map(|()| None).map_err(|errors| CommandError::Owned(format!("ERR {errors} {UNCHANGED}")))
         })

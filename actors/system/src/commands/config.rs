@@ -140,8 +140,10 @@ impl PreparedChange {
         {
             let moves =
                 self.addresses.as_ref().map(|_| "the addresses of a node of a group change only with a restart");
+            let changes_secret = self.change.changed.contains(&ConfigKey::GroupSecret);
             conflict_with_group(&self.change.settings.config())
                 .or(moves)
+                .or(changes_secret.then_some("the group-secret of a node of a group changes only with a restart"))
                 .map_or(Ok(()), |why| Err(SetError::failed(key, why)))?;
         }
         if let Some((addresses, key)) = &self.addresses {
@@ -181,19 +183,15 @@ fn perform(client: &mut Client, effect: ConfigEffect, config: &Config, shards: &
     match effect {
         ConfigEffect::SwitchAof if config.append_only => start_aof(client, shards),
         ConfigEffect::SwitchAof => stop_aof(client, shards),
-        ConfigEffect::SetFsync => {
-            log.set_quorum_default(config.waits_for_quorum && node.store.commitment.is_in_group());
-            if log.mode() != FsyncMode::Off {
-                log.set_mode(mode_of(config));
-            }
-        }
+        ConfigEffect::SetFsync if node.store.commitment.is_in_group() => log.set_group_durability(config),
+        ConfigEffect::SetFsync if log.mode() != FsyncMode::Off => log.set_mode(mode_of(config)),
         ConfigEffect::SetTimestamps => log.set_timestamps(config.aof_tells_time),
         ConfigEffect::LimitClients => {
             node.clients.enforce_limits(&node.configuration.current());
             node.store.stream.set_limits(BacklogLimits::of(config));
         }
         ConfigEffect::SetLogLevel => node.process.set_log_level.into_iter().for_each(|set| set(config.log_level)),
-        ConfigEffect::MoveData | ConfigEffect::Listen => {}
+        ConfigEffect::MoveData | ConfigEffect::Listen | ConfigEffect::SetFsync => {}
     }
 }
 

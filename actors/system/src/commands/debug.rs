@@ -33,6 +33,10 @@ pub fn debug(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         client.reply.ok();
         return Ok(());
     }
+    let replaces_data = name == b"RELOAD" && args.len() > 2 || name == b"POPULATE";
+    if replaces_data && client.node.store.commitment.is_in_group() {
+        return Err(CommandError::Text("ERR this would change the data of one node behind the back of its group"));
+    }
     match (name.as_slice(), args.len()) {
         (b"SLEEP", 3) => sleep(client, args.at(2)),
         (b"ERROR", 3) => Err(CommandError::Repeats(args.at(2).into())),

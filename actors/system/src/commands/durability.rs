@@ -29,7 +29,7 @@ fn name_of(mode: Option<DurabilityLevel>) -> &'static str {
 fn mode_named(args: &Args<'_>, index: usize) -> Result<Option<DurabilityLevel>, CommandError> {
     let mut modes = DurabilityLevel::ALL.into_iter().map(Some).chain([None]);
     let found = modes.find(|&mode| args.at(index).eq_ignore_ascii_case(name_of(mode).as_bytes()));
-    found.ok_or(CommandError::Text("ERR durability must be always, write, everysec, no or default"))
+    found.ok_or(CommandError::Text("ERR durability must be quorum, always, write, everysec, no or default"))
 }
 
 /// `CLIENT DURABILITY [[NEXT] mode]`: without a mode, the one chosen, or `default` while that cannot be kept.

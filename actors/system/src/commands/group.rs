@@ -3,8 +3,8 @@
 use crate::client::Client;
 use crate::client::blocking::BlockingCall;
 use crate::client::wait::{OrderWait, Wait};
-use crate::group::PreparedGroup;
-use simurgh_cluster::group::{GroupView, Order};
+use crate::group::{PreparedGroup, own_users};
+use simurgh_cluster::group::{GroupView, Order, UserChanges, users_fit};
 use simurgh_kernel::net::Address;
 use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::config::ConfigKey;
@@ -40,13 +40,14 @@ fn name_at(args: &Args<'_>, index: usize) -> Option<String> {
 }
 
 /// The order to make a group of this node alone, at the address by which the client has reached it.
-fn founding(client: &Client) -> Result<Order, CommandError> {
+fn founding(client: &Client, users: UserChanges) -> Result<Order, CommandError> {
     match &client.shared.address.local {
         _ if client.live().settings.on(ConfigKey::GroupArbiter) => {
             Err(CommandError::Text("ERR an arbiter has no data, so it cannot begin a group"))
         }
-        Address::Tcp(local) => Ok(Order::Found { host: local.ip().to_canonical().to_string() }),
-        Address::Unix(_) => Ok(Order::Found { host: "127.0.0.1".to_owned() }),
+        _ if !users_fit(&users) => Err(CommandError::Text("ERR the users are too many for a group")),
+        Address::Tcp(local) => Ok(Order::Found { host: local.ip().to_canonical().to_string(), users }),
+        Address::Unix(_) => Ok(Order::Found { host: "127.0.0.1".to_owned(), users }),
     }
 }
 
@@ -72,7 +73,7 @@ pub fn remove(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
 
 /// GROUP CREATE. All shards are held, so no other client changes the role or the configuration meanwhile.
 pub fn create(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let (node, order) = (client.node.clone(), founding(client)?);
+    let (node, order) = (client.node.clone(), founding(client, own_users(&client.live().settings.users))?);
     if node.store.commitment.is_in_group() {
         return Err(CommandError::Text("ERR this server is in a group already, or waits for one. See GROUP STATUS"));
     }
@@ -94,7 +95,7 @@ pub fn recover(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
         return Err(CommandError::Syntax);
     }
     let text = view(client)?.describe_recovery().map_err(|why| CommandError::Owned(format!("ERR {why}")))?;
-    let order = founding(client)?;
+    let order = founding(client, UserChanges::new())?;
     if args.len() == 3 {
         return give_order(client, order, None);
     }

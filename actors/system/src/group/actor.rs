@@ -6,6 +6,7 @@ use super::bus::{Bus, Dialers};
 use super::data_status::DataWatch;
 use super::users;
 use crate::control::group::{GroupMessage, OrderOutcome};
+use crate::facts::GroupFact;
 use crate::node::Node;
 use crate::observers::NO_CLIENT;
 use crate::observers::pubsub::Publisher;
@@ -14,7 +15,7 @@ use crate::stream::peers::monotonic_ms;
 use crate::stream::role_messages::RoleMessage;
 use simurgh_cluster::group::sentinel::{self, AskedPort, SentinelEvent};
 use simurgh_cluster::group::{
-    GroupAction, GroupController, GroupEvent, GroupMap, GroupSettings, GroupView, NodeHealth, Order, SavedState,
+    GroupAction, GroupController, GroupEvent, GroupSettings, GroupView, NodeHealth, Order, SavedState,
 };
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::net::Listener;
@@ -28,15 +29,6 @@ const FOLDER: &str = "cluster";
 pub(super) const STATE_FILE: &str = "cluster/state";
 const NEXT_STATE_FILE: &str = "cluster/state.new";
 const SAVE_RETRY: Duration = Duration::from_millis(200);
-
-/// For the simulator's judges: a node's controller has handled an event, and its actions are done.
-#[derive(Clone, Debug)]
-pub struct GroupStep {
-    /// What the node sees.
-    pub view: Arc<GroupView>,
-    /// Its map.
-    pub map: Option<GroupMap>,
-}
 
 pub(super) struct GroupActor;
 
@@ -197,7 +189,7 @@ impl GroupState {
 
     /// Sentinel's events stay on this node. They never enter the change stream.
     fn publish(&self, view: Arc<GroupView>) {
-        rehearsal::testify(|| GroupStep { view: view.clone(), map: self.controller.map().cloned() });
+        rehearsal::testify(|| GroupFact::Stepped { view: view.clone(), map: self.controller.map().cloned() });
         let Some(before) = self.node.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
             return;
         };

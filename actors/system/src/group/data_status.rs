@@ -24,9 +24,10 @@ impl DataWatch {
     pub fn status(&mut self, node: &Node) -> DataStatus {
         self.follow_syncs(node);
         let (store, live) = (&node.store, node.configuration.current());
+        self.had_keys |= store.commitment.copy() != CopyState::Unknown;
         DataStatus {
             synced: self.synced,
-            has_keys: self.had_keys || store.commitment.copy() != CopyState::Unknown,
+            has_keys: self.had_keys,
             link: link_of(node),
             committed: store.commitment.committed(),
             is_disk_failing: store.log.refuses(),

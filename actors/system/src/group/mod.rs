@@ -21,8 +21,7 @@ mod settings;
 mod start;
 mod users;
 
-pub use actor::GroupStep;
 pub(crate) use settings::{check_directives, conflict_with_group};
 pub use start::GroupError;
 pub(crate) use start::{PreparedGroup, announce_stop};
-pub(crate) use users::changed_users;
+pub(crate) use users::{changed_users, own_users};

@@ -67,7 +67,11 @@ impl PreparedGroup {
         let prepared = Self { saved, ..Self::new(node)? };
         let held = hold_all(&node.store.shards).await;
         node.change_role(AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits);
-        node.store.log.set_quorum_default(node.configuration.current().config.waits_for_quorum);
+        let live = node.configuration.current();
+        node.store.log.set_group_durability(&live.config);
+        if live.config.waits_for_quorum {
+            tracing::info!("group-durability quorum: every write is synced, whatever appendfsync says");
+        }
         Ok(Some(prepared))
     }
 

@@ -2,19 +2,26 @@
 
 use crate::node::Node;
 use simurgh_cluster::group::UserChanges;
-use simurgh_protocol::acl::{AclUser, AclUsers};
+use simurgh_protocol::acl::{AclUser, AclUsers, DEFAULT_USER};
 use std::convert::Infallible;
 
 fn rules_of(user: &AclUser) -> Vec<u8> {
     user.line().split_off(b"user ".len() + user.name().len())
 }
 
-/// The users that differ between two versions.
-pub(crate) fn changed_users(before: &AclUsers, now: &AclUsers) -> UserChanges {
+/// The users that a new group takes over from its first node. `default` stays with each node's `requirepass`.
+pub(crate) fn own_users(users: &AclUsers) -> UserChanges {
+    let others = users.iter().filter(|user| user.name() != DEFAULT_USER);
+    others.map(|user| (user.name().to_vec(), Some(rules_of(user)))).collect()
+}
+
+/// The users that differ between two versions, and those that a command has `named`, which may differ on other nodes.
+pub(crate) fn changed_users(before: &AclUsers, now: &AclUsers, named: &[&[u8]]) -> UserChanges {
     let differs = |user: &AclUser| before.get(user.name()).is_none_or(|old| rules_of(old) != rules_of(user));
     let set = now.iter().filter(|user| differs(user)).map(|user| (user.name().to_vec(), Some(rules_of(user))));
     let deleted = before.iter().filter(|user| now.get(user.name()).is_none()).map(|user| (user.name().to_vec(), None));
-    set.chain(deleted).collect()
+    let named = named.iter().map(|name| (name.to_vec(), now.get(name).map(|user| rules_of(user))));
+    set.chain(deleted).chain(named).collect()
 }
 
 /// Changes this node's users as the group has decided.

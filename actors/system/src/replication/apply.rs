@@ -6,9 +6,12 @@ use super::LinkError;
 use crate::client::Client;
 use crate::execution::prefetch::PREFETCHED_TOGETHER;
 use crate::execution::primary_run::PrimaryCommand;
-use crate::shards::hold_all;
+use crate::node::Node;
+use crate::shards::{ShardHold, hold_all};
 use crate::stream::StreamHead;
+use crate::stream::commitment::CopyState;
 use crate::stream::log::AofStage;
+use crate::stream::role_messages::RoleMessage;
 use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::rehearsal::ReplicationMistake;
@@ -48,6 +51,20 @@ fn refuse_missing_types(commands: StreamCommands<'_>) -> Result<(), LinkError> {
         "in the primary's stream, {key}. Either delete such keys there and make a full sync, or set \
          `skip-missing-types yes` to follow without them"
     )))
+}
+
+/// A member's copy must be exact, and its log may be needed for an election. So the log gets nothing of a batch that has failed,
+/// and the role's actor loads the data from it again before it takes on another duty.
+fn abandon_batch(node: &Node, client: &mut Client, held: &mut ShardHold<'_>) {
+    let store = &node.store;
+    store.commitment.set_copy(CopyState::Unknown);
+    store.commitment.set_needs_full_sync(true);
+    node.close_clients();
+    client.effects.end_transaction();
+    client.effects.clear();
+    client.session.database = store.stream.head().database as usize;
+    client.end_primary_batch(held, &[]);
+    store.replication.role_actor.tell(RoleMessage::BatchAbandoned);
 }
 
 impl StreamApplier {
@@ -103,13 +120,17 @@ impl StreamApplier {
                 self.is_asked |= is_question;
                 let (count, succeeded) = if is_question { (1, true) } else { client.run_from_primary(&mut held, rest) };
                 if !succeeded {
-                    node.store.stream.note_dropped_writes(1);
                     let is_select = rest[count - 1].args.is(0, "SELECT");
-                    // The next commands would change the wrong database. And a member's copy must be exact.
-                    if is_select || node.store.commitment.is_in_group() {
+                    if node.store.commitment.is_in_group() {
+                        abandon_batch(&node, client, &mut held);
+                        return Err(if is_select { too_few_databases() } else { not_exact() });
+                    }
+                    node.store.stream.note_dropped_writes(1);
+                    // The next commands would change the wrong database.
+                    if is_select {
                         node.store.stream.forget_history();
                         client.end_primary_batch(&mut held, &[]);
-                        return Err(if is_select { too_few_databases() } else { not_exact() });
+                        return Err(too_few_databases());
                     }
                 }
                 rest = &rest[count..];

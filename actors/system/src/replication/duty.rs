@@ -1,15 +1,16 @@
 //! Does what the group has assigned to this node: lead an epoch, follow one, or stand still for an election.
 
 use crate::control::pause::WriteFence;
+use crate::facts::GroupFact;
 use crate::node::Node;
+use crate::persistence::Store;
 use crate::persistence::loading::Loader;
+use crate::persistence::reload::{Reload, reload};
 use crate::shards::{AllShards, ShardHold, hold_all};
 use crate::stream::StreamHead;
 use crate::stream::commitment::CopyState;
 use crate::stream::log::{AofStage, Promise};
-use simurgh_cluster::group::{
-    Assignment, Duty, EpochStart, GroupEvent, GroupId, GroupMistake, LogPlace, Members, NodeId, Quorum,
-};
+use simurgh_cluster::group::{Assignment, Duty, GroupEvent, GroupId, GroupMistake, Members, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::core::{self, AbortOnUnwind};
@@ -25,19 +26,7 @@ const CORE: usize = 0;
 const LOOK: Duration = Duration::from_millis(1);
 /// The same for a wait that has lasted, such as for the base after a full sync.
 const LOOK_RARELY: Duration = Duration::from_millis(20);
-
-/// For the simulator's judges: a node has begun to write an epoch.
-#[derive(Clone, Debug)]
-pub struct EpochBegun {
-    /// The node.
-    pub node: NodeId,
-    /// The number of members.
-    pub members: usize,
-    /// The group, the epoch, and its first offset.
-    pub start: EpochStart,
-    /// The end of the log that it goes on from.
-    pub after: Option<LogPlace>,
-}
+const RELOAD_PAUSE: Duration = Duration::from_secs(1);
 
 /// The tasks that wait on behalf of a duty end with it.
 #[derive(Debug, Default)]
@@ -74,10 +63,12 @@ impl DutyKeeper {
                 if !(GroupMistake::PromiseKeepsLink.is_planted() && node.store.replication.is_replica()) {
                     stop_writing(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits, None);
                 }
-                self.promise(node, epoch);
+                self.promise(node, id, epoch);
             }
             (None, _) | (_, Duty::Idle) => {
                 stop_writing(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits, None);
+                // It may have been removed, and then its copy would grow older for ever.
+                node.store.commitment.set_copy(node.store.commitment.copy().min(CopyState::Doubtful));
             }
         }
     }
@@ -100,12 +91,17 @@ impl DutyKeeper {
     }
 
     /// Reports the log's end once a restart would find it. The log stands still, because the node neither leads nor follows.
-    fn promise(&self, node: &Arc<Node>, epoch: u64) {
+    fn promise(&self, node: &Arc<Node>, id: NodeId, epoch: u64) {
         let head = node.store.stream.marked_head(&node.store.log);
         let position = head.map_or(0, |head| head.file_position);
         node.store.log.sync_soon(CORE, position);
-        let is_synced =
-            move |node: &Node| node.store.log.synced() >= position && node.store.log.stage() == AofStage::On;
+        let is_synced = move |node: &Node| {
+            let is_synced = node.store.log.synced() >= position && node.store.log.stage() == AofStage::On;
+            if is_synced {
+                rehearsal::testify(|| GroupFact::Promised { node: id, epoch });
+            }
+            is_synced
+        };
         self.report_when(
             node,
             is_synced,
@@ -125,12 +121,13 @@ impl DutyKeeper {
 fn lead(node: &Node, held: AllShards<'_>, group: GroupId, epoch: u64, id: NodeId, members: &Members) {
     let store = &node.store;
     store.replication.peers().member = None;
+    store.commitment.set_needs_full_sync(false);
     node.change_role(held, RoleEvent::GroupLeads);
     let after = store.stream.head().place();
     let (start, first) = store.stream.begin_epoch(&store.log, group, epoch);
-    rehearsal::testify(|| EpochBegun { node: id, members: members.len(), start, after });
+    rehearsal::testify(|| GroupFact::EpochBegun { node: id, members: members.clone(), start, after });
     store.commitment.lead(start, Quorum::new(id, members, first.offset, first.file_position));
-    store.log.set_quorum_default(node.configuration.current().config.waits_for_quorum);
+    store.log.set_group_durability(&node.configuration.current().config);
     store.log.sync_soon(CORE, first.file_position);
     tracing::info!("This node is the primary of its group in epoch {epoch}. Members: {}", members.len());
 }
@@ -144,13 +141,26 @@ fn stop_writing(node: &Node, held: AllShards<'_>, event: RoleEvent, claim: Optio
     store.commitment.resign();
     store.replication.peers().member = claim;
     node.change_role(held, event);
-    let head = store.stream.begin_relay();
-    // A read of these writes would wait until there is a primary again.
-    let has_open_writes = head.is_some_and(|head| head.file_position > store.log.kept(Promise::Quorum));
-    if has_open_writes && store.commitment.copy() == CopyState::Current {
-        store.commitment.set_copy(CopyState::Doubtful);
-    }
+    store.stream.begin_relay();
+    doubt_open_writes(store);
     store.pause.lift_fence(WriteFence::Switchover);
+}
+
+/// Refuses reads if the copy has uncommitted writes, because they would wait until there is a primary again.
+pub(super) fn doubt_open_writes(store: &Store) {
+    if store.stream.head().file_position > store.log.kept(Promise::Quorum) {
+        store.commitment.set_copy(store.commitment.copy().min(CopyState::Doubtful));
+    }
+}
+
+/// Takes back the part of a batch that ran before one of its commands failed. The append-only file has none of it.
+pub(super) async fn restore_copy(store: &Arc<Store>) {
+    while !store.shutdown.is_asked()
+        && let Err(error) = reload(store, Reload::Log).await
+    {
+        tracing::warn!("This member cannot load its files again, and takes no part in its group until it can: {error}");
+        time::sleep(RELOAD_PAUSE).await;
+    }
 }
 
 async fn plant_mistake(node: &Node, held: &mut ShardHold<'_>) {

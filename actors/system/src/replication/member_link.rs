@@ -6,14 +6,15 @@
 use super::apply::StreamApplier;
 use super::primary_link::PrimaryLink;
 use super::{LinkError, unless};
+use crate::facts::GroupFact;
 use crate::shards::hold_all;
 use crate::stream::StreamHead;
 use crate::stream::commitment::CopyState;
 use crate::stream::log::{AofStage, Promise};
 use crate::stream::peers::{UpstreamStage, seconds_since};
-use simurgh_cluster::group::{Checkpoints, EpochStart, GroupMistake, LinkReader};
+use simurgh_cluster::group::{Checkpoints, EpochStart, GroupMistake, LinkReader, LogEnd};
 use simurgh_cluster::replication::{CommandSplitter, HandshakeStep, MemberClaim, ReplicaReport};
-use simurgh_kernel::time;
+use simurgh_kernel::{rehearsal, time};
 use simurgh_storage::aof::lineage::ReplicationId;
 use std::convert::Infallible;
 use std::future::poll_fn;
@@ -81,7 +82,7 @@ impl PrimaryLink<'_> {
             // A round is answered only by a node that has promised no later epoch since it received the round.
             self.node.check_epoch(self.epoch)?;
             let has_file = self.note_head(&mut progress, &head);
-            self.note_commit(&mut progress, reader.newest.committed_offset);
+            self.note_commit(&mut progress, reader.newest.committed_offset, head.offset);
             self.note_health(&progress, has_file && !is_stalled);
             self.acknowledge(&mut progress, head.offset, reader.newest.round).await?;
             if is_stalled {
@@ -131,12 +132,14 @@ impl PrimaryLink<'_> {
     }
 
     /// Releases the replies of this node's clients up to the committed offset.
-    fn note_commit(&self, progress: &mut MemberProgress, committed_offset: u64) {
+    fn note_commit(&self, progress: &mut MemberProgress, committed_offset: u64, applied: u64) {
         let store = &self.node.store;
         let offset = if GroupMistake::MemberShowsUncommitted.is_planted() { u64::MAX } else { committed_offset };
         let position = progress.uncommitted.position_within(offset).filter(|_| offset > 0);
         progress.uncommitted.forget_before(offset);
         if position.is_some_and(|position| store.log.note_commit(position, 0)) {
+            let epoch = self.member.map_or(0, |claim| claim.epoch);
+            rehearsal::testify(|| GroupFact::Shown(LogEnd { epoch, offset: offset.min(applied) }));
             store.log.wake_waiting(Some(CORE));
         }
         let is_readable = offset > 0 && progress.readable_from.is_some_and(|from| from <= offset);
@@ -166,6 +169,9 @@ impl PrimaryLink<'_> {
         }
         let applied = if self.node.store.awaits_base() { 0 } else { applied };
         let report = ReplicaReport { applied: Some(applied), synced: Some(progress.synced_offset), round: Some(round) };
+        if let Some(MemberClaim { node, epoch, .. }) = self.member {
+            rehearsal::testify(|| GroupFact::Acknowledged { node, epoch });
+        }
         self.send(&report.encode()).await
     }
 }

@@ -39,8 +39,8 @@ mod send_snapshot;
 mod switchover;
 mod version_probe;
 
-pub use duty::EpochBegun;
 pub(crate) use migration::Migration;
+pub(crate) use outgoing::admits_members;
 pub(crate) use replica_link::serve_replica;
 pub(crate) use role_actor::RoleActor;
 pub(crate) use switchover::switch_over;

@@ -5,6 +5,8 @@ use crate::node::Node;
 use simurgh_cluster::replication::{PeerError, take_line};
 use simurgh_kernel::net::{AsyncWrite, NetStream, connect_host};
 use simurgh_kernel::time;
+use simurgh_protocol::acl::{AclUsers, DEFAULT_USER};
+use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::config::{ConfigKey, HostPort};
 use simurgh_protocol::resp::encode_command;
 use std::future::poll_fn;
@@ -64,6 +66,15 @@ pub(super) fn password_of(node: &Node) -> Option<Vec<u8>> {
     let live = node.configuration.current();
     let own = || live.settings.filled(ConfigKey::RequirePass).filter(|_| node.store.commitment.is_in_group());
     live.config.replication.password.clone().or_else(own)
+}
+
+/// Whether a primary with these users would let this node log in and follow it.
+pub(crate) fn admits_members(node: &Node, users: &AclUsers) -> bool {
+    let live = node.configuration.current();
+    let name = live.config.replication.user.as_deref().unwrap_or(DEFAULT_USER);
+    let user = users.authenticate(name, &password_of(node).unwrap_or_default());
+    let commands = [ServerCommand::Psync, ServerCommand::Replconf].map(Command::Server);
+    user.is_some_and(|user| commands.into_iter().all(|command| user.allows_command(command)))
 }
 
 /// A further connection to a primary, with the credentials of the link.

@@ -1,6 +1,7 @@
 //! A replica's connection to its primary: connect, handshake, sync, follow the stream, and start again when the link breaks.
 
 use super::apply::StreamApplier;
+use super::duty::doubt_open_writes;
 use super::lag_probe::measure_lag;
 use super::outgoing::{password_of, timeout_of};
 use super::{LinkError, unless};
@@ -102,6 +103,9 @@ async fn follow(order: &LinkOrder) {
             }
             upstream.pending = 0;
         });
+        if order.member.is_some() {
+            doubt_open_writes(&node.store);
+        }
         let is_early = order.member.is_some()
             && pause < pause_max
             && matches!(error, LinkError::Peer(_) | LinkError::Subscription(_));
@@ -179,7 +183,7 @@ impl<'a> PrimaryLink<'a> {
         // Not in REPLICAOF itself: the writes of its own transaction still belong in the stream.
         let held = hold_all(&node.store.shards).await;
         node.check_epoch(epoch)?;
-        let history = node.store.stream.begin_relay();
+        let history = node.store.stream.begin_relay().filter(|_| !node.store.commitment.needs_full_sync());
         drop(held);
         let mut link = Self::connect(order).await?;
         let step = link.negotiate(history).await?;
@@ -338,7 +342,10 @@ impl<'a> PrimaryLink<'a> {
         let mut applied = 0;
         let is_done = loop {
             // The same bytes would come again, so only a full sync gets past them.
-            let split = splitter.split(&self.input[applied..]).inspect_err(|_| self.node.store.stream.forget_history());
+            let split = splitter.split(&self.input[applied..]).inspect_err(|_| match self.member {
+                Some(_) => self.node.store.commitment.set_needs_full_sync(true),
+                None => self.node.store.stream.forget_history(),
+            });
             let Some(commands) = split? else { break true };
             if !applier.apply(commands).await? {
                 break false;

@@ -91,6 +91,7 @@ impl PrimaryLink<'_> {
                 node.close_clients();
             }
             store.commitment.set_copy(CopyState::Doubtful);
+            store.commitment.set_needs_full_sync(false);
         }
         store.replication.is_flushed.store(history.is_none(), Relaxed);
         store.adopt_snapshot(&mut held, loaded, id, offset);

@@ -2,7 +2,7 @@
 //!
 //! It runs on the first connection core, as the link does.
 
-use super::duty::DutyKeeper;
+use super::duty::{DutyKeeper, restore_copy};
 use super::heartbeat::Heartbeat;
 use super::primary_link::{LinkOrder, PrimaryLinkActor};
 use crate::client::Dispatch;
@@ -65,6 +65,7 @@ impl Actor for RoleActor {
             RoleMessage::TimerFired(timer) if timer != state.timer => return Ok(()),
             RoleMessage::TimerFired(_) | RoleMessage::BacklogStarted => {}
             RoleMessage::RoleChanged => state.renew_link(&myself).await?,
+            RoleMessage::BatchAbandoned => restore_copy(&state.node.store).await,
             RoleMessage::DutyAssigned(assignment) => state.duties.take_on(&state.node, assignment).await,
         }
         state.run_timers().await;

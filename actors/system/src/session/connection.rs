@@ -267,6 +267,9 @@ impl Connection {
     /// if the peer has gone altogether, an item popped for it would be lost.
     async fn close_after_replies(&mut self) {
         let Some(client) = &mut self.client else { return };
+        if let Some(awaited) = client.awaited_of_group().filter(|_| client.pending.close.is_none()) {
+            core::spawn(limits::close_unless_kept(self.node.clone(), self.shared.clone(), awaited));
+        }
         client.pending.close.get_or_insert(Close::AfterReply);
         client.incoming.discard();
         if let Some(waiter) = client.abandon_wait() {

@@ -17,7 +17,12 @@ use crate::client::output::OUTPUT_UNCOUNTED;
 use crate::node::Node;
 use crate::registry::limits::{clients_max, output_limit};
 use crate::registry::line::line;
+use crate::registry::shared::ClientShared;
+use crate::stream::log::Promise;
+use simurgh_kernel::time;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
 
 /// Without a limit, a client's memory is recounted only after it changes by this much.
 const COUNTED_STEP: u64 = 64 * 1024;
@@ -138,4 +143,13 @@ pub(crate) fn check_buffers(node: &Node, client: &mut Client) -> bool {
     let line = line(shared);
     tracing::warn!("Closing client that reached max query buffer length: {line} (qbuf initial bytes: \"{shown}\")");
     false
+}
+
+/// Closes a connection whose peer has left, if its replies still wait for the group after some time. Without a majority they wait
+/// for ever, and such connections would fill `maxclients`.
+pub(super) async fn close_unless_kept(node: Arc<Node>, client: Arc<ClientShared>, (promise, position): (Promise, u64)) {
+    time::sleep(2 * Duration::from_millis(node.configuration.current().config.group_timeout_ms)).await;
+    if node.store.log.kept(promise) < position {
+        client.kill();
+    }
 }

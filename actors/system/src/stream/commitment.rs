@@ -3,8 +3,9 @@
 //! On the primary, the links to members report here, and the result releases the replies that wait in [`AofLog`]. On a member,
 //! the link to the primary does that itself.
 
-use super::log::{AofLog, AofStage};
-use simurgh_cluster::group::{EpochStart, GroupMistake, LogEnd, LogPlace, NodeId, Quorum};
+use super::log::{AofLog, AofStage, Promise};
+use crate::facts::GroupFact;
+use simurgh_cluster::group::{EpochStart, GroupMistake, LogEnd, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_kernel::rehearsal;
 use simurgh_kernel::sync::Notify;
@@ -14,20 +15,16 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::task::Waker;
 
 /// What a node that is not the primary may show its clients.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[repr(u8)]
 pub(crate) enum CopyState {
     /// It has not followed or led since it started, so it may have no copy at all.
     Unknown,
-    /// Its copy may end with writes that will never be committed.
+    /// Its copy may end with writes that will never be committed, or the group has no place for it.
     Doubtful,
     /// Whatever a read sees is committed, or its reply can wait for that.
     Current,
 }
-
-/// For the simulator's judges: a primary has committed its epoch up to this place.
-#[derive(Clone, Copy, Debug)]
-pub struct Committed(pub LogPlace);
 
 #[derive(Debug)]
 struct Leadership {
@@ -42,6 +39,7 @@ struct Leadership {
 pub(crate) struct Commitment {
     is_in_group: AtomicBool,
     copy: AtomicU8,
+    needs_full_sync: AtomicBool,
     leadership: Mutex<Option<Leadership>>,
     /// The highest round of confirmation that a read waits for.
     asked_round: AtomicU64,
@@ -72,6 +70,15 @@ impl Commitment {
 
     pub fn set_copy(&self, copy: CopyState) {
         self.copy.store(copy as u8, Release);
+    }
+
+    /// Whether this member could not apply the stream. Its log stays valid for elections until the full sync replaces it.
+    pub fn needs_full_sync(&self) -> bool {
+        self.needs_full_sync.load(Acquire)
+    }
+
+    pub fn set_needs_full_sync(&self, is_needed: bool) {
+        self.needs_full_sync.store(is_needed, Release);
     }
 
     /// Begins to count the acknowledgements of an epoch. All shards are held.
@@ -126,12 +133,15 @@ impl Commitment {
         let before = quorum.committed_offset();
         change(quorum);
         if let Some(offset) = quorum.committed_offset().filter(|offset| Some(*offset) != before) {
-            rehearsal::testify(|| Committed(start.at(offset)));
+            rehearsal::testify(|| GroupFact::Committed(start.at(offset)));
             if before.is_none() {
                 self.changed.notify_one();
             }
         }
         let round = quorum.confirmed_round(self.asked_round.load(SeqCst));
+        if round.is_some_and(|round| round > log.kept(Promise::Confirmed)) {
+            rehearsal::testify(|| GroupFact::ReadsConfirmed { epoch: start.epoch });
+        }
         let has_moved = log.note_commit(quorum.committed_position().unwrap_or(0), round.unwrap_or(0));
         drop(leadership);
         if has_moved {

@@ -173,6 +173,7 @@ impl AofLog {
 
     /// Changes what replies promise from now on.
     pub fn set_mode(&self, mode: FsyncMode) {
+        let mode = self.mode_in_group(mode);
         self.mode.store(mode as u8, Ordering::Release);
         self.promise_bits.update(Ordering::AcqRel, Ordering::Acquire, |bits| bits & promise::QUORUM_BIT | mode as u8);
         self.writer.notify_one();

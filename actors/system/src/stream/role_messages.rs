@@ -11,6 +11,8 @@ pub(crate) enum RoleMessage {
     RoleChanged,
     /// A replica has begun a full sync, so the stream has a backlog.
     BacklogStarted,
+    /// A member has applied a part of a batch and could not finish it.
+    BatchAbandoned,
     /// The timer of this number has run out.
     TimerFired(u64),
     /// The group has decided what this node does.
@@ -38,7 +40,7 @@ impl RoleHandle {
         match message {
             RoleMessage::RoleChanged => Some(&self.is_change_told),
             RoleMessage::BacklogStarted => Some(&self.is_backlog_told),
-            RoleMessage::TimerFired(_) | RoleMessage::DutyAssigned(_) => None,
+            RoleMessage::BatchAbandoned | RoleMessage::TimerFired(_) | RoleMessage::DutyAssigned(_) => None,
         }
     }
 

@@ -55,12 +55,19 @@ pub enum Order {
     Switchover(Option<String>),
     /// Removes the node of this name.
     Remove(String),
-    /// Changes users on all nodes.
-    SetUsers(UserChanges),
+    /// Changes users on all nodes, unless one of them has changed meanwhile.
+    SetUsers {
+        /// Their new rules.
+        changes: UserChanges,
+        /// The index of the map on which those rest.
+        seen: u64,
+    },
     /// Makes this node the only member of a new group, with the data that it has.
     Found {
         /// The node's address, if it knows no better one.
         host: String,
+        /// Users that the group gets, besides those of an earlier group.
+        users: UserChanges,
     },
 }
 

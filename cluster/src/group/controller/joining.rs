@@ -5,7 +5,7 @@
 
 use super::GroupController;
 use crate::group::consensus::{self, AppliedState, ControlLog};
-use crate::group::map::{GroupMap, MapEntry, NodeEntry};
+use crate::group::map::{GroupMap, MapEntry, NodeEntry, UserChanges};
 use crate::group::message::{Applicant, Expulsion};
 use crate::group::names::{GroupId, Members, NodeId};
 use crate::group::peers::Peer;
@@ -135,7 +135,7 @@ impl GroupController {
     }
 
     /// Becomes the primary and the only member of a new group.
-    pub(super) fn found_alone(&mut self, host: String) -> Result<(), String> {
+    pub(super) fn found_alone(&mut self, host: String, users: UserChanges) -> Result<(), String> {
         if self.settings.is_arbiter {
             return Err("an arbiter has no data. Use a node that has".to_owned());
         }
@@ -151,7 +151,7 @@ impl GroupController {
         let mut map = GroupMap::new(GroupId::from_random(self.draw()), [(node, entry)].into(), members.clone());
         let epoch = map.epoch();
         map.apply(epoch, &MapEntry::Appoint { epoch, primary: node, run: self.run, members });
-        map.users = self.users.clone();
+        map.users = users.into_iter().chain(self.users.clone()).collect();
         self.inform("This node is now the only member of a new group".to_owned());
         self.found(map);
         Ok(())

@@ -36,15 +36,15 @@ impl GroupController {
     pub(super) fn take_order(&mut self, ticket: u64, order: Order) {
         let outcome = match order {
             Order::Switchover(name) => self.order_switchover(name.as_deref()),
-            Order::Found { host } => self.found_alone(host),
+            Order::Found { host, users } => self.found_alone(host, users),
             Order::Remove(name) => match self.check_removal(&name) {
                 Ok(node) => return self.queue(ticket, Request::Remove(node)),
                 Err(refusal) => Err(refusal),
             },
-            Order::SetUsers(changes) if self.map().is_some_and(|map| !map.has_room_for(&changes)) => {
+            Order::SetUsers { changes, .. } if self.map().is_some_and(|map| !map.has_room_for(&changes)) => {
                 Err(format!("the users of a group must fit into {} KiB", USERS_BYTES_MAX >> 10))
             }
-            Order::SetUsers(changes) => return self.queue(ticket, Request::SetUsers(changes)),
+            Order::SetUsers { changes, seen } => return self.queue(ticket, Request::SetUsers { changes, seen }),
         };
         self.actions.push(GroupAction::Answer { ticket, outcome });
     }
@@ -145,7 +145,10 @@ impl GroupController {
                 (Some(map), Request::Remove(node)) if map.nodes.contains_key(node) => {
                     Err("the primary has changed meanwhile. Try again".to_owned())
                 }
-                (Some(map), Request::SetUsers(changes)) if !map.has_room_for(changes) => {
+                (Some(map), _) if map.overtaken.contains(&self.identity.id) => {
+                    Err("another change of the same user came first, so this one was not made. Try again".to_owned())
+                }
+                (Some(map), Request::SetUsers { changes, .. }) if !map.has_room_for(changes) => {
                     Err("the users of the group have no room left".to_owned())
                 }
                 (Some(_), _) => Ok(()),

@@ -1,7 +1,8 @@
 //! The positions that replies wait for in a group.
 
 use super::promise::QUORUM_BIT;
-use super::{AofLog, DurabilityLevel, Promise};
+use super::{AofLog, DurabilityLevel, FsyncMode, Promise, mode_of};
+use simurgh_protocol::config::Config;
 use std::sync::atomic::Ordering::{AcqRel, Acquire};
 
 impl AofLog {
@@ -15,9 +16,19 @@ impl AofLog {
         }
     }
 
-    /// Whether replies wait for a quorum unless their client chooses less.
-    pub(crate) fn set_quorum_default(&self, is_on: bool) {
+    /// Follows `group-durability`: whether replies wait for a quorum unless their client chooses less.
+    pub(crate) fn set_group_durability(&self, config: &Config) {
+        let is_on = config.waits_for_quorum;
         self.promise_bits.update(AcqRel, Acquire, |bits| if is_on { bits | QUORUM_BIT } else { bits & !QUORUM_BIT });
+        if self.mode() != FsyncMode::Off {
+            self.set_mode(mode_of(config));
+        }
+    }
+
+    /// Where a quorum is the default, every write is synced. The path of `always` does that with the fewest wake-ups.
+    pub(super) fn mode_in_group(&self, mode: FsyncMode) -> FsyncMode {
+        let waits_for_quorum = self.promise_bits.load(Acquire) & QUORUM_BIT != 0;
+        if waits_for_quorum && mode != FsyncMode::Off { FsyncMode::Always } else { mode }
     }
 
     /// Returns whether either figure has moved. [`AofLog::wake_waiting`] must then follow.

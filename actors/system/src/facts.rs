@@ -1,0 +1,24 @@
+//! What the nodes of a group testify to the simulator's judges (`rehearsal::testify`). Other builds create none of these.
+
+use simurgh_cluster::group::{EpochStart, GroupMap, GroupView, LogEnd, LogPlace, Members, NodeId};
+use std::sync::Arc;
+
+/// Something that has just become true on a node.
+#[derive(Clone, Debug)]
+#[expect(missing_docs, reason = "each variant describes its fields")]
+pub enum GroupFact {
+    /// A controller has handled an event, and its actions are done.
+    Stepped { view: Arc<GroupView>, map: Option<GroupMap> },
+    /// A node has reported the end of its log for the election of `epoch`.
+    Promised { node: NodeId, epoch: u64 },
+    /// A node writes a new epoch, which goes on from the log that ends at `after`.
+    EpochBegun { node: NodeId, members: Members, start: EpochStart, after: Option<LogPlace> },
+    /// A member sends an acknowledgement to the primary of `epoch`.
+    Acknowledged { node: NodeId, epoch: u64 },
+    /// A primary has committed its epoch up to this place.
+    Committed(LogPlace),
+    /// The primary of `epoch` lets the replies of reads go.
+    ReadsConfirmed { epoch: u64 },
+    /// A member lets its clients see the stream up to this end.
+    Shown(LogEnd),
+}
