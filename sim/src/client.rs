@@ -34,6 +34,7 @@ pub struct SimClient {
     node: usize,
     /// Requests that open every connection. An error in reply to one of them fails the attempt.
     greetings: Vec<Request>,
+    needs_primary: bool,
     stream: Option<NetStream>,
     incoming: Vec<u8>,
     /// The requests that were sent and not answered, each with its number in the recording.
@@ -48,7 +49,15 @@ impl SimClient {
 
     /// A client that counts as disconnected whenever `target` names another node.
     pub fn following(target: Arc<AtomicUsize>) -> Self {
-        Self { target, node: 0, greetings: Vec::new(), stream: None, incoming: Vec::new(), under_way: VecDeque::new() }
+        Self {
+            target,
+            node: 0,
+            greetings: Vec::new(),
+            needs_primary: false,
+            stream: None,
+            incoming: Vec::new(),
+            under_way: VecDeque::new(),
+        }
     }
 
     /// Selects this database on every connection.
@@ -60,6 +69,11 @@ impl SimClient {
     pub fn greeting(mut self, line: &str) -> Self {
         self.greetings.push(request::parse(line));
         self
+    }
+
+    /// Takes the refusal of a node that is not the primary for a lost connection.
+    pub fn needing_primary(self) -> Self {
+        Self { needs_primary: true, ..self }
     }
 
     /// Whether requests can be sent.
@@ -173,6 +187,10 @@ impl SimClient {
         {
             tally::answered(1);
             recorded.into_iter().for_each(|number| recording::answered(number, reply));
+        }
+        let is_refusal = |text: &[u8]| text.starts_with(b"MASTERDOWN") || text.starts_with(b"REDIRECT");
+        if self.needs_primary && matches!(&received, Ok(Value::Error(text)) if is_refusal(text)) {
+            return self.unless_broken(Err(ErrorKind::ConnectionReset.into()));
         }
         self.unless_broken(received)
     }

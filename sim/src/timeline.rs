@@ -130,7 +130,9 @@ async fn see_recovery(world: SimWorld) {
 
 /// Checks invariants and reads the final data, after all faults have ended.
 async fn last_look(world: SimWorld, appends: append::AppendRecorder) -> Option<LastLook> {
-    let mut client = world.client();
+    // Packets that a cut has held back can cause one more election.
+    let is_group = world.options.director == Director::Group;
+    let mut client = if is_group { world.client().needing_primary() } else { world.client() };
     loop {
         let looked = async {
             client.connect().await?;

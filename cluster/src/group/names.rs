@@ -101,6 +101,13 @@ pub struct LogEnd {
     pub offset: u64,
 }
 
+impl LogEnd {
+    /// Whether this log is shorter than one that was once synced. Before its first epoch, a node has acknowledged nothing.
+    pub(super) fn lacks(self, synced: Self) -> bool {
+        synced.epoch > 0 && self < synced
+    }
+}
+
 /// The end of a log, with the group that its replication id names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LogPlace {

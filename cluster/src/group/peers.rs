@@ -38,7 +38,7 @@ pub(super) struct PeerTable {
 impl PeerTable {
     /// Whether the peer has started with less than it once had. It may then have forgotten votes or acknowledged writes.
     pub fn is_outdated(&self, node: NodeId, run: u64, beacon: &Beacon) -> bool {
-        let has_less = |memory: &Memory| beacon.life <= memory.version || beacon.end_at_start < memory.synced;
+        let has_less = |memory: &Memory| beacon.life <= memory.version || beacon.end_at_start.lacks(memory.synced);
         self.memories.get(&node).is_some_and(|memory| memory.run != run && has_less(memory))
             && !GroupMistake::OldCopyTrusted.is_planted()
     }

@@ -305,10 +305,15 @@ impl GroupDirector {
         }
         self.note(node, "has its folder copied");
         let files = files_of(&self.world.nodes[node].platter);
-        let written = try_ask(&mut self.world.client(), "SET later 1", 1000).await;
+        let copied_offset = self.world.nodes[node].server().map_or(u64::MAX, |server| server.status().offset);
+        try_ask(&mut self.world.client(), "SET later 1", 1000).await;
+        time::sleep(Duration::from_millis(250)).await;
+        // A node whose link has fallen silent has nothing that the copy lacks.
+        let has_more =
+            self.group.state().nodes[node].view.as_ref().is_some_and(|view| view.own_end.offset > copied_offset);
         // The others learn of the write by the node's next beacons.
-        time::sleep(Duration::from_millis(500)).await;
-        if written.is_some_and(|reply| text(&reply) == "OK") {
+        time::sleep(Duration::from_millis(250)).await;
+        if has_more {
             self.replace_disk(node, &files).await;
         }
     }

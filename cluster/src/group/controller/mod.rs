@@ -133,7 +133,7 @@ impl GroupController {
         }
         if self.raft.is_none() {
             self.take_new_id("its saved state contradicts itself");
-        } else if self.synced_end() < self.identity.synced && !GroupMistake::OldCopyTrusted.is_planted() {
+        } else if self.synced_end().lacks(self.identity.synced) && !GroupMistake::OldCopyTrusted.is_planted() {
             self.take_new_id("its append-only file has less than it once had");
         } else if self.settings.node_name.is_some() && self.settings.node_name != self.identity.name {
             self.take_new_id("group-node-name has changed, or its folder is a copy of another node's");
