@@ -40,7 +40,7 @@ mod tests {
         let mut settings = ConfigValues::default();
         let file = ConfigSource::File { file: "redis.conf".into(), line: 12 };
         settings.put(ConfigKey::Port, Given::Whole(b"7000"), file).unwrap();
-        settings.put(ConfigKey::RequirePass, Given::Whole(b"secret"), ConfigSource::CommandLine).unwrap();
+        settings.put(ConfigKey::RequirePass, Given::Whole(b"hunter2"), ConfigSource::CommandLine).unwrap();
         let mut out = Vec::new();
         print_config(&settings, &mut out).unwrap();
         let text = String::from_utf8(out).unwrap();
@@ -53,6 +53,6 @@ mod tests {
         assert_eq!(line("requirepass"), "requirepass (hidden) command line");
         assert_eq!(line("masterauth"), "masterauth \"\" default");
         assert_eq!(text.lines().count(), ConfigKey::ALL.len());
-        assert!(!text.contains("secret"));
+        assert!(!text.contains("hunter2"));
     }
 }
