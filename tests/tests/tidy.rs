@@ -80,8 +80,8 @@ const PURE: &[&str] = &[
 const SEAM: &[(&str, &[&str])] = &[
     ("tokio", &["actors/kernel"]),
     ("io_uring", &["actors/kernel"]),
-    // The knobs only ask whether this is the simulator's build.
-    ("madsim", &["actors/kernel", "sim", "protocol/src/knobs.rs"]),
+    // The knobs and the planted mistakes only ask whether this is the simulator's build.
+    ("madsim", &["actors/kernel", "sim", "protocol/src/knobs.rs", "cluster/src/group/mistake.rs"]),
     ("ractor", &["actors/kernel", "actors/system"]),
 ];
 

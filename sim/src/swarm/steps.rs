@@ -219,10 +219,14 @@ impl SwarmDirector {
         let former = world.primary().index;
         let (promises, crashes) = (world.promises().binding(node, Survives::Nothing), world.crashes().len());
         world.promises().begin_risk();
+        let cancellations = world.promises().cancellations();
         self.follow(node, None).await;
         world.set_primary(node);
         // This is what WAIT is for: a replica that it has counted brings the write along.
-        if let Some(contents) = read_patiently(&world.nodes[node]).await.filter(|_| world.crashes().len() == crashes) {
+        let contents = read_patiently(&world.nodes[node]).await;
+        // A node that is loading delays its promotion, and a FLUSHALL may reach it meanwhile.
+        let still_binds = world.crashes().len() == crashes && world.promises().cancellations() == cancellations;
+        if let Some(contents) = contents.filter(|_| still_binds) {
             self.fleet.judge_marks("after a promotion", &contents, &promises);
         }
         self.pause().await;

@@ -73,6 +73,11 @@ impl Promises {
         (self.risks == 0).then_some(Epoch(self.epoch))
     }
 
+    /// How often promises were cancelled.
+    pub fn cancellations(&self) -> u64 {
+        self.epoch
+    }
+
     /// Records a promise about a write that was sent in `epoch`. Returns true if it counts.
     pub fn give(&mut self, epoch: Option<Epoch>, promise: Promise) -> bool {
         let counts = epoch.is_some() && epoch == self.epoch();

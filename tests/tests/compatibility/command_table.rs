@@ -14,11 +14,13 @@ const VALKEY: &str = "valkey-9.1";
 /// Not everywhere: it is built from source, for campaigns only.
 const NEWER: &str = "redis-8.10";
 
-/// Commands of our own.
+/// Commands of our own. A container stands for its subcommands too.
 const OWN: &[(&str, &str)] = &[
     ("client|await", "reading one's own writes on a replica"),
     ("client|token", "reading one's own writes on a replica"),
     ("client|durability", "what a connection wants to be promised"),
+    ("group", "operating a group"),
+    ("sentinel", "the oracles have it only as Sentinels"),
 ];
 
 /// Commands that only Redis 8.10 has.
@@ -212,7 +214,7 @@ fn command_info_and_docs_match_redis_and_valkey() {
 
     let (mut wrong, mut met, mut compared) = (Vec::new(), BTreeSet::new(), 0);
     for name in ours.names.clone() {
-        if OWN.iter().any(|(own, _)| *own == name) || is_of_a_module(&name) {
+        if OWN.iter().any(|(own, _)| *own == name || *own == top(&name)) || is_of_a_module(&name) {
             continue;
         }
         match theirs.iter_mut().find(|table| table.names.contains(&name)) {

@@ -21,6 +21,8 @@ const LEFT_OUT: &[(&str, &str)] = &[
     ("save", FILES),
     ("lastsave", OWN_PROCESS),
     ("info", OWN_PROCESS),
+    ("group", "no other server has it"),
+    ("sentinel", "the oracles have it only as Sentinels"),
     ("lolwut", "paints a picture of its own"),
     ("monitor", ENDS),
     ("quit", ENDS),

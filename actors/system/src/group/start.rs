@@ -62,7 +62,7 @@ impl PreparedGroup {
         }
         if let Some(saved) = &saved {
             users::put_in_force(node, saved.users());
-            node.store.loading.needs_seals.store(saved.is_in_group(), Relaxed);
+            node.store.loading.is_member.store(saved.is_in_group(), Relaxed);
         }
         let prepared = Self { saved, ..Self::new(node)? };
         let held = hold_all(&node.store.shards).await;

@@ -115,6 +115,7 @@ pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Resu
         snapshot,
         &manifest,
         sealer.map(|sealer| (sealer.position(), recovered.stream.lineage)),
+        store.loading.is_member.load(Ordering::Relaxed),
     )
     .await?;
     Ok(recovered)

@@ -1,4 +1,4 @@
-//! INFO group.
+//! INFO group: the group as this node sees it.
 
 use super::{InfoSource, Lines};
 use simurgh_cluster::group::{NodeRole, NodeView};

@@ -318,7 +318,8 @@ impl<'a> Loader<'a> {
             offset,
             before: self.before,
             backlog_bytes: self.context.live.config.replication.backlog_bytes as usize,
-            needs_seal: self.store.loading.needs_seals.load(Ordering::Relaxed),
+            // A member must know the exact end of its log, and has acknowledged no record without a seal.
+            needs_seal: self.store.loading.is_member.load(Ordering::Relaxed),
             ..ReplayOptions::default()
         });
         let shared: Arc<str> = path.into();

@@ -48,8 +48,8 @@ pub struct LoadProgress {
     pub total_bytes: AtomicU64,
     pub keys_loaded: AtomicU64,
     pub keys_expired: AtomicU64,
-    /// Set on a member of a group, which must know the exact end of its log. It has acknowledged no record without a seal.
-    pub needs_seals: AtomicBool,
+    /// The files are those of a node that has joined a group.
+    pub is_member: AtomicBool,
 }
 
 /// What the reader and the workers share.

@@ -36,13 +36,14 @@ pub(super) async fn beside_log(
     snapshot: &str,
     manifest: &Manifest,
     end: Option<(u64, Lineage)>,
+    is_member: bool,
 ) -> Result<(), RecoveryError> {
     let AofLocation { folder, prefix } = place;
     warn_of_other_logs(disk, place).await?;
     if has(Mistake::StaleLogWins) {
         return Ok(());
     }
-    let kept = match uncontained(disk, snapshot, manifest, end).await {
+    let kept = match uncontained(disk, snapshot, manifest, end, is_member).await {
         Ok(Some(whole)) => keep(disk, snapshot, whole).await?,
         Ok(None) => {
             tracing::info!("{snapshot} is not needed: {folder}/{} has all its data", manifest_name(prefix));
@@ -95,6 +96,7 @@ async fn uncontained(
     snapshot: &str,
     manifest: &Manifest,
     end: Option<(u64, Lineage)>,
+    is_member: bool,
 ) -> io::Result<Option<FileChecksum>> {
     let front = RdbAuxFields::read(&disk.read_range(snapshot, 0, FRONT_BYTES).await?);
     if let (Some(id), Some(offset), Some((position, lineage))) = (&front.stream, front.offset, end)
@@ -103,9 +105,10 @@ async fn uncontained(
     {
         return Ok(None);
     }
-    // A group's log replaces whatever one of its nodes has saved, and a lineage names only the last of its epochs.
+    // A group's log replaces whatever one of its nodes has saved, and a lineage names only the last of its epochs. Any id reads
+    // as that of some group, so this holds only on a member.
     let group_of = |id: ReplicationId| EpochStart::parse(id.as_str()).map(|start| start.group);
-    if let Some(group) = front.stream.and_then(group_of)
+    if let Some(group) = front.stream.and_then(group_of).filter(|_| is_member)
         && end.and_then(|(_, lineage)| group_of(lineage.before?.0)) == Some(group)
     {
         return Ok(None);
