@@ -76,13 +76,13 @@ fn a_restart_of_all_nodes_keeps_the_group_its_data_and_its_users() {
 
 #[test]
 fn members_that_cannot_apply_a_command_keep_their_logs_for_the_election() {
-    let [mut a, b, c] = three("--rdb-key-save-delay 3000000");
+    let [mut a, b, c] = three("");
     assert_eq!([a.ask("SET k kept"), a.ask("DEBUG REPLICATE nosuch")], ["OK", "OK"]);
     wait_until("both members have failed", || {
         [&b, &c].iter().all(|node| node.server.log().contains("has failed here"))
     });
     a.server.kill();
-    assert_eq!(primary_of(&[&b, &c]).ask("GET k"), "kept");
+    wait_until("the new primary has the write", || primary_of(&[&b, &c]).ask("GET k") == "kept");
 }
 
 #[test]

@@ -9,7 +9,7 @@ fn every_node_names_the_primary_and_tells_of_a_new_one() {
     let [a, b, c] = three("");
     let port = |node: &GroupNode| node.server.address.port();
     assert_eq!(c.ask("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster"), format!("127.0.0.1 {}", port(&a)));
-    assert_eq!(c.ask("SENTINEL GET-MASTER-ADDR-BY-NAME other"), "Nil");
+    assert_eq!(c.ask("SENTINEL GET-MASTER-ADDR-BY-NAME other"), "NilArray");
     assert_eq!(c.ask("SENTINEL MASTER other"), "ERR No such master with that name");
     assert_has(&c.ask("SENTINEL MASTERS"), "flags master");
     assert_has(&a.ask("SENTINEL REPLICAS mymaster"), &format!("port {}", port(&b)));

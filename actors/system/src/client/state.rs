@@ -80,6 +80,8 @@ pub(crate) struct HoldState {
     pub reply_start: usize,
     /// The strongest promise that was in force earlier in the hold.
     pub promise: Option<Promise>,
+    /// Where the reply of the last write under CLIENT DURABILITY NEXT ends.
+    pub chosen_until: Option<usize>,
     /// A position that the replies wait for, besides those of the shards.
     pub waits_for: u64,
     /// The range of the latest replies that reveal no key, such as INFO and refusals. A hold with only such replies waits

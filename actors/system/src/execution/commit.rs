@@ -198,7 +198,14 @@ impl Client {
         if std::mem::take(&mut self.pending.has_flushed) {
             self.pending.after_flush = self.pending.wait.replace(Wait::Flush);
         }
-        let promise = self.promise().max(self.hold.promise).filter(|_| !has(Mistake::EarlyReply));
+        // A write that has chosen less than a quorum gets it, unless another reply follows in this hold.
+        let is_waived =
+            |promise: &Promise| *promise == Promise::Quorum && self.hold.chosen_until == Some(self.reply.len());
+        let promise = self
+            .promise()
+            .filter(|promise| !is_waived(promise))
+            .max(self.hold.promise)
+            .filter(|_| !has(Mistake::EarlyReply));
         let is_keyless = self.hold.keyless == Some((reply_start, self.reply.len()));
         let change = self.node.commit(&mut self.effects, &mut HeldShards(held), self.shared.core(), self.batch.now_ms);
         let mut needed = 0;

@@ -41,6 +41,7 @@ impl Client {
         self.forget_caching(found);
         if self.session.durability.is_next_used {
             self.keep_promise();
+            self.hold.chosen_until = Some(self.reply.len());
             self.session.durability.end_next();
         }
         self.pending.census = None;
