@@ -113,3 +113,15 @@ impl Node {
         self.observers.forget(shared);
     }
 }
+
+/// Removes the client from the node's registry however its connection ends.
+pub(crate) struct Registered {
+    pub node: Arc<Node>,
+    pub shared: Arc<ClientShared>,
+}
+
+impl Drop for Registered {
+    fn drop(&mut self) {
+        self.node.forget_client(&self.shared);
+    }
+}

@@ -31,7 +31,7 @@ mod long_command;
 mod permission;
 mod plain;
 pub(crate) mod prefetch;
-mod primary;
+pub(crate) mod primary;
 pub(crate) mod primary_run;
 mod redirect;
 mod refusal;

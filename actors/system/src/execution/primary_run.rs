@@ -1,7 +1,7 @@
 //! The short path for a primary's commands: a run of ordinary data commands shares one context, as in `plain.rs`.
 
 use super::plain::slow_ns;
-use crate::client::Client;
+use super::primary::PrimarySession;
 use crate::node::Node;
 use crate::shards::{HeldShards, ShardHold};
 use simurgh_kernel::rehearsal::ReplicationMistake;
@@ -75,36 +75,35 @@ impl PrimaryRun {
     }
 }
 
-impl Client {
+impl PrimarySession {
     /// Runs at least the first of `commands`. Returns how many have run, and whether the last of them succeeded.
-    pub(crate) fn run_from_primary(
-        &mut self,
-        held: &mut ShardHold<'_>,
-        commands: &[PrimaryCommand<'_>],
-    ) -> (usize, bool) {
-        if commands[0].plain.is_none() || self.node.observers.monitors.has_any() || self.session.identity.is_metered {
-            return (1, self.run_one_from_primary(held, &commands[0]));
+    pub fn run(&mut self, held: &mut ShardHold<'_>, commands: &[PrimaryCommand<'_>]) -> (usize, bool) {
+        if commands[0].plain.is_none()
+            || self.client.node.observers.monitors.has_any()
+            || self.client.session.identity.is_metered
+        {
+            return (1, self.run_one(held, &commands[0]));
         }
         let commands = if ReplicationMistake::HalfTransaction.is_planted() { &commands[..1] } else { commands };
-        let config = &self.live.config;
+        let config = &self.client.live.config;
         let mut run = PrimaryRun {
             slow_ns: slow_ns(config),
             large_bytes: config.large_request_bytes_least.min(config.large_reply_bytes_least),
             tracks_latency: config.latency_tracking,
             done: 0,
-            ticks: self.batch.ticks,
+            ticks: self.client.batch.ticks,
         };
         let unusual =
-            self.with_context_and_node(&mut HeldShards(held), None, |cx, node| run.execute(cx, node, commands));
+            self.client.with_context_and_node(&mut HeldShards(held), None, |cx, node| run.execute(cx, node, commands));
         let count = run.done + usize::from(unusual.is_some());
         let last = &commands[count - 1];
         let command = Command::Data(last.plain.expect("a run has only plain commands"));
-        self.shared.last_command.store(command.index() as u32 + 1, Relaxed);
-        self.batch.commands += count as u64;
-        self.batch.ticks = run.ticks;
+        self.client.shared.last_command.store(command.index() as u32 + 1, Relaxed);
+        self.client.batch.commands += count as u64;
+        self.client.batch.ticks = run.ticks;
         if let Some(succeeded) = unusual {
-            self.conclude(command, &last.args, Some(last.raw), (0, succeeded), &mut HeldShards(held));
+            self.client.conclude(command, &last.args, Some(last.raw), (0, succeeded), &mut HeldShards(held));
         }
-        (count, self.end_from_primary(held, last))
+        (count, self.end_command(held, last))
     }
 }

@@ -3,10 +3,12 @@
 //! A batch holds all shards, so a snapshot or a change of role always finds the data exactly at the stream's offset.
 
 use super::LinkError;
-use crate::client::Client;
+use crate::client::Dispatch;
 use crate::execution::prefetch::PREFETCHED_TOGETHER;
+use crate::execution::primary::PrimarySession;
 use crate::execution::primary_run::PrimaryCommand;
 use crate::node::Node;
+use crate::registry::shared::ClientShared;
 use crate::shards::{ShardHold, hold_all};
 use crate::stream::StreamHead;
 use crate::stream::commitment::CopyState;
@@ -18,13 +20,15 @@ use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::time;
 use simurgh_storage::rdb::missing::MissingKey;
 use std::collections::VecDeque;
+use std::sync::Arc;
 use std::time::Duration;
 
 /// How many acknowledged offsets are remembered until the disk has synced them.
 const UNSYNCED_MAX: usize = 64;
 
 pub(super) struct StreamApplier {
-    client: Box<Client>,
+    node: Arc<Node>,
+    session: PrimarySession,
     epoch: u64,
     /// An acknowledgement is due at once: after the sync, and after GETACK.
     is_asked: bool,
@@ -55,30 +59,25 @@ fn refuse_missing_types(commands: StreamCommands<'_>) -> Result<(), LinkError> {
 
 /// A member's copy must be exact, and its log may be needed for an election. So the log gets nothing of a batch that has failed,
 /// and the role's actor loads the data from it again before it takes on another duty.
-fn abandon_batch(node: &Node, client: &mut Client, held: &mut ShardHold<'_>) {
+fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut ShardHold<'_>) {
     let store = &node.store;
     store.commitment.set_copy(CopyState::Unknown);
     store.commitment.set_needs_full_sync(true);
     node.close_clients();
-    client.effects.end_transaction();
-    client.effects.clear();
-    client.session.database = store.stream.head().database as usize;
-    client.end_primary_batch(held, &[]);
+    session.discard_batch(held);
     store.replication.role_actor.tell(RoleMessage::BatchAbandoned);
 }
 
 impl StreamApplier {
-    pub fn new(client: Client, epoch: u64) -> Result<Self, LinkError> {
-        let mut client = Box::new(client);
-        (client.session.authenticated, client.session.is_primary) = (true, true);
-        if !ReplicationMistake::ForgottenDatabase.is_planted() {
-            client.session.database = client.node.store.stream.head().database as usize;
-        }
-        if client.session.database >= client.node.store.layout.databases {
+    pub fn new(node: &Arc<Node>, entry: Arc<ClientShared>, dispatch: Dispatch, epoch: u64) -> Result<Self, LinkError> {
+        let is_forgotten = ReplicationMistake::ForgottenDatabase.is_planted();
+        let database = if is_forgotten { 0 } else { node.store.stream.head().database as usize };
+        if database >= node.store.layout.databases {
             return Err(too_few_databases());
         }
         Ok(Self {
-            client,
+            node: node.clone(),
+            session: PrimarySession::new(node.clone(), entry, dispatch, database),
             epoch,
             is_asked: true,
             asked_offset: 0,
@@ -90,9 +89,9 @@ impl StreamApplier {
 
     /// Returns false, and applies nothing, during CLIENT PAUSE or while the disk takes no more.
     pub async fn apply(&mut self, commands: StreamCommands<'_>) -> Result<bool, LinkError> {
-        let (node, client) = (self.client.node.clone(), &mut self.client);
-        client.begin_primary_batch();
-        if !client.live().config.skips_missing_types {
+        let (node, session) = (&self.node, &mut self.session);
+        session.begin_batch();
+        if !session.live().config.skips_missing_types {
             refuse_missing_types(commands)?;
         }
         let mut held = hold_all(&node.store.shards).await;
@@ -101,35 +100,35 @@ impl StreamApplier {
             return Ok(false);
         }
         let _guard = AbortOnUnwind::new();
-        client.begin_primary_hold();
+        session.begin_hold();
         let mut later = commands.iter();
         let (mut group, mut hashes) = (Vec::new(), [0; PREFETCHED_TOGETHER]);
         loop {
             group.clear();
             group.extend(
-                later.by_ref().take(PREFETCHED_TOGETHER).map(|(args, raw)| PrimaryCommand::new(&node, args, raw)),
+                later.by_ref().take(PREFETCHED_TOGETHER).map(|(args, raw)| PrimaryCommand::new(node, args, raw)),
             );
             if group.is_empty() {
                 break;
             }
             hashes.iter_mut().zip(&group).for_each(|(hash, command)| *hash = command.first_hash);
-            client.prefetch(&hashes[..group.len()], &mut held);
+            session.prefetch(&hashes[..group.len()], &mut held);
             let mut rest = &group[..];
             while let Some(first) = rest.first() {
                 let is_question = first.args.is(0, "REPLCONF");
                 self.is_asked |= is_question;
-                let (count, succeeded) = if is_question { (1, true) } else { client.run_from_primary(&mut held, rest) };
+                let (count, succeeded) = if is_question { (1, true) } else { session.run(&mut held, rest) };
                 if !succeeded {
                     let is_select = rest[count - 1].args.is(0, "SELECT");
                     if node.store.commitment.is_in_group() {
-                        abandon_batch(&node, client, &mut held);
+                        abandon_batch(node, session, &mut held);
                         return Err(if is_select { too_few_databases() } else { not_exact() });
                     }
                     node.store.stream.note_dropped_writes(1);
                     // The next commands would change the wrong database.
                     if is_select {
                         node.store.stream.forget_history();
-                        client.end_primary_batch(&mut held, &[]);
+                        session.end_batch(&mut held, &[]);
                         return Err(too_few_databases());
                     }
                 }
@@ -142,7 +141,7 @@ impl StreamApplier {
             }
         }
         let is_dropped = ReplicationMistake::UncountedPing.is_planted() && commands.bytes == b"*1\r\n$4\r\nPING\r\n";
-        client.end_primary_batch(&mut held, if is_dropped { &[] } else { commands.bytes });
+        session.end_batch(&mut held, if is_dropped { &[] } else { commands.bytes });
         node.store.replication.applied.notify_waiters();
         Ok(true)
     }
@@ -157,14 +156,14 @@ impl StreamApplier {
     /// Until that file has its base it says 0: the primary needs one to send the stream, but a crash would lose every write.
     pub async fn acknowledgement(&mut self, is_due: bool) -> Option<Vec<u8>> {
         let is_awaited = self.awaits_sync();
-        let withholds = self.client.node.store.awaits_base() && !ReplicationMistake::AckWithoutBase.is_planted();
+        let withholds = self.node.store.awaits_base() && !ReplicationMistake::AckWithoutBase.is_planted();
         if !(self.note_syncs() && is_awaited || self.is_asked || is_due || self.is_withheld && !withholds) {
             return None;
         }
         self.is_withheld = withholds;
-        let store = self.client.node.store.clone();
+        let store = self.node.store.clone();
         let head = store.stream.head();
-        store.log.until_kept(self.client.shared.core(), head.file_position).await;
+        store.log.until_kept(self.session.core(), head.file_position).await;
         if std::mem::take(&mut self.is_asked) {
             self.asked_offset = head.offset;
         }
@@ -180,7 +179,7 @@ impl StreamApplier {
     /// Returns whether more of the stream is on the disk than before.
     fn note_syncs(&mut self) -> bool {
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
-        let (log, before) = (&self.client.node.store.log, self.synced);
+        let (log, before) = (&self.node.store.log, self.synced);
         let (position, stage) = (log.synced(), log.stage());
         while let Some(head) =
             self.unsynced.pop_front_if(|head| stage == AofStage::On && head.file_position <= position)

@@ -5,7 +5,7 @@
 //! | `role`, `role_actor` | changes of role, and the actor that follows them up |
 //! | `duty` | the role that a group assigns |
 //! | `member_feed`, `member_link` | the two ends of the link to a member of a group |
-//! | `replica_link` | a primary's connection to one replica |
+//! | `replica_link`, `replica_actor` | a primary's connection to one replica, and its actor |
 //! | `send_snapshot` | a full sync on that connection |
 //! | `version_probe` | which snapshots a Redis replica reads |
 //! | `file_backlog` | older bytes of the stream, from the append-only file |
@@ -32,6 +32,7 @@ mod migration;
 mod outgoing;
 mod primary_link;
 mod receive_snapshot;
+mod replica_actor;
 mod replica_link;
 mod role;
 mod role_actor;
@@ -41,7 +42,7 @@ mod version_probe;
 
 pub(crate) use migration::Migration;
 pub(crate) use outgoing::admits_members;
-pub(crate) use replica_link::serve_replica;
+pub(crate) use replica_actor::{ReplicaConnection, adopt_replica};
 pub(crate) use role_actor::RoleActor;
 pub(crate) use switchover::switch_over;
 

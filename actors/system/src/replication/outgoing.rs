@@ -68,6 +68,12 @@ pub(super) fn password_of(node: &Node) -> Option<Vec<u8>> {
     live.config.replication.password.clone().or_else(own)
 }
 
+/// `masteruser`. A member names even the default user, who takes any password that way once it has `nopass`.
+pub(super) fn user_of(node: &Node) -> Option<Vec<u8>> {
+    let default = || node.store.commitment.is_in_group().then(|| DEFAULT_USER.to_vec());
+    node.configuration.current().config.replication.user.clone().or_else(default)
+}
+
 /// Whether a primary with these users would let this node log in and follow it.
 pub(crate) fn admits_members(node: &Node, users: &AclUsers) -> bool {
     let live = node.configuration.current();
@@ -79,10 +85,10 @@ pub(crate) fn admits_members(node: &Node, users: &AclUsers) -> bool {
 
 /// A further connection to a primary, with the credentials of the link.
 pub(super) async fn sign_in(node: &Node, primary: &HostPort) -> Result<NetStream, LinkError> {
-    let (live, connected) = (node.configuration.current(), node.connect_to(primary, ConfigKey::TlsReplication));
+    let (user, connected) = (user_of(node), node.connect_to(primary, ConfigKey::TlsReplication));
     let mut socket = time::timeout(timeout_of(node), connected).await.map_err(|_| LinkError::Timeout)??;
     if let Some(password) = password_of(node).as_deref() {
-        let words = [Some(&b"AUTH"[..]), live.config.replication.user.as_deref(), Some(password)];
+        let words = [Some(&b"AUTH"[..]), user.as_deref(), Some(password)];
         let mut request = Vec::new();
         encode_command(&mut request, words.into_iter().flatten().collect::<Vec<_>>().into_iter());
         let reply = PeerExchange::new(&mut socket, &request, timeout_of(node)).line().await?;

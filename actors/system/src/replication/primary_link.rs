@@ -3,9 +3,9 @@
 use super::apply::StreamApplier;
 use super::duty::doubt_open_writes;
 use super::lag_probe::measure_lag;
-use super::outgoing::{password_of, timeout_of};
+use super::outgoing::{password_of, timeout_of, user_of};
 use super::{LinkError, unless};
-use crate::client::{Client, Dispatch};
+use crate::client::Dispatch;
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
 use crate::shards::{AllShards, hold_all};
@@ -190,7 +190,7 @@ impl<'a> PrimaryLink<'a> {
         let client = link.register()?;
         let killed = poll_fn(|cx| client.poll_killed(cx.waker()));
         let followed = async {
-            let applier = || StreamApplier::new(Client::new(node.clone(), client.clone(), dispatch), epoch);
+            let applier = || StreamApplier::new(node, client.clone(), dispatch, epoch);
             if let Some(claim) = member {
                 link.synchronize_member(step, claim).await?;
                 return link.follow_as_member(applier()?).await;
@@ -258,12 +258,13 @@ impl<'a> PrimaryLink<'a> {
         is_failover: bool,
         has_asked: &mut bool,
     ) -> Result<HandshakeStep, LinkError> {
+        let user = user_of(self.node);
         self.set_stage(UpstreamStage::Handshake);
         let live = self.node.configuration.current();
         let (config, slip) = (&live.config.replication, u64::from(ReplicationMistake::PsyncOffByOne.is_planted()));
         let password = password_of(self.node);
         let mut handshake = ReplicaHandshake::new(&Greeting {
-            user: config.user.as_deref(),
+            user: user.as_deref(),
             password: password.as_deref(),
             port: config.announced_port,
             address: config.announced_address.as_deref(),

@@ -57,7 +57,7 @@ pub(super) struct ReplicaLink<'a> {
 }
 
 /// Serves a connection as a replica until it ends. `input` is what it has sent after its request.
-pub(crate) async fn serve_replica(
+pub(super) async fn serve_replica(
     node: &Arc<Node>,
     client: &ClientShared,
     (socket, input): (&mut NetStream, Vec<u8>),

@@ -1,10 +1,12 @@
-//! The role's actor. It keeps the link to a primary as its child, runs a primary's timers, and does what the group assigns.
+//! The role's actor. It has the links to a primary and to replicas as its children, runs a primary's timers, and does what the
+//! group assigns.
 //!
-//! It runs on the first connection core, as the link does.
+//! It runs on the first connection core, as the link to a primary does.
 
 use super::duty::{DutyKeeper, restore_copy};
 use super::heartbeat::Heartbeat;
 use super::primary_link::{LinkOrder, PrimaryLinkActor};
+use super::replica_actor::is_replica_link;
 use crate::client::Dispatch;
 use crate::node::Node;
 use crate::shards::{AllShards, hold_all};
@@ -72,14 +74,19 @@ impl Actor for RoleActor {
         Ok(())
     }
 
-    /// A link ends when it is replaced, or when the node stops. One that fails may have left half a batch.
+    /// A link to a primary that fails may have left half a batch, so it stops the node. A link to a replica changes no data.
     async fn handle_supervisor_evt(
         &self,
         _myself: ActorRef<RoleMessage>,
         event: SupervisionEvent,
         _state: &mut RoleState,
     ) -> Result<(), ActorProcessingErr> {
-        if let SupervisionEvent::ActorFailed(_, error) = event { Err(error) } else { Ok(()) }
+        let SupervisionEvent::ActorFailed(child, error) = event else { return Ok(()) };
+        if !is_replica_link(&child) {
+            return Err(error);
+        }
+        tracing::error!("internal error, please report it: the link to a replica has failed and is closed: {error}");
+        Ok(())
     }
 }
 

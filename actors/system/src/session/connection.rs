@@ -14,10 +14,11 @@ use super::limits;
 use crate::client::Client;
 use crate::client::wait::Close;
 use crate::execution::batch::{Ran, run_batch};
-use crate::node::Node;
+use crate::node::{Node, Registered};
 use crate::registry::detached::DetachedSender;
 use crate::registry::inbox::ConnectionMessage;
 use crate::registry::shared::ClientShared;
+use crate::replication::{ReplicaConnection, adopt_replica};
 use crate::session::buffers::take_buffers_back;
 use crate::shards::{HeldShards, hold_set};
 use simurgh_kernel::net::NetStream;
@@ -36,18 +37,6 @@ use std::time::Duration;
 const BLOCKED_INPUT_MAX: usize = 64 * 1024;
 /// Larger ones are not kept from one request to the next.
 const BUFFERS_KEPT: usize = 64 * 1024;
-
-/// Removes the client from the node's registry however its connection ends.
-struct Registered {
-    node: Arc<Node>,
-    shared: Arc<ClientShared>,
-}
-
-impl Drop for Registered {
-    fn drop(&mut self) {
-        self.node.forget_client(&self.shared);
-    }
-}
 
 /// Serves one connection until it ends.
 pub(crate) async fn serve(
@@ -76,6 +65,7 @@ pub(crate) async fn serve_client(mut client: Box<Client>, stream: NetStream) {
         is_killed: false,
         has_more,
         departure: None,
+        becomes_link: false,
         destination: None,
         pause: None,
         timeout: None,
@@ -100,6 +90,12 @@ async fn leave_shards(node: &Node, mut client: Box<Client>) {
     }
 }
 
+/// What the client has sent behind the requests that have run.
+fn unparsed_input(client: &Client) -> Vec<u8> {
+    let buffer = &client.incoming.buffer;
+    buffer[buffer.len() - client.incoming.pending_bytes()..].to_vec()
+}
+
 /// A boxed timer future.
 type Timer = Pin<Box<dyn Future<Output = ()> + Send>>;
 
@@ -118,6 +114,8 @@ struct Connection {
     is_killed: bool,
     /// Where the socket goes instead of being closed.
     departure: Option<DetachedSender>,
+    /// The socket goes to a link to a replica instead of being closed.
+    becomes_link: bool,
     /// The core that the connection should move to.
     destination: Option<usize>,
     /// Execution is paused until pending output is sent.
@@ -194,7 +192,12 @@ impl Connection {
             if client.sendable() < client.output_waiting() {
                 reached(Point::UnsentReply);
             }
+            let replica = client.session.replica.take().filter(|_| self.becomes_link);
+            let replica = replica.map(|candidate| (*candidate, unparsed_input(&client)));
             leave_shards(&registered.node, client).await;
+            if let Some((candidate, input)) = replica {
+                Box::pin(adopt_replica(ReplicaConnection { registered, socket: self.stream, input, candidate })).await;
+            }
         }
     }
 

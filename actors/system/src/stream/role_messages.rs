@@ -1,9 +1,11 @@
 //! The way to the role's actor (`replication/role_actor.rs`), for the code below it.
 
 use simurgh_cluster::group::Assignment;
-use simurgh_kernel::actor::ActorRef;
+use simurgh_kernel::actor::{ActorCell, ActorRef};
+use simurgh_kernel::time;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
 
 /// What has happened.
 pub(crate) enum RoleMessage {
@@ -32,8 +34,14 @@ impl RoleHandle {
         self.actor.get_or_init(|| actor);
     }
 
-    pub fn is_connected(&self) -> bool {
-        self.actor.get().is_some()
+    /// Waits until the actor runs, which is the last step of a node's start.
+    pub async fn started(&self) -> ActorCell {
+        loop {
+            if let Some(actor) = self.actor.get() {
+                return actor.get_cell();
+            }
+            time::sleep(Duration::from_millis(1)).await;
+        }
     }
 
     fn flag_of(&self, message: &RoleMessage) -> Option<&AtomicBool> {

@@ -8,7 +8,7 @@ use crate::client::wait::{Close, Wait};
 use crate::commands::token::reply_token;
 use crate::persistence::Reload;
 use crate::registry::inbox::WaitEnd;
-use crate::replication::{serve_replica, switch_over};
+use crate::replication::switch_over;
 use crate::shards::census::Census;
 use simurgh_kernel::time;
 use simurgh_protocol::CommandError;
@@ -96,7 +96,7 @@ impl Connection {
         client.recheck_user();
     }
 
-    /// Sends the earlier replies, then hands the socket to the link until that ends.
+    /// Sends the earlier replies, and ends the requests, so that a link can take the socket.
     async fn replicate(&mut self) {
         let is_open = poll_fn(|cx| match self.shared.poll_killed(cx.waker()) {
             Poll::Ready(()) => Poll::Ready(false),
@@ -105,12 +105,7 @@ impl Connection {
         let is_open = is_open.await;
         let Some(client) = &mut self.client else { return };
         client.pending.close = Some(Close::Now);
-        if let Some(candidate) = client.session.replica.take().filter(|_| is_open) {
-            self.node.observers.forget(&self.shared);
-            let input =
-                client.incoming.buffer[client.incoming.buffer.len() - client.incoming.pending_bytes()..].to_vec();
-            serve_replica(&self.node, &self.shared, (&mut self.stream, input), *candidate).await;
-        }
+        self.becomes_link = is_open;
     }
 
     async fn wait_until_acknowledged(&mut self, wanted: Acknowledged) {
