@@ -4,9 +4,10 @@
 #![expect(clippy::disallowed_methods, reason = "a tool that reads files, not a part of the node")]
 
 use crate::check_rdb::tell_loaded;
-use crate::tool::folder::{AofFolder, cannot, free_path, name_of, parent_of};
+use crate::tool::folder::{AofFolder, cannot, free_path, name_of, parent_of, replace_file};
 use crate::tool::torn_tail::TornTail;
 use anyhow::Context as _;
+use simurgh_cluster::group::{STATE_FILE, SavedState};
 use simurgh_kernel::core;
 use simurgh_kernel::disk::PlainDisk;
 use simurgh_protocol::config::ConfigValues;
@@ -15,7 +16,7 @@ use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::replay::PrecedingFile;
 use simurgh_system::offline::{check_folder, load_log};
 use std::fs::File;
-use std::io::{Read, Seek, SeekFrom, Write};
+use std::io::{ErrorKind, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::sync::Arc;
 
@@ -147,12 +148,28 @@ fn accept_end(
     out: &mut impl Write,
 ) -> anyhow::Result<Condition> {
     if manifest.missing_bytes(end.sealer().map(|sealer| sealer.position())).is_some() {
+        leave_group(&folder.path, out)?;
         manifest.set_end(None);
         folder.install(manifest)?;
         writeln!(out, "endoffset was removed from the manifest: a server now starts without the missing writes")?;
         return Ok(Condition::WritesLost);
     }
     Ok(Condition::Good)
+}
+
+/// A member of a group whose log loses writes must not vote or be elected as if it had them.
+fn leave_group(aof_folder: &Path, out: &mut impl Write) -> anyhow::Result<()> {
+    let path = aof_folder.join("..").join(STATE_FILE);
+    let bytes = match std::fs::read(&path) {
+        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => return Ok(()),
+        read => read.with_context(|| cannot("read", &path))?,
+    };
+    // A server does not start with a damaged state.
+    if let Some(state) = SavedState::decode(&bytes).ok().filter(SavedState::is_in_group) {
+        replace_file(&path, &path.with_extension("new"), &state.before_loss())?;
+        writeln!(out, "this node is in a group. It will join again as a new node, and get the data from the primary")?;
+    }
+    Ok(())
 }
 
 fn read(path: &Path, before: PrecedingFile) -> anyhow::Result<AofReport> {
@@ -188,6 +205,9 @@ fn mend(
     } else if repair != Repair::No {
         if !is_torn && !may_discard(path, length, repair, out)? {
             return Ok(Condition::Bad);
+        }
+        if tail != Some(TornTail::Unfinished) {
+            leave_group(parent_of(path), out)?;
         }
         let kept = free_path(path, "cut");
         cut(path, length, &kept)

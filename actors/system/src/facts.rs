@@ -7,8 +7,8 @@ use std::sync::Arc;
 #[derive(Clone, Debug)]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum GroupFact {
-    /// A controller has handled an event, and its actions are done.
-    Stepped { view: Arc<GroupView>, map: Option<GroupMap> },
+    /// A controller has handled an event, and its actions are done. It neither votes nor follows until it is vetted.
+    Stepped { view: Arc<GroupView>, map: Option<GroupMap>, is_vetted: bool },
     /// A node has reported the end of its log for the election of `epoch`.
     Promised { node: NodeId, epoch: u64 },
     /// A node writes a new epoch, which goes on from the log that ends at `after`.

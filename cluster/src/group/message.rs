@@ -47,6 +47,8 @@ pub(super) struct Beacon {
     pub resignation: Option<(u64, Option<NodeId>)>,
     /// `min-replicas-to-write` forbids a primary to go on alone.
     pub needs_replica: bool,
+    /// Its append-only file refuses writes.
+    pub is_disk_failing: bool,
     /// This is the last beacon of an orderly stop.
     pub is_stopping: bool,
 }

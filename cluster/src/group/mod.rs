@@ -43,5 +43,5 @@ pub use message::{Envelope, LinkReport};
 pub use mistake::GroupMistake;
 pub use names::{EpochStart, GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId, is_valid_name};
 pub use quorum::{Checkpoints, Quorum};
-pub use saved::SavedState;
+pub use saved::{STATE_FILE, SavedState};
 pub use view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView};

@@ -15,7 +15,7 @@ const PEERS_MAX: usize = 4 * NODES_MAX;
 pub(super) struct Memory {
     run: u64,
     version: u64,
-    synced: LogEnd,
+    pub synced: LogEnd,
 }
 
 /// A peer's last beacon.

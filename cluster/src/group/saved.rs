@@ -13,6 +13,8 @@ use super::wire::{checksum, from_bytes, to_bytes};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
+/// Its path in the data folder.
+pub const STATE_FILE: &str = "cluster/state";
 const MAGIC: &[u8] = b"SIMURGH-GROUP";
 const VERSION: u8 = 1;
 
@@ -24,7 +26,7 @@ pub(super) struct Identity {
     pub name: Option<String>,
     /// Grows at each save, so that peers recognise an old copy of the file.
     pub version: u64,
-    /// The end of the append-only file at the last save.
+    /// The end of the append-only file at the last save or refresh.
     pub synced: LogEnd,
     /// The group that the node belonged to under an earlier id. It joins no other, and forms none.
     pub former_group: Option<GroupId>,
@@ -73,6 +75,13 @@ impl SavedState {
             .filter(|(sum, body)| u32::from_le_bytes(**sum) == checksum(body))
             .ok_or(DAMAGED)?;
         from_bytes::<Self>(body).filter(|saved| saved.log.iter().all(|log| log.applied.is_valid())).ok_or(DAMAGED)
+    }
+
+    /// The file for a node whose log is about to lose writes. The node then joins its group again under a new id.
+    #[must_use]
+    pub fn before_loss(mut self) -> Vec<u8> {
+        self.identity.synced = LogEnd { epoch: u64::MAX, offset: u64::MAX };
+        self.encode()
     }
 
     /// The map, if the node is in a group.

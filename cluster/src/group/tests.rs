@@ -117,7 +117,7 @@ impl TestGroup {
         let Some(controller) = &mut node.controller else { return };
         for action in controller.on(event, node.data, self.now_ms) {
             match action {
-                GroupAction::Save(file) => self.nodes[index].file = Some(file),
+                GroupAction::Save(file) | GroupAction::Refresh(file) => self.nodes[index].file = Some(file),
                 GroupAction::Connect(address) => {
                     if let Some(run) = self.nodes[address.port as usize].controller.as_ref().map(GroupController::run) {
                         self.queue

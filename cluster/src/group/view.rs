@@ -108,6 +108,8 @@ pub struct NodeView {
     pub synced: LogEnd,
     /// The committed bytes that it has not synced.
     pub lag_bytes: u64,
+    /// Its append-only file refuses writes.
+    pub is_disk_failing: bool,
     /// `replica-priority`.
     pub priority: u64,
 }
@@ -125,8 +127,10 @@ pub struct GroupView {
     pub own_end: LogEnd,
     /// The verdict.
     pub state: GroupState,
-    /// Why the node is in no group yet.
+    /// Why the node is in no group yet, or takes no part in it.
     pub obstacle: Option<String>,
+    /// The node has no `group-peers`, so only its folder ties it to the group.
+    pub lacks_peers: bool,
     /// `group-timeout-ms`.
     pub timeout_ms: u64,
     /// The newest epoch.
@@ -160,6 +164,7 @@ impl GroupView {
             own_end: LogEnd::default(),
             state: GroupState::Joining,
             obstacle: None,
+            lacks_peers: false,
             timeout_ms: 0,
             epoch: 0,
             term: 0,
@@ -171,6 +176,20 @@ impl GroupView {
             committed_offset: 0,
             nodes: Vec::new(),
         }
+    }
+
+    /// This view once `obstacle` keeps the node from hearing anyone.
+    #[must_use]
+    pub fn cut_off_by(&self, obstacle: String) -> Self {
+        let mut view = Self { obstacle: Some(obstacle), leader: None, committed_offset: 0, ..self.clone() };
+        if !matches!(view.state, GroupState::Joining | GroupState::Removed) {
+            view.state = GroupState::NoMajority;
+        }
+        for node in &mut view.nodes {
+            node.health = NodeHealth::Down;
+            node.role = if node.role == NodeRole::Primary { NodeRole::Member } else { node.role };
+        }
+        view
     }
 
     /// The node with this id.
@@ -237,6 +256,7 @@ impl GroupView {
     fn describe_node(&self, node: &NodeView, width: usize) -> String {
         let mut facts = vec![node.role.name().to_owned(), node.health.name().to_owned()];
         facts.extend((node.lag_bytes > 0).then(|| format!("{} bytes behind", node.lag_bytes)));
+        facts.extend(node.is_disk_failing.then(|| "cannot write its append-only file".to_owned()));
         facts.extend((!node.is_voter).then(|| "no vote".to_owned()));
         facts.extend((Some(node.id) == self.leader).then(|| "leads elections".to_owned()));
         facts.extend((node.id == self.own_id).then(|| "this node".to_owned()));
@@ -247,10 +267,18 @@ impl GroupView {
     fn advice(&self) -> Option<String> {
         let down = self.nodes.iter().filter(|node| node.health == NodeHealth::Down);
         let down = down.map(|node| node.entry.name.as_str()).collect::<Vec<_>>().join(", ");
+        if let Some(obstacle) = self.obstacle.as_ref().filter(|_| self.state == GroupState::NoMajority) {
+            return Some(format!(
+                "{obstacle}, so it hears nobody. Mend its disk, and ask another node about the group."
+            ));
+        }
         Some(match self.state {
             GroupState::Ok if self.nodes.len() < 3 => {
                 "With fewer than three nodes, the group cannot replace a primary that fails. Add a node or an arbiter."
                     .into()
+            }
+            GroupState::Ok if self.lacks_peers => {
+                "List all nodes in this node's group-peers. Otherwise it starts as a single node if it loses its folder.".into()
             }
             GroupState::Degraded if !down.is_empty() => {
                 format!(

@@ -15,6 +15,9 @@ fn a_single_node_becomes_the_first_member_and_keeps_its_data_and_its_clients() {
     assert_eq!([ask(&mut client, "SET j after"), b.ask("GET k")], ["OK", "before"]);
     assert_has(&b.ask("GROUP STATUS"), "a is the primary, and a quorum is 2 of 2 copies");
     assert_has(&a.ask("GROUP CREATE"), "in a group already");
+    let c = a.start_beside("c", "");
+    wait_until_whole(&[&a, &b, &c]);
+    assert_has(&a.ask("GROUP STATUS"), "List all nodes in this node's group-peers");
 }
 
 #[test]

@@ -11,6 +11,7 @@ fn a_node_of_a_group_refuses_them() {
     assert_has(&a.ask("CONFIG SET group-secret two"), "only with a restart");
     assert_has(&a.ask("DEBUG RELOAD NOSAVE"), "behind the back of its group");
     assert_has(&a.ask("CONFIG SET appendonly no"), "needs appendonly yes");
+    assert_has(&a.ask("CONFIG SET maxmemory 2gb replica-read-only no"), "argument 'replica-read-only'");
     assert_has(&a.ask("CONFIG SET repl-diskless-load flushdb"), "must not drop the data");
     assert_has(&a.ask("REPLICAOF NO ONE"), "not allowed in a group");
     assert_has(&a.ask("DEBUG CHANGE-REPL-ID"), "names its epoch");

@@ -43,3 +43,12 @@ fn of_two_changes_at_once_each_is_made_or_refused() {
         }
     }
 }
+
+#[test]
+fn members_with_a_password_follow_a_primary_that_needs_none() {
+    let a = GroupNode::start("a", "");
+    assert_eq!(a.ask("GROUP CREATE"), "OK");
+    let b = a.start_beside("b", "--masterauth former");
+    wait_until_whole(&[&a, &b]);
+    assert_eq!(a.ask("SET k committed"), "OK");
+}

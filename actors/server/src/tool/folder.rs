@@ -62,15 +62,7 @@ impl AofFolder {
     /// Replaces the manifest in one step.
     pub fn install(&self, manifest: &Manifest) -> anyhow::Result<()> {
         let temporary = self.path.join(temporary_name(&manifest_name(&self.prefix)));
-        write_durably(&temporary, &manifest.format())?;
-        // Root may mend a service's folder, and the service must still read it. Nobody else can give a file away.
-        if let Ok(old) = self.manifest_path().metadata() {
-            let _ = std::os::unix::fs::chown(&temporary, Some(old.uid()), Some(old.gid()));
-            let _ = std::fs::set_permissions(&temporary, old.permissions());
-        }
-        let installed =
-            std::fs::rename(temporary, self.manifest_path()).and_then(|()| File::open(&self.path)?.sync_all());
-        installed.with_context(|| cannot("write", &self.manifest_path()))
+        replace_file(&self.manifest_path(), &temporary, &manifest.format())
     }
 
     /// Keeps servers off the folder while a tool changes it, by the lock that a server takes on its data folder.
@@ -95,6 +87,18 @@ impl AofFolder {
         }
         Ok(writeln!(out)?)
     }
+}
+
+/// Replaces a file in one step, by way of `temporary`.
+pub fn replace_file(path: &Path, temporary: &Path, bytes: &[u8]) -> anyhow::Result<()> {
+    write_durably(temporary, bytes)?;
+    // Root may mend a service's folder, and the service must still read it. Nobody else can give a file away.
+    if let Ok(old) = path.metadata() {
+        let _ = std::os::unix::fs::chown(temporary, Some(old.uid()), Some(old.gid()));
+        let _ = std::fs::set_permissions(temporary, old.permissions());
+    }
+    let installed = std::fs::rename(temporary, path).and_then(|()| File::open(parent_of(path))?.sync_all());
+    installed.with_context(|| cannot("write", path))
 }
 
 /// The folder of the append-only file in a data folder; any other folder itself.

@@ -135,16 +135,13 @@ impl PreparedChange {
 
     /// Binds the addresses, which may still fail, and puts the change in force. The caller holds `Configuration::changing`.
     fn apply(self, node: &Node) -> Result<(), SetError> {
-        if node.store.commitment.is_in_group()
-            && let Some(&key) = self.change.changed.first()
-        {
-            let moves =
-                self.addresses.as_ref().map(|_| "the addresses of a node of a group change only with a restart");
-            let changes_secret = self.change.changed.contains(&ConfigKey::GroupSecret);
+        if node.store.commitment.is_in_group() && !self.change.changed.is_empty() {
+            let moves = self.addresses.as_ref().map(|(_, key)| *key);
+            let secret = Some(ConfigKey::GroupSecret).filter(|key| self.change.changed.contains(key));
             conflict_with_group(&self.change.settings.config())
-                .or(moves)
-                .or(changes_secret.then_some("the group-secret of a node of a group changes only with a restart"))
-                .map_or(Ok(()), |why| Err(SetError::failed(key, why)))?;
+                .or(moves.map(|key| (key, "the addresses of a node of a group change only with a restart")))
+                .or(secret.map(|key| (key, "the group-secret of a node of a group changes only with a restart")))
+                .map_or(Ok(()), |(key, why)| Err(SetError::failed(key, why)))?;
         }
         if let Some((addresses, key)) = &self.addresses {
             node.listening.listen_at(addresses).map_err(|error| cannot_listen(*key, &error))?;

@@ -4,31 +4,27 @@
 
 use super::bus::{Bus, Dialers};
 use super::data_status::DataWatch;
+use super::state_file::StateFile;
 use super::users;
 use crate::control::group::{GroupMessage, OrderOutcome};
 use crate::facts::GroupFact;
 use crate::node::Node;
 use crate::observers::NO_CLIENT;
 use crate::observers::pubsub::Publisher;
-use crate::persistence::write_new;
 use crate::stream::peers::monotonic_ms;
 use crate::stream::role_messages::RoleMessage;
 use simurgh_cluster::group::sentinel::{self, AskedPort, SentinelEvent};
 use simurgh_cluster::group::{
-    GroupAction, GroupController, GroupEvent, GroupSettings, GroupView, NodeHealth, Order, SavedState,
+    GroupAction, GroupController, GroupEvent, GroupSettings, GroupView, NodeHealth, Order, STATE_FILE, SavedState,
 };
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{broadcast, oneshot};
 use simurgh_kernel::{core, random, rehearsal, time};
 use std::collections::BTreeMap;
+use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
-
-const FOLDER: &str = "cluster";
-pub(super) const STATE_FILE: &str = "cluster/state";
-const NEXT_STATE_FILE: &str = "cluster/state.new";
-const SAVE_RETRY: Duration = Duration::from_millis(200);
 
 pub(super) struct GroupActor;
 
@@ -52,7 +48,7 @@ pub(super) struct GroupState {
     /// The clients that wait, by ticket.
     waiting: BTreeMap<u64, oneshot::Sender<OrderOutcome>>,
     last_ticket: u64,
-    has_folder: bool,
+    file: StateFile,
 }
 
 impl Actor for GroupActor {
@@ -65,9 +61,7 @@ impl Actor for GroupActor {
         myself: ActorRef<GroupMessage>,
         GroupArguments { node, settings, saved, listeners, has_keys, events, first }: GroupArguments,
     ) -> Result<GroupState, ActorProcessingErr> {
-        while !node.store.replication.role_actor.is_connected() {
-            time::sleep(Duration::from_millis(1)).await;
-        }
+        node.store.replication.role_actor.started().await;
         // On a node that has been serving, the head may not be on the disk yet.
         let loaded = node.store.stream.marked_head(&node.store.log).filter(|_| first.is_none());
         let mut data = DataWatch::new(has_keys, loaded.and_then(|head| head.place()));
@@ -81,17 +75,8 @@ impl Actor for GroupActor {
         let bus = Bus::new(node.clone(), controller.run());
         listeners.into_iter().for_each(|listener| core::spawn(bus.clone().accept(listener)));
         core::spawn(forward_changes(node.clone()));
-        let dialers = Dialers::new(bus);
-        Ok(GroupState {
-            node,
-            controller,
-            data,
-            dialers,
-            events,
-            waiting: BTreeMap::new(),
-            last_ticket: 0,
-            has_folder: false,
-        })
+        let (dialers, file) = (Dialers::new(bus), StateFile::new(node.store.disk.clone()));
+        Ok(GroupState { node, controller, data, dialers, events, waiting: BTreeMap::new(), last_ticket: 0, file })
     }
 
     async fn handle(
@@ -139,11 +124,15 @@ impl GroupState {
     /// The error is the reason to end the connection that has brought the event.
     async fn step(&mut self, event: GroupEvent) -> Result<(), &'static str> {
         let (status, mut verdict, mut answers) = (self.data.status(&self.node), Ok(()), Vec::new());
+        let mut has_duty = true;
         for action in self.controller.on(event, status, monotonic_ms() as u64) {
             match action {
-                GroupAction::Save(bytes) => self.save(bytes).await,
+                GroupAction::Save(bytes) => has_duty = self.save(bytes).await,
+                GroupAction::Refresh(bytes) => self.file.refresh(bytes),
                 GroupAction::Connect(address) => _ = self.dialers.to(address),
                 GroupAction::Send(address, frame) => _ = self.dialers.to(address).try_send(frame),
+                // The next event assigns one that is up to date.
+                GroupAction::Assign(_) if !has_duty => {}
                 GroupAction::Assign(duty) => {
                     self.node.store.replication.role_actor.tell(RoleMessage::DutyAssigned(duty))
                 }
@@ -164,32 +153,28 @@ impl GroupState {
         verdict
     }
 
-    async fn save(&mut self, bytes: Vec<u8>) {
-        let mut has_failed = false;
-        while let Err(error) = self.replace_file(bytes.clone()).await {
-            if !std::mem::replace(&mut has_failed, true) {
-                tracing::error!(
-                    "Cannot write {STATE_FILE}: {error}. This node takes no part in its group until it can"
-                );
-            }
-            time::sleep(SAVE_RETRY).await;
+    /// Returns false if the save took so long that the node has given up its duty meanwhile.
+    async fn save(&mut self, bytes: Vec<u8>) -> bool {
+        let mut saved = pin!(self.file.save(bytes));
+        if time::timeout(Duration::from_millis(self.controller.patience_ms()), &mut saved).await.is_ok() {
+            return true;
         }
-    }
-
-    async fn replace_file(&mut self, bytes: Vec<u8>) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
-        let disk = self.node.store.disk.as_ref();
-        if !self.has_folder {
-            disk.create_directory(FOLDER).await?;
-            self.has_folder = true;
+        tracing::warn!("This node waits for its disk to write {STATE_FILE}, and gives up its duty in the group");
+        self.node.store.replication.role_actor.tell(RoleMessage::DutyAssigned(self.controller.stand_aside()));
+        if let Some(view) = self.node.group.view() {
+            self.node.group.publish(Arc::new(view.cut_off_by(format!("This node cannot write {STATE_FILE}"))));
         }
-        write_new(disk, NEXT_STATE_FILE, bytes).await?;
-        disk.rename(NEXT_STATE_FILE, STATE_FILE).await?;
-        Ok(disk.sync_directory(FOLDER).await?)
+        saved.await;
+        false
     }
 
     /// Sentinel's events stay on this node. They never enter the change stream.
     fn publish(&self, view: Arc<GroupView>) {
-        rehearsal::testify(|| GroupFact::Stepped { view: view.clone(), map: self.controller.map().cloned() });
+        rehearsal::testify(|| GroupFact::Stepped {
+            view: view.clone(),
+            map: self.controller.map().cloned(),
+            is_vetted: self.controller.is_vetted(),
+        });
         let Some(before) = self.node.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
             return;
         };

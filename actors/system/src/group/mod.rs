@@ -3,7 +3,8 @@
 //! | file | subject |
 //! | --- | --- |
 //! | `settings` | the directives of a group, and those that it forbids |
-//! | `start` | the state file, the ports and the thread, before the actor runs |
+//! | `start` | reads the state, binds the ports and starts the thread, before the actor runs |
+//! | `state_file` | writes the state |
 //! | `actor` | performs the controller's actions |
 //! | `data_status` | what the controller is told about the node's data |
 //! | `bus` | connections between nodes |
@@ -19,6 +20,7 @@ mod data_status;
 mod sentinel_port;
 mod settings;
 mod start;
+mod state_file;
 mod users;
 
 pub(crate) use settings::{check_directives, conflict_with_group};

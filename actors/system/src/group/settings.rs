@@ -4,24 +4,34 @@ use super::GroupError;
 use simurgh_cluster::group::{GroupSettings, NodeAddress, is_valid_name};
 use simurgh_protocol::config::{Config, ConfigKey, ConfigValues, DisklessLoad};
 
-/// The first setting with which a node could lose or change data behind its group's back.
-pub(crate) fn conflict_with_group(config: &Config) -> Option<&'static str> {
+/// The first setting with which a node could lose or change data behind its group's back, and the reason.
+pub(crate) fn conflict_with_group(config: &Config) -> Option<(ConfigKey, &'static str)> {
     let replication = &config.replication;
     let conflicts = [
-        (!config.append_only, "a node of a group needs appendonly yes"),
-        (!config.aof_use_rdb_preamble, "a node of a group needs aof-use-rdb-preamble yes"),
+        (!config.append_only, ConfigKey::AppendOnly, "a node of a group needs appendonly yes"),
+        (
+            !config.aof_use_rdb_preamble,
+            ConfigKey::AofUseRdbPreamble,
+            "a node of a group needs aof-use-rdb-preamble yes",
+        ),
         (
             replication.primary.is_some(),
+            ConfigKey::ReplicaOf,
             "a node of a group cannot have replicaof, because the group chooses its primary",
         ),
-        (!replication.is_read_only, "a node of a group needs replica-read-only yes"),
-        (!replication.ignores_max_memory, "a node of a group needs replica-ignore-maxmemory yes"),
+        (!replication.is_read_only, ConfigKey::ReplicaReadOnly, "a node of a group needs replica-read-only yes"),
+        (
+            !replication.ignores_max_memory,
+            ConfigKey::ReplicaIgnoreMaxmemory,
+            "a node of a group needs replica-ignore-maxmemory yes",
+        ),
         (
             replication.diskless_load == DisklessLoad::Flush,
+            ConfigKey::ReplDisklessLoad,
             "repl-diskless-load must not drop the data of a group's node",
         ),
     ];
-    conflicts.into_iter().find(|(applies, _)| *applies).map(|(_, conflict)| conflict)
+    conflicts.into_iter().find(|(applies, ..)| *applies).map(|(_, key, conflict)| (key, conflict))
 }
 
 /// For `check-config`: whether a node with `group-peers` would start.
@@ -48,7 +58,7 @@ fn peer(word: &str) -> Result<NodeAddress, GroupError> {
 
 pub(super) fn read(values: &ConfigValues) -> Result<GroupSettings, GroupError> {
     let (config, refuse) = (values.config(), |text: &str| GroupError::Setting(text.to_owned()));
-    if let Some(conflict) = conflict_with_group(&config) {
+    if let Some((_, conflict)) = conflict_with_group(&config) {
         return Err(refuse(conflict));
     }
     let own_port = if values.on(ConfigKey::TlsReplication) { config.tls_port } else { config.port };

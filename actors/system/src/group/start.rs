@@ -1,12 +1,12 @@
 //! Starts a node's part in a group: at its start, or by GROUP CREATE.
 
-use super::actor::{GroupActor, GroupArguments, STATE_FILE};
+use super::actor::{GroupActor, GroupArguments};
 use super::{sentinel_port, settings, users};
 use crate::control::group::OrderOutcome;
 use crate::listening::{BindError, bind_port};
 use crate::node::Node;
 use crate::shards::{AllShards, hold_all};
-use simurgh_cluster::group::{GroupEvent, GroupSettings, GroupView, Order, SavedState};
+use simurgh_cluster::group::{GroupEvent, GroupSettings, GroupView, Order, STATE_FILE, SavedState};
 use simurgh_cluster::role::RoleEvent;
 use simurgh_kernel::actor::Actor;
 use simurgh_kernel::core::{Core, abort_on_panic};

@@ -92,7 +92,14 @@ impl Node {
         let mut group = PreparedGroup::at_start(&starting.node).await?;
         let supervisor = starting.listen(bind(&starting.config)?).await?;
         on_listening();
-        let aof = Self::load(&starting.node, &starting.config).await?;
+        let aof = Self::load(&starting.node, &starting.config).await.inspect_err(|_| {
+            if starting.node.store.loading.is_member.load(Ordering::Relaxed) {
+                tracing::warn!(
+                    "This node is in a group. If its files are damaged and the other nodes have the data, start it with an \
+                     empty folder. Do not put a backup into this one"
+                );
+            }
+        })?;
         if let Some(group) = &mut group {
             group.note_loaded(&starting.node).await;
         }

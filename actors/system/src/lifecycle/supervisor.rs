@@ -21,6 +21,9 @@ use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::oneshot;
 use std::sync::Arc;
 
+/// The children that are not started again, for the log.
+const VITAL_CHILD: &str = "the writer of the append-only file or of snapshots, or the actor of the role or group,";
+
 /// The arguments for starting the supervised actors.
 pub(crate) struct Children {
     pub node: Arc<Node>,
@@ -139,15 +142,11 @@ impl Actor for Supervisor {
             && state.remove(actor).is_none()
             && !state.node.store.shutdown.is_asked()
         {
-            stop_node(
-                "the writer of the append-only file or of snapshots, or the actor of the role or group, has ended",
-            );
+            stop_node(&format!("{VITAL_CHILD} has ended"));
         }
         let SupervisionEvent::ActorFailed(actor, error) = event else { return Ok(()) };
         let Some(child) = state.remove(&actor) else {
-            stop_node(&format!(
-                "the writer of the append-only file or of snapshots, or the actor of the role or group, has failed: {error}"
-            ));
+            stop_node(&format!("{VITAL_CHILD} has failed: {error}"));
         };
         let name = if matches!(child, Child::Cron) { "the timer" } else { "a listener" };
         tracing::error!("internal error, please report it: {name} has failed and is started again: {error}");

@@ -156,6 +156,8 @@ pub struct Assignment {
 pub enum GroupAction {
     /// Replace the state file, and sync it.
     Save(Vec<u8>),
+    /// The same, but only how far the logs go has changed. Later actions need not wait, and a failure is harmless.
+    Refresh(Vec<u8>),
     /// Keep a connection to the address.
     Connect(NodeAddress),
     /// Send a frame, or drop it if the connection is down.

@@ -69,6 +69,8 @@ pub struct GroupController {
     /// Why the node is not in a group yet.
     obstacle: Option<String>,
     must_save: bool,
+    /// When the state file was last written, and the ends of all logs that it has.
+    saved_ends: (u64, Vec<LogEnd>),
     actions: Vec<GroupAction>,
 }
 
@@ -109,6 +111,7 @@ impl GroupController {
             last_beacon: None,
             obstacle: None,
             must_save: true,
+            saved_ends: (now_ms, Vec::new()),
             actions: Vec::new(),
         };
         controller.run = controller.draw();
@@ -154,6 +157,28 @@ impl GroupController {
         mean_ms * 3 / 4 + self.draw() % (mean_ms / 2 + 1)
     }
 
+    /// For how long a node keeps its duty while it can take no part in the group.
+    #[must_use]
+    pub fn patience_ms(&self) -> u64 {
+        ALONE_TIMEOUTS * self.settings.timeout_ms
+    }
+
+    /// Whether the peers have had their chance to recognise an old copy.
+    #[must_use]
+    pub fn is_vetted(&self) -> bool {
+        self.is_vetted
+    }
+
+    /// Gives up the duty while a save does not end, because the node cannot learn of an election meanwhile. Returns the idle
+    /// assignment.
+    pub fn stand_aside(&mut self) -> Assignment {
+        if let Duty::Lead { epoch, .. } = self.duty() {
+            self.resigned = Some(epoch);
+        }
+        let idle = Assignment { group: self.group(), node: self.identity.id, duty: Duty::Idle };
+        self.assignment.insert(idle).clone()
+    }
+
     /// Handles an event.
     pub fn on(&mut self, event: GroupEvent, data: DataStatus, now_ms: u64) -> Vec<GroupAction> {
         if now_ms.saturating_sub(self.now_ms) > self.settings.timeout_ms / 2 {
@@ -186,7 +211,7 @@ impl GroupController {
         }
         let applied = self.raft.as_ref().map(|raft| &raft.log().applied);
         let is_known = |node| applied.is_some_and(|state| state.includes(node) || state.map.nodes.contains_key(&node));
-        self.peers.forget_strangers(is_known, self.now_ms.saturating_sub(ALONE_TIMEOUTS * self.settings.timeout_ms));
+        self.peers.forget_strangers(is_known, self.now_ms.saturating_sub(self.patience_ms()));
         self.review_leading();
     }
 
@@ -213,7 +238,7 @@ impl GroupController {
     fn review_leading(&mut self) {
         self.handover.take_if(|handover| self.now_ms >= handover.until_ms);
         let Duty::Lead { epoch, members, .. } = self.duty() else { return };
-        let patience_ms = ALONE_TIMEOUTS * self.settings.timeout_ms;
+        let patience_ms = self.patience_ms();
         let is_near =
             |node: &&NodeId| **node == self.identity.id || self.peers.silent_ms(**node, self.now_ms) <= patience_ms;
         if members.iter().filter(is_near).count() < majority_of(members.len()) {
@@ -323,15 +348,37 @@ impl GroupController {
         }
         let place = if GroupMistake::SentBeforeSaved.is_planted() { self.actions.len() } else { 0 };
         self.actions.splice(place..place, save);
+        if is_tick {
+            self.refresh();
+        }
         std::mem::take(&mut self.actions)
     }
 
     fn save(&mut self) -> GroupAction {
         self.identity.version += 1;
+        GroupAction::Save(self.encode_state())
+    }
+
+    /// Keeps the saved ends of the logs about one timeout old, so that a log that was cut is noticed even after all nodes have
+    /// restarted.
+    fn refresh(&mut self) {
+        let is_due = self.now_ms - self.saved_ends.0 >= self.settings.timeout_ms;
+        if is_due && self.known_ends() != self.saved_ends.1 && !GroupMistake::EndsNeverRefreshed.is_planted() {
+            let bytes = self.encode_state();
+            self.actions.push(GroupAction::Refresh(bytes));
+        }
+    }
+
+    fn known_ends(&self) -> Vec<LogEnd> {
+        self.peers.memories.values().map(|memory| memory.synced).chain([self.synced_end()]).collect()
+    }
+
+    fn encode_state(&mut self) -> Vec<u8> {
+        self.saved_ends = (self.now_ms, self.known_ends());
         self.identity.synced = self.identity.synced.max(self.synced_end());
         let log = self.raft.as_ref().map(|raft| raft.log().clone());
         let state = SavedState { identity: self.identity.clone(), memories: self.peers.memories.clone(), log };
-        GroupAction::Save(state.encode())
+        state.encode()
     }
 
     /// The map, if the node is in a group.

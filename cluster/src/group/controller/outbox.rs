@@ -83,6 +83,7 @@ impl GroupController {
             resignation: (handover.map(|handover| (handover.epoch, Some(handover.successor))))
                 .or(stops.or(self.resigned).map(|epoch| (epoch, None))),
             needs_replica: data.needs_replica,
+            is_disk_failing: data.is_disk_failing,
             is_stopping: self.is_stopping,
         })
     }

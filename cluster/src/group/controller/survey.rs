@@ -19,6 +19,7 @@ impl GroupController {
             own_end: self.synced_end(),
             state: if self.identity.is_removed { GroupState::Removed } else { GroupState::Joining },
             obstacle: self.obstacle.clone(),
+            lacks_peers: self.settings.peers.is_empty(),
             timeout_ms: self.settings.timeout_ms,
             ..GroupView::empty()
         };
@@ -90,6 +91,7 @@ impl GroupController {
             health,
             synced,
             lag_bytes: committed.filter(|_| has_lag).map_or(0, |end| end.offset.saturating_sub(synced.offset)),
+            is_disk_failing: alive.get(&id).is_some_and(|peer| peer.beacon.is_disk_failing),
             priority: last.map_or(0, |peer| peer.beacon.priority),
         }
     }
