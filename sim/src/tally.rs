@@ -73,7 +73,9 @@ pub const POINTS: [&str; 30] = [
 ];
 
 /// The points that only the director of a group reaches.
-pub const GROUP_POINTS: [&str; 4] = [
+pub const GROUP_POINTS: [&str; 6] = [
+    "a member of a group refused its damaged files",
+    "a member's log was cut while all nodes were down",
     "a primary was struck at the start of its epoch",
     "a member of a group made a full sync",
     "a node has joined its group again under a new id",

@@ -42,7 +42,7 @@ pub fn start(group: &Arc<SimGroup>) {
 
 async fn use_journal(group: Arc<SimGroup>, node: usize, habit: Habit, mut random: SeededRandom) {
     let world = &group.world;
-    let mut client = SimClient::of(node).in_database(DATABASE);
+    let mut client = world.with_quorum(SimClient::of(node).in_database(DATABASE));
     if habit != Habit::ReadsAny {
         client = client.greeting("CLIENT CAPA REDIRECT");
     }
@@ -85,7 +85,7 @@ async fn send_any_commands(group: Arc<SimGroup>) {
     let world = &group.world;
     let mut random = SeededRandom::of(world.options.seed, "swarm of the group");
     let mut grammar = SwarmGenerator::new(world.options.seed).fork(random.bits());
-    let mut client = world.client_in(0);
+    let mut client = world.hasty_client_in(0);
     while !world.is_stopping() && !world.is_healed() {
         time::sleep(Duration::from_millis(random.below(20))).await;
         world.rest().await;

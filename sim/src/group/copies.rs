@@ -1,5 +1,6 @@
 //! Whether a node's disk would keep a place of the stream if its power went now.
 
+use memchr::memmem;
 use simurgh_cluster::group::{EpochStart, LogPlace};
 use simurgh_storage::aof::manifest::Manifest;
 use simurgh_storage::rdb::front::RdbAuxFields;
@@ -7,10 +8,12 @@ use simurgh_storage::rdb::front::RdbAuxFields;
 use crate::disk::Platter;
 
 const FOLDER: &str = "appendonlydir";
+const MARK: &[u8] = b"#OFFSET:";
 
 /// The place that a mark names, from the text after its prefix: `offset:database:id`.
-fn place_of_mark(text: &str) -> Option<LogPlace> {
-    let mut fields = text.lines().next()?.split(':');
+fn place_of_mark(text: &[u8]) -> Option<LogPlace> {
+    let line = text.split(|byte| matches!(byte, b'\r' | b'\n')).next()?;
+    let mut fields = str::from_utf8(line).ok()?.split(':');
     let offset = fields.next()?.parse().ok()?;
     Some(EpochStart::parse(fields.nth(1)?)?.at(offset))
 }
@@ -28,6 +31,7 @@ pub fn would_keep(platter: &Platter, wanted: LogPlace, seed: u64) -> bool {
     let Ok(manifest) = Manifest::parse(&read("appendonly.aof.manifest")) else { return false };
     manifest.base().and_then(|base| place_of_base(&read(&base.name))).is_some_and(covers)
         || manifest.increments().iter().any(|file| {
-            String::from_utf8_lossy(&read(&file.name)).rsplit("#OFFSET:").filter_map(place_of_mark).any(covers)
+            let bytes = read(&file.name);
+            memmem::rfind_iter(&bytes, MARK).filter_map(|start| place_of_mark(&bytes[start + MARK.len()..])).any(covers)
         })
 }

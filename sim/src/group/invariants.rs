@@ -61,7 +61,7 @@ impl Invariants {
     pub fn judge(&mut self, fact: &dyn Any) {
         let Some(fact) = fact.downcast_ref::<GroupFact>() else { return };
         let verdict = match fact {
-            GroupFact::Stepped { view, map } => self.judge_step(view, map.as_ref()),
+            GroupFact::Stepped { view, map, is_vetted } => self.judge_step(view, map.as_ref(), *is_vetted),
             GroupFact::Promised { node, epoch } => {
                 self.promises.entry(*epoch).or_default().insert(*node);
                 Ok(())
@@ -109,7 +109,7 @@ impl Invariants {
         Ok(())
     }
 
-    fn judge_step(&mut self, view: &Arc<GroupView>, map: Option<&GroupMap>) -> Verdict {
+    fn judge_step(&mut self, view: &Arc<GroupView>, map: Option<&GroupMap>, is_vetted: bool) -> Verdict {
         let Some(node) = view.own_name.strip_prefix('n').and_then(|index| index.parse::<usize>().ok()) else {
             return Ok(());
         };
@@ -129,6 +129,10 @@ impl Invariants {
         }
         let is_same = self.maps[&view.map_index] == *map;
         require(is_same, || format!("I2, I3: node {node} has another map at index {}", view.map_index))?;
+        // An old copy of a folder has an old map, and must be recognised before it acts on it.
+        if !is_vetted && self.group.state().nodes[node].may_change_id {
+            return Ok(());
+        }
         let promised = self.promised.insert(view.own_id, view.epoch).unwrap_or(0);
         require(view.epoch >= promised, || {
             format!("I4, I14: node {node} goes back from epoch {promised} to {}", view.epoch)

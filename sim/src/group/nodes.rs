@@ -14,6 +14,7 @@ use crate::client::SimClient;
 use crate::options::Crash;
 use crate::random::SeededRandom;
 use crate::settings::{self, PersistenceSettings, persistence_settings, yes_or_no};
+use crate::tally;
 use crate::world::{Finding, SimWorld};
 
 #[derive(Default)]
@@ -23,6 +24,8 @@ pub struct NodeState {
     pub down_ms: u64,
     /// It has lost data, so it may come back under a new id.
     pub may_change_id: bool,
+    /// Its files have rotted, so it may refuse to start. Its folder is then emptied.
+    pub is_damaged: bool,
     /// What it saw at its last step of this life.
     pub view: Option<Arc<GroupView>>,
 }
@@ -54,6 +57,7 @@ fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut S
     let peers: Vec<String> = world.nodes.iter().map(|node| node.address.to_string()).collect();
     for (key, value) in [
         (ConfigKey::GroupPeers, peers.join(" ").as_str()),
+        (ConfigKey::GroupDurability, if world.options.has_async_group() { "async" } else { "quorum" }),
         (ConfigKey::GroupSecret, "secret"),
         (ConfigKey::GroupNodeName, &name_of(node)),
         (ConfigKey::GroupArbiter, yes_or_no(is_arbiter)),
@@ -115,10 +119,16 @@ impl SimGroup {
             let injected = place.platter.injected();
             self.state().nodes[node].is_alive = true;
             let outcome = self.world.start(place, self.settings[node].clone()).output().await;
-            let (is_alive, down_ms) = {
+            let (is_alive, is_damaged, down_ms) = {
                 let own = &self.state().nodes[node];
-                (own.is_alive, own.down_ms)
+                (own.is_alive, own.is_damaged, own.down_ms)
             };
+            if is_alive && is_damaged && matches!(outcome, Some(Err(_))) {
+                tally::reach("a member of a group refused its damaged files");
+                self.state().nodes[node].is_damaged = false;
+                self.crash(node, Crash::Wipe, 0);
+                continue;
+            }
             if is_alive && !matches!(outcome, Some(Ok(()))) && place.platter.injected() == injected {
                 return self.find(format!("node {node} ended by itself: {outcome:?}"));
             }

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use simurgh_cluster::group::GroupState;
+use simurgh_cluster::group::{GroupState, STATE_FILE};
 use simurgh_kernel::net::faults::Faults;
 use simurgh_kernel::net::wires;
 use simurgh_kernel::{core, time};
@@ -40,6 +40,7 @@ impl GroupDirector {
 
     pub async fn run(mut self) {
         for node in self.world.nodes.iter() {
+            tally::fired("T1");
             self.world.step_clock(node, self.random.below(200_000).cast_signed());
         }
         // Faults also meet a group that is forming.
@@ -103,7 +104,7 @@ impl GroupDirector {
 
     async fn step(&mut self) {
         let node = if self.random.chance(2) { self.primary() } else { self.any_node() };
-        match self.random.below(25) {
+        match self.random.below(28) {
             0..3 => self.crash(node),
             3 => (0..self.world.nodes.len())
                 .for_each(|node| self.group.crash(node, Crash::Power, self.random.below(500))),
@@ -124,6 +125,9 @@ impl GroupDirector {
             20 => self.restore_old_copy(node).await,
             21 => self.remove_and_add().await,
             22 => self.spoil_stream(),
+            23 => self.damage_files(node).await,
+            24 => self.crash_at_start(node).await,
+            25 => self.break_connection(node),
             _ => self.strike_at_change_of_members().await,
         }
     }
@@ -131,6 +135,34 @@ impl GroupDirector {
     fn crash(&mut self, node: usize) {
         let down_ms_max = *self.random.pick(&[100, OUTAGE_MS_MAX]);
         self.group.crash(node, *self.random.pick(&[Crash::Kill, Crash::Power]), self.random.below(down_ms_max));
+    }
+
+    /// The node is killed again and again, mostly before it serves.
+    async fn crash_at_start(&mut self, node: usize) {
+        for round in 0..self.random.between(2, 4) {
+            if round > 0 && !self.world.nodes[node].is_serving() {
+                tally::fired("P2");
+            }
+            self.group.crash(node, *self.random.pick(&[Crash::Kill, Crash::Power]), 20);
+            time::sleep(Duration::from_millis(self.random.between(21, 80))).await;
+        }
+    }
+
+    /// A client's connection panics, or the client closes its sending side, while a write waits for its quorum.
+    fn break_connection(&mut self, node: usize) {
+        let panics = self.random.chance(2);
+        self.note(node, if panics { "has a connection that panics" } else { "has a client that stops sending" });
+        let broken = async move {
+            let mut client = SimClient::of(node);
+            client.open().await?;
+            client.send(&[&[b"INCR", b"broken"]]).await?;
+            if panics {
+                client.send(&[&[b"DEBUG", b"PANIC-CONNECTION"]]).await?;
+                tally::fired("P5");
+            }
+            client.finish().await
+        };
+        core::spawn(async move { drop(time::timeout(Duration::from_secs(6), broken).await) });
     }
 
     fn stop(&mut self, node: usize) {
@@ -184,6 +216,11 @@ impl GroupDirector {
                 self.cut(primary, other, ms);
             }
         }
+        if self.random.chance(4) {
+            // A node with a slow disk is late with its promise.
+            let node = self.any_node();
+            self.set_disk_faults(node, DiskFaults { stall_one_in: 2, stall_ms_max: 700, ..DiskFaults::default() });
+        }
         self.work(100).await;
         match self.random.below(4) {
             0 => self.trouble(primary, TroubleKind::Pause),
@@ -200,6 +237,11 @@ impl GroupDirector {
             2 => DiskFaults { capacity: 0, ..calm },
             _ => DiskFaults { stall_one_in: 2, stall_ms_max: *self.random.pick(&[50, 700]), ..calm },
         };
+        self.set_disk_faults(node, faults);
+    }
+
+    /// The faults last for up to one outage.
+    fn set_disk_faults(&mut self, node: usize, faults: DiskFaults) {
         self.note(node, &format!("has a failing disk: {faults:?}"));
         let (world, lasts) = (self.world.clone(), Duration::from_millis(self.random.below(OUTAGE_MS_MAX)));
         world.nodes[node].platter.set_faults(faults);
@@ -240,12 +282,18 @@ impl GroupDirector {
         self.group.crash(member, Crash::Kill, 400);
         let rewrite = *self.random.pick(&["BGREWRITEAOF", "PING"]);
         self.send(primary, format!("{}DEL burst;{rewrite}", format!("SET burst {};", "x".repeat(8000)).repeat(5)));
-        for _ in 0..400 {
+        self.strike_full_sync(member, 800).await;
+    }
+
+    /// Crashes the member or its primary, if the member begins a full sync within `patience_ms`.
+    async fn strike_full_sync(&mut self, member: usize, patience_ms: u64) {
+        for _ in 0..patience_ms / 2 {
             time::sleep(Duration::from_millis(2)).await;
             if self.world.nodes[member].server().is_some_and(|server| server.status().is_syncing) {
                 tally::reach("a member of a group made a full sync");
-                self.pause(60).await;
-                let victim = if self.random.chance(4) { primary } else { member };
+                let ms_max = *self.random.pick(&[2, 60]);
+                self.pause(ms_max).await;
+                let victim = if self.random.chance(2) { self.primary() } else { member };
                 return self.crash(victim);
             }
         }
@@ -294,6 +342,9 @@ impl GroupDirector {
         self.group.crash(node, Crash::Wipe, self.random.below(OUTAGE_MS_MAX));
         files.iter().for_each(|(path, bytes)| self.world.nodes[node].platter.put(path, bytes));
         self.world.set_resting(true);
+        if self.random.chance(2) {
+            self.strike_full_sync(node, OUTAGE_MS_MAX + 1500).await;
+        }
         if self.group.until_whole().await && self.group.state().nodes[node].may_change_id {
             self.group.find(format!("I14: node {node} has lost data, and is trusted under its old id"));
         }
@@ -306,6 +357,10 @@ impl GroupDirector {
         self.note(node, "has its folder copied");
         let files = files_of(&self.world.nodes[node].platter);
         let copied_offset = self.world.nodes[node].server().map_or(u64::MAX, |server| server.status().offset);
+        if self.random.chance(4) {
+            self.order(node);
+            self.pause(500).await;
+        }
         try_ask(&mut self.world.client(), "SET later 1", 1000).await;
         time::sleep(Duration::from_millis(250)).await;
         // A node whose link has fallen silent has nothing that the copy lacks.
@@ -313,9 +368,49 @@ impl GroupDirector {
             self.group.state().nodes[node].view.as_ref().is_some_and(|view| view.own_end.offset > copied_offset);
         // The others learn of the write by the node's next beacons.
         time::sleep(Duration::from_millis(250)).await;
-        if has_more {
+        if has_more && self.random.chance(3) {
+            self.cut_log(node, files).await;
+        } else if has_more && self.group.until_whole().await {
             self.replace_disk(node, &files).await;
         }
+    }
+
+    /// All nodes die, and one comes back with its present `cluster/state` and the log of `old_files`.
+    async fn cut_log(&mut self, node: usize, mut old_files: Vec<(String, Vec<u8>)>) {
+        if !self.calm().await {
+            return;
+        }
+        tally::reach("a member's log was cut while all nodes were down");
+        let state = self.world.nodes[node].platter.get(STATE_FILE).unwrap_or_default();
+        old_files.retain(|(path, _)| path != STATE_FILE);
+        old_files.push((STATE_FILE.to_owned(), state));
+        for other in (0..self.world.nodes.len()).filter(|other| *other != node) {
+            self.group.crash(other, Crash::Kill, self.random.below(OUTAGE_MS_MAX));
+        }
+        self.replace_disk(node, &old_files).await;
+    }
+
+    /// Bits rot, sectors fail or writes go astray in the log of a node that is down.
+    async fn damage_files(&mut self, node: usize) {
+        if !self.calm().await {
+            return;
+        }
+        self.work(60).await;
+        self.world.set_resting(true);
+        // The others learn of the node's last writes by its next beacons.
+        time::sleep(Duration::from_millis(250)).await;
+        self.group.crash(node, Crash::Rot, self.random.below(OUTAGE_MS_MAX));
+        let Some(damage) = self.world.nodes[node].platter.damage(&mut self.random) else { return };
+        tally::fired("S5");
+        self.note(node, &format!("has damaged files: {:.100}", format!("{damage:?}")));
+        self.set_damaged(node, true);
+        self.group.until_whole().await;
+        self.set_damaged(node, false);
+    }
+
+    fn set_damaged(&self, node: usize, is_damaged: bool) {
+        let own = &mut self.group.state().nodes[node];
+        (own.is_damaged, own.may_change_id) = (is_damaged, is_damaged);
     }
 
     async fn remove_and_add(&mut self) {

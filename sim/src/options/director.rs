@@ -73,6 +73,11 @@ impl TimelineOptions {
         self.busy.hold_us_max = 0;
     }
 
+    /// Whether the nodes have `group-durability async`. The clients that are judged then ask for a quorum themselves.
+    pub fn has_async_group(&self) -> bool {
+        self.director == Director::Group && SeededRandom::of(self.seed, "asynchronous group").chance(6)
+    }
+
     /// Every pair of nodes talks, so large groups are dear and come seldom. A disk that lies about its syncs counts as lost.
     fn fit_group(&mut self) {
         let mut random = SeededRandom::of(self.seed, "size of the group");

@@ -107,6 +107,16 @@ impl SimWorld {
 
     /// A client of the primary, in any database.
     pub fn client_in(&self, database: u64) -> SimClient {
+        self.with_quorum(self.hasty_client_in(database))
+    }
+
+    /// Lets a client of an asynchronous group ask for a quorum.
+    pub fn with_quorum(&self, client: SimClient) -> SimClient {
+        if self.options.has_async_group() { client.greeting("CLIENT DURABILITY quorum") } else { client }
+    }
+
+    /// A client of the primary that takes the node's default durability.
+    pub fn hasty_client_in(&self, database: u64) -> SimClient {
         let client = SimClient::following(self.primary.clone()).in_database(database);
         // Without redirects, a primary that has just become a replica would answer reads with old data.
         if self.nodes.len() > 1 { client.greeting("CLIENT CAPA REDIRECT") } else { client }
