@@ -68,7 +68,7 @@ fn a_primary_that_cannot_save_its_state_steps_down() {
     a.wait_for("group_state", "no-majority");
     assert_eq!(primary_of(&[&b, &c]).ask("SET k new"), "OK");
     assert_has(&a.ask("GROUP STATUS"), "cannot write cluster/state");
-    assert_has(&a.ask("GET k"), "MASTERDOWN");
+    assert_has(&a.ask("SET k old"), "READONLY");
     assert!(!a.ask("SENTINEL GET-MASTER-ADDR-BY-NAME mymaster").contains(&a.server.address.port().to_string()));
     fs::remove_dir(obstacle).unwrap();
     wait_until_whole(&[&a, &b, &c]);
