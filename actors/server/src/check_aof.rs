@@ -86,11 +86,11 @@ fn check_one(path: &Path, repair: Repair, out: &mut impl Write) -> anyhow::Resul
     let Some((folder, mut manifest)) = owner else {
         let mut alone = Manifest::default();
         alone.replace_base(ManifestFile::first_base(&name), 0)?;
-        let is_sound = is_sound(mend(path, &report, true, repair, out)?, path, out)?;
+        let is_sound = is_sound(mend(path, None, &report, true, repair, out)?, path, out)?;
         return Ok(is_sound && (!path.is_file() || loads(parent_of(path), &alone, out)?));
     };
     let is_last = manifest.data_files().last().is_some_and(|last| last.name == name);
-    let is_sound = is_sound(mend(path, &report, is_last, repair, out)?, path, out)?;
+    let is_sound = is_sound(mend(path, Some(folder), &report, is_last, repair, out)?, path, out)?;
     if is_sound && is_last && repair != Repair::No {
         accept_end(folder, &mut manifest, report.then, out)?;
     }
@@ -127,7 +127,7 @@ pub fn check_files(
             condition = Condition::Bad;
         } else {
             let is_last = manifest.data_files().last() == Some(file);
-            condition = condition.max(mend(&path, &report, is_last, repair, out)?);
+            condition = condition.max(mend(&path, Some(folder), &report, is_last, repair, out)?);
         }
         if file.kind == FileKind::Increment {
             before = report.then;
@@ -148,7 +148,7 @@ fn accept_end(
     out: &mut impl Write,
 ) -> anyhow::Result<Condition> {
     if manifest.missing_bytes(end.sealer().map(|sealer| sealer.position())).is_some() {
-        leave_group(&folder.path, out)?;
+        leave_group(folder, out)?;
         manifest.set_end(None);
         folder.install(manifest)?;
         writeln!(out, "endoffset was removed from the manifest: a server now starts without the missing writes")?;
@@ -158,8 +158,8 @@ fn accept_end(
 }
 
 /// A member of a group whose log loses writes must not vote or be elected as if it had them.
-fn leave_group(aof_folder: &Path, out: &mut impl Write) -> anyhow::Result<()> {
-    let path = aof_folder.join("..").join(STATE_FILE);
+fn leave_group(folder: &AofFolder, out: &mut impl Write) -> anyhow::Result<()> {
+    let path = folder.data_folder().join(STATE_FILE);
     let bytes = match std::fs::read(&path) {
         Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::NotADirectory) => return Ok(()),
         read => read.with_context(|| cannot("read", &path))?,
@@ -167,7 +167,11 @@ fn leave_group(aof_folder: &Path, out: &mut impl Write) -> anyhow::Result<()> {
     // A server does not start with a damaged state.
     if let Some(state) = SavedState::decode(&bytes).ok().filter(SavedState::is_in_group) {
         replace_file(&path, &path.with_extension("new"), &state.before_loss())?;
-        writeln!(out, "this node is in a group. It will join again as a new node, and get the data from the primary")?;
+        writeln!(
+            out,
+            "this node is in a group. It will join again as a new node. That needs a majority of other nodes with sound \
+             files; without one, see `simurgh group recover`"
+        )?;
     }
     Ok(())
 }
@@ -183,9 +187,10 @@ fn read(path: &Path, before: PrecedingFile) -> anyhow::Result<AofReport> {
     }
 }
 
-/// Gives advice on a file, or cuts it. Returns its condition afterwards.
+/// Gives advice on a file, or cuts it. Returns its condition afterwards. `owner` is the folder whose manifest names the file.
 fn mend(
     path: &Path,
+    owner: Option<&AofFolder>,
     report: &AofReport,
     is_last: bool,
     repair: Repair,
@@ -206,8 +211,9 @@ fn mend(
         if !is_torn && !may_discard(path, length, repair, out)? {
             return Ok(Condition::Bad);
         }
-        if tail != Some(TornTail::Unfinished) {
-            leave_group(parent_of(path), out)?;
+        // A torn end was never synced, so no member has vouched for it.
+        if let Some(folder) = owner.filter(|_| !is_torn) {
+            leave_group(folder, out)?;
         }
         let kept = free_path(path, "cut");
         cut(path, length, &kept)

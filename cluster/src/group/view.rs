@@ -125,6 +125,8 @@ pub struct GroupView {
     pub own_name: String,
     /// The end of its log.
     pub own_end: LogEnd,
+    /// The same, or while the node is in no group, the end of what it has from its former one.
+    pub data_end: LogEnd,
     /// The verdict.
     pub state: GroupState,
     /// Why the node is in no group yet, or takes no part in it.
@@ -162,6 +164,7 @@ impl GroupView {
             own_id: NodeId(0),
             own_name: String::new(),
             own_end: LogEnd::default(),
+            data_end: LogEnd::default(),
             state: GroupState::Joining,
             obstacle: None,
             lacks_peers: false,
@@ -306,7 +309,7 @@ impl GroupView {
             format!("Recovery makes {} the only member of a new group, with the data that it has.", self.own_name),
             format!(
                 "Its data ends at {}. Every later write is lost, even if it was acknowledged.",
-                place(self.own_end)
+                place(self.data_end)
             ),
         ];
         for node in self.nodes.iter().filter(|node| node.id != self.own_id && node.role != NodeRole::Arbiter) {

@@ -18,7 +18,7 @@ use serde::de::DeserializeOwned;
 use sha2::Sha256;
 
 /// The version of the messages. Nodes of different versions refuse each other.
-pub const VERSION: u8 = 1;
+pub const VERSION: u8 = 2;
 /// The longest message.
 pub const MESSAGE_BYTES_MAX: usize = 1 << 20;
 /// The length of a greeting.

@@ -5,7 +5,7 @@ use crate::{ok, sign_in};
 use simurgh_protocol::command::{Command, CommandFlags, Lookup, lookup};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::grammar::{self, Dialect, GeneratedOperation};
-use simurgh_tests::kit::{ask, assert_has, wait_until};
+use simurgh_tests::kit::{ask, assert_has, send, wait_for_info, wait_until};
 use simurgh_tests::random::SEED;
 
 fn start(limit: &str) -> (Site, TestClient, TestClient) {
@@ -24,6 +24,16 @@ fn a_connection_over_the_limit_signs_in_once_another_has_left() {
     assert_has(&ask(&mut admin, "ACL GETUSER app"), "limits maxconnections=1 usage connections=1");
     assert_has(&ask(&mut admin, "INFO users"), "name=app,maxconnections=1,connections=1");
     drop(app);
+    wait_until("a free place", || ask(&mut admin, "AUTH app any") == "OK");
+}
+
+#[test]
+fn the_link_to_a_replica_counts_as_a_connection() {
+    let (_site, mut admin, mut app) = start("maxconnections=1");
+    send(&mut app, "PSYNC ? -1");
+    wait_for_info(&mut admin, "connected_slaves", "1");
+    assert_eq!(ask(&mut admin, "AUTH app any"), "USERLIMIT maxconnections=1 is exceeded");
+    assert_eq!(ask(&mut admin, "CLIENT KILL TYPE replica"), "1");
     wait_until("a free place", || ask(&mut admin, "AUTH app any") == "OK");
 }
 

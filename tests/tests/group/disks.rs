@@ -47,6 +47,11 @@ fn a_member_that_check_aof_has_cut_is_not_elected_without_the_write() {
     keeps_a_write_that_one_copy_loses(false, |node, mut bytes, place| {
         bytes[place] ^= 1;
         fs::write(last_file(node), bytes).unwrap();
+        // The log is often on another disk than the data folder.
+        let moved = node.server.folder().join("disk/log");
+        fs::create_dir(moved.parent().unwrap()).unwrap();
+        fs::rename(node.server.aof_folder(), &moved).unwrap();
+        std::os::unix::fs::symlink(moved, node.server.aof_folder()).unwrap();
         let folder = node.server.folder().to_str().unwrap();
         let (_, text) = our_tool(&["check-aof", "--fix", "--discard-after-damage", folder]);
         assert_has(&text, "will join again as a new node");
@@ -56,6 +61,43 @@ fn a_member_that_check_aof_has_cut_is_not_elected_without_the_write() {
 #[test]
 fn a_member_whose_log_was_truncated_is_not_elected_without_the_write() {
     keeps_a_write_that_one_copy_loses(true, |node, bytes, place| fs::write(last_file(node), &bytes[..place]).unwrap());
+}
+
+#[test]
+fn mending_a_copy_of_the_log_leaves_the_node_in_its_group() {
+    let node = GroupNode::start("a", "");
+    assert_eq!(node.ask("GROUP CREATE"), "OK");
+    node.wait_for("group_state", "ok");
+    for request in ["SET k precious", "SET later 1", "SET latest 1"] {
+        assert_eq!(node.ask(request), "OK");
+    }
+    let (mut bytes, copy) = (fs::read(last_file(&node)).unwrap(), node.server.folder().join("tmp/copy.aof"));
+    let place = bytes.windows(8).position(|word| word == b"precious").expect("the log has the write");
+    bytes[place] ^= 1;
+    fs::create_dir(copy.parent().unwrap()).unwrap();
+    fs::write(&copy, bytes).unwrap();
+    let (_, text) = our_tool(&["check-aof", "--fix", "--discard-after-damage", copy.to_str().unwrap()]);
+    assert!(text.contains("cut to") && !text.contains("group"), "{text}");
+}
+
+#[test]
+fn a_failed_update_of_the_state_is_logged_and_tried_again() {
+    let node = GroupNode::start("a", "--group-timeout-ms 200");
+    assert_eq!(node.ask("GROUP CREATE"), "OK");
+    node.wait_for("group_state", "ok");
+    let (obstacle, state) =
+        (node.server.folder().join("cluster/state.new"), node.server.folder().join("cluster/state"));
+    wait_until("the name is free", || fs::create_dir(&obstacle).is_ok());
+    assert_eq!(node.ask("SET k 1"), "OK");
+    wait_until("the node warns", || node.server.has_logged("Cannot update cluster/state"));
+    let before = fs::read(&state).unwrap();
+    fs::remove_dir(&obstacle).unwrap();
+    wait_until("the state is updated", || fs::read(&state).unwrap() != before);
+
+    wait_until("the name is free", || fs::create_dir(&obstacle).is_ok());
+    // The node steps down meanwhile, which may close this connection.
+    let _ = connect(&node.server).ask(&["ACL", "SETUSER", "app", "on"]);
+    assert_has(&node.ask("GROUP REMOVE a"), "waits for its disk");
 }
 
 #[test]

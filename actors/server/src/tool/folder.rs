@@ -65,9 +65,15 @@ impl AofFolder {
         replace_file(&self.manifest_path(), &temporary, &manifest.format())
     }
 
+    /// The server's `dir`. If this folder is a link to another disk, that is where the link lies.
+    pub fn data_folder(&self) -> PathBuf {
+        let without_slash: PathBuf = self.path.components().collect();
+        if without_slash.is_symlink() { parent_of(&without_slash).to_owned() } else { self.path.join("..") }
+    }
+
     /// Keeps servers off the folder while a tool changes it, by the lock that a server takes on its data folder.
     pub fn lock(&self) -> anyhow::Result<Option<File>> {
-        let Ok(held) = File::open(self.path.join("..")) else { return Ok(None) };
+        let Ok(held) = File::open(self.data_folder()) else { return Ok(None) };
         if let Err(std::fs::TryLockError::WouldBlock) = held.try_lock() {
             bail!("a server is running on the folder that holds {}. Stop it first", self.path.display());
         }

@@ -22,7 +22,7 @@ const LOGGED_BYTES_MAX: usize = 4096;
 pub(crate) struct ClientIdentity {
     pub user: Option<Arc<AclUser>>,
     /// Held while the connection is signed in.
-    seat: Option<UserSeat>,
+    pub seat: Option<UserSeat>,
     /// The connection was signed in until a RESET.
     has_signed_out: bool,
     /// Its requests need a check.

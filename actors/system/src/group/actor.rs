@@ -113,6 +113,7 @@ impl GroupState {
         // The log writer announces nothing when a new base makes its position count again.
         self.node.store.commitment.note_own_sync(&self.node.store.log, None);
         let _ = self.step(GroupEvent::Ticked).await;
+        self.file.continue_refresh();
         self.dialers.close_unused();
         let (node, pause) = (self.node.clone(), Duration::from_millis(self.controller.next_tick_ms()));
         core::spawn(async move {

@@ -13,21 +13,27 @@ const NEXT_STATE_FILE: &str = "cluster/state.new";
 const SAVE_RETRY: Duration = Duration::from_millis(200);
 
 type SaveError = Box<dyn std::error::Error + Send + Sync>;
+/// A failure gives the bytes back.
+type RefreshOutcome = Result<(), (SaveError, Vec<u8>)>;
 
 pub(super) struct StateFile {
     disk: Arc<dyn Disk>,
     has_folder: bool,
     /// Tells of the end of a write in the background.
-    refreshing: Option<oneshot::Receiver<()>>,
+    refreshing: Option<oneshot::Receiver<RefreshOutcome>>,
+    /// The newest bytes that are not written yet.
+    waiting: Option<Vec<u8>>,
+    has_warned: bool,
 }
 
 impl StateFile {
     pub fn new(disk: Arc<dyn Disk>) -> Self {
-        Self { disk, has_folder: false, refreshing: None }
+        Self { disk, has_folder: false, refreshing: None, waiting: None, has_warned: false }
     }
 
     /// Tries until the bytes are on the disk.
     pub async fn save(&mut self, bytes: Vec<u8>) {
+        self.waiting = None;
         if let Some(refreshed) = self.refreshing.take() {
             let _ = refreshed.await;
         }
@@ -42,19 +48,34 @@ impl StateFile {
         }
     }
 
-    /// Tries once, in the background. Does nothing while an earlier such write is under way.
+    /// Writes in the background, unless newer bytes come first.
     pub fn refresh(&mut self, bytes: Vec<u8>) {
-        let is_busy = |ended: &mut oneshot::Receiver<()>| ended.try_recv() == Err(oneshot::error::TryRecvError::Empty);
-        if self.refreshing.as_mut().is_some_and(is_busy) {
-            return;
-        }
-        let (disk, (end, ended)) = (self.disk.clone(), oneshot::channel());
-        self.refreshing = Some(ended);
-        core::spawn(async move {
-            if let Err(error) = replace(disk.as_ref(), bytes).await {
-                tracing::debug!("Cannot refresh {STATE_FILE}: {error}");
+        self.waiting = Some(bytes);
+        self.continue_refresh();
+    }
+
+    /// Begins the next write in the background once the last has ended, also if that has failed.
+    pub fn continue_refresh(&mut self) {
+        match self.refreshing.as_mut().map(oneshot::Receiver::try_recv) {
+            Some(Err(oneshot::error::TryRecvError::Empty)) => return,
+            Some(Ok(Ok(()))) => self.has_warned = false,
+            Some(Ok(Err((error, bytes)))) => {
+                if !std::mem::replace(&mut self.has_warned, true) {
+                    tracing::warn!(
+                        "Cannot update {STATE_FILE}: {error}. Until it can, this node may not notice if its append-only file \
+                         is cut, and cannot take part in an election"
+                    );
+                }
+                self.waiting.get_or_insert(bytes);
             }
-            let _ = end.send(());
+            Some(Err(_)) | None => {}
+        }
+        self.refreshing = self.waiting.take().map(|bytes| {
+            let (disk, (end, ended)) = (self.disk.clone(), oneshot::channel());
+            core::spawn(async move {
+                let _ = end.send(replace(disk.as_ref(), bytes.clone()).await.map_err(|error| (error, bytes)));
+            });
+            ended
         });
     }
 

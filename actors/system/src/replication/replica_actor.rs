@@ -5,11 +5,14 @@ use crate::node::Registered;
 use crate::stream::peers::ReplicaCandidate;
 use simurgh_kernel::actor::{Actor, ActorCell, ActorProcessingErr, ActorRef};
 use simurgh_kernel::net::NetStream;
+use simurgh_protocol::acl::UserSeat;
 use std::convert::Infallible;
 
 /// A connection that has asked for the stream.
 pub(crate) struct ReplicaConnection {
     pub registered: Registered,
+    /// The link counts against its user's `maxconnections`.
+    pub seat: Option<UserSeat>,
     pub socket: NetStream,
     /// What it has sent after its request.
     pub input: Vec<u8>,
@@ -38,11 +41,11 @@ impl Actor for ReplicaLinkActor {
         state: &mut Self::State,
     ) -> Result<(), ActorProcessingErr> {
         // The state goes to the parent when the actor ends, but the socket must close on this core.
-        if let Some(ReplicaConnection { registered, mut socket, input, candidate }) = state.take() {
+        if let Some(ReplicaConnection { registered, seat, mut socket, input, candidate }) = state.take() {
             let Registered { node, shared } = &registered;
             Box::pin(serve_replica(node, shared, (&mut socket, input), candidate)).await;
             // A peer that sees the close must find the replica unlisted.
-            drop(registered);
+            drop((registered, seat));
         }
         myself.stop(None);
         Ok(())

@@ -193,10 +193,12 @@ impl Connection {
                 reached(Point::UnsentReply);
             }
             let replica = client.session.replica.take().filter(|_| self.becomes_link);
-            let replica = replica.map(|candidate| (*candidate, unparsed_input(&client)));
+            let replica =
+                replica.map(|candidate| (*candidate, unparsed_input(&client), client.session.identity.seat.take()));
             leave_shards(&registered.node, client).await;
-            if let Some((candidate, input)) = replica {
-                Box::pin(adopt_replica(ReplicaConnection { registered, socket: self.stream, input, candidate })).await;
+            if let Some((candidate, input, seat)) = replica {
+                let connection = ReplicaConnection { registered, seat, socket: self.stream, input, candidate };
+                Box::pin(adopt_replica(connection)).await;
             }
         }
     }

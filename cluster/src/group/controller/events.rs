@@ -156,7 +156,7 @@ pub struct Assignment {
 pub enum GroupAction {
     /// Replace the state file, and sync it.
     Save(Vec<u8>),
-    /// The same, but only how far the logs go has changed. Later actions need not wait, and a failure is harmless.
+    /// The same, but only how far the logs go has changed. Later actions need not wait for it.
     Refresh(Vec<u8>),
     /// Keep a connection to the address.
     Connect(NodeAddress),

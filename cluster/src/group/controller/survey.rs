@@ -12,11 +12,13 @@ impl GroupController {
     /// The group as this node sees it.
     #[must_use]
     pub fn view(&self) -> GroupView {
+        let former = self.data.synced.filter(|place| Some(place.group) == self.group().or(self.identity.former_group));
         let mut view = GroupView {
             service: self.settings.service.clone(),
             own_id: self.identity.id,
             own_name: self.identity.name.clone().unwrap_or_default(),
             own_end: self.synced_end(),
+            data_end: former.map_or(self.synced_end(), |place| place.end),
             state: if self.identity.is_removed { GroupState::Removed } else { GroupState::Joining },
             obstacle: self.obstacle.clone(),
             lacks_peers: self.settings.peers.is_empty(),

@@ -15,6 +15,7 @@ use simurgh_protocol::CommandError;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 impl Connection {
     pub(super) async fn perform(&mut self, wait: Wait) {
@@ -86,8 +87,14 @@ impl Connection {
     async fn wait_for_group(&mut self) {
         let Some(client) = &mut self.client else { return };
         let Some(wait) = client.pending.order.take() else { return };
-        // The group answers within five of its timeouts.
-        match (wait.outcome.await, wait.count) {
+        // The group answers within five of its timeouts, unless its actor waits for the disk.
+        let patience = Duration::from_millis(8 * client.live().config.group_timeout_ms);
+        let Ok(outcome) = time::timeout(patience, wait.outcome).await else {
+            return client
+                .reply
+                .error("ERR This node waits for its disk. The change may still happen. See GROUP STATUS");
+        };
+        match (outcome, wait.count) {
             (Ok(Ok(())), Some(count)) => client.reply.count(count),
             (Ok(Ok(())), None) => client.reply.ok(),
             (Ok(Err(refusal)), _) => client.reply.error(format_args!("ERR {refusal}")),
