@@ -81,7 +81,7 @@ const SEAM: &[(&str, &[&str])] = &[
     ("tokio", &["actors/kernel"]),
     ("io_uring", &["actors/kernel"]),
     // The knobs and the planted mistakes only ask whether this is the simulator's build.
-    ("madsim", &["actors/kernel", "sim", "protocol/src/knobs.rs", "cluster/src/group/mistake.rs"]),
+    ("madsim", &["actors/kernel", "sim", "protocol/src/knobs.rs", "protocol/src/mistakes.rs"]),
     ("ractor", &["actors/kernel", "actors/system"]),
 ];
 
