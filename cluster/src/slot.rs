@@ -25,6 +25,13 @@ impl HashSlot {
         Self(crc as u16 % Self::COUNT)
     }
 
+    /// The slot of every key that a pattern can match, if they have the same: `{user:1}:*` has one, `user:*` has none.
+    #[must_use]
+    pub fn of_pattern(pattern: &[u8]) -> Option<Self> {
+        let fixed = &pattern[..pattern.iter().position(|byte| b"*?[\\".contains(byte)).unwrap_or(pattern.len())];
+        (fixed.len() == pattern.len() || hash_tag(fixed).is_some()).then(|| Self::of_key(fixed))
+    }
+
     /// All slots, in order.
     pub fn all() -> impl Iterator<Item = Self> {
         (0..Self::COUNT).map(Self)
@@ -61,6 +68,16 @@ mod tests {
         }
         assert_eq!(hash_tag(b"{{a}}"), Some(&b"{a"[..]));
         assert_eq!([hash_tag(b"{}{a}"), hash_tag(b"a{")], [None, None]);
+    }
+
+    #[test]
+    fn a_pattern_has_a_slot_if_no_wildcard_comes_before_the_end_of_its_tag() {
+        for pattern in ["foo", "{foo}*", "a{foo}b?"] {
+            assert_eq!(HashSlot::of_pattern(pattern.as_bytes()), Some(HashSlot::of_key(b"foo")), "{pattern}");
+        }
+        for pattern in ["foo*", "*{foo}", "{fo*}", "{}{foo}*", "[a]{foo}", "\\{foo}"] {
+            assert_eq!(HashSlot::of_pattern(pattern.as_bytes()), None, "{pattern}");
+        }
     }
 
     #[test]

@@ -48,6 +48,11 @@ pub enum CommandError {
     /// The address of the primary, for a client that follows redirects.
     #[error("REDIRECT {}", .0.escape_debug())]
     Redirect(String),
+    /// In cluster mode, the request belongs on another node or names several slots.
+    #[error("{0}")]
+    Routing(String),
+    #[error("CLUSTERDOWN The cluster is down")]
+    ClusterDown,
     /// A text that one command alone has, complete with its code.
     #[error("{0}")]
     Text(&'static str),

@@ -188,7 +188,7 @@ impl SimClient {
             tally::answered(1);
             recorded.into_iter().for_each(|number| recording::answered(number, reply));
         }
-        let is_refusal = |text: &[u8]| text.starts_with(b"MASTERDOWN") || text.starts_with(b"REDIRECT");
+        let is_refusal = |text: &[u8]| text.starts_with(b"MASTERDOWN") || is_redirect(text);
         if self.needs_primary && matches!(&received, Ok(Value::Error(text)) if is_refusal(text)) {
             return self.unless_broken(Err(ErrorKind::ConnectionReset.into()));
         }
@@ -245,6 +245,11 @@ fn is_silent(stream: &NetStream) -> bool {
 #[cfg(not(madsim))]
 fn is_silent(_stream: &NetStream) -> bool {
     false
+}
+
+/// Whether an error says that the request belongs on another node, and has not run.
+pub fn is_redirect(error: &[u8]) -> bool {
+    ["REDIRECT", "MOVED", "CLUSTERDOWN"].iter().any(|code| error.starts_with(code.as_bytes()))
 }
 
 /// The text of a string or an error; empty for other replies.

@@ -133,6 +133,9 @@ async fn last_look(world: SimWorld, appends: append::AppendRecorder) -> Option<L
     // Packets that a cut has held back can cause one more election.
     let is_group = world.options.director == Director::Group;
     let mut client = if is_group { world.client().needing_primary() } else { world.client() };
+    if world.options.has_cluster_mode() {
+        client = client.greeting("CONFIG SET cluster-allow-cross-slot yes");
+    }
     loop {
         let looked = async {
             client.connect().await?;

@@ -125,14 +125,17 @@ class Group(ABC):
 
 
 class OurGroup(Group):
-    def __init__(self, network: Network, folder: Path, sentinel_password: str | None = None) -> None:
+    def __init__(
+        self, network: Network, folder: Path, sentinel_password: str | None = None, is_cluster: bool = False
+    ) -> None:
         """Without a password, the sentinel port takes no SENTINEL FAILOVER from another host."""
-        self._sentinel_password = sentinel_password
+        self._sentinel_password, self.is_cluster = sentinel_password, is_cluster
         self.hosts = [network.add_host() for _ in range(3)]
         peers = [f"{host.address}:{PORT}" for host in self.hosts]
         options = ["--group-peers", *peers, "--group-secret", "the secret of this test"]
         options += ["--group-sentinel-port", str(SENTINEL_PORT), "--http-port", str(HTTP_PORT), "--http-bind", "*"]
         options += ["--group-sentinel-password", sentinel_password] if sentinel_password else []
+        options += ["--cluster-enabled", "yes"] if is_cluster else []
         self.nodes = [
             Node(host, folder / name, "ours", *options, "--group-node-name", name)
             for name, host in zip("abc", self.hosts, strict=True)

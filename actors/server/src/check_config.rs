@@ -73,7 +73,8 @@ mod tests {
         assert_eq!(
             text,
             "error: command line: 'nope \"1\"': Bad directive or wrong number of arguments\n\
-             error: command line: 'cluster-enabled yes': cluster mode is not built yet; set it to no for a single server\n\
+             error: command line: 'cluster-enabled yes': sharding is not built yet. With group-peers, one group serves all slots; \
+             set it to no for a single server\n\
              configuration: 2 errors, 0 settings without effect\n"
         );
         let (good, text) = check(&["--supervised", "upstart"]);

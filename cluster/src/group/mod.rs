@@ -16,7 +16,7 @@
 //! | `saved` | the file that a node keeps between starts |
 //! | `quorum` | the primary's count of acknowledgements |
 //! | `link` | the frames on the stream's link to a member |
-//! | `view`, `sentinel` | the group as operators and clients see it |
+//! | `view`, `sentinel`, `slot_map` | the group as operators, Sentinel's clients and cluster clients see it |
 //! | `mistake` | what the simulator plants |
 
 mod consensus;
@@ -31,6 +31,7 @@ mod planner;
 mod quorum;
 mod saved;
 pub mod sentinel;
+mod slot_map;
 #[cfg(test)]
 mod tests;
 mod view;
@@ -44,4 +45,5 @@ pub use mistake::GroupMistake;
 pub use names::{EpochStart, GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId, is_valid_name};
 pub use quorum::{Checkpoints, Quorum};
 pub use saved::{STATE_FILE, SavedState};
+pub use slot_map::{SlotMap, cluster_id};
 pub use view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView};

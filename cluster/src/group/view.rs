@@ -1,7 +1,7 @@
 //! A group as one node sees it, for INFO, GROUP STATUS, Sentinel's commands and the health checks.
 
 use super::map::{NodeEntry, majority_of};
-use super::names::{LogEnd, NodeId};
+use super::names::{GroupId, LogEnd, NodeId};
 use super::planner::VOTERS_MAX;
 
 /// The health of a group.
@@ -119,6 +119,8 @@ pub struct NodeView {
 pub struct GroupView {
     /// `group-name`.
     pub service: String,
+    /// The group; 0 until the node has joined.
+    pub id: GroupId,
     /// The node that sees this.
     pub own_id: NodeId,
     /// Its name.
@@ -161,6 +163,7 @@ impl GroupView {
     pub fn empty() -> Self {
         Self {
             service: String::new(),
+            id: GroupId(0),
             own_id: NodeId(0),
             own_name: String::new(),
             own_end: LogEnd::default(),

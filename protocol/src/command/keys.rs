@@ -45,6 +45,12 @@ impl CommandSpec {
         self.keys.iter().any(|spec| !spec.flags.contains(KeyFlags::NOT_KEY))
     }
 
+    /// Whether argument 1 is the command's only key, whatever the other arguments are.
+    #[inline]
+    pub fn takes_one_key(&self) -> bool {
+        self.has_key_range() && matches!(self.key_range, KeyRange { first: 1, last: 1, .. })
+    }
+
     /// Whether [`CommandSpec::key_range`] covers all keys.
     #[inline]
     pub fn has_key_range(&self) -> bool {

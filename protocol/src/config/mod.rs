@@ -12,6 +12,7 @@
 //! after its side effects succeed.
 
 mod choices;
+mod cluster;
 #[cfg(test)]
 mod document;
 mod encoding;
@@ -35,6 +36,7 @@ mod value;
 mod tests;
 
 pub use choices::{AppendFsync, IoBackend, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};
+pub use cluster::ClusterConfig;
 pub use memory::memory_of;
 pub use names::ConfigNames;
 pub use packing::Packing;

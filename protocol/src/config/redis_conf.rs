@@ -241,10 +241,11 @@ impl ConfigValues {
 
     /// The values in force that stop the start, because they ask for a feature that is not built.
     pub fn refusals(&self) -> impl Iterator<Item = LineError> {
-        ConfigKey::ALL.iter().filter_map(|&key| {
+        let unsupported = ConfigKey::ALL.iter().filter_map(|&key| {
             let ConfigSupport::Refused(reason) = key.row().state else { return None };
             (*self.value(key) != default_value(key)).then(|| self.error_at(key, reason))
-        })
+        });
+        unsupported.chain(self.cluster_refusal().map(|reason| self.error_at(ConfigKey::ClusterEnabled, reason)))
     }
 
     /// An error that points at the line that last set `key`.
@@ -358,7 +359,10 @@ mod tests {
             ("supervised foo", "argument(s) must be one of the following: upstart, systemd, auto, no"),
             ("io-threads 0", "argument must be between 1 and 128 inclusive"),
             ("socket-mark-id -1", "argument must be greater or equal to 0"),
-            ("cluster-enabled yes", "cluster mode is not built yet; set it to no for a single server"),
+            (
+                "cluster-enabled yes",
+                "sharding is not built yet. With group-peers, one group serves all slots; set it to no for a single server",
+            ),
             ("save 60", "Invalid save parameters"),
         ] {
             assert_eq!(load(&format!("port 1\n  {text}  \n")).unwrap_err(), shape(2, text, reason), "{text}");

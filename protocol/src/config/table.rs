@@ -26,7 +26,9 @@ const PORT: Bounds = Bounds::new(0, 65535);
 /// From -1, which switches a threshold off.
 const THRESHOLD: Bounds = Bounds::new(-1, i64::MAX);
 
-const NO_CLUSTER: &str = "cluster mode is not built yet";
+const NO_CLUSTER: &str = "sharding is not built yet";
+const NO_GOSSIP: &str = "a group has no gossip; see the group-* directives";
+const NO_ANNOUNCING: &str = "a node's address comes from group-peers, replica-announce-ip and replica-announce-port";
 const NO_TYPE: &str = "this data type is not built yet";
 const NO_DEFRAG: &str = "memory is not defragmented";
 const NO_RDMA: &str = "RDMA is not supported";
@@ -178,7 +180,7 @@ rows! {
     /// How many databases there are.
     Databases => integer("databases", "16", POSITIVE).start_only();
     /// How many databases there are in cluster mode.
-    ClusterDatabases => integer("cluster-databases", "1", POSITIVE).own_start_only().no_meaning(NO_CLUSTER);
+    ClusterDatabases => integer("cluster-databases", "1", POSITIVE).own_start_only();
     /// The folder of the data files; it must exist.
     Dir => text("dir", "./").protected().effect(ConfigEffect::MoveData);
     /// Go to the background, unless systemd supervises the server. The pid file then defaults to `/var/run/redis.pid`.
@@ -549,18 +551,20 @@ rows! {
 
     // Cluster.
 
-    /// Be a node of a cluster.
-    ClusterEnabled => switch("cluster-enabled", "no").start_only().refused("cluster mode is not built yet; set it to no for a single server");
+    /// Serve cluster clients, as one shard with all slots. It needs `group-peers`.
+    ClusterEnabled => switch("cluster-enabled", "no").start_only();
+    /// In cluster mode, let a command, a transaction or a script use keys of several slots.
+    ClusterAllowCrossSlot => switch("cluster-allow-cross-slot", "no");
     /// The file of the cluster's state.
-    ClusterConfigFile => text("cluster-config-file", "nodes.conf").start_only().no_meaning(NO_CLUSTER);
+    ClusterConfigFile => text("cluster-config-file", "nodes.conf").start_only().no_meaning(NO_GOSSIP);
     /// How that file is saved.
-    ClusterConfigSaveBehavior => choice("cluster-config-save-behavior", "sync", &["sync", "best-effort"]).no_meaning(NO_CLUSTER);
+    ClusterConfigSaveBehavior => choice("cluster-config-save-behavior", "sync", &["sync", "best-effort"]).no_meaning(NO_GOSSIP);
     /// The port of the cluster's bus.
-    ClusterPort => integer("cluster-port", "0", PORT).start_only().no_meaning(NO_CLUSTER);
+    ClusterPort => integer("cluster-port", "0", PORT).start_only().no_meaning(NO_GOSSIP);
     /// After how many milliseconds a silent node is suspected.
-    ClusterNodeTimeout => integer("cluster-node-timeout", "15000", LONG).no_meaning(NO_CLUSTER);
+    ClusterNodeTimeout => integer("cluster-node-timeout", "15000", LONG).no_meaning(NO_GOSSIP);
     /// How old a replica's data may be for a failover.
-    ClusterReplicaValidityFactor => integer("cluster-replica-validity-factor", "10", COUNT).aliases(&["cluster-slave-validity-factor"]).no_meaning(NO_CLUSTER);
+    ClusterReplicaValidityFactor => integer("cluster-replica-validity-factor", "10", COUNT).aliases(&["cluster-slave-validity-factor"]).no_meaning(NO_GOSSIP);
     /// How many replicas a master keeps.
     ClusterMigrationBarrier => integer("cluster-migration-barrier", "1", COUNT).no_meaning(NO_CLUSTER);
     /// Let replicas move to masters that have none.
@@ -568,39 +572,39 @@ rows! {
     /// Refuse commands while a slot has no owner.
     ClusterRequireFullCoverage => switch("cluster-require-full-coverage", "yes").no_meaning(NO_CLUSTER);
     /// Never promote this replica.
-    ClusterReplicaNoFailover => switch("cluster-replica-no-failover", "no").aliases(&["cluster-slave-no-failover"]).no_meaning(NO_CLUSTER);
+    ClusterReplicaNoFailover => switch("cluster-replica-no-failover", "no").aliases(&["cluster-slave-no-failover"]).no_meaning(NO_GOSSIP);
     /// Answer reads while the cluster is down.
-    ClusterAllowReadsWhenDown => switch("cluster-allow-reads-when-down", "no").no_meaning(NO_CLUSTER);
+    ClusterAllowReadsWhenDown => switch("cluster-allow-reads-when-down", "no").no_meaning(NO_GOSSIP);
     /// Serve sharded channels while the cluster is down.
-    ClusterAllowPubsubshardWhenDown => switch("cluster-allow-pubsubshard-when-down", "yes").no_meaning(NO_CLUSTER);
+    ClusterAllowPubsubshardWhenDown => switch("cluster-allow-pubsubshard-when-down", "yes").no_meaning(NO_GOSSIP);
     /// How much may wait for another node.
-    ClusterLinkSendbufLimit => memory("cluster-link-sendbuf-limit", "0", SIZE).no_meaning(NO_CLUSTER);
+    ClusterLinkSendbufLimit => memory("cluster-link-sendbuf-limit", "0", SIZE).no_meaning(NO_GOSSIP);
     /// The address that the node announces.
-    ClusterAnnounceIp => text("cluster-announce-ip", "").no_meaning(NO_CLUSTER);
+    ClusterAnnounceIp => text("cluster-announce-ip", "").no_meaning(NO_ANNOUNCING);
     /// The port that the node announces.
-    ClusterAnnouncePort => integer("cluster-announce-port", "0", PORT).no_meaning(NO_CLUSTER);
+    ClusterAnnouncePort => integer("cluster-announce-port", "0", PORT).no_meaning(NO_ANNOUNCING);
     /// The TLS port that the node announces.
-    ClusterAnnounceTlsPort => integer("cluster-announce-tls-port", "0", PORT).no_meaning(NO_CLUSTER);
+    ClusterAnnounceTlsPort => integer("cluster-announce-tls-port", "0", PORT).no_meaning(NO_ANNOUNCING);
     /// The bus port that the node announces.
-    ClusterAnnounceBusPort => integer("cluster-announce-bus-port", "0", PORT).no_meaning(NO_CLUSTER);
+    ClusterAnnounceBusPort => integer("cluster-announce-bus-port", "0", PORT).no_meaning(NO_GOSSIP);
     /// The host name that the node announces.
-    ClusterAnnounceHostname => special("cluster-announce-hostname", "", ConfigKind::Text(TextRule::HostName)).no_meaning(NO_CLUSTER);
+    ClusterAnnounceHostname => special("cluster-announce-hostname", "", ConfigKind::Text(TextRule::HostName)).no_meaning(NO_ANNOUNCING);
     /// The name of the node for people.
-    ClusterAnnounceHumanNodename => text("cluster-announce-human-nodename", "").no_meaning(NO_CLUSTER);
+    ClusterAnnounceHumanNodename => text("cluster-announce-human-nodename", "").no_meaning(NO_GOSSIP);
     /// The IPv4 address for clients.
-    ClusterAnnounceClientIpv4 => text("cluster-announce-client-ipv4", "").no_meaning(NO_CLUSTER);
+    ClusterAnnounceClientIpv4 => text("cluster-announce-client-ipv4", "").no_meaning(NO_ANNOUNCING);
     /// The IPv6 address for clients.
-    ClusterAnnounceClientIpv6 => text("cluster-announce-client-ipv6", "").no_meaning(NO_CLUSTER);
+    ClusterAnnounceClientIpv6 => text("cluster-announce-client-ipv6", "").no_meaning(NO_ANNOUNCING);
     /// The port for clients.
-    ClusterAnnounceClientPort => integer("cluster-announce-client-port", "0", PORT).no_meaning(NO_CLUSTER);
+    ClusterAnnounceClientPort => integer("cluster-announce-client-port", "0", PORT).no_meaning(NO_ANNOUNCING);
     /// The TLS port for clients.
-    ClusterAnnounceClientTlsPort => integer("cluster-announce-client-tls-port", "0", PORT).no_meaning(NO_CLUSTER);
+    ClusterAnnounceClientTlsPort => integer("cluster-announce-client-tls-port", "0", PORT).no_meaning(NO_ANNOUNCING);
     /// By what clients are sent to another node.
-    ClusterPreferredEndpointType => choice("cluster-preferred-endpoint-type", "ip", &["ip", "hostname", "unknown-endpoint"]).no_meaning(NO_CLUSTER);
+    ClusterPreferredEndpointType => choice("cluster-preferred-endpoint-type", "ip", &["ip", "hostname", "unknown-endpoint"]).no_meaning(NO_ANNOUNCING);
     /// For how many seconds a forgotten node stays forgotten.
-    ClusterBlacklistTtl => integer("cluster-blacklist-ttl", "60", LONG).no_meaning(NO_CLUSTER);
+    ClusterBlacklistTtl => integer("cluster-blacklist-ttl", "60", LONG).no_meaning(NO_GOSSIP);
     /// For how many milliseconds a failover by hand may take.
-    ClusterManualFailoverTimeout => integer("cluster-manual-failover-timeout", "5000", POSITIVE).no_meaning(NO_CLUSTER);
+    ClusterManualFailoverTimeout => integer("cluster-manual-failover-timeout", "5000", POSITIVE).no_meaning(NO_GOSSIP);
     /// How many migrations of slots are remembered.
     ClusterSlotMigrationLogMaxLen => integer("cluster-slot-migration-log-max-len", "1000", LONG).no_meaning(NO_CLUSTER);
     /// How much of the stream may be missing when a slot changes its owner.

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 
 use super::choices::{AppendFsync, IoBackend, LogFormat, LogLevel, MaxMemoryPolicy, Permission, Supervised};
+use super::cluster::ClusterConfig;
 use super::names::ConfigNames;
 use super::packing::Packing;
 use super::replication::ReplicationConfig;
@@ -145,6 +146,10 @@ pub struct Config {
     pub waits_for_quorum: bool,
     /// `group-timeout-ms`.
     pub group_timeout_ms: u64,
+    /// `None` without `cluster-enabled`.
+    pub cluster: Option<ClusterConfig>,
+    /// A primary may refuse commands too: it has `min-replicas-to-write` or `cluster-enabled`.
+    pub restricts_primary: bool,
     /// Replication.
     pub replication: ReplicationConfig,
     /// Log commands that took so long; `None` logs none.
@@ -178,6 +183,8 @@ pub struct Config {
 impl ConfigValues {
     /// The configuration as plain fields.
     pub fn config(&self) -> Config {
+        let (replication, cluster) = (self.replication(), self.cluster());
+        let cluster_databases = cluster.as_ref().map_or(0, |cluster| cluster.databases);
         Config {
             names: self.names.clone(),
             port: self.number(ConfigKey::Port),
@@ -199,7 +206,7 @@ impl ConfigValues {
             busy_poll_microseconds: self.number(ConfigKey::BusyPollUs),
             log_io_uring: self.on(ConfigKey::LogIoUring),
             packing: self.packing(),
-            databases: self.number(ConfigKey::Databases),
+            databases: cluster_databases.max(self.number(ConfigKey::Databases)),
             daemonize: self.on(ConfigKey::Daemonize),
             syslog_ident: self.on(ConfigKey::SyslogEnabled).then(|| self.bytes(ConfigKey::SyslogIdent)),
             syslog_facility: self.chosen(ConfigKey::SyslogFacility, &[1, 16, 17, 18, 19, 20, 21, 22, 23]),
@@ -241,7 +248,9 @@ impl ConfigValues {
             busy_reply_threshold_ms: self.number(ConfigKey::BusyReplyThreshold),
             plugin_fuel: self.number(ConfigKey::PluginFuel),
             script_memory_max: self.number(ConfigKey::ScriptMaxMemory),
-            replication: self.replication(),
+            restricts_primary: replication.replicas_min > 0 || cluster.is_some(),
+            cluster,
+            replication,
             import_mode: self.on(ConfigKey::ImportMode),
             waits_for_quorum: self.choice(ConfigKey::GroupDurability) == "quorum",
             group_timeout_ms: self.number(ConfigKey::GroupTimeoutMs),

@@ -43,8 +43,10 @@ pub fn start(group: &Arc<SimGroup>) {
 async fn use_journal(group: Arc<SimGroup>, node: usize, habit: Habit, mut random: SeededRandom) {
     let world = &group.world;
     let mut client = world.with_quorum(SimClient::of(node).in_database(DATABASE));
-    if habit != Habit::ReadsAny {
-        client = client.greeting("CLIENT CAPA REDIRECT");
+    match (habit, world.options.has_cluster_mode()) {
+        (Habit::Appends | Habit::ReadsLatest, false) => client = client.greeting("CLIENT CAPA REDIRECT"),
+        (Habit::ReadsAny, true) => client = client.greeting("READONLY"),
+        _ => {}
     }
     for count in 0_u64.. {
         // These clients never rest altogether, because a failover happens while the others do.

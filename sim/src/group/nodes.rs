@@ -72,6 +72,13 @@ fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut S
     ] {
         settings::set(&mut values, key, value);
     }
+    if world.options.has_cluster_mode() {
+        // The transactions of this workload use keys of any slots.
+        let has_transactions = world.options.clients.iter().any(|(name, count)| *name == "append" && *count > 0);
+        settings::set(&mut values, ConfigKey::ClusterEnabled, "yes");
+        settings::set(&mut values, ConfigKey::ClusterDatabases, "16");
+        settings::set(&mut values, ConfigKey::ClusterAllowCrossSlot, yes_or_no(has_transactions || random.chance(2)));
+    }
     values
 }
 

@@ -261,6 +261,12 @@ impl GroupDirector {
         let orders =
             [&named, "GROUP SWITCHOVER", "SENTINEL FAILOVER mymaster", "FAILOVER", "BGREWRITEAOF", "BGREWRITEAOF"];
         let order = *self.random.pick(&orders);
+        if self.group.world.options.has_cluster_mode() {
+            let questions = ["SLOTS", "SHARDS", "NODES", "INFO", "MYID", "COUNTKEYSINSLOT 1", "GETKEYSINSLOT 1 9"];
+            let questions = questions.map(|question| format!("CLUSTER {question}")).join(";");
+            let order = if order == "FAILOVER" { "CLUSTER FAILOVER" } else { order };
+            return self.send(node, format!("{questions};EVAL return(1) 1 key;{order}"));
+        }
         self.send(node, format!("GROUP STATUS;SENTINEL MASTERS;SENTINEL REPLICAS mymaster;INFO group;{order}"));
     }
 

@@ -78,6 +78,11 @@ impl TimelineOptions {
         self.director == Director::Group && SeededRandom::of(self.seed, "asynchronous group").chance(6)
     }
 
+    /// Whether the nodes of the group have `cluster-enabled yes`.
+    pub fn has_cluster_mode(&self) -> bool {
+        self.director == Director::Group && SeededRandom::of(self.seed, "cluster mode").chance(5)
+    }
+
     /// Every pair of nodes talks, so large groups are dear and come seldom. A disk that lies about its syncs counts as lost.
     fn fit_group(&mut self) {
         let mut random = SeededRandom::of(self.seed, "size of the group");

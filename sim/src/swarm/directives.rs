@@ -11,6 +11,7 @@ pub const EXCUSES: &[(&str, &str)] = &[
     ("port", "the clients know one address for each node"),
     ("tls-*", "TLS is not simulated"),
     ("group-*", "the director of groups sets them"),
+    ("cluster-*", "the director of groups sets them"),
     ("http-*", "the simulator has no HTTP client"),
     ("otlp-endpoint", "the simulator has no collector"),
     ("unixsocket*", "Unix sockets are not simulated"),

@@ -8,7 +8,7 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 
 use super::think;
-use crate::client::{SimClient, number};
+use crate::client::{SimClient, is_redirect, number};
 use crate::judge::linear::{RegisterAccess, RegisterOperation};
 use crate::random::SeededRandom;
 use crate::world::{Finding, SimWorld};
@@ -106,7 +106,7 @@ async fn operate(
     };
     world.trace.note(name, format_args!("register:{} {reply:?}", place.key));
     match (kind, &reply) {
-        (_, Value::Error(text)) if text.starts_with(b"REDIRECT") => history.forget(&place),
+        (_, Value::Error(text)) if is_redirect(text) => history.forget(&place),
         // Any other error leaves a write unknown and tells nothing about a read.
         (_, Value::Error(_)) => {}
         (RegisterAccess::Write(_), Value::Simple(_)) => history.end(&place, kind),

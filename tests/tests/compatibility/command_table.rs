@@ -28,12 +28,12 @@ const NEWEST: &[&str] = &["blmovem", "delex", "digest", "hotkeys", "increx", "lm
 
 /// Commands of Redis 8.2 or Valkey 9.1 that are not built, with what they wait for. A container stands for its subcommands too.
 const MISSING: &[(&str, &str)] = &[
-    ("cluster|cancelslotmigrations", "cluster mode"),
-    ("cluster|flushslot", "cluster mode"),
-    ("cluster|getslotmigrations", "cluster mode"),
-    ("cluster|migrateslots", "cluster mode"),
-    ("cluster|syncslots", "cluster mode"),
-    ("clusterscan", "cluster mode"),
+    ("cluster|cancelslotmigrations", "sharding"),
+    ("cluster|flushslot", "sharding"),
+    ("cluster|getslotmigrations", "sharding"),
+    ("cluster|migrateslots", "sharding"),
+    ("cluster|syncslots", "sharding"),
+    ("clusterscan", "sharding"),
     ("vadd", "vector sets"),
     ("vcard", "vector sets"),
     ("vdim", "vector sets"),

@@ -8,8 +8,8 @@ use std::path::{Path, PathBuf};
 
 const HOW_TO_UPDATE: &str = "UPDATE_DOCS=1 cargo test -p simurgh-tests --test compatibility";
 
-/// Commands that only answer as a single server does, and do not count as built.
-const SWITCHED_OFF: &[&str] = &["ASKING", "CLUSTER", "READONLY", "READWRITE"];
+/// This command does not count as built.
+const PARTLY_BUILT: &str = "CLUSTER";
 
 fn tests_folder() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).to_owned()
@@ -85,8 +85,8 @@ fn built<'a>(specs: &[&'a CommandSpec], name: &str) -> Option<&'a CommandSpec> {
 
 /// `built`, `built but for X Y`, or `not built`.
 fn state(known: &Known, group: &DocumentedGroup) -> String {
-    if SWITCHED_OFF.contains(&&*known.name) {
-        return "answers as a server without cluster mode".into();
+    if known.name == PARTLY_BUILT {
+        return "answers for [one shard](cluster.md#cluster-clients); slots do not move".into();
     }
     let Some(spec) = built(top_level(), &known.name) else { return "not built".into() };
     let none = Vec::new();
@@ -100,7 +100,7 @@ fn state(known: &Known, group: &DocumentedGroup) -> String {
 }
 
 fn command_tables(out: &mut String, groups: &[DocumentedGroup]) {
-    let count = |known: &&Known| built(top_level(), &known.name).is_some() && !SWITCHED_OFF.contains(&&*known.name);
+    let count = |known: &&Known| built(top_level(), &known.name).is_some() && known.name != PARTLY_BUILT;
     let total: usize = groups.iter().map(|group| group.commands.len()).sum();
     let have: usize = groups.iter().map(|group| group.commands.iter().filter(count).count()).sum();
     let _ = write!(
@@ -212,8 +212,9 @@ fn document() -> String {
         "# Compatibility\n\n<!-- Made from the command table and tests/compatibility/ by `{HOW_TO_UPDATE}`. -->\n\n\
          The contract is Redis 8.2.3: replies, errors and side effects are compared with it byte for byte, by the cases in\n\
          `tests/cases`, by generated streams of commands, and by its own Tcl suite. Commands that only Redis 8.10 or Valkey 9.1\n\
-         has are compared with those. A command that is not built is unknown, and says so; CLUSTER, ASKING, READONLY and\n\
-         READWRITE answer that cluster support is disabled; the last two work after [CLIENT CAPA REDIRECT](replication.md#redirects).\n\n"
+         has are compared with those. A command that is not built is unknown, and says so. CLUSTER, ASKING, READONLY and\n\
+         READWRITE need [cluster mode](cluster.md#cluster-clients); the last two also work after\n\
+         [CLIENT CAPA REDIRECT](replication.md#redirects).\n\n"
     );
     command_tables(&mut out, &groups(&read("compatibility/commands.txt")));
     differences(&mut out, &read("compatibility/differences.txt"));

@@ -32,6 +32,8 @@ pub(crate) struct SessionState {
     pub watch: WatchedKeys,
     pub durability: Durability,
     pub caching: CachingState,
+    /// In cluster mode, the epoch in which a request has last waited for a primary until its time was up.
+    pub epoch_awaited_in_vain: u64,
 }
 
 /// The batch of requests that is running.
@@ -141,6 +143,8 @@ pub(crate) struct ScriptRules {
     pub reads_only: bool,
     /// Memory is full, and the script may not use more.
     pub has_no_room: bool,
+    /// In cluster mode, all its keys must lie in one slot.
+    pub has_one_slot: bool,
 }
 
 /// The errors that the reply of a script holds.

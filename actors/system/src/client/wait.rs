@@ -55,6 +55,8 @@ pub enum Wait {
     Replicate,
     /// Sentinel's EXEC that promotes this replica: the primary's FAILOVER. The EXEC runs afterwards.
     Switchover,
+    /// In cluster mode: a primary for the group. The request runs afterwards.
+    Election,
     /// INFO: the figures of the shards. The INFO runs afterwards.
     Census(CensusDetail),
     /// GROUP, and changes of users in a group: the group's answer.

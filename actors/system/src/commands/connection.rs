@@ -153,6 +153,7 @@ pub fn hello(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
 fn greet(client: &mut Client) {
     let version = client.live().config.names.advertised_version.clone();
     let id = i64::try_from(client.shared.id).unwrap_or(i64::MAX);
+    let mode = if client.live().config.cluster.is_some() { "cluster" } else { "standalone" };
     let reply = &mut client.reply;
     reply.map(7);
     reply.bulk(b"server");
@@ -164,7 +165,7 @@ fn greet(client: &mut Client) {
     reply.bulk(b"id");
     reply.integer(id);
     reply.bulk(b"mode");
-    reply.bulk(b"standalone");
+    reply.bulk(mode.as_bytes());
     reply.bulk(b"role");
     reply.bulk(if client.node.store.replication.is_replica() { b"replica" } else { b"master" });
     reply.bulk(b"modules");

@@ -13,7 +13,9 @@ const LAST_SLOT: i64 = 16383;
 /// HOTKEYS START METRICS count \[CPU\] \[NET\] \[COUNT k\] \[DURATION seconds\] \[SAMPLE ratio\].
 pub fn start(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (hot_keys, configuration) = (&client.node.stats.hot_keys, &client.node.configuration);
-    if hot_keys.running(configuration).is_some() || !hot_keys.replace(Some(parse_options(args)?), configuration) {
+    if hot_keys.running(configuration).is_some()
+        || !hot_keys.replace(Some(parse_options(args, client.live().config.cluster.is_some())?), configuration)
+    {
         return Err(IN_PROGRESS);
     }
     // The rest of this batch is tracked too.
@@ -27,7 +29,7 @@ fn positive(word: &[u8], max: i32, error: &'static str) -> Result<u64, CommandEr
     number.map(i64::unsigned_abs).ok_or(CommandError::Text(error))
 }
 
-fn parse_options(args: &Args<'_>) -> Result<HotKeyOptions, CommandError> {
+fn parse_options(args: &Args<'_>, is_cluster: bool) -> Result<HotKeyOptions, CommandError> {
     let (mut options, end) = parse_metrics(args)?;
     for at in (end..args.len()).step_by(2) {
         let value = args.get(at + 1).ok_or(CommandError::Syntax)?;
@@ -38,6 +40,8 @@ fn parse_options(args: &Args<'_>) -> Result<HotKeyOptions, CommandError> {
                 positive(value, 1_000_000, "ERR DURATION must be between 1 and 1000000")? * 1_000_000_000;
         } else if args.is(at, "SAMPLE") {
             options.ratio = positive(value, i32::MAX, "ERR SAMPLE ratio must be positive")?;
+        } else if args.is(at, "SLOTS") && is_cluster {
+            return Err(CommandError::Text("ERR SLOTS is not supported: one group serves all slots"));
         } else if args.is(at, "SLOTS") {
             return Err(CommandError::Text("ERR SLOTS parameter cannot be used in non-cluster mode"));
         } else {

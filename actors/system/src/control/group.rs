@@ -3,7 +3,7 @@
 use simurgh_cluster::group::{Envelope, GroupEvent, GroupView, Order};
 use simurgh_kernel::actor::ActorRef;
 use simurgh_kernel::core::Core;
-use simurgh_kernel::sync::oneshot;
+use simurgh_kernel::sync::{Notify, oneshot};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 
 /// The outcome of an order. The error is a sentence for the operator.
@@ -24,6 +24,7 @@ pub(crate) enum GroupMessage {
 pub(crate) struct GroupHandle {
     actor: OnceLock<ActorRef<GroupMessage>>,
     view: Mutex<Option<Arc<GroupView>>>,
+    published: Notify,
     /// The threads of the group and of its Sentinel port.
     cores: Mutex<Vec<Core>>,
 }
@@ -57,7 +58,20 @@ impl GroupHandle {
 
     /// Replaces the view, and returns the one before.
     pub fn publish(&self, view: Arc<GroupView>) -> Option<Arc<GroupView>> {
-        self.view.lock().unwrap_or_else(PoisonError::into_inner).replace(view)
+        let before = self.view.lock().unwrap_or_else(PoisonError::into_inner).replace(view);
+        self.published.notify_waiters();
+        before
+    }
+
+    /// Waits until `condition` holds. It is checked whenever the actor has taken a step.
+    pub async fn until(&self, condition: impl Fn() -> bool) {
+        loop {
+            let published = self.published.notified();
+            if condition() {
+                return;
+            }
+            published.await;
+        }
     }
 
     pub fn keep_core(&self, core: Core) {

@@ -11,6 +11,7 @@ use crate::control::pause::Paused;
 use crate::execution::cases::SpecialCases;
 use crate::execution::refusal::Refusal;
 use crate::execution::role_rules::check_from_primary;
+use crate::execution::routing::Router;
 use crate::scripting::intent::may_write;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Origin, TableError, check_arity};
@@ -78,10 +79,14 @@ impl Client {
         if cases.contains(SpecialCases::METERED) {
             self.check_limits(origin, command)?;
         }
+        if cases.contains(SpecialCases::ROLE)
+            && let Some(router) = Router::of(self)
+        {
+            router.check(origin, command, args)?;
+        }
         if for_request(SpecialCases::ROLE) {
             self.check_redirect(command, args)?;
         }
-        // The ownership of slots belongs here.
         refuse_if(cases.contains(SpecialCases::OUT_OF_MEMORY) && self.needs_memory(origin, command), OUT_OF_MEMORY)?;
         if cases.contains(SpecialCases::DISK_FAILING) && self.begins_to_write(origin, command) {
             self.check_disk()?;
@@ -118,7 +123,8 @@ impl Client {
             self.check_disk()?;
             refuse_if(has_no_room, OUT_OF_MEMORY)?;
         }
-        Ok(ScriptRules { reads_only: is_ro || (flags.are_given && flags.no_writes), has_no_room })
+        let has_one_slot = flags.are_given && !flags.allow_cross_slot_keys;
+        Ok(ScriptRules { reads_only: is_ro || (flags.are_given && flags.no_writes), has_no_room, has_one_slot })
     }
 
     /// Whether the command would be the first write of its request. A transaction or a script that has begun to write must

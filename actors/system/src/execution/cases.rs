@@ -24,7 +24,7 @@ bitflags::bitflags! {
         const SILENT = 1 << 8;
         /// The client's reads are tracked for its cache.
         const CACHING = 1 << 9;
-        /// The node is a replica, or its role may refuse writes.
+        /// The node is a replica, its role may refuse writes, or it is in cluster mode.
         const ROLE = 1 << 10;
         /// CLIENT DURABILITY NEXT waits for a write.
         const NEXT_WRITE = 1 << 11;

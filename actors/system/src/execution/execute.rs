@@ -5,19 +5,22 @@ use crate::client::incoming::{Incoming, Prepared};
 use crate::client::transaction::end_watch;
 use crate::client::wait::Wait;
 use crate::execution::accounting::Sizes;
+use crate::execution::refusal::Refusal;
+use crate::execution::routing::ElectionWait;
 use crate::node::Node;
 use crate::scripting::intent::{declares_writes, may_write};
 use crate::shards::placement::Placement;
 use simurgh_kernel::rehearsal::{Mistake, ReplicationMistake, has};
 use simurgh_kernel::time;
-use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataCommand, Lookup};
+use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::{CommandRules, Context, Shards};
 use std::sync::atomic::Ordering::Relaxed;
 
 impl Client {
     /// Admits and executes the next request. Returns false if it is not done: a walk takes several steps, a script may
-    /// have to run again, EXEC may wait for a switchover, and INFO for its census. Otherwise the caller ends the request.
+    /// have to run again, EXEC may wait for a switchover, INFO for its census, and any request for an election. Otherwise
+    /// the caller ends the request.
     #[inline(never)]
     pub(super) fn run_request(&mut self, incoming: &Incoming, next: &Prepared, shards: &mut dyn Shards) -> bool {
         let args = incoming.args(next);
@@ -32,6 +35,10 @@ impl Client {
                 Ok(command)
                     if command.has(CommandTraits::WALKS_KEYSPACE) && self.begins_walk(command, &args, shards) => {}
                 Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),
+                Err(Refusal::Command(CommandError::ClusterDown)) if ElectionWait::is_due(self) => {
+                    self.pending.wait = Some(Wait::Election);
+                    return false;
+                }
                 Err(refusal) => {
                     self.note_refusal(next.found, &args, &refusal);
                     self.refuse(next.found, &refusal);

@@ -37,6 +37,7 @@ mod redirect;
 mod refusal;
 mod revocation;
 mod role_rules;
+pub(crate) mod routing;
 mod slide;
-mod walk;
+pub(crate) mod walk;
 mod wide_hold;

@@ -5,6 +5,7 @@
 //! ends the run, and the general path concludes it.
 
 use super::cases::SpecialCases;
+use super::routing::Router;
 use super::slide::Slide;
 use super::wide_hold::WIDE_NS_MAX;
 use crate::client::Client;
@@ -106,9 +107,12 @@ impl Client {
 
     #[inline(never)]
     fn admit_each<'a>(&self, incoming: &'a Incoming, held: ShardSet) -> &'a [Prepared] {
+        let is_only_rule = Router::of(self).is_some_and(|router| router.is_only_rule());
         let is_admitted = |next: &&Prepared| {
-            let command = next.plain.filter(|_| next.placement.is_within(&held)).map(Command::Data);
-            command.is_some_and(|command| self.admit(Origin::Client, command, &incoming.args(next)).is_ok())
+            next.plain.filter(|_| next.placement.is_within(&held)).is_some_and(|command| {
+                is_only_rule && Router::needs_no_check(command, &next.placement)
+                    || self.admit(Origin::Client, Command::Data(command), &incoming.args(next)).is_ok()
+            })
         };
         let waiting = incoming.waiting();
         &waiting[..waiting.iter().take_while(is_admitted).count()]

@@ -42,7 +42,10 @@ impl Client {
             let reason = text.strip_prefix("ERR ").unwrap_or(&text);
             self.session.transaction = None;
             // Clients follow a redirect only if the error begins with it.
-            let is_redirect = matches!(refusal, Refusal::Command(CommandError::Redirect(_)));
+            let is_redirect = matches!(
+                refusal,
+                Refusal::Command(CommandError::Redirect(_) | CommandError::Routing(_) | CommandError::ClusterDown)
+            );
             let front = if is_redirect { "" } else { "EXECABORT Transaction discarded because of: " };
             self.reply.error(format_args!("{front}{reason}"));
             return;

@@ -27,18 +27,12 @@ pub(super) fn check_from_primary(command: Command) -> Result<(), CommandError> {
     if is_allowed { Ok(()) } else { Err(CommandError::Text("ERR this command is not accepted from a primary")) }
 }
 
-fn uses_data(command: Command) -> bool {
-    command.spec().flags.contains(CommandFlags::READONLY) || command.has(CommandTraits::RUNS_SCRIPT)
-}
-
 impl Client {
-    /// Whether any rule of this file may refuse a command.
+    /// Whether any rule of this file or of `routing.rs` may refuse a command.
     #[inline]
     pub(super) fn has_role_rules(&self) -> bool {
         let replication = &self.node.store.replication;
-        replication.is_replica()
-            | replication.awaits_base.load(Relaxed)
-            | (self.live.config.replication.replicas_min > 0)
+        replication.is_replica() | replication.awaits_base.load(Relaxed) | self.live.config.restricts_primary
     }
 
     /// Delays the EXEC with which Sentinel promotes this replica, once. Any other REPLICAOF NO ONE leaves the primary alone.
@@ -83,17 +77,28 @@ impl Client {
         if self.is_stale() {
             self.check_stale(origin, command)?;
         }
-        if origin == Origin::Client && self.lags() && self.commands_run_by(command).any(uses_data) {
+        if origin == Origin::Client
+            && self.lags()
+            && self.commands_run_by(command).any(|command| self.uses_data(command))
+        {
             return Err(self.redirect().unwrap_or(LAGGING));
         }
-        if origin == Origin::Client && !self.may_see_copy() && self.commands_run_by(command).any(uses_data) {
+        if origin == Origin::Client
+            && !self.may_see_copy()
+            && self.commands_run_by(command).any(|command| self.uses_data(command))
+        {
             return Err(self.redirect().unwrap_or(NOT_IN_STEP));
         }
         Ok(())
     }
 
+    fn uses_data(&self, command: Command) -> bool {
+        let lists_slot = command.has(CommandTraits::WALKS_KEYSPACE) && self.live.config.cluster.is_some();
+        command.spec().flags.contains(CommandFlags::READONLY) || command.has(CommandTraits::RUNS_SCRIPT) || lists_slot
+    }
+
     /// Whether this node's data is good enough for the client. Only a replica in a group has doubts.
-    fn may_see_copy(&self) -> bool {
+    pub(super) fn may_see_copy(&self) -> bool {
         let store = &self.node.store;
         !(store.commitment.is_in_group() && store.replication.is_replica())
             || match store.commitment.copy() {
@@ -113,7 +118,7 @@ impl Client {
     }
 
     /// Whether `replica-max-lag-ms` refuses reads now.
-    fn lags(&self) -> bool {
+    pub(super) fn lags(&self) -> bool {
         let (replication, max) = (&self.node.store.replication, self.live.config.replication.read_lag_ms_max);
         max > 0 && replication.is_replica() && replication.lag_ms().is_none_or(|lag| lag > max)
     }
@@ -145,6 +150,9 @@ impl Client {
 
     /// The same rules for a script as a whole.
     pub(super) fn check_script_role(&self, flags: ScriptFlags) -> Result<(), CommandError> {
+        if flags.no_cluster && self.live.config.cluster.is_some() {
+            return Err(CommandError::Text("ERR Can not run script on cluster, 'no-cluster' flag is set."));
+        }
         if flags.are_given && !flags.no_writes {
             self.check_role()?;
         }

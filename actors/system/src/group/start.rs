@@ -14,6 +14,7 @@ use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{broadcast, oneshot};
 use simurgh_kernel::time;
 use simurgh_protocol::config::ConfigKey;
+use simurgh_storage::Shard;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
@@ -97,6 +98,12 @@ impl PreparedGroup {
         node.store.stream.begin_relay();
         self.has_keys = (0..node.store.layout.shards).any(|index| held.get(index).keys() > 0)
             || node.scripting.libraries().all().next().is_some();
+        let Some(cluster) = node.configuration.current().config.cluster.clone() else { return };
+        let highest_of = |shard: &Shard| shard.used_databases().map(|(number, _)| number).max();
+        let highest = (0..node.store.layout.shards).filter_map(|index| highest_of(held.get(index))).max();
+        if let Some(highest) = highest.filter(|highest| *highest >= cluster.databases as usize) {
+            tracing::warn!("Database {highest} has keys that no client can reach. Raise cluster-databases");
+        }
     }
 
     /// Starts the actor, whose first event is `first` if there is one.

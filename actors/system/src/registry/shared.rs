@@ -78,6 +78,8 @@ pub struct ClientShared {
     pub is_import_source: AtomicBool,
     /// The client follows redirects (CLIENT CAPA REDIRECT).
     pub may_redirect: AtomicBool,
+    /// It has sent READONLY or READWRITE in cluster mode.
+    pub follows_moved: AtomicBool,
     /// The client has sent READONLY.
     pub is_read_only: AtomicBool,
     pub is_monitor: AtomicBool,
@@ -143,6 +145,7 @@ impl ClientShared {
             no_touch: AtomicBool::new(false),
             is_import_source: AtomicBool::new(false),
             may_redirect: AtomicBool::new(false),
+            follows_moved: AtomicBool::new(false),
             is_read_only: AtomicBool::new(false),
             is_replica: AtomicBool::new(false),
             stream_behind: AtomicU64::new(0),
@@ -225,7 +228,7 @@ impl ClientShared {
 
     /// Whether the client follows redirects, but has asked a replica to serve its reads.
     pub(crate) fn reads_on_replica(&self) -> bool {
-        self.may_redirect.load(Relaxed) && self.is_read_only.load(Relaxed)
+        self.is_read_only.load(Relaxed) && (self.may_redirect.load(Relaxed) || self.follows_moved.load(Relaxed))
     }
 
     /// Whether the client is in a blocking command that only reads.

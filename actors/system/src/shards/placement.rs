@@ -95,7 +95,8 @@ pub(crate) fn place_request(
 
 #[inline(always)]
 fn place_by_row(spec: &CommandSpec, args: &Args<'_>, layout: &Layout, note: &mut impl FnMut(u64)) -> Placement {
-    if takes_one_key(spec)
+    if spec.shards == ShardNeed::Keys
+        && spec.takes_one_key()
         && let Some(key) = args.get(1)
     {
         return Placement::Key(place_key(key, layout, note));
@@ -106,14 +107,6 @@ fn place_by_row(spec: &CommandSpec, args: &Args<'_>, layout: &Layout, note: &mut
         ShardNeed::Keys if spec.key_range.first != 0 => shards_of_range(spec.key_range, args, layout, note),
         ShardNeed::Keys | ShardNeed::All => ShardSet::below(layout.shards),
     })
-}
-
-/// Whether argument 1 is the command's only key, whatever the other arguments are.
-#[inline]
-fn takes_one_key(spec: &CommandSpec) -> bool {
-    spec.shards == ShardNeed::Keys
-        && spec.has_key_range()
-        && matches!(spec.key_range, KeyRange { first: 1, last: 1, .. })
 }
 
 /// Hashes a key, and passes the hash to `note`.

@@ -34,6 +34,7 @@ impl GroupController {
         let reign = applied.map.current_reign();
         let primary = reign.and_then(|reign| alive.get(&reign.primary).filter(|peer| peer.run == reign.run));
         let committed = primary.and_then(|peer| peer.beacon.committed).filter(|end| end.epoch == applied.map.epoch());
+        view.id = applied.map.id;
         view.epoch = applied.map.epoch();
         view.term = raft.log().term;
         view.map_index = applied.index;

@@ -21,7 +21,7 @@ pub(super) fn server(source: &mut InfoSource<'_>, lines: &mut Lines) {
     // Redis reports this when it was not built from a Git checkout.
     lines.field("redis_git_sha1", "00000000");
     lines.field("redis_git_dirty", 0);
-    lines.field("redis_mode", "standalone");
+    lines.field("redis_mode", if config.cluster.is_some() { "cluster" } else { "standalone" });
     lines.field("os", &about().os);
     lines.field("arch_bits", usize::BITS);
     lines.field("multiplexing_api", if node.stats.rings.get() > 0 { "io_uring" } else { "epoll" });
@@ -119,6 +119,6 @@ pub(super) fn modules(_source: &mut InfoSource<'_>, lines: &mut Lines) {
     }
 }
 
-pub(super) fn cluster(_source: &mut InfoSource<'_>, lines: &mut Lines) {
-    lines.field("cluster_enabled", 0);
+pub(super) fn cluster(source: &mut InfoSource<'_>, lines: &mut Lines) {
+    lines.field("cluster_enabled", u8::from(source.node.configuration.current().config.cluster.is_some()));
 }

@@ -142,7 +142,7 @@ impl Nesting {
         };
         // The command was admitted as a whole, so memory, disk and role refuse none of its parts.
         (script.is_running, script.has_written) = (true, true);
-        script.rules = ScriptRules { reads_only: !writes, has_no_room: false };
+        script.rules = ScriptRules { reads_only: !writes, ..ScriptRules::default() };
         client.batch.executing.get_or_insert(0);
         if nesting.has_begun_transaction {
             client.effects.begin_transaction();

@@ -4,6 +4,7 @@
 
 use crate::client::Client;
 use crate::client::state::ScriptRules;
+use crate::execution::routing::{Router, ScriptSlot};
 use crate::execution::script::watchdog::ScriptWatchdog;
 use crate::scripting::write_script_log;
 use crate::shards::placement::place;
@@ -31,6 +32,7 @@ pub(crate) struct ScriptHost<'a> {
     pub(super) client: &'a mut Client,
     pub(super) shards: &'a mut dyn Shards,
     pub(super) watcher: Rc<ScriptWatchdog>,
+    slot: ScriptSlot,
     /// Commands since the watchdog was last checked.
     calls: u32,
     /// The script has had an effect that other clients can see.
@@ -40,19 +42,21 @@ pub(crate) struct ScriptHost<'a> {
 }
 
 impl<'a> ScriptHost<'a> {
-    /// For the script that `client` runs.
+    /// For the script that `client` runs with these declared keys.
     pub fn new(
         client: &'a mut Client,
         shards: &'a mut dyn Shards,
         rules: ScriptRules,
+        keys: &[&[u8]],
         watcher: Rc<ScriptWatchdog>,
     ) -> Self {
         (client.script.rules, client.script.has_written) = (rules, false);
-        Self { client, shards, watcher, calls: 0, has_acted: false, restarts: false }
+        let slot = ScriptSlot::new(client, rules, keys);
+        Self { client, shards, watcher, slot, calls: 0, has_acted: false, restarts: false }
     }
 
     /// Resolves and admits a script's command. A refusal is counted.
-    fn admit(&self, args: &Args<'_>) -> Result<Command, CallError> {
+    fn admit(&mut self, args: &Args<'_>) -> Result<Command, CallError> {
         let command = match lookup(args.at(0), args.get(1)) {
             Lookup::Found(command) => command,
             Lookup::MissingSubcommand(_) => return Err(self.refuse(None, WRONG_ARITY.into())),
@@ -62,7 +66,10 @@ impl<'a> ScriptHost<'a> {
             }
         };
         check_arity(command.spec(), args.len()).map_err(|_| self.refuse(Some(command), WRONG_ARITY.into()))?;
-        match self.client.admit(Origin::Script, command, args) {
+        let admitted = self.client.admit(Origin::Script, command, args).and_then(|()| {
+            Router::of(self.client).map_or(Ok(()), |router| router.check_script_call(command, args, &mut self.slot))
+        });
+        match admitted {
             Ok(()) => Ok(command),
             Err(error) => {
                 self.client.note_refusal(Lookup::Found(command), args, &error);

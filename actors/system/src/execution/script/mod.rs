@@ -53,7 +53,7 @@ pub(crate) fn run_script(
     };
     let mut restarts = false;
     let outcome = with_engine(&node.scripting, which, |engine| {
-        let mut host = ScriptHost::new(client, shards, rules, watcher);
+        let mut host = ScriptHost::new(client, shards, rules, keys, watcher);
         let ended = engine.run(&run, &mut host, reply);
         restarts = host.restarts;
         engine_bytes.store(engine.memory() as u64, Relaxed);

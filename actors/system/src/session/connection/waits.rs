@@ -6,6 +6,7 @@ use crate::client::blocking::BlockingCall;
 use crate::client::durability::{Acknowledged, UNBLOCKED};
 use crate::client::wait::{Close, Wait};
 use crate::commands::token::reply_token;
+use crate::execution::routing::ElectionWait;
 use crate::persistence::Reload;
 use crate::registry::inbox::WaitEnd;
 use crate::replication::switch_over;
@@ -66,6 +67,9 @@ impl Connection {
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
             Wait::Replicate => Box::pin(self.replicate()).await,
             Wait::Switchover => Box::pin(switch_over(&self.node)).await,
+            Wait::Election => {
+                Box::pin(ElectionWait::perform(self.client.as_mut().expect("a client waits at its connection"))).await
+            }
             Wait::Shutdown { saves, forced, is_now } => {
                 self.shared.note_paused(true);
                 let stops = self.node.store.prepare_stop(saves, forced, is_now).await;

@@ -20,7 +20,9 @@ async function connect(credentials, name, database) {
   const connection = await Connection.open();
   try {
     const auth = credentials ? ["AUTH", fromText(credentials.user), fromText(credentials.password)] : [];
-    await connection.call("HELLO", 3, ...auth, "SETNAME", name);
+    const greeting = await connection.call("HELLO", 3, ...auth, "SETNAME", name);
+    // A replica would redirect every read. A user who may not send READONLY still gets the other views.
+    if (greeting instanceof Map && greeting.get("mode") === "cluster") await connection.pipeline([["READONLY"]]);
     if (database !== 0) await connection.call("SELECT", database);
     return connection;
   } catch (error) {

@@ -2,7 +2,7 @@
 
 import { preview } from "../client/bytes.js";
 import { ConnectionLost, succeeded } from "../client/connection.js";
-import { isDenied } from "../client/resp.js";
+import { isDenied, ReplyError } from "../client/resp.js";
 import { dialog } from "../ui/dialog.js";
 import { button, el, fill, select } from "../ui/dom.js";
 import { bytesField } from "../ui/fields.js";
@@ -141,10 +141,14 @@ class Deletion {
     return true;
   }
 
-  /** One forbidden key refuses the whole command, so the keys are then tried one by one. @param {string[]} keys */
+  /**
+   * One forbidden key refuses the whole command, as several slots do in cluster mode. The keys are then tried one by one.
+   * @param {string[]} keys
+   */
   async #unlink(keys) {
     let replies = await this.#connection.pipeline([["UNLINK", ...keys]]);
-    if (isDenied(replies[0])) replies = await this.#connection.pipeline(keys.map((key) => ["UNLINK", key]));
+    const hasSeveralSlots = replies[0] instanceof ReplyError && replies[0].code === "CROSSSLOT";
+    if (isDenied(replies[0]) || hasSeveralSlots) replies = await this.#connection.pipeline(keys.map((key) => ["UNLINK", key]));
     for (const reply of replies) {
       if (typeof reply === "number") this.#deleted += reply;
       else if (isDenied(reply)) this.#skipped += 1;
