@@ -101,6 +101,19 @@ fn a_failed_update_of_the_state_is_logged_and_tried_again() {
 }
 
 #[test]
+fn a_failed_save_is_tried_again_although_no_save_point_is_met() {
+    let node = GroupNode::start("a", "--save 3600 100");
+    assert_eq!(node.ask("GROUP CREATE"), "OK");
+    node.wait_for("group_state", "ok");
+    let obstacle = node.server.folder().join("dump.rdb");
+    fs::create_dir(&obstacle).unwrap();
+    wait_until("a save begins", || node.ask("BGSAVE").starts_with("Background"));
+    wait_until("writes are refused", || node.ask("SET k 1").starts_with("MISCONF"));
+    fs::remove_dir(obstacle).unwrap();
+    wait_until("writes work again", || node.ask("SET k 1") == "OK");
+}
+
+#[test]
 fn a_primary_that_cannot_save_its_state_steps_down() {
     let [a, b, c] = three("--group-durability async");
     // No file can take the name of a folder.

@@ -88,7 +88,9 @@ fn due(store: &Store) -> Option<SnapshotJob> {
     let size =
         store.persistence.aof_earlier_size.load(Ordering::Relaxed) + store.persistence.aof_size.load(Ordering::Relaxed);
     let log_bytes = (size, store.persistence.aof_base_size.load(Ordering::Relaxed));
-    let state = store.persistence.state();
+    let mut state = store.persistence.state();
+    // A failed save refuses writes, so no save point may ever be met again. A group must not wait for an operator's BGSAVE.
+    state.save_scheduled |= !state.saves.is_ok && store.commitment.is_in_group() && !live.config.save_points.is_empty();
     // A stop that waits for its final snapshot would cancel whatever begins now.
     let is_stopping = store.persistence.stopping.try_lock().is_err() || store.replication.drain.running().is_some();
     if is_stopping {
