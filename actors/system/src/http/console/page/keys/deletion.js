@@ -148,7 +148,8 @@ class Deletion {
   async #unlink(keys) {
     let replies = await this.#connection.pipeline([["UNLINK", ...keys]]);
     const hasSeveralSlots = replies[0] instanceof ReplyError && replies[0].code === "CROSSSLOT";
-    if (isDenied(replies[0]) || hasSeveralSlots) replies = await this.#connection.pipeline(keys.map((key) => ["UNLINK", key]));
+    if (isDenied(replies[0]) || hasSeveralSlots)
+      replies = await this.#connection.pipeline(keys.map((key) => ["UNLINK", key]));
     for (const reply of replies) {
       if (typeof reply === "number") this.#deleted += reply;
       else if (isDenied(reply)) this.#skipped += 1;
