@@ -1,10 +1,10 @@
 //! Pure state machines for servers that work together.
 
 pub mod group;
+pub mod migration;
 mod ownership;
 pub mod replication;
 pub mod role;
-mod slot;
 
-pub use ownership::{ClusterHealth, MemberAddress, Ownership, RoutedRequest, RoutingError, SlotAccess, SlotMoveError};
-pub use slot::HashSlot;
+pub use ownership::{ClusterHealth, OpenSlot, Ownership, RoutedRequest, RoutingError, SlotAccess, Standing};
+pub use simurgh_protocol::{HashSlot, SlotSet};

@@ -1,27 +1,27 @@
-//! One member's view of slot ownership. It decides whether a request is served here, redirected or refused.
+//! One group's view of slot ownership. It decides whether a request is served here, redirected or refused.
 //!
-//! The checks run in Redis's order, because cluster clients act on the first word of the error.
+//! The checks run in Redis's order, because cluster clients act on the first word of the error. `Owner` names a group.
 
+use crate::migration::MigrationMistake;
+use serde::{Deserialize, Serialize};
+use simurgh_protocol::{HashSlot, SlotSet};
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
-use crate::slot::HashSlot;
-
-/// The address at which clients reach a cluster member, as `host:port`.
-pub type MemberAddress = Arc<str>;
-
-/// Why a request is not served here. The text is the error reply.
+/// Why a request is not served here. The text is the error reply, if `Owner` prints as an address.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum RoutingError {
-    /// Another member owns the slot.
+pub enum RoutingError<Owner> {
+    /// The primary of this group serves the slot.
     #[error("MOVED {0} {1}")]
-    Moved(HashSlot, MemberAddress),
+    Moved(HashSlot, Owner),
     /// The slot is migrating and none of the keys is here.
     #[error("ASK {0} {1}")]
-    Ask(HashSlot, MemberAddress),
-    /// A migration may have split the keys between two members.
+    Ask(HashSlot, Owner),
+    /// A migration may have split the keys between two groups.
     #[error("TRYAGAIN Multiple keys request during rehashing of slot")]
     TryAgain,
+    /// The slot is about to be served here or elsewhere. The request should wait for that.
+    #[error("TRYAGAIN The slot is changing its owner")]
+    InTransit,
     /// The keys belong to several slots.
     #[error("CROSSSLOT Keys in request don't hash to the same slot")]
     CrossSlot,
@@ -34,17 +34,6 @@ pub enum RoutingError {
     /// The request writes, and the cluster is down but allows reads.
     #[error("CLUSTERDOWN The cluster is down and only accepts read commands")]
     DownForWrites,
-}
-
-/// Why a slot cannot begin to move. The text is the error reply of `CLUSTER SETSLOT`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum SlotMoveError {
-    /// Only the owner can migrate a slot.
-    #[error("ERR I'm not the owner of hash slot {0}")]
-    NotOwner(HashSlot),
-    /// The owner cannot import its own slot.
-    #[error("ERR I'm already the owner of hash slot {0}")]
-    AlreadyOwner(HashSlot),
 }
 
 /// Whether the cluster as a whole serves requests.
@@ -68,10 +57,21 @@ pub enum SlotAccess {
     Read,
     /// Writes keys.
     Write,
-    /// `MIGRATE`, which runs on either side of a moving slot.
+    /// `MIGRATE`, which runs on either side of an open slot.
     Migrate,
     /// Sharded Pub/Sub. Its channels stay with the owner until a migration ends.
     Channel,
+}
+
+/// What the node can do for a client.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Standing {
+    /// It is its group's primary.
+    Primary,
+    /// It is a replica, and the client has sent `READONLY`.
+    ReadableReplica,
+    /// It is a replica whose keys the client must not see.
+    Replica,
 }
 
 /// A command, or a whole transaction, as routing sees it.
@@ -83,132 +83,141 @@ pub struct RoutedRequest<'a> {
     pub access: SlotAccess,
     /// The client sent `ASKING` just before it.
     pub is_asking: bool,
-    /// The client has sent `READONLY`.
-    pub accepts_replica: bool,
+    /// `cluster-allow-cross-slot`.
+    pub allows_cross_slot: bool,
+    /// The node's role.
+    pub standing: Standing,
+    /// The cluster's state.
+    pub health: ClusterHealth,
 }
 
+/// A slot whose keys move one by one, since `CLUSTER SETSLOT`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum OpenSlot<Owner> {
+    /// To this group.
+    Migrating(Owner),
+    /// From this group.
+    Importing(Owner),
+}
+
+/// The owner of each slot, and the slots that are moving from or to this group.
 #[derive(Debug, Clone)]
-enum SlotMove {
-    MigratingTo(MemberAddress),
-    Importing,
+pub struct Ownership<Owner> {
+    myself: Owner,
+    owners: Vec<Option<Owner>>,
+    /// The slots that move key by key.
+    pub open: BTreeMap<HashSlot, OpenSlot<Owner>>,
+    /// The slots of each migration that takes slots from here.
+    pub leaving: Vec<SlotSet>,
+    /// The slots whose keys must not be touched for now: their migration is in its last step, or they are leftovers.
+    pub frozen: SlotSet,
 }
 
-/// The owner of each slot, and the slots that are moving from or to this member.
-#[derive(Debug, Clone)]
-pub struct Ownership {
-    myself: MemberAddress,
-    primary: Option<MemberAddress>,
-    health: ClusterHealth,
-    owners: Vec<Option<MemberAddress>>,
-    moves: BTreeMap<HashSlot, SlotMove>,
-}
-
-impl Ownership {
-    /// The view of a primary in a cluster that is up and has no slot assigned.
+impl<Owner: Clone + PartialEq> Ownership<Owner> {
+    /// The view of the group `myself` in a cluster that has no slot assigned.
     #[must_use]
-    pub fn new(myself: MemberAddress) -> Self {
+    pub fn new(myself: Owner) -> Self {
         let owners = vec![None; HashSlot::COUNT.into()];
-        Self { myself, primary: None, health: ClusterHealth::Up, owners, moves: BTreeMap::new() }
+        Self { myself, owners, open: BTreeMap::new(), leaving: Vec::new(), frozen: SlotSet::default() }
     }
 
-    /// The owner of a slot.
+    /// Sets the owner of slots.
+    pub fn assign(&mut self, slots: &SlotSet, owner: &Owner) {
+        slots.ranges().for_each(|(first, last)| self.owners[first.index()..=last.index()].fill(Some(owner.clone())));
+    }
+
+    /// Whether the slot belongs to this group.
     #[must_use]
-    pub fn owner(&self, slot: HashSlot) -> Option<&MemberAddress> {
-        self.owners[slot.index()].as_ref()
+    pub fn owns(&self, slot: HashSlot) -> bool {
+        self.owners[slot.index()].as_ref() == Some(&self.myself)
     }
 
-    fn owns(&self, slot: HashSlot) -> bool {
-        self.owner(slot) == Some(&self.myself)
-    }
-
-    /// Sets the owner of a slot. A migration ends when the slot leaves this member, and an import when it arrives.
-    pub fn assign(&mut self, slot: HashSlot, owner: Option<MemberAddress>) {
-        let was_owned = self.owns(slot);
-        self.owners[slot.index()] = owner;
-        if self.owns(slot) != was_owned {
-            self.end_move(slot);
-        }
-    }
-
-    /// Begins to move a slot of this member to `target`.
-    pub fn begin_migration(&mut self, slot: HashSlot, target: MemberAddress) -> Result<(), SlotMoveError> {
-        if !self.owns(slot) {
-            return Err(SlotMoveError::NotOwner(slot));
-        }
-        self.moves.insert(slot, SlotMove::MigratingTo(target));
-        Ok(())
-    }
-
-    /// Begins to move a slot to this member.
-    pub fn begin_import(&mut self, slot: HashSlot) -> Result<(), SlotMoveError> {
-        if self.owns(slot) {
-            return Err(SlotMoveError::AlreadyOwner(slot));
-        }
-        self.moves.insert(slot, SlotMove::Importing);
-        Ok(())
-    }
-
-    /// Ends a slot's migration or import without changing its owner.
-    pub fn end_move(&mut self, slot: HashSlot) {
-        self.moves.remove(&slot);
-    }
-
-    /// Makes this member a replica of `primary`, which ends all moves. `None` makes it a primary.
-    pub fn set_primary(&mut self, primary: Option<MemberAddress>) {
-        if primary.is_some() {
-            self.moves.clear();
-        }
-        self.primary = primary;
-    }
-
-    /// Records whether the cluster is up.
-    pub fn set_health(&mut self, health: ClusterHealth) {
-        self.health = health;
-    }
-
-    /// Succeeds if this member serves the request. `exists` looks a key up locally, and is called only while its slot moves.
-    pub fn route(&self, request: &RoutedRequest<'_>, exists: impl Fn(&[u8]) -> bool) -> Result<(), RoutingError> {
+    /// Succeeds if this node serves the request. `exists` looks a key up locally, and is called only while its slot moves.
+    pub fn route(
+        &self,
+        request: &RoutedRequest<'_>,
+        mut exists: impl FnMut(&[u8]) -> bool,
+    ) -> Result<(), RoutingError<Owner>> {
         let Some((first, others)) = request.keys.split_first() else { return Ok(()) };
         let slot = HashSlot::of_key(first);
-        let owner = self.owner(slot).ok_or(RoutingError::Unassigned)?;
-        if others.iter().any(|key| HashSlot::of_key(key) != slot) {
+        let owner = self.owners[slot.index()].as_ref().ok_or(RoutingError::Unassigned)?;
+        let other_slots = || others.iter().map(|key| HashSlot::of_key(key)).filter(|other| *other != slot);
+        let has_same_owner = |other: HashSlot| self.owners[other.index()].as_ref() == Some(owner);
+        if !other_slots().all(|other| request.allows_cross_slot && has_same_owner(other)) {
             return Err(RoutingError::CrossSlot);
         }
-        self.check_health(request.access)?;
-        let missing =
-            || request.keys.iter().filter(|key| request.access != SlotAccess::Channel && !exists(key)).count();
-        match self.moves.get(&slot) {
+        check_health(request)?;
+        let open = self.open.get(&slot).filter(|_| request.access != SlotAccess::Channel);
+        let is_imported = matches!(self.open.get(&slot), Some(OpenSlot::Importing(_)))
+            && request.standing == Standing::Primary
+            && (request.is_asking || request.access == SlotAccess::Migrate);
+        if !(is_imported || *owner == self.myself && may_serve(request)) {
+            return Err(RoutingError::Moved(slot, owner.clone()));
+        }
+        if request.access == SlotAccess::Channel {
+            return Ok(());
+        }
+        self.check_transit(request, slot, other_slots())?;
+        let mut missing = || request.keys.iter().filter(|key| !exists(key)).count();
+        match open {
             Some(_) if request.access == SlotAccess::Migrate => Ok(()),
-            Some(SlotMove::MigratingTo(target)) => match missing() {
+            Some(OpenSlot::Migrating(target)) => match missing() {
                 0 => Ok(()),
                 count if count == request.keys.len() => Err(RoutingError::Ask(slot, target.clone())),
                 _ => Err(RoutingError::TryAgain),
             },
-            Some(SlotMove::Importing) if request.is_asking => {
-                let has_several_keys = others.iter().any(|key| key != first);
-                if has_several_keys && missing() > 0 { Err(RoutingError::TryAgain) } else { Ok(()) }
+            Some(OpenSlot::Importing(_)) if others.iter().any(|key| key != first) && missing() > 0 => {
+                Err(RoutingError::TryAgain)
             }
-            _ if *owner == self.myself || self.serves_as_replica(owner, request) => Ok(()),
-            _ => Err(RoutingError::Moved(slot, owner.clone())),
+            // A replica may get the deletion of keys that have moved before it learns of their new owner.
+            None if request.standing != Standing::Primary && self.is_leaving(slot) && missing() > 0 => {
+                Err(RoutingError::Moved(slot, owner.clone()))
+            }
+            Some(OpenSlot::Importing(_)) | None => Ok(()),
         }
     }
 
-    fn check_health(&self, access: SlotAccess) -> Result<(), RoutingError> {
-        let ClusterHealth::Down { allows_reads, allows_channels } = self.health else { return Ok(()) };
-        match (access, allows_reads, allows_channels) {
-            (SlotAccess::Channel, _, true) | (SlotAccess::Read, true, _) => Ok(()),
-            (SlotAccess::Write | SlotAccess::Migrate, true, _) => Err(RoutingError::DownForWrites),
-            _ => Err(RoutingError::Down),
-        }
+    fn is_leaving(&self, slot: HashSlot) -> bool {
+        self.leaving.iter().any(|slots| slots.contains(slot))
     }
 
-    fn serves_as_replica(&self, owner: &MemberAddress, request: &RoutedRequest<'_>) -> bool {
-        let is_allowed = match request.access {
-            SlotAccess::Channel => true,
-            SlotAccess::Read => request.accepts_replica,
-            SlotAccess::Write | SlotAccess::Migrate => false,
-        };
-        is_allowed && self.primary.as_ref() == Some(owner)
+    /// Refuses a request for frozen slots, and one whose slots will not all have the same owner.
+    fn check_transit(
+        &self,
+        request: &RoutedRequest<'_>,
+        slot: HashSlot,
+        other_slots: impl Iterator<Item = HashSlot>,
+    ) -> Result<(), RoutingError<Owner>> {
+        let passes = request.access == SlotAccess::Read && MigrationMistake::ReadsPassFence.is_planted();
+        let check_frozen =
+            |slot| if self.frozen.contains(slot) && !passes { Err(RoutingError::InTransit) } else { Ok(()) };
+        check_frozen(slot)?;
+        for other in other_slots {
+            check_frozen(other)?;
+            let is_parted = request.access != SlotAccess::Read
+                && self.leaving.iter().any(|slots| slots.contains(slot) != slots.contains(other));
+            if is_parted || self.open.contains_key(&slot) || self.open.contains_key(&other) {
+                return Err(RoutingError::TryAgain);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn may_serve(request: &RoutedRequest<'_>) -> bool {
+    match request.access {
+        SlotAccess::Channel => true,
+        SlotAccess::Read => request.standing != Standing::Replica,
+        SlotAccess::Write | SlotAccess::Migrate => request.standing == Standing::Primary,
+    }
+}
+
+fn check_health<Owner>(request: &RoutedRequest<'_>) -> Result<(), RoutingError<Owner>> {
+    let ClusterHealth::Down { allows_reads, allows_channels } = request.health else { return Ok(()) };
+    match (request.access, allows_reads, allows_channels) {
+        (SlotAccess::Channel, _, true) | (SlotAccess::Read, true, _) => Ok(()),
+        (SlotAccess::Write | SlotAccess::Migrate, true, _) => Err(RoutingError::DownForWrites),
+        _ => Err(RoutingError::Down),
     }
 }
 
@@ -217,31 +226,49 @@ impl Ownership {
 mod tests {
     use super::*;
 
-    fn route_missing_key(table: &Ownership, access: SlotAccess) -> Result<(), RoutingError> {
-        table.route(&RoutedRequest { keys: &[b"foo"], access, is_asking: true, accepts_replica: true }, |_| false)
+    fn route(
+        table: &Ownership<char>,
+        keys: &[&[u8]],
+        access: SlotAccess,
+        standing: Standing,
+    ) -> Result<(), RoutingError<char>> {
+        let health = ClusterHealth::Up;
+        table
+            .route(&RoutedRequest { keys, access, is_asking: false, allows_cross_slot: true, standing, health }, |_| {
+                false
+            })
+    }
+
+    fn owner_of_all() -> Ownership<char> {
+        let mut table = Ownership::new('a');
+        table.assign(&SlotSet::all(), &'a');
+        table
     }
 
     #[test]
-    fn a_move_lasts_until_the_slot_leaves_or_arrives() {
-        let (mut table, slot) = (Ownership::new("a:1".into()), HashSlot::of_key(b"foo"));
-        table.assign(slot, Some("b:1".into()));
-        table.begin_import(slot).unwrap();
-        table.assign(slot, Some("c:1".into()));
-        assert_eq!(route_missing_key(&table, SlotAccess::Write), Ok(()), "a failover of the source keeps the import");
-        table.assign(slot, Some("a:1".into()));
-        table.begin_migration(slot, "b:1".into()).unwrap();
-        assert_eq!(route_missing_key(&table, SlotAccess::Write), Err(RoutingError::Ask(slot, "b:1".into())));
-        assert_eq!(route_missing_key(&table, SlotAccess::Migrate), Ok(()));
-        table.assign(slot, Some("b:1".into()));
-        assert_eq!(route_missing_key(&table, SlotAccess::Migrate), Err(RoutingError::Moved(slot, "b:1".into())));
+    fn slots_of_one_group_may_be_used_together_unless_only_some_are_leaving() {
+        let (mut table, slot) = (owner_of_all(), HashSlot::of_key(b"foo"));
+        let both = |table: &Ownership<char>, access| route(table, &[b"bar", b"foo"], access, Standing::Primary);
+        assert_eq!(both(&table, SlotAccess::Write), Ok(()));
+        table.leaving.push(slot.into());
+        assert_eq!(
+            (both(&table, SlotAccess::Read), both(&table, SlotAccess::Write)),
+            (Ok(()), Err(RoutingError::TryAgain))
+        );
+        table.frozen = slot.into();
+        assert_eq!(both(&table, SlotAccess::Read), Err(RoutingError::InTransit));
+        table.assign(&slot.into(), &'b');
+        assert_eq!(both(&table, SlotAccess::Read), Err(RoutingError::CrossSlot));
     }
 
     #[test]
-    fn a_replica_imports_nothing_and_reads_only_the_slots_of_its_primary() {
-        let (mut table, slot) = (Ownership::new("a:1".into()), HashSlot::of_key(b"foo"));
-        table.assign(slot, Some("b:1".into()));
-        table.begin_import(slot).unwrap();
-        table.set_primary(Some("c:1".into()));
-        assert_eq!(route_missing_key(&table, SlotAccess::Read), Err(RoutingError::Moved(slot, "b:1".into())));
+    fn a_replica_does_not_say_that_a_key_of_a_moving_slot_is_missing() {
+        let (mut table, slot) = (owner_of_all(), HashSlot::of_key(b"foo"));
+        let read = |table: &Ownership<char>| route(table, &[b"foo"], SlotAccess::Read, Standing::ReadableReplica);
+        assert_eq!(read(&table), Ok(()));
+        table.leaving.push(slot.into());
+        assert_eq!(read(&table), Err(RoutingError::Moved(slot, 'a')));
+        table.open.insert(slot, OpenSlot::Migrating('b'));
+        assert_eq!(read(&table), Err(RoutingError::Ask(slot, 'b')));
     }
 }

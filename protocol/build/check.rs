@@ -105,7 +105,7 @@ fn handler(row: &CommandRow) -> Result<(), String> {
         !word.is_empty() && word.bytes().all(|byte| byte.is_ascii_lowercase() || b"_0123456789".contains(&byte))
     };
     match path.split_once("::") {
-        Some((module, function)) if plain(module) && plain(function) => Ok(()),
+        Some((module, function)) if plain(module) && function.split("::").all(plain) => Ok(()),
         _ => Err(format!("handler `{path}` is not of the form module::function")),
     }
 }

@@ -53,6 +53,11 @@ pub enum CommandError {
     Routing(String),
     #[error("CLUSTERDOWN The cluster is down")]
     ClusterDown,
+    #[error("TRYAGAIN The slot is changing its owner")]
+    SlotInTransit,
+    /// The request's slot is moving, so its keys must be looked up before it is routed.
+    #[error("TRYAGAIN The slot is being migrated")]
+    SlotIsMoving,
     /// A text that one command alone has, complete with its code.
     #[error("{0}")]
     Text(&'static str),

@@ -90,6 +90,8 @@ knobs! {
     PrimaryRead = 16..=1024,
     /// Commands of a primary in one batch.
     PrimaryBatch = 1..=4,
+    /// Keys from which the table of a slot is split.
+    SlotKeys = 3..=12,
 }
 
 #[cfg(not(madsim))]

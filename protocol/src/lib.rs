@@ -16,7 +16,9 @@ pub mod quoted;
 pub mod resp;
 mod shard_set;
 pub mod shared_bytes;
+mod slots;
 
 pub use errors::CommandError;
 pub use resp::{Args, Reply};
 pub use shard_set::{SHARDS_MAX, ShardSet};
+pub use slots::{HashSlot, SlotSet};

@@ -55,6 +55,7 @@ impl Fixture {
             database: 0,
             protocol: Protocol::Resp2,
             settings: HandlerSettings {
+                is_migrating: false,
                 access: AccessPolicy::Lru,
                 bulk_max: 512 << 20,
                 memory_max: 0,

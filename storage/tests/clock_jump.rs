@@ -26,6 +26,7 @@ impl ClockedKeyspace {
         let config = Configured::default().config();
         let layout = Layout { shards: 4, databases: 1, hasher: KeyHasher::new(3) };
         let settings = HandlerSettings {
+            is_migrating: false,
             access: AccessPolicy::Lru,
             bulk_max: config.proto_max_bulk_bytes,
             memory_max: config.max_memory_bytes,

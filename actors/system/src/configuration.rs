@@ -40,6 +40,7 @@ impl Live {
         let mut config = settings.config();
         config.packing.list_plain = debugged.list_plain;
         let storage = simurgh_storage::HandlerSettings {
+            is_migrating: false,
             access: access_policy(&config),
             bulk_max: config.proto_max_bulk_bytes,
             memory_max: config.max_memory_bytes,

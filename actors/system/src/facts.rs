@@ -1,6 +1,7 @@
 //! What the nodes of a group testify to the simulator's judges (`rehearsal::testify`). Other builds create none of these.
 
-use simurgh_cluster::group::{EpochStart, GroupMap, GroupView, LogEnd, LogPlace, Members, NodeId};
+use simurgh_cluster::SlotSet;
+use simurgh_cluster::group::{EpochStart, GroupId, GroupView, LogEnd, LogPlace, Members, NodeId};
 use std::sync::Arc;
 
 /// Something that has just become true on a node.
@@ -8,7 +9,7 @@ use std::sync::Arc;
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum GroupFact {
     /// A controller has handled an event, and its actions are done. It neither votes nor follows until it is vetted.
-    Stepped { view: Arc<GroupView>, map: Option<GroupMap>, is_vetted: bool },
+    Stepped { view: Arc<GroupView>, is_vetted: bool },
     /// A node has reported the end of its log for the election of `epoch`.
     Promised { node: NodeId, epoch: u64 },
     /// A node writes a new epoch, which goes on from the log that ends at `after`.
@@ -19,6 +20,8 @@ pub enum GroupFact {
     Committed(LogPlace),
     /// The primary of `epoch` lets the replies of reads go.
     ReadsConfirmed { epoch: u64 },
+    /// The primary of an epoch serves these slots from now on.
+    Serves { epoch: u64, group: GroupId, slots: SlotSet },
     /// A member lets its clients see the stream up to this end.
     Shown(LogEnd),
 }

@@ -6,6 +6,7 @@ use crate::access::tls::NodeTls;
 use crate::configuration::Configuration;
 use crate::control::debug::DebugSwitches;
 use crate::control::group::GroupHandle;
+use crate::control::slots::SlotTable;
 use crate::listening::Listening;
 use crate::observers::Observers;
 use crate::persistence::Store;
@@ -37,6 +38,7 @@ pub struct Node {
     pub(crate) last_visits: LastVisits,
     pub(crate) debug: DebugSwitches,
     pub(crate) group: GroupHandle,
+    pub(crate) slots: SlotTable,
     pub(crate) tls: NodeTls,
     pub(crate) audit: Option<Arc<AuditTrail>>,
     acl_log: Mutex<AclLog>,
@@ -78,6 +80,7 @@ impl Node {
             last_visits: LastVisits::new(store.layout.shards),
             debug: DebugSwitches::default(),
             group: GroupHandle::default(),
+            slots: SlotTable::new(store.layout.hasher.is_for_cluster()),
             tls: NodeTls::default(),
             audit,
             acl_log: Mutex::default(),

@@ -1,9 +1,14 @@
 //! What the nodes of a group tell each other. Any message may be lost, late or repeated.
 
 use super::consensus::{AppliedState, RaftMessage};
-use super::map::{MapEntry, NODES_MAX, NodeEntry, Request, RequestNumber};
+use super::map::{MapChange, MapEntry, RequestNumber};
 use super::names::{GroupId, LogEnd, NodeAddress, NodeId, is_valid_name};
+use super::node_entry::NodeEntry;
 use serde::{Deserialize, Serialize};
+use simurgh_protocol::SlotSet;
+
+/// The most runs that a beacon vouches for.
+pub(super) const TRUSTED_RUNS_MAX: usize = 64;
 
 /// A member's link to the primary.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,12 +23,26 @@ pub struct LinkReport {
     pub is_up: bool,
 }
 
-/// A node's state. Each node sends it to every other at each tick, and when it changes.
+/// How busy a node is. Operators see it, and no decision rests on it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NodeLoad {
+    /// Its keys.
+    pub keys: u64,
+    /// The memory that it uses.
+    pub memory_bytes: u64,
+    /// The commands that it runs.
+    pub commands_per_second: u64,
+}
+
+/// A node's state. Each node sends it to its contacts at each tick, and when it changes.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Beacon {
     pub node: NodeEntry,
     /// `group-name`.
     pub service: String,
+    /// Its group, and the number of nodes in its map.
+    pub group: Option<GroupId>,
+    pub cluster_nodes: usize,
     /// `replica-priority`.
     pub priority: u64,
     /// The version of its saved state, and the end of its log, when this run began. Peers compare them with what they remember.
@@ -32,7 +51,9 @@ pub(super) struct Beacon {
     /// The same now. Both are on the disk.
     pub version: u64,
     pub synced: LogEnd,
-    /// The runs of other nodes that it has found to be no old copies.
+    /// Its own peers have had their chance to recognise an old copy.
+    pub is_vetted: bool,
+    /// The runs that wait for that, and that it has found to be no old copies.
     pub trusted_runs: Vec<u64>,
     /// The index of the last entry that its map has.
     pub map_index: u64,
@@ -47,13 +68,18 @@ pub(super) struct Beacon {
     pub resignation: Option<(u64, Option<NodeId>)>,
     /// `min-replicas-to-write` forbids a primary to go on alone.
     pub needs_replica: bool,
+    /// As a primary it goes on without a majority of its group, because it is part of an asynchronous cluster.
+    pub may_lead_alone: bool,
+    /// `cluster-replica-no-failover`.
+    pub refuses_failover: bool,
     /// Its append-only file refuses writes.
     pub is_disk_failing: bool,
     /// This is the last beacon of an orderly stop.
     pub is_stopping: bool,
+    pub load: NodeLoad,
 }
 
-/// What a node without a group says.
+/// What a node says that looks for a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Applicant {
     /// It has heard of no group that it can join.
@@ -63,7 +89,16 @@ pub(super) enum Applicant {
         roster: Vec<NodeId>,
         has_keys: bool,
     },
-    Joins(GroupId),
+    Joins {
+        cluster: GroupId,
+        groups_wanted: usize,
+    },
+    /// It is a cluster of its own, and has met a node of another.
+    Brings {
+        cluster: GroupId,
+        slots: SlotSet,
+        leftovers: SlotSet,
+    },
 }
 
 /// Why a node may not go on under its id.
@@ -78,7 +113,19 @@ pub(super) enum Expulsion {
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum Message {
     Beacon(Box<Beacon>),
-    Raft(RaftMessage),
+    /// A new node may have taken the address of `to`.
+    Raft {
+        to: NodeId,
+        message: RaftMessage,
+    },
+    /// CLUSTER MEET, or the answer to it. `dialled` is the address in the command.
+    Meet {
+        beacon: Box<Beacon>,
+        dialled: NodeAddress,
+        is_answer: bool,
+    },
+    /// The leader's answer to a node that it cannot admit.
+    Declined(String),
     /// To a node that is in the map and does not know it yet.
     Invitation(Box<AppliedState>),
     Expelled {
@@ -89,7 +136,7 @@ pub(super) enum Message {
     /// To the leader, until the map shows it.
     Request {
         number: RequestNumber,
-        request: Request,
+        changes: Vec<MapChange>,
     },
     /// To the primary of `epoch`.
     HandOver {
@@ -104,23 +151,44 @@ pub struct Envelope {
     pub(super) from: NodeId,
     /// Drawn at each start of the sender.
     pub(super) run: u64,
-    pub(super) group: Option<GroupId>,
+    pub(super) cluster: Option<GroupId>,
     pub(super) message: Message,
+}
+
+impl Beacon {
+    fn is_valid(&self) -> bool {
+        self.node.is_valid()
+            && is_valid_name(&self.service)
+            && self.leader.iter().all(|leader| is_valid_name(&leader.host))
+            && self.trusted_runs.len() <= TRUSTED_RUNS_MAX
+    }
+
+    /// The beacon without the figures that move all the time.
+    pub fn without_counters(&self) -> Self {
+        let epoch_only = |end: LogEnd| LogEnd { offset: 0, ..end };
+        Self {
+            version: 0,
+            map_index: 0,
+            load: NodeLoad::default(),
+            cluster_nodes: self.cluster_nodes.min(2),
+            synced: epoch_only(self.synced),
+            committed: self.committed.map(epoch_only),
+            link: self.link.map(|link| LinkReport { silent_ms: 0, stalled_ms: 0, ..link }),
+            ..self.clone()
+        }
+    }
 }
 
 impl Envelope {
     pub(super) fn is_valid(&self) -> bool {
         let is_sound = match &self.message {
-            Message::Beacon(beacon) => {
-                beacon.node.is_valid()
-                    && is_valid_name(&beacon.service)
-                    && beacon.leader.iter().all(|leader| is_valid_name(&leader.host))
-                    && beacon.trusted_runs.len() <= 4 * NODES_MAX
-            }
-            Message::Raft(message) => message.is_valid(),
+            Message::Beacon(beacon) => beacon.is_valid(),
+            Message::Meet { beacon, dialled, .. } => beacon.is_valid() && is_valid_name(&dialled.host),
+            Message::Declined(reason) => reason.len() <= 1024 && !reason.chars().any(char::is_control),
+            Message::Raft { message, .. } => message.is_valid(),
             Message::Invitation(applied) => applied.is_valid(),
-            Message::Request { number, request } => {
-                MapEntry::Requested { by: self.from, number: *number, request: request.clone() }.is_valid()
+            Message::Request { number, changes } => {
+                MapEntry::Requested { by: self.from, number: *number, changes: changes.clone() }.is_valid()
             }
             Message::Expelled { .. } | Message::HandOver { .. } => true,
         };

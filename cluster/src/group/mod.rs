@@ -2,14 +2,16 @@
 //! `docs/decisions/0011-groups.md` the protocol.
 //!
 //! Raft agrees on a small *map*: the nodes, the primary, and the members whose copies count. Data does not go through Raft.
+//! In a *cluster* the map has several groups, and says which slots each owns.
 //! Members follow the primary's change stream, and a reply waits until a majority of them has synced it.
 //!
 //! | file | subject |
 //! | --- | --- |
-//! | `names` | ids, addresses, and the end of a log |
+//! | `names`, `node_entry` | ids, addresses, and the end of a log; what a node tells about itself |
 //! | `map` | what Raft agrees on, and the entries that change it |
 //! | `consensus` | Raft, behind one trait |
 //! | `message`, `wire` | what nodes tell each other, and its bytes |
+//! | `relay` | the frames of Pub/Sub between groups |
 //! | `peers` | what a node has heard of the others |
 //! | `planner` | the leader's decisions: elections, members, joining nodes |
 //! | `controller` | one node's machine: events in, actions out |
@@ -26,9 +28,11 @@ mod map;
 mod message;
 mod mistake;
 mod names;
+mod node_entry;
 mod peers;
 mod planner;
 mod quorum;
+pub mod relay;
 mod saved;
 pub mod sentinel;
 mod slot_map;
@@ -37,13 +41,19 @@ mod tests;
 mod view;
 pub mod wire;
 
-pub use controller::{Assignment, DataStatus, Duty, GroupAction, GroupController, GroupEvent, GroupSettings, Order};
+pub use controller::{
+    Assignment, DataStatus, Duty, GroupAction, GroupController, GroupEvent, GroupSettings, Order, SlotAssignment,
+};
 pub use link::{LinkFrame, LinkReader};
-pub use map::{GroupMap, NodeEntry, UserChanges, majority_of, users_fit};
-pub use message::{Envelope, LinkReport};
+pub use map::{
+    ClusterMap, GroupRecord, MapChange, Migration, MigrationState, NODES_MAX, SharedTexts, UserChanges, majority_of,
+    users_fit,
+};
+pub use message::{Envelope, LinkReport, NodeLoad};
 pub use mistake::GroupMistake;
 pub use names::{EpochStart, GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId, is_valid_name};
+pub use node_entry::{Announced, NodeEntry};
 pub use quorum::{Checkpoints, Quorum};
 pub use saved::{STATE_FILE, SavedState};
-pub use slot_map::{SlotMap, cluster_id};
-pub use view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView};
+pub use slot_map::{ClientRoute, EndpointType, SlotMap, cluster_id};
+pub use view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView, OtherNode};

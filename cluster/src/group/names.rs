@@ -33,14 +33,27 @@ impl fmt::Display for NodeId {
 /// The nodes whose copies count.
 pub type Members = BTreeSet<NodeId>;
 
-/// Drawn when a group forms.
+/// Drawn when a group forms. A cluster has the id of its first group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct GroupId(pub u64);
+
+impl fmt::Display for GroupId {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{:012x}", self.0)
+    }
+}
 
 impl GroupId {
     pub(super) fn from_random(random: u64) -> Self {
         Self(random % NUMBER_END)
     }
+}
+
+/// The finaliser of SplitMix64, which makes related numbers look unrelated.
+pub(super) fn mix(number: u64) -> u64 {
+    let mixed = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    mixed ^ (mixed >> 31)
 }
 
 /// Whether a name or a host can stand in INFO, in a log line and in Sentinel's events.

@@ -1,20 +1,20 @@
 //! What a node has heard of the others, and how it recognises one that has lost data.
 
-use super::map::NODES_MAX;
 use super::message::Beacon;
 use super::mistake::GroupMistake;
 use super::names::{GroupId, LogEnd, NodeId};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
-/// Room for the group and for nodes that want to join.
-const PEERS_MAX: usize = 4 * NODES_MAX;
+/// Room for nodes outside the map, such as those that want to join.
+const STRANGERS_MAX: usize = 128;
 
 /// The most that a peer is known to have had on its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Memory {
     run: u64,
     version: u64,
+    group: Option<GroupId>,
     pub synced: LogEnd,
 }
 
@@ -22,7 +22,7 @@ pub(super) struct Memory {
 #[derive(Clone, Debug)]
 pub(super) struct Peer {
     pub run: u64,
-    pub group: Option<GroupId>,
+    pub cluster: Option<GroupId>,
     pub beacon: Beacon,
     pub heard_ms: u64,
 }
@@ -38,18 +38,27 @@ pub(super) struct PeerTable {
 impl PeerTable {
     /// Whether the peer has started with less than it once had. It may then have forgotten votes or acknowledged writes.
     pub fn is_outdated(&self, node: NodeId, run: u64, beacon: &Beacon) -> bool {
-        let has_less = |memory: &Memory| beacon.life <= memory.version || beacon.end_at_start.lacks(memory.synced);
+        let has_less = |memory: &Memory| {
+            beacon.life <= memory.version || (beacon.group == memory.group && beacon.end_at_start.lacks(memory.synced))
+        };
         self.memories.get(&node).is_some_and(|memory| memory.run != run && has_less(memory))
             && !GroupMistake::OldCopyTrusted.is_planted()
     }
 
-    pub fn note(&mut self, node: NodeId, peer: Peer, is_in_map: bool) {
+    /// `map_nodes` is the size of this node's map.
+    pub fn note(&mut self, node: NodeId, peer: Peer, is_in_map: bool, map_nodes: usize) {
         if is_in_map {
-            let Beacon { version, synced, .. } = peer.beacon;
-            let memory = self.memories.entry(node).or_insert(Memory { run: peer.run, version, synced });
-            *memory = Memory { run: peer.run, version: version.max(memory.version), synced: synced.max(memory.synced) };
+            let Beacon { version, synced, group, .. } = peer.beacon;
+            let memory = self.memories.entry(node).or_insert(Memory { run: peer.run, version, group, synced });
+            // A node that goes to another group gives up its log.
+            if group != memory.group && version >= memory.version {
+                (memory.group, memory.synced) = (group, synced);
+            } else if group == memory.group {
+                memory.synced = synced.max(memory.synced);
+            }
+            (memory.run, memory.version) = (peer.run, version.max(memory.version));
         }
-        if is_in_map || self.heard.contains_key(&node) || self.heard.len() < PEERS_MAX - NODES_MAX {
+        if is_in_map || self.heard.contains_key(&node) || self.heard.len() < map_nodes + STRANGERS_MAX {
             self.heard.insert(node, peer);
         }
     }

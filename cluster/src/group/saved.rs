@@ -6,7 +6,7 @@
 //! ```
 
 use super::consensus::ControlLog;
-use super::map::{GroupMap, UserChanges};
+use super::map::{ClusterMap, UserChanges};
 use super::names::{GroupId, LogEnd, NodeId};
 use super::peers::Memory;
 use super::wire::{checksum, from_bytes, to_bytes};
@@ -16,7 +16,7 @@ use std::collections::BTreeMap;
 /// Its path in the data folder.
 pub const STATE_FILE: &str = "cluster/state";
 const MAGIC: &[u8] = b"SIMURGH-GROUP";
-const VERSION: u8 = 1;
+const VERSION: u8 = 2;
 
 /// A node's own part of the file.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -26,11 +26,14 @@ pub(super) struct Identity {
     pub name: Option<String>,
     /// Grows at each save, so that peers recognise an old copy of the file.
     pub version: u64,
-    /// The end of the append-only file at the last save or refresh.
+    /// The end of the append-only file at the last save or refresh, and the group that the node was in.
     pub synced: LogEnd,
-    /// The group that the node belonged to under an earlier id. It joins no other, and forms none.
+    pub group: Option<GroupId>,
+    /// The cluster that the node belonged to under an earlier id. It joins no other, and forms none.
+    pub former_cluster: Option<GroupId>,
+    /// Its group in that cluster.
     pub former_group: Option<GroupId>,
-    /// That group's users, which stay in force until the node has joined again.
+    /// That cluster's users, which stay in force until the node has joined again.
     pub former_users: UserChanges,
     pub is_removed: bool,
 }
@@ -42,6 +45,8 @@ impl Identity {
             name: None,
             version: 0,
             synced: LogEnd::default(),
+            group: None,
+            former_cluster: None,
             former_group: None,
             former_users: UserChanges::new(),
             is_removed: false,
@@ -68,7 +73,7 @@ impl SavedState {
         const DAMAGED: &str = "is damaged";
         let (version, rest) = bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or(DAMAGED)?;
         if *version != VERSION {
-            return Err("was written by a newer version of Simurgh, or is damaged");
+            return Err("was written by another version of Simurgh, or is damaged");
         }
         let (_, body) = rest
             .split_first_chunk()
@@ -86,7 +91,7 @@ impl SavedState {
 
     /// The map, if the node is in a group.
     #[must_use]
-    pub fn map(&self) -> Option<&GroupMap> {
+    pub fn map(&self) -> Option<&ClusterMap> {
         self.log.as_ref().map(|log| &log.applied.map)
     }
 

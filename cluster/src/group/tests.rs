@@ -60,6 +60,9 @@ impl TestGroup {
             sentinel_port: 0,
             is_arbiter: node.is_arbiter,
             timeout_ms: 1000,
+            failover_ms: 1000,
+            groups_wanted: 1,
+            ..GroupSettings::default()
         };
         let saved = node.file.as_ref().map(|file| SavedState::decode(file).unwrap());
         node.data = DataStatus { link: None, committed: None, priority: 100, ..node.data };
@@ -131,6 +134,7 @@ impl TestGroup {
                 GroupAction::Assign(assignment) => self.assign(index, assignment),
                 GroupAction::Answer { outcome, .. } => self.answers.push(outcome),
                 GroupAction::SetUsers(_)
+                | GroupAction::Route(_)
                 | GroupAction::Disconnect(_)
                 | GroupAction::Inform(_)
                 | GroupAction::Warn(_) => {}
@@ -298,7 +302,7 @@ proptest! {
         let sender = group.nodes[1].controller.as_ref().unwrap();
         let (from, run, id) = (sender.view().own_id, sender.run(), sender.map().map(|map| map.id));
         for (kind, [term, log_term, index, commit, rejection_hint]) in messages {
-            let message = Message::Raft(RaftMessage {
+            let message = Message::Raft { to: group.view(0).own_id, message: RaftMessage {
                 kind: [RaftKind::Heartbeat, RaftKind::Append, RaftKind::AppendReply, RaftKind::Vote][kind],
                 term: term + 1,
                 log_term,
@@ -310,8 +314,8 @@ proptest! {
                 is_transfer: false,
                 entries: Vec::new(),
                 snapshot: None,
-            });
-            group.deliver(0, GroupEvent::Received(Envelope { from, run, group: id, message }));
+            }};
+            group.deliver(0, GroupEvent::Received(Envelope { from, run, cluster: id, message }));
             group.run(TICK_MS);
         }
         prop_assert_eq!(group.view(0).nodes.len(), 3);

@@ -1,8 +1,11 @@
 //! A group as one node sees it, for INFO, GROUP STATUS, Sentinel's commands and the health checks.
 
-use super::map::{NodeEntry, majority_of};
+use super::map::{ClusterMap, majority_of};
+use super::message::NodeLoad;
 use super::names::{GroupId, LogEnd, NodeId};
-use super::planner::VOTERS_MAX;
+use super::node_entry::NodeEntry;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 
 /// The health of a group.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -112,6 +115,21 @@ pub struct NodeView {
     pub is_disk_failing: bool,
     /// `replica-priority`.
     pub priority: u64,
+    /// `None` while it is down.
+    pub load: Option<NodeLoad>,
+}
+
+/// A node of another group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct OtherNode {
+    /// It has been silent for the timeout.
+    pub is_down: bool,
+    /// It has a vote in Raft.
+    pub is_voter: bool,
+    /// The offset that it has synced, or 0 if this node does not hear it.
+    pub offset: u64,
+    /// `None` if this node does not hear it.
+    pub load: Option<NodeLoad>,
 }
 
 /// The whole group.
@@ -155,6 +173,14 @@ pub struct GroupView {
     pub committed_offset: u64,
     /// By name.
     pub nodes: Vec<NodeView>,
+    /// What this node tells about itself, once it knows its address.
+    pub own_entry: Option<NodeEntry>,
+    /// The map of the whole cluster, while this node is part of it.
+    pub map: Option<Arc<ClusterMap>>,
+    /// The nodes of the other groups.
+    pub others: BTreeMap<NodeId, OtherNode>,
+    /// Some slot has no primary, and the cluster requires that all have.
+    pub is_cluster_down: bool,
 }
 
 impl GroupView {
@@ -181,6 +207,10 @@ impl GroupView {
             members: 0,
             committed_offset: 0,
             nodes: Vec::new(),
+            own_entry: None,
+            map: None,
+            others: BTreeMap::new(),
+            is_cluster_down: true,
         }
     }
 
@@ -223,13 +253,6 @@ impl GroupView {
     #[must_use]
     pub fn acks(&self) -> usize {
         if self.members == 0 { 0 } else { majority_of(self.members) }
-    }
-
-    /// Whether no vote or copy is still counted for a node that has left, or still missing for one that has come.
-    pub(super) fn is_settled(&self, voters: usize) -> bool {
-        self.members == self.nodes.iter().filter(|node| node.role.is_member()).count()
-            && voters == self.nodes.iter().filter(|node| node.is_voter).count()
-            && voters >= self.nodes.len().min(VOTERS_MAX)
     }
 
     /// GROUP STATUS: a verdict, a line for each node, and advice.
@@ -279,7 +302,10 @@ impl GroupView {
             ));
         }
         Some(match self.state {
-            GroupState::Ok if self.nodes.len() < 3 => {
+            GroupState::Ok if self.nodes.len() < 2 && !self.others.is_empty() => {
+"This group has no replica, so its slots are not served while this node is down. See CLUSTER REPLICATE.".into()
+}
+GroupState::Ok if self.nodes.len() + self.others.len() < 3 => {
                 "With fewer than three nodes, the group cannot replace a primary that fails. Add a node or an arbiter."
                     .into()
             }

@@ -8,6 +8,8 @@
 //! acceptor ── one byte for each read ───────────────> dialer
 //! ```
 //!
+//! A connection for Pub/Sub carries frames whose length has the highest bit set (`relay.rs`).
+//!
 //! A proof is an HMAC of both challenges under `group-secret`, so the secret itself never travels.
 
 use super::message::Envelope;
@@ -18,9 +20,9 @@ use serde::de::DeserializeOwned;
 use sha2::Sha256;
 
 /// The version of the messages. Nodes of different versions refuse each other.
-pub const VERSION: u8 = 2;
+pub const VERSION: u8 = 3;
 /// The longest message.
-pub const MESSAGE_BYTES_MAX: usize = 1 << 20;
+pub const MESSAGE_BYTES_MAX: usize = 8 << 20;
 /// The length of a greeting.
 pub const GREETING_BYTES: usize = MAGIC.len() + 1 + CHALLENGE_BYTES;
 /// The length of a proof.
@@ -28,9 +30,9 @@ pub const PROOF_BYTES: usize = 32;
 
 const MAGIC: &[u8] = b"SIMURGH";
 const CHALLENGE_BYTES: usize = 24;
-const HEADER_BYTES: usize = 8;
+pub(super) const HEADER_BYTES: usize = 8;
 /// The most memory that decoding one value may claim.
-const DECODED_BYTES_MAX: usize = 32 << 20;
+const DECODED_BYTES_MAX: usize = 128 << 20;
 
 /// Why a peer's bytes end its connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -172,7 +174,7 @@ mod tests {
     use super::*;
 
     fn envelope() -> Envelope {
-        Envelope { from: NodeId(1), run: 2, group: None, message: Message::HandOver { epoch: 3, to: NodeId(4) } }
+        Envelope { from: NodeId(1), run: 2, cluster: None, message: Message::HandOver { epoch: 3, to: NodeId(4) } }
     }
 
     #[test]

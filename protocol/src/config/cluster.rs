@@ -1,6 +1,6 @@
 //! The directives of cluster mode.
 
-use super::settings::ConfigValues;
+use super::settings::{ConfigSource, ConfigValues};
 use super::table::ConfigKey;
 
 /// What holds on a node with `cluster-enabled yes`.
@@ -10,20 +10,30 @@ pub struct ClusterConfig {
     pub allows_cross_slot: bool,
     /// `cluster-databases`.
     pub databases: u32,
+    /// The node is meant for a cluster of several groups.
+    pub is_sharded: bool,
+    /// `cluster-node-timeout` if it is set, and never less than `group-timeout-ms`.
+    pub failover_ms: u64,
 }
 
 impl ConfigValues {
     pub(super) fn cluster(&self) -> Option<ClusterConfig> {
+        let is_timeout_set = *self.origin(ConfigKey::ClusterNodeTimeout) != ConfigSource::Default;
+        let node_timeout_ms: u64 = if is_timeout_set { self.number(ConfigKey::ClusterNodeTimeout) } else { 0 };
         self.on(ConfigKey::ClusterEnabled).then(|| ClusterConfig {
             allows_cross_slot: self.on(ConfigKey::ClusterAllowCrossSlot),
             databases: self.number(ConfigKey::ClusterDatabases),
+            is_sharded: self.words(ConfigKey::GroupPeers).is_empty()
+                || self.number::<u32>(ConfigKey::ClusterGroups) > 1,
+            failover_ms: node_timeout_ms.min(u32::MAX.into()).max(self.number(ConfigKey::GroupTimeoutMs)),
         })
     }
 
-    /// Why `cluster-enabled` stops the start. The nodes of a Redis Cluster must not each claim all slots for themselves.
-    pub(super) fn cluster_refusal(&self) -> Option<&'static str> {
-        (self.on(ConfigKey::ClusterEnabled) && self.words(ConfigKey::GroupPeers).is_empty()).then_some(
-            "sharding is not built yet. With group-peers, one group serves all slots; set it to no for a single server",
-        )
+    /// Whether replies in a group wait for a quorum.
+    pub(super) fn waits_for_quorum(&self) -> bool {
+        match self.choice(ConfigKey::GroupDurability) {
+            "auto" => self.cluster().is_none_or(|cluster| !cluster.is_sharded),
+            chosen => chosen == "quorum",
+        }
     }
 }

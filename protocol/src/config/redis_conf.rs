@@ -245,7 +245,7 @@ impl ConfigValues {
             let ConfigSupport::Refused(reason) = key.row().state else { return None };
             (*self.value(key) != default_value(key)).then(|| self.error_at(key, reason))
         });
-        unsupported.chain(self.cluster_refusal().map(|reason| self.error_at(ConfigKey::ClusterEnabled, reason)))
+        unsupported
     }
 
     /// An error that points at the line that last set `key`.

@@ -26,9 +26,8 @@ const PORT: Bounds = Bounds::new(0, 65535);
 /// From -1, which switches a threshold off.
 const THRESHOLD: Bounds = Bounds::new(-1, i64::MAX);
 
-const NO_CLUSTER: &str = "sharding is not built yet";
-const NO_GOSSIP: &str = "a group has no gossip; see the group-* directives";
-const NO_ANNOUNCING: &str = "a node's address comes from group-peers, replica-announce-ip and replica-announce-port";
+const NO_CLUSTER: &str = "see docs/cluster.md for what a cluster does instead";
+const NO_GOSSIP: &str = "nodes agree by Raft and have no gossip; see the group-* directives";
 const NO_TYPE: &str = "this data type is not built yet";
 const NO_DEFRAG: &str = "memory is not defragmented";
 const NO_RDMA: &str = "RDMA is not supported";
@@ -245,8 +244,8 @@ rows! {
     AdvertisedVersion => text("simurgh-advertised-version", "8.2.3").own_start_only();
     /// Name the server Redis in INFO.
     ExtendedRedisCompatibility => switch("extended-redis-compatibility", "no").no_meaning("the server always answers as Redis");
-    /// The zone that the server is in.
-    AvailabilityZone => text("availability-zone", "").no_meaning("it is kept for tools that read it");
+    /// The node's zone. A cluster spreads its voters and each group's nodes over the zones.
+    AvailabilityZone => text("availability-zone", "");
     /// How many keys are fetched ahead in a batch of commands.
     PrefetchBatchMaxSize => integer("prefetch-batch-max-size", "16", Bounds::new(0, 128)).no_meaning("a batch is always prefetched as a whole");
 
@@ -528,7 +527,7 @@ rows! {
     // Groups.
 
     /// The nodes with which this one forms or joins a group, each as `host:port` or `host:port@group-port`.
-    GroupPeers => special("group-peers", "", ConfigKind::Words(16)).own_start_only();
+    GroupPeers => special("group-peers", "", ConfigKind::Words(100)).own_start_only();
     /// The port for messages between the nodes of a group; 0 is 10000 above the port for clients.
     GroupPort => integer("group-port", "0", PORT).own_start_only();
     /// The secret that the nodes of a group share. Without it, only peers on this machine or with a TLS certificate are accepted.
@@ -540,8 +539,9 @@ rows! {
     GroupNodeName => text("group-node-name", "").own_start_only();
     /// Vote in the group, and hold no data.
     GroupArbiter => switch("group-arbiter", "no").own_start_only();
-    /// What a reply in a group waits for: the disks of a majority, or with `async` only what `appendfsync` says.
-    GroupDurability => choice("group-durability", "quorum", &["quorum", "async"]).effect(ConfigEffect::SetFsync);
+    /// What a reply in a group waits for: the disks of a majority, or with `async` only what `appendfsync` says. `auto` is
+    /// `async` in a cluster that has no `group-peers` or several `cluster-groups`, and otherwise `quorum`.
+    GroupDurability => choice("group-durability", "auto", &["auto", "quorum", "async"]).effect(ConfigEffect::SetFsync);
     /// After how many milliseconds of silence a node of the group counts as lost.
     GroupTimeoutMs => integer("group-timeout-ms", "1000", Bounds::new(200, 600_000)).own_start_only();
     /// A port on which a node of a group answers only Sentinel's commands; 0 for none.
@@ -551,56 +551,60 @@ rows! {
 
     // Cluster.
 
-    /// Serve cluster clients, as one shard with all slots. It needs `group-peers`.
+    /// Be a node of a cluster. Without `group-peers` it begins alone and without slots, as in Redis.
     ClusterEnabled => switch("cluster-enabled", "no").start_only();
-    /// In cluster mode, let a command, a transaction or a script use keys of several slots.
+    /// In cluster mode, let a command, a transaction or a script use keys of several slots that one group owns.
     ClusterAllowCrossSlot => switch("cluster-allow-cross-slot", "no");
+    /// How many groups the nodes of `group-peers` form. A later node begins a group while there are fewer.
+    ClusterGroups => integer("cluster-groups", "1", Bounds::new(1, 1000)).own_start_only();
+    /// FUNCTION LOAD, DELETE, FLUSH and RESTORE on this node change the libraries of all groups.
+    ClusterSharedFunctions => switch("cluster-shared-functions", "no");
     /// The file of the cluster's state.
     ClusterConfigFile => text("cluster-config-file", "nodes.conf").start_only().no_meaning(NO_GOSSIP);
     /// How that file is saved.
     ClusterConfigSaveBehavior => choice("cluster-config-save-behavior", "sync", &["sync", "best-effort"]).no_meaning(NO_GOSSIP);
-    /// The port of the cluster's bus.
-    ClusterPort => integer("cluster-port", "0", PORT).start_only().no_meaning(NO_GOSSIP);
-    /// After how many milliseconds a silent node is suspected.
-    ClusterNodeTimeout => integer("cluster-node-timeout", "15000", LONG).no_meaning(NO_GOSSIP);
+    /// The port for messages between nodes, unless `group-port` is set.
+    ClusterPort => integer("cluster-port", "0", PORT).start_only();
+    /// For how many milliseconds a silent primary keeps its role. Unless this is set, `group-timeout-ms` applies.
+    ClusterNodeTimeout => integer("cluster-node-timeout", "15000", LONG);
     /// How old a replica's data may be for a failover.
     ClusterReplicaValidityFactor => integer("cluster-replica-validity-factor", "10", COUNT).aliases(&["cluster-slave-validity-factor"]).no_meaning(NO_GOSSIP);
     /// How many replicas a master keeps.
-    ClusterMigrationBarrier => integer("cluster-migration-barrier", "1", COUNT).no_meaning(NO_CLUSTER);
-    /// Let replicas move to masters that have none.
-    ClusterAllowReplicaMigration => switch("cluster-allow-replica-migration", "yes").no_meaning(NO_CLUSTER);
-    /// Refuse commands while a slot has no owner.
-    ClusterRequireFullCoverage => switch("cluster-require-full-coverage", "yes").no_meaning(NO_CLUSTER);
-    /// Never promote this replica.
-    ClusterReplicaNoFailover => switch("cluster-replica-no-failover", "no").aliases(&["cluster-slave-no-failover"]).no_meaning(NO_GOSSIP);
+    ClusterMigrationBarrier => integer("cluster-migration-barrier", "1", COUNT).no_meaning("replicas change their group only by CLUSTER REPLICATE");
+    /// A group that gives away its last slot joins the new owner as replicas.
+    ClusterAllowReplicaMigration => switch("cluster-allow-replica-migration", "yes");
+    /// Refuse commands while a slot has no owner, or its group has no primary after a failover was due.
+    ClusterRequireFullCoverage => switch("cluster-require-full-coverage", "yes");
+    /// Begin no failover for the sake of this replica. It still wins an election if it has the newest data.
+    ClusterReplicaNoFailover => switch("cluster-replica-no-failover", "no").aliases(&["cluster-slave-no-failover"]);
     /// Answer reads while the cluster is down.
-    ClusterAllowReadsWhenDown => switch("cluster-allow-reads-when-down", "no").no_meaning(NO_GOSSIP);
+    ClusterAllowReadsWhenDown => switch("cluster-allow-reads-when-down", "no");
     /// Serve sharded channels while the cluster is down.
-    ClusterAllowPubsubshardWhenDown => switch("cluster-allow-pubsubshard-when-down", "yes").no_meaning(NO_GOSSIP);
-    /// How much may wait for another node.
-    ClusterLinkSendbufLimit => memory("cluster-link-sendbuf-limit", "0", SIZE).no_meaning(NO_GOSSIP);
+    ClusterAllowPubsubshardWhenDown => switch("cluster-allow-pubsubshard-when-down", "yes");
+    /// How many bytes of Pub/Sub messages may wait for another node; 0 is 256 MiB. Further ones are dropped.
+    ClusterLinkSendbufLimit => memory("cluster-link-sendbuf-limit", "0", SIZE);
     /// The address that the node announces.
-    ClusterAnnounceIp => text("cluster-announce-ip", "").no_meaning(NO_ANNOUNCING);
+    ClusterAnnounceIp => text("cluster-announce-ip", "");
     /// The port that the node announces.
-    ClusterAnnouncePort => integer("cluster-announce-port", "0", PORT).no_meaning(NO_ANNOUNCING);
+    ClusterAnnouncePort => integer("cluster-announce-port", "0", PORT);
     /// The TLS port that the node announces.
-    ClusterAnnounceTlsPort => integer("cluster-announce-tls-port", "0", PORT).no_meaning(NO_ANNOUNCING);
+    ClusterAnnounceTlsPort => integer("cluster-announce-tls-port", "0", PORT);
     /// The bus port that the node announces.
-    ClusterAnnounceBusPort => integer("cluster-announce-bus-port", "0", PORT).no_meaning(NO_GOSSIP);
+    ClusterAnnounceBusPort => integer("cluster-announce-bus-port", "0", PORT);
     /// The host name that the node announces.
-    ClusterAnnounceHostname => special("cluster-announce-hostname", "", ConfigKind::Text(TextRule::HostName)).no_meaning(NO_ANNOUNCING);
+    ClusterAnnounceHostname => special("cluster-announce-hostname", "", ConfigKind::Text(TextRule::HostName));
     /// The name of the node for people.
-    ClusterAnnounceHumanNodename => text("cluster-announce-human-nodename", "").no_meaning(NO_GOSSIP);
+    ClusterAnnounceHumanNodename => text("cluster-announce-human-nodename", "");
     /// The IPv4 address for clients.
-    ClusterAnnounceClientIpv4 => text("cluster-announce-client-ipv4", "").no_meaning(NO_ANNOUNCING);
+    ClusterAnnounceClientIpv4 => text("cluster-announce-client-ipv4", "");
     /// The IPv6 address for clients.
-    ClusterAnnounceClientIpv6 => text("cluster-announce-client-ipv6", "").no_meaning(NO_ANNOUNCING);
+    ClusterAnnounceClientIpv6 => text("cluster-announce-client-ipv6", "");
     /// The port for clients.
-    ClusterAnnounceClientPort => integer("cluster-announce-client-port", "0", PORT).no_meaning(NO_ANNOUNCING);
+    ClusterAnnounceClientPort => integer("cluster-announce-client-port", "0", PORT);
     /// The TLS port for clients.
-    ClusterAnnounceClientTlsPort => integer("cluster-announce-client-tls-port", "0", PORT).no_meaning(NO_ANNOUNCING);
+    ClusterAnnounceClientTlsPort => integer("cluster-announce-client-tls-port", "0", PORT);
     /// By what clients are sent to another node.
-    ClusterPreferredEndpointType => choice("cluster-preferred-endpoint-type", "ip", &["ip", "hostname", "unknown-endpoint"]).no_meaning(NO_ANNOUNCING);
+    ClusterPreferredEndpointType => choice("cluster-preferred-endpoint-type", "ip", &["ip", "hostname", "unknown-endpoint"]);
     /// For how many seconds a forgotten node stays forgotten.
     ClusterBlacklistTtl => integer("cluster-blacklist-ttl", "60", LONG).no_meaning(NO_GOSSIP);
     /// For how many milliseconds a failover by hand may take.
@@ -624,10 +628,10 @@ rows! {
     ArraySparseKmin => integer("array-sparse-kmin", "5", Bounds::new(0, 256)).hidden();
     /// How large a damaged end of the append-only file may be cut off.
     AofLoadCorruptTailMaxSize => memory("aof-load-corrupt-tail-max-size", "0", LONG).hidden().no_meaning("damage is handled as docs/durability.md describes; see simurgh check-aof");
-    /// How far the new owner of a slot may lag.
-    ClusterSlotMigrationHandoffMaxLagBytes => memory("cluster-slot-migration-handoff-max-lag-bytes", "1mb", LONG).hidden().no_meaning(NO_CLUSTER);
-    /// How many milliseconds writes wait for a moving slot.
-    ClusterSlotMigrationWritePauseTimeout => integer("cluster-slot-migration-write-pause-timeout", "10000", LONG).hidden().no_meaning(NO_CLUSTER);
+    /// How many bytes of changes a migration's target may lack when the source stops serving the slots.
+    ClusterSlotMigrationHandoffMaxLagBytes => memory("cluster-slot-migration-handoff-max-lag-bytes", "1mb", LONG).hidden();
+    /// After how many milliseconds a migration fails whose target has not taken the last changes.
+    ClusterSlotMigrationWritePauseTimeout => integer("cluster-slot-migration-write-pause-timeout", "10000", LONG).hidden();
     /// Keep histograms of the memory of keys.
     KeyMemoryHistograms => switch("key-memory-histograms", "no").hidden().no_meaning("these histograms are not kept");
     /// How many requests are parsed ahead.

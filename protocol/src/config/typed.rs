@@ -252,7 +252,7 @@ impl ConfigValues {
             cluster,
             replication,
             import_mode: self.on(ConfigKey::ImportMode),
-            waits_for_quorum: self.choice(ConfigKey::GroupDurability) == "quorum",
+            waits_for_quorum: self.waits_for_quorum(),
             group_timeout_ms: self.number(ConfigKey::GroupTimeoutMs),
             slowlog_microseconds_least: u64::try_from(self.integer(ConfigKey::SlowlogLogSlowerThan)).ok(),
             slowlog_words_max: self.number(ConfigKey::SlowlogEntryMaxArgc),
@@ -320,7 +320,8 @@ impl ConfigValues {
     }
 
     /// The name that a choice has.
-    pub(super) fn choice(&self, key: ConfigKey) -> &'static str {
+    #[must_use]
+    pub fn choice(&self, key: ConfigKey) -> &'static str {
         let (ConfigValue::Choice(at), ConfigKind::Choice(names)) = (self.value(key), key.row().kind) else {
             other_kind(key)
         };

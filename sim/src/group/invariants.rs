@@ -4,7 +4,7 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use simurgh_cluster::group::{EpochStart, GroupMap, GroupView, LogEnd, LogPlace, Members, NodeId, majority_of};
+use simurgh_cluster::group::{ClusterMap, EpochStart, GroupView, LogEnd, LogPlace, Members, NodeId, majority_of};
 use simurgh_system::facts::GroupFact;
 
 use super::copies::would_keep;
@@ -32,7 +32,7 @@ pub struct Invariants {
     group: Arc<SimGroup>,
     random: SeededRandom,
     leaders: BTreeMap<u64, NodeId>,
-    maps: BTreeMap<u64, GroupMap>,
+    maps: BTreeMap<u64, ClusterMap>,
     /// The newest epoch that each id has obeyed.
     promised: BTreeMap<NodeId, u64>,
     /// The nodes that have reported their logs for each election.
@@ -61,7 +61,8 @@ impl Invariants {
     pub fn judge(&mut self, fact: &dyn Any) {
         let Some(fact) = fact.downcast_ref::<GroupFact>() else { return };
         let verdict = match fact {
-            GroupFact::Stepped { view, map, is_vetted } => self.judge_step(view, map.as_ref(), *is_vetted),
+            GroupFact::Stepped { view, is_vetted } => self.judge_step(view, view.map.as_deref(), *is_vetted),
+            GroupFact::Serves { .. } => Ok(()),
             GroupFact::Promised { node, epoch } => {
                 self.promises.entry(*epoch).or_default().insert(*node);
                 Ok(())
@@ -109,7 +110,7 @@ impl Invariants {
         Ok(())
     }
 
-    fn judge_step(&mut self, view: &Arc<GroupView>, map: Option<&GroupMap>, is_vetted: bool) -> Verdict {
+    fn judge_step(&mut self, view: &Arc<GroupView>, map: Option<&ClusterMap>, is_vetted: bool) -> Verdict {
         let Some(node) = view.own_name.strip_prefix('n').and_then(|index| index.parse::<usize>().ok()) else {
             return Ok(());
         };
@@ -143,7 +144,7 @@ impl Invariants {
     }
 
     /// Each change of a user has other rules, so rules that come back were applied twice.
-    fn judge_new_map(&mut self, index: u64, map: &GroupMap) -> Verdict {
+    fn judge_new_map(&mut self, index: u64, map: &ClusterMap) -> Verdict {
         self.maps.insert(index, map.clone());
         let Some(rules) = map.users.values().flatten().next() else { return Ok(()) };
         let first = *self.user_rules.entry(rules.clone()).or_insert(index);

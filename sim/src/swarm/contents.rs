@@ -49,7 +49,8 @@ impl Contents {
                 // Only the occupied slots are visited, which is far quicker for a few keys.
                 let mut slot = 0;
                 while let Some(occupied) = database.next_occupied(slot) {
-                    slot = database.for_each_from(occupied, 1, |entry| contents.add(number, entry));
+                    database.entries_of_slot(occupied).for_each(|entry| contents.add(number, entry));
+                    slot = occupied + 1;
                 }
             }
         }

@@ -20,7 +20,7 @@ pub fn dbsize(cx: &mut Context<'_>, _args: &Args<'_>) -> Result<(), CommandError
 /// Keys of the client's database, over all shards.
 fn key_count(cx: &mut Context<'_>) -> usize {
     let (database, mut count) = (cx.database, 0);
-    cx.each_shard(|shard| count += shard.database(database).len());
+    cx.each_shard(|shard| count += shard.visible_len(database));
     count
 }
 
@@ -31,9 +31,10 @@ pub fn keys(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let mut count = 0;
     let clock = cx.expiry_clock();
     for index in 0..cx.layout.shards {
-        cx.shards.shard(index).database(cx.database).for_each(|entry| {
+        let shard = cx.shards.shard(index);
+        shard.database(cx.database).for_each(|entry| {
             let is_live = entry.expires_at().is_none_or(|at| at > clock);
-            if is_live && pattern.matches(entry.key()) {
+            if is_live && pattern.matches(entry.key()) && !shard.hidden.has_key(entry.key()) {
                 cx.reply.bulk(entry.key());
                 count += 1;
             }
@@ -75,11 +76,11 @@ pub fn randomkey(cx: &mut Context<'_>, _args: &Args<'_>) -> Result<(), CommandEr
 /// The key with this rank in the client's database, over all shards.
 fn key_at(cx: &mut Context<'_>, mut rank: usize) -> Option<Vec<u8>> {
     for index in 0..cx.layout.shards {
-        let database = cx.shards.shard(index).database(cx.database);
-        if rank < database.len() {
-            return database.nth(rank).map(|entry| entry.key().to_vec());
+        let shard = cx.shards.shard(index);
+        match rank.checked_sub(shard.visible_len(cx.database)) {
+            Some(rest) => rank = rest,
+            None => return shard.nth_visible(cx.database, rank).map(|entry| entry.key().to_vec()),
         }
-        rank -= database.len();
     }
     None
 }

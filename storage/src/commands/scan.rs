@@ -1,7 +1,7 @@
 //! SCAN: incremental iteration over a database.
 //!
 //! ```text
-//! cursor:  [ position in the slot's table (up to 16 bits) ][ slot (14) ]
+//! cursor:  [ position in the slot's table (up to 25 bits) ][ slot (14) ]
 //! ```
 //!
 //! Slots are walked in order and the buckets of a slot's table in reverse-binary order, which keeps its place over any growth or
@@ -107,13 +107,17 @@ impl ScanCall {
     pub fn step(&mut self, cx: &mut Context<'_>, limit: u64) -> WalkProgress {
         let (now_ms, mut expired) = (cx.expiry_clock(), Vec::new());
         let until = self.options.common.count.min(self.seen.saturating_add(limit));
-        let database = cx.shards.shard(cx.layout.shard_of_slot(self.slot)).database(cx.database);
+        let shard = cx.shards.shard(cx.layout.shard_of_slot(self.slot));
+        let database = shard.database(cx.database);
         let end = database.slots().end;
         while self.slot < end && self.seen < until {
             match database.next_occupied(self.slot) {
                 Some(next) if next == self.slot => {
                     self.position = database.scan(self.slot, self.position, |entry| {
                         self.seen += 1;
+                        if shard.hidden.has_key(entry.key()) {
+                            return;
+                        }
                         if entry.expires_at().is_some_and(|at| at <= now_ms) {
                             expired.push(entry.key().to_vec());
                         } else if self.options.wants(entry) {

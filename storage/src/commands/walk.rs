@@ -6,6 +6,7 @@
 
 use crate::commands::scan;
 use crate::context::Context;
+use crate::keyspace::database::WalkPlace;
 use crate::keyspace::shard::{Layout, Shards};
 use crate::primitives::key_hash::SLOTS;
 use simurgh_protocol::command::DataCommand;
@@ -31,7 +32,7 @@ pub enum WalkProgress {
 /// A command that walks.
 #[derive(Debug)]
 pub enum Walk {
-    /// KEYS with more keys than are answered at once, or a search for the keys of a cluster slot.
+    /// KEYS with more keys than are answered at once.
     Keys(KeysWalk),
     /// SCAN.
     Scan(scan::ScanCall),
@@ -63,17 +64,11 @@ impl Walk {
         is_large.then(|| Self::Keys(KeysWalk::begin(args, protocol)))
     }
 
-    /// A walk for the keys of one cluster slot, which `slot_of` computes. It lists `listed_max` of them, or else counts them.
-    #[must_use]
-    pub fn of_slot(slot_of: fn(&[u8]) -> usize, slot: usize, listed_max: Option<usize>, protocol: Protocol) -> Self {
-        Self::Keys(KeysWalk::new(KeyChoice::Slot { slot_of, slot }, listed_max, protocol))
-    }
-
     /// The shard that the next step needs.
     #[must_use]
     pub fn shard(&self, layout: &Layout) -> usize {
         layout.shard_of_slot(match self {
-            Self::Keys(keys) => keys.slot,
+            Self::Keys(keys) => keys.place.slot,
             Self::Scan(call) => call.slot(),
         })
     }
@@ -95,68 +90,39 @@ impl Walk {
     }
 }
 
-/// The keys that a walk looks for.
-#[derive(Debug)]
-enum KeyChoice {
-    Pattern(Glob),
-    Slot { slot_of: fn(&[u8]) -> usize, slot: usize },
-}
-
-impl KeyChoice {
-    fn matches(&self, key: &[u8]) -> bool {
-        match self {
-            Self::Pattern(pattern) => pattern.matches(key),
-            Self::Slot { slot_of, slot } => slot_of(key) == *slot,
-        }
-    }
-}
-
-/// A KEYS, CLUSTER GETKEYSINSLOT or CLUSTER COUNTKEYSINSLOT under way.
+/// A KEYS under way.
 #[derive(Debug)]
 pub struct KeysWalk {
-    choice: KeyChoice,
-    /// `None` counts the keys without listing them.
-    listed_max: Option<usize>,
-    slot: usize,
+    pattern: Glob,
+    place: WalkPlace,
     found: Reply,
     count: usize,
 }
 
 impl KeysWalk {
     fn begin(args: &Args<'_>, protocol: Protocol) -> Self {
-        Self::new(KeyChoice::Pattern(Glob::new(args.at(1))), Some(usize::MAX), protocol)
-    }
-
-    fn new(choice: KeyChoice, listed_max: Option<usize>, protocol: Protocol) -> Self {
-        Self { choice, listed_max, slot: 0, found: Reply::new(protocol), count: 0 }
+        Self { pattern: Glob::new(args.at(1)), place: WalkPlace::default(), found: Reply::new(protocol), count: 0 }
     }
 
     fn step(&mut self, cx: &mut Context<'_>, limit: u64) -> WalkProgress {
         let clock = cx.expiry_clock();
-        let database = cx.shards.shard(cx.layout.shard_of_slot(self.slot)).database(cx.database);
-        // A slot is taken whole, and so no key twice.
-        self.slot = database.for_each_from(self.slot, limit as usize, |entry| {
-            let has_room = self.listed_max != Some(self.count);
-            if has_room && self.choice.matches(entry.key()) && entry.expires_at().is_none_or(|at| at > clock) {
-                if self.listed_max.is_some() {
-                    self.found.bulk(entry.key());
-                }
+        let shard = cx.shards.shard(cx.layout.shard_of_slot(self.place.slot));
+        let database = shard.database(cx.database);
+        // A table is taken whole, and so no key twice.
+        self.place = database.for_each_from(self.place, limit as usize, |entry| {
+            let is_live = entry.expires_at().is_none_or(|at| at > clock);
+            if is_live && self.pattern.matches(entry.key()) && !shard.hidden.has_key(entry.key()) {
+                self.found.bulk(entry.key());
                 self.count += 1;
             }
         });
-        if self.listed_max == Some(self.count) {
-            return WalkProgress::Done;
-        }
-        if self.slot < database.slots().end {
+        if self.place.slot < database.slots().end {
             return WalkProgress::Paused;
         }
-        if self.slot >= SLOTS { WalkProgress::Done } else { WalkProgress::NextShard }
+        if self.place.slot >= SLOTS { WalkProgress::Done } else { WalkProgress::NextShard }
     }
 
     fn finish(self, reply: &mut Reply) {
-        if self.listed_max.is_none() {
-            return reply.count(self.count);
-        }
         reply.array(self.count);
         reply.buffer().extend_from_slice(self.found.bytes());
     }

@@ -60,6 +60,8 @@ pub struct HandlerSettings {
     pub packing: Packing,
     /// `notify-keyspace-events`: the enabled classes and channels.
     pub events: Class,
+    /// The commands bring slots from another node, where they have run before.
+    pub is_migrating: bool,
     /// The checks that RESTORE skips.
     pub trust: crate::formats::rdb::dump::Trust,
 }
@@ -104,7 +106,7 @@ impl<'a> Context<'a> {
 
     /// Whether the command has run before, here or on a primary. It must have the same result whatever the limits and the clock.
     pub(crate) fn is_repeating(&self) -> bool {
-        matches!(self.origin, Origin::Replay | Origin::Primary)
+        matches!(self.origin, Origin::Replay | Origin::Primary) || self.settings.is_migrating
     }
 
     /// Argument 1 as a key, hashed at most once.

@@ -222,7 +222,7 @@ impl<'a> Recount<'a> {
         }
         self.keys += 1;
         self.bytes += entry.memory();
-        self.unwritten += usize::from(entry.snapshot_mark() != database.snapshot_mark);
+        self.unwritten += usize::from(entry.snapshot_mark() != database.mark_for(key.hash));
         self.sizes.add(bin_of(entry));
         self.work += 1;
         Ok(())
@@ -286,7 +286,7 @@ impl<'a> Recount<'a> {
     fn stale_item(&self, bucket: BucketKey, figure: Figure) -> AuditError {
         let mut error = AuditError::Database { database: self.number, figure };
         self.database.for_each(|entry| {
-            if BucketKey::of(self.hasher.hash(entry.key())) == bucket {
+            if BucketKey::of(self.hasher.key(entry.key()).hash) == bucket {
                 error = self.damaged(entry, KeyDamage::StaleExpiry);
             }
         });

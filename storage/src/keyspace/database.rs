@@ -26,11 +26,14 @@ const SPARSE_KEYS_MAX: usize = 128;
 /// The bytes of an item in the indexes of fields and streams: two words, and the share of a B-tree's slack.
 const INDEX_BYTES: usize = 24;
 
-/// A walk prefetches this many entries before it reads them, so that their cache misses overlap.
-const WALK_BATCH: usize = 64;
+/// A slot with this many keys is split.
+const SLOT_KEYS_MAX: usize = 1 << 15;
+/// In a larger table, [`Database::nth_expiring`] does not count keys, because that would read them all.
+const COUNTED_KEYS_MAX: usize = 2048;
 
 /// Where an entry is, until something changes.
 pub(crate) struct EntryPosition {
+    /// The index of its table.
     pub slot: usize,
     pub place: BucketPosition,
 }
@@ -60,6 +63,8 @@ pub struct Database {
     pub(crate) prefix_sizes: Option<Box<PrefixSizes>>,
     /// The mark of entries that a snapshot does not want: all of them while there is none.
     pub(crate) snapshot_mark: bool,
+    /// The slots whose mark is the opposite, since a snapshot of some slots only. Empty until there was one.
+    pub(crate) turned_slots: Vec<bool>,
     /// The snapshot that is being made.
     pub(crate) cut: Option<Box<DatabaseCut>>,
 }
@@ -137,15 +142,38 @@ impl Database {
     }
 
     fn table(&self, hash: u64) -> Option<&SlotTable> {
-        self.tables.get(slot_of(hash).wrapping_sub(self.slots.start))
+        self.tables.get(self.tables.index_of(self.own_slot(hash), hash))
+    }
+
+    /// The slot of a hash, counted from the shard's first.
+    #[inline(always)]
+    fn own_slot(&self, hash: u64) -> usize {
+        slot_of(hash).wrapping_sub(self.slots.start)
+    }
+
+    /// The mark of the entries with this hash that a snapshot does not want.
+    #[inline]
+    pub(crate) fn mark_for(&self, hash: u64) -> bool {
+        self.mark_in(self.own_slot(hash))
+    }
+
+    /// The same for a slot, counted from the shard's first.
+    #[inline]
+    pub(crate) fn mark_in(&self, slot: usize) -> bool {
+        self.snapshot_mark ^ self.turned_slots.get(slot).is_some_and(|is_turned| *is_turned)
     }
 
     /// Where the key's entry is, expired or not. To be used before anything else changes.
     #[inline(always)]
     pub(crate) fn find(&self, key: &Key<'_>) -> Option<EntryPosition> {
-        let slot = slot_of(key.hash).wrapping_sub(self.slots.start);
-        let place = self.tables.get(slot)?.find(key.hash, key.bytes)?;
-        Some(EntryPosition { slot, place })
+        let mut slot = self.own_slot(key.hash);
+        let mut table = self.tables.get(slot)?;
+        if table.bucket_count() == 0 {
+            std::hint::cold_path();
+            slot = self.tables.part_index(slot, key.hash)?;
+            table = self.tables.get_dense(slot)?;
+        }
+        Some(EntryPosition { slot, place: table.find(key.hash, key.bytes)? })
     }
 
     /// The key's entry, expired or not.
@@ -199,11 +227,11 @@ impl Database {
 
     /// Adds an entry whose key is not there.
     pub(crate) fn insert_entry(&mut self, key: &Key<'_>, mut entry: Entry) {
-        entry.set_snapshot_mark(self.snapshot_mark);
+        entry.set_snapshot_mark(self.mark_for(key.hash));
         if !self.tables.is_dense() {
             self.grow_tables();
         }
-        let slot = key.slot() - self.slots.start;
+        let slot = self.tables.index_of(key.slot() - self.slots.start, key.hash);
         let expires_at = entry.view().expires_at();
         let memory = entry.view().memory();
         if let Some(sizes) = &mut self.prefix_sizes {
@@ -217,12 +245,44 @@ impl Database {
         let before = table.bytes();
         table.insert(key.hash, entry);
         self.bytes = self.bytes + memory + table.bytes() - before;
+        let is_crowded = table.len() >= Knob::SlotKeys.or(SLOT_KEYS_MAX);
         self.len += 1;
         self.groups[slot / GROUP] += 1;
         if let Some(at) = expires_at {
             self.expiries.insert(ExpiryItem::new(at, key.hash));
             self.count_expiring(slot, true);
         }
+        if is_crowded && slot < self.slots.len() && self.tables.is_dense() {
+            self.split_slot(slot);
+        }
+    }
+
+    /// Moves the entries of a slot into parts, with all that is counted by table.
+    #[cold]
+    fn split_slot(&mut self, slot: usize) {
+        let mut whole = self.tables.split(slot, self.slots.len());
+        let tables = self.tables.dense_count();
+        self.groups.resize(tables.div_ceil(GROUP), 0);
+        if !self.expiring_groups.is_empty() {
+            self.expiring.resize(tables, 0);
+            self.expiring_groups.resize(self.groups.len(), 0);
+        }
+        self.groups[slot / GROUP] -= whole.len();
+        self.bytes -= whole.bytes();
+        whole.drain_hashed(|hash, entry| {
+            let (part, view) = (self.tables.index_of(slot, hash), entry.view());
+            if let Some(sizes) = &mut self.prefix_sizes {
+                sizes.resize(slot, view.key(), (view.memory(), 0), true);
+                sizes.resize(part, view.key(), (0, view.memory()), false);
+            }
+            if view.expires_at().is_some() {
+                self.count_expiring(slot, false);
+                self.count_expiring(part, true);
+            }
+            self.groups[part / GROUP] += 1;
+            self.tables.get_mut(part).insert(hash, entry);
+        });
+        self.bytes += self.tables.of_slot(slot).iter().map(SlotTable::bytes).sum::<usize>();
     }
 
     /// Enters a collection into the indexes of parts that expire.
@@ -248,8 +308,8 @@ impl Database {
     /// Counts a key with an expiry more or less in a slot of the shard.
     pub(crate) fn count_expiring(&mut self, slot: usize, more: bool) {
         if self.expiring_groups.is_empty() {
-            self.expiring.resize(if self.tables.is_dense() { self.slots.len() } else { 0 }, 0);
-            self.expiring_groups.resize(self.slots.len().div_ceil(GROUP), 0);
+            self.expiring.resize(self.tables.dense_count(), 0);
+            self.expiring_groups.resize(self.groups.len(), 0);
         }
         let group = &mut self.expiring_groups[slot / GROUP];
         *group = if more { *group + 1 } else { *group - 1 };
@@ -279,8 +339,7 @@ impl Database {
     /// The key behind an item of the index. Of several keys with equal items, any will do.
     pub(super) fn key_of(&self, item: ExpiryItem) -> Option<&[u8]> {
         let ExpiryItem { at, bucket } = item;
-        let table = self.tables.get(bucket.slot().wrapping_sub(self.slots.start))?;
-        Some(table.find_by_low_bits(bucket.low_bits(), |entry| entry.expires_at() == Some(at))?.key())
+        Some(self.table(bucket.partial_hash())?.find_near(bucket, |entry| entry.expires_at() == Some(at))?.key())
     }
 
     /// Whether any hash has an expired field.
@@ -339,10 +398,13 @@ impl Database {
     }
 
     /// The key with an expiry that has `rank` others with one before it, in no particular order; every such key has one rank
-    /// below [`Database::expiring`].
+    /// below [`Database::expiring`]. In a large table the rank only chooses where the search begins.
     #[must_use]
     pub fn nth_expiring(&self, rank: usize) -> Option<EntryRef<'_>> {
         let (table, rank) = self.table_of_expiring(rank)?;
+        if table.len() > COUNTED_KEYS_MAX {
+            return table.find_from(rank, |entry| entry.expires_at().is_some());
+        }
         table.nth_where(rank, |entry| entry.expires_at().is_some())
     }
 
@@ -379,51 +441,14 @@ impl Database {
         Some((table, rank))
     }
 
-    /// Every entry.
-    pub fn for_each(&self, with: impl FnMut(EntryRef<'_>)) {
-        self.for_each_from(self.slots.start, usize::MAX, with);
-    }
-
-    /// The entries of whole slots from `first` on, until at least `limit` were seen. Returns the next slot.
-    pub fn for_each_from(&self, first: usize, mut limit: usize, mut with: impl FnMut(EntryRef<'_>)) -> usize {
-        let (mut batch, mut next) = (Vec::with_capacity(self.len.min(2 * WALK_BATCH)), self.slots.end);
-        let tables = self.tables.range(first - self.slots.start..self.slots.len());
-        for (slot, table) in tables.filter(|(_, table)| table.len() > 0) {
-            self.tables.prefetch_after(slot);
-            table.gather(&mut batch);
-            if batch.len() >= WALK_BATCH {
-                batch.drain(..).for_each(&mut with);
-            }
-            limit = limit.saturating_sub(table.len());
-            if limit == 0 {
-                next = self.slots.start + slot + 1;
-                break;
-            }
-        }
-        batch.into_iter().for_each(with);
-        next
-    }
-
-    /// One step of a scan of `slot` (which the shard owns): the next position in it, 0 at its end.
-    pub fn scan(&self, slot: usize, position: u64, with: impl FnMut(EntryRef<'_>)) -> u64 {
-        self.tables.get(slot - self.slots.start).map_or(0, |table| table.scan(position, with))
-    }
-
-    /// The first slot from `slot` on that has a key.
-    #[must_use]
-    pub fn next_occupied(&self, slot: usize) -> Option<usize> {
-        let from = slot.saturating_sub(self.slots.start);
-        let mut groups = (from / GROUP..self.groups.len()).filter(|group| self.groups[*group] > 0);
-        let (index, _) = groups.find_map(|group| {
-            self.tables.range(from.max(group * GROUP)..(group + 1) * GROUP).find(|(_, table)| table.len() > 0)
-        })?;
-        Some(index + self.slots.start)
-    }
-
     /// Begins to load the bucket of the key with this hash.
     #[inline]
     pub fn prefetch_bucket(&self, hash: u64) -> BucketHint<'_> {
-        let table = self.tables.get_dense(slot_of(hash).wrapping_sub(self.slots.start));
+        let slot = self.own_slot(hash);
+        let table = match self.tables.get_dense(slot) {
+            Some(table) if table.bucket_count() > 0 => Some(table),
+            Some(_) | None => self.tables.part_index(slot, hash).and_then(|index| self.tables.get_dense(index)),
+        };
         table.map(|table| table.prefetch_bucket(hash)).unwrap_or_default()
     }
 }
@@ -465,3 +490,6 @@ impl Discarded {
 
 #[cfg(test)]
 mod tests;
+mod walk;
+
+pub(crate) use walk::WalkPlace;

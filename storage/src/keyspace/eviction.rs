@@ -124,6 +124,9 @@ enum EvictionOrder {
     None,
 }
 
+/// How many keys are drawn in place of a victim that is hidden.
+const HIDDEN_DRAWS_MAX: usize = 64;
+
 /// A key that may go, as it was when it was drawn.
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct Candidate {
@@ -172,6 +175,8 @@ impl Eviction<'_> {
             (_, EvictionOrder::Expiry) => soonest(shard),
             (_, EvictionOrder::Idle | EvictionOrder::Frequency) => self.choose(shard, random),
         }?;
+        let others = std::iter::repeat_with(|| self.draw(shard, random)).take(HIDDEN_DRAWS_MAX).flatten();
+        let victim = [victim].into_iter().chain(others).find(|victim| !shard.hidden.has_key(&victim.key))?;
         let key = self.hasher.key(&victim.key);
         let database = shard.database_mut(victim.database);
         let before = database.bytes();

@@ -71,10 +71,12 @@ impl<'a> Occupied<'a> {
     /// The entry is about to be another: a snapshot that has not seen it takes what it is now.
     #[inline]
     fn hand_over(&mut self) {
-        if let Some(cut) = &mut self.database.cut {
+        if self.database.cut.is_some() {
             std::hint::cold_path();
+            let mark = self.database.mark_for(self.hash);
+            let Some(cut) = &mut self.database.cut else { return };
             // SAFETY: the place is current, `&mut self` gives exclusive access to its table, and a cut refers to no table.
-            unsafe { self.place.change(|entry| cut.hand_over(entry, self.database.snapshot_mark)) }
+            unsafe { self.place.change(|entry| cut.hand_over(entry, mark)) }
         }
     }
 

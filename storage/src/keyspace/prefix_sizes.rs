@@ -108,7 +108,7 @@ impl Database {
 
     /// Counts further slots, and takes their keys off `budget`. Returns whether all slots are counted.
     pub(crate) fn count_prefixes(&mut self, budget: &mut usize) -> bool {
-        let slots = self.slots().len();
+        let slots = self.slots().len().max(self.tables.dense_count());
         let Some(sizes) = &mut self.prefix_sizes else { return true };
         let Some(first) = sizes.0.iter().map(|share| share.counted_slots).min().filter(|&first| first < slots) else {
             return true;

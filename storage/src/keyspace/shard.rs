@@ -7,6 +7,7 @@ use crate::keyspace::database::Database;
 use crate::keyspace::databases::Databases;
 use crate::keyspace::effects::{Effects, deletion};
 use crate::keyspace::eviction::Pool;
+use crate::keyspace::hidden::HiddenSlots;
 use crate::keyspace::key_map::KeyMap;
 use crate::keyspace::wait_queues::WaitQueues;
 use crate::keyspace::watch::WatchedKey;
@@ -91,6 +92,8 @@ pub struct Shard {
     pub(super) waiting: WaitQueues,
     /// The hash that has placed its keys.
     pub(super) hasher: KeyHasher,
+    /// The slots of a cluster whose keys are arriving, or are left over.
+    pub hidden: HiddenSlots,
 }
 
 impl Shard {
@@ -109,6 +112,7 @@ impl Shard {
             log_position: 0,
             hasher: layout.hasher.clone(),
             audit_debt: 0,
+            hidden: HiddenSlots::default(),
         }
     }
 
@@ -218,6 +222,7 @@ impl Shard {
     /// Takes a database out of a shard that is not shared.
     pub fn take_database(&mut self, database: usize) -> Database {
         self.invalidate_watches_of(database, None);
+        self.hidden.flushes += 1;
         let mut taken = self.databases.take(database);
         taken.prefix_sizes = None;
         taken

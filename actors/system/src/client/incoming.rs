@@ -3,7 +3,7 @@
 //! A whole batch is parsed before it runs, so that its keys can be hashed and prefetched. Inline requests are rewritten
 //! as multibulk in a second buffer, so later stages see one form.
 
-use crate::shards::placement::{Placement, place_key, place_request};
+use crate::shards::placement::{KeyPlace, Placement, place_request};
 use simurgh_protocol::command::{Command, CommandTraits, DataCommand, Lookup, check_arity, lookup};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::{Limits, Progress, ProtocolError, Range, Request, RequestHead, RequestParser};
@@ -277,7 +277,11 @@ impl Incoming {
         let most = if limits.unauthenticated { BATCH_UNAUTHENTICATED } else { Knob::Batch.or(BATCH_MAX) };
         while self.requests.len() < most && self.error.is_none() {
             if self.parser.allows_small(&self.buffer, limits) {
-                self.parse_recent(layout);
+                if layout.hasher.is_for_cluster() {
+                    self.parse_recent_in_cluster(layout)
+                } else {
+                    self.parse_recent::<false>(layout)
+                }
             }
             if self.start == self.buffer.len() || self.requests.len() >= most {
                 return;
@@ -311,9 +315,15 @@ impl Incoming {
         true
     }
 
+    /// A copy of its own, so that a server outside a cluster pays nothing for CRC16.
+    #[inline(never)]
+    fn parse_recent_in_cluster(&mut self, layout: &Layout) {
+        self.parse_recent::<true>(layout);
+    }
+
     /// Parses requests for as long as they repeat a recent command.
-    #[inline]
-    fn parse_recent(&mut self, layout: &Layout) {
+    #[inline(always)]
+    fn parse_recent<const IS_CLUSTER: bool>(&mut self, layout: &Layout) {
         let mut last_miss = usize::MAX;
         while self.requests.len() < Knob::Batch.or(BATCH_MAX)
             && let Some((head, command)) = &self.recent[0]
@@ -330,7 +340,9 @@ impl Incoming {
             };
             self.start = request.end;
             let key = Args::new(&self.buffer, &self.ranges).at(request.args_from + 1);
-            let placement = Placement::Key(place_key(key, layout, &mut |hash| self.ahead.push(hash)));
+            let key = layout.hasher.key_in_mode::<IS_CLUSTER>(key);
+            self.ahead.push(key.hash);
+            let placement = Placement::Key(KeyPlace::of(&key, layout));
             let (found, plain) = (Lookup::Found(Command::Data(*command)), Some(*command));
             self.requests.push(Prepared {
                 request,

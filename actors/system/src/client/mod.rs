@@ -177,6 +177,20 @@ impl Client {
         self.effects.lazy_free = self.live.config.replication.lazy_free;
         self.generation = generation;
         self.follow_user();
+        if self.session.import.is_some() {
+            self.configure_for_import();
+        }
+    }
+
+    /// The commands of a migration have run at its source, and must have the same result whatever the limits and the clock here.
+    pub(crate) fn configure_for_import(&mut self) {
+        let live = Arc::make_mut(&mut self.live);
+        live.config.import_mode = true;
+        live.config.proto_max_bulk_bytes = simurgh_storage::LENGTH_MAX as u64;
+        live.storage.bulk_max = simurgh_storage::LENGTH_MAX as u64;
+        live.storage.is_migrating = true;
+        live.storage.events = simurgh_storage::Class::NONE;
+        self.shared.is_import_source.store(true, Relaxed);
     }
 
     /// Whether the next request may be executed before the replies so far are sent.

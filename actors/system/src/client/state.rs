@@ -9,6 +9,8 @@ use crate::registry::inbox::ServedCommand;
 use crate::shards::contention::Contention;
 use crate::stream::log::Promise;
 use crate::stream::peers::ReplicaCandidate;
+use simurgh_cluster::SlotSet;
+use simurgh_cluster::group::GroupId;
 use simurgh_storage::Discarded;
 
 /// What commands have set for the connection.
@@ -32,8 +34,50 @@ pub(crate) struct SessionState {
     pub watch: WatchedKeys,
     pub durability: Durability,
     pub caching: CachingState,
-    /// In cluster mode, the epoch in which a request has last waited for a primary until its time was up.
-    pub epoch_awaited_in_vain: u64,
+    pub asking: Asking,
+    /// The running request's keys have been looked up for its route.
+    pub is_routed: bool,
+    /// In cluster mode, the state in which a request has last waited for a route until its time was up.
+    pub awaited_in_vain: Option<RouteState>,
+    /// The client is the source of a migration to this node.
+    pub import: Option<Box<ImportSession>>,
+}
+
+/// ASKING, which holds for the next request, or for the next transaction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Asking {
+    #[default]
+    No,
+    /// The running request is ASKING itself.
+    Sent,
+    InForce,
+}
+
+impl Asking {
+    pub fn after_request(self, is_in_transaction: bool) -> Self {
+        if self == Self::Sent || (self == Self::InForce && is_in_transaction) { Self::InForce } else { Self::No }
+    }
+}
+
+/// What decides where a request in cluster mode is served.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RouteState {
+    /// The version of the node's routes.
+    pub version: u64,
+    /// The number of groups that a redirect can name.
+    pub targets: Option<usize>,
+    pub is_primary: bool,
+    pub hears_majority: bool,
+}
+
+/// A migration that a client brings (`execution/slot_import.rs`).
+#[derive(Debug)]
+pub(crate) struct ImportSession {
+    pub cluster: GroupId,
+    pub number: u64,
+    pub slots: SlotSet,
+    /// How often the shards had been flushed when it began.
+    pub flushes: u64,
 }
 
 /// The batch of requests that is running.

@@ -2,9 +2,12 @@
 
 use crate::client::blocking::BlockingCall;
 use crate::client::durability::{Acknowledged, AofWait};
+use crate::client::state::RouteState;
 use crate::control::group::OrderOutcome;
 use crate::persistence::{Reload, SnapshotOutcome};
 use crate::shards::census::{Census, CensusDetail};
+use simurgh_cluster::SlotSet;
+use simurgh_cluster::group::{ClusterMap, MapChange};
 use simurgh_kernel::sync::oneshot;
 use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::blocking::{Waiter, WaiterState};
@@ -55,8 +58,8 @@ pub enum Wait {
     Replicate,
     /// Sentinel's EXEC that promotes this replica: the primary's FAILOVER. The EXEC runs afterwards.
     Switchover,
-    /// In cluster mode: a primary for the group. The request runs afterwards.
-    Election,
+    /// In cluster mode: a change of this state, such as a primary for the request's slot. The request runs afterwards.
+    Route(RouteState),
     /// INFO: the figures of the shards. The INFO runs afterwards.
     Census(CensusDetail),
     /// GROUP, and changes of users in a group: the group's answer.
@@ -82,6 +85,8 @@ pub(crate) struct Pending {
     pub blocking_call: Option<Box<BlockingCall>>,
     pub token: Option<Box<TokenWait>>,
     pub order: Option<Box<OrderWait>>,
+    /// The changes of the cluster that the running EXEC has gathered, and the map that they will make.
+    pub map_changes: Option<Box<(Vec<MapChange>, ClusterMap)>>,
     /// The result of [`Wait::Census`], until its request ends.
     pub census: Option<Box<Census>>,
     /// A command waits for a key.
@@ -94,8 +99,19 @@ pub(crate) struct Pending {
 #[derive(Debug)]
 pub(crate) struct OrderWait {
     pub outcome: oneshot::Receiver<OrderOutcome>,
-    /// The reply, if it is not OK.
-    pub count: Option<usize>,
+    pub reply: OrderReply,
+}
+
+/// The reply to an order that has succeeded.
+#[derive(Debug)]
+pub(crate) enum OrderReply {
+    Ok,
+    Count(usize),
+    Text(Vec<u8>),
+    /// The name of the migration that has begun for these slots.
+    Migration(SlotSet),
+    /// The last so many bytes of the replies. An error takes their place.
+    Written(usize),
 }
 
 /// The place in the change stream that CLIENT AWAIT waits for.

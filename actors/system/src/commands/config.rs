@@ -10,7 +10,7 @@ use crate::client::Client;
 use crate::client::blocking::BlockingCall;
 use crate::client::durability::AofWait;
 use crate::client::wait::Wait;
-use crate::group::conflict_with_group;
+use crate::group::{check_directives, conflict_with_group};
 use crate::listening::{BindError, ListenAddresses};
 use crate::node::Node;
 use crate::persistence::SnapshotJob;
@@ -142,6 +142,8 @@ impl PreparedChange {
                 .or(moves.map(|key| (key, "the addresses of a node of a group change only with a restart")))
                 .or(secret.map(|key| (key, "the group-secret of a node of a group changes only with a restart")))
                 .map_or(Ok(()), |(key, why)| Err(SetError::failed(key, why)))?;
+            check_directives(&self.change.settings)
+                .map_err(|error| SetError::failed(self.change.changed[0], error.to_string()))?;
         }
         if let Some((addresses, key)) = &self.addresses {
             node.listening.listen_at(addresses).map_err(|error| cannot_listen(*key, &error))?;

@@ -52,6 +52,9 @@ pub fn durability(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards
 }
 
 fn choose(client: &mut Client, chosen: Durability) -> Result<(), CommandError> {
+    if chosen.in_force() == Some(DurabilityLevel::Quorum) {
+        client.shared.has_chosen_quorum.store(true, std::sync::atomic::Ordering::Relaxed);
+    }
     if chosen.in_force() == Some(DurabilityLevel::Quorum) && !client.node.store.commitment.is_in_group() {
         return Err(CommandError::Text("ERR durability quorum needs a group, and this server is in none"));
     }

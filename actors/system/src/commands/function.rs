@@ -3,9 +3,10 @@
 //!
 //! A command that changes libraries holds every shard and is logged verbatim.
 
+use super::cluster::shared_libraries;
 use crate::client::Client;
 use crate::execution::script::run_script;
-use crate::scripting::functions::{LoadRules, LoadTimeLimit, register};
+use crate::scripting::functions::{Libraries, LoadRules, LoadTimeLimit, register};
 use crate::scripting::replay::{collision, policy};
 use crate::scripting::running::{NotKilled, ScriptKind};
 use simurgh_kernel::rehearsal::{Mistake, has};
@@ -125,6 +126,9 @@ fn load_rules(client: &Client) -> LoadRules {
 pub fn load(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let collision = collision(args)?;
     let node = client.node.clone();
+    if shared_libraries::is_on(client) {
+        return shared_libraries::load(client, args.at(args.len() - 1), collision, load_rules(client));
+    }
     let library = node.scripting.libraries().read(&node.scripting, args.at(args.len() - 1), collision);
     let mut library = library.map_err(|error| error.reply())?;
     library.functions = register(&node.scripting, &library, load_rules(client)).map_err(|error| error.reply())?;
@@ -137,6 +141,9 @@ pub fn load(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> R
 
 /// FUNCTION DELETE library.
 pub fn delete(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if shared_libraries::is_on(client) {
+        return shared_libraries::delete(client, args.at(2));
+    }
     client.node.scripting.libraries().delete(args.at(2)).map_err(|error| error.reply())?;
     changed(client, args);
     client.reply.ok();
@@ -150,6 +157,9 @@ pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> 
     }
     if args.len() == 3 && !args.is(2, "ASYNC") && !args.is(2, "SYNC") {
         return Err(CommandError::Text("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"));
+    }
+    if shared_libraries::is_on(client) {
+        return shared_libraries::replace(client, &Libraries::default());
     }
     client.node.scripting.libraries().flush();
     client.node.scripting.function_engine_bytes.store(0, Relaxed);
@@ -175,6 +185,9 @@ pub fn restore(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -
     let node = client.node.clone();
     let libraries = node.scripting.libraries().clone();
     let restored = libraries.restored(&node.scripting, args.at(2), policy, load_rules(client));
+    if shared_libraries::is_on(client) {
+        return shared_libraries::replace(client, &restored.map_err(|error| error.reply())?);
+    }
     *node.scripting.libraries() = restored.map_err(|error| error.reply())?;
     changed(client, args);
     client.reply.ok();

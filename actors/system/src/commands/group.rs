@@ -2,7 +2,7 @@
 
 use crate::client::Client;
 use crate::client::blocking::BlockingCall;
-use crate::client::wait::{OrderWait, Wait};
+use crate::client::wait::{OrderReply, OrderWait, Wait};
 use crate::group::{PreparedGroup, own_users};
 use simurgh_cluster::group::{GroupView, Order, UserChanges, users_fit};
 use simurgh_kernel::net::Address;
@@ -28,9 +28,14 @@ fn check_may_wait(client: &Client) -> Result<(), CommandError> {
 
 /// Gives the group an order. The client gets OK, or `count`, once it is done.
 pub(super) fn give_order(client: &mut Client, order: Order, count: Option<usize>) -> Result<(), CommandError> {
+    order_with_reply(client, order, count.map_or(OrderReply::Ok, OrderReply::Count))
+}
+
+/// The same, with any reply.
+pub(super) fn order_with_reply(client: &mut Client, order: Order, reply: OrderReply) -> Result<(), CommandError> {
     view(client)?;
     check_may_wait(client)?;
-    client.pending.order = Some(Box::new(OrderWait { outcome: client.node.group.order(order), count }));
+    client.pending.order = Some(Box::new(OrderWait { outcome: client.node.group.order(order), reply }));
     client.pending.wait = Some(Wait::Order);
     Ok(())
 }
@@ -84,7 +89,7 @@ pub fn create(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -
     let prepared = PreparedGroup::new(&node).map_err(|error| CommandError::Owned(format!("ERR {error}")))?;
     let (answer, outcome) = oneshot::channel();
     prepared.start(&node, Some((order, answer)));
-    client.pending.order = Some(Box::new(OrderWait { outcome, count: None }));
+    client.pending.order = Some(Box::new(OrderWait { outcome, reply: OrderReply::Ok }));
     client.pending.wait = Some(Wait::Order);
     Ok(())
 }

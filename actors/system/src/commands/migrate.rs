@@ -112,7 +112,8 @@ fn encode_restore(cx: &mut Context<'_>, name: &[u8], replaces: bool, migration: 
     let Some(entry) = cx.read(&key) else { return false };
     dump(&mut payload, entry);
     let ttl_ms = entry.expires_at().map_or(0, |at| at.saturating_sub(now_ms).max(1)).to_string();
-    let words = [b"RESTORE", name, ttl_ms.as_bytes(), &payload, b"REPLACE"];
+    let restore: &[u8] = if cx.layout.hasher.is_for_cluster() { b"RESTORE-ASKING" } else { b"RESTORE" };
+    let words = [restore, name, ttl_ms.as_bytes(), &payload, b"REPLACE"];
     encode_command(&mut migration.restores, words.into_iter().take(4 + usize::from(replaces)));
     migration.keys += 1;
     true

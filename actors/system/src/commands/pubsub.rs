@@ -4,10 +4,14 @@
 //! an UNSUBSCRIBE arrives before its confirmation.
 
 use crate::client::Client;
+use crate::control::relay::OutgoingMessage;
 use crate::observers::Observers;
 use crate::observers::pubsub::{Published, Publisher};
 use crate::registry::subscriptions::SubscriptionKind;
+use crate::stream::log::Promise;
+use simurgh_cluster::group::relay;
 use simurgh_protocol::command::replies::help as write_help;
+use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::glob::Glob;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -109,13 +113,36 @@ pub fn sunsubscribe(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shar
 /// PUBLISH channel message: to how many subscriptions it went.
 pub fn publish(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     client.commit_message(&[args.at(0), args.at(1), args.at(2)], shards);
+    relay(client, args, false)?;
     send(client, args, Observers::publish)
 }
 
 /// SPUBLISH shardchannel message.
 pub fn spublish(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     client.commit_message(&[args.at(0), args.at(1), args.at(2)], shards);
+    relay(client, args, true)?;
     send(client, args, Observers::shard_publish)
+}
+
+/// In a cluster, passes a message on to the nodes that the change stream does not bring it to.
+fn relay(client: &mut Client, args: &Args<'_>, is_sharded: bool) -> Result<(), CommandError> {
+    let is_in_cluster = client.live().config.cluster.is_some() && !client.session.is_primary;
+    let Some(routes) = is_in_cluster.then(|| client.node.slots.routes()).flatten() else { return Ok(()) };
+    let (map, replication) = (&routes.assignment.map, &client.node.store.replication);
+    let (is_for_others, is_for_own, epoch) =
+        (!is_sharded && map.groups.len() > 1, replication.is_replica(), replication.epoch());
+    if !is_for_others && !is_for_own {
+        return Ok(());
+    }
+    if args.at(1).len() + args.at(2).len() > relay::RELAYED_BYTES_MAX {
+        return Err(CommandError::Text("ERR a message in a cluster must fit into 1 GiB"));
+    }
+    let waits = client.promise() == Some(Promise::Quorum) && !is_for_own;
+    let embargo = client.publisher().embargo.filter(|_| waits).map(|embargo| (embargo, epoch));
+    let frame = relay::encode(map.id, is_sharded, args.at(1), args.at(2));
+    let (bytes, bytes_max) = (frame.len(), client.live().settings.number(ConfigKey::ClusterLinkSendbufLimit));
+    client.node.group.messages.push(OutgoingMessage { frame, is_for_others, is_for_own, embargo }, bytes, bytes_max);
+    Ok(())
 }
 
 type Send = fn(&Observers, &simurgh_protocol::config::Config, &[u8], &[u8], &Publisher) -> Published;

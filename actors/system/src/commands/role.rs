@@ -44,6 +44,9 @@ pub fn role(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 
 /// REPLICAOF host port | NO ONE.
 pub fn replicaof(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if client.live().config.cluster.is_some() {
+        return Err(CommandError::Text("ERR REPLICAOF not allowed in cluster mode."));
+    }
     if client.node.store.commitment.is_in_group() {
         return Err(CommandError::Text("ERR REPLICAOF not allowed in a group, which chooses its own primary."));
     }

@@ -3,8 +3,11 @@
 //! Queued commands are kept as bytes and ranges, like a batch. EXEC holds every shard that any of them needs, so the
 //! transaction is atomic over any keys, and its records are logged between MULTI and EXEC.
 
+use super::group::order_with_reply;
 use crate::client::Client;
 use crate::client::transaction::{Transaction, end_watch};
+use crate::client::wait::OrderReply;
+use simurgh_cluster::group::Order;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_protocol::command::{Lookup, Origin};
 use simurgh_protocol::{Args, CommandError};
@@ -88,6 +91,7 @@ pub fn exec(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> R
         client.reply.null_array();
         return Ok(());
     }
+    let mark = client.reply.len();
     client.reply.array(transaction.len());
     client.batch.executing = Some(transaction.len());
     client.effects.begin_transaction();
@@ -107,5 +111,10 @@ pub fn exec(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> R
     client.effects.has_unusual_reply = client.reply.attached_bytes() > 0;
     client.effects.end_transaction();
     client.batch.executing = None;
-    Ok(())
+    match client.pending.map_changes.take() {
+        Some(gathered) => {
+            order_with_reply(client, Order::Change(gathered.0), OrderReply::Written(client.reply.len() - mark))
+        }
+        None => Ok(()),
+    }
 }

@@ -1,5 +1,6 @@
 //! The way to the group's actor (`group/actor.rs`), and the view that it publishes.
 
+use super::relay::{OutgoingMessage, RelayQueue};
 use simurgh_cluster::group::{Envelope, GroupEvent, GroupView, Order};
 use simurgh_kernel::actor::ActorRef;
 use simurgh_kernel::core::Core;
@@ -25,6 +26,8 @@ pub(crate) struct GroupHandle {
     actor: OnceLock<ActorRef<GroupMessage>>,
     view: Mutex<Option<Arc<GroupView>>>,
     published: Notify,
+    /// Pub/Sub messages for other nodes.
+    pub messages: RelayQueue<OutgoingMessage>,
     /// The threads of the group and of its Sentinel port.
     cores: Mutex<Vec<Core>>,
 }
@@ -63,7 +66,12 @@ impl GroupHandle {
         before
     }
 
-    /// Waits until `condition` holds. It is checked whenever the actor has taken a step.
+    /// The routes or the role have changed.
+    pub fn wake(&self) {
+        self.published.notify_waiters();
+    }
+
+    /// Waits until `condition` holds. It is checked whenever the actor has taken a step, and at [`GroupHandle::wake`].
     pub async fn until(&self, condition: impl Fn() -> bool) {
         loop {
             let published = self.published.notified();

@@ -3,4 +3,6 @@
 pub mod debug;
 pub mod group;
 pub mod pause;
+pub mod relay;
 pub mod shutdown;
+pub mod slots;

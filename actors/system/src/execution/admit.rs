@@ -64,6 +64,9 @@ impl Client {
         if cases.is_empty() {
             return Ok(());
         }
+        if let Some(import) = &self.session.import {
+            return import.admit(self, command, args);
+        }
         let for_request = |case| origin == Origin::Client && cases.contains(case);
         refuse_if(
             for_request(SpecialCases::UNAUTHENTICATED) && !flags.contains(CommandFlags::NO_AUTH),
@@ -184,7 +187,10 @@ impl Client {
 
     /// In RESP2 a subscriber could not tell the replies of most commands from messages.
     fn check_subscriber(&self, command: Command) -> Admission {
-        if self.reply.protocol() == Protocol::Resp3 || command.has(CommandTraits::RUNS_SUBSCRIBED) {
+        if self.reply.protocol() == Protocol::Resp3
+            || command.has(CommandTraits::RUNS_SUBSCRIBED)
+            || !self.shared.subscriptions.any()
+        {
             return Ok(());
         }
         Err(CommandError::Owned(format!(

@@ -14,6 +14,7 @@ use crate::client::state::Served;
 use crate::client::wait::{Close, KeyWait};
 use crate::control::pause::Paused;
 use crate::execution::accounting::{Sizes, encoded_bytes};
+use crate::execution::routing::Router;
 use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, ServedCommand, WaitEnd};
 use crate::shards::placement::place;
@@ -189,7 +190,8 @@ impl Client {
         // During a failover's last step, a pop would no longer reach the new primary.
         let replication = &self.node.store.replication;
         let is_demoted = replication.is_replica() && replication.peers().role().is_failing_over();
-        if is_demoted || !waiter.turn(WaiterState::Waiting, WaiterState::Served) {
+        let is_frozen = Router::of(self).is_some_and(|router| !router.may_run(waiter));
+        if is_demoted || is_frozen || !waiter.turn(WaiterState::Waiting, WaiterState::Served) {
             return None;
         }
         let own = std::mem::replace(&mut self.reply, Reply::new(waiter.terms.protocol));
@@ -293,8 +295,8 @@ impl Client {
     }
 
     /// A client that cannot follow a redirect is closed, so that it looks for the primary again.
-    fn report_role_change(&mut self) {
-        if let Some(redirect) = self.redirect() {
+    fn report_role_change(&mut self, waiter: &Waiter) {
+        if let Some(redirect) = Router::of(self).map(|router| router.redirect(waiter)).or_else(|| self.redirect()) {
             redirect.reply(&mut self.reply);
         } else {
             self.reply.error(ROLE_CHANGED);
@@ -316,7 +318,7 @@ impl Client {
                     client.reply.null_array();
                 }
                 WaitEnd::Error => client.reply.error(UNBLOCKED),
-                WaitEnd::RoleChange => client.report_role_change(),
+                WaitEnd::RoleChange => client.report_role_change(waiter),
             }
             if matches!(ending, WaitEnd::Error | WaitEnd::RoleChange) {
                 client.node.stats.failed_after_wait(waiter.command, &client.reply.bytes()[mark..]);

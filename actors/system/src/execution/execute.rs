@@ -6,7 +6,8 @@ use crate::client::transaction::end_watch;
 use crate::client::wait::Wait;
 use crate::execution::accounting::Sizes;
 use crate::execution::refusal::Refusal;
-use crate::execution::routing::ElectionWait;
+use crate::execution::route_wait::RouteWait;
+use crate::execution::routing::Router;
 use crate::node::Node;
 use crate::scripting::intent::{declares_writes, may_write};
 use crate::shards::placement::Placement;
@@ -29,19 +30,29 @@ impl Client {
         if self.pending.walking.is_none() {
             let last = if let Lookup::Found(command) = next.found { command.index() as u32 + 1 } else { 0 };
             self.shared.last_command.store(last, Relaxed);
-            match self.admit_request(next.found, &args) {
+            let mut admission = self.admit_request(next.found, &args);
+            if matches!(
+                admission,
+                Err(Refusal::Command(
+                    CommandError::ClusterDown | CommandError::SlotInTransit | CommandError::SlotIsMoving
+                ))
+            ) {
+                let Some(routed) = self.route_again(next.found, &args, shards) else { return false };
+                admission = routed;
+            }
+            match admission {
                 Ok(command) if self.queues(command) => self.queue(command, &args, &next.placement),
                 Ok(Command::EXEC) if self.begins_switchover() => return false,
                 Ok(command)
                     if command.has(CommandTraits::WALKS_KEYSPACE) && self.begins_walk(command, &args, shards) => {}
                 Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),
-                Err(Refusal::Command(CommandError::ClusterDown)) if ElectionWait::is_due(self) => {
-                    self.pending.wait = Some(Wait::Election);
-                    return false;
-                }
                 Err(refusal) => {
                     self.note_refusal(next.found, &args, &refusal);
                     self.refuse(next.found, &refusal);
+                    // The reply tells that a key is missing, so it waits as that of a read does.
+                    if matches!(&refusal, Refusal::Command(CommandError::Routing(text)) if text.starts_with("ASK")) {
+                        self.hold.keyless = None;
+                    }
                     if matches!(next.found, Lookup::Found(Command::EXEC)) {
                         end_watch(self, shards);
                     }
@@ -54,6 +65,31 @@ impl Client {
             return false;
         }
         !self.awaits_census() && (self.pending.walking.is_none() || self.walk_on(next.found, &args, shards))
+    }
+
+    /// Admits a request whose slot is moving, or has no primary for now. Returns `None` if the client waits first.
+    #[cold]
+    fn route_again(
+        &mut self,
+        found: Lookup,
+        args: &Args<'_>,
+        shards: &mut dyn Shards,
+    ) -> Option<Result<Command, Refusal>> {
+        let seen = RouteWait::observe(self);
+        let mut admission = self.admit_request(found, args);
+        if let (Err(Refusal::Command(CommandError::SlotIsMoving)), Lookup::Found(command)) = (&admission, found) {
+            let routed = Router::of(self).map_or(Ok(()), |router| router.check_with_keys(command, args, shards));
+            self.session.is_routed = true;
+            admission = routed.map_err(Refusal::from).and_then(|()| self.admit_request(found, args));
+            self.session.is_routed = false;
+        }
+        if let Err(Refusal::Command(error @ (CommandError::ClusterDown | CommandError::SlotInTransit))) = &admission
+            && RouteWait::is_due(self, error)
+        {
+            self.pending.wait = Some(Wait::Route(seen));
+            return None;
+        }
+        Some(admission)
     }
 
     /// Whether the command has done nothing yet, and runs again once the shards have been visited.

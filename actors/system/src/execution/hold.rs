@@ -11,7 +11,7 @@
 //! that function has work.
 
 use crate::client::Client;
-use crate::client::state::{HoldState, Room, Venue};
+use crate::client::state::{Asking, HoldState, Room, Venue};
 use crate::shards::ShardHold;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
@@ -43,6 +43,9 @@ impl Client {
             self.keep_promise();
             self.hold.chosen_until = Some(self.reply.len());
             self.session.durability.end_next();
+        }
+        if self.session.asking != Asking::No {
+            self.session.asking = self.session.asking.after_request(self.session.transaction.is_some());
         }
         self.pending.census = None;
         self.batch.room = Room::Unknown;

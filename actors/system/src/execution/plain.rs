@@ -10,7 +10,7 @@ use super::slide::Slide;
 use super::wide_hold::WIDE_NS_MAX;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
-use crate::client::state::Room;
+use crate::client::state::{Asking, Room};
 use crate::node::Node;
 use crate::shards::{HeldShards, ShardHold};
 use simurgh_kernel::rehearsal::ReplicationMistake;
@@ -107,10 +107,16 @@ impl Client {
 
     #[inline(never)]
     fn admit_each<'a>(&self, incoming: &'a Incoming, held: ShardSet) -> &'a [Prepared] {
-        let is_only_rule = Router::of(self).is_some_and(|router| router.is_only_rule());
+        // Only the general path ends ASKING.
+        if self.session.asking != Asking::No {
+            return &[];
+        }
+        let router = Router::of(self).filter(Router::is_only_rule);
+        let import = self.session.import.as_ref().filter(|import| import.check_running(self).is_ok());
         let is_admitted = |next: &&Prepared| {
             next.plain.filter(|_| next.placement.is_within(&held)).is_some_and(|command| {
-                is_only_rule && Router::needs_no_check(command, &next.placement)
+                router.as_ref().is_some_and(|router| router.needs_no_check(command, &next.placement))
+                    || import.is_some_and(|import| import.covers(&next.placement))
                     || self.admit(Origin::Client, Command::Data(command), &incoming.args(next)).is_ok()
             })
         };

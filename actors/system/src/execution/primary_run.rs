@@ -34,7 +34,7 @@ impl<'a> PrimaryCommand<'a> {
                 None
             }
         };
-        Self { args, raw, found, first_hash: node.store.layout.hasher.hash(args.get(1).unwrap_or_default()), plain }
+        Self { args, raw, found, first_hash: node.store.layout.hasher.key(args.get(1).unwrap_or_default()).hash, plain }
     }
 }
 

@@ -44,7 +44,12 @@ impl Client {
             // Clients follow a redirect only if the error begins with it.
             let is_redirect = matches!(
                 refusal,
-                Refusal::Command(CommandError::Redirect(_) | CommandError::Routing(_) | CommandError::ClusterDown)
+                Refusal::Command(
+                    CommandError::Redirect(_)
+                        | CommandError::Routing(_)
+                        | CommandError::ClusterDown
+                        | CommandError::SlotInTransit
+                )
             );
             let front = if is_redirect { "" } else { "EXECABORT Transaction discarded because of: " };
             self.reply.error(format_args!("{front}{reason}"));

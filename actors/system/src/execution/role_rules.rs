@@ -93,7 +93,7 @@ impl Client {
     }
 
     fn uses_data(&self, command: Command) -> bool {
-        let lists_slot = command.has(CommandTraits::WALKS_KEYSPACE) && self.live.config.cluster.is_some();
+        let lists_slot = matches!(command.spec().name, "cluster|countkeysinslot" | "cluster|getkeysinslot");
         command.spec().flags.contains(CommandFlags::READONLY) || command.has(CommandTraits::RUNS_SCRIPT) || lists_slot
     }
 

@@ -1,56 +1,58 @@
 //! The admission rules of cluster mode: which node serves a request, and which requests no cluster would take.
 //!
-//! One group serves all slots. So its primary refuses only keys of several slots, and the other nodes answer `-MOVED`.
+//! `Ownership` decides. A primary asks it only for keys of several slots, or of a slot that the node's table does not show as
+//! served.
 
 use crate::client::Client;
-use crate::client::state::ScriptRules;
+use crate::client::state::{Asking, ScriptRules};
+use crate::control::slots::Routes;
 use crate::execution::cases::SpecialCases;
+use crate::execution::route_wait::RouteWait;
 use crate::scripting::intent::declares_writes;
 use crate::shards::placement::Placement;
-use simurgh_cluster::group::SlotMap;
-use simurgh_cluster::{HashSlot, RoutingError};
-use simurgh_kernel::time;
+use simurgh_cluster::group::{ClientRoute, EndpointType, GroupId, SlotMap};
+use simurgh_cluster::{ClusterHealth, HashSlot, RoutedRequest, RoutingError, SlotAccess, Standing};
+use simurgh_kernel::net::Address;
 use simurgh_protocol::command::{Command, CommandFlags, ConnectionCommand, DataCommand, Origin, each_key};
 use simurgh_protocol::config::{ClusterConfig, ConfigKey};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::Shards;
+use simurgh_storage::blocking::Waiter;
 use std::sync::atomic::Ordering::Acquire;
-use std::time::Duration;
 
-const PUBLISH: Command = Command::Connection(ConnectionCommand::Publish);
 const SPUBLISH: Command = Command::Connection(ConnectionCommand::Spublish);
 const SSUBSCRIBE: Command = Command::Connection(ConnectionCommand::Ssubscribe);
 const SUNSUBSCRIBE: Command = Command::Connection(ConnectionCommand::Sunsubscribe);
 
-/// The error reply for a request that is not served here.
-pub(crate) fn routing_error(error: RoutingError) -> CommandError {
-    if error == RoutingError::Down { CommandError::ClusterDown } else { CommandError::Routing(error.to_string()) }
+/// Appends the keys or shard channels of a command.
+pub(super) fn add_keys<'k>(command: Command, args: &Args<'k>, keys: &mut Vec<&'k [u8]>) {
+    if matches!(command, SPUBLISH | SSUBSCRIBE | SUNSUBSCRIBE) {
+        return keys.extend(command.spec().key_range.positions(args.len()).map(|index| args.at(index)));
+    }
+    // The handler has the better error for keys that cannot be found.
+    let before = keys.len();
+    if each_key(command.spec(), args, |key| keys.push(args.at(key.index))).is_err() {
+        keys.truncate(before);
+    }
 }
 
-/// The slots of a request's keys and shard channels.
-#[derive(Clone, Copy, Debug, Default)]
-struct RequestSlots {
-    first: Option<HashSlot>,
-    are_several: bool,
-}
-
-impl RequestSlots {
-    fn add_key(&mut self, key: &[u8]) {
-        let slot = HashSlot::of_key(key);
-        self.are_several |= *self.first.get_or_insert(slot) != slot;
-    }
-
-    fn add_command(&mut self, command: Command, args: &Args<'_>) {
-        if matches!(command, SPUBLISH | SSUBSCRIBE | SUNSUBSCRIBE) {
-            command.spec().key_range.positions(args.len()).for_each(|index| self.add_key(args.at(index)));
-            return;
-        }
-        // The handler has the better error for keys that cannot be found.
-        let mut with_keys = *self;
-        if each_key(command.spec(), args, |key| with_keys.add_key(args.at(key.index))).is_ok() {
-            *self = with_keys;
-        }
-    }
+/// How the client reaches the cluster.
+pub(crate) fn client_route(client: &Client) -> ClientRoute {
+    let settings = &client.live().settings;
+    let endpoint_type = match settings.choice(ConfigKey::ClusterPreferredEndpointType) {
+        "hostname" => EndpointType::Hostname,
+        "unknown-endpoint" => EndpointType::Unknown,
+        _ => EndpointType::Ip,
+    };
+    let Address::Tcp(local) = &client.shared.address.local else {
+        return ClientRoute { endpoint_type, ..ClientRoute::default() };
+    };
+    let is_announced =
+        [ConfigKey::ClusterAnnounceIp, ConfigKey::ReplicaAnnounceIp].iter().any(|key| settings.filled(*key).is_some());
+    let ip = local.ip().to_canonical();
+    let is_tls = local.port() == client.live().config.tls_port;
+    ClientRoute { endpoint_type, is_tls, is_ipv6: ip.is_ipv6(), own_host: (!is_announced).then(|| ip.to_string()) }
 }
 
 /// Judges the requests of one client on a node in cluster mode.
@@ -66,26 +68,40 @@ impl<'a> Router<'a> {
         client.live().config.cluster.as_ref().map(|config| Self { client, config })
     }
 
-    /// Whether this is a primary on which nothing but cluster mode can refuse a data command.
+    /// Whether this is a primary on which nothing but its slot can refuse a data command.
     pub fn is_only_rule(&self) -> bool {
         self.client.special_cases() == SpecialCases::ROLE
-            && !self.client.node.store.replication.is_replica()
+            && self.is_primary()
             && !self.client.node.store.awaits_base()
             && self.client.live().config.replication.replicas_min == 0
+            && self.client.session.import.is_none()
     }
 
     /// Whether a primary takes this command with any arguments.
     #[inline]
-    pub fn needs_no_check(command: DataCommand, placement: &Placement) -> bool {
-        matches!(placement, Placement::Key(_))
+    pub fn needs_no_check(&self, command: DataCommand, placement: &Placement) -> bool {
+        matches!(placement, Placement::Key(key) if self.client.node.slots.serves_place(key.slot.into()))
             && !matches!(command, DataCommand::Move | DataCommand::Sort | DataCommand::SortRo)
+    }
+
+    fn is_primary(&self) -> bool {
+        !self.client.node.store.replication.is_replica()
     }
 
     /// Whether a command may run, or be queued by MULTI. A script's keys are judged by [`Router::check_script_call`].
     #[inline(never)]
     pub fn check(&self, origin: Origin, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
         if origin == Origin::Client {
-            self.check_request(command, args)?;
+            if !self.client.session.is_routed {
+                let mut needs_keys = false;
+                self.check_request(command, args, |_| {
+                    needs_keys = true;
+                    true
+                })?;
+                if needs_keys {
+                    return Err(CommandError::SlotIsMoving);
+                }
+            }
             if self.client.queues(command) {
                 return Ok(());
             }
@@ -93,50 +109,162 @@ impl<'a> Router<'a> {
         self.check_reach(command, args)
     }
 
-    /// Refuses a client's request if its keys lie in several slots, or if it belongs on the primary.
-    fn check_request(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
-        let store = &self.client.node.store;
-        let is_replica = store.replication.is_replica();
-        if !is_replica && (self.config.allows_cross_slot || command.spec().takes_one_key()) {
+    /// Routes a request that [`Router::check`] has answered with `SlotIsMoving`. A command that MULTI queues holds no shard, so its
+    /// keys are looked up at EXEC.
+    pub fn check_with_keys(
+        &self,
+        command: Command,
+        args: &Args<'_>,
+        shards: &mut dyn Shards,
+    ) -> Result<(), CommandError> {
+        let (layout, client) = (&self.client.node.store.layout, self.client);
+        self.check_request(command, args, |name| {
+            let key = layout.hasher.key(name);
+            let index = layout.shard_of(&key);
+            !shards.held().has(index)
+                || (shards.shard(index).database(client.session.database).get(&key))
+                    .is_some_and(|entry| entry.expires_at().is_none_or(|at| at > client.batch.now_ms))
+        })
+    }
+
+    fn check_request(
+        &self,
+        command: Command,
+        args: &Args<'_>,
+        exists: impl FnMut(&[u8]) -> bool,
+    ) -> Result<(), CommandError> {
+        let (client, flags) = (self.client, command.spec().flags);
+        if client.node.store.loading.is_loading.load(Acquire) && !flags.contains(CommandFlags::LOADING) {
             return Ok(());
         }
-        let mut slots = RequestSlots::default();
-        slots.add_command(command, args);
-        let transaction = self.client.transaction_run_by(command);
+        let mut keys = Vec::new();
+        add_keys(command, args, &mut keys);
+        let transaction = client.transaction_run_by(command);
         for (command, args) in transaction.into_iter().flat_map(|transaction| transaction.commands()) {
-            slots.add_command(command, &args);
+            add_keys(command, &args, &mut keys);
         }
-        if slots.are_several && !self.config.allows_cross_slot {
-            return Err(routing_error(RoutingError::CrossSlot));
+        if keys.is_empty() {
+            let asks_for_map = args.is(0, "CLUSTER") && !client.queues(command);
+            return if asks_for_map && RouteWait::is_starting(client) {
+                Err(CommandError::ClusterDown)
+            } else {
+                Ok(())
+            };
         }
-        // Only the primary's messages reach the subscribers of all nodes.
-        let slot = if command == PUBLISH { Some(HashSlot::of_key(args.at(1))) } else { slots.first };
-        let gets_loading_error =
-            store.loading.is_loading.load(Acquire) && !command.spec().flags.contains(CommandFlags::LOADING);
-        let Some(slot) = slot.filter(|_| is_replica && !gets_loading_error) else { return Ok(()) };
-        let is_served = match command {
-            // An arbiter has no link to the primary, so it hears no messages.
-            SSUBSCRIBE | SUNSUBSCRIBE => !self.client.live().settings.on(ConfigKey::GroupArbiter),
-            PUBLISH | SPUBLISH => false,
-            Command::Data(_) | Command::Connection(_) | Command::Server(_) | Command::Plugin(_) => {
-                self.reads_here() && !self.writes(command, args)
-            }
-        };
-        if is_served {
+        if self.is_plainly_served(&keys) {
             return Ok(());
         }
-        let target = self.client.node.group.view().and_then(|view| SlotMap(&view).target());
-        Err(routing_error(target.map_or(RoutingError::Down, |target| RoutingError::Moved(slot, target))))
+        let access = match command {
+            // An arbiter has no link to the primary, so it hears no messages.
+            SPUBLISH | SSUBSCRIBE | SUNSUBSCRIBE if !client.live().settings.on(ConfigKey::GroupArbiter) => {
+                SlotAccess::Channel
+            }
+            _ if command.spec().name == "migrate" => SlotAccess::Migrate,
+            _ if declares_writes(&client.node.scripting, command, args)
+                || transaction.is_some_and(|it| it.writes()) =>
+            {
+                SlotAccess::Write
+            }
+            Command::Data(_) | Command::Connection(_) | Command::Server(_) | Command::Plugin(_) => SlotAccess::Read,
+        };
+        let is_asking = client.session.asking != Asking::No || flags.contains(CommandFlags::ASKING);
+        self.route(&keys, access, is_asking, exists).map_err(|error| self.reply_for(error))
     }
 
-    /// Whether the client has sent READONLY, and this replica's data is good enough for it.
-    fn reads_here(&self) -> bool {
-        self.client.shared.reads_on_replica() && self.client.may_see_copy() && !self.client.lags()
+    fn is_plainly_served(&self, keys: &[&[u8]]) -> bool {
+        let mut slots = keys.iter().map(|key| HashSlot::of_key(key));
+        self.is_primary()
+            && slots.next().is_some_and(|first| self.client.node.slots.serves(first) && slots.all(|slot| slot == first))
     }
 
-    fn writes(&self, command: Command, args: &Args<'_>) -> bool {
-        declares_writes(&self.client.node.scripting, command, args)
-            || self.client.transaction_run_by(command).is_some_and(|transaction| transaction.writes())
+    /// `Err(None)` on a node that is part of no cluster.
+    fn route(
+        &self,
+        keys: &[&[u8]],
+        access: SlotAccess,
+        is_asking: bool,
+        exists: impl FnMut(&[u8]) -> bool,
+    ) -> Result<(), Option<RoutingError<GroupId>>> {
+        let (routes, settings) = (self.client.node.slots.routes().ok_or(None)?, &self.client.live().settings);
+        let health = match routes.assignment.is_cluster_down {
+            true => ClusterHealth::Down {
+                allows_reads: settings.on(ConfigKey::ClusterAllowReadsWhenDown),
+                allows_channels: settings.on(ConfigKey::ClusterAllowPubsubshardWhenDown),
+            },
+            false => ClusterHealth::Up,
+        };
+        let (standing, allows_cross_slot) = (self.standing(&routes), self.config.allows_cross_slot);
+        routes
+            .ownership
+            .route(&RoutedRequest { keys, access, is_asking, allows_cross_slot, standing, health }, exists)
+            .map_err(Some)
+    }
+
+    fn standing(&self, routes: &Routes) -> Standing {
+        let client = self.client;
+        // The copy is that of another group from CLUSTER REPLICATE until the full sync.
+        let has_own_copy =
+            || client.node.store.stream.head().place().is_some_and(|it| it.group == routes.assignment.group);
+        if self.is_primary() {
+            Standing::Primary
+        } else if client.shared.reads_on_replica()
+            && client.may_see_copy()
+            && !client.lags()
+            && !routes.assignment.is_behind
+            && has_own_copy()
+        {
+            Standing::ReadableReplica
+        } else {
+            Standing::Replica
+        }
+    }
+
+    /// A redirect to a group without a primary is `ClusterDown`, for which a request waits.
+    fn reply_for(&self, error: Option<RoutingError<GroupId>>) -> CommandError {
+        let redirect = |word: &str, slot: HashSlot, group: GroupId| {
+            let (view, route) = (self.client.node.group.view()?, client_route(self.client));
+            Some(CommandError::Routing(format!(
+                "{word} {slot} {}",
+                SlotMap { view: &view, route: &route }.target_in(group)?
+            )))
+        };
+        let reply = error.and_then(|error| match error {
+            RoutingError::Moved(slot, group) => redirect("MOVED", slot, group),
+            RoutingError::Ask(slot, group) => redirect("ASK", slot, group),
+            RoutingError::InTransit => Some(CommandError::SlotInTransit),
+            RoutingError::TryAgain
+            | RoutingError::CrossSlot
+            | RoutingError::Unassigned
+            | RoutingError::Down
+            | RoutingError::DownForWrites => Some(CommandError::Routing(error.to_string())),
+        });
+        reply.unwrap_or(CommandError::ClusterDown)
+    }
+
+    /// Whether a blocked command may run now. Another client's write wakes it, so nothing has admitted it since it began to wait.
+    pub fn may_run(&self, waiter: &Waiter) -> bool {
+        let mut keys = Vec::new();
+        add_keys(Command::Data(waiter.command), &waiter.args(), &mut keys);
+        self.client.node.slots.routes().is_some_and(|routes| {
+            let is_usable = |slot| {
+                !routes.ownership.frozen.contains(slot)
+                    && (routes.ownership.owns(slot) || routes.ownership.open.contains_key(&slot))
+            };
+            keys.iter().all(|key| is_usable(HashSlot::of_key(key)))
+        })
+    }
+
+    /// The reply of a blocked command that belongs on another node now.
+    pub fn redirect(&self, waiter: &Waiter) -> CommandError {
+        let keys: Vec<&[u8]> = waiter.keys.iter().map(|key| &key[..]).collect();
+        self.route(&keys, SlotAccess::Write, false, |_| true)
+            .map_or_else(|error| self.reply_for(error), |()| CommandError::SlotInTransit)
+    }
+
+    /// A pattern may form keys of any slot, and those of other groups would count as missing.
+    fn may_sort_across_slots(&self) -> bool {
+        self.config.allows_cross_slot
+            && self.client.node.slots.routes().is_some_and(|routes| routes.assignment.map.is_unsharded())
     }
 
     /// Refuses a command that reaches into another database or, by a pattern, into another slot.
@@ -154,7 +282,7 @@ impl<'a> Router<'a> {
                 .filter(|index| args.is(index - 1, "DB"))
                 .try_for_each(|index| self.check_database(args.at(index))),
             Command::Data(DataCommand::Swapdb) => refuse("ERR SWAPDB is not allowed in cluster mode"),
-            Command::Data(DataCommand::Sort | DataCommand::SortRo) if !self.config.allows_cross_slot => {
+            Command::Data(DataCommand::Sort | DataCommand::SortRo) if !self.may_sort_across_slots() => {
                 check_sort_patterns(args)
             }
             Command::Data(_) | Command::Connection(_) | Command::Server(_) | Command::Plugin(_) => Ok(()),
@@ -168,57 +296,75 @@ impl<'a> Router<'a> {
         if is_allowed { Ok(()) } else { Err(CommandError::DatabaseOutOfRange) }
     }
 
-    /// Refuses a script's command that leaves its slots. `own` is the slot of a script that may use only one.
+    /// Refuses a script's command that leaves its slots.
     #[inline(never)]
     pub fn check_script_call(
         &self,
         command: Command,
         args: &Args<'_>,
-        own: &mut ScriptSlot,
+        own: &mut ScriptSlots,
     ) -> Result<(), CommandError> {
-        let is_replica = self.client.node.store.replication.is_replica();
-        if is_replica && matches!(command, PUBLISH | SPUBLISH) {
-            return Err(CommandError::Text("ERR In cluster mode, a script can publish only on the primary"));
+        let mut keys = Vec::new();
+        add_keys(command, args, &mut keys);
+        let Some(slot) = keys.first().map(|key| HashSlot::of_key(key)) else { return Ok(()) };
+        if !self.is_plainly_served(&keys) {
+            let access = match command {
+                SPUBLISH => SlotAccess::Channel,
+                _ if command.spec().flags.contains(CommandFlags::WRITE) => SlotAccess::Write,
+                Command::Data(_) | Command::Connection(_) | Command::Server(_) | Command::Plugin(_) => SlotAccess::Read,
+            };
+            // The declared keys of a moving slot were found here when the script began.
+            let is_declared = |key: &[u8]| own.moving_keys.iter().any(|declared| declared == key);
+            let verdict = self.route(&keys, access, keys.iter().all(|key| is_declared(key)), is_declared);
+            verdict.map_err(|error| script_error(command, error))?;
         }
-        let mut slots = RequestSlots::default();
-        slots.add_command(command, args);
-        let Some(slot) = slots.first else { return Ok(()) };
-        if slots.are_several && !self.config.allows_cross_slot {
-            let name = command.spec().name;
-            return Err(CommandError::Owned(format!(
-                "ERR Command '{name}' in script attempted to access keys that don't hash to the same slot"
-            )));
-        }
-        if is_replica && !self.client.shared.reads_on_replica() {
-            return Err(CommandError::Text("ERR Script attempted to access a non local key in a cluster node"));
-        }
-        if let ScriptSlot::One(own) = own
-            && !self.config.allows_cross_slot
-            && *own.get_or_insert(slot) != slot
-        {
+        if own.has_one && !self.config.allows_cross_slot && *own.first.get_or_insert(slot) != slot {
             return Err(CommandError::Text("ERR Script attempted to access keys that do not hash to the same slot"));
         }
         Ok(())
     }
 }
 
-/// The slots that a running script may use.
-#[derive(Clone, Copy, Debug)]
-pub(super) enum ScriptSlot {
-    Any,
-    /// The slot of its declared keys, or else of the first key that it uses.
-    One(Option<HashSlot>),
+fn script_error(command: Command, error: Option<RoutingError<GroupId>>) -> CommandError {
+    let name = command.spec().name;
+    CommandError::Owned(match error.unwrap_or(RoutingError::Down) {
+        RoutingError::CrossSlot => {
+            format!("ERR Command '{name}' in script attempted to access keys that don't hash to the same slot")
+        }
+        RoutingError::TryAgain => {
+            format!(
+                "ERR Unable to execute multiple keys command '{name}' in script because undeclared keys were accessed during rehashing of the slot"
+            )
+        }
+        RoutingError::Down => "ERR Script attempted to access a key while the cluster is down".to_owned(),
+        RoutingError::DownForWrites => {
+            "ERR Script attempted to execute a write command while the cluster is down and readonly".to_owned()
+        }
+        RoutingError::Unassigned => "ERR Script attempted to access a slot not served".to_owned(),
+        RoutingError::Moved(..) | RoutingError::Ask(..) | RoutingError::InTransit => {
+            "ERR Script attempted to access a non local key in a cluster node".to_owned()
+        }
+    })
 }
 
-impl ScriptSlot {
+/// The slots that a running script may use.
+#[derive(Clone, Debug, Default)]
+pub(super) struct ScriptSlots {
+    /// It may use only one: that of its declared keys, or else of the first key that it uses.
+    has_one: bool,
+    first: Option<HashSlot>,
+    /// Its declared keys in slots that may be moving.
+    moving_keys: Vec<Vec<u8>>,
+}
+
+impl ScriptSlots {
     /// For a script with these rules and declared keys.
     #[inline]
     pub fn new(client: &Client, rules: ScriptRules, keys: &[&[u8]]) -> Self {
-        if rules.has_one_slot && client.live().config.cluster.is_some() {
-            Self::One(keys.first().map(|key| HashSlot::of_key(key)))
-        } else {
-            Self::Any
-        }
+        let Some(router) = Router::of(client) else { return Self::default() };
+        let moving_keys =
+            if router.is_plainly_served(keys) { Vec::new() } else { keys.iter().map(|key| key.to_vec()).collect() };
+        Self { has_one: rules.has_one_slot, first: keys.first().map(|key| HashSlot::of_key(key)), moving_keys }
     }
 }
 
@@ -238,31 +384,4 @@ fn check_sort_patterns(args: &Args<'_>) -> Result<(), CommandError> {
         index += if option.is_empty() && !args.is(index, "STORE") { 1 } else { 2 };
     }
     Ok(())
-}
-
-/// Holds requests during an election, because several client libraries give up at the first `-CLUSTERDOWN`.
-#[derive(Debug)]
-pub(crate) struct ElectionWait;
-
-impl ElectionWait {
-    /// Whether the client should wait before its refused request is tried again. It waits in vain only once in an epoch, so
-    /// that a long pipeline fails soon.
-    #[cold]
-    pub(super) fn is_due(client: &Client) -> bool {
-        let view = client.node.group.view();
-        view.is_some_and(|view| SlotMap(&view).may_get_target() && view.epoch != client.session.epoch_awaited_in_vain)
-    }
-
-    /// Waits until a node serves the slots, for one `group-timeout-ms` at most.
-    pub async fn perform(client: &mut Client) {
-        let (node, patience) = (client.node.clone(), Duration::from_millis(client.live().config.group_timeout_ms));
-        let is_over = || {
-            let view = node.group.view();
-            !node.store.replication.is_replica()
-                || view.is_none_or(|view| SlotMap(&view).target().is_some() || !SlotMap(&view).may_get_target())
-        };
-        if time::timeout(patience, node.group.until(is_over)).await.is_err() {
-            client.session.epoch_awaited_in_vain = node.group.view().map_or(0, |view| view.epoch);
-        }
-    }
 }

@@ -6,30 +6,15 @@
 use crate::client::Client;
 use crate::client::wait::Walking;
 use crate::execution::accounting::Sizes;
-use simurgh_cluster::HashSlot;
 use simurgh_kernel::time;
+use simurgh_protocol::Args;
 use simurgh_protocol::command::{Command, Lookup};
 use simurgh_protocol::knobs::Knob;
-use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::resp::Protocol;
-use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_storage::walk::{Walk, WalkProgress};
 
 /// Keys that one step sees: a fraction of a millisecond.
 const STEP_KEYS: u64 = 4096;
-
-/// The walk of CLUSTER COUNTKEYSINSLOT slot, or of CLUSTER GETKEYSINSLOT slot count. Keys are placed by a secret hash and not
-/// by their cluster slot, so it sees the whole database.
-pub(crate) fn slot_walk(args: &Args<'_>, protocol: Protocol) -> Result<Walk, CommandError> {
-    let number = |word| parse_i64(word).ok_or(CommandError::NotAnInteger);
-    let (slot, count) = (number(args.at(2))?, args.get(3).map(number).transpose()?);
-    let invalid =
-        || CommandError::Text(if count.is_some() { "ERR Invalid slot or number of keys" } else { "ERR Invalid slot" });
-    let slot = u16::try_from(slot).ok().and_then(HashSlot::new).ok_or_else(invalid)?;
-    let listed_max = count.map(usize::try_from).transpose().map_err(|_| invalid())?;
-    Ok(Walk::of_slot(|key| HashSlot::of_key(key).index(), slot.index(), listed_max, protocol))
-}
 
 impl Client {
     /// Whether a walk must yield the core before its next step.
@@ -41,12 +26,8 @@ impl Client {
     /// Begins a walk, if the request asks for one.
     pub(crate) fn begins_walk(&mut self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
         let (place, protocol) = ((self.session.database, &self.node.store.layout), self.reply.protocol());
-        let walk = match command {
-            Command::Data(command) => Walk::begin(command, args, place, protocol, shards),
-            Command::Connection(_) | Command::Server(_) | Command::Plugin(_) => {
-                self.live.config.cluster.as_ref().and_then(|_| slot_walk(args, protocol).ok())
-            }
-        };
+        let Command::Data(command) = command else { return false };
+        let walk = Walk::begin(command, args, place, protocol, shards);
         self.pending.walking =
             walk.map(|walk| Box::new(Walking { walk, nanos: 0, seen_position: 0, is_paused: false }));
         self.pending.walking.is_some()

@@ -5,7 +5,7 @@
 use super::bus::{Bus, Dialers};
 use super::data_status::DataWatch;
 use super::state_file::StateFile;
-use super::users;
+use super::{relay, settings, users};
 use crate::control::group::{GroupMessage, OrderOutcome};
 use crate::facts::GroupFact;
 use crate::node::Node;
@@ -49,6 +49,8 @@ pub(super) struct GroupState {
     waiting: BTreeMap<u64, oneshot::Sender<OrderOutcome>>,
     last_ticket: u64,
     file: StateFile,
+    /// The version of the configuration that the controller has.
+    generation: u64,
 }
 
 impl Actor for GroupActor {
@@ -75,8 +77,19 @@ impl Actor for GroupActor {
         let bus = Bus::new(node.clone(), controller.run());
         listeners.into_iter().for_each(|listener| core::spawn(bus.clone().accept(listener)));
         core::spawn(forward_changes(node.clone()));
+        core::spawn(relay::send_messages(node.clone(), bus.clone()));
         let (dialers, file) = (Dialers::new(bus), StateFile::new(node.store.disk.clone()));
-        Ok(GroupState { node, controller, data, dialers, events, waiting: BTreeMap::new(), last_ticket: 0, file })
+        Ok(GroupState {
+            node,
+            controller,
+            data,
+            dialers,
+            events,
+            waiting: BTreeMap::new(),
+            last_ticket: 0,
+            file,
+            generation: u64::MAX,
+        })
     }
 
     async fn handle(
@@ -92,6 +105,7 @@ impl Actor for GroupActor {
                 _ = verdict.send(state.step(GroupEvent::Received(envelope)).await)
             }
             GroupMessage::Ordered(order, answer) => {
+                state.follow_configuration().await;
                 state.last_ticket += 1;
                 state.waiting.insert(state.last_ticket, answer);
                 let _ = state.step(GroupEvent::Ordered { ticket: state.last_ticket, order }).await;
@@ -112,6 +126,7 @@ impl GroupState {
     async fn tick(&mut self) {
         // The log writer announces nothing when a new base makes its position count again.
         self.node.store.commitment.note_own_sync(&self.node.store.log, None);
+        self.follow_configuration().await;
         let _ = self.step(GroupEvent::Ticked).await;
         self.file.continue_refresh();
         self.dialers.close_unused();
@@ -122,10 +137,19 @@ impl GroupState {
         });
     }
 
+    async fn follow_configuration(&mut self) {
+        let generation = self.node.configuration.generation();
+        if std::mem::replace(&mut self.generation, generation) != generation
+            && let Ok(settings) = settings::read(&self.node.configuration.current().settings)
+        {
+            let _ = self.step(GroupEvent::Configured(Box::new(settings))).await;
+        }
+    }
+
     /// The error is the reason to end the connection that has brought the event.
     async fn step(&mut self, event: GroupEvent) -> Result<(), &'static str> {
         let (status, mut verdict, mut answers) = (self.data.status(&self.node), Ok(()), Vec::new());
-        let mut has_duty = true;
+        let (mut has_duty, mut for_role) = (true, Vec::new());
         for action in self.controller.on(event, status, monotonic_ms() as u64) {
             match action {
                 GroupAction::Save(bytes) => has_duty = self.save(bytes).await,
@@ -134,9 +158,8 @@ impl GroupState {
                 GroupAction::Send(address, frame) => _ = self.dialers.to(address).try_send(frame),
                 // The next event assigns one that is up to date.
                 GroupAction::Assign(_) if !has_duty => {}
-                GroupAction::Assign(duty) => {
-                    self.node.store.replication.role_actor.tell(RoleMessage::DutyAssigned(duty))
-                }
+                GroupAction::Assign(duty) => for_role.push(RoleMessage::DutyAssigned(duty)),
+                GroupAction::Route(slots) => for_role.push(RoleMessage::SlotsAssigned(slots)),
                 GroupAction::SetUsers(changes) => users::put_in_force(&self.node, &changes),
                 GroupAction::Answer { ticket, outcome } => {
                     answers.extend(self.waiting.remove(&ticket).zip(Some(outcome)))
@@ -146,10 +169,18 @@ impl GroupState {
                 GroupAction::Warn(line) => tracing::warn!("{line}"),
             }
         }
-        self.publish(Arc::new(self.controller.view()));
+        if self.controller.has_news() {
+            self.publish(Arc::new(self.controller.view()));
+        }
+        let role_actor = &self.node.store.replication.role_actor;
+        for_role.into_iter().for_each(|message| role_actor.tell(message));
         // A client's next command sees the result of its order.
         for (client, outcome) in answers {
-            let _ = client.send(outcome);
+            if self.node.store.layout.hasher.is_for_cluster() {
+                role_actor.tell(RoleMessage::Answer(client, outcome));
+            } else {
+                let _ = client.send(outcome);
+            }
         }
         verdict
     }
@@ -171,11 +202,7 @@ impl GroupState {
 
     /// Sentinel's events stay on this node. They never enter the change stream.
     fn publish(&self, view: Arc<GroupView>) {
-        rehearsal::testify(|| GroupFact::Stepped {
-            view: view.clone(),
-            map: self.controller.map().cloned(),
-            is_vetted: self.controller.is_vetted(),
-        });
+        rehearsal::testify(|| GroupFact::Stepped { view: view.clone(), is_vetted: self.controller.is_vetted() });
         let Some(before) = self.node.group.publish(view.clone()).filter(|before| has_news(before, &view)) else {
             return;
         };

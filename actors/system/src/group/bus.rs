@@ -1,15 +1,16 @@
 //! The connections between the nodes of a group. Each carries messages one way, from the node that has dialled.
 //! `simurgh_cluster::group::wire` has the bytes.
 //!
-//! A peer must know `group-secret`. Without one, it must be on this machine or have a TLS certificate.
+//! A peer must know `group-secret`. Without one, it must be on this machine or have a TLS certificate. In cluster mode it may
+//! instead know the password of the members, because the files of a Redis Cluster have no other secret.
 
 use crate::control::group::GroupMessage;
 use crate::node::Node;
-use crate::replication::unless;
+use crate::replication::{password_of, unless};
 use crate::stream::peers::monotonic_ms;
 use bytes::{Bytes, BytesMut};
 use simurgh_cluster::group::wire::{self, GREETING_BYTES, Greeting, Handshake, PROOF_BYTES, Side, WireError};
-use simurgh_cluster::group::{GroupEvent, NodeAddress};
+use simurgh_cluster::group::{GroupEvent, NODES_MAX, NodeAddress, relay};
 use simurgh_kernel::net::{Address, Listener, NetStream, ReadExt, WriteExt, split};
 use simurgh_kernel::sync::{Semaphore, mpsc, oneshot};
 use simurgh_kernel::{core, random, time};
@@ -19,10 +20,10 @@ use std::convert::Infallible;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-const INCOMING_MAX: usize = 256;
+const INCOMING_MAX: usize = 2 * NODES_MAX;
 /// Frames that wait for one peer. Later ones are dropped, as the network might do.
 const QUEUED_FRAMES: usize = 128;
-const DIALERS_MAX: usize = 256;
+const DIALERS_MAX: usize = 2 * NODES_MAX;
 const READ_BYTES: usize = 4096;
 const PATIENCE_MIN: Duration = Duration::from_secs(1);
 /// A line about a connection is logged once in this time.
@@ -30,7 +31,7 @@ const COMPLAINT_MS: i64 = 60_000;
 const COMPLAINTS_MAX: usize = 64;
 
 #[derive(Debug, thiserror::Error)]
-enum BusError {
+pub(super) enum BusError {
     #[error(transparent)]
     Io(#[from] std::io::Error),
     #[error(transparent)]
@@ -46,7 +47,7 @@ pub(super) struct Bus {
     node: Arc<Node>,
     run: u64,
     secret: Vec<u8>,
-    timeout: Duration,
+    pub timeout: Duration,
     incoming: Arc<Semaphore>,
     /// The lines that were logged, with the time.
     complaints: Mutex<BTreeMap<String, i64>>,
@@ -63,7 +64,7 @@ async fn read_array<const N: usize>(stream: &mut NetStream) -> std::io::Result<[
     stream.read_exact(&mut bytes).await.map(|_| bytes)
 }
 
-async fn send(stream: &mut (impl WriteExt + Unpin), bytes: &[u8]) -> std::io::Result<()> {
+pub(super) async fn send(stream: &mut (impl WriteExt + Unpin), bytes: &[u8]) -> std::io::Result<()> {
     stream.write_all(bytes).await?;
     stream.flush().await
 }
@@ -88,12 +89,12 @@ impl Bus {
         })
     }
 
-    async fn within<T, E: Into<BusError>>(&self, work: impl Future<Output = Result<T, E>>) -> Result<T, BusError> {
+    pub async fn within<T, E: Into<BusError>>(&self, work: impl Future<Output = Result<T, E>>) -> Result<T, BusError> {
         let outcome = time::timeout(self.timeout.max(PATIENCE_MIN), work).await;
         outcome.map_err(|_| BusError::Silent)?.map_err(Into::into)
     }
 
-    fn complain(&self, line: String) {
+    pub fn complain(&self, line: String) {
         let (mut complaints, now_ms) = (self.complaints.lock().unwrap_or_else(PoisonError::into_inner), monotonic_ms());
         complaints.retain(|_, logged_ms| now_ms - *logged_ms < COMPLAINT_MS);
         if complaints.len() < COMPLAINTS_MAX && !complaints.contains_key(&line) && !self.node.store.shutdown.is_asked()
@@ -129,17 +130,39 @@ impl Bus {
     async fn listen(&self, stream: NetStream, remote: &Address) -> Result<Infallible, BusError> {
         let (mut stream, mut input) = (self.within(self.admit(stream, remote)).await?, BytesMut::new());
         loop {
-            input.reserve(READ_BYTES);
+            input.reserve(READ_BYTES.max(input.len() / 2));
             if self.within(stream.read_buf(&mut input)).await? == 0 {
                 return Err(BusError::Silent);
             }
             self.within(send(&mut stream, &[0])).await?;
-            while let Some(envelope) = wire::decode(&mut input)? {
+            while relay::is_next(&input)
+                && let Some(message) = relay::decode(&mut input)?
+            {
+                super::relay::deliver(&self.node, &message);
+            }
+            while !relay::is_next(&input)
+                && let Some(envelope) = wire::decode(&mut input)?
+            {
                 let (answer, verdict) = oneshot::channel();
                 self.node.group.send(GroupMessage::Received(envelope, answer));
                 verdict.await.map_err(|_| BusError::Silent)?.map_err(BusError::Refused)?;
             }
         }
+    }
+
+    /// What stands in for `group-secret` in cluster mode.
+    fn password(&self) -> Option<Vec<u8>> {
+        password_of(&self.node).filter(|_| self.secret.is_empty() && self.node.store.layout.hasher.is_for_cluster())
+    }
+
+    /// A node that lets anyone run any command has nothing that a secret could protect.
+    fn accepted_secrets(&self, is_trusted: bool) -> Vec<Vec<u8>> {
+        let live = self.node.configuration.current();
+        let is_open = live.config.cluster.is_some()
+            && !live.settings.on(ConfigKey::ProtectedMode)
+            && live.settings.users.is_open();
+        let own = (!self.secret.is_empty() || is_trusted || is_open).then(|| self.secret.clone());
+        own.into_iter().chain(self.password()).collect()
     }
 
     /// The acceptor's side of the handshake.
@@ -150,26 +173,30 @@ impl Bus {
         } else {
             (stream, None)
         };
-        if self.secret.is_empty() && certificate.is_none() && !remote.is_local() {
+        let secrets = self.accepted_secrets(certificate.is_some() || remote.is_local());
+        if secrets.is_empty() {
             return Err(BusError::Refused("it is not on this machine. Set the same group-secret on all nodes"));
         }
         let acceptor = greeting();
         send(&mut stream, acceptor.bytes()).await?;
         let dialer = Greeting::parse(read_array::<GREETING_BYTES>(&mut stream).await?)?;
-        let handshake = Handshake { secret: &self.secret, dialer, acceptor };
-        handshake.check(Side::Dialer, &read_array::<PROOF_BYTES>(&mut stream).await?)?;
+        let proof = read_array::<PROOF_BYTES>(&mut stream).await?;
+        let mut handshakes = secrets.iter().map(|secret| Handshake { secret, dialer, acceptor });
+        let handshake = handshakes.find(|it| it.check(Side::Dialer, &proof).is_ok()).ok_or(WireError::Secret)?;
         send(&mut stream, &[&handshake.proof(Side::Acceptor)[..], &self.run.to_le_bytes()].concat()).await?;
         Ok(stream)
     }
 
     /// The dialer's side. Returns the run of the process that has answered.
-    async fn introduce(&self, address: &NodeAddress) -> Result<(NetStream, u64), BusError> {
+    pub async fn introduce(&self, address: &NodeAddress) -> Result<(NetStream, u64), BusError> {
         let peer = HostPort { host: address.host.clone(), port: address.group_port };
         let mut stream = self.node.connect_to(&peer, ConfigKey::TlsReplication).await?;
         let closed =
             |_| BusError::Refused("it closed the connection. Its log says why; group-secret may be missing or differ");
         let acceptor = Greeting::parse(read_array(&mut stream).await.map_err(closed)?)?;
-        let handshake = Handshake { secret: &self.secret, dialer: greeting(), acceptor };
+        let is_local = stream.local_address()?.is_local();
+        let secret = self.password().filter(|_| !is_local).unwrap_or_else(|| self.secret.clone());
+        let handshake = Handshake { secret: &secret, dialer: greeting(), acceptor };
         send(&mut stream, &[handshake.dialer.bytes(), &handshake.proof(Side::Dialer)].concat()).await?;
         handshake.check(Side::Acceptor, &read_array(&mut stream).await.map_err(closed)?)?;
         let run = u64::from_le_bytes(read_array(&mut stream).await?);

@@ -4,7 +4,7 @@ use crate::node::Node;
 use crate::stream::commitment::CopyState;
 use crate::stream::log::AofStage;
 use crate::stream::peers::UpstreamStage;
-use simurgh_cluster::group::{DataStatus, LinkReport, LogPlace};
+use simurgh_cluster::group::{DataStatus, LinkReport, LogPlace, NodeLoad};
 use simurgh_kernel::time;
 
 pub(super) struct DataWatch {
@@ -13,12 +13,14 @@ pub(super) struct DataWatch {
     synced: Option<LogPlace>,
     /// A later end, with the position of the file that it waits for.
     awaited: Option<(LogPlace, u64)>,
+    /// The last figures, with the time and the count of commands at which they were taken.
+    load: (NodeLoad, u64, u64),
 }
 
 impl DataWatch {
     /// `loaded` is the end of the log that the start has found.
     pub fn new(had_keys: bool, loaded: Option<LogPlace>) -> Self {
-        Self { had_keys, synced: loaded, awaited: None }
+        Self { had_keys, synced: loaded, awaited: None, load: Default::default() }
     }
 
     pub fn status(&mut self, node: &Node) -> DataStatus {
@@ -33,7 +35,21 @@ impl DataWatch {
             is_disk_failing: store.log.refuses(),
             priority: live.config.replication.priority,
             needs_replica: live.config.replication.replicas_min > 0,
+            load: self.load(node),
         }
+    }
+
+    /// The figures are about a second old.
+    fn load(&mut self, node: &Node) -> NodeLoad {
+        let ((_, taken_ns, earlier), now_ns) = (self.load, time::monotonic_ns());
+        let elapsed_ms = now_ns.saturating_sub(taken_ns) / 1_000_000;
+        if elapsed_ms >= 1000 {
+            let (commands, memory_bytes) = (node.stats.total_commands_processed.get(), node.store.memory.used() as u64);
+            let commands_per_second = commands.saturating_sub(earlier).saturating_mul(1000) / elapsed_ms;
+            self.load =
+                (NodeLoad { keys: node.last_visits.keys(), memory_bytes, commands_per_second }, now_ns, commands);
+        }
+        self.load.0
     }
 
     fn follow_syncs(&mut self, node: &Node) {

@@ -8,6 +8,7 @@
 //! | `actor` | performs the controller's actions |
 //! | `data_status` | what the controller is told about the node's data |
 //! | `bus` | connections between nodes |
+//! | `relay` | Pub/Sub messages for other nodes of a cluster |
 //! | `sentinel_port` | a port that speaks only Sentinel's commands |
 //! | `users` | the users that all nodes share |
 //!
@@ -17,6 +18,7 @@
 mod actor;
 mod bus;
 mod data_status;
+mod relay;
 mod sentinel_port;
 mod settings;
 mod start;

@@ -13,7 +13,6 @@ use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::{broadcast, oneshot};
 use simurgh_kernel::time;
-use simurgh_protocol::config::ConfigKey;
 use simurgh_storage::Shard;
 use std::io;
 use std::sync::Arc;
@@ -51,14 +50,14 @@ pub(crate) struct PreparedGroup {
 }
 
 impl PreparedGroup {
-    /// `None` if the node has neither `group-peers` nor a state file. Otherwise the node takes no writes from here on.
+    /// `None` if the node has no `group-peers`, no `cluster-enabled` and no state file. Otherwise the node takes no writes from here on.
     pub async fn at_start(node: &Node) -> Result<Option<Self>, GroupError> {
         let saved = match node.store.disk.read(STATE_FILE).await {
             Ok(bytes) => Some(SavedState::decode(&bytes).map_err(GroupError::State)?),
             Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => None,
             Err(error) => return Err(GroupError::Unreadable(error)),
         };
-        if saved.is_none() && node.configuration.current().settings.words(ConfigKey::GroupPeers).is_empty() {
+        if saved.is_none() && !settings::asks_for_group(&node.configuration.current().settings) {
             return Ok(None);
         }
         if let Some(saved) = &saved {
@@ -82,7 +81,7 @@ impl PreparedGroup {
         let settings = settings::read(&live.settings)?;
         let bind =
             |directive, port| bind_port(&live.config, port).map_err(|error| GroupError::Bind { directive, error });
-        let listeners = bind("group-port", settings.group_port)?;
+        let listeners = bind("group-port", settings::bus_port(&live.settings)?)?;
         let sentinel_listeners = bind("group-sentinel-port", settings.sentinel_port)?;
         let start = |name| Core::start(name, 0).map_err(GroupError::Thread);
         let sentinel = if settings.sentinel_port == 0 { None } else { Some((start("sentinel")?, sentinel_listeners)) };

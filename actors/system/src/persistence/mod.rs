@@ -42,8 +42,9 @@ use crate::stream::StreamHead;
 use crate::stream::log::{AofEvent, FsyncMode, NextIncrement, mode_of};
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::{rehearsal, time};
-use simurgh_storage::Shards;
+use simurgh_protocol::SlotSet;
 use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotFormat, SnapshotPlan};
+use simurgh_storage::{Shards, slot_for};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -188,7 +189,9 @@ impl Store {
         if state.active.is_some() {
             return None;
         }
+        let slots = transfer.as_ref().and_then(|transfer| transfer.slots.clone());
         let format = match job {
+            _ if slots.is_some() => SnapshotFormat::Commands,
             SnapshotJob::Rewrite if !live.config.aof_use_rdb_preamble => SnapshotFormat::Commands,
             SnapshotJob::Rewrite | SnapshotJob::Save | SnapshotJob::FullSync => SnapshotFormat::Rdb,
         };
@@ -197,6 +200,7 @@ impl Store {
         let access = keeps_access.then_some((live.storage.access, now_ms));
         let mut plan = SnapshotPlan::new(format, access, live.config.rdb_compression, &self.layout.hasher);
         plan.dialect = transfer.as_ref().map_or(plan.dialect, |transfer| transfer.dialect);
+        plan.slots = slots;
         if rehearsal::is_on() {
             // Simulated collections are small.
             plan = plan.with_large_bytes(0);
@@ -207,7 +211,10 @@ impl Store {
         for index in 0..self.layout.shards {
             shards.shard(index).begin_snapshot(&plan);
         }
-        let keys_total = hints.iter().map(|hint| hint.keys).sum();
+        let keys_total = match &plan.slots {
+            Some(slots) => self.keys_in(shards, slots),
+            None => hints.iter().map(|hint| hint.keys).sum(),
+        };
         let active = Arc::new(ActiveSnapshot { job, plan, began_ms: now_ms, keys_total });
         let switch =
             if job == SnapshotJob::Rewrite { self.switch_increment(&active.plan, mode_of(&live.config)) } else { None };
@@ -217,7 +224,14 @@ impl Store {
         state.active = Some(active.clone());
         self.persistence.is_active.store(true, Ordering::Release);
         state.began(job, now_ms);
-        let libraries = self.scripting.libraries().all().map(|library| library.source.clone().into()).collect();
+        let is_whole = active.plan.slots.is_none();
+        let libraries = self
+            .scripting
+            .libraries()
+            .all()
+            .filter(|_| is_whole)
+            .map(|library| library.source.clone().into())
+            .collect();
         let begun = PendingSnapshot {
             active,
             hints,
@@ -248,6 +262,11 @@ impl Store {
             self.log.set_mode(mode);
         }
         switch
+    }
+
+    /// The number of keys in these slots of a cluster. All shards are held.
+    pub(crate) fn keys_in(&self, shards: &mut dyn Shards, slots: &SlotSet) -> u64 {
+        slots.iter().map(|slot| shards.shard(self.layout.shard_of_slot(slot_for(slot))).keys_in_slot(slot) as u64).sum()
     }
 
     /// The size of each database.

@@ -82,7 +82,11 @@ impl Store {
         let default_shards = if cores == 1 { 1 } else { (cores * SHARDS_PER_CORE).min(SHARDS_MAX) };
         let shards = if config.shards == 0 { default_shards } else { config.shards as usize };
         let hash_seed = random::entropy_u64();
-        let layout = Layout { shards, databases: config.databases as usize, hasher: KeyHasher::new(hash_seed) };
+        let layout = Layout {
+            shards,
+            databases: config.databases as usize,
+            hasher: KeyHasher::for_mode(hash_seed, config.cluster.is_some()),
+        };
         let (capacity, spins) = (config.max_clients as usize + 64, if cores == 1 { 0 } else { core::spins_in(SPIN) });
         Ok(Self {
             shards: Mailboxes::new(Shard::all(&layout), capacity, spins),
@@ -109,7 +113,7 @@ impl Store {
 
     /// Makes an empty store hash its keys as another one does.
     pub(crate) fn set_hash_seed(&mut self, seed: u64) {
-        (self.hash_seed, self.layout.hasher) = (seed, KeyHasher::new(seed));
+        (self.hash_seed, self.layout.hasher) = (seed, KeyHasher::for_mode(seed, self.layout.hasher.is_for_cluster()));
     }
 
     /// Whether changes are encoded, for the append-only file or for replicas. This is switched on with all shards held.

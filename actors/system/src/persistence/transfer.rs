@@ -9,6 +9,7 @@ use crate::stream::log::AofStage;
 use simurgh_cluster::group::GroupMistake;
 use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::sync::oneshot;
+use simurgh_protocol::SlotSet;
 use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::rdb::write::RdbWriter;
 use simurgh_storage::snapshot::{RdbDialect, SnapshotPlan};
@@ -24,6 +25,8 @@ pub(crate) struct SyncTransfer {
     /// Where their stream begins.
     pub head: StreamHead,
     pub dialect: RdbDialect,
+    /// For a migration: only these slots, as commands.
+    pub slots: Option<SlotSet>,
 }
 
 /// The temporary file for the replica with this client id.

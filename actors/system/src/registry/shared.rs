@@ -80,6 +80,8 @@ pub struct ClientShared {
     pub may_redirect: AtomicBool,
     /// It has sent READONLY or READWRITE in cluster mode.
     pub follows_moved: AtomicBool,
+    /// A reply may wait for a quorum, whatever `group-durability` says.
+    pub has_chosen_quorum: AtomicBool,
     /// The client has sent READONLY.
     pub is_read_only: AtomicBool,
     pub is_monitor: AtomicBool,
@@ -146,6 +148,7 @@ impl ClientShared {
             is_import_source: AtomicBool::new(false),
             may_redirect: AtomicBool::new(false),
             follows_moved: AtomicBool::new(false),
+            has_chosen_quorum: AtomicBool::new(false),
             is_read_only: AtomicBool::new(false),
             is_replica: AtomicBool::new(false),
             stream_behind: AtomicU64::new(0),
@@ -229,6 +232,11 @@ impl ClientShared {
     /// Whether the client follows redirects, but has asked a replica to serve its reads.
     pub(crate) fn reads_on_replica(&self) -> bool {
         self.is_read_only.load(Relaxed) && (self.may_redirect.load(Relaxed) || self.follows_moved.load(Relaxed))
+    }
+
+    /// The client's blocking command.
+    pub(crate) fn waiter(&self) -> Option<Arc<Waiter>> {
+        self.waiter.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// Whether the client is in a blocking command that only reads.

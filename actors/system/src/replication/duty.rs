@@ -58,6 +58,7 @@ impl DutyKeeper {
                     RoleEvent::GroupFollows(primary),
                     Some(claim),
                 );
+                node.redirect_waits();
             }
             (_, Duty::Promise { epoch }) => {
                 if !(GroupMistake::PromiseKeepsLink.is_planted() && node.store.replication.is_replica()) {
@@ -67,6 +68,7 @@ impl DutyKeeper {
             }
             (None, _) | (_, Duty::Idle) => {
                 stop_writing(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits, None);
+                node.redirect_waits();
                 // It may have been removed, and then its copy would grow older for ever.
                 node.store.commitment.set_copy(node.store.commitment.copy().min(CopyState::Doubtful));
             }
@@ -136,7 +138,8 @@ fn lead(node: &Node, held: AllShards<'_>, group: GroupId, epoch: u64, id: NodeId
 fn stop_writing(node: &Node, held: AllShards<'_>, event: RoleEvent, claim: Option<MemberClaim>) {
     let store = &node.store;
     if store.commitment.led().is_some() {
-        tracing::warn!("This node is no longer the primary of its group, and closes its clients");
+        let closes = if store.layout.hasher.is_for_cluster() { "" } else { ", and closes its clients" };
+        tracing::warn!("This node is no longer the primary of its group{closes}");
     }
     store.commitment.resign();
     store.replication.peers().member = claim;

@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `role`, `role_actor` | changes of role, and the actor that follows them up |
 //! | `duty` | the role that a group assigns |
+//! | `slots` | the slots that a cluster assigns, and their migration |
 //! | `member_feed`, `member_link` | the two ends of the link to a member of a group |
 //! | `replica_link`, `replica_actor` | a primary's connection to one replica, and its actor |
 //! | `send_snapshot` | a full sync on that connection |
@@ -37,11 +38,12 @@ mod replica_link;
 mod role;
 mod role_actor;
 mod send_snapshot;
+mod slots;
 mod switchover;
 mod version_probe;
 
 pub(crate) use migration::Migration;
-pub(crate) use outgoing::admits_members;
+pub(crate) use outgoing::{admits_members, password_of};
 pub(crate) use replica_actor::{ReplicaConnection, adopt_replica};
 pub(crate) use role_actor::RoleActor;
 pub(crate) use switchover::switch_over;

@@ -62,7 +62,7 @@ pub(super) fn timeout_of(node: &Node) -> Duration {
 }
 
 /// `masterauth`. The nodes of a group mostly have one password, so there `requirepass` stands in for it.
-pub(super) fn password_of(node: &Node) -> Option<Vec<u8>> {
+pub(crate) fn password_of(node: &Node) -> Option<Vec<u8>> {
     let live = node.configuration.current();
     let own = || live.settings.filled(ConfigKey::RequirePass).filter(|_| node.store.commitment.is_in_group());
     live.config.replication.password.clone().or_else(own)

@@ -6,7 +6,9 @@
 use crate::control::pause::WriteFence;
 use crate::node::Node;
 use crate::registry::inbox::{ConnectionMessage, WaitEnd};
+use crate::registry::tracking_mode::TrackingFlags;
 use crate::shards::AllShards;
+use crate::stream::log::Promise;
 use crate::stream::role_messages::RoleMessage;
 use simurgh_cluster::role::{RoleAction, RoleEvent};
 use simurgh_protocol::config::{ConfigKey, ConfigSource, Given, HostPort};
@@ -33,6 +35,7 @@ impl Node {
             RoleAction::LiftFence => store.pause.lift_fence(WriteFence::Failover),
             RoleAction::EndWaits => self.end_waits(),
             RoleAction::RetryWaits => self.retry_waits(),
+            RoleAction::CloseClients if store.layout.hasher.is_for_cluster() => self.close_clients_in_doubt(),
             RoleAction::CloseClients => self.close_clients(),
             RoleAction::Follow(Some(primary)) => tracing::info!("This server is now a replica of {primary}"),
             RoleAction::Follow(None) | RoleAction::TakeWrites => {}
@@ -63,6 +66,29 @@ impl Node {
     /// Closes all connections but the link to a primary. Their replies that wait for a quorum are never sent.
     pub(super) fn close_clients(&self) {
         self.clients.all().iter().filter(|client| !client.is_primary.load(Relaxed)).for_each(|client| client.kill());
+    }
+
+    /// Cluster clients follow `-MOVED`, so most may stay. Those must go that may wait for a quorum which never comes, and those
+    /// that would miss messages without noticing.
+    fn close_clients_in_doubt(&self) {
+        let (store, waits_for_quorum) = (&self.store, self.configuration.current().config.waits_for_quorum);
+        let has_open_replies = store.stream.head().file_position > store.log.kept(Promise::Quorum)
+            || store.commitment.has_open_round(&store.log);
+        for client in self.clients.all() {
+            let wants_quorum = waits_for_quorum || client.has_chosen_quorum.load(Relaxed);
+            let is_observer = client.subscriptions.any() || client.tracking.get().has(TrackingFlags::ON);
+            if is_observer || client.is_replica.load(Relaxed) || (wants_quorum && (has_open_replies || client.waits()))
+            {
+                client.kill();
+            }
+        }
+    }
+
+    /// In cluster mode, ends the waits that an election has left open.
+    pub(super) fn redirect_waits(&self) {
+        if self.store.layout.hasher.is_for_cluster() {
+            self.end_waits();
+        }
     }
 
     /// For CONFIG GET and CONFIG REWRITE.

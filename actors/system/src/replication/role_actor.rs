@@ -7,6 +7,7 @@ use super::duty::{DutyKeeper, restore_copy};
 use super::heartbeat::Heartbeat;
 use super::primary_link::{LinkOrder, PrimaryLinkActor};
 use super::replica_actor::is_replica_link;
+use super::slots::SlotKeeper;
 use crate::client::Dispatch;
 use crate::node::Node;
 use crate::shards::{AllShards, hold_all};
@@ -32,6 +33,7 @@ pub(crate) struct RoleState {
     timer: u64,
     heartbeat: Heartbeat,
     duties: DutyKeeper,
+    slots: SlotKeeper,
 }
 
 impl Actor for RoleActor {
@@ -53,6 +55,7 @@ impl Actor for RoleActor {
             timer: 0,
             heartbeat: Heartbeat::default(),
             duties: DutyKeeper::default(),
+            slots: SlotKeeper::default(),
         })
     }
 
@@ -68,7 +71,15 @@ impl Actor for RoleActor {
             RoleMessage::TimerFired(_) | RoleMessage::BacklogStarted => {}
             RoleMessage::RoleChanged => state.renew_link(&myself).await?,
             RoleMessage::BatchAbandoned => restore_copy(&state.node.store).await,
-            RoleMessage::DutyAssigned(assignment) => state.duties.take_on(&state.node, assignment).await,
+            RoleMessage::DutyAssigned(assignment) => {
+                state.duties.take_on(&state.node, assignment).await;
+                state.slots.review(&state.node, myself.get_cell()).await?;
+            }
+            RoleMessage::SlotsAssigned(assignment) => {
+                SlotKeeper::assign(&state.node, assignment).await;
+                state.slots.review(&state.node, myself.get_cell()).await?;
+            }
+            RoleMessage::Answer(client, outcome) => _ = client.send(outcome),
         }
         state.run_timers().await;
         Ok(())

@@ -270,7 +270,7 @@ impl<'a> ReplicaLink<'a> {
             FieldExpirySupport::Redis => RdbDialect::Default,
             FieldExpirySupport::Valkey => RdbDialect::Valkey,
         };
-        let transfer = SyncTransfer { target, head, dialect };
+        let transfer = SyncTransfer { slots: None, target, head, dialect };
         let (plan, ended) =
             node.store.begin_transfer(&mut HeldShards(&mut held), transfer).ok_or(SnapshotError::Cancelled)?;
         tracing::info!("A snapshot for a replica starts at offset {}", head.offset);

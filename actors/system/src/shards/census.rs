@@ -89,6 +89,13 @@ impl LastVisits {
         self.0[index].lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// The number of keys that the visits have found.
+    pub fn keys(&self) -> u64 {
+        (0..self.0.len())
+            .map(|index| self.of(index).databases.iter().map(|(_, counts)| counts.keys as u64).sum::<u64>())
+            .sum()
+    }
+
     /// The timer visits one shard in each round, so that a first census has figures to fall back on too.
     pub fn renew_one(&self, shards: &ShardMailboxes, round: u64) {
         let index = (round % shards.count() as u64) as usize;

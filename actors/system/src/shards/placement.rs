@@ -2,8 +2,8 @@
 
 use simurgh_protocol::command::{BeginSearch, Command, CommandSpec, CommandTraits, KeyRange, ShardNeed, each_key};
 use simurgh_protocol::{Args, ShardSet};
-use simurgh_storage::Layout;
 use simurgh_storage::walk::Walk;
+use simurgh_storage::{Key, Layout};
 
 /// Where one key lives.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -16,6 +16,11 @@ pub(crate) struct KeyPlace {
 }
 
 impl KeyPlace {
+    #[inline(always)]
+    pub fn of(key: &Key<'_>, layout: &Layout) -> Self {
+        Self { hash: key.hash, slot: key.slot() as u16, shard: layout.shard_of(key) as u16 }
+    }
+
     /// The shard that owns the slot.
     #[inline]
     pub fn shard(self) -> usize {
@@ -114,7 +119,7 @@ fn place_by_row(spec: &CommandSpec, args: &Args<'_>, layout: &Layout, note: &mut
 pub(crate) fn place_key(bytes: &[u8], layout: &Layout, note: &mut impl FnMut(u64)) -> KeyPlace {
     let key = layout.hasher.key(bytes);
     note(key.hash);
-    KeyPlace { hash: key.hash, slot: key.slot() as u16, shard: layout.shard_of(&key) as u16 }
+    KeyPlace::of(&key, layout)
 }
 
 /// The shards of keys that are located by a count or a keyword. A repeated keyword is ambiguous, so it takes all shards.

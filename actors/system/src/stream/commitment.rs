@@ -191,6 +191,11 @@ impl Commitment {
         self.asked_round.load(SeqCst) > round
     }
 
+    /// Whether a read waits for a round that has not been answered.
+    pub fn has_open_round(&self, log: &AofLog) -> bool {
+        self.asked_round.load(SeqCst) > log.kept(Promise::Confirmed)
+    }
+
     /// The round for a frame that is sent now.
     pub fn begin_round(&self) -> u64 {
         let round = self.asked_round.load(SeqCst);

@@ -1,7 +1,8 @@
 //! The way to the role's actor (`replication/role_actor.rs`), for the code below it.
 
-use simurgh_cluster::group::Assignment;
+use simurgh_cluster::group::{Assignment, SlotAssignment};
 use simurgh_kernel::actor::{ActorCell, ActorRef};
+use simurgh_kernel::sync::oneshot;
 use simurgh_kernel::time;
 use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -19,6 +20,10 @@ pub(crate) enum RoleMessage {
     TimerFired(u64),
     /// The group has decided what this node does.
     DutyAssigned(Assignment),
+    /// In cluster mode: the map has changed, or the node has left its cluster.
+    SlotsAssigned(Option<SlotAssignment>),
+    /// The outcome of a client's order. It passes through here, so that the client's next command sees all earlier messages done.
+    Answer(oneshot::Sender<Result<(), String>>, Result<(), String>),
 }
 
 /// Clients can cause the first two messages at any rate, so at most one of each waits in the mailbox.
@@ -48,7 +53,11 @@ impl RoleHandle {
         match message {
             RoleMessage::RoleChanged => Some(&self.is_change_told),
             RoleMessage::BacklogStarted => Some(&self.is_backlog_told),
-            RoleMessage::BatchAbandoned | RoleMessage::TimerFired(_) | RoleMessage::DutyAssigned(_) => None,
+            RoleMessage::BatchAbandoned
+            | RoleMessage::TimerFired(_)
+            | RoleMessage::DutyAssigned(_)
+            | RoleMessage::SlotsAssigned(_)
+            | RoleMessage::Answer(..) => None,
         }
     }
 

@@ -2,7 +2,7 @@
 
 mod raft_rs;
 
-use super::map::{GroupMap, MapEntry};
+use super::map::{ClusterMap, MapEntry, NODES_MAX};
 use super::names::{Members, NUMBER_END, NodeId};
 use serde::{Deserialize, Serialize};
 
@@ -12,10 +12,12 @@ pub(super) use raft_rs::start;
 pub(super) const ELECTION_TICKS: u64 = 10;
 
 /// A change of Raft's own nodes. One is under way at a time.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum VoterChange {
-    /// The node gets the log, and has no vote.
-    AddLearner(NodeId),
+    /// These nodes are new. They get the log, and have no vote.
+    AddLearners(Members),
+    /// A voter becomes a learner.
+    Demote(NodeId),
     AddVoter(NodeId),
     Remove(NodeId),
 }
@@ -43,7 +45,7 @@ pub(super) struct AppliedState {
     pub term: u64,
     pub voters: Members,
     pub learners: Members,
-    pub map: GroupMap,
+    pub map: ClusterMap,
 }
 
 impl AppliedState {
@@ -125,6 +127,7 @@ impl RaftMessage {
         let is_valid = |(entry, index): (&LogEntry, u64)| {
             let is_sound = match &entry.payload {
                 Payload::Map(entry) => entry.is_valid(),
+                Payload::Voters(VoterChange::AddLearners(nodes)) => nodes.len() <= NODES_MAX,
                 Payload::Empty | Payload::Voters(_) => true,
             };
             is_sound && entry.index == index && entry.term <= self.term
@@ -153,7 +156,7 @@ pub(super) trait Consensus: Send {
     fn tick(&mut self);
     fn step(&mut self, from: NodeId, message: RaftMessage) -> Result<(), Contradiction>;
     /// Does nothing unless this node leads.
-    fn propose(&mut self, entry: MapEntry);
+    fn propose(&mut self, entries: Vec<MapEntry>);
     fn change_voters(&mut self, change: VoterChange);
     fn transfer(&mut self, to: NodeId);
     fn take_ready(&mut self) -> RaftOutput;

@@ -83,7 +83,7 @@ impl RaftRs {
             self.node = reopened.expect("this log has been in use before");
             return Err(Contradiction);
         };
-        if *self.node.store() != self.last_good {
+        if self.node.store().fingerprint() != self.last_good.fingerprint() {
             self.last_good = self.node.store().clone();
             self.output.must_save = true;
         }
@@ -112,17 +112,20 @@ impl Consensus for RaftRs {
         self.run(|node| drop(node.step(message)))
     }
 
-    fn propose(&mut self, entry: MapEntry) {
-        if self.leads() {
-            self.attempt(|node| drop(node.propose(to_bytes(&Payload::Map(entry)), Vec::new())));
+    fn propose(&mut self, entries: Vec<MapEntry>) {
+        let proposed = |entry| Entry { context: to_bytes(&Payload::Map(entry)).into(), ..Entry::default() };
+        if self.leads() && !entries.is_empty() {
+            let (from, entries) = (self.node.raft.id, entries.into_iter().map(proposed).collect());
+            let message = Message { msg_type: MessageType::MsgPropose, from, entries, ..Message::default() };
+            self.attempt(|node| drop(node.raft.step(message)));
         }
     }
 
     fn change_voters(&mut self, change: VoterChange) {
         if self.leads() {
-            self.attempt(|node| {
-                drop(node.propose_conf_change(to_bytes(&Payload::Voters(change)), conf_change(change)))
-            });
+            // The library needs a change of its own kind. What is applied comes from the payload.
+            let Some(first) = conf_changes(&change).into_iter().next() else { return };
+            self.attempt(|node| drop(node.propose_conf_change(to_bytes(&Payload::Voters(change)), first)));
         }
     }
 
@@ -197,7 +200,9 @@ fn apply(node: &mut RawNode<ControlLog>, entries: &[Entry]) {
             Payload::Map(entry) => node.mut_store().applied.map.apply(index, &entry),
             // Every node refuses the same changes, such as the removal of the last voter.
             Payload::Voters(change) => {
-                if let Ok(state) = node.apply_conf_change(&conf_change(change)) {
+                let states =
+                    conf_changes(&change).into_iter().filter_map(|change| node.apply_conf_change(&change).ok());
+                if let Some(state) = states.fold(None, |_, state| Some(state)) {
                     let applied = &mut node.mut_store().applied;
                     applied.voters = state.voters.into_iter().map(NodeId).collect();
                     applied.learners = state.learners.into_iter().map(NodeId).collect();
@@ -209,13 +214,14 @@ fn apply(node: &mut RawNode<ControlLog>, entries: &[Entry]) {
     }
 }
 
-fn conf_change(change: VoterChange) -> ConfChange {
-    let (change_type, node) = match change {
-        VoterChange::AddLearner(node) => (ConfChangeType::AddLearnerNode, node),
-        VoterChange::AddVoter(node) => (ConfChangeType::AddNode, node),
-        VoterChange::Remove(node) => (ConfChangeType::RemoveNode, node),
-    };
-    ConfChange { change_type, node_id: node.0, ..ConfChange::default() }
+fn conf_changes(change: &VoterChange) -> Vec<ConfChange> {
+    let of = |change_type, node: &NodeId| ConfChange { change_type, node_id: node.0, ..ConfChange::default() };
+    match change {
+        VoterChange::AddLearners(nodes) => nodes.iter().map(|node| of(ConfChangeType::AddLearnerNode, node)).collect(),
+        VoterChange::Demote(node) => vec![of(ConfChangeType::AddLearnerNode, node)],
+        VoterChange::AddVoter(node) => vec![of(ConfChangeType::AddNode, node)],
+        VoterChange::Remove(node) => vec![of(ConfChangeType::RemoveNode, node)],
+    }
 }
 
 fn export_entry(entry: &Entry) -> LogEntry {
@@ -280,6 +286,12 @@ fn import(from: NodeId, to: u64, message: RaftMessage) -> Message {
 }
 
 impl ControlLog {
+    /// Differs after every change, because two entries with the same index and term are the same.
+    fn fingerprint(&self) -> [u64; 7] {
+        let last_term = self.entries.last().map_or(self.base_term, |entry| entry.term);
+        [self.term, self.vote, self.commit, self.base_index, self.last_index(), last_term, self.applied.index]
+    }
+
     fn append(&mut self, entries: &[Entry]) {
         if let Some(first) = entries.first() {
             self.entries.truncate((first.index - self.base_index - 1) as usize);

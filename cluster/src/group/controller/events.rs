@@ -1,13 +1,15 @@
 //! What goes into a controller, and what comes out.
 
-use crate::group::map::UserChanges;
-use crate::group::message::{Envelope, LinkReport};
+use crate::group::map::{ClusterMap, MapChange, UserChanges};
+use crate::group::message::{Envelope, LinkReport, NodeLoad};
 use crate::group::names::{GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId};
+use crate::group::node_entry::Announced;
 use bytes::Bytes;
 use simurgh_protocol::config::HostPort;
+use std::sync::Arc;
 
 /// The directives of a node.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct GroupSettings {
     /// `group-name`.
     pub service: String,
@@ -27,6 +29,22 @@ pub struct GroupSettings {
     pub is_arbiter: bool,
     /// `group-timeout-ms`.
     pub timeout_ms: u64,
+    /// `cluster-enabled`.
+    pub is_cluster: bool,
+    /// `cluster-groups`.
+    pub groups_wanted: usize,
+    /// `cluster-node-timeout` if it is set, and never less than `timeout_ms`.
+    pub failover_ms: u64,
+    /// The address of a node that has met no other yet.
+    pub bound_host: String,
+    /// What the node tells about itself.
+    pub announced: Announced,
+    /// `cluster-require-full-coverage`.
+    pub requires_coverage: bool,
+    /// `cluster-replica-no-failover`.
+    pub refuses_failover: bool,
+    /// It is part of an asynchronous cluster.
+    pub may_lead_alone: bool,
 }
 
 /// The node's data, as it is when an event arrives.
@@ -46,6 +64,8 @@ pub struct DataStatus {
     pub priority: u64,
     /// `min-replicas-to-write` is set.
     pub needs_replica: bool,
+    /// How busy it is.
+    pub load: NodeLoad,
 }
 
 /// What an operator asks of the group.
@@ -62,6 +82,12 @@ pub enum Order {
         /// The index of the map on which those rest.
         seen: u64,
     },
+    /// Makes all of these changes of the map, or none.
+    Change(Vec<MapChange>),
+    /// Brings this node and the one at this address into one cluster. One of the two must be alone.
+    Meet(NodeAddress),
+    /// Leaves the cluster, and goes on as an empty one under a new id.
+    Reset,
     /// Makes this node the only member of a new group, with the data that it has.
     Found {
         /// The node's address, if it knows no better one.
@@ -108,6 +134,8 @@ pub enum GroupEvent {
         /// The order.
         order: Order,
     },
+    /// CONFIG SET has changed directives. The list of peers stays.
+    Configured(Box<GroupSettings>),
     /// The node is about to stop.
     Stopping,
 }
@@ -151,6 +179,19 @@ pub struct Assignment {
     pub duty: Duty,
 }
 
+/// What a node in cluster mode routes requests by.
+#[derive(Clone, Debug)]
+pub struct SlotAssignment {
+    /// The map.
+    pub map: Arc<ClusterMap>,
+    /// The node's group.
+    pub group: GroupId,
+    /// Some slot has no primary, and the cluster requires that all have.
+    pub is_cluster_down: bool,
+    /// The node's copy may lack keys of slots that have arrived.
+    pub is_behind: bool,
+}
+
 /// Something for the actor to do. An action may begin only when those before it are done.
 #[derive(Debug)]
 pub enum GroupAction {
@@ -162,6 +203,8 @@ pub enum GroupAction {
     Connect(NodeAddress),
     /// Send a frame, or drop it if the connection is down.
     Send(NodeAddress, Bytes),
+    /// Route requests by this from now on, or refuse all. A duty that follows rests on it.
+    Route(Option<SlotAssignment>),
     /// Change the node's role.
     Assign(Assignment),
     /// Put these users in force.

@@ -5,18 +5,34 @@
 
 use super::GroupController;
 use crate::group::consensus::{self, AppliedState, ControlLog};
-use crate::group::map::{GroupMap, MapEntry, NodeEntry, UserChanges};
+use crate::group::map::{ClusterMap, UserChanges};
 use crate::group::message::{Applicant, Expulsion};
-use crate::group::names::{GroupId, Members, NodeId};
+use crate::group::names::{GroupId, Members, NodeAddress, NodeId, is_valid_name};
+use crate::group::node_entry::NodeEntry;
 use crate::group::peers::Peer;
+use crate::group::planner::first_voters;
+use simurgh_protocol::SlotSet;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// How many addresses a node without `group-peers` keeps, to find its cluster again.
+const KNOWN_ADDRESSES_MAX: usize = 16;
 
 impl GroupController {
     fn choose_name(&mut self) {
         if self.identity.name.is_none() {
-            self.identity.name = self.settings.node_name.clone().or(self.own_address().map(|own| own.to_string()));
+            // The address of a node that begins alone may be the same on all machines.
+            let usual = if self.begins_alone() {
+                Some(self.identity.id.to_string())
+            } else {
+                self.own_address().map(|own| own.to_string())
+            };
+            self.identity.name = self.settings.node_name.clone().or(usual);
             self.must_save |= self.identity.name.is_some();
         }
+    }
+
+    fn begins_alone(&self) -> bool {
+        self.settings.is_cluster && self.settings.peers.is_empty()
     }
 
     /// Takes the next step of a node without a group.
@@ -25,7 +41,15 @@ impl GroupController {
         if self.raft.is_some() || self.identity.is_removed {
             return;
         }
-        let obstacle = match self.offered_group() {
+        let obstacle = match self.offered_cluster() {
+            _ if self.begins_alone() && self.identity.former_cluster.is_none() => self
+                .found_alone(
+                    self.settings.bound_host.clone(),
+                    UserChanges::new(),
+                    SlotSet::default(),
+                    SlotSet::default(),
+                )
+                .err(),
             Some(group) => self.check_joining(group).err(),
             None => self.try_to_form().err(),
         };
@@ -42,26 +66,36 @@ impl GroupController {
         self.peers.alive(self.now_ms, self.settings.timeout_ms)
     }
 
-    fn offered_group(&self) -> Option<GroupId> {
-        self.alive().filter_map(|(_, peer)| peer.group).max_by_key(|group| Some(*group) == self.identity.former_group)
+    /// A single node at a listed address has been reset, and is not the cluster that the list means.
+    fn offered_cluster(&self) -> Option<GroupId> {
+        let offers = self.alive().filter_map(|(_, peer)| Some((peer.cluster?, peer.beacon.cluster_nodes)));
+        offers
+            .max_by_key(|(cluster, nodes)| (Some(*cluster) == self.identity.former_cluster, *nodes))
+            .map(|(cluster, _)| cluster)
     }
 
     /// What the beacon of a node without a group says.
     pub(super) fn applicant(&self) -> Option<Applicant> {
         if self.raft.is_some() {
-            return None;
+            return self.application();
         }
-        Some(match (self.offered_group(), self.roster()) {
-            (Some(group), _) if self.may_give_up_data(group) => Applicant::Joins(group),
+        Some(match (self.offered_cluster(), self.roster()) {
+            (Some(cluster), _) if self.may_give_up_data(cluster) => {
+                Applicant::Joins { cluster, groups_wanted: self.settings.groups_wanted }
+            }
             (None, Ok(roster)) => Applicant::Forms { roster, has_keys: self.data.has_keys },
             _ => Applicant::Waiting,
         })
     }
 
-    fn may_give_up_data(&self, group: GroupId) -> bool {
+    fn may_give_up_data(&self, cluster: GroupId) -> bool {
+        let is_there = |group| {
+            group == cluster
+                || self.alive().any(|(_, peer)| (peer.cluster, peer.beacon.group) == (Some(cluster), Some(group)))
+        };
         !self.data.has_keys
-            || self.identity.former_group == Some(group)
-            || self.data.synced.is_some_and(|place| place.group == group)
+            || self.identity.former_cluster == Some(cluster)
+            || self.data.synced.is_some_and(|place| is_there(place.group))
     }
 
     fn check_joining(&self, group: GroupId) -> Result<(), String> {
@@ -79,18 +113,20 @@ impl GroupController {
         }
     }
 
+    fn listed_node(&self, address: &NodeAddress) -> Option<NodeId> {
+        let run = *self.addresses.listed_runs.get(address)?;
+        let own = Some(self.identity.id).filter(|_| run == self.run);
+        own.or_else(|| self.alive().find(|(_, peer)| peer.run == run).map(|(node, _)| node))
+    }
+
     /// The nodes of `group-peers`, if all of them are there.
     fn roster(&self) -> Result<Vec<NodeId>, String> {
-        if self.identity.former_group.is_some() {
+        if self.identity.former_cluster.is_some() {
             return Err("it has been in a group, and hears no node of it. If that group is gone for good, see GROUP \
                         RECOVER"
                 .to_owned());
         }
-        let node_at = |address| {
-            let run = *self.addresses.listed_runs.get(address)?;
-            let own = Some(self.identity.id).filter(|_| run == self.run);
-            own.or_else(|| self.alive().find(|(_, peer)| peer.run == run).map(|(node, _)| node))
-        };
+        let node_at = |address| self.listed_node(address);
         let missing = self.settings.peers.iter().filter(|address| node_at(*address).is_none());
         let missing: Vec<String> = missing.map(ToString::to_string).collect();
         if !missing.is_empty() {
@@ -124,57 +160,91 @@ impl GroupController {
         check_founders(&nodes, &holders)?;
         let founder = holders.first().or(roster.iter().min_by_key(|node| &nodes[*node].name));
         if founder == Some(&self.identity.id) {
-            if holders.is_empty() {
-                holders.extend(nodes.iter().filter(|(_, entry)| !entry.is_arbiter).map(|(node, _)| *node));
-            }
-            let map = GroupMap::new(GroupId::from_random(self.draw()), nodes, holders);
-            self.inform(format!("A new group of {} nodes is formed", roster.len()));
+            let (mut nodes, id) = (nodes, GroupId::from_random(self.draw()));
+            let listed = self.settings.peers.iter().filter_map(|address| self.listed_node(address));
+            let listed: Vec<_> = listed.filter_map(|node| nodes.remove_entry(&node)).collect();
+            let map = ClusterMap::of_roster(id, &listed, holders.first().copied(), self.settings.groups_wanted)?;
+            let what = if map.groups.len() > 1 { "cluster" } else { "group" };
+            self.inform(format!("A new {what} of {} nodes is formed", roster.len()));
             self.found(map);
         }
         Ok(())
     }
 
-    /// Becomes the primary and the only member of a new group.
-    pub(super) fn found_alone(&mut self, host: String, users: UserChanges) -> Result<(), String> {
+    /// GROUP CREATE and GROUP RECOVER. The node keeps the slots of its group.
+    pub(super) fn found_anew(&mut self, host: String, users: UserChanges) -> Result<(), String> {
+        let own = self
+            .record()
+            .filter(|_| self.settings.is_cluster)
+            .map(|group| (group.slots.clone(), group.leftovers.clone()));
+        let is_sharded =
+            self.settings.is_cluster && (self.settings.groups_wanted > 1 || self.settings.peers.is_empty());
+        let unknown = if is_sharded { SlotSet::default() } else { SlotSet::all() };
+        let (slots, leftovers) = own.unwrap_or((unknown, SlotSet::default()));
+        self.found_alone(host, users, slots, leftovers)
+    }
+
+    /// Becomes the primary and the only node of a new cluster.
+    pub(super) fn found_alone(
+        &mut self,
+        host: String,
+        users: UserChanges,
+        slots: SlotSet,
+        leftovers: SlotSet,
+    ) -> Result<(), String> {
         if self.settings.is_arbiter {
             return Err("an arbiter has no data. Use a node that has".to_owned());
         }
         // The operator may have come by loopback, so the first connection to a peer still decides the address.
         let found = self.addresses.local_host.clone();
         self.addresses.local_host.get_or_insert(host);
-        self.choose_name();
-        let entry = self.own_entry().filter(NodeEntry::is_valid);
+        let address = self.own_address();
         self.addresses.local_host = found;
-        let entry = entry.ok_or("this node does not know its own address. Set replica-announce-ip")?;
+        let address = address.filter(|address| is_valid_name(&address.host));
+        let address = address.ok_or("this node does not know its own address. Set replica-announce-ip")?;
+        let peers = self.settings.peers.clone();
         self.forget_group();
-        let (node, members) = (self.identity.id, Members::from([self.identity.id]));
-        let mut map = GroupMap::new(GroupId::from_random(self.draw()), [(node, entry)].into(), members.clone());
-        let epoch = map.epoch();
-        map.apply(epoch, &MapEntry::Appoint { epoch, primary: node, run: self.run, members });
+        if self.settings.is_cluster {
+            // The former cluster must not find a second node here.
+            self.settings.peers = peers;
+        }
+        self.choose_name();
+        let name = self.identity.name.get_or_insert_with(|| address.to_string()).clone();
+        let (id, entry) = (GroupId::from_random(self.draw()), self.entry_at(name, address));
+        let mut map = ClusterMap::of_one(id, self.identity.id, entry, self.run, slots, leftovers);
         map.users = users.into_iter().chain(self.users.clone()).collect();
-        self.inform("This node is now the only member of a new group".to_owned());
+        self.inform(format!(
+            "This node is now the only member of a new {}",
+            if self.settings.is_cluster { "cluster" } else { "group" }
+        ));
         self.found(map);
         Ok(())
     }
 
-    fn found(&mut self, map: GroupMap) {
-        let voters = map.nodes.keys().copied().collect();
-        self.enter(AppliedState { index: GroupMap::FIRST_INDEX, term: 1, voters, learners: Members::new(), map });
+    fn found(&mut self, map: ClusterMap) {
+        let voters = first_voters(&map, self.identity.id);
+        let learners = map.nodes.keys().copied().filter(|node| !voters.contains(node)).collect();
+        self.enter(AppliedState { index: map.first_index(), term: 1, voters, learners, map });
     }
 
+    /// A single node was admitted with its own group, so it gives up nothing.
     pub(super) fn accept_invitation(&mut self, applied: AppliedState) {
-        if applied.map.nodes.contains_key(&self.identity.id) && self.may_give_up_data(applied.map.id) {
-            self.inform(format!("This node has joined a group of {} nodes", applied.map.nodes.len()));
+        if applied.map.nodes.contains_key(&self.identity.id)
+            && (self.is_single() || self.may_give_up_data(applied.map.id))
+        {
+            let what = if applied.map.is_unsharded() { "group" } else { "cluster" };
+            self.inform(format!("This node has joined a {what} of {} nodes", applied.map.nodes.len()));
             self.enter(applied);
         }
     }
 
-    /// This id has never voted or acknowledged, so it needs no vetting.
+    /// This id has never voted or acknowledged in that cluster, so it needs no vetting.
     fn enter(&mut self, applied: AppliedState) {
         self.raft = consensus::start(self.identity.id, ControlLog::at(applied));
         self.is_vetted = true;
         self.obstacle = None;
         self.must_save = true;
+        (self.promise, self.resigned, self.handover) = (None, None, None);
     }
 
     /// Leaves once neither the map nor Raft knows this node.
@@ -191,32 +261,36 @@ impl GroupController {
             Expulsion::Outdated => self.take_new_id("the group knows that it once had more, or has replaced it"),
             Expulsion::Removed => {
                 self.identity.is_removed = true;
+                let remedy =
+                    if self.settings.is_cluster { "send it CLUSTER RESET" } else { "start it with an empty folder" };
                 self.must_save = true;
-                self.warn(
-                    "This node has been removed from its group. To add it again, start it with an empty folder".into(),
-                );
+                self.warn(format!("This node has been removed from its group. To add it again, {remedy}"));
             }
         }
     }
 
     /// Gives up the votes and promises of the old id. The data stays until the primary replaces it.
     pub(super) fn take_new_id(&mut self, reason: &str) {
+        if self.is_single() && self.found_anew(self.settings.bound_host.clone(), UserChanges::new()).is_ok() {
+            return self.warn(format!("This node has a new id, because {reason}"));
+        }
         self.warn(format!("This node joins its group again as a new node, because {reason}"));
         self.forget_group();
     }
 
     fn forget_group(&mut self) {
-        let former_group = self.group().or(self.identity.former_group);
+        let former_cluster = self.cluster().or(self.identity.former_cluster);
         // Without `group-peers`, these are the only addresses that the node has.
         let known = self.map().into_iter().flat_map(|map| map.nodes.values()).map(|entry| entry.address.clone());
-        let known: Vec<_> = known.collect();
+        let known: Vec<_> = known.take(KNOWN_ADDRESSES_MAX).collect();
         if self.settings.peers.is_empty() {
             self.settings.peers = known;
         }
         let id = NodeId::from_random(self.draw());
         let identity = &mut self.identity;
         identity.id = id;
-        identity.former_group = former_group;
+        identity.former_cluster = former_cluster;
+        identity.former_group = identity.group.take().or(identity.former_group);
         identity.former_users = self.users.clone();
         identity.synced = Default::default();
         identity.is_removed = false;

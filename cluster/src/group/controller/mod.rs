@@ -6,28 +6,34 @@
 //! | `inbox` | messages of peers |
 //! | `outbox` | beacons, and where they go |
 //! | `joining` | forming a group, joining one, and leaving it |
+//! | `meeting` | a cluster of one node, and how it joins another |
+//! | `routes` | what requests are routed by |
 //! | `orders` | what operators ask for |
 //! | `survey` | the [`GroupView`](super::GroupView) |
 
 mod events;
 mod inbox;
 mod joining;
+mod meeting;
 mod orders;
 mod outbox;
+mod routes;
 mod survey;
 
-pub use events::{Assignment, DataStatus, Duty, GroupAction, GroupEvent, GroupSettings, Order};
+pub use events::{Assignment, DataStatus, Duty, GroupAction, GroupEvent, GroupSettings, Order, SlotAssignment};
 
 use super::consensus::{self, Consensus, ELECTION_TICKS};
-use super::map::{GroupMap, UserChanges, majority_of};
+use super::map::{ClusterMap, GroupRecord, UserChanges, majority_of};
 use super::message::{Beacon, Message};
 use super::mistake::GroupMistake;
-use super::names::{GroupId, LogEnd, LogPlace, NodeId};
+use super::names::{GroupId, LogEnd, LogPlace, Members, NodeId, mix};
 use super::peers::PeerTable;
 use super::planner::{Decision, Planner};
 use super::saved::{Identity, SavedState};
+use meeting::Meetings;
 use orders::{Handover, PendingRequest};
 use outbox::Addresses;
+use routes::RouteState;
 use std::collections::{BTreeMap, VecDeque};
 
 /// A primary that hears no majority of its members for this many timeouts steps down, so that its clients look elsewhere.
@@ -54,8 +60,13 @@ pub struct GroupController {
     /// The peers have had their chance to recognise an old copy. Until then the node neither votes nor follows.
     is_vetted: bool,
     is_stopping: bool,
-    /// The newest epoch, and since when it is known.
-    epoch_seen: (u64, u64),
+    /// Each group's newest epoch, and since when it is known.
+    epochs_seen: BTreeMap<GroupId, (u64, u64)>,
+    meetings: Meetings,
+    routes: RouteState,
+    /// The last event may have changed the view.
+    has_news: bool,
+    ticks: u64,
     promise: Option<(u64, LogEnd)>,
     /// The epoch that this node has given up.
     resigned: Option<u64>,
@@ -100,7 +111,11 @@ impl GroupController {
             addresses: Addresses::default(),
             is_vetted: false,
             is_stopping: false,
-            epoch_seen: (0, now_ms),
+            epochs_seen: BTreeMap::new(),
+            meetings: Meetings::default(),
+            routes: RouteState::default(),
+            has_news: true,
+            ticks: 0,
             promise: None,
             resigned: None,
             handover: None,
@@ -129,7 +144,7 @@ impl GroupController {
         self.peers.memories = memories;
         let Some(log) = log else { return };
         let was_arbiter = log.applied.map.nodes.get(&self.identity.id).map(|entry| entry.is_arbiter);
-        self.identity.former_group = Some(log.applied.map.id);
+        self.identity.former_cluster = Some(log.applied.map.id);
         self.raft = consensus::start(self.identity.id, log);
         if self.identity.is_removed {
             return;
@@ -160,7 +175,13 @@ impl GroupController {
     /// For how long a node keeps its duty while it can take no part in the group.
     #[must_use]
     pub fn patience_ms(&self) -> u64 {
-        ALONE_TIMEOUTS * self.settings.timeout_ms
+        (ALONE_TIMEOUTS * self.settings.timeout_ms).max(self.settings.failover_ms)
+    }
+
+    /// Whether the last event may have changed the view. In a large cluster most events do not.
+    #[must_use]
+    pub fn has_news(&self) -> bool {
+        self.has_news
     }
 
     /// Whether the peers have had their chance to recognise an old copy.
@@ -187,8 +208,12 @@ impl GroupController {
         self.now_ms = now_ms;
         self.data = data;
         let is_tick = matches!(event, GroupEvent::Ticked);
+        self.has_news = true;
         match event {
             GroupEvent::Ticked => self.tick(),
+            GroupEvent::Configured(settings) => {
+                self.settings = GroupSettings { peers: std::mem::take(&mut self.settings.peers), ..*settings };
+            }
             GroupEvent::Received(envelope) => self.receive(envelope),
             GroupEvent::Connected { address, run, local_host } => self.note_connection(address, run, local_host),
             GroupEvent::DataChanged => {}
@@ -197,7 +222,11 @@ impl GroupController {
             GroupEvent::Ordered { ticket, order } => self.take_order(ticket, order),
             GroupEvent::Stopping => self.is_stopping = true,
         }
+        if !self.has_news {
+            return self.finish(false);
+        }
         self.seek_group();
+        self.advance_meetings(is_tick);
         self.check_vetting();
         self.advance_requests(is_tick);
         self.decide(is_tick);
@@ -206,6 +235,7 @@ impl GroupController {
     }
 
     fn tick(&mut self) {
+        self.ticks += 1;
         if let Some(raft) = self.raft.as_mut().filter(|_| self.is_vetted && !self.identity.is_removed) {
             raft.tick();
         }
@@ -225,9 +255,10 @@ impl GroupController {
     }
 
     fn check_vetting(&mut self) {
-        let Some(map) = self.map() else { return };
+        let Some(map) = self.map().filter(|_| !self.is_vetted) else { return };
         let has_accepted = |node: &NodeId| {
             *node == self.identity.id
+                || !self.is_contact(*node)
                 || self.peers.heard.get(node).is_some_and(|peer| peer.beacon.trusted_runs.contains(&self.run))
         };
         let is_over = self.now_ms - self.started_ms >= self.settings.timeout_ms || map.nodes.keys().all(has_accepted);
@@ -255,11 +286,11 @@ impl GroupController {
     /// On Raft's leader: proposes what the planner decides.
     fn decide(&mut self, is_tick: bool) {
         for _ in 0..DECISIONS_PER_EVENT_MAX {
-            self.note_epoch();
+            self.note_epochs();
             let Some(decision) = self.plan() else { return };
             let Some(raft) = &mut self.raft else { return };
             match decision {
-                Decision::Propose(entry) => raft.propose(entry),
+                Decision::Propose(entries) => raft.propose(entries),
                 Decision::ChangeVoters(change) => raft.change_voters(change),
                 Decision::Transfer(node) if is_tick => return raft.transfer(node),
                 Decision::Transfer(_) => return,
@@ -273,35 +304,44 @@ impl GroupController {
         let nodes = || applied.map.nodes.keys().copied();
         let timeout_ms = self.settings.timeout_ms;
         let has_stopped = |node: &NodeId| self.peers.heard.get(node).is_some_and(|peer| peer.beacon.is_stopping);
-        let is_lost = |node: &NodeId| {
-            *node != self.identity.id && (self.peers.silent_ms(*node, self.now_ms) > timeout_ms || has_stopped(node))
+        let silent_for = |ms: u64| -> Members {
+            let is_silent = |node: &NodeId| self.peers.silent_ms(*node, self.now_ms) > ms || has_stopped(node);
+            nodes().filter(|node| *node != self.identity.id && is_silent(node)).collect()
         };
+        let age_ms = |since_ms: u64| self.now_ms - since_ms.max(self.peers.watching_since_ms);
         let planner = Planner {
             leader: self.identity.id,
             applied,
             alive: self.peers.alive(self.now_ms, timeout_ms).chain([(self.identity.id, &own)]).collect(),
-            lost: nodes().filter(is_lost).collect(),
+            lost: silent_for(timeout_ms),
+            failed: silent_for(self.settings.failover_ms),
             in_step: nodes().filter(|node| raft.has_caught_up(*node)).collect(),
+            is_leaving: self.meetings.is_applying(),
             now_ms: self.now_ms,
             timeout_ms,
-            epoch_age_ms: self.now_ms - self.epoch_seen.1.max(self.peers.watching_since_ms),
+            failover_ms: self.settings.failover_ms,
+            epoch_ages_ms: self.epochs_seen.iter().map(|(id, (_, since_ms))| (*id, age_ms(*since_ms))).collect(),
         };
         planner.decide()
     }
 
-    fn note_epoch(&mut self) {
-        let epoch = self.map().map_or(0, GroupMap::epoch);
-        if epoch != self.epoch_seen.0 {
-            self.epoch_seen = (epoch, self.now_ms);
+    fn note_epochs(&mut self) {
+        let seen = |(id, group): (&GroupId, &GroupRecord)| {
+            let known = self.epochs_seen.get(id).copied().filter(|(epoch, _)| *epoch == group.epoch());
+            (*id, known.unwrap_or((group.epoch(), self.now_ms)))
+        };
+        if self.raft.as_ref().is_some_and(|raft| raft.leader() == Some(self.identity.id)) || self.is_small() {
+            self.epochs_seen = self.map().into_iter().flat_map(|map| &map.groups).map(seen).collect();
         }
     }
 
     /// What the map asks of this node's data.
     fn duty(&self) -> Duty {
         let id = self.identity.id;
-        let takes_part = self.is_vetted && !self.identity.is_removed && !self.settings.is_arbiter;
-        let Some(map) = self.map().filter(|map| takes_part && map.nodes.contains_key(&id)) else { return Duty::Idle };
-        match (map.election, &map.reign) {
+        let takes_part =
+            self.is_vetted && !self.identity.is_removed && !self.settings.is_arbiter && !self.lacks_cluster_mode();
+        let Some((map, group)) = self.map().zip(self.record()).filter(|_| takes_part) else { return Duty::Idle };
+        match (group.election, &group.reign) {
             (Some(election), _) => Duty::Promise { epoch: election.epoch },
             (None, Some(reign)) if reign.primary == id => {
                 let is_same_run = reign.run == self.run || GroupMistake::LeadsAfterCrash.is_planted();
@@ -314,15 +354,22 @@ impl GroupController {
             (None, Some(reign)) => map
                 .nodes
                 .get(&reign.primary)
+                .filter(|_| group.nodes.contains(&reign.primary))
                 .map_or(Duty::Idle, |entry| Duty::Follow { epoch: reign.epoch, primary: entry.address.for_clients() }),
             (None, None) => Duty::Idle,
         }
     }
 
+    /// Without `cluster-enabled` a node would take keys of slots that its group does not own.
+    fn lacks_cluster_mode(&self) -> bool {
+        !self.settings.is_cluster && self.map().is_some_and(|map| !map.is_unsharded())
+    }
+
     /// Passes on what has changed in the map.
     fn follow_map(&mut self) {
-        self.note_epoch();
         self.notice_own_departure();
+        self.answer_requests();
+        self.note_epochs();
         if let Some(map) = self.map().filter(|map| map.users != self.users) {
             let users = map.users.clone();
             let changed = users.iter().filter(|(name, rules)| self.users.get(*name) != Some(rules));
@@ -330,7 +377,7 @@ impl GroupController {
             self.users = users;
             self.actions.push(GroupAction::SetUsers(changed));
         }
-        self.answer_requests();
+        self.follow_routes();
         let assignment = Assignment { group: self.group(), node: self.identity.id, duty: self.duty() };
         if self.assignment.as_ref() != Some(&assignment) {
             self.assignment = Some(assignment.clone());
@@ -342,9 +389,11 @@ impl GroupController {
     fn finish(&mut self, is_tick: bool) -> Vec<GroupAction> {
         let output = self.raft.as_mut().map(|raft| raft.take_ready()).unwrap_or_default();
         let save = (std::mem::take(&mut self.must_save) || output.must_save).then(|| self.save());
-        self.send_beacons(is_tick);
+        if self.has_news {
+            self.send_beacons(is_tick);
+        }
         for (node, message) in output.messages {
-            self.send(node, Message::Raft(message));
+            self.send(node, Message::Raft { to: node, message });
         }
         let place = if GroupMistake::SentBeforeSaved.is_planted() { self.actions.len() } else { 0 };
         self.actions.splice(place..place, save);
@@ -375,6 +424,10 @@ impl GroupController {
 
     fn encode_state(&mut self) -> Vec<u8> {
         self.saved_ends = (self.now_ms, self.known_ends());
+        // A node that goes to another group gives up its log.
+        if self.group() != self.identity.group {
+            (self.identity.group, self.identity.synced) = (self.group(), LogEnd::default());
+        }
         self.identity.synced = self.identity.synced.max(self.synced_end());
         let log = self.raft.as_ref().map(|raft| raft.log().clone());
         let state = SavedState { identity: self.identity.clone(), memories: self.peers.memories.clone(), log };
@@ -383,12 +436,21 @@ impl GroupController {
 
     /// The map, if the node is in a group.
     #[must_use]
-    pub fn map(&self) -> Option<&GroupMap> {
+    pub fn map(&self) -> Option<&ClusterMap> {
         self.raft.as_ref().map(|raft| &raft.log().applied.map)
     }
 
-    fn group(&self) -> Option<GroupId> {
+    fn cluster(&self) -> Option<GroupId> {
         self.map().map(|map| map.id)
+    }
+
+    /// A node that is leaving the map keeps its last group, so that its log keeps its meaning.
+    fn group(&self) -> Option<GroupId> {
+        self.map()?.homes.get(&self.identity.id).copied().or(self.identity.group)
+    }
+
+    fn record(&self) -> Option<&GroupRecord> {
+        Some(self.map()?.group_of(self.identity.id)?.1)
     }
 
     /// Data from before the group ranks above no data, and below every epoch.
@@ -404,9 +466,7 @@ impl GroupController {
     /// SplitMix64.
     fn draw(&mut self) -> u64 {
         self.random = self.random.wrapping_add(0x9e37_79b9_7f4a_7c15);
-        let mixed = (self.random ^ (self.random >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-        let mixed = (mixed ^ (mixed >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-        mixed ^ (mixed >> 31)
+        mix(self.random)
     }
 
     fn inform(&mut self, line: String) {

@@ -1,7 +1,7 @@
-//! What operators ask of a group: a switchover, the removal of a node, changes of users.
+//! What operators ask for: a switchover, the removal of a node, and changes of the map.
 
-use super::{Duty, GroupAction, GroupController, Order};
-use crate::group::map::{MapEntry, Request, RequestNumber, USERS_BYTES_MAX, majority_of};
+use super::{Duty, GroupController, Order};
+use crate::group::map::{MapChange, MapEntry, RequestNumber, majority_of};
 use crate::group::message::Message;
 use crate::group::names::NodeId;
 use crate::group::view::{NodeHealth, NodeRole, NodeView};
@@ -10,7 +10,7 @@ use crate::group::view::{NodeHealth, NodeRole, NodeView};
 const REQUEST_TIMEOUTS: u64 = 5;
 /// Writes wait at most this many timeouts for a switchover.
 const HANDOVER_TIMEOUTS: u64 = 2;
-const REQUESTS_MAX: usize = 64;
+const REQUESTS_MAX: usize = 1024;
 
 /// A switchover on the primary.
 #[derive(Clone, Copy, Debug)]
@@ -27,7 +27,7 @@ pub(super) struct Handover {
 pub(super) struct PendingRequest {
     ticket: u64,
     number: RequestNumber,
-    request: Request,
+    changes: Vec<MapChange>,
     is_sent: bool,
     until_ms: u64,
 }
@@ -36,21 +36,29 @@ impl GroupController {
     pub(super) fn take_order(&mut self, ticket: u64, order: Order) {
         let outcome = match order {
             Order::Switchover(name) => self.order_switchover(name.as_deref()),
-            Order::Found { host, users } => self.found_alone(host, users),
+            Order::Found { host, users } => self.found_anew(host, users),
             Order::Remove(name) => match self.check_removal(&name) {
-                Ok(node) => return self.queue(ticket, Request::Remove(node)),
+                Ok(node) => return self.queue(ticket, vec![MapChange::Remove { node, is_forced: false }]),
                 Err(refusal) => Err(refusal),
             },
-            Order::SetUsers { changes, .. } if self.map().is_some_and(|map| !map.has_room_for(&changes)) => {
-                Err(format!("the users of a group must fit into {} KiB", USERS_BYTES_MAX >> 10))
+            Order::SetUsers { changes, seen } => {
+                return self.queue(ticket, vec![MapChange::SetUsers { changes, seen }]);
             }
-            Order::SetUsers { changes, seen } => return self.queue(ticket, Request::SetUsers { changes, seen }),
+            Order::Change(changes) => return self.queue(ticket, changes),
+            Order::Meet(address) => match self.begin_meeting(ticket, address) {
+                Ok(()) => return,
+                Err(refusal) => Err(refusal),
+            },
+            Order::Reset => match self.begin_reset(ticket) {
+                Ok(()) => return,
+                Err(refusal) => Err(refusal),
+            },
         };
-        self.actions.push(GroupAction::Answer { ticket, outcome });
+        self.answer(ticket, outcome);
     }
 
     fn order_switchover(&mut self, name: Option<&str>) -> Result<(), String> {
-        let reign = self.map().and_then(|map| map.current_reign()).ok_or("the group has no primary")?;
+        let reign = self.record().and_then(|group| group.current_reign()).ok_or("the group has no primary")?;
         let (epoch, primary) = (reign.epoch, reign.primary);
         let successor = self.choose_successor(name)?;
         if primary == self.identity.id {
@@ -107,60 +115,76 @@ impl GroupController {
             let rest = || view.nodes.iter().filter(|other| other.id != node.id && counts(other));
             rest().filter(|other| other.health != NodeHealth::Down).count() >= majority_of(rest().count())
         };
-        if has_majority(|other| other.is_voter) && has_majority(|other| other.role.is_member()) {
+        let is_whole_cluster = self.map().is_some_and(|map| map.groups.len() == 1);
+        if (!is_whole_cluster || has_majority(|other| other.is_voter)) && has_majority(|other| other.role.is_member()) {
             Ok(node.id)
         } else {
             Err(format!("without {name} no majority would be online. Remove the nodes that are down first"))
         }
     }
 
-    fn queue(&mut self, ticket: u64, request: Request) {
+    pub(super) fn queue(&mut self, ticket: u64, mut changes: Vec<MapChange>) {
         if self.raft.is_none() || self.identity.is_removed || self.requests.len() >= REQUESTS_MAX {
-            let outcome = Err("this node is in no group, or too many changes are waiting".to_owned());
-            return self.actions.push(GroupAction::Answer { ticket, outcome });
+            return self.answer(ticket, Err("this node is in no group, or too many changes are waiting".to_owned()));
+        }
+        for change in &mut changes {
+            if let MapChange::Detach { run } = change {
+                *run = self.run;
+            }
+        }
+        // A request that no map has room for may not fit into a message either.
+        if let Some(refusal) = changes.iter().find_map(MapChange::excess) {
+            return self.answer(ticket, Err(refusal));
         }
         self.request_count += 1;
         let number = RequestNumber { life: self.life, count: self.request_count };
         let until_ms = self.now_ms + REQUEST_TIMEOUTS * self.settings.timeout_ms;
-        self.requests.push_back(PendingRequest { ticket, number, request, is_sent: false, until_ms });
+        self.requests.push_back(PendingRequest { ticket, number, changes, is_sent: false, until_ms });
     }
 
-    /// Sends the first request to the leader, and again at each tick.
+    /// Sends the first request to the leader, and again at each tick. An applicant waits, because its slots are on their way.
     pub(super) fn advance_requests(&mut self, is_tick: bool) {
-        let Some(first) = self.requests.front_mut().filter(|first| is_tick || !first.is_sent) else { return };
-        let Some(raft) = &mut self.raft else { return };
-        first.is_sent = true;
-        let (by, number, request) = (self.identity.id, first.number, first.request.clone());
-        match raft.leader() {
-            Some(_) if raft.may_decide() => raft.propose(MapEntry::Requested { by, number, request }),
-            Some(leader) if leader != by => self.send(leader, Message::Request { number, request }),
-            Some(_) | None => {}
+        let is_due = |first: &&mut PendingRequest| (is_tick || !first.is_sent) && !self.meetings.is_applying();
+        let Some((first, raft)) = self.requests.front_mut().filter(is_due).zip(self.raft.as_mut()) else { return };
+        let Some(leader) = raft.leader() else { return };
+        let (by, number, changes) = (self.identity.id, first.number, first.changes.clone());
+        if leader != by {
+            first.is_sent = true;
+            self.send(leader, Message::Request { number, changes });
+        } else if !first.is_sent || raft.may_decide() {
+            first.is_sent = true;
+            raft.propose(vec![MapEntry::Requested { by, number, changes }]);
         }
     }
 
     pub(super) fn answer_requests(&mut self) {
         while let Some(first) = self.requests.front() {
-            let applied = self.map().filter(|map| map.has_applied(self.identity.id, first.number));
-            let outcome = match (applied, &first.request) {
-                (Some(map), Request::Remove(node)) if map.nodes.contains_key(node) => {
-                    Err("the primary has changed meanwhile. Try again".to_owned())
+            let (id, map) = (self.identity.id, self.map());
+            let removes_itself = matches!(first.changes[..], [MapChange::Remove { node, .. }] if node == id);
+            let outcome = match map.and_then(|map| map.outcome_of(id, first.number)) {
+                Some(outcome) => outcome,
+                None if removes_itself
+                    && (self.identity.is_removed || map.is_some_and(|map| !map.nodes.contains_key(&id))) =>
+                {
+                    Ok(())
                 }
-                (Some(map), _) if map.overtaken.contains(&self.identity.id) => {
-                    Err("another change of the same user came first, so this one was not made. Try again".to_owned())
-                }
-                (Some(map), Request::SetUsers { changes, .. }) if !map.has_room_for(changes) => {
-                    Err("the users of the group have no room left".to_owned())
-                }
-                (Some(_), _) => Ok(()),
-                (None, Request::Remove(node)) if *node == self.identity.id && self.identity.is_removed => Ok(()),
-                (None, _) if self.now_ms >= first.until_ms => Err(format!(
-                    "no majority of the group has confirmed the change within {} ms. It may still take effect",
+                None if self.now_ms >= first.until_ms => Err(format!(
+                    "no majority of the {} has confirmed the change within {} ms. It may still take effect",
+                    if self.settings.is_cluster { "cluster" } else { "group" },
                     REQUEST_TIMEOUTS * self.settings.timeout_ms
                 )),
-                (None, _) => return,
+                None => return,
             };
-            self.actions.push(GroupAction::Answer { ticket: first.ticket, outcome });
+            self.answer(first.ticket, outcome);
             self.requests.pop_front();
+            self.advance_requests(false);
+        }
+    }
+
+    /// The requests were meant for a cluster that this node leaves.
+    pub(super) fn abandon_requests(&mut self) {
+        for request in std::mem::take(&mut self.requests) {
+            self.answer(request.ticket, Err("this node has been reset".to_owned()));
         }
     }
 }

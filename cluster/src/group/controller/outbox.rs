@@ -1,13 +1,20 @@
 //! Beacons, and the addresses to which messages go.
+//!
+//! A node's *contacts* are its group and the voters, and a voter's are all nodes. So messages grow only with the number of nodes.
+//! In a small cluster all nodes are contacts.
 
 use super::{Duty, GroupAction, GroupController};
-use crate::group::map::NodeEntry;
-use crate::group::message::{Beacon, Envelope, LinkReport, Message};
-use crate::group::names::{LogEnd, NodeAddress, NodeId, is_valid_name};
+use crate::group::map::GROUP_NODES_MAX;
+use crate::group::message::{Beacon, Envelope, Message, TRUSTED_RUNS_MAX};
+use crate::group::names::{NodeAddress, NodeId, is_valid_name};
+use crate::group::node_entry::NodeEntry;
 use crate::group::peers::Peer;
 use crate::group::wire;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
+
+/// Contacts that are not near get a beacon once in so many ticks.
+const FAR_TICKS: u64 = 2;
 
 /// What connections have shown.
 #[derive(Debug, Default)]
@@ -21,13 +28,35 @@ pub(super) struct Addresses {
 impl GroupController {
     pub(super) fn note_connection(&mut self, address: NodeAddress, run: u64, local_host: String) {
         if self.settings.peers.contains(&address) {
-            self.addresses.listed_runs.insert(address, run);
+            self.addresses.listed_runs.insert(address.clone(), run);
         }
         if is_valid_name(&local_host) {
             self.addresses.local_host.get_or_insert(local_host);
         }
-        // Earlier beacons to that address were dropped.
-        self.last_beacon = None;
+        // Earlier messages to that address were dropped.
+        self.send_meetings();
+        if let Some(beacon) = self.beacon().filter(|_| !self.identity.is_removed && run != self.run) {
+            self.send_to(address, Message::Beacon(Box::new(beacon)));
+        }
+    }
+
+    pub(super) fn is_small(&self) -> bool {
+        self.map().is_none_or(|map| map.nodes.len() <= GROUP_NODES_MAX)
+    }
+
+    fn is_voter(&self, node: NodeId) -> bool {
+        self.raft.as_ref().is_some_and(|raft| raft.log().applied.voters.contains(&node))
+    }
+
+    /// Whether a message of this node may call for a quick reaction even if it has no news.
+    pub(super) fn is_near(&self, node: NodeId) -> bool {
+        self.is_small()
+            || self.record().is_some_and(|group| group.nodes.contains(&node))
+            || (self.is_voter(node) && self.is_voter(self.identity.id))
+    }
+
+    pub(super) fn is_contact(&self, node: NodeId) -> bool {
+        self.is_near(node) || self.is_voter(node) || self.is_voter(self.identity.id)
     }
 
     pub(super) fn listed_address(&self) -> Option<&NodeAddress> {
@@ -48,32 +77,43 @@ impl GroupController {
 
     /// `None` until the node knows its address and its name.
     pub(super) fn own_entry(&self) -> Option<NodeEntry> {
-        Some(NodeEntry {
-            name: self.identity.name.clone()?,
-            address: self.own_address()?,
-            sentinel_port: self.settings.sentinel_port,
-            is_arbiter: self.settings.is_arbiter,
-        })
+        Some(self.entry_at(self.identity.name.clone()?, self.own_address()?))
+    }
+
+    pub(super) fn entry_at(&self, name: String, address: NodeAddress) -> NodeEntry {
+        let settings = &self.settings;
+        NodeEntry {
+            name,
+            address,
+            sentinel_port: settings.sentinel_port,
+            is_arbiter: settings.is_arbiter,
+            announced: settings.announced.clone(),
+        }
     }
 
     /// This node as the others would see it now.
     pub(super) fn as_peer(&self) -> Option<Peer> {
-        Some(Peer { run: self.run, group: self.group(), beacon: self.beacon()?, heard_ms: self.now_ms })
+        Some(Peer { run: self.run, cluster: self.cluster(), beacon: self.beacon()?, heard_ms: self.now_ms })
     }
 
     fn beacon(&self) -> Option<Beacon> {
         let (data, duty) = (&self.data, self.duty());
         let handover = self.handover.filter(|handover| handover.is_ready);
-        let stops = self.map().map(|map| map.epoch()).filter(|_| self.is_stopping && matches!(duty, Duty::Lead { .. }));
+        let stops =
+            self.record().map(|group| group.epoch()).filter(|_| self.is_stopping && matches!(duty, Duty::Lead { .. }));
+        let unvetted = self.peers.heard.values().filter(|peer| !peer.beacon.is_vetted && peer.cluster.is_some());
         Some(Beacon {
             node: self.own_entry()?,
             service: self.settings.service.clone(),
+            group: self.group(),
+            cluster_nodes: self.map().map_or(0, |map| map.nodes.len()),
             priority: data.priority,
             life: self.life,
             end_at_start: self.end_at_start,
             version: self.identity.version,
             synced: self.synced_end(),
-            trusted_runs: self.peers.heard.values().map(|peer| peer.run).collect(),
+            is_vetted: self.is_vetted,
+            trusted_runs: unvetted.take(TRUSTED_RUNS_MAX).map(|peer| peer.run).collect(),
             map_index: self.raft.as_ref().map_or(0, |raft| raft.log().applied.index),
             leader: self.raft.as_ref().and_then(|raft| self.address_of(raft.leader()?)),
             applicant: self.applicant(),
@@ -83,8 +123,11 @@ impl GroupController {
             resignation: (handover.map(|handover| (handover.epoch, Some(handover.successor))))
                 .or(stops.or(self.resigned).map(|epoch| (epoch, None))),
             needs_replica: data.needs_replica,
+            may_lead_alone: self.settings.may_lead_alone,
+            refuses_failover: self.settings.refuses_failover,
             is_disk_failing: data.is_disk_failing,
             is_stopping: self.is_stopping,
+            load: data.load,
         })
     }
 
@@ -99,25 +142,33 @@ impl GroupController {
             self.actions.extend(dialled.cloned().map(GroupAction::Connect).collect::<Vec<_>>());
         }
         let Some(beacon) = self.beacon() else { return };
-        let news = Some(without_counters(&beacon));
-        if is_tick || news != self.last_beacon {
+        let news = Some(beacon.without_counters());
+        let has_news = news != self.last_beacon;
+        if is_tick || has_news {
             self.last_beacon = news;
             let frame = self.frame(Message::Beacon(Box::new(beacon)));
-            self.actions.extend(self.audience().into_iter().map(|address| GroupAction::Send(address, frame.clone())));
+            let audience = self.audience(has_news || self.ticks.is_multiple_of(FAR_TICKS));
+            self.actions.extend(audience.into_iter().map(|address| GroupAction::Send(address, frame.clone())));
         }
     }
 
-    /// The nodes of the map, all that talk to this node, and the listed addresses that may be none of these.
-    fn audience(&self) -> BTreeSet<NodeAddress> {
+    /// The contacts, the nodes that talk to this one and have another map, and the listed addresses that may be none of these.
+    fn audience(&self, includes_far: bool) -> BTreeSet<NodeAddress> {
         let alive = || self.peers.alive(self.now_ms, self.settings.timeout_ms).map(|(_, peer)| peer);
         let is_reached = |run: &u64| *run == self.run || alive().any(|peer| peer.run == *run);
-        let listed = self.settings.peers.iter();
+        let listed = self.settings.peers.iter().filter(|_| self.is_small());
         let listed = listed.filter(|address| !self.addresses.listed_runs.get(address).is_some_and(is_reached));
+        let is_due = |node: &&NodeId| if includes_far { self.is_contact(**node) } else { self.is_near(**node) };
         let others = self.map().into_iter().flat_map(|map| map.nodes.keys()).filter(|node| **node != self.identity.id);
-        let leaders = alive().filter_map(|peer| peer.beacon.leader.clone());
-        let mut audience: BTreeSet<_> = others.filter_map(|node| self.address_of(*node)).collect();
-        audience.extend(alive().map(|peer| peer.beacon.node.address.clone()).chain(listed.cloned()).chain(leaders));
-        audience.retain(|address| Some(address) != self.own_address().as_ref());
+        let own_map = self.raft.as_ref().map(|raft| (Some(raft.log().applied.map.id), raft.log().applied.index));
+        let strangers =
+            || alive().filter(|peer| self.is_small() || own_map != Some((peer.cluster, peer.beacon.map_index)));
+        let leaders = strangers().filter_map(|peer| peer.beacon.leader.clone());
+        let mut audience: BTreeSet<_> = others.filter(is_due).filter_map(|node| self.address_of(*node)).collect();
+        audience.extend(strangers().map(|peer| peer.beacon.node.address.clone()).chain(listed.cloned()).chain(leaders));
+        if let Some(own) = self.own_address() {
+            audience.remove(&own);
+        }
         audience
     }
 
@@ -131,7 +182,7 @@ impl GroupController {
     }
 
     fn frame(&self, message: Message) -> Bytes {
-        wire::encode(&Envelope { from: self.identity.id, run: self.run, group: self.group(), message })
+        wire::encode(&Envelope { from: self.identity.id, run: self.run, cluster: self.cluster(), message })
     }
 
     pub(super) fn send(&mut self, node: NodeId, message: Message) {
@@ -142,18 +193,5 @@ impl GroupController {
 
     pub(super) fn send_to(&mut self, address: NodeAddress, message: Message) {
         self.actions.push(GroupAction::Send(address, self.frame(message)));
-    }
-}
-
-/// The beacon without the figures that move all the time.
-fn without_counters(beacon: &Beacon) -> Beacon {
-    let epoch_only = |end: LogEnd| LogEnd { offset: 0, ..end };
-    Beacon {
-        version: 0,
-        map_index: 0,
-        synced: epoch_only(beacon.synced),
-        committed: beacon.committed.map(epoch_only),
-        link: beacon.link.map(|link| LinkReport { silent_ms: 0, stalled_ms: 0, ..link }),
-        ..beacon.clone()
     }
 }

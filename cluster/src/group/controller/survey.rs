@@ -2,10 +2,11 @@
 
 use super::GroupController;
 use crate::group::consensus::AppliedState;
-use crate::group::map::majority_of;
+use crate::group::map::{GroupRecord, majority_of};
 use crate::group::names::{LogEnd, NodeId};
 use crate::group::peers::Peer;
-use crate::group::view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView};
+use crate::group::planner::VOTERS_MAX;
+use crate::group::view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView, OtherNode};
 use std::collections::BTreeMap;
 
 impl GroupController {
@@ -21,61 +22,82 @@ impl GroupController {
             data_end: former.map_or(self.synced_end(), |place| place.end),
             state: if self.identity.is_removed { GroupState::Removed } else { GroupState::Joining },
             obstacle: self.obstacle.clone(),
-            lacks_peers: self.settings.peers.is_empty(),
+            lacks_peers: self.settings.peers.is_empty() && !self.settings.is_cluster,
+            own_entry: self.own_entry(),
             timeout_ms: self.settings.timeout_ms,
             ..GroupView::empty()
         };
         let Some(raft) = self.raft.as_ref().filter(|_| !self.identity.is_removed) else { return view };
         let (applied, own) = (&raft.log().applied, self.as_peer());
+        let Some((id, group)) = applied.map.group_of(self.identity.id) else { return view };
         let alive = self.peers.alive(self.now_ms, self.settings.timeout_ms);
         let alive = alive.chain(own.as_ref().map(|own| (self.identity.id, own)));
         let alive: BTreeMap<NodeId, &Peer> = alive.filter(|(_, peer)| !peer.beacon.is_stopping).collect();
 
-        let reign = applied.map.current_reign();
+        let reign = group.current_reign();
         let primary = reign.and_then(|reign| alive.get(&reign.primary).filter(|peer| peer.run == reign.run));
-        let committed = primary.and_then(|peer| peer.beacon.committed).filter(|end| end.epoch == applied.map.epoch());
-        view.id = applied.map.id;
-        view.epoch = applied.map.epoch();
+        let committed = primary.and_then(|peer| peer.beacon.committed).filter(|end| end.epoch == group.epoch());
+        view.id = id;
+        view.epoch = group.epoch();
         view.term = raft.log().term;
         view.map_index = applied.index;
         view.leader = raft.leader();
-        view.last_primary = applied.map.reign.as_ref().map(|reign| reign.primary);
+        view.last_primary = group.reign.as_ref().map(|reign| reign.primary);
         view.is_electing = reign.is_none();
-        view.members = applied.map.reign.as_ref().map_or(0, |reign| reign.members.len());
+        view.members = group.reign.as_ref().map_or(0, |reign| reign.members.len());
         view.committed_offset = committed.map_or(0, |end| end.offset);
-        view.nodes = applied.map.nodes.keys().map(|node| self.survey(*node, applied, &alive, committed)).collect();
+        view.map = self.routes.map.as_ref().map(|(_, map)| map.clone());
+        view.is_cluster_down = self.is_cluster_down();
+        let others = applied.map.nodes.keys().filter(|node| !group.nodes.contains(node));
+        view.others = others.map(|node| (*node, self.survey_other(*node, applied))).collect();
+        view.nodes = group.nodes.iter().map(|node| self.survey(*node, (applied, group), &alive, committed)).collect();
         view.nodes.sort_by(|one, other| one.entry.name.cmp(&other.entry.name));
 
-        let has_majority =
-            applied.voters.iter().filter(|node| alive.contains_key(node)).count() >= majority_of(applied.voters.len());
+        // No vote or copy is still counted for a node that has left, or still missing for one that has come.
+        let is_settled = view.members == view.nodes.iter().filter(|node| node.role.is_member()).count()
+            && applied.voters.iter().all(|node| applied.map.nodes.contains_key(node))
+            && applied.voters.len() >= applied.map.nodes.len().min(VOTERS_MAX);
         let is_whole = |node: &NodeView| node.health == NodeHealth::Online && node.role != NodeRole::Joining;
         view.state = match committed {
-            _ if !has_majority => GroupState::NoMajority,
+            _ if !self.has_majority() => GroupState::NoMajority,
             None => GroupState::NoPrimary,
-            Some(_) if view.nodes.iter().all(is_whole) && view.is_settled(applied.voters.len()) => GroupState::Ok,
+            Some(_) if view.nodes.iter().all(is_whole) && is_settled => GroupState::Ok,
             Some(_) => GroupState::Degraded,
         };
         view
     }
 
+    /// Whether this node hears a majority of the voters.
+    pub(super) fn has_majority(&self) -> bool {
+        let Some(voters) = self.raft.as_ref().map(|raft| &raft.log().applied.voters) else { return false };
+        voters.iter().filter(|node| !self.is_down(**node)).count() >= majority_of(voters.len())
+    }
+
+    fn survey_other(&self, id: NodeId, applied: &AppliedState) -> OtherNode {
+        let offset = self.peers.heard.get(&id).map_or(0, |peer| peer.beacon.synced.offset);
+        let is_down = self.is_down(id);
+        let load = self.peers.heard.get(&id).filter(|_| !is_down && self.is_contact(id)).map(|peer| peer.beacon.load);
+        OtherNode { is_down, is_voter: applied.voters.contains(&id), offset, load }
+    }
+
     fn survey(
         &self,
         id: NodeId,
-        applied: &AppliedState,
+        (applied, group): (&AppliedState, &GroupRecord),
         alive: &BTreeMap<NodeId, &Peer>,
         committed: Option<LogEnd>,
     ) -> NodeView {
-        let (map, entry) = (&applied.map, applied.map.nodes[&id].clone());
-        let role = match &map.reign {
+        let entry = applied.map.nodes[&id].clone();
+        let role = match &group.reign {
             _ if entry.is_arbiter => NodeRole::Arbiter,
-            Some(reign) if reign.primary == id && map.election.is_none() => NodeRole::Primary,
+            Some(reign) if reign.primary == id && group.election.is_none() => NodeRole::Primary,
             Some(reign) if reign.members.contains(&id) => NodeRole::Member,
             Some(_) | None => NodeRole::Joining,
         };
         let last = alive.get(&id).copied().or(self.peers.heard.get(&id));
         let synced = last.map(|peer| peer.beacon.synced).unwrap_or_default();
         let is_following = |peer: &Peer| {
-            let link = peer.beacon.link.filter(|link| link.epoch == map.epoch() && synced.epoch == link.epoch);
+            let link = peer.beacon.link.filter(|link| link.epoch == group.epoch() && synced.epoch == link.epoch);
             link.is_some_and(|link| link.is_up && link.stalled_ms <= self.settings.timeout_ms)
         };
         let health = match alive.get(&id) {
@@ -96,6 +118,7 @@ impl GroupController {
             lag_bytes: committed.filter(|_| has_lag).map_or(0, |end| end.offset.saturating_sub(synced.offset)),
             is_disk_failing: alive.get(&id).is_some_and(|peer| peer.beacon.is_disk_failing),
             priority: last.map_or(0, |peer| peer.beacon.priority),
+            load: alive.get(&id).map(|peer| peer.beacon.load),
         }
     }
 }

@@ -96,6 +96,7 @@ pub fn expire_fields(
     let mut left = limit;
     while let Some((_, database)) = shard.databases.next_field_expiry()
         && let Some(bytes) = shard.database(database).field_due(now_ms)
+        && !shard.hidden.has_key(&bytes)
     {
         if left == 0 {
             return true;

@@ -213,7 +213,7 @@ pub fn expire_producers(shard: &mut Shard, hasher: &KeyHasher, now_ms: i64, limi
     let mut left = limit;
     while left > 0 {
         let due = shard.used_databases().find_map(|(number, part)| Some((number, part.newest_stream_due(now_ms)?)));
-        let Some((database, key)) = due else { return false };
+        let Some((database, key)) = due.filter(|(_, key)| !shard.hidden.has_key(key)) else { return false };
         let stream = shard.database_mut(database).occupied(&hasher.key(&key)).and_then(Edit::<Stream>::new);
         let removed = stream.and_then(|mut stream| Some(stream.producers.as_mut()?.expire(now_ms, left)));
         debug_assert!(removed > Some(0), "the index knows what is due");

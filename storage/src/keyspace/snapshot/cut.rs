@@ -2,7 +2,7 @@
 
 use super::large::{begin, is_large};
 use crate::keyspace::database::Database;
-use crate::primitives::key_hash::Key;
+use crate::primitives::key_hash::{Key, cluster_slot_at};
 use crate::values::entry::{Entry, EntryRef};
 use crate::values::handover::is_writing;
 use crate::values::handover::{SnapshotPiece, SnapshotPlan, StepBudget};
@@ -81,14 +81,33 @@ impl DatabaseCut {
     }
 }
 
+fn covers(plan: &SnapshotPlan, slot: usize) -> bool {
+    plan.slots.as_ref().is_none_or(|slots| slots.contains(cluster_slot_at(slot)))
+}
+
 impl Database {
-    /// Everything that is here now is part of a snapshot.
+    /// Everything that is here now, in the slots of the plan, is part of a snapshot.
     pub(super) fn begin_cut(&mut self, plan: &Arc<SnapshotPlan>, database: u32) {
-        if self.is_empty() {
-            return;
+        let keys = if plan.slots.is_some() {
+            self.turn_slots(plan)
+        } else {
+            self.snapshot_mark = !self.snapshot_mark;
+            self.len()
+        };
+        if keys > 0 {
+            self.cut = Some(Box::new(DatabaseCut::new(plan, database, keys, self.slots().start)));
         }
-        self.snapshot_mark = !self.snapshot_mark;
-        self.cut = Some(Box::new(DatabaseCut::new(plan, database, self.len(), self.slots().start)));
+    }
+
+    /// Turns the mark of the plan's slots over. Returns the number of their keys.
+    fn turn_slots(&mut self, plan: &SnapshotPlan) -> usize {
+        let (slots, mut keys) = (self.slots(), 0);
+        self.turned_slots.resize(slots.len(), false);
+        for slot in slots.clone().filter(|slot| covers(plan, *slot)) {
+            self.turned_slots[slot - slots.start] ^= true;
+            keys += self.len_of_slot(slot);
+        }
+        keys
     }
 
     /// The plan of a snapshot that still has something to see here.
@@ -140,7 +159,7 @@ impl Database {
 
     /// Goes on with the entries, until there is a large one among them.
     fn walk(&mut self, cut: &mut DatabaseCut, step: StepBudget, piece: &mut SnapshotPiece) {
-        let (snapshot_mark, mut looked, mut looked_bytes) = (self.snapshot_mark, 0, 0);
+        let (mut looked, mut looked_bytes) = (0, 0);
         if cut.left > 0 && !cut.plan.is_cancelled() {
             piece.choose(cut.plan.format, cut.database);
         }
@@ -154,9 +173,13 @@ impl Database {
             if slot != cut.slot {
                 (cut.slot, cut.position) = (slot, 0);
             }
-            let index = slot - self.slots().start;
-            let position = cut.position;
-            cut.position = self.tables.get_mut(index).scan_mut(position, |entry| {
+            if !covers(&cut.plan, slot) {
+                cut.slot += 1;
+                continue;
+            }
+            let own = slot - self.slots().start;
+            let (place, snapshot_mark) = (self.tables.scan_place(own, cut.position), self.mark_in(own));
+            let cursor = self.tables.get_mut(place.index).scan_mut(place.cursor, |entry| {
                 looked += 1;
                 if entry.view().snapshot_mark() == snapshot_mark {
                     return;
@@ -170,6 +193,7 @@ impl Database {
                 }
                 entry.set_snapshot_mark(snapshot_mark);
             });
+            cut.position = place.position_after(cursor);
             if cut.position == 0 {
                 cut.slot += 1;
             }

@@ -6,14 +6,20 @@ use crate::formats::rdb::write::{Access, write_front, write_key, write_redis_7_s
 use crate::values::access::{AccessPolicy, idle_seconds};
 use crate::values::entry::EntryRef;
 use crate::values::handover::{RdbDialect, SnapshotFormat, SnapshotPlan};
+use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::encode_command;
+
+/// A string moves to another node in pieces of this size.
+const STRING_PIECE: usize = 1 << 20;
 
 /// Appends a key with its value.
 pub(super) fn entry(out: &mut Vec<u8>, plan: &SnapshotPlan, entry: EntryRef<'_>) {
     match plan.format {
         SnapshotFormat::Rdb if write_in_dialect(out, plan, entry, true) => {}
         SnapshotFormat::Rdb => write_key(out, entry, access_of(plan, entry), plan.compresses),
-        SnapshotFormat::Commands => command(out, entry),
+        SnapshotFormat::Commands => {
+            command(out, entry, if plan.slots.is_some() { Knob::SnapshotBytes.or(STRING_PIECE) } else { usize::MAX })
+        }
     }
 }
 
@@ -54,15 +60,19 @@ fn access_of(plan: &SnapshotPlan, entry: EntryRef<'_>) -> Access {
     }
 }
 
-/// A string as SET, anything else as RESTORE: one command, which takes effect as a whole, whatever the value's size.
-fn command(out: &mut Vec<u8>, entry: EntryRef<'_>) {
+/// A string as SET, with APPEND for what exceeds `piece_bytes`. Anything else as one RESTORE.
+fn command(out: &mut Vec<u8>, entry: EntryRef<'_>, piece_bytes: usize) {
     // An import may leave an expiry of 0, which SET refuses and RESTORE takes for none.
     let at = entry.expires_at().map_or(0, |at| at.max(1)).to_string();
     let (key, at) = (entry.key(), at.as_bytes());
     match entry.string() {
-        Ok(value) => value.with_text(|text| match entry.expires_at() {
-            None => encode_command(out, [&b"SET"[..], key, text].into_iter()),
-            Some(_) => encode_command(out, [&b"SET"[..], key, text, b"PXAT", at].into_iter()),
+        Ok(value) => value.with_text(|text| {
+            let (first, rest) = text.split_at(text.len().min(piece_bytes));
+            match entry.expires_at() {
+                None => encode_command(out, [&b"SET"[..], key, first].into_iter()),
+                Some(_) => encode_command(out, [&b"SET"[..], key, first, b"PXAT", at].into_iter()),
+            }
+            rest.chunks(piece_bytes).for_each(|piece| encode_command(out, [&b"APPEND"[..], key, piece].into_iter()));
         }),
         Err(_) => {
             let mut payload = Vec::new();

@@ -11,6 +11,8 @@
 //! being written twice. It is one bit (`entry.rs`) and needs no reset between snapshots. A cancelled snapshot still
 //! visits every entry, without writing.
 //!
+//! A snapshot for a migration covers some slots. It turns the mark over for these alone, and visits no other.
+//!
 //! A snapshot's extra memory is the entries handed over since the last visit, plus flushed databases not yet written.
 //! [`SnapshotPlan::held_bytes`] counts it.
 

@@ -5,6 +5,7 @@ use super::{SnapshotFormat, SnapshotPiece, StepBudget};
 use super::{Stepwise, is_writing};
 use crate::primitives::key_hash::KeyHasher;
 use crate::values::access::AccessPolicy;
+use simurgh_protocol::SlotSet;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -21,6 +22,8 @@ pub struct SnapshotPlan {
     pub compresses: bool,
     /// The server that must be able to read it.
     pub dialect: RdbDialect,
+    /// The slots of a cluster that it covers, if not all keys.
+    pub slots: Option<SlotSet>,
     /// How keys are hashed.
     pub(crate) hasher: KeyHasher,
     /// A collection of at least this many bytes is written in steps.
@@ -74,6 +77,7 @@ impl SnapshotPlan {
             access,
             compresses,
             dialect: RdbDialect::Default,
+            slots: None,
             hasher: hasher.clone(),
             large_bytes: LARGE_BYTES,
             is_cancelled: AtomicBool::new(false),

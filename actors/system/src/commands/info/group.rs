@@ -12,6 +12,7 @@ pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
         Some(_) => "primary",
     };
     let name_of = |node: Option<&NodeView>| node.map(|node| node.entry.name.clone()).unwrap_or_default();
+    let leader = view.leader.and_then(|leader| view.map.as_ref()?.nodes.get(&leader));
     let waits_for_quorum = source.node.configuration.current().config.waits_for_quorum;
     lines.field("group_enabled", 1);
     lines.field("group_name", &view.service);
@@ -20,7 +21,7 @@ pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("group_role", role);
     lines.field("group_epoch", view.epoch);
     lines.field("group_primary", name_of(view.primary()));
-    lines.field("group_leader", name_of(view.leader.and_then(|leader| view.node(leader))));
+    lines.field("group_leader", leader.map_or("", |entry| &entry.name));
     lines.field("group_durability", if waits_for_quorum { "quorum" } else { "async" });
     lines.field("group_nodes", view.nodes.len());
     lines.field("group_members", view.members);

@@ -4,7 +4,7 @@
 
 use crate::client::Client;
 use crate::client::state::ScriptRules;
-use crate::execution::routing::{Router, ScriptSlot};
+use crate::execution::routing::{Router, ScriptSlots};
 use crate::execution::script::watchdog::ScriptWatchdog;
 use crate::scripting::write_script_log;
 use crate::shards::placement::place;
@@ -32,7 +32,7 @@ pub(crate) struct ScriptHost<'a> {
     pub(super) client: &'a mut Client,
     pub(super) shards: &'a mut dyn Shards,
     pub(super) watcher: Rc<ScriptWatchdog>,
-    slot: ScriptSlot,
+    slot: ScriptSlots,
     /// Commands since the watchdog was last checked.
     calls: u32,
     /// The script has had an effect that other clients can see.
@@ -51,7 +51,7 @@ impl<'a> ScriptHost<'a> {
         watcher: Rc<ScriptWatchdog>,
     ) -> Self {
         (client.script.rules, client.script.has_written) = (rules, false);
-        let slot = ScriptSlot::new(client, rules, keys);
+        let slot = ScriptSlots::new(client, rules, keys);
         Self { client, shards, watcher, slot, calls: 0, has_acted: false, restarts: false }
     }
 

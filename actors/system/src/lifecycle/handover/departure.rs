@@ -111,6 +111,7 @@ impl Running {
         let (sender, pieces) = mpsc::channel(QUEUED_PIECES);
         store.stream.begin_recording(&store.log);
         let transfer = SyncTransfer {
+            slots: None,
             target: SnapshotTarget::Links(vec![sender]),
             head: store.stream.head(),
             dialect: RdbDialect::Default,

@@ -140,6 +140,10 @@ impl LoadWorker {
     }
 
     fn expect(&mut self, database: usize, keys: usize) {
+        // In a cluster the keys lie in only some of the slots.
+        if self.context.layout.hasher.is_for_cluster() {
+            return;
+        }
         let all = self.context.layout.shards.max(1);
         for shard in &mut self.share.shards {
             shard.database_mut(database).reserve(keys / all);

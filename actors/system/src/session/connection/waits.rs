@@ -4,9 +4,10 @@ use super::{BLOCKED_INPUT_MAX, Connection, ConnectionEvent};
 use crate::client::Client;
 use crate::client::blocking::BlockingCall;
 use crate::client::durability::{Acknowledged, UNBLOCKED};
-use crate::client::wait::{Close, Wait};
+use crate::client::wait::{Close, OrderReply, Wait};
+use crate::commands::cluster::migrations::newest_name;
 use crate::commands::token::reply_token;
-use crate::execution::routing::ElectionWait;
+use crate::execution::route_wait::RouteWait;
 use crate::persistence::Reload;
 use crate::registry::inbox::WaitEnd;
 use crate::replication::switch_over;
@@ -67,8 +68,9 @@ impl Connection {
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
             Wait::Replicate => Box::pin(self.replicate()).await,
             Wait::Switchover => Box::pin(switch_over(&self.node)).await,
-            Wait::Election => {
-                Box::pin(ElectionWait::perform(self.client.as_mut().expect("a client waits at its connection"))).await
+            Wait::Route(seen) => {
+                Box::pin(RouteWait::perform(self.client.as_mut().expect("a client waits at its connection"), seen))
+                    .await
             }
             Wait::Shutdown { saves, forced, is_now } => {
                 self.shared.note_paused(true);
@@ -93,16 +95,27 @@ impl Connection {
         let Some(wait) = client.pending.order.take() else { return };
         // The group answers within five of its timeouts, unless its actor waits for the disk.
         let patience = Duration::from_millis(8 * client.live().config.group_timeout_ms);
-        let Ok(outcome) = time::timeout(patience, wait.outcome).await else {
-            return client
-                .reply
-                .error("ERR This node waits for its disk. The change may still happen. See GROUP STATUS");
+        let outcome = match time::timeout(patience, wait.outcome).await {
+            Ok(Ok(outcome)) => outcome.map_err(|refusal| format!("ERR {refusal}")),
+            Ok(Err(_)) => Err("LOADING This node has not taken up its part in the group yet".to_owned()),
+            Err(_) => Err("ERR This node waits for its disk. The change may still happen. See GROUP STATUS".to_owned()),
         };
-        match (outcome, wait.count) {
-            (Ok(Ok(())), Some(count)) => client.reply.count(count),
-            (Ok(Ok(())), None) => client.reply.ok(),
-            (Ok(Err(refusal)), _) => client.reply.error(format_args!("ERR {refusal}")),
-            (Err(_), _) => client.reply.error("LOADING This node has not taken up its part in the group yet"),
+        match (outcome, wait.reply) {
+            (Ok(()), OrderReply::Ok) => client.reply.ok(),
+            (Ok(()), OrderReply::Count(count)) => client.reply.count(count),
+            (Ok(()), OrderReply::Text(text)) => client.reply.bulk(&text),
+            (Ok(()), OrderReply::Migration(slots)) => {
+                let name = self.node.group.view().and_then(|view| newest_name(&view, &slots));
+                client.reply.bulk(name.unwrap_or_default().as_bytes());
+            }
+            (Ok(()), OrderReply::Written(_)) => {}
+            (Err(error), OrderReply::Written(bytes)) => {
+                client.reply.truncate(client.reply.len().saturating_sub(bytes));
+                client.reply.error(format_args!("{error}. The transaction's other commands have run"));
+            }
+            (Err(error), OrderReply::Ok | OrderReply::Count(_) | OrderReply::Text(_) | OrderReply::Migration(_)) => {
+                client.reply.error(error)
+            }
         }
         client.recheck_user();
     }

@@ -1,6 +1,7 @@
 //! Walks over the hash table: every element, the n-th, the step of a scan, and a probe at a random bucket.
 
 use super::{ADDRESS, Bucket, Element, GROUPS, SlotTable, WAYS, change_word, element_of, group_of, pack, tag_of};
+use crate::primitives::key_hash::{BucketKey, hash_with};
 use crate::primitives::prefetch::prefetch;
 use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
@@ -191,10 +192,15 @@ impl<E: Element> SlotTable<E> {
 
     /// Gives every element to `with` and leaves the table empty. If `with` panics, the remaining elements are leaked.
     pub fn drain(&mut self, mut with: impl FnMut(E)) {
+        self.drain_hashed(|_, element| with(element));
+    }
+
+    /// As [`SlotTable::drain`], with the bits of each element's hash that a table uses.
+    pub fn drain_hashed(&mut self, mut with: impl FnMut(u64, E)) {
         let mut old = ManuallyDrop::new(std::mem::take(self));
-        for (_, word) in old.prefetched_words() {
+        for (tag, word) in old.prefetched_words() {
             // SAFETY: each word owns its element; it is read once, and `old` is not dropped, not even by a panic.
-            with(unsafe { E::from_raw(element_of(word)) });
+            with(hash_with(tag, (word >> 48) as u16), unsafe { E::from_raw(element_of(word)) });
         }
         old.release_buckets();
     }
@@ -212,14 +218,23 @@ impl<E: Element> SlotTable<E> {
         }
     }
 
-    /// The first element that `is_wanted`, among those whose hash ends with `low_bits`.
-    pub fn find_by_low_bits(&self, low_bits: u16, is_wanted: impl Fn(E::View<'_>) -> bool) -> Option<E::View<'_>> {
-        let words = self
-            .chain(low_bits.into())
-            .flat_map(|bucket| (0..WAYS).filter(|way| bucket.used() & (1 << way) != 0).map(|way| bucket.words[way]));
-        let candidates = words.filter(|word| word >> 48 == u64::from(low_bits));
+    /// The first element that `is_wanted`, among those whose hash has the tag and the low bits of `key`.
+    pub fn find_near(&self, key: BucketKey, is_wanted: impl Fn(E::View<'_>) -> bool) -> Option<E::View<'_>> {
+        let (tag, low_bits) = (tag_of(key.partial_hash()), key.partial_hash() as usize % BucketKey::LOW_VALUES);
+        let indexes = (low_bits & usize::from(self.mask)..self.bucket_count()).step_by(BucketKey::LOW_VALUES);
+        let words = indexes.flat_map(|index| self.chain(index)).flat_map(|bucket| {
+            let matches = bucket.matches(tag);
+            (0..WAYS).filter(move |way| matches & (1 << way) != 0).map(|way| bucket.words[way])
+        });
+        let candidates = words.filter(|word| (word >> 48) as usize % BucketKey::LOW_VALUES == low_bits);
         // SAFETY: by the ownership rule a used word holds a live element, which the borrow of the table keeps unchanged.
         candidates.map(|word| unsafe { E::view(element_of(word)) }).find(|element| is_wanted(*element))
+    }
+
+    /// The first element that `is_wanted`, in the buckets from `first` on and then in those before.
+    pub fn find_from(&self, first: usize, is_wanted: impl Fn(E::View<'_>) -> bool) -> Option<E::View<'_>> {
+        let elements_at = |index| (0..).map_while(move |rank| self.nth_at(index, rank)).map(UnreadElement::view);
+        (first..first + self.bucket_count()).flat_map(elements_at).find(|element| is_wanted(*element))
     }
 
     /// The elements of one group.

@@ -2,11 +2,14 @@
 
 use std::fmt;
 
-use crc_fast::{CrcAlgorithm, checksum};
+use serde::{Deserialize, Serialize};
+
+use super::crc16;
 
 /// One of the 16,384 parts of a cluster's keyspace.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct HashSlot(u16);
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(try_from = "u16")]
+pub struct HashSlot(pub(super) u16);
 
 impl HashSlot {
     /// The number of slots.
@@ -20,9 +23,17 @@ impl HashSlot {
 
     /// The slot of a key. Keys with the same hash tag share a slot: `{user:1}:name` and `{user:1}:mail`.
     #[must_use]
+    #[inline]
     pub fn of_key(key: &[u8]) -> Self {
-        let crc = checksum(CrcAlgorithm::Crc16Xmodem, hash_tag(key).unwrap_or(key));
-        Self(crc as u16 % Self::COUNT)
+        let sum = checksum_unless_braced(key).unwrap_or_else(|| crc16::checksum(hash_tag(key).unwrap_or(key)));
+        Self(sum % Self::COUNT)
+    }
+
+    /// The slot with this number, wrapped into the range of slots.
+    #[must_use]
+    #[inline]
+    pub fn wrapping(number: usize) -> Self {
+        Self(number as u16 % Self::COUNT)
     }
 
     /// The slot of every key that a pattern can match, if they have the same: `{user:1}:*` has one, `user:*` has none.
@@ -44,10 +55,33 @@ impl HashSlot {
     }
 }
 
+impl TryFrom<u16> for HashSlot {
+    type Error = &'static str;
+
+    fn try_from(number: u16) -> Result<Self, Self::Error> {
+        Self::new(number).ok_or("no such slot")
+    }
+}
+
 impl fmt::Display for HashSlot {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.0.fmt(out)
     }
+}
+
+/// The checksum of a key without `{`. One pass does both, because most keys have no tag.
+#[inline(always)]
+fn checksum_unless_braced(key: &[u8]) -> Option<u16> {
+    const EACH_BYTE: u64 = u64::from_ne_bytes([1; 8]);
+    let ((words, rest), mut sum) = (key.as_chunks(), 0);
+    for word in words {
+        let zero_at_brace = u64::from_ne_bytes(*word) ^ (EACH_BYTE * u64::from(b'{'));
+        if zero_at_brace.wrapping_sub(EACH_BYTE) & !zero_at_brace & (EACH_BYTE << 7) != 0 {
+            return None;
+        }
+        sum = crc16::add_word(sum, *word);
+    }
+    rest.iter().try_fold(sum, |sum, byte| (*byte != b'{').then(|| crc16::add_byte(sum, *byte)))
 }
 
 /// The bytes between the first `{` and the next `}`, unless there are none.

@@ -1,0 +1,216 @@
+//! CLUSTER MEET and CLUSTER RESET. A node in cluster mode without `group-peers` begins as a cluster of its own.
+//!
+//! When two clusters meet, the one that is a single node applies to the other, and brings its slots and keys along. Among two
+//! single nodes the lower cluster id applies, so that applications form no circle. An applicant admits nobody.
+
+use super::{GroupAction, GroupController};
+use crate::group::map::{MapChange, UserChanges};
+use crate::group::message::{Applicant, Beacon, Message};
+use crate::group::names::{GroupId, NodeAddress, NodeId};
+use crate::group::peers::Peer;
+use crate::group::planner::arrival_of_guest;
+use simurgh_protocol::SlotSet;
+use std::collections::BTreeMap;
+
+/// A meeting that has not ended after this many timeouts gets an error.
+const MEETING_TIMEOUTS: u64 = 5;
+/// A reset waits this many timeouts for the cluster to let the node go.
+const LEAVING_TIMEOUTS: u64 = 2;
+const MEETINGS_MAX: usize = 64;
+/// The ticket of a request that no client waits for.
+const NO_TICKET: u64 = u64::MAX;
+
+#[derive(Debug)]
+struct Meeting {
+    ticket: u64,
+    address: NodeAddress,
+    /// The node that has answered at that address.
+    peer: Option<NodeId>,
+    until_ms: u64,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct Meetings {
+    ordered: Vec<Meeting>,
+    /// The nodes that this one has met, and until when that counts.
+    met_until_ms: BTreeMap<NodeId, u64>,
+    /// The cluster that this node applies to. It stays the same while that can admit it, so that not two clusters do.
+    host: Option<GroupId>,
+    /// The ticket of a CLUSTER RESET, and until when it waits.
+    reset: Option<(u64, u64)>,
+}
+
+impl Meetings {
+    pub fn is_applying(&self) -> bool {
+        self.host.is_some()
+    }
+
+    pub fn has_met(&self, node: NodeId) -> bool {
+        self.met_until_ms.contains_key(&node)
+    }
+}
+
+impl GroupController {
+    /// Whether this node is in cluster mode, and the only node of its map.
+    pub(super) fn is_single(&self) -> bool {
+        let is_only = |nodes: &BTreeMap<NodeId, _>| nodes.keys().eq([&self.identity.id]);
+        self.settings.is_cluster && !self.identity.is_removed && self.map().is_some_and(|map| is_only(&map.nodes))
+    }
+
+    fn deadline_ms(&self, timeouts: u64) -> u64 {
+        self.now_ms + timeouts * self.settings.timeout_ms
+    }
+
+    pub(super) fn begin_meeting(&mut self, ticket: u64, address: NodeAddress) -> Result<(), String> {
+        if self.identity.is_removed {
+            return Err("this node has been removed from its cluster. Send it CLUSTER RESET".to_owned());
+        }
+        if self.meetings.ordered.len() >= MEETINGS_MAX {
+            return Err("too many meetings are under way".to_owned());
+        }
+        self.meetings.ordered.push(Meeting {
+            ticket,
+            address,
+            peer: None,
+            until_ms: self.deadline_ms(MEETING_TIMEOUTS),
+        });
+        self.send_meetings();
+        Ok(())
+    }
+
+    pub(super) fn send_meetings(&mut self) {
+        let addresses: Vec<NodeAddress> = self.meetings.ordered.iter().map(|meeting| meeting.address.clone()).collect();
+        let Some(own) = (!addresses.is_empty()).then(|| self.as_peer()).flatten() else { return };
+        for dialled in addresses {
+            let beacon = Box::new(own.beacon.clone());
+            self.send_to(dialled.clone(), Message::Meet { beacon, dialled, is_answer: false });
+        }
+    }
+
+    /// Notes who has answered at the address of a meeting.
+    pub(super) fn note_answer(&mut self, node: NodeId, dialled: &NodeAddress) {
+        self.meetings.ordered.iter_mut().filter(|it| it.address == *dialled).for_each(|it| it.peer = Some(node));
+    }
+
+    pub(super) fn receive_meeting(&mut self, node: NodeId, beacon: &Beacon, dialled: NodeAddress, is_answer: bool) {
+        if self.meetings.met_until_ms.len() < 2 * MEETINGS_MAX {
+            self.meetings.met_until_ms.insert(node, self.deadline_ms(MEETING_TIMEOUTS));
+        }
+        if is_answer {
+            return self.note_answer(node, &dialled);
+        }
+        if self.is_single() {
+            self.addresses.local_host = Some(dialled.host.clone());
+        }
+        if let Some(own) = self.as_peer() {
+            self.send_to(
+                beacon.node.address.clone(),
+                Message::Meet { beacon: Box::new(own.beacon), dialled, is_answer: true },
+            );
+        }
+    }
+
+    /// The leader of the cluster that this node applies to cannot admit it.
+    pub(super) fn note_declined(&mut self, cluster: Option<GroupId>, reason: &str) {
+        if self.meetings.host.take_if(|host| Some(*host) == cluster).is_some() {
+            self.meetings.met_until_ms.clear();
+            for meeting in std::mem::take(&mut self.meetings.ordered) {
+                self.answer(meeting.ticket, Err(format!("this node cannot join: {reason}")));
+            }
+        }
+    }
+
+    /// Why a single node cannot join this cluster.
+    pub(super) fn refusal_of(&self, node: NodeId, peer: &Peer) -> Option<String> {
+        let map = self.map().filter(|map| !map.nodes.contains_key(&node))?;
+        map.check_arrival(node, &peer.beacon.node, &arrival_of_guest(map, peer)?).err()
+    }
+
+    /// What the beacon of a single node says once it has met another cluster.
+    pub(super) fn application(&self) -> Option<Applicant> {
+        let (cluster, group) = self.meetings.host.zip(self.record())?;
+        Some(Applicant::Brings { cluster, slots: group.slots.clone(), leftovers: group.leftovers.clone() })
+    }
+
+    pub(super) fn advance_meetings(&mut self, is_tick: bool) {
+        self.meetings.met_until_ms.retain(|_, until_ms| *until_ms > self.now_ms);
+        self.meetings.host = self.choose_host();
+        for meeting in std::mem::take(&mut self.meetings.ordered) {
+            match self.outcome_of(&meeting) {
+                Some(outcome) => self.answer(meeting.ticket, outcome),
+                None => self.meetings.ordered.push(meeting),
+            }
+        }
+        if is_tick {
+            self.send_meetings();
+        }
+        self.advance_reset();
+    }
+
+    fn choose_host(&self) -> Option<GroupId> {
+        let own = self.cluster().filter(|_| self.is_single())?;
+        let met =
+            self.peers.alive(self.now_ms, self.settings.timeout_ms).filter(|(node, _)| self.meetings.has_met(*node));
+        let ranks = met.filter_map(|(_, peer)| Some((peer.beacon.cluster_nodes > 1, peer.cluster?)));
+        let best =
+            ranks.filter(|rank| *rank > (false, own)).max_by_key(|rank| (Some(rank.1) == self.meetings.host, *rank));
+        best.map(|(_, cluster)| cluster)
+    }
+
+    /// `None` while the meeting goes on.
+    fn outcome_of(&self, meeting: &Meeting) -> Option<Result<(), String>> {
+        let (map, address) = (self.map(), &meeting.address);
+        let heard = meeting.peer.and_then(|node| Some((node, self.peers.heard.get(&node)?)));
+        if let Some(((node, peer), map)) = heard.zip(map) {
+            if peer.cluster == Some(map.id) && map.nodes.contains_key(&node) {
+                return Some(Ok(()));
+            }
+            if peer.cluster.is_some_and(|other| other != map.id) && peer.beacon.cluster_nodes > 1 && !self.is_single() {
+                return Some(Err(format!("{address} belongs to another cluster. Only a single node can join one")));
+            }
+            if let Some(refusal) = self.refusal_of(node, peer) {
+                return Some(Err(format!("{address} cannot join: {refusal}")));
+            }
+        }
+        let waited_ms = MEETING_TIMEOUTS * self.settings.timeout_ms;
+        match meeting.peer {
+            Some(node) if node == self.identity.id => Some(Ok(())),
+            _ if self.now_ms < meeting.until_ms => None,
+            Some(_) => Some(Err(format!("no majority of the cluster has admitted the node within {waited_ms} ms"))),
+            None => Some(Err(format!(
+                "{address} has not answered on port {} within {waited_ms} ms. The logs of both nodes say why",
+                address.group_port
+            ))),
+        }
+    }
+
+    /// A node that just vanished could leave the others without a majority, so it first asks to be removed.
+    pub(super) fn begin_reset(&mut self, ticket: u64) -> Result<(), String> {
+        if self.meetings.reset.is_some() {
+            return Err("a reset is under way".to_owned());
+        }
+        let waits = !self.is_single() && !self.identity.is_removed && self.has_majority();
+        self.meetings.reset = Some((ticket, self.deadline_ms(if waits { LEAVING_TIMEOUTS } else { 0 })));
+        if waits {
+            self.queue(NO_TICKET, vec![MapChange::Remove { node: self.identity.id, is_forced: true }]);
+        }
+        Ok(())
+    }
+
+    fn advance_reset(&mut self) {
+        let has_left = self.identity.is_removed || self.raft.is_none();
+        let Some((ticket, _)) = self.meetings.reset.take_if(|(_, until_ms)| has_left || self.now_ms >= *until_ms)
+        else {
+            return;
+        };
+        self.identity.name = None;
+        self.abandon_requests();
+        let outcome =
+            self.found_alone(self.settings.bound_host.clone(), UserChanges::new(), SlotSet::default(), SlotSet::all());
+        self.answer(ticket, outcome);
+    }
+
+    pub(super) fn answer(&mut self, ticket: u64, outcome: Result<(), String>) {
+        self.actions.push(GroupAction::Answer { ticket, outcome });
+    }
+}

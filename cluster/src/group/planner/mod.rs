@@ -1,0 +1,102 @@
+//! The decisions of Raft's leader. Each is a function of the map and of the nodes' beacons, so a new leader needs no hand-over.
+//!
+//! This file admits nodes. `reigns` chooses each group's primary and members, and `voters` chooses Raft's own nodes.
+
+mod reigns;
+mod voters;
+
+pub(super) use voters::{VOTERS_MAX, first_voters};
+
+use super::consensus::{AppliedState, VoterChange};
+use super::map::{Arrival, ClusterMap, GROUP_NODES_MAX, MapEntry};
+use super::message::{Applicant, Beacon};
+use super::names::{GroupId, Members, NodeId};
+use super::peers::Peer;
+use reigns::ReignPlanner;
+use std::collections::BTreeMap;
+
+/// What the leader does next.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Decision {
+    /// These entries do not depend on each other.
+    Propose(Vec<MapEntry>),
+    ChangeVoters(VoterChange),
+    Transfer(NodeId),
+}
+
+pub(super) struct Planner<'a> {
+    pub leader: NodeId,
+    pub applied: &'a AppliedState,
+    /// The nodes that were heard lately, with the leader itself.
+    pub alive: BTreeMap<NodeId, &'a Peer>,
+    /// The nodes of the map that have been silent for the timeout. After a start or a pause, some are in neither set.
+    pub lost: Members,
+    /// Those of them that have been silent for `failover_ms`.
+    pub failed: Members,
+    /// The nodes that have Raft's whole log.
+    pub in_step: Members,
+    /// The leader is about to join another cluster, so it admits nobody.
+    pub is_leaving: bool,
+    pub now_ms: u64,
+    pub timeout_ms: u64,
+    pub failover_ms: u64,
+    /// For how long the leader has known of each group's newest epoch.
+    pub epoch_ages_ms: BTreeMap<GroupId, u64>,
+}
+
+impl Planner<'_> {
+    /// The most urgent decision.
+    pub fn decide(&self) -> Option<Decision> {
+        let about_group = |(id, group)| {
+            ReignPlanner { planner: self, group, epoch_age_ms: self.epoch_ages_ms.get(id).copied().unwrap_or(0) }
+                .decide()
+        };
+        let mut entries: Vec<MapEntry> = self.map().groups.iter().filter_map(about_group).collect();
+        entries.extend(self.alive.iter().filter_map(|(node, peer)| self.admit(*node, peer)));
+        entries.extend(self.note_down());
+        let proposal = (!entries.is_empty()).then_some(Decision::Propose(entries));
+        proposal.or_else(|| self.change_voters()).or_else(|| self.leave_to_replica())
+    }
+
+    fn map(&self) -> &ClusterMap {
+        &self.applied.map
+    }
+
+    fn beacon(&self, node: NodeId) -> Option<&Beacon> {
+        self.alive.get(&node).filter(|peer| peer.cluster == Some(self.map().id)).map(|peer| &peer.beacon)
+    }
+
+    /// A node that asks to join, or whose entry has changed.
+    fn admit(&self, node: NodeId, peer: &Peer) -> Option<MapEntry> {
+        let (map, entry) = (self.map(), &peer.beacon.node);
+        let arrival = match (map.nodes.get(&node), &peer.beacon.applicant) {
+            (Some(known), _) => (known != entry && known.is_arbiter == entry.is_arbiter).then_some(Arrival::Known)?,
+            (None, Some(Applicant::Joins { cluster, groups_wanted })) if *cluster == map.id => {
+                let namesake = map.nodes.iter().find(|(_, known)| known.name == entry.name);
+                match namesake.or(map.nodes.iter().find(|(_, known)| known.address == entry.address)) {
+                    Some((old, _)) => self.lost.contains(old).then_some(Arrival::Replaces(*old))?,
+                    None => Arrival::Listed { groups_wanted: *groups_wanted, run: peer.run },
+                }
+            }
+            (None, _) => arrival_of_guest(map, peer).filter(|_| !self.is_leaving)?,
+        };
+        map.check_arrival(node, entry, &arrival).ok()?;
+        Some(MapEntry::Join { node, entry: Box::new(entry.clone()), arrival })
+    }
+
+    /// In a small cluster each node hears all others, and needs no such entry.
+    fn note_down(&self) -> Option<MapEntry> {
+        let map = self.map();
+        let is_down =
+            |node: &NodeId| self.lost.contains(node) || (map.down.contains(node) && !self.alive.contains_key(node));
+        let down: Members =
+            map.nodes.keys().copied().filter(|node| map.nodes.len() > GROUP_NODES_MAX && is_down(node)).collect();
+        (down != map.down).then_some(MapEntry::NoteDown(down))
+    }
+}
+
+/// How a peer would come that is a cluster of its own and asks to join this one.
+pub(super) fn arrival_of_guest(map: &ClusterMap, peer: &Peer) -> Option<Arrival> {
+    let Some(Applicant::Brings { cluster, slots, leftovers }) = &peer.beacon.applicant else { return None };
+    (*cluster == map.id).then(|| Arrival::Brings { slots: slots.clone(), leftovers: leftovers.clone(), run: peer.run })
+}

@@ -1,0 +1,79 @@
+//! Which nodes vote: at most five that are alive, spread over zones, and then over groups.
+
+use super::{Decision, Planner};
+use crate::group::consensus::{AppliedState, VoterChange};
+use crate::group::map::ClusterMap;
+use crate::group::names::{Members, NodeId};
+use crate::group::peers::Peer;
+
+pub(in crate::group) const VOTERS_MAX: usize = 5;
+
+/// How many of the other `voters` share the node's zone, and how many its group.
+fn crowding(map: &ClusterMap, voters: &Members, node: NodeId) -> (usize, usize) {
+    let zone_of = |node: &NodeId| map.nodes.get(node).map(|entry| &entry.announced.zone);
+    let others = || voters.iter().filter(|voter| **voter != node);
+    let in_zone = others().filter(|voter| zone_of(voter) == zone_of(&node)).count();
+    (in_zone, others().filter(|voter| map.homes.get(voter) == map.homes.get(&node)).count())
+}
+
+/// The voters of a new cluster. The founder is one of them, because it invites the others.
+pub(in crate::group) fn first_voters(map: &ClusterMap, founder: NodeId) -> Members {
+    let mut voters = Members::from([founder]);
+    while voters.len() < VOTERS_MAX.min(map.nodes.len()) {
+        let others = map.nodes.keys().copied().filter(|node| !voters.contains(node));
+        voters.extend(others.min_by_key(|node| crowding(map, &voters, *node)));
+    }
+    voters
+}
+
+impl Planner<'_> {
+    /// Makes Raft's nodes those of the map. A lost voter gives its vote to a learner that is alive.
+    pub(super) fn change_voters(&self) -> Option<Decision> {
+        let AppliedState { voters, learners, map, .. } = self.applied;
+        let change = |change| Some(Decision::ChangeVoters(change));
+        let new: Members = map.nodes.keys().copied().filter(|node| !self.applied.includes(*node)).collect();
+        if !map.nodes.contains_key(&self.leader) && voters.len() > 1 {
+            return self.other_voters().next().map(Decision::Transfer);
+        }
+        let is_gone = |node: &&NodeId| !map.nodes.contains_key(node) && **node != self.leader;
+        if let Some(gone) = voters.iter().chain(learners).find(is_gone) {
+            return change(VoterChange::Remove(*gone));
+        }
+        if !new.is_empty() {
+            return change(VoterChange::AddLearners(new));
+        }
+        let rank = |node: &&NodeId| (self.lost.contains(node), crowding(map, voters, **node));
+        let worst = voters.iter().filter(|node| **node != self.leader).max_by_key(rank);
+        if voters.len() > VOTERS_MAX {
+            return change(VoterChange::Demote(*worst?));
+        }
+        let fit = learners.iter().filter(|node| self.in_step.contains(node) && self.beacon(**node).is_some());
+        let best = fit.min_by_key(rank)?;
+        let is_better = |worst| {
+            let ((is_lost, (in_its_zone, _)), (_, (in_best_zone, _))) = (rank(&worst), rank(&best));
+            is_lost || in_best_zone < in_its_zone
+        };
+        (voters.len() < VOTERS_MAX || worst.is_some_and(is_better))
+            .then_some(Decision::ChangeVoters(VoterChange::AddVoter(*best)))
+    }
+
+    /// If a primary led Raft too, its death would cost two elections.
+    pub(super) fn leave_to_replica(&self) -> Option<Decision> {
+        let reign_of =
+            |node: NodeId| self.map().group_of(node)?.1.current_reign().filter(|reign| reign.primary == node);
+        reign_of(self.leader).filter(|reign| reign.is_active)?;
+        self.other_voters().find(|node| reign_of(*node).is_none()).map(Decision::Transfer)
+    }
+
+    fn other_voters(&self) -> impl Iterator<Item = NodeId> {
+        // A node that was heard a moment ago is unlikely to be the one that has just died.
+        let is_fresh = |peer: &&Peer| self.now_ms.saturating_sub(peer.heard_ms) <= self.timeout_ms / 4;
+        self.applied.voters.iter().copied().filter(move |node| {
+            *node != self.leader
+                && self.map().nodes.contains_key(node)
+                && self.in_step.contains(node)
+                && !self.lost.contains(node)
+                && self.alive.get(node).is_some_and(is_fresh)
+        })
+    }
+}
