@@ -5,6 +5,7 @@ import { closeBrowser } from "./fixture/browser.js";
 import { stopMillion } from "./fixture/million.js";
 import "./cases/access.js";
 import "./cases/browsing.js";
+import "./cases/cluster.js";
 import "./cases/connection.js";
 import "./cases/edits.js";
 import "./cases/formats.js";

@@ -2,32 +2,23 @@
 
 import assert from "node:assert/strict";
 import { browserTest } from "../fixture/browser.js";
-import { Server, freePort, until } from "../fixture/server.js";
+import { startNodes } from "../fixture/nodes.js";
+import { until } from "../fixture/server.js";
 
 const NAMES = ["a", "b", "c"];
 
-/** Returns the servers by their names in the group. */
-async function startGroup(t) {
-  const ports = [];
-  for (const _ of NAMES) ports.push({ client: await freePort(), group: await freePort() });
-  const peers = ports.map(({ client, group }) => `127.0.0.1:${client}@${group}`).join(" ");
-  const starts = NAMES.map(async (name, at) => {
-    const options = `--group-node-name ${name} --group-port ${ports[at].group} --group-peers ${peers}`;
-    return [name, await Server.start(t, options, ports[at].client)];
-  });
-  return Object.fromEntries(await Promise.all(starts));
-}
-
-browserTest("a single node offers no view of a group", async ({ tab, page }) => {
+browserTest("a single node offers no view of a group or a cluster", async ({ tab, page }) => {
   await tab.open("group");
   await tab.sees("This node is not in a group");
-  assert.equal(await page.getByRole("link", { name: "Group", exact: true }).count(), 0);
+  assert.equal(await page.getByRole("link", { name: /^(Group|Cluster)$/ }).count(), 0);
+  await tab.open("cluster");
+  await tab.sees("This node is not in a cluster");
 });
 
 browserTest(
   "the view of a group follows a failover and the loss of the majority",
   async ({ tab, page, t }) => {
-    const nodes = await startGroup(t);
+    const nodes = await startNodes(t, NAMES);
     const primaryIn = (info) => /group_state:ok.*group_primary:(\w+)/s.exec(info)?.[1];
     const primary = await until(() => nodes.a.call("INFO group").then(primaryIn));
     const [watched, other] = NAMES.filter((name) => name !== primary);

@@ -1,5 +1,6 @@
 // The frame around the views: navigation, keyboard shortcuts and the state of the connection.
 
+import { isInCluster } from "./client/cluster.js";
 import { Poller } from "./client/poller.js";
 import { dialog } from "./ui/dialog.js";
 import { button, el, fill } from "./ui/dom.js";
@@ -7,6 +8,7 @@ import { Panel } from "./ui/loading.js";
 import { themePicker } from "./ui/theme.js";
 import { brand, facts } from "./ui/widgets.js";
 import { clients } from "./views/clients.js";
+import { cluster } from "./views/cluster.js";
 import { commands } from "./views/commands.js";
 import { durability } from "./views/durability.js";
 import { group, isInGroup } from "./views/group.js";
@@ -32,10 +34,11 @@ const VIEWS = [
   { hash: "#terminal", title: "Terminal", render: terminal },
   { hash: "#pubsub", title: "Pub/Sub", render: pubSub },
   { hash: "#group", title: "Group", render: group, key: "g", isOffered: isInGroup },
+  { hash: "#cluster", title: "Cluster", render: cluster, key: "c", isOffered: isInCluster },
 ];
 
 const SHORTCUTS = {
-  "Go to a view": "1 to 9, and 0; g in a group",
+  "Go to a view": "1 to 9, and 0; g in a group; c in a cluster",
   "Search, or type a command": "/",
   "Move through keys or history": "↑ ↓",
   "Close or open a folder": "← →",

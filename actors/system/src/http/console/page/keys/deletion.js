@@ -1,6 +1,7 @@
 // Deletes the keys that match a pattern: a preview, then a job that goes on while other views are used.
 
 import { preview } from "../client/bytes.js";
+import { isInCluster } from "../client/cluster.js";
 import { ConnectionLost, succeeded } from "../client/connection.js";
 import { isDenied, ReplyError } from "../client/resp.js";
 import { dialog } from "../ui/dialog.js";
@@ -27,11 +28,13 @@ class DeletionPreview {
   #status = el("p", { role: "status" });
   #names = el("div", { className: "value names", tabIndex: 0, ariaLabel: "Matching keys", hidden: true });
   #session;
+  #scope;
   #panel;
 
   /** @param {import("../ui/loading.js").ViewContext} context */
   constructor(context) {
     this.#session = context.session;
+    this.#scope = isInCluster(context.poller.info) ? " in this node's slots" : "";
     this.#panel = new Panel(context);
     this.element = el("div", "stack", this.#status, this.#names, this.#panel.element);
   }
@@ -48,14 +51,14 @@ class DeletionPreview {
       await new Promise((resolve) => setTimeout(resolve, TYPING_MS));
       const total = await this.#count(pattern, type, signal);
       const [all] = await this.#session.pipeline([["DBSIZE"]]);
-      if (total > 0 && total >= all) return el("p", "notice bad", "These are all keys of the database.");
+      if (total > 0 && total >= all) return el("p", "notice bad", `These are all keys of the database${this.#scope}.`);
       return total > NAMES_SHOWN ? note(`Only ${NAMES_SHOWN} of them are shown.`) : el("div");
     });
   }
 
   /** @param {string} pattern @param {string} type @param {AbortSignal} signal */
   async #count(pattern, type, signal) {
-    const place = `in database ${this.#session.database}`;
+    const place = `in database ${this.#session.database}${this.#scope}`;
     const names = new Set();
     let total = 0;
     let cursor = "0";

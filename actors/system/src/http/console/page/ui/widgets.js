@@ -34,6 +34,9 @@ export const brand = () => el("div", "brand", el("img", { src: "console/icon.svg
 /** @param {unknown} error */
 export function failure(error) {
   const message = error instanceof Error ? error.message : String(error);
+  const [, slot, owner] = /^(?:MOVED|ASK) (\d+) (\S+)$/.exec(message) ?? [];
+  if (slot)
+    return el("p", { className: "notice", role: "alert" }, `This is in slot ${slot}. Ask the node at ${owner}.`);
   if (!isDenied(error)) return el("p", { className: "notice bad", role: "alert" }, message);
   return el(
     "p",

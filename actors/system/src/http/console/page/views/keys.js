@@ -6,6 +6,7 @@ import { deleteByPattern } from "../keys/deletion.js";
 import { keyDetail } from "../keys/detail.js";
 import { CREATING_COMMANDS, createKey, creatableTypes } from "../keys/editor.js";
 import { FINDER_COMMANDS, KeyFinder } from "../keys/finder.js";
+import { scopeNotice } from "../keys/scope.js";
 import { dialog } from "../ui/dialog.js";
 import { button, el, fill } from "../ui/dom.js";
 import { bytesField } from "../ui/fields.js";
@@ -94,6 +95,7 @@ export async function keys(context) {
   const { session, tools, signal } = context;
   await enterDatabase(context);
   const may = await permissions(session, [...FINDER_COMMANDS, ...CREATING_COMMANDS, "scan", "unlink"]);
+  const scope = await scopeNotice(context);
   signal.throwIfAborted();
   const browser = new KeyBrowser(context, may);
   const { finder } = browser;
@@ -115,5 +117,5 @@ export async function keys(context) {
     may("scan", "unlink") && button("Delete by pattern", deleteMany, "danger"),
     types.length > 0 && button("New key", create, "primary"),
   );
-  return browser.element;
+  return scope ? el("div", "stack", scope, browser.element) : browser.element;
 }
