@@ -198,3 +198,31 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has seen the primary change more than 3 times in 30 minutes"
           description: Look for restarts, stalls and packet loss in the logs. A slow network needs a higher group-timeout-ms.
+
+  # Only nodes with cluster-enabled have these metrics. Each node judges for itself, so a rule may fire for all of them.
+  - name: simurgh-cluster
+    rules:
+      - alert: SimurghClusterDown
+        expr: redis_cluster_state{job="simurgh"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} finds its cluster down"
+          description: Some slots have no primary, or the node hears no majority. CLUSTER INFO and CLUSTER NODES say which.
+
+      # With cluster-require-full-coverage no, the state stays ok while some slots are served.
+      - alert: SimurghClusterSlotsUnserved
+        expr: (16384 - redis_cluster_slots_ok{job="simurgh"}) * redis_cluster_state{job="simurgh"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} finds no primary for {{ $value }} slots"
+          description: Their keys are refused. Start the nodes of their group, or give the slots an owner.
+
+      - alert: SimurghClusterSlotLeftOpen
+        expr: simurgh_cluster_slots_open{job="simurgh"} * simurgh_group_is_primary{job="simurgh"} > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} has had slots half moved for an hour"
+          description: If no reshard runs, finish them with `redis-cli --cluster fix`.

@@ -77,3 +77,23 @@ tests:
           - {labels: '{alertname="SimurghGroupHasNoMajority", instance="e"}', value: 1}
           - {labels: '{alertname="SimurghGroupNodeOutside", instance="f"}', value: 1}
           - {labels: '{alertname="SimurghGroupFailsOverOften", instance="g"}', value: 1}
+
+  # A cluster is healthy for 20 minutes, apart from one failover and one reshard. Then it has every fault.
+  - interval: 1m
+    input_series:
+      - {series: 'redis_cluster_state{job="simurgh", instance="a"}', values: 1x17 0 1x1 0x70}
+      - {series: 'redis_cluster_slots_ok{job="simurgh", instance="a"}', values: 16384x17 10000 16384x1 10000x70}
+      - {series: 'simurgh_cluster_slots_open{job="simurgh", instance="a"}', values: 1x15 0x4 1x70}
+      - {series: 'simurgh_group_is_primary{job="simurgh", instance="a"}', values: 0x91}
+      - {series: 'redis_cluster_state{job="simurgh", instance="b"}', values: 1x91}
+      - {series: 'redis_cluster_slots_ok{job="simurgh", instance="b"}', values: 16384x17 10000 16384x1 10000x70}
+      - {series: 'simurgh_cluster_slots_open{job="simurgh", instance="b"}', values: 1x15 0x4 1x70}
+      - {series: 'simurgh_group_is_primary{job="simurgh", instance="b"}', values: 1x91}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 18m, exp_samples: []}
+      - expr: count by (alertname, instance) (ALERTS{alertstate="firing"})
+        eval_time: 90m
+        exp_samples:
+          - {labels: '{alertname="SimurghClusterDown", instance="a"}', value: 1}
+          - {labels: '{alertname="SimurghClusterSlotsUnserved", instance="b"}', value: 1}
+          - {labels: '{alertname="SimurghClusterSlotLeftOpen", instance="b"}', value: 1}

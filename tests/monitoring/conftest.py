@@ -45,3 +45,13 @@ def group(start, request):
     }
     wait_for(lambda: all(node.metrics().get("simurgh_group_state{state=ok}") for node in nodes.values()))
     return nodes
+
+
+@pytest.fixture
+def lone_cluster(start):
+    """A cluster of one node, with all slots."""
+    node = start(f"--cluster-enabled yes --group-port {free_port()}")
+    wait_for(lambda: node.metrics().get("simurgh_group_is_primary"))
+    node.client().execute_command("CLUSTER", "ADDSLOTSRANGE", 0, 16383)
+    wait_for(lambda: node.metrics()["redis_cluster_state"])
+    return node

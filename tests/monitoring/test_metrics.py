@@ -71,8 +71,8 @@ def check_with_promtool(page):
     assert checked.returncode == 3 and all(line.startswith("redis_") for line in checked.stderr.splitlines()), checked.stderr
 
 
-def test_promtool_takes_the_pages_and_sees_every_alert_fire(pair, group):
-    for node in *pair, *group.values():
+def test_promtool_takes_the_pages_and_sees_every_alert_fire(pair, group, lone_cluster):
+    for node in *pair, *group.values(), lone_cluster:
         check_with_promtool(node.get("/metrics").text)
     subprocess.run([PROMETHEUS / "promtool", "check", "rules", SHIPPED / "alerts.yml"], check=True)
     subprocess.run([PROMETHEUS / "promtool", "test", "rules", REPOSITORY / "tests/monitoring/alerts_test.yml"], check=True)
@@ -90,9 +90,9 @@ def shipped_queries():
     yield from (rule for rule in rules if "certificate" not in rule)
 
 
-def test_prometheus_has_data_for_every_query_of_the_dashboard_and_the_alerts(pair, group, spawn, tmp_path):
-    nodes = [*pair, *group.values()]
-    for node in pair:
+def test_prometheus_has_data_for_every_query_of_the_dashboard_and_the_alerts(pair, group, lone_cluster, spawn, tmp_path):
+    nodes = [*pair, *group.values(), lone_cluster]
+    for node in *pair, lone_cluster:
         node.client().execute_command("ACL", "SETUSER", "prometheus", "on", ">secret", "+info")
     # The users of a group come from its primary.
     (primary,) = (node for node in group.values() if node.metrics()["simurgh_group_is_primary"])

@@ -2,6 +2,7 @@
 //!
 //! No label holds a key, a client or a user, and every label has a limited number of values.
 
+mod cluster;
 mod commands;
 mod exposition;
 mod group;
@@ -27,6 +28,7 @@ pub(super) async fn scrape(server: &HttpServer) -> HttpResponse {
     server::write(node, &info, &mut page);
     replication::write(node, &info, &mut page);
     group::write(&info, &mut page);
+    cluster::write(node, &mut page);
     commands::write(node, &mut page);
     internals::write(server, &mut page);
     page.gauge("simurgh_scrape_complete", "0 if a long command kept the keyspace from being counted.")
