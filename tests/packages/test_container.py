@@ -185,13 +185,15 @@ def test_the_pod_of_the_chart_starts_and_passes_its_probes(container):
 
 @pytest.fixture
 def start_group(container):
-    """Starts a container for each set of variables. An address of loopback stands in for each one's own network."""
+    """Starts a container for each set of variables that has none. An address of loopback stands in for each one's own network."""
 
     def start(all_variables, arguments=(), config=""):
         addresses = {one["SIMURGH_REPLICA_ANNOUNCE_IP"]: f"127.0.0.{at + 2}" for at, one in enumerate(all_variables)}
         (container.root / "etc/hosts").write_text("".join(f"{ip} {name}\n" for name, ip in addresses.items()))
         (container.root / "etc/simurgh/simurgh.conf").write_text(config)
         for variables, ip in zip(all_variables, addresses.values(), strict=True):
+            if (container.root / "data" / ip).exists():
+                continue
             run("install", "-d", "-o", 999, container.root / "data" / ip)
             own = {"SIMURGH_BIND": ip, "SIMURGH_HTTP_BIND": ip, "SIMURGH_DIR": f"/data/{ip}"}
             container.variables = variables | own
@@ -239,20 +241,80 @@ def test_the_chart_keeps_the_nodes_of_a_group_apart():
     assert "nodes" in attempt("helm", "template", CHART, REQUIRED, "--set", "group.nodes=2").stdout
 
 
-def test_the_pods_of_the_chart_elect_a_primary_that_clients_find_through_the_service(start_group):
-    found = manifests("--set", "group.enabled=true")
+def start_pods(start_group, found):
+    """Starts the pods of the manifests, on machines in three zones. Returns their addresses by their names in DNS."""
     pods, headless = found["StatefulSet"], found["headless Service"]
     assert pods["spec"]["serviceName"] == headless["metadata"]["name"] and headless["spec"]["publishNotReadyAddresses"]
+    assert pods["spec"]["podManagementPolicy"] == "Parallel"
     pod = only(pods["spec"]["template"]["spec"]["containers"])
-
-    def variables(name):
-        values = {entry["name"]: entry.get("value", "secret") for entry in pod["env"]}
-        values["SIMURGH_GROUP_NODE_NAME"] = name
-        return {key: value.replace("$(SIMURGH_GROUP_NODE_NAME)", name) for key, value in values.items()}
-
     names = [f"{pods['metadata']['name']}-{index}" for index in range(pods["spec"]["replicas"])]
-    config = found["ConfigMap"]["data"]["simurgh.conf"]
-    addresses = start_group([variables(name) for name in names], pod["args"], config)
+
+    def variables(index, name):
+        fields = {"metadata.name": name, "metadata.labels['topology.kubernetes.io/zone']": f"zone-{index % 3}"}
+
+        def value(entry):
+            field = entry.get("valueFrom", {}).get("fieldRef")
+            return fields[field["fieldPath"]] if field else entry.get("value", "secret")
+
+        return {entry["name"]: value(entry).replace("$(SIMURGH_GROUP_NODE_NAME)", name) for entry in pod["env"]}
+
+    addresses = start_group([variables(*one) for one in enumerate(names)], pod["args"], found["ConfigMap"]["data"]["simurgh.conf"])
     assert list(addresses) == [f"{name}.{headless['metadata']['name']}.default.svc.cluster.local" for name in names]
-    ports = {port["name"]: port["containerPort"] for port in pod["ports"]}
-    assert_sentinel_names_the_primary(addresses, ports[found["Service"]["spec"]["ports"][0]["targetPort"]])
+    return addresses
+
+
+def service_port(found):
+    pod = only(found["StatefulSet"]["spec"]["template"]["spec"]["containers"])
+    return only(port["containerPort"] for port in pod["ports"] if port["name"] == found["Service"]["spec"]["ports"][0]["targetPort"])
+
+
+def test_the_pods_of_the_chart_elect_a_primary_that_clients_find_through_the_service(start_group):
+    found = manifests("--set", "group.enabled=true")
+    assert_sentinel_names_the_primary(start_pods(start_group, found), service_port(found))
+
+
+def test_the_chart_spreads_a_cluster_and_refuses_one_that_cannot_form():
+    def template(values):
+        return manifests("--set", f"cluster.enabled=true,{values}")["StatefulSet"]["spec"]["template"]
+
+    by_machine = template("cluster.spreadBy=machine")
+    assert only(by_machine["spec"]["topologySpreadConstraints"])["topologyKey"] == "kubernetes.io/hostname"
+    assert "spec.nodeName" in json.dumps(by_machine)
+    assert template("cluster.spreadBy=machine,config=maxclients 9")["metadata"] != by_machine["metadata"]
+    assert "zone" not in json.dumps(template("cluster.spreadBy=none")).lower()
+    for wrong, named in ("group.enabled=true", "only one"), ("cluster.groups=1", "from 3"), ("cluster.nodesPerGroup=17", "nodesPerGroup"):
+        refusal = attempt("helm", "template", CHART, REQUIRED, "--set", f"cluster.enabled=true,{wrong}")
+        assert refusal.returncode != 0 and named in refusal.stdout
+
+
+def test_the_pods_of_the_chart_form_a_cluster_that_grows_without_a_restart(start_group):
+    def wait_for_groups(*sizes):
+        def groups():
+            found = client("127.0.0.2", password="secret", protocol=3).execute_command("CLUSTER", "OVERVIEW")["groups"]
+            online = [sum(node["health"] == "online" for node in group["nodes"]) for group in found]
+            return online == list(sizes) and sorted(found, key=lambda group: group["slot_count"])
+
+        return wait_until(f"groups of {sizes} nodes", groups)
+
+    # An election on a busy machine would end the migration.
+    values = "cluster.enabled=true,config=group-timeout-ms 3000"
+    found = manifests("--set", values)
+    addresses = start_pods(start_group, found)
+    groups = wait_for_groups(2, 2, 2)
+    assert [group["slot_count"] for group in groups] == [5461, 5461, 5462]
+    assert all(len({node["zone"] for node in group["nodes"]}) == 2 for group in groups)
+
+    def resolve(address):
+        return addresses.get(address[0], address[0]), address[1]
+
+    cluster = redis.RedisCluster("127.0.0.2", service_port(found), password="secret", address_remap=resolve)
+    assert all(cluster.set(key, key) for key in range(100))
+
+    grown = manifests("--set", f"{values},cluster.groups=4")
+    assert grown["StatefulSet"]["spec"]["template"] == found["StatefulSet"]["spec"]["template"]
+    addresses = start_pods(start_group, grown)
+    target = only(node["id"] for node in wait_for_groups(2, 2, 2, 2)[0]["nodes"] if node["role"] == "primary")
+    source = client(cluster.nodes_manager.get_node_from_slot(0).host, password="secret")
+    source.execute_command("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 1999, "NODE", target)
+    wait_until("the migration", lambda: wait_for_groups(2, 2, 2, 2)[0]["slot_count"] == 2000)
+    assert [int(cluster.get(key)) for key in range(100)] == list(range(100))

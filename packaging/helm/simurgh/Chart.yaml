@@ -1,6 +1,6 @@
 apiVersion: v2
 name: simurgh
-description: Simurgh, which is compatible with Redis, as one server or as a group that elects its primary
+description: Simurgh, which is compatible with Redis, as one server, a group that elects its primary, or a sharded cluster
 type: application
 version: 0.3.0
 appVersion: "0.3.0"

@@ -26,6 +26,17 @@ group:
   # The label that tells machines apart. topology.kubernetes.io/zone spreads the nodes over zones.
   topologyKey: kubernetes.io/hostname
 
+# Several groups that share the slots. It takes its secret and antiAffinity from `group`, whose `enabled` stays false.
+# An installed release cannot change `enabled`.
+cluster:
+  enabled: false
+  # Raising these adds groups or replicas. A new group has no slots until you rebalance. To lower them, see docs/installing.md.
+  groups: 3
+  # A primary and its replicas.
+  nodesPerGroup: 2
+  # What the pods, the nodes of each group and the voters are spread over: zone (from Kubernetes 1.35 on), machine or none.
+  spreadBy: zone
+
 # Lines of redis.conf. A change restarts the server. The chart sets dir, port, requirepass, http-port and http-bind.
 config: |
   appendfsync everysec

@@ -22,8 +22,21 @@ labels:
 {{- $name := include "simurgh.name" . -}}
 {{- $qualified := printf "%s.%s" $name .Release.Namespace -}}
 http-hosts {{ $name }} {{ $qualified }} {{ $qualified }}.svc {{ $qualified }}.svc.{{ .Values.clusterDomain | default "cluster.local" }}
-{{- if include "simurgh.isGroup" . }}
+{{- if include "simurgh.hasPeers" . }}
 group-peers{{ include "simurgh.peers" . }}
 {{- end }}
+{{- if include "simurgh.isCluster" . }}
+cluster-enabled yes
+cluster-groups {{ .Values.cluster.groups }}
+{{- end }}
 {{ .Values.config }}
+{{- end }}
+
+{{/* A change restarts the pods. Only a node that joins needs the size of a cluster, so growing one restarts none. */}}
+{{- define "simurgh.configChecksum" -}}
+{{- $config := include "simurgh.config" . -}}
+{{- if include "simurgh.isCluster" . -}}
+  {{- $config = printf "%s %s" .Values.clusterDomain .Values.config -}}
+{{- end -}}
+{{ sha256sum $config }}
 {{- end }}

@@ -1,4 +1,4 @@
-{{- if include "simurgh.isGroup" . -}}
+{{- if include "simurgh.hasPeers" . -}}
 apiVersion: v1
 kind: Service
 metadata:
@@ -12,7 +12,9 @@ spec:
   ports:
     - {name: redis, port: 6379, targetPort: redis}
     - {name: group, port: 16379, targetPort: group}
+    {{- if include "simurgh.isGroup" . }}
     - {name: sentinel, port: 26379, targetPort: sentinel}
+    {{- end }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget

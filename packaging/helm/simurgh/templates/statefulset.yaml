@@ -3,9 +3,9 @@ kind: StatefulSet
 metadata:
   {{- include "simurgh.metadata" . | nindent 2 }}
 spec:
-  {{- if include "simurgh.isGroup" . }}
-  replicas: {{ .Values.group.nodes }}
-  # A group forms only when all its nodes are up, and no node is ready before that.
+  {{- if include "simurgh.hasPeers" . }}
+  replicas: {{ include "simurgh.nodes" . }}
+  # A group or a cluster forms only when all its nodes are up, and no node is ready before that.
   podManagementPolicy: Parallel
   serviceName: {{ include "simurgh.nodesService" . }}
   # In an update, DNS caches need this long to learn a pod's new address before the next pod stops.
@@ -24,7 +24,7 @@ spec:
     metadata:
       labels:
         {{- include "simurgh.selector" . | nindent 8 }}
-      annotations: {{ merge (dict "checksum/config" (include "simurgh.config" . | sha256sum)) .Values.podAnnotations | toJson }}
+      annotations: {{ merge (dict "checksum/config" (include "simurgh.configChecksum" .)) .Values.podAnnotations | toJson }}
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -33,6 +33,16 @@ spec:
       nodeSelector: {{ toJson .Values.nodeSelector }}
       tolerations: {{ toJson .Values.tolerations }}
       affinity: {{ include "simurgh.affinity" . }}
+      {{- with include "simurgh.zoneLabel" . }}
+      topologySpreadConstraints:
+        - topologyKey: {{ . }}
+          maxSkew: 1
+          # Machines may have no zone, and a pod must be able to follow its volume.
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels:
+              {{- include "simurgh.selector" $ | nindent 14 }}
+      {{- end }}
       securityContext:
         runAsNonRoot: true
         runAsUser: 999
@@ -55,14 +65,16 @@ spec:
                 secretKeyRef:
                   name: {{ required "set password.secret to the name of a Secret" .Values.password.secret | quote }}
                   key: {{ .Values.password.key | quote }}
-            {{- if include "simurgh.isGroup" . }}
+            {{- if include "simurgh.hasPeers" . }}
             {{- include "simurgh.groupVariables" . | nindent 12 }}
             {{- end }}
           ports:
             - {name: redis, containerPort: 6379}
             - {name: http, containerPort: 9121}
-            {{- if include "simurgh.isGroup" . }}
+            {{- if include "simurgh.hasPeers" . }}
             - {name: group, containerPort: 16379}
+            {{- end }}
+            {{- if include "simurgh.isGroup" . }}
             - {name: sentinel, containerPort: 26379}
             {{- end }}
           # /livez also answers while data loads, so there is no startup probe.
@@ -71,6 +83,7 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 12
+          # /readyz asks only about the node and its own group. A group that is down does not take the others out of the Service.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 5
