@@ -9,7 +9,6 @@ import os
 import queue
 import struct
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Iterable
@@ -22,13 +21,6 @@ _ROUTER = "192.0.2.254"
 _SET_TUNNEL, _PLAIN_IP_PACKETS = 0x400454CA, 0x1001
 # Debian leaves sbin out of a user's path.
 _ENVIRONMENT = os.environ | {"PATH": os.environ["PATH"] + ":/usr/sbin:/sbin"}
-
-
-def run_isolated(*arguments: object) -> subprocess.CompletedProcess[str]:
-    """Runs Python as the first process of new namespaces. All that it has started ends with it, or with the caller."""
-    unshare = "setpriv --pdeathsig KILL unshare --map-root-user --net --pid --kill-child --mount-proc"
-    command = [*unshare.split(), sys.executable, "-B", *map(str, arguments)]
-    return subprocess.run(command, stdin=subprocess.DEVNULL, check=False, text=True)
 
 
 def _ip(lines: Iterable[str], launcher: Iterable[str] = ()) -> None:
