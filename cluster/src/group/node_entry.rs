@@ -42,6 +42,8 @@ pub struct Announced {
     pub is_address_tls: bool,
     /// `cluster-allow-replica-migration`: its group joins the one that takes its last slot.
     pub follows_last_slot: bool,
+    /// `cluster-replica-no-failover`.
+    pub refuses_failover: bool,
 }
 
 impl Announced {

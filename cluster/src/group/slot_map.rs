@@ -281,7 +281,9 @@ impl<'a> SlotMap<'a> {
         let (failure, link) = if self.view.is_down(node) { (",fail", "disconnected") } else { ("", "connected") };
         let (id, address, myself) =
             (cluster_id(node.0), self.bus_address(self.entry(map, node)), if is_own { "myself," } else { "" });
-        let mut line = format!("{id} {address} {myself}{role}{failure} {followed} 0 0 {} {link}", group.epoch());
+        let refusal = if self.entry(map, node).announced.refuses_failover { ",nofailover" } else { "" };
+        let mut line =
+            format!("{id} {address} {myself}{role}{failure}{refusal} {followed} 0 0 {} {link}", group.epoch());
         if primary.is_none() && !group.slots.is_empty() {
             line += &format!(" {}", group.slots);
         }

@@ -113,7 +113,14 @@ impl AclRequest<'_> {
     pub(super) fn denied_database(&self, is_allowed: impl Fn(usize) -> bool) -> Option<usize> {
         let spec = self.command.spec();
         let named: Vec<usize> = match spec.name {
-            "flushall" | "sync" | "psync" => return (!(0..self.databases).all(is_allowed)).then_some(0),
+            "flushall"
+            | "sync"
+            | "psync"
+            | "cluster|flushslot"
+            | "cluster|migrateslots"
+            | "cluster|cancelslotmigrations"
+            | "cluster|migration"
+            | "cluster|syncslots" => return (!(0..self.databases).all(is_allowed)).then_some(0),
             "select" => return self.denied_among(&[1], is_allowed),
             "swapdb" => return self.denied_among(&[1, 2], is_allowed),
             "move" => vec![2],

@@ -14,6 +14,8 @@ pub struct ClusterConfig {
     pub is_sharded: bool,
     /// `cluster-node-timeout` if it is set, and never less than `group-timeout-ms`.
     pub failover_ms: u64,
+    /// `cluster-slot-stats-enabled`.
+    pub keeps_slot_stats: bool,
 }
 
 impl ConfigValues {
@@ -26,6 +28,7 @@ impl ConfigValues {
             is_sharded: self.words(ConfigKey::GroupPeers).is_empty()
                 || self.number::<u32>(ConfigKey::ClusterGroups) > 1,
             failover_ms: node_timeout_ms.min(u32::MAX.into()).max(self.number(ConfigKey::GroupTimeoutMs)),
+            keeps_slot_stats: self.on(ConfigKey::ClusterSlotStatsEnabled),
         })
     }
 

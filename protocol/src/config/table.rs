@@ -527,7 +527,7 @@ rows! {
     // Groups.
 
     /// The nodes with which this one forms or joins a group, each as `host:port` or `host:port@group-port`.
-    GroupPeers => special("group-peers", "", ConfigKind::Words(100)).own_start_only();
+    GroupPeers => special("group-peers", "", ConfigKind::Words(super::value::PEERS_MAX)).own_start_only();
     /// The port for messages between the nodes of a group; 0 is 10000 above the port for clients.
     GroupPort => integer("group-port", "0", PORT).own_start_only();
     /// The secret that the nodes of a group share. Without it, only peers on this machine or with a TLS certificate are accepted.
@@ -613,8 +613,8 @@ rows! {
     ClusterSlotMigrationLogMaxLen => integer("cluster-slot-migration-log-max-len", "1000", LONG).no_meaning(NO_CLUSTER);
     /// How much of the stream may be missing when a slot changes its owner.
     SlotMigrationMaxFailoverReplBytes => memory("slot-migration-max-failover-repl-bytes", "0", LONG).no_meaning(NO_CLUSTER);
-    /// Keep statistics of slots.
-    ClusterSlotStatsEnabled => switch("cluster-slot-stats-enabled", "no").no_meaning(NO_CLUSTER);
+    /// Count each slot's processor time and network bytes, for CLUSTER SLOT-STATS.
+    ClusterSlotStatsEnabled => switch("cluster-slot-stats-enabled", "no");
     /// How many commands are checked for whether a cluster would take them.
     ClusterCompatibilitySampleRatio => integer("cluster-compatibility-sample-ratio", "0", Bounds::new(0, 100)).no_meaning(NO_CLUSTER);
 

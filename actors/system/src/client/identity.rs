@@ -7,6 +7,7 @@ use crate::client::Client;
 use crate::client::wait::Close;
 use crate::registry::line::line;
 use crate::stats::hot_keys::HotKeySession;
+use crate::stats::slot_loads::RequestLoad;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::time;
 use simurgh_protocol::CommandError;
@@ -27,9 +28,11 @@ pub(crate) struct ClientIdentity {
     has_signed_out: bool,
     /// Its requests need a check.
     pub is_restricted: bool,
-    /// Its commands count towards limits or hot keys, or may enter the audit trail.
+    /// Its commands count towards limits, hot keys or the loads of slots, or may enter the audit trail.
     pub is_metered: bool,
     pub hot_keys: Option<Arc<HotKeySession>>,
+    /// `None` without `cluster-slot-stats-enabled`.
+    pub request_load: Option<RequestLoad>,
 }
 
 impl Client {
@@ -117,6 +120,15 @@ impl Client {
         identity.hot_keys = self.node.stats.hot_keys.running(&self.node.configuration);
         identity.is_metered = user.limits.is_set() || self.node.audit.is_some() || identity.hot_keys.is_some();
         identity.user = Some(user);
+        self.follow_slot_stats();
+    }
+
+    /// Meters the client if the node keeps the loads of slots.
+    pub(crate) fn follow_slot_stats(&mut self) {
+        let identity = &mut self.session.identity;
+        let is_on = self.live.config.cluster.as_ref().is_some_and(|cluster| cluster.keeps_slot_stats);
+        identity.request_load = is_on.then(|| identity.request_load.take().unwrap_or_default());
+        identity.is_metered = is_on || (identity.is_metered && identity.user.is_some());
     }
 
     /// Takes the user's present version from a new configuration. If it is gone, the rest of a transaction is refused.

@@ -114,14 +114,17 @@ pub fn sunsubscribe(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shar
 pub fn publish(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     client.commit_message(&[args.at(0), args.at(1), args.at(2)], shards);
     relay(client, args, false)?;
-    send(client, args, Observers::publish)
+    send(client, args, Observers::publish);
+    Ok(())
 }
 
 /// SPUBLISH shardchannel message.
 pub fn spublish(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     client.commit_message(&[args.at(0), args.at(1), args.at(2)], shards);
     relay(client, args, true)?;
-    send(client, args, Observers::shard_publish)
+    let receivers = send(client, args, Observers::shard_publish);
+    client.note_shard_messages(args, receivers);
+    Ok(())
 }
 
 /// In a cluster, passes a message on to the nodes that the change stream does not bring it to.
@@ -147,14 +150,15 @@ fn relay(client: &mut Client, args: &Args<'_>, is_sharded: bool) -> Result<(), C
 
 type Send = fn(&Observers, &simurgh_protocol::config::Config, &[u8], &[u8], &Publisher) -> Published;
 
-fn send(client: &mut Client, args: &Args<'_>, send: Send) -> Result<(), CommandError> {
+/// Replies with the number of receivers, and returns it.
+fn send(client: &mut Client, args: &Args<'_>, send: Send) -> usize {
     let sender = client.publisher();
     let published = send(&client.node.observers, &client.live().config, args.at(1), args.at(2), &sender);
     if published.to_sender {
         client.expect_pushes();
     }
     client.reply.count(published.receivers);
-    Ok(())
+    published.receivers
 }
 
 fn list(client: &mut Client, args: &Args<'_>, kind: SubscriptionKind) -> Result<(), CommandError> {

@@ -29,7 +29,7 @@ pub(super) fn encoded_bytes(args: &Args<'_>) -> usize {
 }
 
 impl Client {
-    /// A command has run: counters, COMMANDLOG, MONITOR, HOTKEYS.
+    /// A command has run: counters, COMMANDLOG, MONITOR, HOTKEYS, CLUSTER SLOT-STATS.
     #[inline(always)]
     pub(crate) fn called(&mut self, command: Command, args: &Args<'_>, sizes: Sizes, nanos: u64, succeeded: bool) {
         // A command that waits is counted and logged when its wait ends.
@@ -43,6 +43,7 @@ impl Client {
         }
         if self.session.identity.is_metered && is_answered {
             self.note_hot_keys(command, args, sizes.reply, nanos);
+            self.note_slot_load(command, args, sizes, nanos);
         }
     }
 

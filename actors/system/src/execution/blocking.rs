@@ -279,7 +279,11 @@ impl Client {
             if !self.meter_late_reply(command, mark) {
                 self.node.stats.failed_after_wait(waiter.command, &self.reply.bytes()[mark..]);
             }
-            self.note_hot_keys(command, &waiter.args(), self.reply.size_from(mark) as u64, nanos);
+            let args = waiter.args();
+            let sizes = Sizes { request: encoded_bytes(&args) as u64, reply: self.reply.size_from(mark) as u64 };
+            self.note_hot_keys(command, &args, sizes.reply, nanos);
+            // In whole microseconds, so that its sum with the waking command is that of INFO commandstats.
+            self.note_slot_load(command, &args, sizes, nanos - nanos % 1000);
         }
         if is_silent {
             self.reply.truncate(mark);

@@ -41,5 +41,6 @@ pub(crate) mod route_wait;
 pub(crate) mod routing;
 mod slide;
 pub(crate) mod slot_import;
+mod slot_load;
 pub(crate) mod walk;
 mod wide_hold;

@@ -52,6 +52,7 @@ impl PrimarySession {
     /// No shard is held yet.
     pub fn begin_batch(&mut self) {
         self.client.begin_batch();
+        self.client.follow_slot_stats();
         make_room(&self.client.node, &self.client.live);
         // The primary has accepted these values, whatever `proto-max-bulk-len` is here.
         if self.client.live.storage.bulk_max < simurgh_storage::LENGTH_MAX as u64 {

@@ -13,21 +13,34 @@ use crate::shards::placement::Placement;
 use simurgh_cluster::group::{ClientRoute, EndpointType, GroupId, SlotMap};
 use simurgh_cluster::{ClusterHealth, HashSlot, RoutedRequest, RoutingError, SlotAccess, Standing};
 use simurgh_kernel::net::Address;
-use simurgh_protocol::command::{Command, CommandFlags, ConnectionCommand, DataCommand, Origin, each_key};
+use simurgh_protocol::command::{
+    Command, CommandFlags, ConnectionCommand, DataCommand, Origin, ServerCommand, each_key,
+};
 use simurgh_protocol::config::{ClusterConfig, ConfigKey};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_storage::blocking::Waiter;
+use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::Ordering::Acquire;
 
 const SPUBLISH: Command = Command::Connection(ConnectionCommand::Spublish);
 const SSUBSCRIBE: Command = Command::Connection(ConnectionCommand::Ssubscribe);
 const SUNSUBSCRIBE: Command = Command::Connection(ConnectionCommand::Sunsubscribe);
 
-/// Appends the keys or shard channels of a command.
+/// Whether words other than keys give the command its slot: shard channels, or the cursor of CLUSTERSCAN.
+pub(super) fn is_routed_without_keys(command: Command) -> bool {
+    matches!(command, SPUBLISH | SSUBSCRIBE | SUNSUBSCRIBE | Command::Server(ServerCommand::Clusterscan))
+}
+
+/// Appends the words that give a command its slot.
 pub(super) fn add_keys<'k>(command: Command, args: &Args<'k>, keys: &mut Vec<&'k [u8]>) {
-    if matches!(command, SPUBLISH | SSUBSCRIBE | SUNSUBSCRIBE) {
+    // Any node can begin a scan.
+    if command == Command::Server(ServerCommand::Clusterscan) && args.at(1) == b"0" {
+        return;
+    }
+    if is_routed_without_keys(command) {
         return keys.extend(command.spec().key_range.positions(args.len()).map(|index| args.at(index)));
     }
     // The handler has the better error for keys that cannot be found.
@@ -91,6 +104,7 @@ impl<'a> Router<'a> {
     /// Whether a command may run, or be queued by MULTI. A script's keys are judged by [`Router::check_script_call`].
     #[inline(never)]
     pub fn check(&self, origin: Origin, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
+        self.check_change_of_database(command, args)?;
         if origin == Origin::Client {
             if !self.client.session.is_routed {
                 let mut needs_keys = false;
@@ -109,6 +123,19 @@ impl<'a> Router<'a> {
         self.check_reach(command, args)
     }
 
+    /// Keys of an open slot move database by database. One that enters another database could stay behind, or exist on both sides.
+    fn check_change_of_database(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
+        let is_other = |index: usize| parse_i64(args.at(index)) != Some(self.client.session.database as i64);
+        let changes = command == Command::Data(DataCommand::Move)
+            || command == Command::Data(DataCommand::Copy)
+                && (4..args.len()).any(|index| args.is(index - 1, "DB") && is_other(index));
+        let is_open = |routes: Arc<Routes>| routes.ownership.open.contains_key(&HashSlot::of_key(args.at(1)));
+        if changes && self.config.databases > 1 && self.client.node.slots.routes().is_some_and(is_open) {
+            return Err(self.reply_for(Some(RoutingError::TryAgain)));
+        }
+        Ok(())
+    }
+
     /// Routes a request that [`Router::check`] has answered with `SlotIsMoving`. A command that MULTI queues holds no shard, so its
     /// keys are looked up at EXEC.
     pub fn check_with_keys(
@@ -118,13 +145,35 @@ impl<'a> Router<'a> {
         shards: &mut dyn Shards,
     ) -> Result<(), CommandError> {
         let (layout, client) = (&self.client.node.store.layout, self.client);
+        let databases = self.databases_of_keys(command);
         self.check_request(command, args, |name| {
             let key = layout.hasher.key(name);
             let index = layout.shard_of(&key);
+            let own = [client.session.database];
             !shards.held().has(index)
-                || (shards.shard(index).database(client.session.database).get(&key))
-                    .is_some_and(|entry| entry.expires_at().is_none_or(|at| at > client.batch.now_ms))
+                || databases.get(name).map_or(&own[..], Vec::as_slice).iter().all(|database| {
+                    (shards.shard(index).database(*database).get(&key))
+                        .is_some_and(|entry| entry.expires_at().is_none_or(|at| at > client.batch.now_ms))
+                })
         })
+    }
+
+    /// For EXEC, the databases in which its transaction uses each key.
+    fn databases_of_keys(&self, command: Command) -> BTreeMap<&'a [u8], Vec<usize>> {
+        let (mut databases, mut selected) = (BTreeMap::<_, Vec<_>>::new(), self.client.session.database);
+        for (command, args) in self.client.transaction_run_by(command).into_iter().flat_map(|it| it.commands()) {
+            if command == Command::Connection(ConnectionCommand::Select) {
+                let number = parse_i64(args.at(1)).and_then(|number| usize::try_from(number).ok());
+                selected = number.filter(|number| *number < self.config.databases as usize).unwrap_or(selected);
+            }
+            let mut keys = Vec::new();
+            add_keys(command, &args, &mut keys);
+            for key in keys {
+                let known = databases.entry(key).or_default();
+                known.extend((!known.contains(&selected)).then_some(selected));
+            }
+        }
+        databases
     }
 
     fn check_request(
@@ -154,11 +203,15 @@ impl<'a> Router<'a> {
         if self.is_plainly_served(&keys) {
             return Ok(());
         }
+        let is_channel = |command| matches!(command, SPUBLISH | SSUBSCRIBE | SUNSUBSCRIBE);
+        let uses_no_keys = |(command, _): (Command, _)| {
+            is_channel(command) || !(command.spec().has_keys() || is_routed_without_keys(command))
+        };
+        let has_only_channels =
+            is_channel(command) || transaction.is_some_and(|it| !it.writes() && it.commands().all(uses_no_keys));
         let access = match command {
             // An arbiter has no link to the primary, so it hears no messages.
-            SPUBLISH | SSUBSCRIBE | SUNSUBSCRIBE if !client.live().settings.on(ConfigKey::GroupArbiter) => {
-                SlotAccess::Channel
-            }
+            _ if has_only_channels && !client.live().settings.on(ConfigKey::GroupArbiter) => SlotAccess::Channel,
             _ if command.spec().name == "migrate" => SlotAccess::Migrate,
             _ if declares_writes(&client.node.scripting, command, args)
                 || transaction.is_some_and(|it| it.writes()) =>

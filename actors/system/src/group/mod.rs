@@ -25,7 +25,7 @@ mod start;
 mod state_file;
 mod users;
 
-pub(crate) use settings::{check_directives, conflict_with_group};
+pub(crate) use settings::{announced_ports, check_directives, conflict_with_group};
 pub use start::GroupError;
 pub(crate) use start::{PreparedGroup, announce_stop};
 pub(crate) use users::{changed_users, own_users};

@@ -3,7 +3,7 @@
 use super::GroupError;
 use simurgh_cluster::group::{Announced, GroupSettings, NodeAddress, is_valid_name};
 use simurgh_protocol::config::{Config, ConfigKey, ConfigValues, DisklessLoad};
-use std::net::IpAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 /// The first setting with which a node could lose or change data behind its group's back, and the reason.
 pub(crate) fn conflict_with_group(config: &Config) -> Option<(ConfigKey, &'static str)> {
@@ -76,9 +76,7 @@ pub(super) fn read(values: &ConfigValues) -> Result<GroupSettings, GroupError> {
     if groups_wanted > 1 && (cluster.is_none() || values.words(ConfigKey::GroupPeers).is_empty()) {
         return Err(refuse("cluster-groups needs cluster-enabled yes and group-peers"));
     }
-    let is_tls = values.on(ConfigKey::TlsReplication);
-    let announced_port =
-        first_port(values, &[if is_tls { ConfigKey::ClusterAnnounceTlsPort } else { ConfigKey::ClusterAnnouncePort }]);
+    let (port, group_port) = announced_ports(values, &config)?;
     let announced_host = if cluster.is_some() { name(values, ConfigKey::ClusterAnnounceIp)? } else { None };
     let bound_hosts = values.words(ConfigKey::Bind);
     let is_specific = |host: &&str| host.parse().is_ok_and(|ip: IpAddr| !ip.is_unspecified());
@@ -88,8 +86,8 @@ pub(super) fn read(values: &ConfigValues) -> Result<GroupSettings, GroupError> {
         node_name: name(values, ConfigKey::GroupNodeName)?,
         peers: values.words(ConfigKey::GroupPeers).iter().map(|word| peer(word)).collect::<Result<_, _>>()?,
         announced_host: announced_host.or(name(values, ConfigKey::ReplicaAnnounceIp)?),
-        port: announced_port.unwrap_or(config.replication.announced_port),
-        group_port: first_port(values, &[ConfigKey::ClusterAnnounceBusPort]).unwrap_or(bus_port(values)?),
+        port,
+        group_port,
         sentinel_port: values.number(ConfigKey::GroupSentinelPort),
         is_arbiter: values.on(ConfigKey::GroupArbiter),
         timeout_ms: config.group_timeout_ms,
@@ -102,6 +100,14 @@ pub(super) fn read(values: &ConfigValues) -> Result<GroupSettings, GroupError> {
         refuses_failover: cluster.is_some() && values.on(ConfigKey::ClusterReplicaNoFailover),
         may_lead_alone: cluster.is_some_and(|cluster| cluster.is_sharded) && !config.waits_for_quorum,
     })
+}
+
+/// The client port and the group port that the node tells the others.
+pub(crate) fn announced_ports(values: &ConfigValues, config: &Config) -> Result<(u16, u16), GroupError> {
+    let is_tls = values.on(ConfigKey::TlsReplication);
+    let key = if is_tls { ConfigKey::ClusterAnnounceTlsPort } else { ConfigKey::ClusterAnnouncePort };
+    let port = first_port(values, &[key]).unwrap_or(config.replication.announced_port);
+    Ok((port, first_port(values, &[ConfigKey::ClusterAnnounceBusPort]).unwrap_or(bus_port(values)?)))
 }
 
 /// The first of these ports of cluster mode that is set.
@@ -127,6 +133,10 @@ fn announced(values: &ConfigValues) -> Result<Announced, GroupError> {
             || GroupError::Setting(format!("{} may have up to 256 bytes, and no spaces or commas", key.row().name));
         Announced::is_valid_text(&text).then_some(text).ok_or_else(refusal)
     };
+    let address = |key: ConfigKey, family: &str, is_valid: fn(&str) -> bool| {
+        let address = Some(text(key)?).filter(|address| address.is_empty() || is_valid(address));
+        address.ok_or_else(|| GroupError::Setting(format!("Invalid {family} address in {}", key.row().name)))
+    };
     let is_address_tls = values.on(ConfigKey::TlsReplication);
     // The other port is part of the node's address.
     let port = |is_tls, keys: &[ConfigKey]| {
@@ -136,8 +146,8 @@ fn announced(values: &ConfigValues) -> Result<Announced, GroupError> {
         zone: text(ConfigKey::AvailabilityZone)?,
         hostname: text(ConfigKey::ClusterAnnounceHostname)?,
         human_name: text(ConfigKey::ClusterAnnounceHumanNodename)?,
-        client_ipv4: text(ConfigKey::ClusterAnnounceClientIpv4)?,
-        client_ipv6: text(ConfigKey::ClusterAnnounceClientIpv6)?,
+        client_ipv4: address(ConfigKey::ClusterAnnounceClientIpv4, "IPv4", |it| it.parse::<Ipv4Addr>().is_ok())?,
+        client_ipv6: address(ConfigKey::ClusterAnnounceClientIpv6, "IPv6", |it| it.parse::<Ipv6Addr>().is_ok())?,
         port: port(false, &[ConfigKey::ClusterAnnounceClientPort, ConfigKey::ClusterAnnouncePort, ConfigKey::Port]),
         tls_port: port(
             true,
@@ -145,5 +155,6 @@ fn announced(values: &ConfigValues) -> Result<Announced, GroupError> {
         ),
         is_address_tls,
         follows_last_slot: values.on(ConfigKey::ClusterAllowReplicaMigration),
+        refuses_failover: values.on(ConfigKey::ClusterReplicaNoFailover),
     })
 }

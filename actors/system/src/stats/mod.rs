@@ -9,6 +9,7 @@ pub mod hot_keys;
 pub mod latency;
 pub mod redaction;
 pub mod samples;
+pub mod slot_loads;
 pub mod traces;
 
 use crate::stats::command_log::CommandLogs;
@@ -17,6 +18,7 @@ use crate::stats::durations::DurationHistogram;
 use crate::stats::hot_keys::HotKeys;
 use crate::stats::latency::LatencyMonitor;
 use crate::stats::samples::Samples;
+use crate::stats::slot_loads::SlotLoads;
 use crate::stats::traces::TraceStats;
 use simurgh_kernel::core::{Turns, TurnsSoFar};
 use simurgh_protocol::command::{Command, DataCommand};
@@ -105,6 +107,7 @@ pub struct Stats {
     pub command_logs: CommandLogs,
     pub samples: Samples,
     pub(crate) hot_keys: HotKeys,
+    pub(crate) slot_loads: SlotLoads,
     pub(crate) traces: TraceStats,
     pub aof_writes: DurationHistogram,
     pub aof_syncs: DurationHistogram,
@@ -204,6 +207,7 @@ impl Stats {
 
     /// CONFIG RESETSTAT.
     pub fn reset(&self) {
+        self.slot_loads.reset();
         for counter in [
             &self.total_connections_received,
             &self.rejected_connections,

@@ -72,7 +72,7 @@ impl GroupController {
             ticket,
             address,
             peer: None,
-            until_ms: self.deadline_ms(MEETING_TIMEOUTS),
+            until_ms: self.now_ms + self.order_wait_ms(MEETING_TIMEOUTS),
         });
         self.send_meetings();
         Ok(())
@@ -94,7 +94,7 @@ impl GroupController {
 
     pub(super) fn receive_meeting(&mut self, node: NodeId, beacon: &Beacon, dialled: NodeAddress, is_answer: bool) {
         if self.meetings.met_until_ms.len() < 2 * MEETINGS_MAX {
-            self.meetings.met_until_ms.insert(node, self.deadline_ms(MEETING_TIMEOUTS));
+            self.meetings.met_until_ms.insert(node, self.now_ms + self.order_wait_ms(MEETING_TIMEOUTS));
         }
         if is_answer {
             return self.note_answer(node, &dialled);
@@ -172,7 +172,7 @@ impl GroupController {
                 return Some(Err(format!("{address} cannot join: {refusal}")));
             }
         }
-        let waited_ms = MEETING_TIMEOUTS * self.settings.timeout_ms;
+        let waited_ms = self.order_wait_ms(MEETING_TIMEOUTS);
         match meeting.peer {
             Some(node) if node == self.identity.id => Some(Ok(())),
             _ if self.now_ms < meeting.until_ms => None,

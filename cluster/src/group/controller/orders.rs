@@ -10,6 +10,8 @@ use crate::group::view::{NodeHealth, NodeRole, NodeView};
 const REQUEST_TIMEOUTS: u64 = 5;
 /// Writes wait at most this many timeouts for a switchover.
 const HANDOVER_TIMEOUTS: u64 = 2;
+/// Redis's CLUSTER MEET and ADDSLOTS never time out, so its tools do not try them again.
+const CLUSTER_PATIENCE_MS_MIN: u64 = 15_000;
 const REQUESTS_MAX: usize = 1024;
 
 /// A switchover on the primary.
@@ -138,7 +140,7 @@ impl GroupController {
         }
         self.request_count += 1;
         let number = RequestNumber { life: self.life, count: self.request_count };
-        let until_ms = self.now_ms + REQUEST_TIMEOUTS * self.settings.timeout_ms;
+        let until_ms = self.now_ms + self.order_wait_ms(REQUEST_TIMEOUTS);
         self.requests.push_back(PendingRequest { ticket, number, changes, is_sent: false, until_ms });
     }
 
@@ -157,6 +159,11 @@ impl GroupController {
         }
     }
 
+    /// How long a client's order waits for the other nodes.
+    pub(super) fn order_wait_ms(&self, timeouts: u64) -> u64 {
+        (timeouts * self.settings.timeout_ms).max(if self.settings.is_cluster { CLUSTER_PATIENCE_MS_MIN } else { 0 })
+    }
+
     pub(super) fn answer_requests(&mut self) {
         while let Some(first) = self.requests.front() {
             let (id, map) = (self.identity.id, self.map());
@@ -171,7 +178,7 @@ impl GroupController {
                 None if self.now_ms >= first.until_ms => Err(format!(
                     "no majority of the {} has confirmed the change within {} ms. It may still take effect",
                     if self.settings.is_cluster { "cluster" } else { "group" },
-                    REQUEST_TIMEOUTS * self.settings.timeout_ms
+                    self.order_wait_ms(REQUEST_TIMEOUTS)
                 )),
                 None => return,
             };

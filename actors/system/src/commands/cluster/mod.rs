@@ -7,13 +7,16 @@
 //! | `slots` | owners, and slots that move key by key |
 //! | `migrations`, `import` | slots that move atomically; the command that the source sends to the target |
 //! | `keys` | the keys of a slot |
+//! | `scan`, `slot_stats` | the keys of all slots; their number and load |
 //! | `shared_libraries` | FUNCTION with `cluster-shared-functions` |
 
 pub mod import;
 pub mod keys;
 pub mod migrations;
 pub mod nodes;
+pub mod scan;
 pub(super) mod shared_libraries;
+pub mod slot_stats;
 pub mod slots;
 pub mod topology;
 
@@ -150,6 +153,8 @@ pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
         "    Begin or end the move of a slot key by key.",
         "SHARDS",
         "    List the shards, with their slots and nodes.",
+        "SLOT-STATS SLOTSRANGE <first> <last> | ORDERBY <metric> [LIMIT <limit>] [ASC|DESC]",
+        "    Give the keys and the load of this group's slots.",
         "SLOTS",
         "    List the ranges of slots, with the nodes that serve them.",
     ];

@@ -3,15 +3,32 @@
 use super::{find_node, migrations, view};
 use crate::client::Client;
 use crate::execution::routing::client_route;
-use simurgh_cluster::group::{SlotMap, cluster_id};
+use crate::group::announced_ports;
+use simurgh_cluster::group::{GroupView, SlotMap, cluster_id};
 use simurgh_protocol::Reply;
+use simurgh_protocol::config::ConfigKey;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
+use std::sync::Arc;
 
 fn with_map(client: &mut Client, write: impl FnOnce(SlotMap<'_>, &mut Reply)) -> Result<(), CommandError> {
-    let (view, route) = (view(client)?, client_route(client));
+    let (view, route) = (with_present_ports(client, view(client)?), client_route(client));
     write(SlotMap { view: &view, route: &route }, &mut client.reply);
     Ok(())
+}
+
+/// The view follows CONFIG SET only at the next tick, and the client that has set a port may ask before.
+fn with_present_ports(client: &Client, mut view: Arc<GroupView>) -> Arc<GroupView> {
+    let live = client.live();
+    // A node that is listed in `group-peers` has the ports of that list.
+    if live.settings.words(ConfigKey::GroupPeers).is_empty()
+        && let Ok(ports) = announced_ports(&live.settings, &live.config)
+        && view.own_entry.as_ref().is_some_and(|own| (own.address.port, own.address.group_port) != ports)
+        && let Some(own) = &mut Arc::make_mut(&mut view).own_entry
+    {
+        (own.address.port, own.address.group_port) = ports;
+    }
+    view
 }
 
 /// A map that may be old is refused, so that the client asks the next node.

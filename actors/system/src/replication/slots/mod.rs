@@ -53,6 +53,8 @@ impl SlotKeeper {
         let owned =
             |routes: &Option<Arc<Routes>>| routes.as_ref().and_then(|routes| Some(routes.group()?.slots.clone()));
         let now = node.slots.routes();
+        let nodes = now.as_ref().and_then(|routes| Some(routes.group()?.reign.as_ref()?.members.len()));
+        node.stats.slot_loads.follow_group(&owned(&now).unwrap_or_default(), nodes.unwrap_or(0).saturating_sub(1));
         if owned(&before) != owned(&now) {
             end_subscriptions(node, &owned(&now).unwrap_or_default());
         }
