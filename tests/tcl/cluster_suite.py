@@ -1,0 +1,75 @@
+"""Selects the tests of `run --cluster`, and prepares a copy of a suite for them. No test's body is changed."""
+
+import pathlib
+import re
+
+# The files that do not need gossip, each with the number of tests that the suite's own server passes. The slowest come first.
+TESTS = {
+    "valkey": {
+        "slot-stats": 41,
+        # Two more for each primary that it happens to stop.
+        "failover": 86,
+        "slot-migration": 21,
+        "cluster-slots": 8,
+        "cli": 40,
+        "cluster-shards": 22,
+        "clusterscan": 19,
+        "consistency-check": 4,
+        "announce-client-ip": 8,
+        "multidb": 12,
+        "diskless-load-swapdb": 3,
+        "replica-in-sync": 7,
+        "no-failover-option": 8,
+        "acl": 3,
+        "announce-client-ports": 2,
+        "announced-endpoints": 3,
+        "base": 13,
+        "cluster-flush-slot": 3,
+        "cluster-nodes-slots": 3,
+        "half-migrated-slot": 8,
+        "multi-slot-operations": 4,
+        "pubsubshard": 6,
+        "pubsubshard-slot-migration": 7,
+        "replica-detach": 2,
+        "replica-redirect": 2,
+        "scripting": 8,
+        "sharded-pubsub": 7,
+        "shutdown": 1,
+        "slot-migration-response": 3,
+        "transactions-on-replica": 10,
+    },
+    "redis-8.2": {
+        "cli": 16,
+        "announced-endpoints": 3,
+        "misc": 2,
+        "multi-slot-operations": 4,
+        "scripting": 6,
+        "sharded-pubsub": 6,
+    },
+}
+SHORT = {
+    "valkey": ["half-migrated-slot", "pubsubshard-slot-migration", "transactions-on-replica"],
+    "redis-8.2": ["scripting", "multi-slot-operations"],
+}
+# Each suite's `cli` tests its own client, which is newer than that of the other runs. Paths are below the oracles' folder.
+CLIENTS = {"valkey": "valkey-cli/valkey-cli", "redis-8.2": "redis-8.8.0/redis-cli"}
+FOLDER = "unit/cluster/"
+# Valkey reports the start of a cluster like a test.
+FIXTURE = re.compile(r"(Setup|Teardown) start_cluster")
+
+
+def files(suite: str, is_short: bool) -> list[str]:
+    return [FOLDER + name for name in (SHORT if is_short else TESTS).get(suite, [])]
+
+
+def prepare(tests: pathlib.Path, suite: str) -> None:
+    if suite == "redis-8.2":
+        # Redis's nodes agree on a secret by gossip, and the start of a cluster waits for that.
+        support = tests / "support/cluster_util.tcl"
+        support.write_text(support.read_text().replace("[R $j debug internal_secret]", "{}"))
+
+
+def score(suite: str, file: str, passed: list[str], others: int) -> tuple[int, int]:
+    """How many tests have passed, and of how many. Those that were left out or never reached count as failed."""
+    count = sum(not FIXTURE.match(name) for name in passed)
+    return count, max(TESTS.get(suite, {}).get(file.removeprefix(FOLDER), 0), count + others)
