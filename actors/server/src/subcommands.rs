@@ -105,15 +105,30 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
         example: "restart db1:6379 --command 'ssh \"$NODE_HOST\" sudo systemctl restart simurgh'",
     },
     Subcommand {
+        name: "cluster",
+        summary: "Show a sharded cluster's health, rebalance it, restart it, back it up, or restore it",
+        arguments: Some(cluster_arguments),
+        details: &[
+            "status ADDRESS prints groups, slots, keys, memory, load and migrations. The exit code is 1 unless all is whole.",
+            "rebalance ADDRESS shows which slots should move, asks, and moves them. Ctrl-C cancels the running migration.",
+            "Without a terminal and without --yes it only shows the plan, and the exit code is 1 if slots should move.",
+            "restart ADDRESS restarts every node, group by group, as `simurgh group restart` does.",
+            "backup ADDRESS FOLDER writes a snapshot of each group, and a manifest, into a new folder.",
+            "restore FOLDER ADDRESS copies a backup into a running cluster that has no keys, with any number of groups.",
+            "ADDRESS is [redis[s]://][[USER]:PASSWORD@]HOST[:PORT] of any node. REDISCLI_AUTH may hold the password.",
+        ],
+        example: "rebalance db1:6379 --by memory",
+    },
+    Subcommand {
         name: "local-cluster",
-        summary: "Run a group on this machine until Ctrl-C",
+        summary: "Run a group or a sharded cluster on this machine until Ctrl-C",
         arguments: Some(local_cluster_arguments),
         details: &[
             "The nodes listen on 127.0.0.1, each on its port and on that port + 10000. A node that ends is started again.",
             "Each has a subfolder with its data, simurgh.log and simurgh.conf. You may edit that file. Variables do not apply.",
-            "A later run in the same folder resumes the group, with the same number of nodes and the same ports.",
+            "A later run in the same folder resumes with the same numbers of nodes and groups, and the same ports.",
         ],
-        example: "--nodes 3 --port 7000 --dir group",
+        example: "--nodes 6 --groups 3 --port 7000 --dir cluster",
     },
     Subcommand {
         name: "upgrade",
@@ -219,11 +234,37 @@ fn group_arguments() -> Vec<Arg> {
     [own, tls_arguments("Use TLS, as rediss:// does")].concat()
 }
 
+fn cluster_arguments() -> Vec<Arg> {
+    let actions = ["status", "rebalance", "restart", "backup", "restore"];
+    let own = vec![
+        Arg::new("ACTION").required(true).value_parser(actions).help("What to do"),
+        path_argument("ADDRESS", "Any node of the cluster. With restore, FOLDER comes first"),
+        path_argument("FOLDER", "With backup and restore: the backup's folder").required(false),
+        option("by", "MEASURE", "With rebalance: what the groups share evenly. Default: slots")
+            .value_parser(["slots", "memory", "load"]),
+        option("drain", "NODE", "With rebalance: move all slots off this node's group. May be repeated")
+            .action(ArgAction::Append),
+        option("watch", "SECONDS", "With --by load: how long to measure. Default: 10")
+            .value_parser(|text: &str| seconds(text, 0.1)),
+        switch("yes", "With rebalance: move the slots without asking"),
+        option("command", "COMMAND", "With restart: run this in sh, with NODE_NAME, NODE_HOST and NODE_PORT set"),
+        option("timeout", "SECONDS", "How long to wait for each step. Default: 300 with restart, else 30")
+            .value_parser(|text: &str| seconds(text, 0.1)),
+    ];
+    [own, tls_arguments("Use TLS, as rediss:// does")].concat()
+}
+
 fn local_cluster_arguments() -> Vec<Arg> {
     vec![
         path_option("dir", "FOLDER", "The folder for all nodes. It is created if it is missing").required(true),
-        option("nodes", "COUNT", "The number of nodes, up to 7. Default: 3")
-            .value_parser(value_parser!(u16).range(1..=7)),
+        option("nodes", "COUNT", "The number of nodes, up to 7 for each group. Default: 3, or 2 for each of --groups")
+            .value_parser(value_parser!(u16).range(1..=64)),
+        option(
+            "groups",
+            "COUNT",
+            "Share the slots of a cluster among this many groups. Default: one group, no cluster mode",
+        )
+        .value_parser(value_parser!(u16).range(1..=32)),
         option("port", "PORT", "The first node's port; the others follow. Default: 7000")
             .value_parser(value_parser!(u16).range(1..)),
     ]

@@ -1,5 +1,6 @@
 //! The subcommands that work on data files or running servers: their arguments and dispatch.
 
+mod cluster;
 pub mod folder;
 mod follow;
 mod group;
@@ -21,6 +22,7 @@ use crate::copy_log::copy_log;
 use crate::subcommands::path;
 use crate::upgrade::tool::UpgradeOrder;
 use clap::ArgMatches;
+use cluster::ClusterOrder;
 use follow::FollowOrder;
 use group::GroupOrder;
 use local_cluster::LocalClusterOrder;
@@ -66,7 +68,9 @@ pub enum Tool {
     Follow(FollowOrder),
     /// Shows or changes a running group.
     Group(GroupOrder),
-    /// Runs a group on this machine.
+    /// Shows or changes a sharded cluster.
+    Cluster(ClusterOrder),
+    /// Runs a group or a cluster on this machine.
     LocalCluster(LocalClusterOrder),
     /// Replaces the binary of a running server.
     Upgrade(UpgradeOrder),
@@ -104,6 +108,7 @@ impl Tool {
             "restore" => copy(matches.get_one("to").cloned())?,
             "follow" => Self::Follow(FollowOrder::from_matches(matches)?),
             "group" => Self::Group(GroupOrder::from_matches(matches)?),
+            "cluster" => Self::Cluster(ClusterOrder::from_matches(matches)?),
             "local-cluster" => Self::LocalCluster(LocalClusterOrder::from_matches(matches)?),
             "upgrade" => Self::Upgrade(UpgradeOrder::from_matches(matches)?),
             "rebuild-manifest" => Self::RebuildManifest { folder: path("FOLDER")? },
@@ -123,6 +128,7 @@ impl Tool {
             }
             Self::Follow(order) => order.run(out),
             Self::Group(order) => order.run(out),
+            Self::Cluster(order) => order.run(out),
             Self::LocalCluster(order) => order.run(out),
             Self::Upgrade(order) => order.run(out),
             Self::RebuildManifest { folder } => rebuild_manifest::rebuild_manifest(folder, out),

@@ -1,7 +1,7 @@
 //! `simurgh group`: shows and changes a running group through one of its nodes.
 
-mod access;
-mod restart;
+pub mod access;
+pub mod restart;
 mod switchover;
 
 use super::remote::text_of;
@@ -15,9 +15,9 @@ use simurgh_kernel::core;
 use std::io::Write;
 use std::time::Duration;
 
-const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
+pub const TIMEOUT_DEFAULT: Duration = Duration::from_secs(30);
 /// A node has to save and load its data.
-const RESTART_TIMEOUT_DEFAULT: Duration = Duration::from_secs(300);
+pub const RESTART_TIMEOUT_DEFAULT: Duration = Duration::from_secs(300);
 
 /// The arguments of the tool.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -64,6 +64,11 @@ impl GroupView {
         self.primary.as_ref() == Some(&self.own_name)
     }
 
+    /// Whether a replica could become the primary.
+    pub fn has_successor(&self) -> bool {
+        self.nodes.iter().any(|node| node.is_member)
+    }
+
     pub fn node(&self, name: &str) -> Option<&GroupNode> {
         self.nodes.iter().find(|node| node.name == name)
     }

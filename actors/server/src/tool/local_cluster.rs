@@ -1,4 +1,4 @@
-//! `simurgh local-cluster`: runs a group on this machine, with a child process for each node.
+//! `simurgh local-cluster`: runs a group or a sharded cluster on this machine, with a child process for each node.
 
 mod layout;
 mod node;
@@ -26,6 +26,7 @@ const POLL_PAUSE: Duration = Duration::from_millis(250);
 pub struct LocalClusterOrder {
     folder: PathBuf,
     nodes: Option<u16>,
+    groups: Option<u16>,
     first_port: Option<u16>,
 }
 
@@ -35,26 +36,29 @@ impl LocalClusterOrder {
         Some(Self {
             folder: path(matches, "dir")?,
             nodes: matches.get_one("nodes").copied(),
+            groups: matches.get_one("groups").copied(),
             first_port: matches.get_one("port").copied(),
         })
     }
 
     /// Runs until SIGINT or SIGTERM. Returns false if a node did not stop in an orderly way.
     pub fn run(&self, out: &mut impl Write) -> Result<bool> {
-        let layout = ClusterLayout::open(&self.folder, self.nodes, self.first_port)?;
+        let layout = ClusterLayout::open(&self.folder, self.nodes, self.groups, self.first_port)?;
         // Each start uses the path, so that `group restart` picks up a new binary.
         let program = std::env::current_exe().context("cannot find this program's file")?;
         let nodes = layout.nodes().map(|place| LocalNode::new(program.clone(), place)).collect();
-        let mut cluster = LocalCluster { nodes, primary: None, is_ready: false };
+        let mut cluster =
+            LocalCluster { nodes, is_sharded: layout.is_sharded(), primaries: Vec::new(), is_ready: false };
         core::run(cluster.run(out))?
     }
 }
 
 struct LocalCluster {
     nodes: Vec<LocalNode>,
-    /// The primary that was printed last.
-    primary: Option<String>,
-    /// Whether the group has been ok since a node last failed to answer.
+    is_sharded: bool,
+    /// The primaries that were printed last.
+    primaries: Vec<String>,
+    /// Whether every group has been ok since a node last failed to answer.
     is_ready: bool,
 }
 
@@ -81,26 +85,28 @@ impl LocalCluster {
                 node.keep_running(out)?;
                 views.extend(node.view().await);
             }
-            self.report(&views, out)?;
+            self.report(&views, out).await?;
             time::sleep(POLL_PAUSE).await;
         }
     }
 
     /// Prints what has changed. `views` are those of the nodes that have answered.
-    fn report(&mut self, views: &[GroupView], out: &mut impl Write) -> Result<()> {
-        // A deposed primary may not know it yet.
-        let newest = views.iter().filter(|view| view.is_from_primary()).max_by_key(|view| view.epoch);
-        let primary = newest.and_then(GroupView::primary_node).map(ToString::to_string);
-        if primary != self.primary {
-            match &primary {
-                Some(node) => writeln!(out, "The primary is {node}.")?,
-                None => writeln!(out, "There is no primary.")?,
+    async fn report(&mut self, views: &[GroupView], out: &mut impl Write) -> Result<()> {
+        let reigning = reigning(views);
+        let primaries: Vec<String> =
+            reigning.iter().filter_map(|view| view.primary_node()).map(ToString::to_string).collect();
+        if primaries != self.primaries {
+            match primaries.as_slice() {
+                [] => writeln!(out, "There is no primary.")?,
+                [node] => writeln!(out, "The primary is {node}.")?,
+                nodes => writeln!(out, "The primaries are {}.", nodes.join(", "))?,
             }
-            self.primary = primary;
+            self.primaries = primaries;
         }
-        let is_ok = newest.is_some_and(|view| {
-            view.nodes.iter().all(|node| views.iter().any(|other| other.own_name == node.name && other.is_ok()))
-        });
+        let mut nodes = reigning.iter().flat_map(|view| &view.nodes);
+        let is_ok = !reigning.is_empty()
+            && nodes.all(|node| views.iter().any(|other| other.own_name == node.name && other.is_ok()))
+            && (!self.is_sharded || self.is_cluster_ready(views).await);
         if is_ok && !self.is_ready {
             writeln!(out, "All nodes are ready.")?;
         }
@@ -108,7 +114,20 @@ impl LocalCluster {
         Ok(())
     }
 
-    /// Stops the primary last, because its stop would start an election. Returns false if a node has failed to stop.
+    /// A group that is ok says nothing about the others, and its nodes may not know their primaries yet.
+    async fn is_cluster_ready(&mut self, views: &[GroupView]) -> bool {
+        if views.len() < self.nodes.len() {
+            return false;
+        }
+        for (node, view) in self.nodes.iter_mut().zip(views).filter(|(_, view)| view.state != "removed") {
+            if !view.is_ok() || !(self.is_ready || node.serves_all_slots().await) {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Stops a primary last, because its stop would start an election. Returns false if a node has failed to stop.
     async fn stop(&mut self, out: &mut impl Write) -> bool {
         let mut is_orderly = true;
         self.nodes.sort_by_key(LocalNode::was_primary);
@@ -120,4 +139,12 @@ impl LocalCluster {
         }
         is_orderly
     }
+}
+
+/// The views of the primaries. A deposed one may not know it yet, and is left out.
+fn reigning(views: &[GroupView]) -> Vec<&GroupView> {
+    let claims = || views.iter().filter(|view| view.is_from_primary());
+    let is_deposed =
+        |view: &GroupView| claims().any(|other| other.epoch > view.epoch && other.node(&view.own_name).is_some());
+    claims().filter(|view| !is_deposed(view)).collect()
 }

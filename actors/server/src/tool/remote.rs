@@ -3,6 +3,7 @@
 
 use super::url::{Login, ServerUrl};
 use anyhow::{Context, Result, anyhow, bail, ensure};
+use simurgh_cluster::replication::PayloadFrame;
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_kernel::net::{NetStream, WriteExt, connect_host};
 use simurgh_kernel::time;
@@ -16,6 +17,8 @@ const REPLY_TIMEOUT: Duration = Duration::from_secs(60);
 /// For the connection and the handshake. A port without TLS may never answer a handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 const READ_BYTES: usize = 64 << 10;
+/// The longest line before a snapshot.
+const LINE_BYTES_MAX: usize = 4096;
 
 /// The reply to INFO.
 pub struct RemoteInfo(pub String);
@@ -196,6 +199,67 @@ impl RemoteServer {
                 self.stream.read_into(&mut self.input).await.with_context(|| format!("no reply from {address}"))?;
             ensure!(count > 0, "{address} closed the connection");
         }
+    }
+
+    /// Sends encoded commands. Their replies are read with [`Self::replies`].
+    pub async fn send(&mut self, requests: &[u8]) -> Result<()> {
+        let address = &self.url.address;
+        for piece in requests.chunks(READ_BYTES) {
+            let sent = time::timeout(REPLY_TIMEOUT, self.stream.write_all(piece)).await;
+            let sent = sent.map_err(|_| anyhow!("{address} has read nothing for {REPLY_TIMEOUT:?}"))?;
+            sent.with_context(|| format!("cannot send to {address}"))?;
+        }
+        Ok(())
+    }
+
+    /// The next `count` replies, errors among them.
+    pub async fn replies(&mut self, count: usize) -> Result<Vec<Value>> {
+        let mut replies = Vec::with_capacity(count);
+        while replies.len() < count {
+            let reply = time::timeout(REPLY_TIMEOUT, self.read()).await;
+            replies.push(reply.map_err(|_| anyhow!("no reply from {} within {REPLY_TIMEOUT:?}", self.url.address))??);
+        }
+        Ok(replies)
+    }
+
+    /// Fetches a snapshot as a replica does, and passes it to `take` in pieces.
+    pub async fn fetch_snapshot(mut self, mut take: impl FnMut(&[u8]) -> Result<()>) -> Result<()> {
+        // Without the capability `simurgh`, the server refuses data that an old Redis could not read.
+        self.ask(&["REPLCONF", "capa", "eof", "capa", "simurgh", "rdb-only", "1"]).await?;
+        self.send(b"*1\r\n$4\r\nSYNC\r\n").await?;
+        let line = self.next_line().await?;
+        let refusal = || format!("{} refused SYNC: {}", self.url.address, String::from_utf8_lossy(&line));
+        let mut frame = PayloadFrame::parse(&line).ok().with_context(refusal)?;
+        loop {
+            take(&frame.take(&mut self.input))?;
+            if frame.is_complete() {
+                return Ok(());
+            }
+            self.receive().await?;
+        }
+    }
+
+    /// Skips empty lines, which a server sends while it prepares a snapshot.
+    async fn next_line(&mut self) -> Result<Vec<u8>> {
+        loop {
+            while let Some(end) = self.input.iter().position(|&byte| byte == b'\n') {
+                let line = self.input.drain(..=end).as_slice().trim_ascii().to_vec();
+                if !line.is_empty() {
+                    return Ok(line);
+                }
+            }
+            ensure!(self.input.len() <= LINE_BYTES_MAX, "{} does not speak RESP", self.url.address);
+            self.receive().await?;
+        }
+    }
+
+    async fn receive(&mut self) -> Result<()> {
+        let address = &self.url.address;
+        self.input.reserve(READ_BYTES);
+        let read = time::timeout(REPLY_TIMEOUT, self.stream.read_into(&mut self.input)).await;
+        let read = read.map_err(|_| anyhow!("{address} has sent nothing for {REPLY_TIMEOUT:?}"))?;
+        ensure!(read.with_context(|| format!("no reply from {address}"))? > 0, "{address} closed the connection");
+        Ok(())
     }
 
     pub async fn info(&mut self) -> Result<RemoteInfo> {

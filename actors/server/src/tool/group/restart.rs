@@ -25,8 +25,20 @@ impl<'a> RollingRestart<'a> {
     }
 
     pub async fn run(&self, out: &mut impl Write) -> Result<()> {
-        let mut view = self.group.view(self.group.entry()).await?;
-        self.check(&view, out).await.context("no node was restarted")?;
+        let view = self.group.view(self.group.entry()).await?;
+        let checked = async {
+            ensure!(!view.is_ok() || view.has_successor(), "the group has no replica that could become the primary");
+            self.check(&view).await
+        };
+        checked.await.context("no node was restarted")?;
+        let total = view.nodes.len();
+        self.warn(total, view.is_under_systemd, out)?;
+        self.restart_nodes(view, out).await?;
+        Ok(writeln!(out, "All {total} nodes have restarted, and the group is ok.")?)
+    }
+
+    /// Restarts the nodes of the group that `view` shows. A primary without a successor keeps its role.
+    pub async fn restart_nodes(&self, mut view: GroupView, out: &mut impl Write) -> Result<()> {
         let mut pending = view.nodes.clone();
         let total = pending.len();
         while !pending.is_empty() {
@@ -37,13 +49,12 @@ impl<'a> RollingRestart<'a> {
             let restarted = self.restart(&node, &view, out).await;
             view = restarted.with_context(|| format!("stopped at {}, after {done} of {total} nodes", node.name))?;
         }
-        Ok(writeln!(out, "All {total} nodes have restarted, and the group is ok.")?)
+        Ok(())
     }
 
     /// Finds what would stop the restart halfway.
-    async fn check(&self, view: &GroupView, out: &mut impl Write) -> Result<()> {
+    pub async fn check(&self, view: &GroupView) -> Result<()> {
         ensure!(view.is_ok(), "the state is {}, and must be ok. See `simurgh group status`", view.state);
-        ensure!(view.nodes.iter().any(|node| node.is_member), "the group has no replica that could become the primary");
         for node in &view.nodes {
             let need = "this command must reach every node under the address that the group knows";
             let own = self.group.view_from(node).await.context(need)?;
@@ -52,10 +63,15 @@ impl<'a> RollingRestart<'a> {
             ensure!(!is_impostor, "{need}, and another server answers at {}", node.address);
         }
         self.group.wait_for("the nodes have not agreed", async || self.agreed_view(view).await).await?;
-        if view.nodes.len() < 3 {
+        Ok(())
+    }
+
+    /// `nodes` is the number of those that elect together.
+    pub fn warn(&self, nodes: usize, is_under_systemd: bool, out: &mut impl Write) -> Result<()> {
+        if nodes == 2 {
             writeln!(out, "warning: one of two nodes is no majority, so writes pause during each restart.")?;
         }
-        if view.is_under_systemd && self.command.is_none() {
+        if is_under_systemd && self.command.is_none() {
             writeln!(out, "{SYSTEMD_WARNING}")?;
         }
         Ok(())
@@ -63,7 +79,7 @@ impl<'a> RollingRestart<'a> {
 
     /// Returns the view of the group once it is ok again.
     async fn restart(&self, node: &GroupNode, view: &GroupView, out: &mut impl Write) -> Result<GroupView> {
-        if view.primary.as_ref() == Some(&node.name) {
+        if view.primary.as_ref() == Some(&node.name) && view.has_successor() {
             writeln!(out, "Switching over from {node}.")?;
             switch_over(self.group, &node.address, None, out).await?;
             self.until_ok(view).await?;

@@ -11,6 +11,9 @@ use std::path::{Path, PathBuf};
 const HOST: &str = "127.0.0.1";
 const RECORD: &str = "local-cluster.txt";
 const NODES_DEFAULT: u16 = 3;
+const GROUP_NODES_MAX: u16 = 7;
+/// With `--groups`: a primary and a replica.
+const GROUP_NODES_DEFAULT: u16 = 2;
 const FIRST_PORT_DEFAULT: u16 = 7000;
 /// The default `group-port` lies this far above the client port.
 const GROUP_PORT_DISTANCE: u16 = 10_000;
@@ -19,22 +22,36 @@ const GROUP_PORT_DISTANCE: u16 = 10_000;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 struct ClusterShape {
     nodes: u16,
+    /// `None` for one group that does not speak the cluster protocol.
+    groups: Option<u16>,
     first_port: u16,
 }
 
 impl ClusterShape {
-    fn new(nodes: u16, first_port: u16) -> Result<Self> {
+    fn new(nodes: u16, groups: Option<u16>, first_port: u16) -> Result<Self> {
+        let count = groups.unwrap_or(1);
+        ensure!(nodes >= count, "{count} groups need at least {count} nodes");
+        ensure!(
+            nodes <= count.saturating_mul(GROUP_NODES_MAX),
+            "a group may have up to {GROUP_NODES_MAX} nodes here. Name fewer --nodes, or more --groups"
+        );
         let highest = (u16::MAX - GROUP_PORT_DISTANCE + 1).saturating_sub(nodes);
         ensure!(
             first_port <= highest,
             "--port may be at most {highest}, because each node also uses its port + {GROUP_PORT_DISTANCE}"
         );
-        Ok(Self { nodes, first_port })
+        Ok(Self { nodes, groups, first_port })
     }
 
     fn parse(record: &str) -> Option<Self> {
         let number = |name: &str| record.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u16>().ok());
-        Self::new(number("nodes ").filter(|&nodes| nodes > 0)?, number("port ")?).ok()
+        let groups = if record.contains("groups") { Some(number("groups ")?) } else { None };
+        Self::new(number("nodes ").filter(|&nodes| nodes > 0)?, groups, number("port ")?).ok()
+    }
+
+    fn record(self) -> String {
+        let groups = self.groups.map(|groups| format!("groups {groups}\n")).unwrap_or_default();
+        format!("nodes {}\n{groups}port {}\n", self.nodes, self.first_port)
     }
 
     fn ports(self) -> std::ops::Range<u16> {
@@ -51,7 +68,7 @@ pub struct ClusterLayout {
 
 impl ClusterLayout {
     /// Resumes the cluster in `folder`, or records a new one.
-    pub fn open(folder: &Path, nodes: Option<u16>, first_port: Option<u16>) -> Result<Self> {
+    pub fn open(folder: &Path, nodes: Option<u16>, groups: Option<u16>, first_port: Option<u16>) -> Result<Self> {
         let shown = folder.display();
         fs::create_dir_all(folder).with_context(|| format!("cannot create {shown}"))?;
         let lock = File::open(folder).with_context(|| format!("cannot open {shown}"))?;
@@ -64,27 +81,39 @@ impl ClusterLayout {
         let shape = match fs::read_to_string(&record) {
             Ok(text) => ClusterShape::parse(&text).with_context(|| format!("{} is damaged", record.display()))?,
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                let nodes = nodes.unwrap_or(NODES_DEFAULT);
-                create(folder, ClusterShape::new(nodes, first_port.unwrap_or(FIRST_PORT_DEFAULT))?)?
+                let nodes = nodes.or(groups.map(|groups| groups * GROUP_NODES_DEFAULT)).unwrap_or(NODES_DEFAULT);
+                create(folder, ClusterShape::new(nodes, groups, first_port.unwrap_or(FIRST_PORT_DEFAULT))?)?
             }
             Err(error) => bail!("cannot read {}: {error}", record.display()),
         };
-        for (option, asked, recorded) in [("--nodes", nodes, shape.nodes), ("--port", first_port, shape.first_port)] {
+        let options = [
+            ("--nodes", nodes, Some(shape.nodes)),
+            ("--groups", groups, shape.groups),
+            ("--port", first_port, Some(shape.first_port)),
+        ];
+        for (option, asked, recorded) in options {
+            let made = recorded.map_or_else(|| format!("without {option}"), |number| format!("with {option} {number}"));
             ensure!(
-                asked.is_none_or(|asked| asked == recorded),
-                "{shown} holds a group that was made with {option} {recorded}. Leave out {option}, or use another --dir"
+                asked.is_none() || asked == recorded,
+                "{shown} holds nodes that were made {made}. Leave out {option}, or use another --dir"
             );
         }
         Ok(Self { folder: folder.to_owned(), shape, _lock: lock })
     }
 
+    pub fn is_sharded(&self) -> bool {
+        self.shape.groups.is_some()
+    }
+
     pub fn nodes(&self) -> impl Iterator<Item = NodePlace> {
+        let sharding = self.shape.groups.map(|groups| format!("cluster-enabled yes\ncluster-groups {groups}\n"));
+        let sharding = sharding.unwrap_or_default();
         let peers: String = self.shape.ports().map(|port| format!(" {HOST}:{port}")).collect();
         self.shape.ports().enumerate().map(move |(index, port)| {
             let name = node_name(index);
             let config = format!(
                 "# simurgh local-cluster has written this file, and keeps your changes. It starts the node in this folder.\n\
-                 dir .\nbind {HOST}\nport {port}\ngroup-node-name {name}\ngroup-peers{peers}\n"
+                 dir .\nbind {HOST}\nport {port}\ngroup-node-name {name}\ngroup-peers{peers}\n{sharding}"
             );
             NodePlace { folder: self.folder.join(&name), name, address: HostPort { host: HOST.into(), port }, config }
         })
@@ -106,7 +135,7 @@ fn create(folder: &Path, shape: ClusterShape) -> Result<ClusterShape> {
             }
         }
     }
-    write(&folder.join(RECORD), &format!("nodes {}\nport {}\n", shape.nodes, shape.first_port))?;
+    write(&folder.join(RECORD), &shape.record())?;
     Ok(shape)
 }
 

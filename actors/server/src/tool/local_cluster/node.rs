@@ -5,7 +5,7 @@ use super::layout::NodePlace;
 use crate::arguments::Sources;
 use crate::load::load;
 use crate::tool::group_view::GroupView;
-use crate::tool::remote::{RemoteInfo, RemoteServer};
+use crate::tool::remote::{RemoteInfo, RemoteServer, text_of};
 use crate::tool::url::{Login, ServerUrl};
 use anyhow::{Context as _, Result, ensure};
 use simurgh_kernel::signal::Signal;
@@ -146,6 +146,16 @@ impl LocalNode {
         let view = GroupView::of(&info).filter(|_| is_ours && !is_first_load)?;
         self.last_view = Some(view.clone());
         Some(view)
+    }
+
+    /// Whether the node knows a primary for every slot. It is asked on the connection of the last [`Self::view`].
+    pub async fn serves_all_slots(&mut self) -> bool {
+        let Some(process) = &mut self.process else { return false };
+        let Some(mut server) = process.connection.take() else { return false };
+        let Ok(Ok(reply)) = time::timeout(REPLY_TIMEOUT, server.ask(&["CLUSTER", "INFO"])).await else { return false };
+        process.connection = Some(server);
+        let info = RemoteInfo(text_of(&reply));
+        info.text("cluster_state") == "ok" && info.number("cluster_slots_fail") == 0
     }
 
     /// Sends SIGTERM and waits for the end.

@@ -1,0 +1,131 @@
+//! `simurgh cluster`: shows and changes a sharded cluster through one of its nodes.
+
+mod backup;
+mod chart;
+mod figures;
+mod manifest;
+mod migrations;
+mod mover;
+mod plan;
+mod progress;
+mod rebalance;
+mod replies;
+mod restart;
+mod restore;
+mod snapshot_file;
+mod status;
+mod survey;
+mod together;
+mod weights;
+
+use super::group::access::GroupAccess;
+use super::group::{RESTART_TIMEOUT_DEFAULT, TIMEOUT_DEFAULT};
+use super::tls_options::TlsOptions;
+use super::url::ServerUrl;
+use crate::subcommands::path;
+use anyhow::{Context as _, Result, bail, ensure};
+use clap::ArgMatches;
+use rebalance::Rebalance;
+use simurgh_kernel::core;
+use std::io::Write;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use weights::Measure;
+
+const WATCH_DEFAULT: Duration = Duration::from_secs(10);
+
+/// The arguments of the tool.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct ClusterOrder {
+    action: String,
+    /// The address and the folder. `restore` takes them in the reverse order.
+    places: (PathBuf, Option<PathBuf>),
+    measure: Option<String>,
+    drained: Vec<String>,
+    watch: Option<Duration>,
+    is_confirmed: bool,
+    command: Option<String>,
+    timeout: Option<Duration>,
+    tls: TlsOptions,
+}
+
+impl ClusterOrder {
+    /// The order in the arguments of `cluster`.
+    pub fn from_matches(matches: &ArgMatches) -> Option<Self> {
+        Some(Self {
+            action: matches.get_one("ACTION").cloned()?,
+            places: (path(matches, "ADDRESS")?, path(matches, "FOLDER")),
+            measure: matches.get_one("by").cloned(),
+            drained: matches.get_many("drain").into_iter().flatten().cloned().collect(),
+            watch: matches.get_one("watch").copied(),
+            is_confirmed: matches.get_flag("yes"),
+            command: matches.get_one("command").cloned(),
+            timeout: matches.get_one("timeout").copied(),
+            tls: TlsOptions::from_matches(matches),
+        })
+    }
+
+    /// Returns false if `status` finds a problem, or if `rebalance` has not carried out its plan.
+    pub fn run(&self, out: &mut impl Write) -> Result<bool> {
+        self.check_options()?;
+        let (address, folder) = self.address_and_folder()?;
+        let url =
+            ServerUrl::parse(&address.to_string_lossy(), self.tls.is_forced).context("cannot read the address")?;
+        let tls = self.tls.client(url.is_tls, out)?;
+        let default = if self.action == "restart" { RESTART_TIMEOUT_DEFAULT } else { TIMEOUT_DEFAULT };
+        let access = GroupAccess::new(url, tls, self.timeout.unwrap_or(default));
+        core::run(self.act(&access, folder, out))?
+    }
+
+    /// An ignored option would mislead: `restart ADDRESS --drain NODE` must not restart every node.
+    fn check_options(&self) -> Result<()> {
+        let given = [
+            ("--by", self.measure.is_some(), "rebalance"),
+            ("--drain", !self.drained.is_empty(), "rebalance"),
+            ("--yes", self.is_confirmed, "rebalance"),
+            ("--command", self.command.is_some(), "restart"),
+        ];
+        for (name, is_given, action) in given {
+            ensure!(
+                !is_given || self.action == action,
+                "only `cluster {action}` takes {name}. See `simurgh help cluster`"
+            );
+        }
+        ensure!(self.watch.is_none() || self.measure.as_deref() == Some("load"), "--watch needs --by load");
+        Ok(())
+    }
+
+    /// The folder is empty for an action that takes none.
+    fn address_and_folder(&self) -> Result<(&Path, &Path)> {
+        match (self.action.as_str(), &self.places) {
+            ("backup", (address, Some(folder))) | ("restore", (folder, Some(address))) => Ok((address, folder)),
+            ("backup", (_, None)) => bail!("name the folder: simurgh cluster backup ADDRESS FOLDER"),
+            ("restore", (_, None)) => bail!("name the folder and a node: simurgh cluster restore FOLDER ADDRESS"),
+            (_, (address, None)) => Ok((address, Path::new(""))),
+            (action, (_, Some(_))) => bail!("`cluster {action}` takes one address. See `simurgh help cluster`"),
+        }
+    }
+
+    fn measure(&self) -> Measure {
+        match self.measure.as_deref() {
+            Some("memory") => Measure::Memory,
+            Some("load") => Measure::Load(self.watch.unwrap_or(WATCH_DEFAULT)),
+            Some(_) | None => Measure::Slots,
+        }
+    }
+
+    async fn act(&self, access: &GroupAccess, folder: &Path, out: &mut impl Write) -> Result<bool> {
+        match self.action.as_str() {
+            "status" => return status::status(access, out).await,
+            "rebalance" => {
+                let (measure, drained, is_confirmed) = (self.measure(), &self.drained, self.is_confirmed);
+                return Rebalance { access, measure, drained, is_confirmed }.run(out).await;
+            }
+            "restart" => restart::restart(access, self.command.as_deref(), out).await?,
+            "backup" => backup::back_up(access, folder, out).await?,
+            "restore" => restore::restore(access, folder, out).await?,
+            other => bail!("'{other}' is no action. See `simurgh help cluster`"),
+        }
+        Ok(true)
+    }
+}

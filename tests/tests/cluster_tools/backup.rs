@@ -1,0 +1,90 @@
+//! `simurgh cluster backup` and `simurgh cluster restore`.
+
+use crate::local::{LocalCluster, keys_below};
+use simurgh_protocol::HashSlot;
+use simurgh_tests::kit::{ask_ok, assert_has, failing_tool, tool, wait_for_info};
+use std::fs;
+use std::path::Path;
+
+const LIBRARY: &str = "#!lua name=greetings\nredis.register_function('greet', function() return 'hello' end)";
+/// A write, and a read that must give the same reply after the restore.
+const VALUES: [(&str, &str); 9] = [
+    ("SET lasting 1 PXAT 9000000000123", "PEXPIRETIME lasting"),
+    ("RPUSH list a b c", "LRANGE list 0 -1"),
+    ("ZADD scores 1.5 a 2 b", "ZRANGE scores 0 -1 WITHSCORES"),
+    ("SADD numbers 1 2 3", "SMEMBERS numbers"),
+    ("HSETEX fields PXAT 9000000000456 FIELDS 1 a 1", "HPEXPIRETIME fields FIELDS 1 a"),
+    ("XADD events 1-1 a 1", "XRANGE events - +"),
+    ("XGROUP CREATE events readers 0", "XINFO GROUPS events"),
+    ("BF.ADD filter a", "BF.EXISTS filter a"),
+    ("SETRANGE large 1000000 end", "GETRANGE large 999999 -1"),
+];
+
+#[test]
+fn a_backup_is_restored_into_another_number_of_groups() {
+    let (source, keys) = (LocalCluster::start_with(2, 2, "cluster-databases 4"), keys_below(16384, 200));
+    let (folder, mut old) = (source.path("backup"), source.router());
+    old.select(3);
+    old.fill(&keys, 2000);
+    old.select(0);
+    VALUES.iter().for_each(|(write, _)| assert!(!old.ask(write).starts_with("ERR"), "{write}"));
+    ask_ok(&mut source.client(2), &["FUNCTION", "LOAD", LIBRARY]);
+    assert_has(&tool(&["cluster", "backup", &source.address(2), &folder]), "holds 208 keys");
+    assert_has(&failing_tool(&["cluster", "backup", &source.address(2), &folder]), "is there already");
+    assert_has(&failing_tool(&["cluster", "restore", &folder, &source.address(1)]), "must be empty");
+
+    let target = LocalCluster::start_with(4, 3, "cluster-databases 4");
+    assert_has(&tool(&["cluster", "restore", &folder, &target.address(4)]), "208 keys and 1 library into 3 groups");
+    let mut new = target.router();
+    VALUES.iter().for_each(|(_, read)| assert_eq!(new.ask(read), old.ask(read), "{read}"));
+    assert_eq!(new.ask(&format!("EXISTS {}", keys[0])), "0");
+    new.select(3);
+    new.assert_filled(&keys);
+    assert!(target.ask_all("FUNCTION LIST").iter().all(|list| list.contains("greetings")));
+
+    let narrow = LocalCluster::start_with(1, 1, "");
+    assert_has(&failing_tool(&["cluster", "restore", &folder, &narrow.address(1)]), "cluster-databases 4");
+    assert_eq!(narrow.ask(1, "DBSIZE"), "0");
+}
+
+#[test]
+fn a_restore_takes_only_sound_files_and_keys_of_their_own_slots() {
+    let cluster = LocalCluster::start_with(2, 2, "");
+    let (folder, keys, mut router) = (cluster.path("backup"), keys_below(16384, 100), cluster.router());
+    router.fill(&keys, 10);
+    router.ask("SET brief 1 PX 1000");
+    router.ask("HSETEX brief-fields PX 1000 FIELDS 1 a 1");
+    tool(&["cluster", "backup", &cluster.address(1), &folder]);
+    cluster.ask_all("FLUSHALL");
+    let (words, file) = (["cluster", "restore", &folder, &cluster.address(1)], cluster.path("backup/group-2.rdb"));
+    let sound = fs::read(&file).unwrap();
+    for damaged in [sound[..sound.len() - 1].to_vec(), fs::read(cluster.path("backup/group-1.rdb")).unwrap()] {
+        fs::write(&file, damaged).unwrap();
+        assert_has(&failing_tool(&words), "group-2.rdb is damaged");
+        assert_eq!(cluster.ask_all("DBSIZE"), ["0", "0"]);
+    }
+    fs::write(&file, sound).unwrap();
+
+    // Now the first snapshot holds keys that its group did not own, as it may after a migration.
+    let manifest = cluster.path("backup/cluster-backup.txt");
+    fs::write(&manifest, fs::read_to_string(&manifest).unwrap().replace("slots 0-8191", "slots 4000-8191")).unwrap();
+    std::thread::sleep(std::time::Duration::from_secs(1));
+    tool(&words);
+    for key in &keys {
+        let is_owned = HashSlot::of_key(key.as_bytes()).index() >= 4000;
+        assert_eq!(router.ask(&format!("EXISTS {key}")) == "1", is_owned, "{key}");
+    }
+    assert_eq!([router.ask("EXISTS brief"), router.ask("HLEN brief-fields")], ["0", "0"]);
+}
+
+#[test]
+fn a_backup_fails_if_slots_move_meanwhile() {
+    let cluster = LocalCluster::start_with(2, 2, "repl-diskless-sync-delay 60");
+    let (folder, target) = (cluster.path("backup"), cluster.ask(2, "CLUSTER MYID"));
+    let mut backup = cluster.spawn(&["cluster", "backup", &cluster.address(1), &folder]);
+    wait_for_info(&mut cluster.client(1), "connected_slaves", "1");
+    cluster.ask(1, &format!("CLUSTER SETSLOT 7 NODE {target}"));
+    cluster.ask_all("CONFIG SET repl-diskless-sync-delay 0");
+    assert_has(&backup.end().1, "slots have changed their owner meanwhile");
+    assert!(!Path::new(&folder).exists());
+}

@@ -1,0 +1,78 @@
+//! `simurgh cluster rebalance`.
+
+use crate::local::{LocalCluster, keys_below, signal};
+use simurgh_tests::kit::{ask, assert_has, failing_tool, info, tool, wait_until};
+
+#[test]
+fn slots_follow_memory_then_their_number_and_leave_a_drained_group() {
+    let cluster = LocalCluster::start_with(3, 3, "");
+    let (address, keys) = (cluster.address(1), keys_below(1500, 600));
+    assert_has(&tool(&["cluster", "rebalance", &address]), "No slot needs to move");
+    assert_has(&failing_tool(&["cluster", "rebalance", &address, "--by", "memory"]), "no slot has any memory");
+    cluster.router().fill(&keys, 2000);
+    assert_has(&failing_tool(&["cluster", "rebalance", &address, "--by", "memory"]), "Nothing was changed");
+    assert_eq!(cluster.ask_all("DBSIZE"), ["600", "0", "0"]);
+
+    assert_has(&tool(&["cluster", "rebalance", &address, "--by", "memory", "--yes"]), "balanced by memory");
+    let is_near_a_third = |count: &String| (180..=220).contains(&count.parse().unwrap());
+    wait_until("even groups", || cluster.ask_all("DBSIZE").iter().all(is_near_a_third));
+
+    assert_has(&failing_tool(&["cluster", "rebalance", &address, "--drain", "node-9"]), "no node is called node-9");
+    let all = ["cluster", "rebalance", &address, "--drain", "node-1", "--drain", "node-2", "--drain", "node-3"];
+    assert_has(&failing_tool(&all), "leaves no group");
+    assert_has(&tool(&["cluster", "rebalance", &address, "--drain", "node-1", "--yes"]), "Drained: node-1");
+    cluster.wait_until_whole();
+    assert_eq!(cluster.slot_counts(), [8192, 8192]);
+    cluster.router().assert_filled(&keys);
+}
+
+#[test]
+fn busy_slots_are_parted() {
+    let cluster = LocalCluster::start_with(2, 2, "");
+    let (address, keys, mut router) = (cluster.address(1), keys_below(500, 40), cluster.router());
+    let words = ["cluster", "rebalance", &address, "--by", "load", "--watch", "0.5", "--yes"];
+    assert_has(&failing_tool(&words), "Set cluster-slot-stats-enabled yes");
+    cluster.ask_all("CONFIG SET cluster-slot-stats-enabled yes");
+    router.fill(&keys, 10);
+    let mut rebalance = cluster.spawn(&words);
+    wait_until("a plan", || {
+        keys.iter().for_each(|key| drop(router.ask(&format!("GET {key}"))));
+        rebalance.output().lines().count() > 1
+    });
+    assert_has(&rebalance.end().1, "balanced by load");
+    wait_until("keys in both groups", || !cluster.ask_all("DBSIZE").contains(&"0".to_owned()));
+    router.assert_filled(&keys);
+}
+
+#[test]
+fn a_migration_is_cancelled_by_ctrl_c_and_repeated_after_a_crash() {
+    let cluster = LocalCluster::start_with(3, 3, "");
+    let (address, keys) = (cluster.address(3), keys_below(16384, 300));
+    cluster.router().fill(&keys, 10);
+    let words = ["cluster", "rebalance", &address, "--drain", "node-1", "--yes"];
+    let is_moving = || tool(&["cluster", "status", &address]).contains("migration: ");
+
+    // Paused targets take no keys, so the first migration keeps running.
+    for node in [2, 3] {
+        cluster.ask(node, "CLIENT PAUSE 60000 WRITE");
+    }
+    let mut rebalance = cluster.spawn(&words);
+    wait_until("a migration", is_moving);
+    assert_has(&failing_tool(&words), "are moving");
+    rebalance.interrupt();
+    assert_has(&rebalance.end().1, "stopped after 0 of 6 migrations: interrupted");
+    assert_has(&cluster.ask(1, "CLUSTER GETSLOTMIGRATIONS"), "cancelled");
+    assert_eq!(cluster.slot_counts(), [5461, 5462, 5461]);
+
+    let mut rebalance = cluster.spawn(&words);
+    wait_until("a migration", is_moving);
+    signal("KILL", &info(&mut cluster.client(1), "process_id"));
+    for node in [2, 3] {
+        assert_eq!(ask(&mut cluster.client(node), "CLIENT UNPAUSE"), "OK");
+    }
+    let (has_succeeded, output) = rebalance.end();
+    assert!(has_succeeded && output.contains("is tried again"), "{output}");
+    cluster.wait_until_whole();
+    assert_eq!(cluster.slot_counts(), [8192, 8192]);
+    cluster.router().assert_filled(&keys);
+}
