@@ -359,10 +359,6 @@ mod tests {
             ("supervised foo", "argument(s) must be one of the following: upstart, systemd, auto, no"),
             ("io-threads 0", "argument must be between 1 and 128 inclusive"),
             ("socket-mark-id -1", "argument must be greater or equal to 0"),
-            (
-                "cluster-enabled yes",
-                "sharding is not built yet. With group-peers, one group serves all slots; set it to no for a single server",
-            ),
             ("save 60", "Invalid save parameters"),
         ] {
             assert_eq!(load(&format!("port 1\n  {text}  \n")).unwrap_err(), shape(2, text, reason), "{text}");

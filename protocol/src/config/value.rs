@@ -150,9 +150,15 @@ pub(super) fn split_single(words: &[Vec<u8>]) -> Vec<Vec<u8>> {
     }
 }
 
+/// The most addresses of `group-peers`. While a cluster forms, each of them talks to all others.
+pub(super) const PEERS_MAX: usize = 100;
+
 fn parse_words(kind: ConfigKind, words: &[Vec<u8>], current: Option<&ConfigValue>) -> Result<ConfigValue, ValueError> {
     match kind {
         ConfigKind::Flags(names) => parse_flags(words, names),
+        ConfigKind::Words(PEERS_MAX) if words.len() > PEERS_MAX => {
+            Err(ValueError::Other("at most 100 nodes can be listed. Add further ones with CLUSTER MEET"))
+        }
         ConfigKind::Words(most) if words.len() > most => Err(ValueError::Other("Too many bind addresses specified.")),
         ConfigKind::Words(_) => parse_addresses(words),
         ConfigKind::Master => parse_master(words),
