@@ -8,6 +8,7 @@ mod digests;
 mod eviction;
 mod failover;
 mod follow;
+mod follow_cluster;
 mod full_sync;
 mod group;
 mod key_access;

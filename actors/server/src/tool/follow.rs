@@ -1,6 +1,8 @@
 //! `simurgh follow`: makes one running server the replica of another, compares them, and says when to switch.
+//! Between two clusters, `cluster` does the work.
 #![allow(clippy::wildcard_enum_match_arm, reason = "all other reply types of a remote server are treated alike")]
 
+mod cluster;
 mod differences;
 mod pair;
 mod profile;
@@ -9,15 +11,17 @@ mod sample;
 mod users;
 
 use super::folder::shell_word;
-use super::remote::RemoteServer;
+use super::remote::{RemoteInfo, RemoteServer, text_of};
 use super::tls_options::TlsOptions;
 use super::url::ServerUrl;
-use anyhow::{Context as _, Result};
+use anyhow::{Context as _, Result, ensure};
 use clap::ArgMatches;
+use cluster::ClusterMove;
 use differences::{Differences, Severity};
 use pair::ServerPair;
 use profile::ServerProfile;
 use simurgh_kernel::core;
+use std::cell::RefCell;
 use std::io::Write;
 
 /// The arguments of the tool.
@@ -44,8 +48,15 @@ impl FollowOrder {
         let target = ServerUrl::parse(&self.target, self.tls.is_forced).context("cannot read the target's address")?;
         let tls = self.tls.client(source.is_tls || target.is_tls, out)?;
         core::run(async {
-            let source = RemoteServer::connect(source, tls.as_ref()).await?;
-            let target = RemoteServer::connect(target, tls.as_ref()).await?;
+            let mut source = RemoteServer::connect(source, tls.as_ref()).await?;
+            let mut target = RemoteServer::connect(target, tls.as_ref()).await?;
+            if are_clusters(&mut source, &mut target).await? {
+                // A closed terminal must not end a copy that has taken hours.
+                let out = RefCell::new(out);
+                let print = |line: &str| drop(writeln!(out.borrow_mut(), "{line}"));
+                let planned = ClusterMove::plan(source, target, (tls.as_ref(), &self.tls), &print).await?;
+                return planned.run().await.map(|()| true);
+            }
             self.follow(ServerPair::new(source, target, tls), out).await
         })?
     }
@@ -64,7 +75,8 @@ impl FollowOrder {
         writeln!(out, "Keys: {} on {source}, {} on {target}.", original.info.keys(), copy.info.keys())?;
         writeln!(out, "Sampled keys: {equal} equal, {changing} skipped because they were changing.")?;
 
-        let mut differences = Differences::between(&original, &copy);
+        let mut differences = Differences::default();
+        differences.compare(&original, &copy);
         differences.add_unknown_commands(&copy, pair.target.unknown_among(&original.used_commands).await?.as_deref());
         if obstacle_to_failover(&pair, &original).is_none() {
             differences.add_failover_needs(&original, &copy);
@@ -94,26 +106,40 @@ impl FollowOrder {
         if let Some(obstacle) = obstacle_to_failover(pair, original) {
             writeln!(out, "  {} {obstacle}, so FAILOVER cannot be used.", source.address)?;
             writeln!(out, "  Stop the clients that write, and run this command again. After that:")?;
-            writeln!(out, "  {} replicaof no one", self.client_command(target))?;
+            writeln!(out, "  {} replicaof no one", client_command(target, &self.tls))?;
         } else {
             let has_others = original.info.number("connected_slaves") > 1;
             let choice = if has_others { " to HOST PORT   # as ROLE lists the target" } else { "" };
-            writeln!(out, "  {} failover{choice}", self.client_command(source))?;
+            writeln!(out, "  {} failover{choice}", client_command(source, &self.tls))?;
         }
         Ok(writeln!(out, "Then point the clients at {}.", target.address)?)
     }
+}
 
-    /// The call of redis-cli that reaches a server, without the password.
-    fn client_command(&self, url: &ServerUrl) -> String {
-        let mut command = format!("redis-cli -h {} -p {}", url.address.host, url.address.port);
-        if url.is_tls {
-            command += &format!(" --tls{}", self.tls.for_redis_cli());
-        }
-        if !url.login.user.is_empty() {
-            command += &format!(" --user {}", shell_word(&String::from_utf8_lossy(&url.login.user)));
-        }
-        command
+/// Whether both are nodes of clusters. A cluster of one shard may also go into a single server, as its replica.
+async fn are_clusters(source: &mut RemoteServer, target: &mut RemoteServer) -> Result<bool> {
+    if source.info().await?.number("cluster_enabled") == 0 {
+        return Ok(false);
     }
+    if target.info().await?.number("cluster_enabled") == 1 {
+        return Ok(true);
+    }
+    let shards = RemoteInfo(text_of(&source.exchange(&["CLUSTER", "INFO"]).await?)).number("cluster_size");
+    let (source, target) = (&source.url.address, &target.url.address);
+    ensure!(shards <= 1, "{source} is in a cluster of {shards} shards, so {target} needs cluster-enabled yes");
+    Ok(false)
+}
+
+/// The call of redis-cli that reaches a server, without the password.
+fn client_command(url: &ServerUrl, tls: &TlsOptions) -> String {
+    let mut command = format!("redis-cli -h {} -p {}", shell_word(&url.address.host), url.address.port);
+    if url.is_tls {
+        command += &format!(" --tls{}", tls.for_redis_cli());
+    }
+    if !url.login.user.is_empty() {
+        command += &format!(" --user {}", shell_word(&String::from_utf8_lossy(&url.login.user)));
+    }
+    command
 }
 
 /// Why the source cannot hand its role to the target, if it cannot.

@@ -38,25 +38,28 @@ pub enum Severity {
 pub struct Differences(Vec<(Severity, String)>);
 
 impl Differences {
-    pub fn between(source: &ServerProfile, target: &ServerProfile) -> Self {
-        let mut found = Self::default();
+    /// Adds the findings about two servers.
+    pub fn compare(&mut self, source: &ServerProfile, target: &ServerProfile) {
         // Only Simurgh has the second count, which outlasts CONFIG RESETSTAT.
         let failed = target.info.number("unexpected_error_replies").max(target.info.number("replica_dropped_writes"));
         if failed > 0 {
-            found.add(
+            self.add(
                 Severity::Danger,
                 format!("{failed} commands of the source failed on the target. Its log names them."),
             );
         }
-        found.compare_memory(source, target);
-        found.compare_settings(source, target);
-        found.compare_users(source, target);
-        found.compare_scripts(source, target);
-        found
+        self.compare_memory(source, target);
+        self.compare_settings(source, target);
+        self.compare_users(source, target);
+        self.compare_scripts(source, target);
     }
 
-    fn add(&mut self, severity: Severity, text: impl Into<String>) {
-        self.0.push((severity, text.into()));
+    /// The nodes of a cluster are mostly alike, so a finding is kept once.
+    pub fn add(&mut self, severity: Severity, text: impl Into<String>) {
+        let finding = (severity, text.into());
+        if !self.0.contains(&finding) {
+            self.0.push(finding);
+        }
     }
 
     pub fn has(&self, severity: Severity) -> bool {
@@ -119,12 +122,13 @@ impl Differences {
             let address = &silent.url.address;
             return self.add(Severity::Step, format!("Compare the settings yourself: {address} refuses CONFIG GET."));
         }
-        if let Some((old, new)) = source.number("databases").zip(target.number("databases"))
+        let name = if target.info.number("cluster_enabled") == 1 { "cluster-databases" } else { "databases" };
+        if let Some((old, new)) = source.number(name).zip(target.number(name))
             && new < old
         {
             self.add(
                 Severity::Danger,
-                format!("The source has {old} databases, the target only {new}. Raise `databases`."),
+                format!("The source has {old} databases, the target only {new}. Raise `{name}`."),
             );
         }
         let clients = source.info.number("connected_clients");
