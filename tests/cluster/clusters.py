@@ -1,7 +1,6 @@
 """Clusters of ours, of Redis or of Valkey. They take fixed ports, so scripts make them within `on_own_loopback`."""
 
 import binascii
-import functools
 import itertools
 import subprocess
 from collections import defaultdict
@@ -23,17 +22,18 @@ def slot_of(key: str) -> int:
     return binascii.crc_hqx((tag if tag and brace else key).encode(), 0) % SLOTS
 
 
-@functools.cache
-def _tags() -> dict[int, str]:
-    tags: dict[int, str] = {}
-    for number in itertools.takewhile(lambda _: len(tags) < SLOTS, itertools.count()):
-        tags.setdefault(binascii.crc_hqx(b"%d" % number, 0) % SLOTS, f"{{{number}}}")
-    return tags
+def _find_tags() -> dict[int, str]:
+    """The numbers below 110,000 reach every slot."""
+    return {binascii.crc_hqx(b"%d" % number, 0) % SLOTS: f"{{{number}}}" for number in range(110_000)}
+
+
+# Found before any thread starts, since each would otherwise do the same work.
+_TAGS = _find_tags()
 
 
 def tag_of(slot: int) -> str:
     """Returns a hash tag, with its braces, that puts a key into the slot."""
-    return _tags()[slot]
+    return _TAGS[slot]
 
 
 def fields_of(reply: list[Any]) -> dict[str, Any]:
@@ -162,6 +162,12 @@ class Cluster:
             assert is_listed == (role["role"] == "slave"), f"{node} is a {role['role']} in the map {expected}"
             assert role.get("master_link_status", "up") == "up", f"{node} has no link to its primary"
         return True
+
+    def describe(self) -> None:
+        """Prints what each running node sees, and the errors that it has sent. Libraries hide those that they retry."""
+        for node in (node for node in self.nodes if not node.server.has_ended()):
+            state = node.info("CLUSTER", "INFO")["cluster_state"]
+            print(node, state, node.info("INFO", "errorstats"), node.info("INFO", "group"))
 
     def at(self, port: int) -> Node:
         return next(node for node in self._started if node.port == port)

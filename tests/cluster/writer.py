@@ -26,7 +26,9 @@ def connect(library: str, ports: list[int]) -> Callable[[str, str], object]:
     # It would log to the standard output.
     glide.Logger.set_logger_config(glide.LogLevel.OFF)
     settings = glide.GlideClusterClientConfiguration(
-        [glide.NodeAddress(HOST, port) for port in ports], request_timeout=20_000
+        [glide.NodeAddress(HOST, port) for port in ports],
+        request_timeout=20_000,
+        advanced_config=glide.AdvancedGlideClusterClientConfiguration(connection_timeout=20_000),
     )
     client = glide.GlideClusterClient.create(settings)
     return lambda key, value: client.rpush(key, [value])
