@@ -12,9 +12,9 @@ const STRANGERS_MAX: usize = 128;
 /// The most that a peer is known to have had on its disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Memory {
-    run: u64,
-    version: u64,
-    group: Option<GroupId>,
+    pub run: u64,
+    pub version: u64,
+    pub group: Option<GroupId>,
     pub synced: LogEnd,
 }
 

@@ -5,6 +5,8 @@
 //! SIMURGH-GROUP, one byte of version, CRC-32C of the rest, bincode
 //! ```
 
+mod version1;
+
 use super::consensus::ControlLog;
 use super::map::{ClusterMap, UserChanges};
 use super::names::{GroupId, LogEnd, NodeId};
@@ -72,14 +74,16 @@ impl SavedState {
     pub fn decode(bytes: &[u8]) -> Result<Self, &'static str> {
         const DAMAGED: &str = "is damaged";
         let (version, rest) = bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or(DAMAGED)?;
-        if *version != VERSION {
+        if !(1..=VERSION).contains(version) {
             return Err("was written by another version of Simurgh, or is damaged");
         }
         let (_, body) = rest
             .split_first_chunk()
             .filter(|(sum, body)| u32::from_le_bytes(**sum) == checksum(body))
             .ok_or(DAMAGED)?;
-        from_bytes::<Self>(body).filter(|saved| saved.log.iter().all(|log| log.applied.is_valid())).ok_or(DAMAGED)
+        let saved =
+            if *version == 1 { from_bytes::<version1::OldState>(body).map(Self::from) } else { from_bytes(body) };
+        saved.filter(|saved| saved.log.iter().all(|log| log.applied.is_valid())).ok_or(DAMAGED)
     }
 
     /// The file for a node whose log is about to lose writes. The node then joins its group again under a new id.

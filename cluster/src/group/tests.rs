@@ -1,11 +1,13 @@
 //! Controllers on a network without delay, with logs that are only their ends. The simulator tests whole nodes.
 
+mod cluster;
+
 use super::consensus::{RaftKind, RaftMessage};
 use super::message::Message;
 use super::*;
 use bytes::BytesMut;
 use proptest::prelude::*;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 const TICK_MS: u64 = 100;
 
@@ -18,11 +20,16 @@ struct TestNode {
     is_arbiter: bool,
 }
 
+#[derive(Default)]
 struct TestGroup {
     nodes: Vec<TestNode>,
     queue: VecDeque<(usize, GroupEvent)>,
     answers: Vec<Result<(), String>>,
     now_ms: u64,
+    /// The nodes are in cluster mode, and have no `group-peers`.
+    is_cluster: bool,
+    frames_sent: usize,
+    bytes_sent: usize,
 }
 
 fn address_of(node: usize) -> NodeAddress {
@@ -32,7 +39,7 @@ fn address_of(node: usize) -> NodeAddress {
 impl TestGroup {
     fn new(count: usize) -> Self {
         let nodes = (0..count).map(|_| TestNode::default()).collect();
-        Self { nodes, queue: VecDeque::new(), answers: Vec::new(), now_ms: 0 }
+        Self { nodes, ..Self::default() }
     }
 
     fn formed(count: usize) -> Self {
@@ -48,13 +55,13 @@ impl TestGroup {
     }
 
     fn start(&mut self, index: usize) {
-        let peers = (0..self.nodes.len()).map(address_of).collect();
+        let peers = (0..self.nodes.len()).filter(|_| !self.is_cluster).map(address_of).collect();
         let node = &mut self.nodes[index];
         let settings = GroupSettings {
             service: "mymaster".into(),
             node_name: Some(format!("n{index}")),
             peers,
-            announced_host: None,
+            announced_host: self.is_cluster.then(|| "host".into()),
             port: index as u16,
             group_port: 1,
             sentinel_port: 0,
@@ -62,13 +69,15 @@ impl TestGroup {
             timeout_ms: 1000,
             failover_ms: 1000,
             groups_wanted: 1,
+            is_cluster: self.is_cluster,
+            may_lead_alone: self.is_cluster,
             ..GroupSettings::default()
         };
         let saved = node.file.as_ref().map(|file| SavedState::decode(file).unwrap());
         node.data = DataStatus { link: None, committed: None, priority: 100, ..node.data };
         node.assignment = None;
         node.controller =
-            Some(GroupController::new(settings, saved, node.data, self.now_ms * 16 + index as u64, self.now_ms));
+            Some(GroupController::new(settings, saved, node.data, self.now_ms * 1024 + index as u64, self.now_ms));
     }
 
     fn kill(&mut self, node: usize) {
@@ -88,23 +97,25 @@ impl TestGroup {
         }
     }
 
-    /// The primary writes a byte, and its followers sync it.
+    /// Each primary writes a byte, and its followers sync it.
     fn move_data(&mut self) {
-        let lead = self.primary().map(|primary| &self.nodes[primary]).and_then(|node| {
+        let leads = self.nodes.iter().filter_map(|node| {
             let Assignment { group: Some(group), duty: Duty::Lead { epoch, .. }, .. } = node.assignment.clone()? else {
                 return None;
             };
-            Some(LogPlace { group, end: LogEnd { epoch, offset: self.now_ms } })
+            Some((epoch, LogPlace { group, end: LogEnd { epoch, offset: self.now_ms } }))
         });
+        let leads: BTreeMap<u64, LogPlace> = leads.collect();
         for node in &mut self.nodes {
             let silent_ms = node.data.link.map_or(0, |link| link.silent_ms + TICK_MS);
             (node.data.link, node.data.committed) = (None, None);
             match node.assignment.as_ref().map(|assignment| &assignment.duty) {
-                Some(Duty::Lead { .. }) => {
+                Some(Duty::Lead { epoch, .. }) => {
+                    let lead = leads.get(epoch).copied();
                     (node.data.synced, node.data.committed) = (lead, lead.map(|place| place.end))
                 }
                 Some(Duty::Follow { epoch, .. }) => {
-                    let followed = lead.filter(|place| place.end.epoch == *epoch);
+                    let followed = leads.get(epoch).copied();
                     let silent_ms = if followed.is_some() { 0 } else { silent_ms };
                     node.data.synced = followed.or(node.data.synced);
                     node.data.link =
@@ -128,6 +139,7 @@ impl TestGroup {
                     }
                 }
                 GroupAction::Send(address, frame) => {
+                    (self.frames_sent, self.bytes_sent) = (self.frames_sent + 1, self.bytes_sent + frame.len());
                     let envelope = wire::decode(&mut BytesMut::from(&frame[..])).unwrap().unwrap();
                     self.queue.push_back((address.port as usize, GroupEvent::Received(envelope)));
                 }
@@ -198,6 +210,29 @@ fn the_only_node_with_keys_becomes_the_primary() {
     (group.nodes[0].data.has_keys, group.nodes[2].data.has_keys) = (true, true);
     group.start_all();
     assert!(group.view(1).describe().contains("Only one node may bring data"));
+}
+
+#[test]
+fn a_group_goes_on_from_the_files_of_format_4() {
+    let files: [&[u8]; 3] = [
+        include_bytes!("tests/format-4/state-0"),
+        include_bytes!("tests/format-4/state-1"),
+        include_bytes!("tests/format-4/state-2"),
+    ];
+    let mut group = TestGroup { now_ms: 100_000, ..TestGroup::new(3) };
+    let ids = files.map(|file| SavedState::decode(file).unwrap().identity.id);
+    let map = SavedState::decode(files[0]).unwrap().map().unwrap().clone();
+    let end = LogEnd { epoch: map.groups[&map.id].epoch(), offset: group.now_ms };
+    for (node, file) in group.nodes.iter_mut().zip(files) {
+        (node.file, node.data.synced) = (Some(file.to_vec()), Some(LogPlace { group: map.id, end }));
+    }
+    group.start_all();
+    for (node, id) in ids.into_iter().enumerate() {
+        let view = group.view(node);
+        assert_eq!((view.state, view.own_id, view.id), (GroupState::Ok, id, map.id));
+        let map = view.map.unwrap();
+        assert_eq!((map.assigned_slots().len(), map.users.len()), (16_384, 1));
+    }
 }
 
 #[test]

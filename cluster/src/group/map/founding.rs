@@ -7,7 +7,11 @@ use simurgh_protocol::SlotSet;
 use std::collections::BTreeMap;
 
 impl ClusterMap {
-    fn of_groups(id: GroupId, nodes: BTreeMap<NodeId, NodeEntry>, groups: BTreeMap<GroupId, GroupRecord>) -> Self {
+    pub(in crate::group) fn of_groups(
+        id: GroupId,
+        nodes: BTreeMap<NodeId, NodeEntry>,
+        groups: BTreeMap<GroupId, GroupRecord>,
+    ) -> Self {
         Self {
             id,
             nodes,

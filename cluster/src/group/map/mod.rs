@@ -118,7 +118,7 @@ pub struct ClusterMap {
     /// The function libraries that all groups have.
     pub libraries: SharedTexts,
     /// Each node's last request that was applied.
-    pub(super) requests: BTreeMap<NodeId, RequestOutcome>,
+    pub(in crate::group) requests: BTreeMap<NodeId, RequestOutcome>,
 }
 
 impl ClusterMap {
