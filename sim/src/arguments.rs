@@ -48,9 +48,11 @@ pub struct SimArguments {
 }
 
 /// How to call it.
-pub const USAGE: &str = "cargo sim -- run --seeds A..B [--reach-all] | replay SEED [--trace] [--html FILE] | shrink SEED
+pub const USAGE: &str =
+    "cargo sim -- run --seeds A..B [--reach-all] | replay SEED [--trace] [--html FILE] | shrink SEED
     | check-replay A..B | mutants A..B | canaries A..B | score A..B | regressions
-    [--scenario node | swarm | toy | replication | replication-NAME | group | group-NAME | mutant-NAME | flawed-NAME | canary-NAME] [--jobs N] [--without PART,PART]";
+    [--scenario node | swarm | toy | replication | replication-NAME | group | group-NAME | cluster | cluster-NAME |
+                mutant-NAME | flawed-NAME | canary-NAME] [--jobs N] [--without PART,PART]";
 
 /// Reads the words after the program's name.
 pub fn parse(mut words: impl Iterator<Item = String>) -> anyhow::Result<SimArguments> {

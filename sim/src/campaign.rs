@@ -16,7 +16,7 @@ use crate::options::{Scenario, TimelineOptions};
 use crate::runner::{TALLY, TimelineResult};
 use crate::subprocess;
 use crate::swarm::reach;
-use crate::tally::{GROUP_POINTS, TimelineTally, all_points};
+use crate::tally::{CLUSTER_POINTS, GROUP_POINTS, TimelineTally, all_points};
 
 /// Where each campaign leaves a line.
 const LEDGER: &str = "target/sim/ledger.txt";
@@ -201,6 +201,9 @@ pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Res
     }
     if plan.scenario == Scenario::Group(None) {
         GROUP_POINTS.iter().for_each(|point| println!("{point}: {} timelines", coverage.point(point)));
+    }
+    if plan.scenario == Scenario::Cluster(None) {
+        CLUSTER_POINTS.iter().for_each(|point| println!("{point}: {} timelines", coverage.point(point)));
     }
     if plan.must_reach_all {
         let missing = reach::missing(&sum.used);

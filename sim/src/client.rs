@@ -13,7 +13,7 @@ use simurgh_protocol::resp::decode::{Value, decode};
 use simurgh_protocol::resp::encode_command;
 
 use crate::request::{self, Request};
-use crate::world::node::address_of;
+use crate::world::node::{address_of, index_of};
 use crate::{recording, tally};
 
 /// How long a reply may take while no fault is active any more, and with margin for stalls and recoveries.
@@ -35,6 +35,8 @@ pub struct SimClient {
     /// Requests that open every connection. An error in reply to one of them fails the attempt.
     greetings: Vec<Request>,
     needs_primary: bool,
+    /// The number of nodes among which it roams; 0 if it does not.
+    roams_among: usize,
     stream: Option<NetStream>,
     incoming: Vec<u8>,
     /// The requests that were sent and not answered, each with its number in the recording.
@@ -47,6 +49,11 @@ impl SimClient {
         Self::following(Arc::new(AtomicUsize::new(node)))
     }
 
+    /// A client of a cluster. It goes where `MOVED` sends it, and to the next node when its connection fails.
+    pub fn roaming(nodes: usize) -> Self {
+        Self { roams_among: nodes, ..Self::of(0) }
+    }
+
     /// A client that counts as disconnected whenever `target` names another node.
     pub fn following(target: Arc<AtomicUsize>) -> Self {
         Self {
@@ -54,6 +61,7 @@ impl SimClient {
             node: 0,
             greetings: Vec::new(),
             needs_primary: false,
+            roams_among: 0,
             stream: None,
             incoming: Vec::new(),
             under_way: VecDeque::new(),
@@ -99,6 +107,10 @@ impl SimClient {
     /// Connects once, even to a server that is loading. Returns false if a greeting was refused.
     pub async fn open(&mut self) -> io::Result<bool> {
         self.disconnect();
+        // After a `MOVED`, the target is another node already.
+        if self.roams_among > 0 && self.node == self.target.load(Ordering::Relaxed) {
+            self.target.store((self.node + 1) % self.roams_among, Ordering::Relaxed);
+        }
         self.node = self.target.load(Ordering::Relaxed);
         let connected = time::timeout(LOOK, connect_tcp(address_of(self.node))).await;
         self.stream = Some(connected.map_err(|_| ErrorKind::ConnectionAborted)??);
@@ -188,6 +200,11 @@ impl SimClient {
             tally::answered(1);
             recorded.into_iter().for_each(|number| recording::answered(number, reply));
         }
+        if self.roams_among > 0
+            && let Some(node) = received.as_ref().ok().and_then(|reply| redirected_to("MOVED", reply))
+        {
+            self.target.store(node, Ordering::Relaxed);
+        }
         let is_refusal = |text: &[u8]| text.starts_with(b"MASTERDOWN") || is_redirect(text);
         if self.needs_primary && matches!(&received, Ok(Value::Error(text)) if is_refusal(text)) {
             return self.unless_broken(Err(ErrorKind::ConnectionReset.into()));
@@ -250,6 +267,13 @@ fn is_silent(_stream: &NetStream) -> bool {
 /// Whether an error says that the request belongs on another node, and has not run.
 pub fn is_redirect(error: &[u8]) -> bool {
     ["REDIRECT", "MOVED", "CLUSTERDOWN"].iter().any(|code| error.starts_with(code.as_bytes()))
+}
+
+/// The node that a reply names, if it is the error `code`, as in `ASK 5 10.0.0.2:6379`.
+pub fn redirected_to(code: &str, reply: &Value) -> Option<usize> {
+    let Value::Error(error) = reply else { return None };
+    let (_, address) = str::from_utf8(error).ok()?.strip_prefix(code)?.rsplit_once(' ')?;
+    index_of(address.parse().ok()?)
 }
 
 /// The text of a string or an error; empty for other replies.

@@ -24,6 +24,7 @@ pub fn apply(options: &mut TimelineOptions) {
             return options.director = Director::Swarm;
         }
         Scenario::Group(_) => return options.director = Director::Group,
+        Scenario::Cluster(_) => return options.director = Director::Cluster,
         Scenario::Swarm => return options.director = Director::Swarm,
         Scenario::Replication(mistake) => {
             let is_swarm = mistake.is_some_and(|mistake| shows_in_group(mistake).starts_with("swarm"));

@@ -10,6 +10,8 @@ pub mod busy;
 #[cfg(madsim)]
 pub mod campaign;
 pub mod client;
+#[cfg(madsim)]
+pub mod cluster;
 pub mod coverage;
 pub mod disk;
 pub mod flawed;

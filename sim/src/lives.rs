@@ -132,7 +132,8 @@ impl ServerMachine {
             | Scenario::Mutant(_)
             | Scenario::Leaking(_)
             | Scenario::Replication(_)
-            | Scenario::Group(_) => self.start_node(disk, None),
+            | Scenario::Group(_)
+            | Scenario::Cluster(_) => self.start_node(disk, None),
             Scenario::Flawed(flaw) => self.start_node(disk, is_planted.then_some(flaw)),
             Scenario::Toy => machine.spawn(crate::toy::run(disk, address, mode, None)),
             Scenario::Canary(mistake) => {

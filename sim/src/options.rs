@@ -77,6 +77,8 @@ pub struct TimelineOptions {
     pub director: Director,
     /// The number of nodes.
     pub nodes: usize,
+    /// The number of groups that they form.
+    pub groups: usize,
     /// How many steps the director of a group or a swarm takes.
     pub steps: usize,
     /// The swarm's clients, commands and directives.
@@ -142,6 +144,7 @@ impl TimelineOptions {
             mode,
             director: if is_node { Director::draw(seed) } else { Director::Faults },
             nodes: 1,
+            groups: 1,
             steps: 0,
             swarm: SwarmPlan::default(),
             has_knobs: is_node && !SeededRandom::of(seed, "knobs").chance(3),
@@ -322,7 +325,7 @@ impl TimelineOptions {
         let crashes = (0..self.crashes.len()).map(|count| format!("crashes-beyond-{count}"));
         let operations = [100, 300, 1000, 3000].map(|count| format!("operations-beyond-{count}"));
         let steps = (0..self.steps).map(|count| format!("steps-beyond-{count}"));
-        let nodes = (1..self.nodes).map(|count| format!("nodes-beyond-{count}"));
+        let nodes = (1..self.nodes).filter(|_| self.groups == 1).map(|count| format!("nodes-beyond-{count}"));
         let swarm = if self.director == Director::Swarm { self.swarm.parts() } else { Vec::new() };
         let parts = workloads.chain(steps).chain(nodes).chain(swarm).chain(faults.map(str::to_owned));
         parts.chain(crashes).chain(operations).collect()

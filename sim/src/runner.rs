@@ -80,6 +80,7 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
         Scenario::Leaking(leak) => rehearsal::leak(leak),
         Scenario::Replication(Some(mistake)) if options.is_planted => mistake.plant(),
         Scenario::Group(Some(mistake)) if options.is_planted => mistake.plant(),
+        Scenario::Cluster(Some(mistake)) if options.is_planted => mistake.plant(),
         _ => {}
     }
     let may_diverge = options.swarm.may_diverge();

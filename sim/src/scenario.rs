@@ -4,6 +4,7 @@ use std::fmt;
 use std::str::FromStr;
 
 use simurgh_cluster::group::GroupMistake;
+use simurgh_cluster::migration::MigrationMistake;
 use simurgh_kernel::rehearsal;
 
 /// The kind of server under test.
@@ -27,6 +28,8 @@ pub enum Scenario {
     Replication(Option<rehearsal::ReplicationMistake>),
     /// Nodes that elect their primary, with or without a planted mistake.
     Group(Option<GroupMistake>),
+    /// Groups that move slots, with or without a planted mistake.
+    Cluster(Option<MigrationMistake>),
 }
 
 /// A mistake that a node makes with its files.
@@ -103,6 +106,11 @@ impl Scenario {
         GroupMistake::ALL.iter().map(|(mistake, _)| Self::Group(Some(*mistake)))
     }
 
+    /// Every scenario with a mistake in the migration of slots.
+    pub fn with_migration_mistakes() -> impl Iterator<Item = Self> {
+        MigrationMistake::ALL.iter().map(|(mistake, _)| Self::Cluster(Some(*mistake)))
+    }
+
     /// Every scenario with a planted mistake.
     pub fn with_mistakes() -> impl Iterator<Item = Self> {
         let mutants = rehearsal::Mistake::ALL.iter().map(|(mistake, _)| Self::Mutant(*mistake));
@@ -124,7 +132,8 @@ impl Scenario {
             | Self::Flawed(_)
             | Self::Leaking(_)
             | Self::Replication(_)
-            | Self::Group(_) => true,
+            | Self::Group(_)
+            | Self::Cluster(_) => true,
             Self::Toy | Self::Canary(_) => false,
         }
     }
@@ -134,12 +143,14 @@ impl FromStr for Scenario {
     type Err = anyhow::Error;
 
     fn from_str(word: &str) -> anyhow::Result<Self> {
-        let known = [Self::Node, Self::Swarm, Self::Toy, Self::Replication(None), Self::Group(None)]
-            .into_iter()
-            .chain(Self::with_replication_mistakes())
-            .chain(Self::with_group_mistakes())
-            .chain(Self::with_mistakes())
-            .chain(Self::leaking());
+        let known =
+            [Self::Node, Self::Swarm, Self::Toy, Self::Replication(None), Self::Group(None), Self::Cluster(None)]
+                .into_iter()
+                .chain(Self::with_replication_mistakes())
+                .chain(Self::with_group_mistakes())
+                .chain(Self::with_migration_mistakes())
+                .chain(Self::with_mistakes())
+                .chain(Self::leaking());
         known
             .into_iter()
             .find(|scenario| scenario.to_string() == word)
@@ -160,6 +171,10 @@ impl fmt::Display for Scenario {
             Self::Group(mistake) => match GroupMistake::ALL.iter().find(|(known, _)| Some(*known) == *mistake) {
                 Some((_, name)) => write!(f, "group-{name}"),
                 None => f.write_str("group"),
+            },
+            Self::Cluster(mistake) => match MigrationMistake::ALL.iter().find(|(known, _)| Some(*known) == *mistake) {
+                Some((_, name)) => write!(f, "cluster-{name}"),
+                None => f.write_str("cluster"),
             },
             Self::Swarm => f.write_str("swarm"),
             Self::Toy => f.write_str("toy"),

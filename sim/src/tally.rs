@@ -82,6 +82,16 @@ pub const GROUP_POINTS: [&str; 6] = [
     "the trips and syncs of a request were counted",
 ];
 
+/// The points that only the director of a cluster reaches.
+pub const CLUSTER_POINTS: [&str; 6] = [
+    "a migration has succeeded",
+    "the keys of a migration were compared at its change of owner",
+    "a migration was struck while it ran",
+    "a migration was struck behind its fence",
+    "a migration was struck at its change of owner",
+    "a slot has moved key by key",
+];
+
 /// Everything counted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TimelineTally {
@@ -169,7 +179,10 @@ pub fn fired_times(class: &'static str, times: u64) {
 
 /// A point was reached.
 pub fn reach(point: &'static str) {
-    debug_assert!(POINTS.contains(&point) || GROUP_POINTS.contains(&point), "{point} is a point");
+    debug_assert!(
+        POINTS.iter().chain(&GROUP_POINTS).chain(&CLUSTER_POINTS).any(|known| *known == point),
+        "{point} is a point"
+    );
     TALLY.with_borrow_mut(|tally| *tally.reached.entry(point.into()).or_default() += 1);
 }
 

@@ -18,7 +18,7 @@ use crate::trace::Trace;
 use crate::verdict::{self, LastLook};
 use crate::workload::{self, Histories, append, bank, counter, expiry, groups, kinds, mirror, queue, swap};
 use crate::world::{Finding, SimWorld};
-use crate::{group, operator, recording, replication, swarm, tally, trouble};
+use crate::{cluster, group, operator, recording, replication, swarm, tally, trouble};
 
 /// How long anything may take once nothing goes wrong any more.
 pub const PATIENCE: Duration = Duration::from_secs(400);
@@ -47,6 +47,10 @@ pub async fn run(options: TimelineOptions, trace: Trace) -> Vec<(Finding, String
         }
         Director::Group => {
             machine.spawn(group::run(world.clone())).output().await;
+            clients.finish_and_judge(&world).await;
+        }
+        Director::Cluster => {
+            machine.spawn(cluster::run(world.clone())).output().await;
             clients.finish_and_judge(&world).await;
         }
         Director::Operator => _ = machine.spawn(operator::lives::run(world.clone())).output().await,
@@ -131,14 +135,17 @@ async fn see_recovery(world: SimWorld) {
 /// Checks invariants and reads the final data, after all faults have ended.
 async fn last_look(world: SimWorld, appends: append::AppendRecorder) -> Option<LastLook> {
     // Packets that a cut has held back can cause one more election.
-    let is_group = world.options.director == Director::Group;
-    let mut client = if is_group { world.client().needing_primary() } else { world.client() };
+    let mut client = if world.options.has_groups() { world.client().needing_primary() } else { world.client() };
     if world.options.has_cluster_mode() {
         client = client.greeting("CONFIG SET cluster-allow-cross-slot yes");
     }
     loop {
         let looked = async {
             client.connect().await?;
+            // The keys of the other workloads would lie in several groups.
+            if world.options.groups > 1 {
+                return append::look(&world, &appends, &mut client).await.map(|()| None);
+            }
             bank::audit(&world, "last look", &mut client).await?;
             client.call(&[b"SET", b"alive", b"1"]).await?;
             if world.options.scenario.is_node() {
@@ -153,10 +160,10 @@ async fn last_look(world: SimWorld, appends: append::AppendRecorder) -> Option<L
             let is_node = world.options.scenario.is_node();
             let swapped = if is_node { swap::read(&mut client).await? } else { 0 };
             let crew = if is_node { groups::look(&mut client).await? } else { consumer_group::FinalStream::default() };
-            Ok(LastLook { counter, swapped, crew, queues: queue::read(&mut client).await? })
+            Ok(Some(LastLook { counter, swapped, crew, queues: queue::read(&mut client).await? }))
         };
         match looked.await {
-            Ok(end) => return Some(end),
+            Ok(end) => return end,
             Err(error) => world.connection_failed("last look", &error),
         }
         if !world.findings().is_empty() {

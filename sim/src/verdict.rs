@@ -50,7 +50,7 @@ impl LosslessPeriod {
 
 /// The whole timeline if nothing in it permits a loss; otherwise the periods between the events that do.
 fn periods(world: &SimWorld) -> Vec<LosslessPeriod> {
-    let is_group = matches!(world.options.director, Director::Replication | Director::Group);
+    let is_group = world.options.director == Director::Replication || world.options.has_groups();
     let mut starts = vec![0];
     if is_group {
         starts.extend(world.losses_ns());

@@ -68,13 +68,12 @@ mod tests {
             "no effect: command line: io-threads: every thread serves its own connections; see threads\n\
              configuration: 0 errors, 1 setting without effect\n"
         );
-        let (good, text) = check(&["--cluster-enabled", "yes", "--nope", "1"]);
+        let (good, text) = check(&["--rdma-port", "1", "--nope", "1"]);
         assert!(!good);
         assert_eq!(
             text,
             "error: command line: 'nope \"1\"': Bad directive or wrong number of arguments\n\
-             error: command line: 'cluster-enabled yes': sharding is not built yet. With group-peers, one group serves all slots; \
-             set it to no for a single server\n\
+             error: command line: 'rdma-port 1': RDMA is not supported; set it to 0 and connect by TCP\n\
              configuration: 2 errors, 0 settings without effect\n"
         );
         let (good, text) = check(&["--supervised", "upstart"]);

@@ -37,6 +37,10 @@ pub fn start(group: &Arc<SimGroup>) {
             core::spawn(recording::named(name, node as u64, use_journal(group.clone(), node, habit, random)));
         }
     }
+    start_swarm(group);
+}
+
+pub fn start_swarm(group: &Arc<SimGroup>) {
     core::spawn(recording::named("swarm", 0, send_any_commands(group.clone())));
 }
 

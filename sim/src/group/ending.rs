@@ -52,20 +52,21 @@ async fn look(group: &SimGroup) -> Result<(), &'static str> {
     if users.iter().any(|list| *list != users[0]) {
         return Err("the same users on all nodes");
     }
-    compare_copies(group)
+    compare_copies(group, &(0..group.data_nodes).collect::<Vec<_>>())
 }
 
-fn compare_copies(group: &SimGroup) -> Result<(), &'static str> {
-    let nodes = &group.world.nodes[..group.data_nodes];
-    let copies: Option<Vec<_>> = nodes.iter().map(|node| Contents::read(&*node.server()?)).collect();
+/// The error names what keeps the `nodes` of one group from being compared yet.
+pub fn compare_copies(group: &SimGroup, nodes: &[usize]) -> Result<(), &'static str> {
+    let copies: Option<Vec<_>> =
+        nodes.iter().map(|node| Contents::read(&*group.world.nodes[*node].server()?)).collect();
     let copies = copies.ok_or("a moment without work")?;
     let (status, first) = &copies[0];
     if copies.iter().any(|(other, _)| (&other.id, other.offset) != (&status.id, status.offset)) {
         return Err("one offset");
     }
-    for (node, (_, contents)) in copies.iter().enumerate() {
+    for (node, (_, contents)) in nodes.iter().zip(&copies) {
         if let Some(difference) = first.difference(contents, None) {
-            group.find(format!("I15: nodes 0 and {node} differ at one offset: {difference}"));
+            group.find(format!("I15: nodes {} and {node} differ at one offset: {difference}", nodes[0]));
         }
     }
     Ok(())

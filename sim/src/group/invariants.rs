@@ -4,7 +4,9 @@ use std::any::Any;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use simurgh_cluster::group::{ClusterMap, EpochStart, GroupView, LogEnd, LogPlace, Members, NodeId, majority_of};
+use simurgh_cluster::group::{
+    ClusterMap, EpochStart, GroupId, GroupView, LogEnd, LogPlace, Members, NodeId, majority_of,
+};
 use simurgh_system::facts::GroupFact;
 
 use super::copies::would_keep;
@@ -22,6 +24,7 @@ fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Verdict {
 }
 
 struct EpochFacts {
+    group: GroupId,
     /// The end of the log that it goes on from.
     after: LogEnd,
     members: Members,
@@ -33,8 +36,8 @@ pub struct Invariants {
     random: SeededRandom,
     leaders: BTreeMap<u64, NodeId>,
     maps: BTreeMap<u64, ClusterMap>,
-    /// The newest epoch that each id has obeyed.
-    promised: BTreeMap<NodeId, u64>,
+    /// The newest epoch that each id has obeyed, and its group.
+    promised: BTreeMap<NodeId, (GroupId, u64)>,
     /// The nodes that have reported their logs for each election.
     promises: BTreeMap<u64, Members>,
     ids: BTreeMap<usize, NodeId>,
@@ -68,7 +71,7 @@ impl Invariants {
                 Ok(())
             }
             GroupFact::EpochBegun { node, members, start, after } => {
-                self.judge_promises(start.epoch).and_then(|()| self.judge_epoch(*node, members, *start, *after))
+                self.judge_promises(*start).and_then(|()| self.judge_epoch(*node, members, *start, *after))
             }
             GroupFact::Acknowledged { node, epoch } => {
                 let has_promised = self.promises.range(epoch + 1..).any(|(_, nodes)| nodes.contains(node));
@@ -96,9 +99,9 @@ impl Invariants {
     }
 
     /// After an election, no earlier epoch may have a majority left that has not promised. It could still commit.
-    fn judge_promises(&self, epoch: u64) -> Verdict {
+    fn judge_promises(&self, EpochStart { group, epoch, .. }: EpochStart) -> Verdict {
         let Some(promises) = self.promises.get(&epoch) else { return Ok(()) };
-        for (earlier, facts) in self.epochs.range(..epoch).rev() {
+        for (earlier, facts) in self.epochs.range(..epoch).rev().filter(|(_, facts)| facts.group == group) {
             let is_fenced = facts.members.difference(promises).count() < majority_of(facts.members.len());
             require(is_fenced, || {
                 format!("I9: epoch {epoch} begins while a majority of epoch {earlier} has not promised")
@@ -134,7 +137,12 @@ impl Invariants {
         if !is_vetted && self.group.state().nodes[node].may_change_id {
             return Ok(());
         }
-        let promised = self.promised.insert(view.own_id, view.epoch).unwrap_or(0);
+        let (group, promised) = self.promised.insert(view.own_id, (view.id, view.epoch)).unwrap_or((view.id, 0));
+        // A group that has given away its last slot joins the taker, whose epoch may be older.
+        if group != view.id && self.group.world.options.groups > 1 {
+            self.promises.values_mut().for_each(|nodes| _ = nodes.remove(&view.own_id));
+            return Ok(());
+        }
         require(view.epoch >= promised, || {
             format!("I4, I14: node {node} goes back from epoch {promised} to {}", view.epoch)
         })?;
@@ -156,7 +164,9 @@ impl Invariants {
         let epoch = start.epoch;
         let after_epoch = after.filter(|place| place.group == start.group).map_or(0, |place| place.end.epoch);
         let after = LogEnd { epoch: after_epoch, offset: start.offset };
-        let earlier = self.epochs.insert(epoch, EpochFacts { after, members: members.clone(), committed: None });
+        let earlier = self
+            .epochs
+            .insert(epoch, EpochFacts { group: start.group, after, members: members.clone(), committed: None });
         require(earlier.is_none(), || format!("I5: epoch {epoch} is begun twice"))?;
         if let Some((index, _)) = self.ids.iter().find(|(_, id)| **id == node)
             && self.epochs.last_key_value().is_some_and(|(newest, _)| *newest == epoch)
@@ -169,7 +179,7 @@ impl Invariants {
             );
         }
         self.group.epoch_begun.notify_waiters();
-        for (earlier, facts) in self.epochs.range(..epoch) {
+        for (earlier, facts) in self.epochs.range(..epoch).filter(|(_, facts)| facts.group == start.group) {
             facts.committed.map_or(Ok(()), |offset| self.judge_history(epoch, LogEnd { epoch: *earlier, offset }))?;
         }
         Ok(())
@@ -189,7 +199,8 @@ impl Invariants {
         let (before, needed) = (facts.committed.replace(offset), majority_of(facts.members.len()));
         require(before < Some(offset), || format!("I7: the committed offset of epoch {epoch} goes down"))?;
         require(offset > facts.after.offset, || format!("I7: epoch {epoch} commits without its first record"))?;
-        self.epochs.range(epoch + 1..).try_for_each(|(later, _)| self.judge_history(*later, place.end))?;
+        let mut later = self.epochs.range(epoch + 1..).filter(|(_, facts)| facts.group == place.group);
+        later.try_for_each(|(later, _)| self.judge_history(*later, place.end))?;
         if before.is_some() && !self.random.chance(DISKS_READ_ONE_IN) {
             return Ok(());
         }

@@ -22,9 +22,12 @@ mod steps;
 use simurgh_kernel::{core, rehearsal};
 
 use crate::world::SimWorld;
-use invariants::Invariants;
-use nodes::SimGroup;
-use steps::GroupDirector;
+pub(crate) use clients::{DATABASE, start_swarm};
+pub(crate) use ending::compare_copies;
+pub(crate) use invariants::Invariants;
+pub(crate) use journal::Journal;
+pub(crate) use nodes::{SimGroup, try_ask};
+pub(crate) use steps::GroupDirector;
 
 /// A command that no node knows. A primary is told to send it, so its members log an error.
 pub const SPOILED_COMMAND: &str = "spoiled-command";

@@ -77,7 +77,18 @@ fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut S
         let has_transactions = world.options.clients.iter().any(|(name, count)| *name == "append" && *count > 0);
         settings::set(&mut values, ConfigKey::ClusterEnabled, "yes");
         settings::set(&mut values, ConfigKey::ClusterDatabases, "16");
+        settings::set(&mut values, ConfigKey::ClusterGroups, &world.options.groups.to_string());
         settings::set(&mut values, ConfigKey::ClusterAllowCrossSlot, yes_or_no(has_transactions || random.chance(2)));
+    }
+    if world.options.groups > 1 {
+        for (key, choices) in [
+            (ConfigKey::ClusterRequireFullCoverage, &["no", "no", "yes"][..]),
+            (ConfigKey::ClusterAllowReplicaMigration, &["no", "no", "yes"]),
+            (ConfigKey::ClusterSlotMigrationHandoffMaxLagBytes, &["200", "1mb"]),
+            (ConfigKey::ClusterSlotMigrationWritePauseTimeout, &["300", "10000"]),
+        ] {
+            settings::set(&mut values, key, random.pick::<&str>(choices));
+        }
     }
     values
 }
@@ -86,7 +97,7 @@ impl SimGroup {
     pub fn draw(world: &SimWorld) -> Arc<Self> {
         let mut random = SeededRandom::of(world.options.seed, "nodes of the group");
         let count = world.nodes.len();
-        let data_nodes = count - usize::from(random.chance(4));
+        let data_nodes = count - usize::from(random.chance(4) && world.options.groups == 1);
         let settings = (0..count).map(|node| draw_settings(world, node, node >= data_nodes, &mut random)).collect();
         let state = SharedState { nodes: (0..count).map(|_| NodeState::default()).collect(), ..SharedState::default() };
         Arc::new(Self {
@@ -144,15 +155,17 @@ impl SimGroup {
         }
     }
 
-    /// Whether every node says that the group is whole, in one epoch, under the ids that the nodes have now.
+    /// Whether every node says that its group is whole, in one epoch, under the ids that the nodes have now.
     pub fn is_whole(&self) -> bool {
         let state = self.state();
         let Some(views) = state.nodes.iter().map(|node| node.view.as_deref()).collect::<Option<Vec<_>>>() else {
             return false;
         };
         views.iter().all(|view| {
-            (view.state, view.epoch, view.nodes.len()) == (GroupState::Ok, views[0].epoch, views.len())
-                && views.iter().all(|other| view.node(other.own_id).is_some())
+            let is_known = |other: &&&GroupView| other.epoch == view.epoch && view.node(other.own_id).is_some();
+            let size = views.len().saturating_sub(view.others.len());
+            (view.state, view.nodes.len(), views.iter().filter(is_known).count()) == (GroupState::Ok, size, size)
+                && (self.world.options.groups > 1 || view.others.is_empty())
         })
     }
 

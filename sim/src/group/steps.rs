@@ -39,10 +39,7 @@ impl GroupDirector {
     }
 
     pub async fn run(mut self) {
-        for node in self.world.nodes.iter() {
-            tally::fired("T1");
-            self.world.step_clock(node, self.random.below(200_000).cast_signed());
-        }
+        self.skew_clocks();
         // Faults also meet a group that is forming.
         if !self.random.chance(6) && !self.group.until_whole().await {
             return;
@@ -60,8 +57,15 @@ impl GroupDirector {
         self.heal();
     }
 
+    pub fn skew_clocks(&mut self) {
+        for node in self.world.nodes.iter() {
+            tally::fired("T1");
+            self.world.step_clock(node, self.random.below(200_000).cast_signed());
+        }
+    }
+
     /// All clients work for up to `ms_max`.
-    async fn work(&mut self, ms_max: u64) {
+    pub async fn work(&mut self, ms_max: u64) {
         self.world.set_resting(false);
         self.pause(ms_max).await;
     }
@@ -71,7 +75,7 @@ impl GroupDirector {
     }
 
     /// Lets time pass. The first moments of an epoch are the weakest, so its primary is often struck then.
-    async fn aftermath(&mut self) {
+    pub async fn aftermath(&mut self) {
         self.world.set_resting(true);
         let (group, patience) = (self.group.clone(), Duration::from_millis(self.random.below(OUTAGE_MS_MAX)));
         if time::timeout(patience, group.epoch_begun.notified()).await.is_err() {
@@ -102,9 +106,13 @@ impl GroupDirector {
         self.world.note_event(&self.world.nodes[node], what, None);
     }
 
-    async fn step(&mut self) {
+    pub async fn step(&mut self) {
         let node = if self.random.chance(2) { self.primary() } else { self.any_node() };
+        let is_only_copy = self.world.nodes.len() == self.world.options.groups;
         match self.random.below(28) {
+            19 | 20 | 23 if is_only_copy => self.crash(node),
+            // A node that is removed from one of several groups would join whichever is the smallest.
+            21 if self.world.options.groups > 1 => self.stop(node),
             0..3 => self.crash(node),
             3 => (0..self.world.nodes.len())
                 .for_each(|node| self.group.crash(node, Crash::Power, self.random.below(500))),
@@ -132,7 +140,7 @@ impl GroupDirector {
         }
     }
 
-    fn crash(&mut self, node: usize) {
+    pub fn crash(&mut self, node: usize) {
         let down_ms_max = *self.random.pick(&[100, OUTAGE_MS_MAX]);
         self.group.crash(node, *self.random.pick(&[Crash::Kill, Crash::Power]), self.random.below(down_ms_max));
     }
@@ -194,7 +202,7 @@ impl GroupDirector {
     }
 
     /// Parts a node from all others, in one direction or both. Its clients still reach it.
-    fn isolate(&mut self, node: usize) {
+    pub fn isolate(&mut self, node: usize) {
         let (ms, (is_deaf, is_mute)) = (
             self.random.between(200, 2 * OUTAGE_MS_MAX),
             *self.random.pick(&[(true, true), (true, false), (false, true)]),
@@ -251,7 +259,7 @@ impl GroupDirector {
         });
     }
 
-    fn send(&self, node: usize, commands: String) {
+    pub fn send(&self, node: usize, commands: String) {
         self.note(node, &format!("gets {commands:.60}"));
         core::spawn(async move { drop(try_ask(&mut SimClient::of(node), &commands, 6000).await) });
     }
@@ -321,7 +329,7 @@ impl GroupDirector {
         self.isolate(self.primary());
     }
 
-    fn heal(&self) {
+    pub fn heal(&self) {
         wires::heal();
         wires::set_faults(Faults::default());
         self.world.nodes.iter().for_each(|node| node.platter.set_faults(DiskFaults::default()));
@@ -329,7 +337,7 @@ impl GroupDirector {
     }
 
     /// Returns false if the group does not become whole. Faults that are under way end first.
-    async fn calm(&mut self) -> bool {
+    pub async fn calm(&mut self) -> bool {
         self.heal();
         time::sleep(Duration::from_millis(OUTAGE_MS_MAX)).await;
         self.heal();

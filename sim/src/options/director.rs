@@ -21,6 +21,8 @@ pub enum Director {
     Replication,
     /// Three to seven nodes elect their primary.
     Group,
+    /// Two to four groups move slots.
+    Cluster,
     /// [`crate::swarm`] runs any command with any directive, on one to three nodes.
     Swarm,
 }
@@ -45,6 +47,7 @@ impl TimelineOptions {
             Director::Operator => self.fit_operator(),
             Director::Replication => self.fit_replication(),
             Director::Group => self.fit_group(),
+            Director::Cluster => self.fit_cluster(),
             Director::Swarm => self.fit_swarm(),
         }
         self
@@ -73,14 +76,19 @@ impl TimelineOptions {
         self.busy.hold_us_max = 0;
     }
 
+    /// Whether the nodes elect their primaries.
+    pub fn has_groups(&self) -> bool {
+        matches!(self.director, Director::Group | Director::Cluster)
+    }
+
     /// Whether the nodes have `group-durability async`. The clients that are judged then ask for a quorum themselves.
     pub fn has_async_group(&self) -> bool {
-        self.director == Director::Group && SeededRandom::of(self.seed, "asynchronous group").chance(6)
+        self.has_groups() && SeededRandom::of(self.seed, "asynchronous group").chance(6)
     }
 
     /// Whether the nodes of the group have `cluster-enabled yes`.
     pub fn has_cluster_mode(&self) -> bool {
-        self.director == Director::Group && SeededRandom::of(self.seed, "cluster mode").chance(5)
+        self.groups > 1 || self.has_groups() && SeededRandom::of(self.seed, "cluster mode").chance(5)
     }
 
     /// Every pair of nodes talks, so large groups are dear and come seldom. A disk that lies about its syncs counts as lost.
@@ -94,6 +102,15 @@ impl TimelineOptions {
         self.trouble = Trouble { drift_ppm: self.trouble.drift_ppm, ..Trouble::default() };
         self.crashes.clear();
         self.busy.hold_us_max = 0;
+    }
+
+    /// Small clusters are the cheapest, and have every step of a migration.
+    fn fit_cluster(&mut self) {
+        self.fit_group();
+        let mut random = SeededRandom::of(self.seed, "size of the cluster");
+        let (groups, size) = *random.pick(&[(2, 2), (2, 2), (2, 2), (3, 1), (3, 1), (4, 1), (2, 3), (3, 2)]);
+        (self.groups, self.nodes) = (groups, groups * size);
+        self.clients = BTreeMap::from([("append", *random.pick(&[0, 2, 2]))]);
     }
 
     /// A swarm is short, so its faults are short too. Its disks are slow at worst, so every promise holds without exception.

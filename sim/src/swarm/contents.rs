@@ -126,6 +126,12 @@ impl Contents {
         }
     }
 
+    /// Keeps only the keys for which `keeps` holds.
+    pub fn retain(&mut self, keeps: impl Fn(&[u8]) -> bool) {
+        self.places.retain(|place, _| keeps(&place.key));
+        self.records.retain(|place, _| keeps(&place.key));
+    }
+
     /// Describes the first place where the two differ. With `now_ms`, what has expired by then counts as absent, and producers'
     /// records are compared too.
     pub fn difference(&self, other: &Self, now_ms: Option<i64>) -> Option<String> {

@@ -148,7 +148,7 @@ async fn transact(
     (place, way, steps): (usize, TransactionForm, Vec<ListStep>),
 ) -> io::Result<()> {
     world.trace.note(name, format_args!("{way:?} {steps:?}"));
-    let requests = requests(way, &steps);
+    let requests = requests(way, &steps, if world.options.groups > 1 { tagged_name_of } else { name_of });
     client.send_all(&requests).await?;
     let mut reply = Value::Null;
     for _ in 0..requests.len() {
@@ -186,7 +186,7 @@ async fn transact(
     Ok(())
 }
 
-fn requests(way: TransactionForm, steps: &[ListStep]) -> Vec<Vec<Vec<u8>>> {
+fn requests(way: TransactionForm, steps: &[ListStep], name_of: fn(u64) -> String) -> Vec<Vec<Vec<u8>>> {
     let words = |words: &[&str]| words.iter().map(|word| word.as_bytes().to_vec()).collect::<Vec<_>>();
     let commands = steps.iter().map(|step| match step {
         ListStep::Append { key, element, .. } => words(&["RPUSH", &name_of(*key), &element.to_string()]),
@@ -221,6 +221,11 @@ fn requests(way: TransactionForm, steps: &[ListStep]) -> Vec<Vec<Vec<u8>>> {
 /// The key of a list.
 pub fn name_of(key: u64) -> String {
     format!("append:{key}")
+}
+
+/// The key of a list where there are several groups. A transaction's lists must lie in one.
+fn tagged_name_of(key: u64) -> String {
+    format!("{{append}}:{key}")
 }
 
 /// The steps with their results filled in, if the replies have the right types.
@@ -271,7 +276,7 @@ mod tests {
             (TransactionForm::Script, 1),
             (TransactionForm::Plain, 2),
         ] {
-            let requests = requests(way, &steps);
+            let requests = requests(way, &steps, name_of);
             assert_eq!(requests.len(), count);
             let words = requests.concat();
             for word in ["append:1", "append:2", "5"] {

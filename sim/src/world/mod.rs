@@ -117,6 +117,9 @@ impl SimWorld {
 
     /// A client of the primary that takes the node's default durability.
     pub fn hasty_client_in(&self, database: u64) -> SimClient {
+        if self.options.groups > 1 {
+            return SimClient::roaming(self.nodes.len()).in_database(database);
+        }
         let client = SimClient::following(self.primary.clone()).in_database(database);
         // Without redirects, a primary that has just become a replica would answer reads with old data.
         if self.nodes.len() > 1 { client.greeting("CLIENT CAPA REDIRECT") } else { client }

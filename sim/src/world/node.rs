@@ -16,9 +16,14 @@ pub fn address_of(node: usize) -> SocketAddr {
     SocketAddr::from(([10, 0, 0, 1 + node as u8], PORT))
 }
 
+/// The index of the node with this address.
+pub fn index_of(address: SocketAddr) -> Option<usize> {
+    (0..usize::from(u8::MAX)).find(|node| address_of(*node) == address)
+}
+
 /// The name of a node in traces and pictures.
 pub fn name_of(address: SocketAddr) -> String {
-    match (0..usize::from(u8::MAX)).find(|node| address_of(*node) == address) {
+    match index_of(address) {
         Some(node) => format!("node {node}"),
         None => address.to_string(),
     }

@@ -7,11 +7,11 @@ use std::process::Command;
 #[test]
 fn only_the_value_in_force_is_judged() {
     let mut site = Site::new("ours");
-    site.write("a.conf", "daemonize yes\ncluster-enabled yes\ntls-port 1\ntls-cert-file a.crt\ntls-port 0\n");
+    site.write("a.conf", "daemonize yes\nrdma-port 1\ntls-port 1\ntls-cert-file a.crt\ntls-port 0\n");
     let refusal = site.refusal("a.conf --daemonize no");
     assert_has(&refusal, "line 2 of a.conf");
-    assert_has(&refusal, "set it to no");
-    assert_eq!(ask(&mut site.start("a.conf --daemonize no --cluster-enabled no"), "PING"), "PONG");
+    assert_has(&refusal, "set it to 0");
+    assert_eq!(ask(&mut site.start("a.conf --daemonize no --rdma-port 0"), "PING"), "PONG");
 }
 
 #[test]

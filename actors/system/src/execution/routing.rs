@@ -43,10 +43,13 @@ pub(super) fn add_keys<'k>(command: Command, args: &Args<'k>, keys: &mut Vec<&'k
     if is_routed_without_keys(command) {
         return keys.extend(command.spec().key_range.positions(args.len()).map(|index| args.at(index)));
     }
-    // The handler has the better error for keys that cannot be found.
-    let before = keys.len();
-    if each_key(command.spec(), args, |key| keys.push(args.at(key.index))).is_err() {
+    let (spec, before) = (command.spec(), keys.len());
+    if each_key(spec, args, |key| keys.push(args.at(key.index))).is_err() {
         keys.truncate(before);
+        // `PFMERGE key` contradicts its key specs, and runs. With movable keys, the handler answers with an error.
+        if spec.has_key_range() {
+            keys.extend(spec.key_range.positions(args.len()).map(|index| args.at(index)));
+        }
     }
 }
 

@@ -2,7 +2,6 @@
 
 use super::{GroupAction, GroupController};
 use crate::group::consensus::RaftMessage;
-use crate::group::map::MapEntry;
 use crate::group::message::{Beacon, Envelope, Expulsion, Message};
 use crate::group::names::{GroupId, NodeId};
 use crate::group::peers::Peer;
@@ -51,12 +50,7 @@ impl GroupController {
                 self.accept_invitation(*applied)
             }
             Message::Raft { to, message } if is_fellow && to == self.identity.id => self.receive_raft(from, message),
-            Message::Request { number, changes } if is_fellow => {
-                // The request comes again if it is dropped here.
-                if let Some(raft) = &mut self.raft {
-                    raft.propose(vec![MapEntry::Requested { by: from, number, changes }]);
-                }
-            }
+            Message::Request { number, changes } if is_fellow => self.propose_request(from, number, changes),
             Message::HandOver { epoch, to } if is_fellow => self.begin_handover(epoch, to),
             Message::Expelled { .. }
             | Message::Invitation(_)

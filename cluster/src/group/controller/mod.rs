@@ -23,7 +23,7 @@ mod survey;
 pub use events::{Assignment, DataStatus, Duty, GroupAction, GroupEvent, GroupSettings, Order, SlotAssignment};
 
 use super::consensus::{self, Consensus, ELECTION_TICKS};
-use super::map::{ClusterMap, GroupRecord, UserChanges, majority_of};
+use super::map::{ClusterMap, GroupRecord, RequestNumber, UserChanges, majority_of};
 use super::message::{Beacon, Message};
 use super::mistake::GroupMistake;
 use super::names::{GroupId, LogEnd, LogPlace, Members, NodeId, mix};
@@ -73,6 +73,8 @@ pub struct GroupController {
     handover: Option<Handover>,
     requests: VecDeque<PendingRequest>,
     request_count: u64,
+    /// The last request of each other node that this one has proposed.
+    proposed: BTreeMap<NodeId, RequestNumber>,
     /// What the actor was told last.
     assignment: Option<Assignment>,
     users: UserChanges,
@@ -121,6 +123,7 @@ impl GroupController {
             handover: None,
             requests: VecDeque::new(),
             request_count: 0,
+            proposed: BTreeMap::new(),
             assignment: None,
             users,
             last_beacon: None,
@@ -377,6 +380,7 @@ impl GroupController {
             self.users = users;
             self.actions.push(GroupAction::SetUsers(changed));
         }
+        self.leave_former_group();
         self.follow_routes();
         let assignment = Assignment { group: self.group(), node: self.identity.id, duty: self.duty() };
         if self.assignment.as_ref() != Some(&assignment) {

@@ -159,6 +159,18 @@ impl GroupController {
         }
     }
 
+    /// Proposes the request of another node, which sends it again at each tick. A repeat is dropped while the first may be on its
+    /// way, because every node would sync each copy.
+    pub(super) fn propose_request(&mut self, by: NodeId, number: RequestNumber, changes: Vec<MapChange>) {
+        let is_decided = self.map().is_some_and(|map| map.outcome_of(by, number).is_some());
+        let Some(raft) = self.raft.as_mut().filter(|raft| raft.leader() == Some(self.identity.id)) else { return };
+        self.proposed.retain(|node, _| raft.log().applied.map.nodes.contains_key(node));
+        let is_repeat = self.proposed.insert(by, number) == Some(number);
+        if !is_repeat || (raft.may_decide() && !is_decided) {
+            raft.propose(vec![MapEntry::Requested { by, number, changes }]);
+        }
+    }
+
     /// How long a client's order waits for the other nodes.
     pub(super) fn order_wait_ms(&self, timeouts: u64) -> u64 {
         (timeouts * self.settings.timeout_ms).max(if self.settings.is_cluster { CLUSTER_PATIENCE_MS_MIN } else { 0 })

@@ -1,6 +1,6 @@
 //! What a node routes requests by: a copy of the map, and whether the cluster is down.
 
-use super::{GroupAction, GroupController, SlotAssignment};
+use super::{Assignment, Duty, GroupAction, GroupController, SlotAssignment};
 use crate::group::map::{ClusterMap, GroupRecord};
 use crate::group::names::{GroupId, NodeId};
 use crate::group::peers::Peer;
@@ -20,6 +20,16 @@ pub(super) struct RouteState {
 }
 
 impl GroupController {
+    /// Ends the node's duty in a group that it has left. Otherwise a primary would serve the slots of its new group for a moment.
+    pub(super) fn leave_former_group(&mut self) {
+        let group = self.group();
+        let has_left = |it: &&mut Assignment| group.is_some() && it.group != group && it.duty != Duty::Idle;
+        if let Some(former) = self.assignment.as_mut().filter(has_left) {
+            former.duty = Duty::Idle;
+            self.actions.push(GroupAction::Assign(former.clone()));
+        }
+    }
+
     pub(super) fn follow_routes(&mut self) {
         let applied = self.raft.as_ref().filter(|_| !self.identity.is_removed).map(|raft| &raft.log().applied);
         let known = self.routes.map.as_ref().map(|(index, map)| (*index, map.id));

@@ -1,0 +1,201 @@
+//! Migrations, and the faults that are aimed at their steps. The other faults are those of a group.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use simurgh_cluster::group::{ClusterMap, GroupId, cluster_id};
+use simurgh_kernel::net::wires;
+use simurgh_kernel::time;
+use simurgh_protocol::resp::decode::Value;
+use simurgh_protocol::{HashSlot, SlotSet};
+
+use super::tags::{SimCluster, TAGS, slot_of};
+use crate::client::{SimClient, text};
+use crate::group::{GroupDirector, try_ask};
+use crate::random::SeededRandom;
+use crate::tally;
+use crate::world::node::host_and_port;
+use crate::world::{Finding, SimWorld};
+
+/// How long the director waits for a step of a migration.
+const STEP_PATIENCE: Duration = Duration::from_millis(1500);
+const DATABASES: u64 = 16;
+
+/// A slot of a judged tag, and the two primaries that it moves between.
+struct Move {
+    slot: HashSlot,
+    owned: SlotSet,
+    source: usize,
+    target: usize,
+    source_id: String,
+    target_id: String,
+}
+
+pub struct ClusterDirector {
+    cluster: Arc<SimCluster>,
+    world: SimWorld,
+    faults: GroupDirector,
+    random: SeededRandom,
+    /// The last migration, which is often tried again so that it meets its own leftovers.
+    last: Option<(HashSlot, GroupId)>,
+}
+
+impl ClusterDirector {
+    pub fn new(cluster: Arc<SimCluster>) -> Self {
+        let (world, faults) = (cluster.nodes.world.clone(), GroupDirector::new(cluster.nodes.clone()));
+        let random = SeededRandom::of(world.options.seed, "moves of the cluster");
+        Self { cluster, world, faults, random, last: None }
+    }
+
+    pub async fn run(mut self) {
+        self.faults.skew_clocks();
+        for _ in 0..self.world.options.steps {
+            if self.world.is_stopping() {
+                return;
+            }
+            wires::set_faults(self.world.options.network.clone());
+            self.faults.work(40).await;
+            if self.random.chance(12) {
+                self.move_by_keys().await;
+            } else if let Some(planned) = self.plan() {
+                self.migrate(&planned).await;
+            }
+            self.faults.work(80).await;
+            self.faults.aftermath().await;
+        }
+        self.faults.heal();
+    }
+
+    /// Returns `None` while one of the two groups has no primary, or if all groups have merged.
+    fn plan(&mut self) -> Option<Move> {
+        let map: Arc<ClusterMap> = self.cluster.state().map.clone()?;
+        let again = self.last.filter(|(slot, to)| map.owner_of(*slot) != Some(*to) && !self.random.chance(4));
+        let slot = again.map_or_else(|| slot_of(self.random.index(TAGS.len())), |(slot, _)| slot);
+        let from = map.owner_of(slot)?;
+        let others: Vec<GroupId> = map.groups.keys().copied().filter(|group| *group != from).collect();
+        if others.is_empty() {
+            return None;
+        }
+        let to = again.map_or_else(|| *self.random.pick(&others), |(_, to)| to);
+        self.last = Some((slot, to));
+        let id_of = |group: GroupId| Some(cluster_id(map.groups.get(&group)?.current_reign()?.primary.0));
+        Some(Move {
+            slot,
+            owned: map.groups[&from].slots.clone(),
+            source: self.cluster.primary_of(&map, from)?,
+            target: self.cluster.primary_of(&map, to)?,
+            source_id: id_of(from)?,
+            target_id: id_of(to)?,
+        })
+    }
+
+    /// The first and last slots of each range to move: one slot, those around it, or all of its owner.
+    fn draw_ranges(&mut self, planned: &Move) -> String {
+        let (reach, slot) = (*self.random.pick(&[0, 2000, 2000, HashSlot::COUNT]), planned.slot.index() as u16);
+        let near = |number: u16| HashSlot::new(number.min(HashSlot::COUNT - 1).into()).expect("it is below the count");
+        let slots = SlotSet::range(near(slot.saturating_sub(reach)), near(slot + reach)).intersection(&planned.owned);
+        slots.ranges().map(|(first, last)| format!("{first} {last}")).collect::<Vec<_>>().join(" ")
+    }
+
+    async fn migrate(&mut self, planned: &Move) {
+        let ranges = self.draw_ranges(planned);
+        if self.random.chance(2) {
+            let order = format!("CLUSTER MIGRATESLOTS SLOTSRANGE {ranges} NODE {}", planned.target_id);
+            self.faults.send(planned.source, order);
+        } else {
+            self.faults.send(planned.target, format!("CLUSTER MIGRATION IMPORT {ranges}"));
+        }
+        let point = self.reach_any_step().await;
+        let leader = self.cluster.nodes.state().nodes.iter().find_map(|node| node.view.as_ref()?.leader);
+        let leader = leader.and_then(|leader| self.cluster.index_of(leader)).unwrap_or(planned.source);
+        let victim = *self.random.pick(&[planned.source, planned.source, planned.target, planned.target, leader]);
+        self.world.set_primary(victim);
+        match self.random.below(12) {
+            0 => return,
+            1 => self.cancel(planned),
+            2 | 3 => self.faults.crash(victim),
+            4..7 => self.faults.isolate(victim),
+            _ => self.faults.step().await,
+        }
+        point.into_iter().for_each(tally::reach);
+    }
+
+    /// Waits for a random step of a migration that has just been ordered. Returns its name if it was reached.
+    async fn reach_any_step(&mut self) -> Option<&'static str> {
+        let (signal, point) = match self.random.below(3) {
+            0 => (&self.cluster.fenced, "a migration was struck behind its fence"),
+            1 => (&self.cluster.finished, "a migration was struck at its change of owner"),
+            _ => {
+                let ms_max = *self.random.pick(&[30, 200]);
+                time::sleep(Duration::from_millis(self.random.below(ms_max))).await;
+                let is_running = self.cluster.state().map.as_ref()?.running_migrations().next().is_some();
+                return is_running.then_some("a migration was struck while it ran");
+            }
+        };
+        time::timeout(STEP_PATIENCE, signal.notified()).await.ok()?;
+        if self.random.chance(2) {
+            time::sleep(Duration::from_micros(self.random.below(15_000))).await;
+        }
+        Some(point)
+    }
+
+    fn cancel(&mut self, planned: &Move) {
+        let questions = "CLUSTER GETSLOTMIGRATIONS;CLUSTER MIGRATION STATUS ALL";
+        if self.random.chance(2) {
+            self.faults.send(planned.source, format!("{questions};CLUSTER CANCELSLOTMIGRATIONS"));
+        } else {
+            self.faults.send(planned.target, format!("{questions};CLUSTER MIGRATION CANCEL ALL"));
+        }
+    }
+
+    /// Moves one slot as redis-cli does. That way promises nothing under faults, so it meets only the clients.
+    async fn move_by_keys(&mut self) {
+        if self.world.options.has_async_group() || !self.faults.calm().await {
+            return;
+        }
+        let Some(planned) = self.plan() else { return };
+        let Move { slot, source, target, source_id, target_id, .. } = &planned;
+        {
+            let mut state = self.cluster.state();
+            state.moved_by_keys = state.moved_by_keys.union(&(*slot).into());
+        }
+        self.world.set_resting(false);
+        let is_open = self.order(*target, &format!("CLUSTER SETSLOT {slot} IMPORTING {source_id}")).await
+            && self.order(*source, &format!("CLUSTER SETSLOT {slot} MIGRATING {target_id}")).await;
+        if !is_open {
+            self.order(*target, &format!("CLUSTER SETSLOT {slot} STABLE")).await;
+            return;
+        }
+        let handover = format!("CLUSTER SETSLOT {slot} NODE {target_id}");
+        if self.send_keys(&planned).await && self.order(*target, &handover).await {
+            self.order(*source, &handover).await;
+            return tally::reach("a slot has moved key by key");
+        }
+        self.world.find(Finding::Stuck, format!("slot {slot} does not move key by key in a calm cluster"));
+    }
+
+    async fn order(&self, node: usize, command: &str) -> bool {
+        let reply = try_ask(&mut SimClient::of(node), command, 20_000).await;
+        self.world.note_event(&self.world.nodes[node], &format!("answers {command:.40} with {reply:?}"), None);
+        reply.is_some_and(|reply| text(&reply) == "OK")
+    }
+
+    /// Returns false if a key cannot be sent.
+    async fn send_keys(&self, planned: &Move) -> bool {
+        let mut client = SimClient::of(planned.source);
+        for database in 0..DATABASES {
+            let listing = format!("SELECT {database};CLUSTER GETKEYSINSLOT {} 1000", planned.slot);
+            let Some(Value::Array(keys)) = try_ask(&mut client, &listing, 20_000).await else { return false };
+            if keys.is_empty() {
+                continue;
+            }
+            let options = format!("MIGRATE {}  {database} 20000 REPLACE KEYS", host_and_port(Some(planned.target)));
+            let mut words: Vec<&[u8]> = options.split(' ').map(str::as_bytes).collect();
+            words.extend(keys.iter().filter_map(|key| if let Value::Bulk(key) = key { Some(&key[..]) } else { None }));
+            if !matches!(client.call(&words).await, Ok(Value::Simple(_))) {
+                return false;
+            }
+        }
+        true
+    }
+}
