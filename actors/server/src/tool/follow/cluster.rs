@@ -27,7 +27,9 @@ use anyhow::{Result, bail};
 use shard::ShardCopy;
 use simurgh_kernel::net::tls::TlsClient;
 use simurgh_kernel::signal::Signals;
+use simurgh_kernel::time;
 use source::{SourceCluster, SourceWatch};
+use std::time::Duration;
 use target::TargetCluster;
 use together::{Task, first_of};
 
@@ -100,6 +102,10 @@ impl<'a> ClusterMove<'a> {
         super::progress::show_progress("");
         (self.print)(&line.replace(char::is_control, " "));
     }
+}
+
+fn time_since(start_ns: u64) -> Duration {
+    Duration::from_nanos(time::monotonic_ns() - start_ns)
 }
 
 /// The error for every sign that the source's slots are on the move.

@@ -7,12 +7,13 @@ use super::super::sample::KeySample;
 use super::source::SourceShard;
 use super::together::all_of;
 use super::writer::shown;
-use super::{ClusterMove, Divergence};
+use super::{ClusterMove, Divergence, time_since};
 use crate::tool::remote::{RemoteInfo, RemoteServer};
 use anyhow::{Result, bail, ensure};
 use simurgh_kernel::time;
 use simurgh_protocol::HashSlot;
 use simurgh_protocol::resp::decode::Value;
+use simurgh_storage::rdb::crc64::crc64;
 use simurgh_storage::rdb::functions;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -20,10 +21,14 @@ use std::time::Duration;
 const POLL: Duration = Duration::from_millis(5);
 /// A key this close to its expiry may be gone on one side only, since each side has its own clock.
 const EXPIRING_MS: i64 = 5000;
+/// So many keys are compared however long it takes.
+const SAMPLES_MIN: usize = 20;
 
 /// A key that was drawn for the comparison.
 #[derive(PartialEq, Eq, PartialOrd, Ord)]
 pub struct DrawnKey {
+    /// Shuffles the keys, so that any first part of them is a fair sample.
+    rank: u64,
     shard: usize,
     database: String,
     key: Vec<u8>,
@@ -100,24 +105,31 @@ impl<'a> ClusterPair<'a> {
 
     /// About `count` random keys, shared among shards and databases by their sizes.
     pub async fn draw(&mut self, count: u64) -> Result<BTreeSet<DrawnKey>> {
-        let (infos, mut drawn) = (infos(&mut self.sources).await?, BTreeSet::new());
+        let infos = infos(&mut self.sources).await?;
         let total = infos.iter().map(RemoteInfo::keys).sum::<u64>().max(1);
-        for (shard, (info, server)) in infos.iter().zip(&mut self.sources).enumerate() {
+        let draws = infos.iter().zip(&mut self.sources).enumerate().map(async |(shard, (info, server))| {
+            let mut drawn = Vec::new();
             for (database, keys) in info.databases() {
                 server.ask(&["SELECT", database]).await?;
                 for _ in 0..count.saturating_mul(keys).div_ceil(total).min(keys.saturating_mul(10)) {
                     let Value::Bulk(key) = server.ask(&["RANDOMKEY"]).await? else { break };
-                    drawn.insert(DrawnKey { shard, database: database.to_owned(), key });
+                    drawn.push(DrawnKey { rank: crc64(0, &key), shard, database: database.to_owned(), key });
                 }
             }
-        }
-        Ok(drawn)
+            Ok(drawn)
+        });
+        Ok(all_of(draws).await.into_iter().collect::<Result<Vec<_>>>()?.into_iter().flatten().collect())
     }
 
-    /// Fails if a key differs. Returns how many were equal, and how many were changing.
-    pub async fn compare_keys(&mut self, keys: &BTreeSet<DrawnKey>) -> Result<(usize, usize)> {
-        let (mut equal, mut selected) = (0, BTreeMap::new());
-        for (done, DrawnKey { shard, database, key }) in keys.iter().enumerate() {
+    /// Fails if a key differs. Returns how many were equal, and how many were changing. Each key takes several round trips,
+    /// so on a slow network it leaves keys out after `limit`.
+    pub async fn compare_keys(&mut self, keys: &BTreeSet<DrawnKey>, limit: Duration) -> Result<(usize, usize)> {
+        let (mut equal, mut changing, mut selected) = (0, 0, BTreeMap::new());
+        let start_ns = time::monotonic_ns();
+        for (done, DrawnKey { shard, database, key, .. }) in keys.iter().enumerate() {
+            if done >= SAMPLES_MIN && time_since(start_ns) > limit {
+                break;
+            }
             show_progress(&format!("comparing {}", bar(done as u64, keys.len() as u64)));
             let source = &mut self.sources[*shard];
             let target = &mut self.targets[self.whole.target.owner_of(HashSlot::of_key(key))];
@@ -131,11 +143,11 @@ impl<'a> ClusterPair<'a> {
                 Some(false) => {
                     bail!(Divergence(format!("Do not switch: the key {} in database {database} differs", shown(key))))
                 }
-                None => {}
+                None => changing += 1,
             }
         }
         show_progress("");
-        Ok((equal, keys.len() - equal))
+        Ok((equal, changing))
     }
 
     /// Gives each group the libraries of all shards, since its slots may come from any. Returns what stood in the way.
@@ -212,7 +224,8 @@ async fn compare_key(
     source: &mut RemoteServer,
     target: &mut RemoteServer,
 ) -> Result<Option<bool>> {
-    if KeySample::read(source, key).await? == KeySample::read(target, key).await? {
+    let samples = all_of([KeySample::read(source, key), KeySample::read(target, key)]).await;
+    if matches!(&samples.into_iter().collect::<Result<Vec<_>>>()?[..], [original, copy] if original == copy) {
         return Ok(Some(true));
     }
     source.ask(&[b"WATCH", key]).await?;

@@ -1,6 +1,7 @@
 //! A replica's link to the primary of one shard.
 
 use super::source::{SourceShard, StreamPosition};
+use super::time_since;
 use super::wire::{PATIENCE, Wire};
 use anyhow::{Context as _, anyhow};
 use simurgh_cluster::replication::{Greeting, HandshakeStep, PeerError, ReplicaHandshake, ReplicaReport, take_line};
@@ -109,7 +110,7 @@ impl<'a> ShardLink<'a> {
 
     /// Whether a tick has passed since the last acknowledgement.
     pub fn is_due(&self) -> bool {
-        Duration::from_nanos(time::monotonic_ns() - self.acknowledged_ns) >= TICK
+        time_since(self.acknowledged_ns) >= TICK
     }
 
     /// Tells the primary what the target has confirmed. During a snapshot it only shows that the tool is alive.

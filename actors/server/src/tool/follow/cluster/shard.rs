@@ -1,11 +1,11 @@
 //! Keeps the target's copy of one shard current, over broken links and failovers.
 
-use super::ClusterMove;
 use super::link::{Beginning, LinkEnd, ShardLink, TICK};
 use super::replay::StreamReplay;
 use super::snapshot::SnapshotCopy;
 use super::source::{SourceShard, StreamPosition};
 use super::writer::TargetWriter;
+use super::{ClusterMove, time_since};
 use anyhow::{Context as _, Result, anyhow};
 use simurgh_cluster::replication::{CommandSplitter, PayloadFrame};
 use simurgh_kernel::time;
@@ -26,10 +26,6 @@ pub struct ShardCopy<'a> {
     snapshots: u32,
     /// Since when there is no link.
     down_since_ns: Option<u64>,
-}
-
-fn time_since(start_ns: u64) -> Duration {
-    Duration::from_nanos(time::monotonic_ns() - start_ns)
 }
 
 impl<'a> ShardCopy<'a> {

@@ -8,7 +8,7 @@ use super::super::differences::{Differences, Severity};
 use super::super::progress::show_progress;
 use super::compare::ClusterPair;
 use super::source::SourceWatch;
-use super::{ClusterMove, Divergence};
+use super::{ClusterMove, Divergence, time_since};
 use crate::tool::remote::{RemoteServer, text_of};
 use anyhow::{Context as _, Result, anyhow, bail, ensure};
 use simurgh_kernel::{random, time};
@@ -19,6 +19,9 @@ const POLL: Duration = Duration::from_millis(100);
 /// How many keys are compared while the source takes writes, and how many while it is paused.
 const SAMPLES: u64 = 1000;
 const PAUSED_SAMPLES: u64 = 100;
+/// How long that may take in each case.
+const SAMPLING: Duration = Duration::from_secs(10);
+const PAUSED_SAMPLING: Duration = Duration::from_millis(500);
 /// The pause ends by itself if the tool is killed during the switch.
 const SWITCH_PAUSE: Duration = Duration::from_secs(60);
 /// The switch is given up well before that.
@@ -76,7 +79,7 @@ impl ClusterMove<'_> {
         pair.catch_up().await?;
         let (original, copy) = pair.count().await?;
         let keys = pair.draw(SAMPLES).await?;
-        let (equal, changing) = pair.compare_keys(&keys).await?;
+        let (equal, changing) = pair.compare_keys(&keys, SAMPLING).await?;
         let differences = pair.compare_servers().await?;
         self.say(&format!("Keys: {} on the source, {} on the target.", original.total(), copy.total()));
         self.say(&format!("Sampled keys: {equal} equal, {changing} skipped because they were changing."));
@@ -113,7 +116,7 @@ impl ClusterMove<'_> {
         let paused = async {
             self.source.pause(&mut pair.sources, SWITCH_PAUSE).await?;
             self.settle(&mut pair).await?;
-            let (count, (equal, _)) = (pair.compare_counts().await?, pair.compare_keys(&keys).await?);
+            let (count, (equal, _)) = (pair.compare_counts().await?, pair.compare_keys(&keys, PAUSED_SAMPLING).await?);
             if let Some(obstacle) = pair.copy_functions().await? {
                 bail!("{}", obstacle.trim_end_matches('.'));
             }
@@ -123,7 +126,7 @@ impl ClusterMove<'_> {
         };
         let result = time::timeout(SWITCH_TIMEOUT, paused).await;
         let (count, equal) = result.map_err(|_| anyhow!("it has taken more than {SWITCH_TIMEOUT:?}"))??;
-        let milliseconds = (time::monotonic_ns() - start_ns) / 1_000_000;
+        let milliseconds = time_since(start_ns).as_millis();
         self.say(&format!(
             "Switched in {milliseconds} ms: both clusters have {count} keys, and {equal} sampled keys are equal."
         ));
