@@ -1,6 +1,7 @@
-//! `simurgh cluster` and `simurgh local-cluster --groups`, on real nodes.
+//! A cluster of real nodes, with `simurgh cluster` and `simurgh local-cluster --groups`.
 
 mod backup;
 mod local;
 mod rebalance;
+mod serving;
 mod status_and_restart;

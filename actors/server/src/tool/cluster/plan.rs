@@ -209,9 +209,16 @@ impl Planner<'_> {
         });
         let cost = |cut: &SlotSet| {
             let ranges = self.owned[from].without(cut).ranges().len() + self.owned[to].union(cut).ranges().len();
-            (self.weights.of(cut).abs_diff(wanted).saturating_sub(self.slack), ranges, cut.len())
+            let miss = self.weights.of(cut).abs_diff(wanted).saturating_sub(self.slack);
+            (miss, ranges, !self.borders_other_giver(cut, from), cut.len())
         };
         cuts.min_by_key(cost).unwrap_or_default()
+    }
+
+    /// Whether a later move from another group could continue the cut's range.
+    fn borders_other_giver(&self, cut: &SlotSet, from: usize) -> bool {
+        let beside = cut.ranges().flat_map(|(first, last)| neighbours(first).chain(neighbours(last)));
+        beside.filter_map(|slot| self.owner(slot)).any(|owner| owner != from && self.surplus(owner) > 0)
     }
 
     /// Takes slots in their order, and steps over those that would overshoot.
