@@ -77,11 +77,12 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
     },
     Subcommand {
         name: "follow",
-        summary: "Copy a running server into an empty one, and say when it is safe to switch",
+        summary: "Copy a running server or cluster into an empty one, and say when it is safe to switch",
         arguments: Some(follow_arguments),
         details: &[
             "Either server may be Simurgh, Redis or Valkey. TARGET must reach SOURCE under the same address.",
             "Each is [redis[s]://][[USER]:PASSWORD@]HOST[:PORT][/DB]. REDISCLI_AUTH may hold the password. All databases are copied.",
+            "For a cluster, name any node. The command must then reach every node, and runs until the switch that it tells you to order.",
             "It compares about 1000 random keys: type, size, whether they expire, and up to 1000 elements.",
             "It also compares memory limits, databases, users, functions, the commands in use, and settings that clients notice.",
             "The exit code is 1 if a switch would lose data or break clients. Run the command again to compare again.",

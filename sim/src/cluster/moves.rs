@@ -19,6 +19,7 @@ use crate::world::{Finding, SimWorld};
 
 /// How long the director waits for a step of a migration.
 const STEP_PATIENCE: Duration = Duration::from_millis(1500);
+const DEAF_MS: u64 = 16_000;
 const DATABASES: u64 = 16;
 
 /// A slot of a judged tag, and the two primaries that it moves between.
@@ -110,11 +111,12 @@ impl ClusterDirector {
         let leader = leader.and_then(|leader| self.cluster.index_of(leader)).unwrap_or(planned.source);
         let victim = *self.random.pick(&[planned.source, planned.source, planned.target, planned.target, leader]);
         self.world.set_primary(victim);
-        match self.random.below(12) {
+        match self.random.below(13) {
             0 => return,
             1 => self.cancel(planned),
             2 | 3 => self.faults.crash(victim),
             4..7 => self.faults.isolate(victim),
+            7 => self.deafen(planned.source).await,
             _ => self.faults.step().await,
         }
         point.into_iter().for_each(tally::reach);
@@ -137,6 +139,13 @@ impl ClusterDirector {
             time::sleep(Duration::from_micros(self.random.below(15_000))).await;
         }
         Some(point)
+    }
+
+    /// The node hears nothing for longer than it waits for an entry of the map.
+    async fn deafen(&mut self, node: usize) {
+        (0..self.world.nodes.len()).for_each(|other| self.faults.cut(other, node, DEAF_MS));
+        self.world.set_resting(true);
+        time::sleep(Duration::from_millis(DEAF_MS)).await;
     }
 
     fn cancel(&mut self, planned: &Move) {

@@ -194,7 +194,7 @@ impl GroupDirector {
         );
     }
 
-    fn cut(&self, from: usize, to: usize, ms: u64) {
+    pub fn cut(&self, from: usize, to: usize, ms: u64) {
         if from != to {
             let address = |node: usize| self.world.nodes[node].address.ip();
             wires::cut(address(from), address(to), time::monotonic_ns() + ms * 1_000_000);

@@ -10,7 +10,7 @@ use crate::random::SeededRandom;
 pub const EXCUSES: &[(&str, &str)] = &[
     ("port", "the clients know one address for each node"),
     ("tls-*", "TLS is not simulated"),
-    ("group-*", "the director of groups sets them"),
+    ("group-*", "the directors of groups and clusters set them"),
     ("cluster-*", "the director of groups sets them"),
     ("http-*", "the simulator has no HTTP client"),
     ("otlp-endpoint", "the simulator has no collector"),

@@ -86,7 +86,7 @@ fn built<'a>(specs: &[&'a CommandSpec], name: &str) -> Option<&'a CommandSpec> {
 /// `built`, `built but for X Y`, or `not built`.
 fn state(known: &Known, group: &DocumentedGroup) -> String {
     if known.name == PARTLY_BUILT {
-        return "answers for [one shard](cluster.md#cluster-clients); slots do not move".into();
+        return "built, with [differences](cluster.md#differences-from-redis-cluster)".into();
     }
     let Some(spec) = built(top_level(), &known.name) else { return "not built".into() };
     let none = Vec::new();
@@ -213,7 +213,7 @@ fn document() -> String {
          The contract is Redis 8.2.3: replies, errors and side effects are compared with it byte for byte, by the cases in\n\
          `tests/cases`, by generated streams of commands, and by its own Tcl suite. Commands that only Redis 8.10 or Valkey 9.1\n\
          has are compared with those. A command that is not built is unknown, and says so. CLUSTER, ASKING, READONLY and\n\
-         READWRITE need [cluster mode](cluster.md#cluster-clients); the last two also work after\n\
+         READWRITE need [cluster mode](cluster.md); the last two also work after\n\
          [CLIENT CAPA REDIRECT](replication.md#redirects).\n\n"
     );
     command_tables(&mut out, &groups(&read("compatibility/commands.txt")));

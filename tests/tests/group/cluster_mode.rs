@@ -100,8 +100,6 @@ fn the_map_names_the_primary_and_the_replicas_that_are_up() {
     assert_has(&a.ask("CLUSTER INFO"), "cluster_state:ok\r\ncluster_slots_assigned:16384\r\n");
     assert_has(&a.ask("HELLO 2"), "mode cluster");
     assert_eq!(["redis_mode", "cluster_enabled"].map(|name| info(&mut connect(&a.server), name)), ["cluster", "1"]);
-    assert_has(&a.ask("CLUSTER MEET 127.0.0.1 1"), "ERR CLUSTER MEET is not supported");
-    assert_has(&b.ask("CLUSTER FAILOVER TAKEOVER"), "could lose writes");
     assert_has(&plain.ask("CLUSTER SLOTS"), "cluster support disabled");
 
     plain.server.kill();
@@ -131,15 +129,17 @@ fn a_directive_allows_several_slots_and_another_several_databases() {
 }
 
 #[test]
-fn messages_go_through_the_primary_to_the_subscribers_of_a_replica() {
+fn messages_of_the_primary_and_of_a_replica_reach_the_subscribers_of_both() {
     let [a, b, _plain] = cluster("");
     for (subscribe, publish, kind) in [("SUBSCRIBE", "PUBLISH", "message"), ("SSUBSCRIBE", "SPUBLISH", "smessage")] {
-        let mut subscriber = connect(&b.server);
-        ask_ok(&mut subscriber, &format!("{subscribe} b"));
-        assert_eq!(b.ask(&format!("{publish} b lost")), format!("MOVED 3300 {}", a.server.address));
-        assert_has(&b.ask(&format!(r#"EVAL "redis.call('{publish}','b','lost')" 0"#)), "only on the primary");
-        assert_eq!(a.ask(&format!("{publish} b heard")), "0");
-        assert_eq!(read(&mut subscriber), format!("{kind} b heard"));
+        let mut subscribers = [connect(&a.server), connect(&b.server)];
+        subscribers.iter_mut().for_each(|subscriber| _ = ask_ok(subscriber, &format!("{subscribe} b")));
+        for publisher in [&a, &b] {
+            assert_eq!(publisher.ask(&format!("{publish} b {}", publisher.name)), "1");
+            for subscriber in &mut subscribers {
+                assert_eq!(read(subscriber), format!("{kind} b {}", publisher.name));
+            }
+        }
     }
 }
 

@@ -73,6 +73,10 @@ fn is_eviction_off(node: &Node, live: &Live) -> bool {
 
 #[cold]
 fn evict(node: &Node, live: &Live, max: usize) -> Room {
+    // The source of a migration has settings of its own, which are meant for its commands only.
+    if live.storage.is_migrating {
+        return evict(node, &node.configuration.current(), max);
+    }
     let policy = EvictionPolicy::parse(live.config.max_memory_policy.name()).unwrap_or_default();
     let gauge = &node.store.memory;
     if policy == EvictionPolicy::NoEviction || live.config.import_mode {

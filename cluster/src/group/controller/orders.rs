@@ -146,6 +146,9 @@ impl GroupController {
 
     /// Sends the first request to the leader, and again at each tick. An applicant waits, because its slots are on their way.
     pub(super) fn advance_requests(&mut self, is_tick: bool) {
+        if self.requests.front().is_some_and(|first| self.awaits_voters(first)) {
+            return;
+        }
         let is_due = |first: &&mut PendingRequest| (is_tick || !first.is_sent) && !self.meetings.is_applying();
         let Some((first, raft)) = self.requests.front_mut().filter(is_due).zip(self.raft.as_mut()) else { return };
         let Some(leader) = raft.leader() else { return };
@@ -176,8 +179,18 @@ impl GroupController {
         (timeouts * self.settings.timeout_ms).max(if self.settings.is_cluster { CLUSTER_PATIENCE_MS_MIN } else { 0 })
     }
 
+    /// Whether the request has taken a node out of the map, and Raft may still need that node's vote to let it go.
+    fn awaits_voters(&self, request: &PendingRequest) -> bool {
+        let applied = self.raft.as_ref().filter(|_| !self.identity.is_removed).map(|raft| &raft.log().applied);
+        let [MapChange::Remove { node, .. }] = request.changes[..] else { return false };
+        applied.is_some_and(|applied| applied.voters.contains(&node) && !applied.map.nodes.contains_key(&node))
+    }
+
     pub(super) fn answer_requests(&mut self) {
         while let Some(first) = self.requests.front() {
+            if self.awaits_voters(first) && self.now_ms < first.until_ms {
+                return;
+            }
             let (id, map) = (self.identity.id, self.map());
             let removes_itself = matches!(first.changes[..], [MapChange::Remove { node, .. }] if node == id);
             let outcome = match map.and_then(|map| map.outcome_of(id, first.number)) {

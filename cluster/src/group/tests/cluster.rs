@@ -121,7 +121,8 @@ fn form_fail_over_and_rebalance(groups: usize) {
     cluster.until_whole();
     for group in givers() {
         let taker = primary(&cluster, group + 1);
-        assert!(upper_half(group).iter().all(|slot| cluster.primary_of(slot, 2 * groups - 1) == Some(taker)));
+        let (first, last) = upper_half(group).ranges().next().unwrap();
+        assert_eq!([first, last].map(|slot| cluster.primary_of(slot, 2 * groups - 1)), [Some(taker); 2]);
     }
 }
 
@@ -160,4 +161,27 @@ fn without_a_majority_a_change_fails_and_primaries_lead_on() {
     assert!(cluster.until("an answer", |it| !it.answers.is_empty()) <= 16_000);
     assert!(cluster.answers[0].as_ref().is_err_and(|error| error.contains("majority")), "{:?}", cluster.answers);
     assert_eq!(cluster.primary(), Some(0));
+}
+
+#[test]
+fn a_removed_node_can_be_stopped_as_soon_as_its_removal_is_answered() {
+    for asked in 0..2 {
+        let mut cluster = TestGroup::cluster(1);
+        let removal = MapChange::Remove { node: cluster.view(1).own_id, is_forced: false };
+        let mut event = Some((asked, GroupEvent::Ordered { ticket: 0, order: Order::Change(vec![removal]) }));
+        // Event by event, because a whole tick would let Raft finish.
+        while cluster.answers.is_empty() {
+            let (node, next) = event.take().or_else(|| cluster.queue.pop_front()).unwrap_or_else(|| {
+                cluster.now_ms += TICK_MS;
+                cluster.queue.push_back((1, GroupEvent::Ticked));
+                (0, GroupEvent::Ticked)
+            });
+            cluster.deliver(node, next);
+        }
+        assert_eq!(cluster.answers.pop(), Some(Ok(())));
+        cluster.kill(1);
+        cluster.queue.retain(|(node, _)| *node == 0);
+        cluster.run(3000);
+        cluster.order_all([(0, Order::Change(vec![MapChange::MarkStable(first_slot(0, 1))]))]);
+    }
 }

@@ -5,6 +5,7 @@ use crate::client::Client;
 use crate::client::state::ImportSession;
 use crate::stream::log::Promise;
 use simurgh_cluster::migration::{MARK_REPLY, MigrationMistake};
+use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
@@ -29,6 +30,16 @@ fn flushes(client: &Client, shards: &mut dyn Shards) -> u64 {
 
 fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards) -> Result<(), CommandError> {
     const NOT_READY: CommandError = CommandError::Text("TRYAGAIN this node is not ready for that migration");
+    // The session escapes the user's key patterns, so it takes the permission that lets a replica read all keys.
+    if client
+        .session
+        .identity
+        .user
+        .as_ref()
+        .is_some_and(|user| !user.allows_command(Command::Server(ServerCommand::Psync)))
+    {
+        return Err(CommandError::Text("NOPERM the source of a migration needs the permission for PSYNC too"));
+    }
     let routes = client.node.slots.routes().filter(|routes| routes.assignment.map.id.0 == cluster).ok_or(NOT_READY)?;
     let migration = routes.running(number).filter(|it| it.to == routes.assignment.group).ok_or(NOT_READY)?;
     if client.node.store.replication.is_replica()

@@ -1,7 +1,8 @@
 //! Makes a primary's function libraries those that the cluster shares. Its replicas get them by the change stream.
 
 use crate::node::Node;
-use crate::scripting::functions::{Collision, LoadRules};
+use crate::scripting::Scripting;
+use crate::scripting::functions::{Collision, LibraryError, LoadRules, register};
 use crate::shards::hold_all;
 use simurgh_cluster::group::SharedTexts;
 use simurgh_kernel::core::AbortOnUnwind;
@@ -22,10 +23,7 @@ pub(super) async fn follow(node: &Node, shared: &SharedTexts) {
     let _guard = AbortOnUnwind::new();
     for (name, wanted) in due {
         let (outcome, record): (_, &[&[u8]]) = match wanted {
-            Some(source) => (
-                node.scripting.libraries().load(&node.scripting, source, Collision::Replace, LoadRules::TRUSTED),
-                &[b"FUNCTION", b"LOAD", b"REPLACE", source],
-            ),
+            Some(source) => (load(&node.scripting, source), &[b"FUNCTION", b"LOAD", b"REPLACE", source]),
             None => (node.scripting.libraries().delete(name), &[b"FUNCTION", b"DELETE", name]),
         };
         match outcome {
@@ -38,4 +36,11 @@ pub(super) async fn follow(node: &Node, shared: &SharedTexts) {
             }
         }
     }
+}
+
+/// The libraries are not locked while the new one runs, because its engine reads them.
+fn load(scripting: &Scripting, source: &[u8]) -> Result<(), LibraryError> {
+    let mut library = scripting.libraries().read(scripting, source, Collision::Replace)?;
+    library.functions = register(scripting, &library, LoadRules::TRUSTED)?;
+    scripting.libraries().add(library, Collision::Replace)
 }
