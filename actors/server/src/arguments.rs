@@ -23,6 +23,7 @@ use simurgh_protocol::quoted::{quote, split_quoted};
 
 /// The action that the command line requests.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "a process has one")]
 pub enum Start {
     /// A running server.
     Serve(Sources),

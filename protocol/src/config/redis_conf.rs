@@ -241,11 +241,10 @@ impl ConfigValues {
 
     /// The values in force that stop the start, because they ask for a feature that is not built.
     pub fn refusals(&self) -> impl Iterator<Item = LineError> {
-        let unsupported = ConfigKey::ALL.iter().filter_map(|&key| {
+        ConfigKey::ALL.iter().filter_map(|&key| {
             let ConfigSupport::Refused(reason) = key.row().state else { return None };
             (*self.value(key) != default_value(key)).then(|| self.error_at(key, reason))
-        });
-        unsupported
+        })
     }
 
     /// An error that points at the line that last set `key`.

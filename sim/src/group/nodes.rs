@@ -83,6 +83,8 @@ fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut S
     if world.options.groups > 1 {
         for (key, choices) in [
             (ConfigKey::ClusterRequireFullCoverage, &["no", "no", "yes"][..]),
+            (ConfigKey::AvailabilityZone, &["east", "west"]),
+            (ConfigKey::ClusterSlotStatsEnabled, &["no", "yes"]),
             (ConfigKey::ClusterAllowReplicaMigration, &["no", "no", "yes"]),
             (ConfigKey::ClusterSlotMigrationHandoffMaxLagBytes, &["200", "1mb"]),
             (ConfigKey::ClusterSlotMigrationWritePauseTimeout, &["300", "10000"]),

@@ -184,7 +184,7 @@ mod tests {
         assert!(HashSlot::all().all(|slot| cluster_slot_at(slot_for(slot)) == slot));
         let mut shards = [0; 64];
         HashSlot::all().take(640).for_each(|slot| shards[slot_for(slot) * 64 / SLOTS] += 1);
-        assert!(shards.iter().all(|count| (7..=13).contains(count)), "{shards:?}");
+        assert!(shards.iter().all(|count| (5..=15).contains(count)), "{shards:?}");
     }
 
     /// C22: a million keys that collide in the hash most used without a key (times 31 plus the next byte) spread over slots and

@@ -1,6 +1,6 @@
 //! `cluster::Ownership` and hash slots, compared with a real cluster of two Redis 8.2 servers.
 
-use simurgh_cluster::{ClusterHealth, HashSlot, MemberAddress, Ownership, RoutedRequest, SlotAccess};
+use simurgh_cluster::{ClusterHealth, HashSlot, OpenSlot, Ownership, RoutedRequest, SlotAccess, SlotSet, Standing};
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, connect, start_program, text, wait_for_reply, wait_until};
 use simurgh_tests::resp::RespValue;
@@ -12,7 +12,9 @@ struct ComparedMember {
     client: TestClient,
     id: String,
     bus_port: String,
-    table: Ownership,
+    table: Ownership<String>,
+    health: ClusterHealth,
+    is_replica: bool,
     /// The only key that the member stores.
     stored: &'static str,
 }
@@ -23,11 +25,20 @@ impl ComparedMember {
         let server = start_program("redis-8.2", &["--cluster-enabled", "yes", "--cluster-port", &bus_port]);
         let mut client = connect(&server);
         let id = ask_ok(&mut client, "CLUSTER MYID");
-        Self { table: Ownership::new(server.address.to_string().into()), server, client, id, bus_port, stored: "" }
+        Self {
+            table: Ownership::new(server.address.to_string()),
+            health: ClusterHealth::Up,
+            is_replica: false,
+            server,
+            client,
+            id,
+            bus_port,
+            stored: "",
+        }
     }
 
-    fn address(&self) -> MemberAddress {
-        self.server.address.to_string().into()
+    fn address(&self) -> String {
+        self.server.address.to_string()
     }
 
     fn run(&mut self, request: &str) {
@@ -44,8 +55,14 @@ impl ComparedMember {
                 (SlotAccess::Channel, format!("SSUBSCRIBE {keys}")),
             ] {
                 for before in ["PING", "ASKING", "READONLY"] {
-                    let (is_asking, accepts_replica) = (before == "ASKING", before == "READONLY");
-                    let request = RoutedRequest { keys: &words, access, is_asking, accepts_replica };
+                    let standing = match (self.is_replica, before) {
+                        (false, _) => Standing::Primary,
+                        (true, "READONLY") => Standing::ReadableReplica,
+                        (true, _) => Standing::Replica,
+                    };
+                    let (is_asking, health) = (before == "ASKING", self.health);
+                    let request =
+                        RoutedRequest { keys: &words, access, is_asking, allows_cross_slot: false, standing, health };
                     let ours = self.table.route(&request, |key| key == self.stored.as_bytes());
                     assert_eq!(
                         ours.map_err(|error| error.to_string()),
@@ -79,7 +96,7 @@ fn start_cluster() -> [ComparedMember; 2] {
     let address = owner.address();
     [owner, other].map(|mut member| {
         wait_for_reply(&mut member.client, "CLUSTER INFO", "cluster_state:ok");
-        HashSlot::all().for_each(|slot| member.table.assign(slot, Some(address.clone())));
+        member.table.assign(&SlotSet::all(), &address);
         member
     })
 }
@@ -101,17 +118,14 @@ fn requests_are_routed_as_in_redis_before_during_and_after_a_migration() {
     let slot = HashSlot::of_key(b"t");
     let import = format!("CLUSTER SETSLOT {slot} IMPORTING {}", source.id);
     let migrate = format!("CLUSTER SETSLOT {slot} MIGRATING {}", target.id);
-    assert_eq!(source.table.begin_import(slot).unwrap_err().to_string(), ask(&mut source.client, &import));
-    let refusal = target.table.begin_migration(slot, source.address()).unwrap_err();
-    assert_eq!(refusal.to_string(), ask(&mut target.client, &migrate));
     source.compare();
     target.compare();
 
     ["SET {t}a 1", &migrate].iter().for_each(|request| source.run(request));
     [&import, "ASKING", "SET {t}b 1"].iter().for_each(|request| target.run(request));
     (source.stored, target.stored) = ("{t}a", "{t}b");
-    source.table.begin_migration(slot, target.address()).unwrap();
-    target.table.begin_import(slot).unwrap();
+    source.table.open.insert(slot, OpenSlot::Migrating(target.address()));
+    target.table.open.insert(slot, OpenSlot::Importing(source.address()));
     source.compare();
     target.compare();
 
@@ -119,7 +133,8 @@ fn requests_are_routed_as_in_redis_before_during_and_after_a_migration() {
     let (finish, address) = (format!("CLUSTER SETSLOT {slot} NODE {}", target.id), target.address());
     for member in [&mut target, &mut source] {
         member.run(&finish);
-        member.table.assign(slot, Some(address.clone()));
+        member.table.assign(&slot.into(), &address);
+        member.table.open.clear();
         member.compare();
     }
 }
@@ -130,7 +145,7 @@ fn a_replica_routes_requests_as_in_redis() {
     // Delays the full sync, during which the replica would answer LOADING.
     primary.run("CONFIG SET repl-diskless-sync-delay 1000");
     replica.run(&format!("CLUSTER REPLICATE {}", primary.id));
-    replica.table.set_primary(Some(primary.address()));
+    (replica.table, replica.is_replica) = (primary.table.clone(), true);
     replica.compare();
 }
 
@@ -138,13 +153,11 @@ fn a_replica_routes_requests_as_in_redis() {
 fn a_cluster_that_is_down_refuses_requests_as_in_redis() {
     let (mut member, slot) = (ComparedMember::start(), HashSlot::of_key(b"t"));
     member.run(&format!("CLUSTER ADDSLOTS {slot}"));
-    member.table.assign(slot, Some(member.address()));
+    member.table.assign(&slot.into(), &member.address());
     for (reads, channels) in [("no", "no"), ("no", "yes"), ("yes", "no"), ("yes", "yes")] {
         member.run(&format!("CONFIG SET cluster-allow-reads-when-down {reads}"));
         member.run(&format!("CONFIG SET cluster-allow-pubsubshard-when-down {channels}"));
-        member
-            .table
-            .set_health(ClusterHealth::Down { allows_reads: reads == "yes", allows_channels: channels == "yes" });
+        member.health = ClusterHealth::Down { allows_reads: reads == "yes", allows_channels: channels == "yes" };
         member.compare();
     }
 }

@@ -160,7 +160,8 @@ impl Bus {
         let live = self.node.configuration.current();
         let is_open = live.config.cluster.is_some()
             && !live.settings.on(ConfigKey::ProtectedMode)
-            && live.settings.users.is_open();
+            && live.settings.users.is_open()
+            && live.settings.users.default_user().is_unrestricted();
         let own = (!self.secret.is_empty() || is_trusted || is_open).then(|| self.secret.clone());
         own.into_iter().chain(self.password()).collect()
     }

@@ -203,7 +203,9 @@ impl GroupController {
         else {
             return;
         };
-        self.identity.name = None;
+        // A recent meeting would bring the node back into the cluster that it leaves.
+        (self.identity.name, self.meetings.host) = (None, None);
+        self.meetings.met_until_ms.clear();
         self.abandon_requests();
         let outcome =
             self.found_alone(self.settings.bound_host.clone(), UserChanges::new(), SlotSet::default(), SlotSet::all());

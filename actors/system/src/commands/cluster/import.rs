@@ -67,7 +67,7 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
 fn mark(client: &mut Client, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let import = client.session.import.as_ref().ok_or(CommandError::Text("ERR this connection brings no migration"))?;
     if import.flushes != flushes(client, shards) {
-        return Err(CommandError::Text("ERR FLUSHALL or FLUSHDB ran at the target"));
+        return Err(CommandError::Text("ERR FLUSHALL, FLUSHDB or a reload ran at the target"));
     }
     client.commit_so_far(shards);
     let (head, start) = (client.node.store.stream.head(), client.reply.len());

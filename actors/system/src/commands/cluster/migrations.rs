@@ -84,7 +84,10 @@ pub fn migrate_slots(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Sha
         let end = (index..args.len() - 1)
             .find(|at| args.is(*at, "NODE"))
             .filter(|end| *end > index + 1 && (end - index) % 2 == 1);
-        let end = end.filter(|_| args.is(index, "SLOTSRANGE")).ok_or(CommandError::Syntax)?;
+        // valkey-cli 9.1 sends the NUL that ends the word in C.
+        let end = end
+            .filter(|_| args.is(index, "SLOTSRANGE") || args.at(index) == b"SLOTSRANGE\0")
+            .ok_or(CommandError::Syntax)?;
         let slots = parse_ranges(args, index + 1..end)?;
         if !slots.without(&own.slots).is_empty() {
             return Err(CommandError::Text("ERR Slots are not served by this node."));

@@ -32,6 +32,7 @@ use simurgh_kernel::{core, rehearsal};
 use simurgh_protocol::Reply;
 use simurgh_protocol::resp::Protocol;
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 /// The tasks that a primary runs for its slots.
@@ -79,10 +80,10 @@ impl SlotKeeper {
             testify(node);
             let SlotAssignment { map, group, .. } = &routes.assignment;
             for (number, _) in map.running_migrations().filter(|(_, migration)| migration.from == *group) {
-                if !self.exports.contains_key(&number) {
+                if let Entry::Vacant(place) = self.exports.entry(number) {
                     let (actor, _) =
                         Actor::spawn_linked(None, ExportActor, (node.clone(), number), supervisor.clone()).await?;
-                    self.exports.insert(number, actor.get_cell());
+                    place.insert(actor.get_cell());
                 }
             }
             if !std::mem::replace(&mut self.is_purge_started, true) {
