@@ -3,7 +3,8 @@
 import pathlib
 import re
 
-# The files that do not need gossip, each with the number of tests that the suite's own server passes. The slowest come first.
+# The files that do not need gossip, each with the number of tests that the suite's own server passes.
+# The slowest come first.
 TESTS = {
     "valkey": {
         "slot-stats": 41,
@@ -51,7 +52,8 @@ SHORT = {
     "valkey": ["half-migrated-slot", "pubsubshard-slot-migration", "transactions-on-replica"],
     "redis-8.2": ["scripting", "multi-slot-operations"],
 }
-# Each suite's `cli` tests its own client, which is newer than that of the other runs. Paths are below the oracles' folder.
+# Each suite's `cli` tests its own client, which is newer than that of the other runs.
+# Paths are below the oracles' folder.
 CLIENTS = {"valkey": "valkey-cli/valkey-cli", "redis-8.2": "redis-8.8.0/redis-cli"}
 FOLDER = "unit/cluster/"
 # Valkey reports the start of a cluster like a test.
