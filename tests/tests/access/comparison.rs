@@ -73,9 +73,12 @@ impl RuleGenerator {
             let spec = self.random.pick(&self.commands);
             let mut words: Vec<&str> = spec.name.split('|').collect();
             spec.docs.arguments.iter().for_each(|argument| self.argument(argument, &mut words));
-            // Stricter here: tracking prefixes, a lone key in PFMERGE, and a copy of all databases.
-            let is_stricter_here =
-                words.contains(&"BCAST") || matches!(words[..], ["pfmerge", _] | ["sync" | "psync", ..]);
+            // Stricter here: tracking prefixes, a lone key in PFMERGE, and commands that reach all databases.
+            let is_stricter_here = words.contains(&"BCAST")
+                || matches!(
+                    words[..],
+                    ["pfmerge", _] | ["sync" | "psync", ..] | ["cluster", "flushslot" | "syncslots", ..]
+                );
             if check_arity(spec, words.len()).is_ok() && !is_stricter_here {
                 return format!("ACL DRYRUN u {}", words.join(" "));
             }
