@@ -19,6 +19,7 @@ const OWN: &[(&str, &str)] = &[
     ("client|await", "reading one's own writes on a replica"),
     ("client|token", "reading one's own writes on a replica"),
     ("client|durability", "what a connection wants to be promised"),
+    ("cluster|overview", "the console and the tools read the whole cluster from one node"),
     ("group", "operating a group"),
     ("sentinel", "the oracles have it only as Sentinels"),
 ];
@@ -28,12 +29,6 @@ const NEWEST: &[&str] = &["blmovem", "delex", "digest", "hotkeys", "increx", "lm
 
 /// Commands of Redis 8.2 or Valkey 9.1 that are not built, with what they wait for. A container stands for its subcommands too.
 const MISSING: &[(&str, &str)] = &[
-    ("cluster|cancelslotmigrations", "sharding"),
-    ("cluster|flushslot", "sharding"),
-    ("cluster|getslotmigrations", "sharding"),
-    ("cluster|migrateslots", "sharding"),
-    ("cluster|syncslots", "sharding"),
-    ("clusterscan", "sharding"),
     ("vadd", "vector sets"),
     ("vcard", "vector sets"),
     ("vdim", "vector sets"),
@@ -51,6 +46,15 @@ const MISSING: &[(&str, &str)] = &[
 /// Fields of COMMAND INFO or DOCS that differ, with the reason. `name field`.
 const DIFFERENCES: &[(&str, &str)] = &[
     ("bgsave docs arguments", "CANCEL, of Valkey, works too"),
+    ("cluster|flushslot info categories", "it is not in @keyspace"),
+    ("cluster|flushslot info flags", "as a write, it is refused during any load"),
+    ("cluster|migrateslots docs arguments", "they are described as plain words"),
+    ("cluster|migration docs arguments", "they are described as plain words"),
+    ("cluster|migration info arity", "STATUS works without an argument"),
+    ("cluster|replicate info arity", "NO ONE, of Valkey, works too"),
+    ("cluster|syncslots docs arguments", "nodes use it among themselves, in a protocol of our own"),
+    ("cluster|syncslots docs doc_flags", "the same"),
+    ("cluster|syncslots info flags", "the same"),
     ("delex docs arguments", "Redis 8.8 calls the digests integers, but they are hexadecimal"),
     ("psync docs complexity", "Redis gives none"),
     ("sync docs complexity", "Redis gives none"),

@@ -30,6 +30,7 @@ const LEFT_OUT: &[(&str, &str)] = &[
     ("pfselftest", "takes a second"),
     ("asking", SWITCHED_OFF),
     ("cluster", SWITCHED_OFF),
+    ("clusterscan", SWITCHED_OFF),
     ("failover", REPLICATION),
     ("readonly", SWITCHED_OFF),
     ("readwrite", SWITCHED_OFF),

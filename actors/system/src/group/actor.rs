@@ -105,7 +105,10 @@ impl Actor for GroupActor {
                 _ = verdict.send(state.step(GroupEvent::Received(envelope)).await)
             }
             GroupMessage::Ordered(order, answer) => {
-                state.follow_configuration().await;
+                // Before GROUP CREATE, any other step would find the node in no group, and close its clients.
+                if !matches!(order, Order::Found { .. }) {
+                    state.follow_configuration().await;
+                }
                 state.last_ticket += 1;
                 state.waiting.insert(state.last_ticket, answer);
                 let _ = state.step(GroupEvent::Ordered { ticket: state.last_ticket, order }).await;
