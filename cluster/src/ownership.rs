@@ -2,7 +2,7 @@
 //!
 //! The checks run in Redis's order, because cluster clients act on the first word of the error. `Owner` names a group.
 
-use crate::migration::MigrationMistake;
+use crate::migration_mistake::MigrationMistake;
 use serde::{Deserialize, Serialize};
 use simurgh_protocol::{HashSlot, SlotSet};
 use std::collections::BTreeMap;

@@ -5,14 +5,12 @@
 //! | `export` | the steps, as a state machine |
 //! | `filter` | picks the slots' changes out of the change stream |
 //! | `replies` | reads the target's replies |
-//! | `mistake` | what the simulator plants |
 
 mod export;
 mod filter;
-mod mistake;
 mod replies;
 
+pub use crate::migration_mistake::MigrationMistake;
 pub use export::{ExportEvent, ExportMachine, ExportStep};
 pub use filter::SlotFilter;
-pub use mistake::MigrationMistake;
 pub use replies::{MARK_REPLY, TargetReplies};

@@ -2,7 +2,7 @@
 
 use super::{ClusterMap, Refusal};
 use crate::group::names::{GroupId, LogEnd, NodeId};
-use crate::migration::MigrationMistake;
+use crate::migration_mistake::MigrationMistake;
 use serde::{Deserialize, Serialize};
 use simurgh_protocol::SlotSet;
 
