@@ -37,15 +37,16 @@ pub async fn judge(cluster: &SimCluster) {
 
 /// The error names what is not there yet.
 async fn look(cluster: &SimCluster, clients: &mut [SimClient]) -> Result<(), &'static str> {
-    let map = cluster.state().map.clone().ok_or("a map")?;
-    if map.running_migrations().next().is_some() || map.groups.values().any(|group| !group.leftovers.is_empty()) {
-        return Err("the end of all migrations");
-    }
     for (tag, client) in clients.iter_mut().enumerate() {
         look_at_tag(cluster, tag, client).await?;
     }
     if cluster.state().pops.contains(&0) {
         return Err("serving its blocked clients");
+    }
+    // The map is read last, because an order that a cut has held back can still begin a migration.
+    let map = cluster.state().map.clone().ok_or("a map")?;
+    if map.running_migrations().next().is_some() || map.groups.values().any(|group| !group.leftovers.is_empty()) {
+        return Err("the end of all migrations");
     }
     look_at_places(cluster, &map)
 }
