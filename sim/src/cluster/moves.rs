@@ -93,7 +93,7 @@ impl ClusterDirector {
     /// The first and last slots of each range to move: one slot, those around it, or all of its owner.
     fn draw_ranges(&mut self, planned: &Move) -> String {
         let (reach, slot) = (*self.random.pick(&[0, 2000, 2000, HashSlot::COUNT]), planned.slot.index() as u16);
-        let near = |number: u16| HashSlot::new(number.min(HashSlot::COUNT - 1).into()).expect("it is below the count");
+        let near = |number: u16| HashSlot::new(number.min(HashSlot::COUNT - 1)).expect("it is below the count");
         let slots = SlotSet::range(near(slot.saturating_sub(reach)), near(slot + reach)).intersection(&planned.owned);
         slots.ranges().map(|(first, last)| format!("{first} {last}")).collect::<Vec<_>>().join(" ")
     }
