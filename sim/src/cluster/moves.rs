@@ -20,11 +20,13 @@ use crate::world::{Finding, SimWorld};
 /// How long the director waits for a step of a migration.
 const STEP_PATIENCE: Duration = Duration::from_millis(1500);
 const DEAF_MS: u64 = 16_000;
+const ATTEMPTS: usize = 5;
 const DATABASES: u64 = 16;
 
 /// A slot of a judged tag, and the two primaries that it moves between.
 struct Move {
     slot: HashSlot,
+    groups: (GroupId, GroupId),
     owned: SlotSet,
     source: usize,
     target: usize,
@@ -79,10 +81,16 @@ impl ClusterDirector {
         }
         let to = again.map_or_else(|| *self.random.pick(&others), |(_, to)| to);
         self.last = Some((slot, to));
+        self.between(slot, from, to)
+    }
+
+    fn between(&self, slot: HashSlot, from: GroupId, to: GroupId) -> Option<Move> {
+        let map = self.cluster.state().map.clone()?;
         let id_of = |group: GroupId| Some(cluster_id(map.groups.get(&group)?.current_reign()?.primary.0));
         Some(Move {
             slot,
-            owned: map.groups[&from].slots.clone(),
+            groups: (from, to),
+            owned: map.groups.get(&from)?.slots.clone(),
             source: self.cluster.primary_of(&map, from)?,
             target: self.cluster.primary_of(&map, to)?,
             source_id: id_of(from)?,
@@ -175,10 +183,16 @@ impl ClusterDirector {
             self.order(*target, &format!("CLUSTER SETSLOT {slot} STABLE")).await;
             return;
         }
-        let handover = format!("CLUSTER SETSLOT {slot} NODE {target_id}");
-        if self.send_keys(&planned).await && self.order(*target, &handover).await {
-            self.order(*source, &handover).await;
-            return tally::reach("a slot has moved key by key");
+        // An earlier cut can still cause an election. The move then goes on with the new primary.
+        for _ in 0..ATTEMPTS {
+            if let Some(now) = self.between(*slot, planned.groups.0, planned.groups.1) {
+                let handover = format!("CLUSTER SETSLOT {slot} NODE {}", now.target_id);
+                if self.send_keys(&now).await && self.order(now.target, &handover).await {
+                    self.order(now.source, &handover).await;
+                    return tally::reach("a slot has moved key by key");
+                }
+            }
+            time::sleep(STEP_PATIENCE).await;
         }
         self.world.find(Finding::Stuck, format!("slot {slot} does not move key by key in a calm cluster"));
     }
