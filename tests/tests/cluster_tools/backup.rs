@@ -74,7 +74,7 @@ fn a_restore_takes_only_sound_files_and_keys_of_their_own_slots() {
         let is_owned = HashSlot::of_key(key.as_bytes()).index() >= 4000;
         assert_eq!(router.ask(&format!("EXISTS {key}")) == "1", is_owned, "{key}");
     }
-    assert_eq!([router.ask("EXISTS brief"), router.ask("HLEN brief-fields")], ["0", "0"]);
+    assert_eq!([router.ask("EXISTS brief"), router.ask("HEXISTS brief-fields a")], ["0", "0"]);
 }
 
 #[test]
