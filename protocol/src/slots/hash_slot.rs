@@ -25,8 +25,7 @@ impl HashSlot {
     #[must_use]
     #[inline]
     pub fn of_key(key: &[u8]) -> Self {
-        let sum = checksum_unless_braced(key).unwrap_or_else(|| crc16::checksum(hash_tag(key).unwrap_or(key)));
-        Self(sum % Self::COUNT)
+        Self(crc16::checksum_unless_braced(key).unwrap_or_else(|| checksum_of_braced(key)) % Self::COUNT)
     }
 
     /// The slot with this number, wrapped into the range of slots.
@@ -69,19 +68,10 @@ impl fmt::Display for HashSlot {
     }
 }
 
-/// The checksum of a key without `{`. One pass does both, because most keys have no tag.
-#[inline(always)]
-fn checksum_unless_braced(key: &[u8]) -> Option<u16> {
-    const EACH_BYTE: u64 = u64::from_ne_bytes([1; 8]);
-    let ((words, rest), mut sum) = (key.as_chunks(), 0);
-    for word in words {
-        let zero_at_brace = u64::from_ne_bytes(*word) ^ (EACH_BYTE * u64::from(b'{'));
-        if zero_at_brace.wrapping_sub(EACH_BYTE) & !zero_at_brace & (EACH_BYTE << 7) != 0 {
-            return None;
-        }
-        sum = crc16::add_word(sum, *word);
-    }
-    rest.iter().try_fold(sum, |sum, byte| (*byte != b'{').then(|| crc16::add_byte(sum, *byte)))
+/// The checksum of a key that has a `{`.
+#[inline(never)]
+fn checksum_of_braced(key: &[u8]) -> u16 {
+    crc16::checksum(hash_tag(key).unwrap_or(key))
 }
 
 /// The bytes between the first `{` and the next `}`, unless there are none.

@@ -20,6 +20,7 @@ use simurgh_protocol::command::{Command, Origin};
 use simurgh_protocol::config::Config;
 use simurgh_storage::Context;
 use simurgh_storage::effort::Effort;
+use std::slice;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// Cases that matter to `admit` alone. With these, each request is admitted by itself and still takes the short path.
@@ -99,23 +100,32 @@ impl Client {
         {
             permitted
         } else if ADMISSION_ONLY.contains(cases) && !ReplicationMistake::ReadExpires.is_planted() {
-            self.admit_each(incoming, held.set())
+            self.admit_by_rules(incoming, held.set(), cases)
         } else {
             &[]
         }
     }
 
+    /// A function of its own, so that a node without such rules pays nothing for them.
     #[inline(never)]
-    fn admit_each<'a>(&self, incoming: &'a Incoming, held: ShardSet) -> &'a [Prepared] {
+    fn admit_by_rules<'a>(&self, incoming: &'a Incoming, held: ShardSet, cases: SpecialCases) -> &'a [Prepared] {
+        let router = Router::of(self).filter(|_| cases == SpecialCases::ROLE);
+        match router.as_ref().map(|router| router.plainly_served(incoming.waiting(), held)) {
+            Some(served @ [_, ..]) => served,
+            Some([]) | None => self.admit_each(incoming, held, router),
+        }
+    }
+
+    #[inline(never)]
+    fn admit_each<'a>(&self, incoming: &'a Incoming, held: ShardSet, router: Option<Router<'_>>) -> &'a [Prepared] {
         // Only the general path ends ASKING.
         if self.session.asking != Asking::No {
             return &[];
         }
-        let router = Router::of(self).filter(Router::is_only_rule);
         let import = self.session.import.as_ref().filter(|import| import.check_running(self).is_ok());
         let is_admitted = |next: &&Prepared| {
             next.plain.filter(|_| next.placement.is_within(&held)).is_some_and(|command| {
-                router.as_ref().is_some_and(|router| router.needs_no_check(command, &next.placement))
+                router.as_ref().is_some_and(|router| !router.plainly_served(slice::from_ref(next), held).is_empty())
                     || import.is_some_and(|import| import.covers(&next.placement))
                     || self.admit(Origin::Client, Command::Data(command), &incoming.args(next)).is_ok()
             })

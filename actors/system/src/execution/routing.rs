@@ -4,9 +4,9 @@
 //! served.
 
 use crate::client::Client;
+use crate::client::incoming::Prepared;
 use crate::client::state::{Asking, ScriptRules};
 use crate::control::slots::Routes;
-use crate::execution::cases::SpecialCases;
 use crate::execution::route_wait::RouteWait;
 use crate::scripting::intent::declares_writes;
 use crate::shards::placement::Placement;
@@ -18,7 +18,7 @@ use simurgh_protocol::command::{
 };
 use simurgh_protocol::config::{ClusterConfig, ConfigKey};
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, ShardSet};
 use simurgh_storage::Shards;
 use simurgh_storage::blocking::Waiter;
 use std::collections::BTreeMap;
@@ -45,11 +45,8 @@ pub(super) fn add_keys<'k>(command: Command, args: &Args<'k>, keys: &mut Vec<&'k
     }
     let (spec, before) = (command.spec(), keys.len());
     if each_key(spec, args, |key| keys.push(args.at(key.index))).is_err() {
+        // The handler answers with an error.
         keys.truncate(before);
-        // `PFMERGE key` contradicts its key specs, and runs. With movable keys, the handler answers with an error.
-        if spec.has_key_range() {
-            keys.extend(spec.key_range.positions(args.len()).map(|index| args.at(index)));
-        }
     }
 }
 
@@ -84,20 +81,24 @@ impl<'a> Router<'a> {
         client.live().config.cluster.as_ref().map(|config| Self { client, config })
     }
 
-    /// Whether this is a primary on which nothing but its slot can refuse a data command.
-    pub fn is_only_rule(&self) -> bool {
-        self.client.special_cases() == SpecialCases::ROLE
-            && self.is_primary()
-            && !self.client.node.store.awaits_base()
-            && self.client.live().config.replication.replicas_min == 0
-            && self.client.session.import.is_none()
-    }
-
-    /// Whether a primary takes this command with any arguments.
+    /// The first of these requests, as far as a primary takes them with any arguments. The client's only special case must be
+    /// its role.
     #[inline]
-    pub fn needs_no_check(&self, command: DataCommand, placement: &Placement) -> bool {
-        matches!(placement, Placement::Key(key) if self.client.node.slots.serves_place(key.slot.into()))
-            && !matches!(command, DataCommand::Move | DataCommand::Sort | DataCommand::SortRo)
+    pub fn plainly_served<'r>(&self, requests: &'r [Prepared], held: ShardSet) -> &'r [Prepared] {
+        let (session, node) = (&self.client.session, &self.client.node);
+        let is_only_rule = self.is_primary()
+            && !node.store.replication.awaits_base.load(Acquire)
+            && self.client.live().config.replication.replicas_min == 0
+            && session.import.is_none()
+            && session.asking == Asking::No;
+        if !is_only_rule {
+            return &[];
+        }
+        let is_served = |next: &&Prepared| {
+            matches!(next.placement, Placement::Key(key) if held.has(key.shard()) && node.slots.serves_place(key.slot.into()))
+                && !matches!(next.plain, None | Some(DataCommand::Move | DataCommand::Sort | DataCommand::SortRo))
+        };
+        &requests[..requests.iter().take_while(is_served).count()]
     }
 
     fn is_primary(&self) -> bool {
