@@ -60,8 +60,7 @@ fn concerns(slots: &SlotSet, args: &Args<'_>) -> Result<bool, String> {
         let is_ours = slots.contains(HashSlot::of_key(args.at(key.index)));
         (has_ours, has_others) = (has_ours || is_ours, has_others || !is_ours);
     });
-    // `PFMERGE key` contradicts its key specs, and has no other key than the one that was found.
-    if (found.is_err() && !command.spec().has_key_range()) || (has_ours && has_others) {
+    if found.is_err() || (has_ours && has_others) {
         return Err(format!("{} used keys of these slots together with others", name()));
     }
     Ok(has_ours)

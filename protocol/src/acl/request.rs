@@ -56,10 +56,9 @@ impl AclRequest<'_> {
             _ => {
                 let mut found = None;
                 let walked = each_key(spec, &self.args, |key| found = found.or_else(|| is_wanted(&key).then_some(key)));
-                // `PFMERGE key` lacks the keys of its second specification, and runs all the same.
                 // The merges of sketches look at their destination before they refuse a wrong count.
                 let is_merge = matches!(self.command, Data(DataCommand::CmsMerge | DataCommand::TdigestMerge));
-                found.filter(|_| walked.is_ok() || spec.has_key_range() || is_merge)
+                found.filter(|_| walked.is_ok() || is_merge)
             }
         }
     }

@@ -58,15 +58,22 @@ impl CommandSpec {
     }
 }
 
-/// All keys of a request that has the right number of words, in the order of the key specs.
+/// All keys of a request that has the right number of words, in the order of the key specs. As in Redis, a spec that finds no key
+/// is an error.
 pub fn keys(spec: &CommandSpec, args: &Args<'_>) -> Result<Vec<KeyPosition>, InvalidKeys> {
     let mut found = Vec::new();
-    each_key(spec, args, |key| found.push(key))?;
+    follow_specs(spec, args, |key| found.push(key))?;
     Ok(found)
 }
 
-/// [`keys`], one by one. What came before an error are no keys.
-pub fn each_key(spec: &CommandSpec, args: &Args<'_>, mut with: impl FnMut(KeyPosition)) -> Result<(), InvalidKeys> {
+/// The keys that a request uses when it runs, one by one. What came before an error are no keys.
+///
+/// Only movable keys can be invalid: `PFMERGE key` lacks the keys of its second spec, and runs.
+pub fn each_key(spec: &CommandSpec, args: &Args<'_>, with: impl FnMut(KeyPosition)) -> Result<(), InvalidKeys> {
+    follow_specs(spec, args, with).or_else(|error| if spec.has_key_range() { Ok(()) } else { Err(error) })
+}
+
+fn follow_specs(spec: &CommandSpec, args: &Args<'_>, mut with: impl FnMut(KeyPosition)) -> Result<(), InvalidKeys> {
     if spec.command == Some(Command::Server(ServerCommand::Migrate)) {
         migrate_keys(args)?.for_each(|index| with(KeyPosition { index, flags: spec.keys[0].flags }));
         return Ok(());

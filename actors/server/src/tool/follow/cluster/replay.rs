@@ -63,9 +63,8 @@ fn slot_of(args: &Args<'_>) -> Option<HashSlot> {
     let Lookup::Found(command) = lookup(args.at(0), args.get(1)) else { return None };
     check_arity(command.spec(), args.len()).ok()?;
     let mut first = None;
-    let walked = each_key(command.spec(), args, |key| first = first.or(Some(key.index)));
-    // `PFMERGE key` contradicts its key specs, and runs.
-    first.filter(|_| walked.is_ok() || command.spec().has_key_range()).map(|index| HashSlot::of_key(args.at(index)))
+    each_key(command.spec(), args, |key| first = first.or(Some(key.index))).ok()?;
+    first.map(|index| HashSlot::of_key(args.at(index)))
 }
 
 /// The commands of an open transaction by their slot, each with its database.
