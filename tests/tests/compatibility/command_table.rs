@@ -46,10 +46,6 @@ const MISSING: &[(&str, &str)] = &[
 /// Fields of COMMAND INFO or DOCS that differ, with the reason. `name field`.
 const DIFFERENCES: &[(&str, &str)] = &[
     ("bgsave docs arguments", "CANCEL, of Valkey, works too"),
-    ("cluster|flushslot info categories", "it is not in @keyspace"),
-    ("cluster|flushslot info flags", "as a write, it is refused during any load"),
-    ("cluster|migrateslots docs arguments", "they are described as plain words"),
-    ("cluster|migration docs arguments", "they are described as plain words"),
     ("cluster|migration info arity", "STATUS works without an argument"),
     ("cluster|replicate info arity", "NO ONE, of Valkey, works too"),
     ("cluster|syncslots docs arguments", "nodes use it among themselves, in a protocol of our own"),
@@ -61,6 +57,7 @@ const DIFFERENCES: &[(&str, &str)] = &[
     ("msetex docs since", "Redis 8.4 had it before Valkey 9.1"),
     ("set docs arguments", "IFEQ and its kin, of Redis 8.10, work too"),
     ("set docs history", "they are of version 8.4"),
+    ("shutdown docs arguments", "SAFE, of Valkey, works too"),
     ("xadd docs arguments", "IDMP and IDMPAUTO, of Redis 8.6, work too"),
     ("xread docs arguments", "MAXCOUNT and MAXSIZE, of Redis 8.10, work too"),
     ("xreadgroup docs arguments", "so do these, and CLAIM of Redis 8.4"),
