@@ -35,7 +35,6 @@ impl Node {
             RoleAction::LiftFence => store.pause.lift_fence(WriteFence::Failover),
             RoleAction::EndWaits => self.end_waits(),
             RoleAction::RetryWaits => self.retry_waits(),
-            RoleAction::CloseClients if store.layout.hasher.is_for_cluster() => self.close_clients_in_doubt(),
             RoleAction::CloseClients => self.close_clients(),
             RoleAction::Follow(Some(primary)) => tracing::info!("This server is now a replica of {primary}"),
             RoleAction::Follow(None) | RoleAction::TakeWrites => {}
@@ -63,8 +62,11 @@ impl Node {
         }
     }
 
-    /// Closes all connections but the link to a primary. Their replies that wait for a quorum are never sent.
+    /// Closes the connections, so that their replies that wait for a quorum are never sent. The link to a primary stays.
     pub(super) fn close_clients(&self) {
+        if self.store.layout.hasher.is_for_cluster() {
+            return self.close_clients_in_doubt();
+        }
         self.clients.all().iter().filter(|client| !client.is_primary.load(Relaxed)).for_each(|client| client.kill());
     }
 
