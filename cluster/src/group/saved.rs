@@ -66,7 +66,16 @@ pub struct SavedState {
 
 impl SavedState {
     pub(super) fn encode(&self) -> Vec<u8> {
-        let body = to_bytes(self);
+        Self::encode_parts(&self.identity, &self.memories, self.log.as_ref())
+    }
+
+    /// The same without a copy of the map, which is large in a large cluster.
+    pub(super) fn encode_parts(
+        identity: &Identity,
+        memories: &BTreeMap<NodeId, Memory>,
+        log: Option<&ControlLog>,
+    ) -> Vec<u8> {
+        let body = to_bytes(&(identity, memories, log));
         [MAGIC, &[VERSION], &checksum(&body).to_le_bytes(), &body].concat()
     }
 

@@ -72,6 +72,24 @@ impl SlotSet {
         self.combine(other, |here, there| here || there)
     }
 
+    /// The slots of any of the sets.
+    #[must_use]
+    pub fn union_of<'a>(sets: impl IntoIterator<Item = &'a Self>) -> Self {
+        Self::of_ranges(sets.into_iter().flat_map(Self::ranges).collect())
+    }
+
+    fn of_ranges(mut ranges: Vec<(HashSlot, HashSlot)>) -> Self {
+        ranges.sort_unstable();
+        let mut bounds: Vec<u16> = Vec::new();
+        for (HashSlot(first), HashSlot(last)) in ranges {
+            match bounds.last_mut() {
+                Some(end) if *end >= first => *end = (*end).max(last + 1),
+                Some(_) | None => bounds.extend([first, last + 1]),
+            }
+        }
+        Self(bounds)
+    }
+
     /// The slots of both sets.
     #[must_use]
     pub fn intersection(&self, other: &Self) -> Self {
@@ -105,15 +123,7 @@ impl From<HashSlot> for SlotSet {
 
 impl FromIterator<HashSlot> for SlotSet {
     fn from_iter<T: IntoIterator<Item = HashSlot>>(slots: T) -> Self {
-        let (mut slots, mut bounds): (Vec<_>, Vec<u16>) = (slots.into_iter().collect(), Vec::new());
-        slots.sort_unstable();
-        for HashSlot(slot) in slots {
-            match bounds.last_mut() {
-                Some(end) if *end >= slot => *end = slot + 1,
-                Some(_) | None => bounds.extend([slot, slot + 1]),
-            }
-        }
-        Self(bounds)
+        Self::of_ranges(slots.into_iter().map(|slot| (slot, slot)).collect())
     }
 }
 
@@ -153,6 +163,7 @@ mod tests {
         fn ranges_behave_as_a_set(one in slots(), other in slots()) {
             let (ours, theirs) = (SlotSet::from_iter(one.clone()), SlotSet::from_iter(other.clone()));
             prop_assert_eq!(ours.union(&theirs), SlotSet::from_iter(&one | &other));
+            prop_assert_eq!(SlotSet::union_of([&ours, &theirs]), ours.union(&theirs));
             prop_assert_eq!(ours.intersection(&theirs), SlotSet::from_iter(&one & &other));
             prop_assert_eq!(ours.without(&theirs), SlotSet::from_iter(&one - &other));
             prop_assert!(ours.len() == one.len() && ours.iter().eq(one.iter().copied()));

@@ -433,9 +433,7 @@ impl GroupController {
             (self.identity.group, self.identity.synced) = (self.group(), LogEnd::default());
         }
         self.identity.synced = self.identity.synced.max(self.synced_end());
-        let log = self.raft.as_ref().map(|raft| raft.log().clone());
-        let state = SavedState { identity: self.identity.clone(), memories: self.peers.memories.clone(), log };
-        state.encode()
+        SavedState::encode_parts(&self.identity, &self.peers.memories, self.raft.as_ref().map(|raft| raft.log()))
     }
 
     /// The map, if the node is in a group.

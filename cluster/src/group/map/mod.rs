@@ -151,7 +151,7 @@ impl ClusterMap {
     /// The slots that have an owner.
     #[must_use]
     pub fn assigned_slots(&self) -> SlotSet {
-        self.groups.values().fold(SlotSet::default(), |all, group| all.union(&group.slots))
+        SlotSet::union_of(self.groups.values().map(|group| &group.slots))
     }
 
     /// Whether one group has all slots, so that a node without `cluster-enabled` can be part of it.
