@@ -6,7 +6,7 @@ use std::time::Duration;
 use simurgh_kernel::{core, time};
 use simurgh_protocol::resp::decode::Value;
 
-use super::tags::{SimCluster, TAGS, key_of};
+use super::tags::{SimCluster, TAGS, key_of, waiter_of};
 use crate::client::{SimClient, redirected_to};
 use crate::group::{DATABASE, try_ask};
 use crate::random::SeededRandom;
@@ -15,6 +15,8 @@ use crate::world::Finding;
 
 /// A client waits this long for a frozen node, which is longer than any pause.
 const PATIENCE_MS: u64 = 6000;
+/// So many names that a lease is seldom set again before a migration has ended.
+const LEASES: u64 = 64;
 /// The size of each tag's large string, which makes a snapshot last.
 pub const BALLAST_BYTES: usize = 6000;
 /// The size of each tag's large set.
@@ -94,7 +96,7 @@ async fn use_journal(cluster: Arc<SimCluster>, tag: usize, appends: bool, mut ra
 async fn keep_leases(cluster: Arc<SimCluster>, tag: usize, mut random: SeededRandom) {
     let mut client = cluster.nodes.world.hasty_client_in(1);
     while think(&cluster, &mut random).await {
-        let (key, ms) = (key_of(tag, &format!("lease{}", random.below(8))), random.between(5, 60));
+        let (key, ms) = (key_of(tag, &format!("lease{}", random.below(LEASES))), random.between(5, 60));
         try_ask(&mut client, &format!("SET {key} 1 PX {ms}"), PATIENCE_MS).await;
         time::sleep(Duration::from_millis(random.below(ms))).await;
         try_ask(&mut client, &format!("{} {key}", random.pick(&["PERSIST", "PERSIST", "DEL"])), PATIENCE_MS).await;
@@ -104,7 +106,7 @@ async fn keep_leases(cluster: Arc<SimCluster>, tag: usize, mut random: SeededRan
 /// Waits without a time limit for the items that the ending pushes.
 async fn wait_for_items(cluster: Arc<SimCluster>, tag: usize) {
     let (world, request) = (&cluster.nodes.world, format!("BLPOP {} 0", key_of(tag, "queue")));
-    let mut client = world.hasty_client_in(DATABASE);
+    let mut client = world.hasty_client_in(DATABASE).greeting(&format!("CLIENT SETNAME {}", waiter_of(tag)));
     while !world.is_stopping() {
         if let Ok(Value::Array(_)) = client.ask(&request).await {
             cluster.state().pops[tag] += 1;

@@ -9,8 +9,8 @@ use simurgh_kernel::time;
 use simurgh_protocol::resp::decode::Value;
 use simurgh_protocol::{HashSlot, SlotSet};
 
-use super::tags::{SimCluster, TAGS, slot_of};
-use crate::client::{SimClient, text};
+use super::tags::{SimCluster, TAGS, key_of, slot_of, waiter_of};
+use crate::client::{SimClient, redirected_to, text};
 use crate::group::{GroupDirector, try_ask};
 use crate::random::SeededRandom;
 use crate::tally;
@@ -22,6 +22,9 @@ const STEP_PATIENCE: Duration = Duration::from_millis(1500);
 const DEAF_MS: u64 = 16_000;
 const ATTEMPTS: usize = 5;
 const DATABASES: u64 = 16;
+const AT_CHANGE_OF_OWNER: &str = "a migration was struck at its change of owner";
+/// A former owner is asked this often, so far apart, whether it still has a blocked client.
+const LOOKS: (usize, Duration) = (10, Duration::from_millis(200));
 
 /// A slot of a judged tag, and the two primaries that it moves between.
 struct Move {
@@ -119,8 +122,12 @@ impl ClusterDirector {
         let leader = leader.and_then(|leader| self.cluster.index_of(leader)).unwrap_or(planned.source);
         let victim = *self.random.pick(&[planned.source, planned.source, planned.target, planned.target, leader]);
         self.world.set_primary(victim);
-        match self.random.below(13) {
-            0 => return,
+        // A deaf primary with replicas steps down before it gives up on an entry.
+        let is_alone = |map: &Arc<ClusterMap>| map.groups.get(&planned.groups.0).is_some_and(|it| it.nodes.len() == 1);
+        let is_in_doubt = point == Some(AT_CHANGE_OF_OWNER) && self.cluster.state().map.as_ref().is_some_and(is_alone);
+        match self.random.below(14) {
+            0 | 13 => return self.look_for_waiter(planned).await,
+            8 | 9 if is_in_doubt => self.deafen(planned.source).await,
             1 => self.cancel(planned),
             2 | 3 => self.faults.crash(victim),
             4..7 => self.faults.isolate(victim),
@@ -134,7 +141,7 @@ impl ClusterDirector {
     async fn reach_any_step(&mut self) -> Option<&'static str> {
         let (signal, point) = match self.random.below(3) {
             0 => (&self.cluster.fenced, "a migration was struck behind its fence"),
-            1 => (&self.cluster.finished, "a migration was struck at its change of owner"),
+            1 => (&self.cluster.finished, AT_CHANGE_OF_OWNER),
             _ => {
                 let ms_max = *self.random.pick(&[30, 200]);
                 time::sleep(Duration::from_millis(self.random.below(ms_max))).await;
@@ -147,6 +154,24 @@ impl ClusterDirector {
             time::sleep(Duration::from_micros(self.random.below(15_000))).await;
         }
         Some(point)
+    }
+
+    /// A node that redirects the requests of a slot must also redirect the clients that wait for its keys.
+    async fn look_for_waiter(&self, planned: &Move) {
+        let Some(tag) = (0..TAGS.len()).find(|tag| slot_of(*tag) == planned.slot) else { return };
+        let (mut client, name) = (SimClient::of(planned.source), format!(" name={} ", waiter_of(tag)));
+        for _ in 0..LOOKS.0 {
+            time::sleep(LOOKS.1).await;
+            let reply = try_ask(&mut client, &format!("EXISTS {}", key_of(tag, "queue")), 1000).await;
+            let is_redirected = reply.is_some_and(|reply| redirected_to("MOVED", &reply).is_some());
+            let clients = try_ask(&mut client, "CLIENT LIST", 1000).await.map(|reply| text(&reply)).unwrap_or_default();
+            if !is_redirected || !clients.lines().any(|line| line.contains(&name) && line.contains(" flags=b")) {
+                return;
+            }
+        }
+        self.cluster
+            .nodes
+            .find(format!("I16: node {} keeps a client waiting for a slot that has left", planned.source));
     }
 
     /// The node hears nothing for longer than it waits for an entry of the map.

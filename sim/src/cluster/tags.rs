@@ -19,6 +19,11 @@ pub fn key_of(tag: usize, name: &str) -> String {
     format!("{{{}}}{name}", TAGS[tag])
 }
 
+/// The name of the client that waits for the tag's queue.
+pub fn waiter_of(tag: usize) -> String {
+    format!("waiter-{}", TAGS[tag])
+}
+
 #[derive(Default)]
 pub struct ClusterState {
     /// The newest map that any node has applied.

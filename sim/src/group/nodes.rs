@@ -91,6 +91,9 @@ fn draw_settings(world: &SimWorld, node: usize, is_arbiter: bool, random: &mut S
         ] {
             settings::set(&mut values, key, random.pick::<&str>(choices));
         }
+        // All nodes of a cluster must agree on this one.
+        let shares_functions = SeededRandom::of(world.options.seed, "shared functions").chance(3);
+        settings::set(&mut values, ConfigKey::ClusterSharedFunctions, yes_or_no(shares_functions));
     }
     values
 }
