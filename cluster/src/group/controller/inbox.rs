@@ -50,7 +50,7 @@ impl GroupController {
                 self.accept_invitation(*applied)
             }
             Message::Raft { to, message } if is_fellow && to == self.identity.id => self.receive_raft(from, message),
-            Message::Request { number, changes } if is_fellow => self.propose_request(from, number, changes),
+            Message::Request { number, changes } if is_fellow => self.gather_request(from, number, changes),
             Message::HandOver { epoch, to } if is_fellow => self.begin_handover(epoch, to),
             Message::Expelled { .. }
             | Message::Invitation(_)

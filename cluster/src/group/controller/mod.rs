@@ -23,7 +23,7 @@ mod survey;
 pub use events::{Assignment, DataStatus, Duty, GroupAction, GroupEvent, GroupSettings, Order, SlotAssignment};
 
 use super::consensus::{self, Consensus, ELECTION_TICKS};
-use super::map::{ClusterMap, GroupRecord, RequestNumber, UserChanges, majority_of};
+use super::map::{ClusterMap, GroupRecord, MapEntry, RequestNumber, UserChanges, majority_of};
 use super::message::{Beacon, Message};
 use super::mistake::GroupMistake;
 use super::names::{GroupId, LogEnd, LogPlace, Members, NodeId, mix};
@@ -73,8 +73,10 @@ pub struct GroupController {
     handover: Option<Handover>,
     requests: VecDeque<PendingRequest>,
     request_count: u64,
-    /// The last request of each other node that this one has proposed.
+    /// The last request of each other node that this one has taken.
     proposed: BTreeMap<NodeId, RequestNumber>,
+    /// Those of them that wait for the entries before them.
+    gathered: BTreeMap<NodeId, MapEntry>,
     /// What the actor was told last.
     assignment: Option<Assignment>,
     users: UserChanges,
@@ -124,6 +126,7 @@ impl GroupController {
             requests: VecDeque::new(),
             request_count: 0,
             proposed: BTreeMap::new(),
+            gathered: BTreeMap::new(),
             assignment: None,
             users,
             last_beacon: None,
@@ -233,6 +236,7 @@ impl GroupController {
         self.check_vetting();
         self.advance_requests(is_tick);
         self.decide(is_tick);
+        self.propose_gathered();
         self.follow_map();
         self.finish(is_tick)
     }

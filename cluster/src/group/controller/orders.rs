@@ -162,15 +162,26 @@ impl GroupController {
         }
     }
 
-    /// Proposes the request of another node, which sends it again at each tick. A repeat is dropped while the first may be on its
+    /// Takes the request of another node, which sends it again at each tick. A repeat is dropped while the first may be on its
     /// way, because every node would sync each copy.
-    pub(super) fn propose_request(&mut self, by: NodeId, number: RequestNumber, changes: Vec<MapChange>) {
+    pub(super) fn gather_request(&mut self, by: NodeId, number: RequestNumber, changes: Vec<MapChange>) {
         let is_decided = self.map().is_some_and(|map| map.outcome_of(by, number).is_some());
-        let Some(raft) = self.raft.as_mut().filter(|raft| raft.leader() == Some(self.identity.id)) else { return };
+        let Some(raft) = self.raft.as_ref().filter(|raft| raft.leader() == Some(self.identity.id)) else { return };
         self.proposed.retain(|node, _| raft.log().applied.map.nodes.contains_key(node));
         let is_repeat = self.proposed.insert(by, number) == Some(number);
         if !is_repeat || (raft.may_decide() && !is_decided) {
-            raft.propose(vec![MapEntry::Requested { by, number, changes }]);
+            self.gathered.retain(|node, _| self.proposed.contains_key(node));
+            self.gathered.insert(by, MapEntry::Requested { by, number, changes });
+        }
+    }
+
+    /// Proposes the gathered requests together, once the log has no open entry. Every node then saves its map once for all of them.
+    pub(super) fn propose_gathered(&mut self) {
+        let Some(raft) = self.raft.as_mut().filter(|raft| raft.leader() == Some(self.identity.id)) else {
+            return self.gathered.clear();
+        };
+        if raft.may_decide() {
+            raft.propose(std::mem::take(&mut self.gathered).into_values().collect());
         }
     }
 
