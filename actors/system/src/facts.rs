@@ -18,6 +18,10 @@ pub enum GroupFact {
     Acknowledged { node: NodeId, epoch: u64 },
     /// A primary has committed its epoch up to this place.
     Committed(LogPlace),
+    /// The same, as a position in its own file.
+    FileCommitted { epoch: u64, group: GroupId, position: u64 },
+    /// The target of a migration will answer a mark with `offset`, and its file has the keys up to `position`.
+    Marked { group: GroupId, offset: u64, position: u64 },
     /// The primary of `epoch` lets the replies of reads go.
     ReadsConfirmed { epoch: u64 },
     /// The primary of an epoch serves these slots from now on.

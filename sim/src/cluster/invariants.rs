@@ -4,7 +4,7 @@ use std::any::Any;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use simurgh_cluster::group::{ClusterMap, GroupId, LogEnd, Migration, MigrationState};
+use simurgh_cluster::group::{ClusterMap, GroupId, Migration, MigrationState};
 use simurgh_protocol::{HashSlot, SlotSet};
 use simurgh_system::facts::GroupFact;
 
@@ -19,13 +19,17 @@ pub struct SlotInvariants {
     map_index: u64,
     /// The newest epoch of each group, and the slots that its primary serves.
     served: BTreeMap<GroupId, (u64, SlotSet)>,
-    committed: BTreeMap<GroupId, LogEnd>,
+    /// The newest epoch of each group, and the position up to which its primary's file is committed.
+    committed: BTreeMap<GroupId, (u64, u64)>,
+    /// The position in the target's file for each mark's offset. The offset may also count pings, which no one has to commit.
+    marks: BTreeMap<(GroupId, u64), u64>,
     succeeded: BTreeSet<u64>,
 }
 
 impl SlotInvariants {
     pub fn new(cluster: Arc<SimCluster>) -> Self {
-        Self { cluster, map_index: 0, served: BTreeMap::new(), committed: BTreeMap::new(), succeeded: BTreeSet::new() }
+        let (served, committed, marks, succeeded) = Default::default();
+        Self { cluster, map_index: 0, served, committed, marks, succeeded }
     }
 
     pub fn judge(&mut self, fact: &dyn Any) {
@@ -34,8 +38,14 @@ impl SlotInvariants {
             Some(GroupFact::Stepped { view, .. }) if view.map_index > self.map_index => {
                 view.map.as_ref().map_or(Ok(()), |map| self.judge_map(view.map_index, map))
             }
-            Some(GroupFact::Committed(place)) => {
-                self.committed.entry(place.group).and_modify(|end| *end = place.end.max(*end)).or_insert(place.end);
+            // A new epoch counts from 0 until its members have answered.
+            Some(&GroupFact::FileCommitted { epoch, group, position: position @ 1.. }) => {
+                let newest = self.committed.entry(group).or_default();
+                *newest = (epoch, position).max(*newest);
+                Ok(())
+            }
+            Some(&GroupFact::Marked { group, offset, position }) => {
+                self.marks.insert((group, offset), position);
                 Ok(())
             }
             _ => Ok(()),
@@ -86,9 +96,10 @@ impl SlotInvariants {
     /// The source is fenced and the target does not serve yet, so both must have the same keys.
     fn judge_handover(&self, map: &ClusterMap, migration: &Migration) -> Verdict {
         let arrived = map.groups[&migration.to].arrived;
-        // A primary without members counts in its file's positions, and testifies no offsets.
+        // A primary without members waits for its own disk, and testifies no commits.
         let has_members = map.groups[&migration.to].reign.as_ref().is_some_and(|reign| reign.members.len() > 1);
-        if has_members && self.committed.get(&migration.to).is_none_or(|end| end.offset < arrived.offset) {
+        let mark = self.marks.get(&(migration.to, arrived.offset)).zip(self.committed.get(&migration.to));
+        if has_members && mark.is_none_or(|(needed, (_, committed))| committed < needed) {
             return Err(format!("the target owns the slots before it has committed {arrived:?}"));
         }
         let read = |id| {

@@ -65,7 +65,7 @@ impl Invariants {
         let Some(fact) = fact.downcast_ref::<GroupFact>() else { return };
         let verdict = match fact {
             GroupFact::Stepped { view, is_vetted } => self.judge_step(view, view.map.as_deref(), *is_vetted),
-            GroupFact::Serves { .. } => Ok(()),
+            GroupFact::Serves { .. } | GroupFact::FileCommitted { .. } | GroupFact::Marked { .. } => Ok(()),
             GroupFact::Promised { node, epoch } => {
                 self.promises.entry(*epoch).or_default().insert(*node);
                 Ok(())

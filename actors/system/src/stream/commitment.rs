@@ -142,7 +142,9 @@ impl Commitment {
         if round.is_some_and(|round| round > log.kept(Promise::Confirmed)) {
             rehearsal::testify(|| GroupFact::ReadsConfirmed { epoch: start.epoch });
         }
-        let has_moved = log.note_commit(quorum.committed_position().unwrap_or(0), round.unwrap_or(0));
+        let position = quorum.committed_position().unwrap_or(0);
+        rehearsal::testify(|| GroupFact::FileCommitted { epoch: start.epoch, group: start.group, position });
+        let has_moved = log.note_commit(position, round.unwrap_or(0));
         drop(leadership);
         if has_moved {
             log.wake_waiting(core);

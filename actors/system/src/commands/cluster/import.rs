@@ -3,8 +3,10 @@
 use super::view;
 use crate::client::Client;
 use crate::client::state::ImportSession;
+use crate::facts::GroupFact;
 use crate::stream::log::Promise;
 use simurgh_cluster::migration::{MARK_REPLY, MigrationMistake};
+use simurgh_kernel::rehearsal;
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -72,6 +74,13 @@ fn mark(client: &mut Client, shards: &mut dyn Shards) -> Result<(), CommandError
     client.commit_so_far(shards);
     let (head, start) = (client.node.store.stream.head(), client.reply.len());
     client.reply.simple(&format!("{MARK_REPLY}{}", head.offset));
+    if let Some(led) = client.node.store.commitment.led() {
+        rehearsal::testify(|| GroupFact::Marked {
+            group: led.group,
+            offset: head.offset,
+            position: head.file_position,
+        });
+    }
     if !MigrationMistake::MarkBeforeCommit.is_planted() {
         client.hold_from(start, head.file_position, Promise::Quorum);
     }
