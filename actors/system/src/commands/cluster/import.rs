@@ -44,7 +44,8 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
     }
     let routes = client.node.slots.routes().filter(|routes| routes.assignment.map.id.0 == cluster).ok_or(NOT_READY)?;
     let migration = routes.running(number).filter(|it| it.to == routes.assignment.group).ok_or(NOT_READY)?;
-    if client.node.store.replication.is_replica()
+    // Before its epoch is committed, a primary cannot tell that its group has no keys in these slots.
+    if client.node.store.commitment.committed().is_none()
         || client.node.store.awaits_base()
         || routes.has_leftovers_in(&migration.slots)
     {

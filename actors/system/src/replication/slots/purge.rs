@@ -74,7 +74,8 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
     }
     let position = store.stream.head().file_position;
     store.log.sync_soon(CORE, position);
-    while store.log.kept(Promise::Quorum) < position {
+    // Until the epoch itself is committed, a member with a longer log can win an election and bring such keys back.
+    while store.commitment.committed().is_none() || store.log.kept(Promise::Quorum) < position {
         leads()?;
         time::sleep(LOOK).await;
     }
