@@ -4,4 +4,5 @@ mod backup;
 mod local;
 mod rebalance;
 mod serving;
+mod stale;
 mod status_and_restart;

@@ -3,8 +3,10 @@
 use crate::client::Client;
 use crate::client::blocking::BlockingCall;
 use crate::client::wait::{OrderReply, OrderWait, Wait};
+use crate::control::pause::WriteFence;
 use crate::group::{PreparedGroup, own_users};
 use simurgh_cluster::group::{GroupView, Order, UserChanges, users_fit};
+use simurgh_kernel::core;
 use simurgh_kernel::net::Address;
 use simurgh_kernel::sync::oneshot;
 use simurgh_protocol::config::ConfigKey;
@@ -36,6 +38,24 @@ pub(super) fn order_with_reply(client: &mut Client, order: Order, reply: OrderRe
     view(client)?;
     check_may_wait(client)?;
     client.pending.order = Some(Box::new(OrderWait { outcome: client.node.group.order(order), reply }));
+    client.pending.wait = Some(Wait::Order);
+    Ok(())
+}
+
+/// The same, but holds writes back until the order is done, also if the client leaves. All shards are held.
+pub(super) fn order_behind_fence(client: &mut Client, order: Order, fence: WriteFence) -> Result<(), CommandError> {
+    view(client)?;
+    check_may_wait(client)?;
+    let (node, (answer, outcome)) = (client.node.clone(), oneshot::channel());
+    node.store.pause.raise_fence(fence);
+    core::spawn(async move {
+        let done = node.group.order(order).await;
+        node.store.pause.lift_fence(fence);
+        if let Ok(done) = done {
+            let _ = answer.send(done);
+        }
+    });
+    client.pending.order = Some(Box::new(OrderWait { outcome, reply: OrderReply::Ok }));
     client.pending.wait = Some(Wait::Order);
     Ok(())
 }

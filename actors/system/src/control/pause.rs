@@ -33,6 +33,8 @@ pub enum WriteFence {
     FinalSnapshot = 32,
     /// The primary of a group hands over.
     Switchover = 64,
+    /// CLUSTER RESET has found the node empty, and waits for its removal.
+    Reset = 128,
 }
 
 /// The pause of a node.
@@ -74,6 +76,10 @@ impl Pause {
     pub fn lift_fence(&self, fence: WriteFence) {
         self.mode.fetch_and(!(fence as u8), Ordering::AcqRel);
         self.changed.notify_waiters();
+    }
+
+    pub fn has_fence(&self, fence: WriteFence) -> bool {
+        self.mode.load(Ordering::Acquire) & fence as u8 != 0
     }
 
     pub fn is_fenced(&self) -> bool {

@@ -178,6 +178,7 @@ impl GroupController {
     /// Proposes the gathered requests together, once the log has no open entry. Every node then saves its map once for all of them.
     pub(super) fn propose_gathered(&mut self) {
         let Some(raft) = self.raft.as_mut().filter(|raft| raft.leader() == Some(self.identity.id)) else {
+            self.proposed.clear();
             return self.gathered.clear();
         };
         if raft.may_decide() {
@@ -193,7 +194,7 @@ impl GroupController {
     /// Whether the request has taken a node out of the map, and Raft may still need that node's vote to let it go.
     fn awaits_voters(&self, request: &PendingRequest) -> bool {
         let applied = self.raft.as_ref().filter(|_| !self.identity.is_removed).map(|raft| &raft.log().applied);
-        let [MapChange::Remove { node, .. }] = request.changes[..] else { return false };
+        let [.., MapChange::Remove { node, .. }] = request.changes[..] else { return false };
         applied.is_some_and(|applied| applied.voters.contains(&node) && !applied.map.nodes.contains_key(&node))
     }
 
@@ -203,7 +204,7 @@ impl GroupController {
                 return;
             }
             let (id, map) = (self.identity.id, self.map());
-            let removes_itself = matches!(first.changes[..], [MapChange::Remove { node, .. }] if node == id);
+            let removes_itself = matches!(first.changes[..], [.., MapChange::Remove { node, .. }] if node == id);
             let outcome = match map.and_then(|map| map.outcome_of(id, first.number)) {
                 Some(outcome) => outcome,
                 None if removes_itself

@@ -97,6 +97,10 @@ pub enum MapChange {
     SetUsers { changes: UserChanges, seen: u64 },
     /// Changes the function libraries that all groups have.
     SetLibraries(SharedTexts),
+    /// Refuses the request if this epoch is over. A former primary does not know which keys its group has.
+    RequireEpoch(u64),
+    /// Refuses the request if the group of this node has slots.
+    RequireNoSlots(NodeId),
 }
 
 impl MapChange {
@@ -184,6 +188,13 @@ impl ClusterMap {
             MapChange::Elect { accepts_loss } => self.elect(index, by, *accepts_loss),
             MapChange::SetUsers { changes, seen } => self.set_users(index, changes, *seen),
             MapChange::SetLibraries(changes) => self.set_libraries(changes),
+            MapChange::RequireEpoch(epoch) => {
+                self.reigning(*epoch).map(drop).ok_or_else(|| "the primary has changed meanwhile. Try again".to_owned())
+            }
+            MapChange::RequireNoSlots(node) => match self.group_of(*node) {
+                Some((_, group)) if !group.slots.is_empty() => Err("that node has got slots meanwhile".to_owned()),
+                Some(_) | None => Ok(()),
+            },
         }
     }
 

@@ -2,8 +2,9 @@
 
 use super::{change_map, find_node, map_of, view};
 use crate::client::Client;
-use crate::commands::group::give_order;
+use crate::commands::group::{give_order, order_behind_fence};
 use crate::commands::wrong_subcommand;
+use crate::control::pause::WriteFence;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{GroupView, MapChange, NodeAddress, NodeRole, Order, is_valid_name};
 use simurgh_protocol::number::parse_i64;
@@ -65,7 +66,8 @@ pub fn forget(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
             "ERR That node is a running primary with slots. Move them, or make a failover first",
         ));
     }
-    change_map(client, vec![MapChange::Remove { node, is_forced: is_primary || !has_slots || view.is_down(node) }])
+    let removal = MapChange::Remove { node, is_forced: is_primary || !has_slots || view.is_down(node) };
+    change_map(client, if has_slots { vec![removal] } else { vec![MapChange::RequireNoSlots(node), removal] })
 }
 
 /// CLUSTER REPLICATE node-id | NO ONE.
@@ -102,7 +104,11 @@ pub fn reset(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
     if has_own_keys(client, &view, shards) {
         return Err(CommandError::Text("ERR CLUSTER RESET can't be called with master nodes containing keys"));
     }
-    give_order(client, Order::Reset, None)
+    if client.node.store.pause.has_fence(WriteFence::Reset) {
+        return Err(CommandError::Text("ERR a reset is under way"));
+    }
+    // The node owns its slots until its removal is committed, and would then delete what it has acknowledged meanwhile.
+    order_behind_fence(client, Order::Reset, WriteFence::Reset)
 }
 
 /// CLUSTER FAILOVER \[FORCE | TAKEOVER\]. While the primary answers, all forms are a switchover.

@@ -72,7 +72,13 @@ pub fn delete_own(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards
         return Err(CommandError::Text("ERR DB must be empty to perform CLUSTER FLUSHSLOTS."));
     }
     let group = map_of(&view)?.group_of(view.own_id).filter(|_| view.shows_as_primary(view.own_id));
-    change_map(client, vec![MapChange::DeleteSlots(group.map(|(_, group)| group.slots.clone()).unwrap_or_default())])
+    match group.filter(|(_, group)| !group.slots.is_empty()) {
+        Some((_, group)) => change_map(
+            client,
+            vec![MapChange::RequireEpoch(group.epoch()), MapChange::DeleteSlots(group.slots.clone())],
+        ),
+        None => change_map(client, vec![MapChange::DeleteSlots(SlotSet::default())]),
+    }
 }
 
 /// CLUSTER SETSLOT slot IMPORTING node-id | MIGRATING node-id | STABLE | NODE node-id, with Valkey's \[TIMEOUT ms\]. That limits
@@ -98,7 +104,8 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
         let node = find_node(&view, args.at(4), unknown)?;
         view.shows_as_primary(node).then_some(node).ok_or(CommandError::Text("ERR Target node is not a master"))
     };
-    let is_owner = map_of(&view)?.owner_of(slot) == Some(view.id);
+    let owner = map_of(&view)?.group_of(view.own_id).map(|(_, group)| group).filter(|group| group.slots.contains(slot));
+    let mut changes = Vec::new();
     let change = match () {
         () if args.is(3, "STABLE") => MapChange::MarkStable(slot),
         () if args.is(3, "MIGRATING") => {
@@ -109,14 +116,18 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
         }
         () if args.is(3, "NODE") => {
             let to = primary("ERR Unknown node ")?;
-            if is_owner && to != view.own_id && client.node.store.keys_in(shards, &slot.into()) > 0 {
-                return Err(CommandError::Owned(format!(
-                    "ERR Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
-                )));
+            if let Some(owner) = owner.filter(|_| to != view.own_id) {
+                if client.node.store.keys_in(shards, &slot.into()) > 0 {
+                    return Err(CommandError::Owned(format!(
+                        "ERR Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
+                    )));
+                }
+                changes.push(MapChange::RequireEpoch(owner.epoch()));
             }
             MapChange::AssignSlot { slot, to }
         }
         () => return Err(BAD_ACTION),
     };
-    change_map(client, vec![change])
+    changes.push(change);
+    change_map(client, changes)
 }
