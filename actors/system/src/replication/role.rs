@@ -73,11 +73,11 @@ impl Node {
     /// Cluster clients follow `-MOVED`, so most may stay. Those must go that may wait for a quorum which never comes, and those
     /// that would miss messages without noticing.
     fn close_clients_in_doubt(&self) {
-        let (store, waits_for_quorum) = (&self.store, self.configuration.current().config.waits_for_quorum);
+        let store = &self.store;
         let has_open_replies = store.stream.head().file_position > store.log.kept(Promise::Quorum)
             || store.commitment.has_open_round(&store.log);
-        for client in self.clients.all() {
-            let wants_quorum = waits_for_quorum || client.has_chosen_quorum.load(Relaxed);
+        for client in self.clients.all().iter().filter(|client| !client.is_primary.load(Relaxed)) {
+            let wants_quorum = store.log.has_promised_quorum() || client.has_chosen_quorum.load(Relaxed);
             let is_observer = client.subscriptions.any() || client.tracking.get().has(TrackingFlags::ON);
             if is_observer || client.is_replica.load(Relaxed) || (wants_quorum && (has_open_replies || client.waits()))
             {

@@ -80,6 +80,8 @@ pub struct AofLog {
     mode: AtomicU8,
     /// The mode, with `QUORUM_BIT` in a group whose replies wait for a quorum.
     promise_bits: AtomicU8,
+    /// Whether a quorum has ever been the default. Replies from that time may still wait.
+    has_promised_quorum: AtomicBool,
     /// In a group: everything before this position is committed, and every round up to this one is confirmed.
     committed: AtomicU64,
     confirmed: AtomicU64,
@@ -124,6 +126,7 @@ impl AofLog {
         Self {
             mode: AtomicU8::new(FsyncMode::Off as u8),
             promise_bits: AtomicU8::new(FsyncMode::Off as u8),
+            has_promised_quorum: AtomicBool::new(false),
             committed: AtomicU64::new(0),
             confirmed: AtomicU64::new(0),
             stage: Mutex::new(AofStage::Loading),

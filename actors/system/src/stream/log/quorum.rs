@@ -19,10 +19,16 @@ impl AofLog {
     /// Follows `group-durability`: whether replies wait for a quorum unless their client chooses less.
     pub(crate) fn set_group_durability(&self, config: &Config) {
         let is_on = config.waits_for_quorum;
+        self.has_promised_quorum.fetch_or(is_on, AcqRel);
         self.promise_bits.update(AcqRel, Acquire, |bits| if is_on { bits | QUORUM_BIT } else { bits & !QUORUM_BIT });
         if self.mode() != FsyncMode::Off {
             self.set_mode(mode_of(config));
         }
+    }
+
+    /// Whether the reply of a client that has made no choice may wait for a quorum.
+    pub(crate) fn has_promised_quorum(&self) -> bool {
+        self.has_promised_quorum.load(Acquire)
     }
 
     /// Where a quorum is the default, every write is synced. The path of `always` does that with the fewest wake-ups.
