@@ -4,7 +4,7 @@
 
 use super::MigrationMistake;
 use crate::replication::CommandSplitter;
-use simurgh_protocol::command::{CommandFlags, Lookup, each_key, lookup};
+use simurgh_protocol::command::{Command, CommandFlags, Lookup, each_key, lookup};
 use simurgh_protocol::{Args, HashSlot, SlotSet};
 
 /// Reads a stream that begins with a SELECT.
@@ -44,6 +44,14 @@ impl SlotFilter {
     }
 }
 
+/// Whether the command can be one of a migration's changes. PFCOUNT is no write, but it stores its count in the key.
+#[must_use]
+pub fn may_change_keys(command: Command) -> bool {
+    let flags = command.spec().flags;
+    flags.contains(CommandFlags::WRITE)
+        || (matches!(command, Command::Data(_)) && flags.contains(CommandFlags::MAY_REPLICATE))
+}
+
 fn concerns(slots: &SlotSet, args: &Args<'_>) -> Result<bool, String> {
     let name = || args.at(0).escape_ascii().to_string().to_uppercase();
     let Lookup::Found(command) = lookup(args.at(0), args.get(1)) else {
@@ -52,7 +60,7 @@ fn concerns(slots: &SlotSet, args: &Args<'_>) -> Result<bool, String> {
     if ["FLUSHALL", "FLUSHDB", "SWAPDB"].iter().any(|flush| args.is(0, flush)) {
         return Err(format!("{} ran at the source", name()));
     }
-    if !command.spec().flags.contains(CommandFlags::WRITE) {
+    if !may_change_keys(command) {
         return Ok(false);
     }
     let (mut has_ours, mut has_others) = (false, false);
@@ -88,6 +96,11 @@ mod tests {
     fn only_the_changes_of_the_slots_pass_with_their_database() {
         let stream = "SELECT 1;SET b 1;SELECT 2;MULTI;SET a 1;DEL b;EXEC;PING;PUBLISH a 1;FUNCTION FLUSH;RENAME a {a}2";
         assert_eq!(filtered(stream), Ok(encoded("SELECT 2;SET a 1;RENAME a {a}2")));
+    }
+
+    #[test]
+    fn a_cached_count_is_a_change_and_a_message_is_not() {
+        assert_eq!(filtered("SELECT 0;PFCOUNT b;SPUBLISH a 1;PFCOUNT a"), Ok(encoded("SELECT 0;PFCOUNT a")));
     }
 
     #[test]

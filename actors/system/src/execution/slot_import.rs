@@ -5,7 +5,8 @@ use crate::client::state::{ImportSession, Room};
 use crate::execution::routing::add_keys;
 use crate::shards::placement::Placement;
 use simurgh_cluster::HashSlot;
-use simurgh_protocol::command::{Command, CommandFlags, ConnectionCommand};
+use simurgh_cluster::migration::may_change_keys;
+use simurgh_protocol::command::{Command, ConnectionCommand};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::cluster_slot_at;
@@ -45,7 +46,7 @@ impl ImportSession {
         let mut keys = Vec::new();
         add_keys(command, args, &mut keys);
         let is_arriving = !keys.is_empty() && keys.iter().all(|key| self.slots.contains(HashSlot::of_key(key)));
-        let is_change = matches!(command, Command::Data(_)) && command.spec().flags.contains(CommandFlags::WRITE);
+        let is_change = matches!(command, Command::Data(_)) && may_change_keys(command);
         if (is_arriving && is_change) || command.spec().name == "cluster|syncslots" {
             return Ok(());
         }

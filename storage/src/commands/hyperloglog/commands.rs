@@ -75,8 +75,8 @@ pub fn pfcount(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
         return Ok(());
     }
     let count = sketch.count()?;
-    // On a replica the cached count would be a write that the primary has not made.
-    if !cx.effects.keeps_expired {
+    // On a replica the cached count would be a write that the primary has not made. A migration's source has made it.
+    if !cx.effects.keeps_expired || cx.settings.is_migrating {
         let mut entry = cx.database_of(&key).occupied(&key).expect("it was read just now");
         entry.edit_value(0, |bytes| set_cache(bytes, count));
         cx.changed(&key);
