@@ -151,6 +151,7 @@ fn add_all(options: &mut TimelineOptions, parts: &str) {
 fn add(options: &mut TimelineOptions, part: &str) {
     match part {
         "operator" => options.director = Director::Operator,
+        "cluster" => options.director = Director::Cluster,
         "group" => options.director = Director::Group,
         "replication" => options.director = Director::Replication,
         "swarm" => options.director = Director::Swarm,

@@ -204,6 +204,10 @@ impl Invariants {
         if before.is_some() && !self.random.chance(DISKS_READ_ONE_IN) {
             return Ok(());
         }
+        // A paused primary can count old acknowledgements after its group has joined another and replaced its files.
+        if self.maps.last_key_value().is_some_and(|(_, map)| !map.groups.contains_key(&place.group)) {
+            return Ok(());
+        }
         let (seed, state) = (self.random.bits(), self.group.state());
         let nodes = self.group.world.nodes.iter();
         let is_excused = |node: usize| state.nodes[node].may_change_id;
