@@ -4,7 +4,7 @@
 
 use super::MigrationMistake;
 use crate::replication::CommandSplitter;
-use simurgh_protocol::command::{Command, CommandFlags, Lookup, each_key, lookup};
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, each_key, lookup};
 use simurgh_protocol::{Args, HashSlot, SlotSet};
 
 /// Reads a stream that begins with a SELECT.
@@ -47,9 +47,9 @@ impl SlotFilter {
 /// Whether the command can be one of a migration's changes. PFCOUNT is no write, but it stores its count in the key.
 #[must_use]
 pub fn may_change_keys(command: Command) -> bool {
-    let flags = command.spec().flags;
-    flags.contains(CommandFlags::WRITE)
-        || (matches!(command, Command::Data(_)) && flags.contains(CommandFlags::MAY_REPLICATE))
+    let spec = command.spec();
+    spec.flags.contains(CommandFlags::WRITE)
+        || (matches!(command, Command::Data(_)) && spec.traits.contains(CommandTraits::REPLICATED))
 }
 
 fn concerns(slots: &SlotSet, args: &Args<'_>) -> Result<bool, String> {
