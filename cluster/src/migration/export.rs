@@ -7,6 +7,8 @@
 //! ```
 //!
 //! Any step up to `Drain` may fail, which leads to `Fail`. From `Finish` on only the map decides.
+//!
+//! A source that stops being the primary, and becomes it again without an election, begins anew with `Abandon`.
 
 use super::MigrationMistake;
 
@@ -38,6 +40,8 @@ pub enum ExportStep {
         /// Nothing was sent, so the target has nothing to delete.
         is_untouched: bool,
     },
+    /// Propose the end of an export that was interrupted. The fence stays, because that export may have proposed `Finish`.
+    Abandon,
 }
 
 /// How a step has ended.
@@ -72,6 +76,12 @@ impl ExportMachine {
         Self { step: ExportStep::Connect, rounds: 0, marked_offset: 0, behind_bytes_max }
     }
 
+    /// The machine that follows one which was stopped at an unknown step.
+    #[must_use]
+    pub fn after_interruption() -> Self {
+        Self { step: ExportStep::Abandon, ..Self::new(0) }
+    }
+
     /// The step to take.
     #[must_use]
     pub fn step(&self) -> &ExportStep {
@@ -87,7 +97,7 @@ impl ExportMachine {
                 ExportStep::Fail { reason, is_untouched: false }
             }
             // An entry that was proposed may be committed at any time, so it is never taken back.
-            (ExportStep::Finish { .. } | ExportStep::Fail { .. }, _) => return,
+            (ExportStep::Finish { .. } | ExportStep::Fail { .. } | ExportStep::Abandon, _) => return,
             (step, ExportEvent::Failed(reason)) => {
                 ExportStep::Fail { reason, is_untouched: *step == ExportStep::Connect }
             }
@@ -118,7 +128,7 @@ impl ExportStep {
             Self::CatchUp => "replicating",
             Self::Fence | Self::Drain => "paused",
             Self::Finish { .. } => "finishing",
-            Self::Fail { .. } => "failing",
+            Self::Fail { .. } | Self::Abandon => "failing",
         }
     }
 }

@@ -26,16 +26,26 @@ const PROPOSAL_PAUSE: Duration = Duration::from_millis(100);
 /// Pieces by which the snapshot may be ahead of the socket.
 const PIECES_AHEAD: usize = 4;
 const REASON_LETTERS_MAX: usize = 250;
+const INTERRUPTED: &str = "the source was not the primary for a while";
 
 pub(super) struct ExportActor;
 
 /// The only message: do the whole work.
 pub(super) struct RunExport;
 
+/// What the actor is to do.
+pub(super) struct ExportJob {
+    pub node: Arc<Node>,
+    /// The number of the migration.
+    pub number: u64,
+    /// An earlier actor of this migration was killed.
+    pub is_interrupted: bool,
+}
+
 impl Actor for ExportActor {
     type Msg = RunExport;
-    type State = (Arc<Node>, u64);
-    type Arguments = (Arc<Node>, u64);
+    type State = ExportJob;
+    type Arguments = ExportJob;
 
     async fn pre_start(
         &self,
@@ -52,9 +62,9 @@ impl Actor for ExportActor {
         _: RunExport,
         state: &mut Self::State,
     ) -> Result<(), ActorProcessingErr> {
-        let (node, number) = (&*state.0, state.1);
+        let (node, number) = (&*state.node, state.number);
         if let Some(migration) = node.slots.routes().and_then(|routes| routes.running(number).cloned()) {
-            Export { node, number, migration, link: None, changes: None }.run().await;
+            Export { node, number, migration, link: None, changes: None }.run(state.is_interrupted).await;
         }
         Ok(())
     }
@@ -69,13 +79,18 @@ struct Export<'a> {
 }
 
 impl Export<'_> {
-    async fn run(mut self) {
+    async fn run(mut self, is_interrupted: bool) {
         let settings = &self.node.configuration.current().settings;
-        let mut machine = ExportMachine::new(settings.number(ConfigKey::ClusterSlotMigrationHandoffMaxLagBytes));
+        let mut machine = if is_interrupted {
+            tracing::warn!("Migration {} is given up: {INTERRUPTED}", self.number);
+            ExportMachine::after_interruption()
+        } else {
+            tracing::info!("Migration {} begins to send {} slots", self.number, self.migration.slots.len());
+            ExportMachine::new(settings.number(ConfigKey::ClusterSlotMigrationHandoffMaxLagBytes))
+        };
         let pause_max = Duration::from_millis(
             settings.number::<u64>(ConfigKey::ClusterSlotMigrationWritePauseTimeout).min(u32::MAX.into()),
         );
-        tracing::info!("Migration {} begins to send {} slots", self.number, self.migration.slots.len());
         self.node.slots.exports().insert(self.number, Default::default());
         loop {
             self.note_progress(|progress| progress.step = machine.step().name());
@@ -91,6 +106,10 @@ impl Export<'_> {
                     self.propose(MapChange::FinishMigration { number: self.number, offset }).await
                 }
                 ExportStep::Fail { reason, is_untouched } => self.fail(&reason, is_untouched).await,
+                ExportStep::Abandon => {
+                    let (number, reason) = (self.number, INTERRUPTED.to_owned());
+                    self.propose(MapChange::FailMigration { number, reason, is_untouched: false }).await
+                }
             };
             machine.on(outcome.unwrap_or_else(ExportEvent::Failed));
         }

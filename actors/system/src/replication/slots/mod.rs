@@ -23,7 +23,7 @@ use crate::registry::inbox::{ConnectionMessage, WaitEnd};
 use crate::registry::push::Push;
 use crate::registry::subscriptions::SubscriptionKind;
 use crate::shards::{AllShards, hold_all};
-use export::ExportActor;
+use export::{ExportActor, ExportJob};
 use simurgh_cluster::group::SlotAssignment;
 use simurgh_cluster::migration::MigrationMistake;
 use simurgh_cluster::{HashSlot, SlotSet};
@@ -32,14 +32,13 @@ use simurgh_kernel::{core, rehearsal};
 use simurgh_protocol::Reply;
 use simurgh_protocol::resp::Protocol;
 use std::collections::BTreeMap;
-use std::collections::btree_map::Entry;
 use std::sync::Arc;
 
 /// The tasks that a primary runs for its slots.
 #[derive(Debug, Default)]
 pub(super) struct SlotKeeper {
-    /// By the number of the migration. An export that has been stopped is never begun again.
-    exports: BTreeMap<u64, ActorCell>,
+    /// By the number of the migration. `None` stands for an export that was stopped while its migration runs on.
+    exports: BTreeMap<u64, Option<ActorCell>>,
     is_purge_started: bool,
 }
 
@@ -70,7 +69,7 @@ impl SlotKeeper {
         let (routes, is_primary) = (node.slots.routes(), !node.store.replication.is_replica());
         self.exports.retain(|number, actor| {
             let is_running = routes.as_ref().is_some_and(|routes| routes.running(*number).is_some());
-            if !is_running || !is_primary {
+            if let Some(actor) = actor.take_if(|_| !is_running || !is_primary) {
                 actor.kill();
                 node.slots.exports().remove(number);
             }
@@ -80,11 +79,14 @@ impl SlotKeeper {
             testify(node);
             let SlotAssignment { map, group, .. } = &routes.assignment;
             for (number, _) in map.running_migrations().filter(|(_, migration)| migration.from == *group) {
-                if let Entry::Vacant(place) = self.exports.entry(number) {
-                    let (actor, _) =
-                        Actor::spawn_linked(None, ExportActor, (node.clone(), number), supervisor.clone()).await?;
-                    place.insert(actor.get_cell());
-                }
+                let is_interrupted = match self.exports.get(&number) {
+                    Some(Some(_)) => continue,
+                    Some(None) => true,
+                    None => false,
+                };
+                let job = ExportJob { node: node.clone(), number, is_interrupted };
+                let (actor, _) = Actor::spawn_linked(None, ExportActor, job, supervisor.clone()).await?;
+                self.exports.insert(number, Some(actor.get_cell()));
             }
             if !std::mem::replace(&mut self.is_purge_started, true) {
                 core::spawn(purge::run(node.clone()));
