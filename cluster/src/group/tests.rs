@@ -71,6 +71,7 @@ impl TestGroup {
             groups_wanted: 1,
             is_cluster: self.is_cluster,
             may_lead_alone: self.is_cluster,
+            announced: Announced { follows_last_slot: true, ..Announced::default() },
             ..GroupSettings::default()
         };
         let saved = node.file.as_ref().map(|file| SavedState::decode(file).unwrap());

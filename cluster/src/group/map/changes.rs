@@ -73,8 +73,9 @@ pub enum MapChange {
     MarkImporting { slot: HashSlot, from: NodeId },
     /// The group stops either.
     MarkStable(HashSlot),
-    /// The group of `to` gets the slot. The former owner deletes the keys that it still has.
-    AssignSlot { slot: HashSlot, to: NodeId },
+    /// The group of `to` gets the slot. The former owner deletes the keys that it still has. An owner that gives its slot
+    /// away names the epoch in which it found the slot empty, and is refused in a later one.
+    AssignSlot { slot: HashSlot, to: NodeId, empty_in_epoch: Option<u64> },
     /// The slots begin to move atomically to the group of `to`.
     BeginMigration { slots: SlotSet, to: NodeId },
     /// Ends a running migration without a change of owner.
@@ -169,7 +170,14 @@ impl ClusterMap {
                 self.group_mut(own).open.remove(slot);
                 Ok(())
             }
-            MapChange::AssignSlot { slot, to } => self.assign_slot(own, *slot, self.home_of(*to)?),
+            MapChange::AssignSlot { slot, to, empty_in_epoch } => {
+                let to = self.home_of(*to)?;
+                // redis-cli tells the target first. If that was the source's last slot, the source's epoch has ended with it.
+                if let Some(epoch) = empty_in_epoch.filter(|_| self.owner_of(*slot) != Some(to)) {
+                    self.require_epoch(epoch)?;
+                }
+                self.assign_slot(own, *slot, to)
+            }
             MapChange::BeginMigration { slots, to } => self.begin_migration(slots, self.home_of(*to)?),
             MapChange::CancelMigration(number) => self.cancel_migration(*number),
             MapChange::FinishMigration { number, offset } => self.finish_migration(*number, *offset),
@@ -188,14 +196,16 @@ impl ClusterMap {
             MapChange::Elect { accepts_loss } => self.elect(index, by, *accepts_loss),
             MapChange::SetUsers { changes, seen } => self.set_users(index, changes, *seen),
             MapChange::SetLibraries(changes) => self.set_libraries(changes),
-            MapChange::RequireEpoch(epoch) => {
-                self.reigning(*epoch).map(drop).ok_or_else(|| "the primary has changed meanwhile. Try again".to_owned())
-            }
+            MapChange::RequireEpoch(epoch) => self.require_epoch(*epoch),
             MapChange::RequireNoSlots(node) => match self.group_of(*node) {
                 Some((_, group)) if !group.slots.is_empty() => Err("that node has got slots meanwhile".to_owned()),
                 Some(_) | None => Ok(()),
             },
         }
+    }
+
+    fn require_epoch(&mut self, epoch: u64) -> Result<(), Refusal> {
+        self.reigning(epoch).map(drop).ok_or_else(|| "the primary has changed meanwhile. Try again".to_owned())
     }
 
     /// A request holds a user's whole rules, so it would undo a change that it has not seen. Cluster clients send the same

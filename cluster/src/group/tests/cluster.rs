@@ -185,3 +185,19 @@ fn a_removed_node_can_be_stopped_as_soon_as_its_removal_is_answered() {
         cluster.order_all([(0, Order::Change(vec![MapChange::MarkStable(first_slot(0, 1))]))]);
     }
 }
+
+#[test]
+fn a_source_may_confirm_its_last_slot_after_its_group_has_ended() {
+    let mut cluster = TestGroup::cluster(2);
+    let (slot, to) = (first_slot(0, 2), cluster.view(2).own_id);
+    let others = SlotSet::share(0, 2).without(&slot.into());
+    cluster.order_all([(0, Order::Change(vec![MapChange::DeleteSlots(others)]))]);
+    let (source, map) = (cluster.view(0).own_id, cluster.map(0));
+    let epoch = map.group_of(source).unwrap().1.epoch();
+    let assign = |empty_in_epoch| Order::Change(vec![MapChange::AssignSlot { slot, to, empty_in_epoch }]);
+
+    assert!(cluster.order(0, assign(Some(epoch + 1000))).is_err());
+    cluster.order_all([(2, assign(None))]);
+    assert_eq!(cluster.map(2).groups.len(), 1);
+    assert_eq!(cluster.order(0, assign(Some(epoch))), Ok(()));
+}

@@ -105,7 +105,6 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
         view.shows_as_primary(node).then_some(node).ok_or(CommandError::Text("ERR Target node is not a master"))
     };
     let owner = map_of(&view)?.group_of(view.own_id).map(|(_, group)| group).filter(|group| group.slots.contains(slot));
-    let mut changes = Vec::new();
     let change = match () {
         () if args.is(3, "STABLE") => MapChange::MarkStable(slot),
         () if args.is(3, "MIGRATING") => {
@@ -116,18 +115,15 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
         }
         () if args.is(3, "NODE") => {
             let to = primary("ERR Unknown node ")?;
-            if let Some(owner) = owner.filter(|_| to != view.own_id) {
-                if client.node.store.keys_in(shards, &slot.into()) > 0 {
-                    return Err(CommandError::Owned(format!(
-                        "ERR Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
-                    )));
-                }
-                changes.push(MapChange::RequireEpoch(owner.epoch()));
+            let giver = owner.filter(|_| to != view.own_id);
+            if giver.is_some() && client.node.store.keys_in(shards, &slot.into()) > 0 {
+                return Err(CommandError::Owned(format!(
+                    "ERR Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
+                )));
             }
-            MapChange::AssignSlot { slot, to }
+            MapChange::AssignSlot { slot, to, empty_in_epoch: giver.map(|group| group.epoch()) }
         }
         () => return Err(BAD_ACTION),
     };
-    changes.push(change);
-    change_map(client, changes)
+    change_map(client, vec![change])
 }
