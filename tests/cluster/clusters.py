@@ -2,6 +2,7 @@
 
 import binascii
 import itertools
+import re
 import subprocess
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -157,6 +158,8 @@ class Cluster:
             state = node.info("CLUSTER", "INFO")
             assert (state["cluster_state"], int(state["cluster_known_nodes"])) == ("ok", len(self.nodes)), (node, state)
             assert (seen := node.slot_map()) == expected, f"{node} has the map {seen}, and not {expected}"
+            # redis-cli leaves out the nodes that the one it asks has not heard yet.
+            assert not re.search(rb"disconnected|fail", lines := node.ask("CLUSTER", "NODES")), (node, lines)
             role = node.info("INFO", "replication")
             is_listed = any(node.port in replicas for *_, replicas in expected)
             assert is_listed == (role["role"] == "slave"), f"{node} is a {role['role']} in the map {expected}"

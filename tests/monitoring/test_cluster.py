@@ -44,7 +44,8 @@ def test_the_metrics_follow_moving_slots_and_the_loss_of_a_group(group: dict[str
     source.client().execute_command("CLUSTER", "SETSLOT", 100, "MIGRATING", target_id)
     assert (ours(source)["slots_open"], ours(other)["slots_open"]) == (1, 0)
 
-    # The pause keeps the migration from ending.
+    # The target cannot store this key of slot 0 while it is paused, so the migration does not end.
+    source.client().set("{06S}key", "value")
     target.client().client_pause(60_000, all=False)
     source.client().execute_command("CLUSTER", "MIGRATESLOTS", "SLOTSRANGE", 0, 9, "NODE", target_id)
     wait_for(lambda: all(ours(node)["migrations"] == 1 for node in group.values()))
