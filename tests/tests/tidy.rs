@@ -16,6 +16,7 @@ const FLOORS: &[(&str, &str, &[&str])] = &[
     ("simurgh-extension", "storage/types/extension", &[]),
     ("simurgh-sketches", "storage/types/sketches", &["simurgh-extension"]),
     ("simurgh-arrays", "storage/types/arrays", &["simurgh-protocol", "simurgh-extension"]),
+    ("simurgh-engines", "storage/engines", &[]),
     ("simurgh-storage", "storage", &["simurgh-protocol", "simurgh-extension", "simurgh-sketches", "simurgh-arrays"]),
     ("simurgh-cluster", "cluster", &["simurgh-protocol"]),
     ("simurgh-kernel", "actors/kernel", &["simurgh-protocol"]),
@@ -67,6 +68,7 @@ const FLOORS: &[(&str, &str, &[&str])] = &[
 const PURE: &[&str] = &[
     "protocol",
     "storage",
+    "storage/engines",
     "storage/types/extension",
     "storage/types/sketches",
     "storage/types/arrays",
@@ -75,6 +77,9 @@ const PURE: &[&str] = &[
     "sim/judges",
     "tests/grammar",
 ];
+
+/// Folders of a pure floor that wrap libraries with files and threads of their own. The simulator never calls them.
+const ADAPTERS: &[&str] = &["storage/engines/src/disk"];
 
 /// Runtime crates, and the folders or files that may name them.
 const SEAM: &[(&str, &[&str])] = &[
@@ -210,7 +215,8 @@ fn module_graph(root: &str) -> BTreeMap<String, BTreeSet<String>> {
 fn pure_floors_reach_no_world() {
     let mut complaints = Vec::new();
     for (name, text) in sources() {
-        if !PURE.iter().any(|floor| name.starts_with(&format!("{floor}/src/"))) {
+        let is_adapter = ADAPTERS.iter().any(|folder| Path::new(&name).starts_with(folder));
+        if is_adapter || !PURE.iter().any(|floor| name.starts_with(&format!("{floor}/src/"))) {
             continue;
         }
         let words = words(product_tokens(&name, &text));
