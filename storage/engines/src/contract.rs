@@ -19,8 +19,8 @@ pub trait Engine: Send + Sync {
     /// Stores all of the batch and syncs it. A crash during the call leaves all of the batch or none.
     ///
     /// An error also leaves all or none, and a batch that looks lost may still show after the next batch or a reopening.
-    /// So the next batch must write the same keys again. After an error, reads go on working, but an engine may refuse
-    /// batches until it is reopened.
+    /// So the next batch must write the same keys again. After an error, held views go on working, but an engine
+    /// may refuse batches and new views until it is reopened.
     fn apply(&self, batch: &Batch) -> Result<()>;
 
     /// Deletes records from the start of a dead range, about `bytes_max` of them or more, and syncs that. Returns the

@@ -39,10 +39,18 @@ pub(super) fn open(folder: Arc<Folder>, options: &Options) -> Result<Arc<dyn Eng
         return Err(Error::Damaged("fjall's keyspace is missing".to_owned()));
     }
     let keyspace = database.keyspace(KEYSPACE, KeyspaceCreateOptions::default)?;
-    // An empty database reopens at number 0. A snapshot with that number makes fjall overlook other held snapshots.
-    database.supervisor.seqno.fetch_max(1);
-    database.supervisor.snapshot_tracker.set(1);
+    restore_sequence_number(&database, &keyspace);
     Ok(Arc::new(FjallEngine { store: Arc::new(Store { keyspace, database, folder }) }))
+}
+
+/// Moves fjall's sequence number past every record's, and past 0.
+///
+/// fjall leaves it at 0 if the empty journal was lost, and then every record looks absent. It is 0 in an empty database
+/// too, and a snapshot with that number makes fjall overlook other held snapshots.
+fn restore_sequence_number(database: &Database, keyspace: &Keyspace) {
+    let next = keyspace.tree.get_highest_seqno().unwrap_or(0) + 1;
+    database.supervisor.seqno.fetch_max(next);
+    database.supervisor.snapshot_tracker.set(next);
 }
 
 /// Checks a tree's list of tables against the sum that fjall writes but never reads.
@@ -159,6 +167,33 @@ impl From<fjall::Error> for Error {
             fjall::Error::Locked => Self::Locked,
             fjall::Error::Poisoned | fjall::Error::KeyspaceDeleted => Self::Io(error.to_string()),
             _ => Self::Damaged(error.to_string()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::batch::BatchBuilder;
+    use crate::kind::EngineKind;
+
+    #[test]
+    fn batches_are_merged_without_the_worker() {
+        let scratch = tempfile::tempdir().unwrap();
+        let folder = Arc::new(Folder::claim(scratch.path(), EngineKind::Fjall).unwrap());
+        let database = Database::builder(folder.records()).worker_threads_unchecked(0).open().unwrap();
+        let keyspace = database.keyspace(KEYSPACE, KeyspaceCreateOptions::default).unwrap();
+        let engine = FjallEngine { store: Arc::new(Store { keyspace, database, folder }) };
+        let mut views = Vec::new();
+        for number in 0..3 * UNMERGED_BATCHES_MAX {
+            let mut batch = BatchBuilder::default();
+            batch.put("key", number.to_string());
+            engine.apply(&batch.finish().unwrap()).unwrap();
+            assert!(engine.store.keyspace.tree.l0_run_count() <= UNMERGED_BATCHES_MAX);
+            views.push(engine.view().unwrap());
+        }
+        for (number, view) in views.iter().enumerate() {
+            assert_eq!(view.get(b"key"), Ok(Some(number.to_string().into())));
         }
     }
 }
