@@ -18,17 +18,17 @@ pub trait Engine: Send + Sync {
 
     /// Stores all of the batch and syncs it. A crash during the call leaves all of the batch or none.
     ///
-    /// An error also leaves all or none, and a batch that looks lost may still show after the next batch or a reopening.
-    /// So the next batch must write the same keys again. After an error, held views go on working, but an engine
-    /// may refuse batches and new views until it is reopened.
+    /// An error also leaves all or none, and a batch that looks lost may still show after the next batch or a
+    /// reopening. So the next batch must write the same keys again. After an error, held views go on working, but an
+    /// engine may refuse batches and new views until it is reopened.
     fn apply(&self, batch: &Batch) -> Result<()>;
 
     /// Deletes records from the start of a dead range, about `bytes_max` of them or more, and syncs that. Returns the
     /// range for the next call, or `None` once the range is empty.
     ///
-    /// The steps are not atomic together, since fjall and LMDB can only delete key by key. So the caller first applies a
-    /// batch which notes that the range is dead, never reads or writes the range again, and starts over after a crash.
-    /// Earlier views keep the records.
+    /// The steps are not atomic together, since fjall and LMDB can only delete key by key. So the caller first applies
+    /// a batch which notes that the range is dead, never reads or writes the range again, and starts over after a
+    /// crash. Earlier views keep the records.
     fn remove_range(&self, range: &KeyRange, bytes_max: usize) -> Result<Option<KeyRange>> {
         let found = self.view()?.scan(range, bytes_max)?;
         let mut batch = BatchBuilder::default();

@@ -41,7 +41,8 @@ struct State {
 }
 
 impl ModelDisk {
-    /// Opens an engine. Returns [`Error::Locked`] while an earlier engine or one of its views is held, unless it crashed.
+    /// Opens an engine. Returns [`Error::Locked`] while an earlier engine or one of its views is held, unless it
+    /// crashed.
     pub fn open(&self) -> Result<Arc<dyn Engine>> {
         let mut state = self.state();
         if state.holder.strong_count() > 0 {

@@ -22,7 +22,8 @@ use std::sync::Arc;
 pub struct Options {
     /// The size of the cache of blocks. LMDB has none, and relies on the system's page cache.
     pub cache_bytes: usize,
-    /// For LMDB only: the address space that it reserves, and so the most that it can store. It costs no memory or disk.
+    /// For LMDB only: the address space that it reserves, and so the most that it can store. It costs no memory or
+    /// disk.
     pub map_bytes: usize,
 }
 

@@ -1,7 +1,7 @@
 //! The adapter for RocksDB, linked from an installed library.
 //!
-//! A batch is written without RocksDB's log and then flushed. It goes into a single memtable, so the flush stores all of
-//! it or none, and its bytes are written once instead of twice.
+//! A batch is written without RocksDB's log and then flushed. It goes into a single memtable, so the flush stores all
+//! of it or none, and its bytes are written once instead of twice.
 
 use super::Options;
 use super::folder::Folder;

@@ -1,4 +1,5 @@
-//! One suite that holds the model and every engine of this build to the contract. `tests/engines/run` adds the features.
+//! One suite that holds the model and every engine of this build to the contract. `tests/engines/run` adds the
+//! features.
 //!
 //! | variable | meaning | default |
 //! | --- | --- | --- |
