@@ -17,20 +17,32 @@ const FLOORS: &[(&str, &str, &[&str])] = &[
     ("simurgh-sketches", "storage/types/sketches", &["simurgh-extension"]),
     ("simurgh-arrays", "storage/types/arrays", &["simurgh-protocol", "simurgh-extension"]),
     ("simurgh-engines", "storage/engines", &[]),
-    ("simurgh-storage", "storage", &["simurgh-protocol", "simurgh-extension", "simurgh-sketches", "simurgh-arrays"]),
+    (
+        "simurgh-storage",
+        "storage",
+        &["simurgh-protocol", "simurgh-extension", "simurgh-sketches", "simurgh-arrays", "simurgh-engines"],
+    ),
     ("simurgh-cluster", "cluster", &["simurgh-protocol"]),
     ("simurgh-kernel", "actors/kernel", &["simurgh-protocol"]),
     ("simurgh-scripting", "actors/scripting", &["simurgh-protocol"]),
     (
         "simurgh-system",
         "actors/system",
-        &["simurgh-protocol", "simurgh-storage", "simurgh-cluster", "simurgh-kernel", "simurgh-scripting"],
+        &[
+            "simurgh-protocol",
+            "simurgh-engines",
+            "simurgh-storage",
+            "simurgh-cluster",
+            "simurgh-kernel",
+            "simurgh-scripting",
+        ],
     ),
     (
         "simurgh",
         "actors/server",
         &[
             "simurgh-protocol",
+            "simurgh-engines",
             "simurgh-storage",
             "simurgh-cluster",
             "simurgh-kernel",
@@ -46,6 +58,7 @@ const FLOORS: &[(&str, &str, &[&str])] = &[
         "sim",
         &[
             "simurgh-protocol",
+            "simurgh-engines",
             "simurgh-storage",
             "simurgh-cluster",
             "simurgh-kernel",

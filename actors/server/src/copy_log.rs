@@ -11,6 +11,7 @@ use crate::tool::usage::AofUsage;
 use anyhow::{Context as _, bail, ensure};
 use simurgh_kernel::core;
 use simurgh_kernel::disk::{Disk, PlainDisk};
+use simurgh_storage::aof::manifest::ManifestFile;
 use simurgh_storage::aof::until::Until;
 use simurgh_system::offline::{self, CopyError, FinishedCopy, date_of};
 use std::io::Write;
@@ -98,6 +99,11 @@ fn copy_steadily(
     let (mut tries, mut last_damage) = (0, None);
     loop {
         let manifest = from.manifest()?;
+        ensure!(
+            !manifest.base().is_some_and(ManifestFile::is_engine),
+            "the data is in a storage engine, which this tool cannot copy. Send BGSAVE and copy dump.rdb, or stop the server and \
+             copy its folder"
+        );
         core::run(target.create_directory(""))?.with_context(|| cannot("create", &to.path))?;
         let error = match core::run(offline::copy_log((&source, "."), (&target, "."), &manifest, until))? {
             Ok(copied) => return Ok(copied),

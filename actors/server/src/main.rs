@@ -9,6 +9,7 @@ mod check_rdb;
 mod convert;
 mod copy_log;
 mod data_folder;
+mod engines;
 mod health;
 mod help;
 mod load;

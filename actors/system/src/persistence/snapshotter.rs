@@ -17,8 +17,8 @@ use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::snapshot::{SnapshotPiece, SnapshotPlan, StepBudget, Stop, Tour};
 use simurgh_storage::{Discarded, Shard};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 /// How often the schedule is checked.
@@ -90,11 +90,15 @@ fn due(store: &Store) -> Option<SnapshotJob> {
     let log_bytes = (size, store.persistence.aof_base_size.load(Ordering::Relaxed));
     let mut state = store.persistence.state();
     // A failed save refuses writes, so no save point may ever be met again. A group must not wait for an operator's BGSAVE.
-    state.save_scheduled |= !state.saves.is_ok && store.commitment.is_in_group() && !live.config.save_points.is_empty();
+    state.save_scheduled |=
+        !state.saves.is_ok && store.commitment.is_in_group() && store.counts_on_snapshots(&live.config);
     // A stop that waits for its final snapshot would cancel whatever begins now.
     let is_stopping = store.persistence.stopping.try_lock().is_err() || store.replication.drain.running().is_some();
     if is_stopping {
         return None;
+    }
+    if store.engine.is_some() {
+        return state.save_scheduled.then_some(SnapshotJob::Save);
     }
     if schedule::is_base_due(store.log.stage(), &state.rewrites, time::wall_ms()) {
         return Some(SnapshotJob::Rewrite);
@@ -112,7 +116,7 @@ async fn perform(
     tracing::info!(keys = begun.active.keys_total, "{} started", title(job));
     let outcome = match job {
         SnapshotJob::Save => save(store, &begun, held.as_deref_mut()).await,
-        SnapshotJob::Rewrite => super::rewrite::rewrite(store, &mut begun).await,
+        SnapshotJob::Rewrite => super::rewrite::rewrite(store, &mut begun, None).await,
         SnapshotJob::FullSync => super::transfer::send(store, &mut begun).await,
     };
     if outcome.is_err() {
@@ -152,6 +156,14 @@ async fn perform(
     // BGSAVE keeps no receiver.
     let _ = begun.ended.send(outcome.clone());
     outcome
+}
+
+/// Writes the snapshot that has begun, for a store without a snapshotter.
+pub(super) async fn perform_begun(store: Arc<Store>) {
+    if let Some(begun) = store.persistence.take_begun() {
+        // The outcome goes to whoever began it.
+        let _ = perform(&store, begun, None).await;
+    }
 }
 
 /// Saves while the caller holds all shards, for DEBUG RELOAD.
@@ -215,6 +227,20 @@ pub(super) async fn write(
         }
         linger(store, plan, &mut keys).await;
         core::give_way().await;
+    }
+    let cold = begun.cold.lock().unwrap_or_else(PoisonError::into_inner).take();
+    if let Some(mut cold) = cold {
+        let piece_bytes = Knob::SnapshotBytes.or(PIECE);
+        // This thread serves no client, so it may wait for the disk.
+        while !plan.is_cancelled()
+            && cold.step(plan, piece_bytes, &mut output.piece).map_err(|it| failed("engine", it))?
+        {
+            if output.piece.bytes.len() >= piece_bytes / 2 {
+                output.write().await?;
+            }
+            linger(store, plan, &mut keys).await;
+            core::give_way().await;
+        }
     }
     if plan.is_cancelled() {
         return Err(SnapshotError::Cancelled);

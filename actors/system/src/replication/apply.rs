@@ -94,6 +94,13 @@ impl StreamApplier {
         if !session.live().config.skips_missing_types {
             refuse_missing_types(commands)?;
         }
+        let behind = node.store.engine.as_ref().filter(|engine| engine.is_behind(&node.configuration.current().config));
+        if let Some(engine) = behind {
+            engine.catch_up(&node.store).await;
+            if engine.is_failing() {
+                return Ok(false);
+            }
+        }
         let mut held = hold_all(&node.store.shards).await;
         node.check_epoch(self.epoch)?;
         if node.store.pause.is_active() || node.store.log.refuses() || node.store.is_congested() {

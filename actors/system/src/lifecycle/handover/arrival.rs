@@ -43,7 +43,7 @@ impl NodeImage {
     ) -> Result<PausedNode, StartError> {
         let config = options.settings.config();
         let listeners = bind(&config)?;
-        let mut starting = StartingNode::new(options, Some(&self.store))?;
+        let mut starting = StartingNode::new(options, Some(&self.store), None)?;
         let store = starting.node.store.clone();
         store.pause.raise_fence(WriteFence::Upgrade);
         let (file, sealer) = self.open_aof(&store, sink.is_some()).await?;

@@ -74,6 +74,9 @@ impl Running {
         if store.commitment.is_in_group() {
             return Err(HandoverError::InGroup);
         }
+        if store.engine.is_some() {
+            return Err(HandoverError::HasEngine);
+        }
         let receives_snapshot = store.replication.peers().is_receiving_snapshot();
         let obstacles = [
             (store.shutdown.is_asked(), "the server is stopping"),

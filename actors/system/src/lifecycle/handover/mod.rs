@@ -38,6 +38,10 @@ pub enum HandoverError {
     Busy(&'static str),
     #[error("this server is in a group. Install the new binary, and run `simurgh group restart`")]
     InGroup,
+    #[error(
+        "a storage engine can be open in only one process; stop the server and start the new one, which takes seconds"
+    )]
+    HasEngine,
     #[error("the data changes faster than the new process takes it; try again under less load")]
     TooSlow,
     #[error("a full sync or DEBUG RELOAD has replaced the data")]
