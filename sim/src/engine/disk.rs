@@ -27,8 +27,11 @@ pub fn without_faults<R>(judge: impl FnOnce() -> R) -> R {
 /// How often an engine fails: once in so many calls, or never for 0.
 #[derive(Debug)]
 pub struct EngineFaults {
+    /// The rate for reads.
     pub reads_one_in: u64,
+    /// The rate for batches.
     pub batches_one_in: u64,
+    /// Draws which call fails.
     pub random: SeededRandom,
 }
 
