@@ -17,6 +17,11 @@ const TYPES: [&str; 5] = ["strings_sizes", "lists_items", "sets_items", "zsets_i
 /// The number of a type in [`TYPES`], and of a bin.
 pub(crate) type Bin = (u8, u8);
 
+/// Whether the histogram has this bin.
+pub(crate) fn is_bin((kind, bin): Bin) -> bool {
+    usize::from(kind) < TYPES.len() && usize::from(bin) < BINS
+}
+
 /// How many values there are in each bin.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct KeySizes([[u64; BINS]; TYPES.len()]);

@@ -1,5 +1,6 @@
 //! The keys of one slot of a cluster, over all databases.
 
+use crate::formats::engine::counts::wrong_counts;
 use crate::keyspace::cold::{LoadError, Need};
 use crate::keyspace::database::Discarded;
 use crate::keyspace::effects::Effects;
@@ -34,6 +35,9 @@ impl Shard {
             return Ok(None);
         };
         let names = database.keys_of_slot(slot, RECORD_KEYS_MAX)?;
+        if names.is_empty() {
+            return Err(wrong_counts().into());
+        }
         for name in &names {
             let key = self.hasher.key(name);
             self.database_mut(number).load(&key, Need::Head)?;

@@ -128,7 +128,11 @@ fn is_wanted(section: &Section, args: &Args<'_>) -> bool {
 /// INFO \[section ...\].
 pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, begin) = (client.node.clone(), client.reply.len());
-    let is_shown = |section: &Section| section.name != "Group" || node.store.commitment.is_in_group();
+    let is_shown = |section: &Section| match section.name {
+        "Group" => node.store.commitment.is_in_group(),
+        "Engine" => node.store.engine.is_some(),
+        _ => true,
+    };
     let wanted = || SECTIONS.iter().filter(|section| is_wanted(section, args) && is_shown(section));
     let census = match (wanted().filter_map(|section| section.census).max(), client.pending.census.take()) {
         (None, _) => Census::default(),

@@ -12,6 +12,7 @@ use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_protocol::command::{Lookup, Origin};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
+use simurgh_storage::cold::Need;
 
 /// MULTI.
 pub fn multi(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -46,7 +47,9 @@ pub fn watch(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         let key = client.node.store.layout.hasher.key(bytes);
         let index = client.node.store.layout.shard_of(&key);
         // Remove an expired key before watching it, so that its removal does not count as a change.
-        client.with_context(shards, None, |cx| cx.peek(&key).is_some());
+        // A key that cannot be read may have expired.
+        is_unknown |= client
+            .with_context(shards, None, |cx| cx.load(&key, Need::Head).map(|()| cx.peek(&key).is_some()).is_err());
         shards.shard(index).watch(database, &key, &client.session.watch.flag);
         client.session.watch.names += bytes.len();
         client.session.watch.shards.insert(index);
@@ -65,7 +68,7 @@ pub fn unwatch(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -
 
 /// Whether a watched key has changed, or has expired since.
 fn watch_failed(client: &mut Client, shards: &mut dyn Shards) -> bool {
-    let selected = client.session.database;
+    let (selected, mut is_unknown) = (client.session.database, false);
     let keys = std::mem::take(&mut client.session.watch.keys);
     for (database, bytes) in &keys {
         client.session.database = *database;
@@ -74,7 +77,7 @@ fn watch_failed(client: &mut Client, shards: &mut dyn Shards) -> bool {
     }
     client.session.watch.keys = keys;
     client.session.database = selected;
-    client.session.watch.flag.is_set() && !has(Mistake::MissedWatch)
+    is_unknown || (client.session.watch.flag.is_set() && !has(Mistake::MissedWatch))
 }
 
 /// EXEC.

@@ -161,6 +161,10 @@ impl<'a> Head<'a> {
         let parts = has(HAS_PARTS).then(|| read_parts(cursor)).transpose()?;
         let form = *[Form::Plain, Form::Packed, Form::Integers].get(usize::from(form)).ok_or(RdbFault::Packed)?;
         let facts = KeyFacts { expires_at, inner_expiry, bin: (row != NO_BIN).then_some((row, column)) };
+        // Each part has a byte at least.
+        if parts.is_some_and(|it| it.base_count > it.count || u64::from(it.count) > it.bytes) {
+            return Err(RdbFault::Packed);
+        }
         let (access, value) = (u32::from_le_bytes([low, middle, high, 0]), cursor.take(cursor.remaining())?);
         Ok(Self { key, type_name, rdb_type, form, access, facts, parts, value })
     }

@@ -7,8 +7,9 @@ use super::values::{Value, facts_of, head_of_stub};
 use super::{ColdKeys, EngineMistake, LargeValue, Stub, Tier};
 use crate::formats::engine::counts::{KeyCounts, wrong_counts};
 use crate::formats::engine::head::{Head, KeyFacts, Parts};
-use crate::formats::engine::keys;
+use crate::formats::engine::{damaged, keys};
 use crate::keyspace::database::{Database, Discarded};
+use crate::keyspace::key_sizes::is_bin;
 use crate::keyspace::occupied::Occupied;
 use crate::keyspace::shard::Shard;
 use crate::primitives::key_hash::Key;
@@ -125,6 +126,9 @@ impl Fetch {
     fn build(&self, view: &dyn View, record: &[u8]) -> Result<Found, LoadError> {
         let head = Head::decode(&self.key, record)?;
         let (access, facts) = (head.access, head.facts);
+        if !facts.bin.is_none_or(is_bin) {
+            return Err(damaged("the head of a key").into());
+        }
         if let Some(stub) = Stub::for_head(&head).filter(|_| self.need == Need::Head) {
             return Ok(Found { value: Value::Collection(stub.into()), access, facts, large: None });
         }
@@ -371,6 +375,10 @@ impl Shard {
     ) -> usize {
         let mut count = 0;
         for bytes in keys {
+            // The queue of waiting clients takes a key without an entry for absent.
+            if self.is_awaited(number, bytes) {
+                continue;
+            }
             let key = self.hasher.key(bytes);
             let Some(mut entry) = self.database_mut(number).drop_entry(&key) else { continue };
             let large = entry.take_collection().filter(|collection| collection.bytes() > FREED_IN_PLACE_BYTES_MAX);

@@ -150,12 +150,14 @@ pub(super) fn populate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Sh
                 value.resize(size, 0);
             }
             let key = cx.key(&name);
+            cx.load(&key, Need::Head)?;
             if cx.peek(&key).is_none() {
                 cx.store(&key, StringValue::from_bytes(&value), Expiry::Clear);
                 cx.log_instead(&[b"SET", &name, &value]);
             }
         }
-    });
+        Ok::<(), CommandError>(())
+    })?;
     client.reply.ok();
     Ok(())
 }

@@ -66,10 +66,12 @@ impl Actor for Checkpointer {
 }
 
 /// A stop or a reload would cancel what begins now. After a flush for a full sync, the engine has the only copy of the old data.
+/// A member that has given up a batch may have changes in memory that its log lacks.
 fn may_begin(store: &Store) -> bool {
     !store.shutdown.is_asked()
         && !store.loading.is_loading.load(Acquire)
         && !store.replication.is_flushed.load(Acquire)
+        && !store.commitment.needs_full_sync()
         && store.persistence.stopping.try_lock().is_ok()
 }
 

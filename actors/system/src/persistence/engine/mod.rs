@@ -21,6 +21,7 @@ mod writer;
 pub(super) use checkpoint::Checkpoint;
 pub(crate) use checkpointer::Checkpointer;
 pub(crate) use fetch::{KeyHome, WantedKey, fetch};
+pub(super) use opening::ENGINE_FOLDER;
 pub use opening::EngineOpener;
 pub(crate) use opening::{OpenedEngine, check_without_engine, open_engine};
 pub(crate) use spill::{spill, spill_bytes};
@@ -106,9 +107,10 @@ impl StorageEngine {
         self.wake.notify_one();
     }
 
-    /// The size of all keys and values at the last checkpoint.
+    /// The size of all keys and values at the last checkpoint. Data that is being loaded beside them does not count.
     pub fn data_bytes(&self) -> u64 {
-        let spaces = self.tier.used_spaces();
+        let (mut spaces, Some(root)) = (self.tier.used_spaces(), self.root()) else { return 0 };
+        spaces.retain(|space| root.spaces.values().any(|id| *id == space.id));
         spaces.iter().map(|space| (space.id, space.data_bytes())).collect::<BTreeMap<_, _>>().values().sum()
     }
 }

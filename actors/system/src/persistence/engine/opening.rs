@@ -17,7 +17,7 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 /// The engine's folder, within that of the append-only file. So whoever moves or copies the one has the other too.
-const ENGINE_FOLDER: &str = "engine";
+pub(in crate::persistence) const ENGINE_FOLDER: &str = "engine";
 const CACHE_BYTES_DEFAULT: u64 = 32 << 20;
 
 /// Opens an engine, given its kind, its folder below the data folder, and the bytes of its cache. It may block.
@@ -97,6 +97,12 @@ pub(crate) async fn open_engine(
     let (manifest, folder) = (read_manifest(disk, place).await?, place.path(ENGINE_FOLDER));
     if let Some(marker) = read_marker(disk, place, &manifest).await?.filter(|marker| marker.engine != kind.name()) {
         return Err(RecoveryError::NeedsEngine { folder: place.folder.clone(), engine: marker.engine });
+    }
+    // The first checkpoint replaces these files, which only `appendonly yes` would have loaded.
+    let has_plain_files =
+        manifest.data_files().next().is_some() && !manifest.base().is_some_and(ManifestFile::is_engine);
+    if has_plain_files && !config.append_only {
+        return Err(RecoveryError::EngineReplacesLog { folder: place.folder.clone() });
     }
     disk.create_directory(&place.folder).await.map_err(disk_error(&place.folder))?;
     let (path, cache_bytes) = (folder.clone(), usize::try_from(cache_bytes(config)).unwrap_or(usize::MAX));

@@ -41,6 +41,11 @@ pub enum RecoveryError {
     )]
     NeedsEngine { folder: String, engine: String },
     #[error(
+        "{folder} has an append-only file, which a storage engine would replace. Start once with `--appendonly yes` to move its \
+         data in, or move the folder away"
+    )]
+    EngineReplacesLog { folder: String },
+    #[error(
         "{folder} does not hold the checkpoint that the manifest beside it names. One of them is missing, or they were copied at \
          different times. Restore both from one copy of a stopped server"
     )]
