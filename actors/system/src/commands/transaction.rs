@@ -47,9 +47,7 @@ pub fn watch(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         let key = client.node.store.layout.hasher.key(bytes);
         let index = client.node.store.layout.shard_of(&key);
         // Remove an expired key before watching it, so that its removal does not count as a change.
-        // A key that cannot be read may have expired.
-        is_unknown |= client
-            .with_context(shards, None, |cx| cx.load(&key, Need::Head).map(|()| cx.peek(&key).is_some()).is_err());
+        client.with_context(shards, None, |cx| cx.peek(&key).is_some());
         shards.shard(index).watch(database, &key, &client.session.watch.flag);
         client.session.watch.names += bytes.len();
         client.session.watch.shards.insert(index);
@@ -73,7 +71,9 @@ fn watch_failed(client: &mut Client, shards: &mut dyn Shards) -> bool {
     for (database, bytes) in &keys {
         client.session.database = *database;
         let key = client.node.store.layout.hasher.key(bytes);
-        client.with_context(shards, None, |cx| cx.peek(&key).is_some());
+        // A key that cannot be read may have expired.
+        is_unknown |= client
+            .with_context(shards, None, |cx| cx.load(&key, Need::Head).map(|()| cx.peek(&key).is_some()).is_err());
     }
     client.session.watch.keys = keys;
     client.session.database = selected;

@@ -29,8 +29,11 @@ impl NamedKey {
     }
 }
 
+/// A key with the time at which it is due.
+type DueKey = (i64, NamedKey);
+
 /// The first keys of the index in `range`, each with its time, and the range behind them.
-fn read_due(view: &dyn View, range: &KeyRange) -> Result<(Vec<(i64, NamedKey)>, Option<KeyRange>), Error> {
+fn read_due(view: &dyn View, range: &KeyRange) -> Result<(Vec<DueKey>, Option<KeyRange>), Error> {
     let found = view.scan(range, Knob::DueBytes.or(DUE_BYTES))?;
     let keys = found.records.iter().map(|record| {
         let (at, key) = keys::split_due(&record.key, &record.value).ok_or_else(|| damaged("the index of expiries"))?;
