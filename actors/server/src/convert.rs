@@ -5,7 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
 use crate::check_aof::{Condition, Repair, check_files};
-use crate::engines::{engine_of, opener};
+use crate::engines::opener;
 use crate::tool::folder::{AofFolder, DEFAULT_PREFIX, cannot, name_of, parent_of, shell_word, write_durably};
 use crate::tool::permissions::{PrivateFolder, file_mode_like, narrow_like};
 use crate::tool::usage::AofUsage;
@@ -42,7 +42,7 @@ pub fn convert(source: &Path, target: &Path, is_version_9: bool, out: &mut impl 
     let loaded = if is_log {
         let folder = AofFolder::find(source)?;
         let manifest = folder.manifest()?;
-        if let Some(engine) = engine_of(&folder, &manifest)? {
+        if let Some(engine) = folder.engine(&manifest)? {
             ensure!(
                 !is_version_9,
                 "first convert the storage engine's data without --rdb-version, and then that file with it"

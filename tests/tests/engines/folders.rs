@@ -34,7 +34,6 @@ fn a_folder_moves_in_and_convert_leads_back() {
         let (folder, file) =
             (server.folder().display().to_string(), server.folder().join("out.rdb").display().to_string());
         assert_has(&failing_tool(&["convert", &folder, &file]), "in use");
-        assert_has(&failing_tool(&["backup", &folder, &file]), "storage engine");
         assert!(switch(&mut server, "--storage-engine", "none").is_err());
         assert_has(&server.log(), &format!("Set `storage-engine {}`", engine()));
         assert_has(&tool(&["check-aof", &folder]), "all good");

@@ -1,5 +1,6 @@
 //! The server with a storage engine. `TEST_ENGINE` chooses another one than fjall, for a binary that has it.
 
+mod backups;
 mod cold_keys;
 mod folders;
 mod kit;

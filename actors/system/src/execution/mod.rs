@@ -33,6 +33,7 @@ mod permission;
 mod plain;
 pub(crate) mod prefetch;
 pub(crate) mod primary;
+pub(crate) mod primary_keys;
 pub(crate) mod primary_run;
 mod redirect;
 mod refusal;

@@ -9,8 +9,8 @@ use crate::client::wait::Wait;
 use crate::execution::dropping::drop_everything;
 use crate::persistence::engine::{KeyHome, WantedKey, fetch};
 use crate::scripting::intent::may_write;
-use crate::shards::ShardHold;
 use crate::shards::placement::Placement;
+use crate::shards::{HeldShards, ShardHold};
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, ConnectionCommand, DataCommand, Lookup};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -19,6 +19,15 @@ use simurgh_storage::residence::{each_needed_key, need_of};
 use simurgh_storage::{Key, Shards};
 
 const FULL: &str = "OOM command not allowed when the data exceeds 'engine-max-size'.";
+
+/// The database that is selected once a command has run in `database`.
+pub(super) fn database_after(command: Command, args: &Args<'_>, database: usize, databases: usize) -> usize {
+    if command != Command::Connection(ConnectionCommand::Select) {
+        return database;
+    }
+    let number = parse_i64(args.at(1)).and_then(|number| usize::try_from(number).ok());
+    number.filter(|number| *number < databases).unwrap_or(database)
+}
 
 /// The keys of one client's requests, as far as a storage engine cares.
 pub(crate) struct Residence<'a>(pub &'a Client);
@@ -31,10 +40,8 @@ impl<'a> Residence<'a> {
     {
         let (layout, mut database) = (&self.0.node.store.layout, self.0.session.database);
         let mut of_command = |command: Command, args: &Args<'k>| {
-            if command == Command::Connection(ConnectionCommand::Select) {
-                let number = parse_i64(args.at(1)).and_then(|number| usize::try_from(number).ok());
-                database = number.filter(|number| *number < layout.databases).unwrap_or(database);
-            } else if command.spec().has_keys() {
+            database = database_after(command, args, database, layout.databases);
+            if command.spec().has_keys() {
                 each_needed_key(command, args, (database, layout.databases), |database, word, need| {
                     with(database, layout.hasher.key(args.at(word)), need);
                 });
@@ -78,9 +85,7 @@ impl<'a> Residence<'a> {
                     let (key, shard) = (Key { bytes: args.at(1), hash: place.hash }, held.get(place.shard()));
                     shard.database(client.session.database).is_resident(&key, need_of(command, &args))
                 }
-                Placement::Key(_) | Placement::Shards(_) => {
-                    self.is_resident(command, &args, &mut crate::shards::HeldShards(held))
-                }
+                Placement::Key(_) | Placement::Shards(_) => self.is_resident(command, &args, &mut HeldShards(held)),
             }
         };
         let is_due =

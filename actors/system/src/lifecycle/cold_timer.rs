@@ -7,10 +7,12 @@ use crate::configuration::Live;
 use crate::execution::eviction::{is_eviction_off, make_room};
 use crate::node::Node;
 use crate::persistence::engine::{KeyHome, StorageEngine, WantedKey, fetch};
-use crate::shards::ShardHold;
+use crate::shards::{ShardHold, hold_set};
 use simurgh_engines::KeyRange;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
+use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::{blocking, random, time};
+use simurgh_protocol::ShardSet;
 use simurgh_storage::cold::{DueKeys, LoadError, NamedKey, Need, Space};
 use simurgh_storage::eviction::{Eviction, EvictionPolicy};
 use std::sync::Arc;
@@ -68,9 +70,9 @@ fn heads<'a>(space: u64, names: &'a [NamedKey]) -> Vec<WantedKey<'a>> {
 
 fn may_expire(node: &Node, engine: &StorageEngine) -> bool {
     let (store, live) = (&node.store, node.configuration.current());
-    !(node.debug.expiry_paused.load(Relaxed) || store.pause.is_active() || live.config.import_mode)
-        && !(store.replication.is_replica() || store.loading.is_loading.load(Acquire) || store.shutdown.is_asked())
-        && !engine.is_behind(&live.config)
+    let is_paused = node.debug.expiry_paused.load(Relaxed) || store.pause.is_active() || live.config.import_mode;
+    let is_serving = !store.loading.is_loading.load(Acquire) && !store.shutdown.is_asked();
+    is_serving && !is_paused && !store.replication.is_replica() && !engine.is_behind(&live.config)
 }
 
 async fn expire(node: &Node, engine: &StorageEngine) -> Result<(), LoadError> {
@@ -199,8 +201,8 @@ impl EvictionRound<'_> {
         ranked.truncate(ranked.len().div_ceil(terms.samples.max(1)));
         for (_, bytes, name) in ranked {
             let index = layout.shard_of(&name.key());
-            let mut held = crate::shards::hold_set(&node.store.shards, simurgh_protocol::ShardSet::one(index)).await;
-            let _guard = simurgh_kernel::core::AbortOnUnwind::new();
+            let mut held = hold_set(&node.store.shards, ShardSet::one(index)).await;
+            let _guard = AbortOnUnwind::new();
             let Some(database) = held.get(index).database_with(space).filter(|_| self.goes_on()) else { break };
             let evicted = node.change_in_background(live, &mut held, index, |shard, effects| {
                 // The key may have lost its expiry meanwhile.

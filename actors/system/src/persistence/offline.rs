@@ -3,6 +3,7 @@
 mod copy;
 mod export;
 
+pub use crate::persistence::engine::ENGINE_FOLDER;
 pub use crate::persistence::recovery::RecoveryError;
 pub use copy::{CopyError, FinishedCopy, copy_log, date_of};
 pub use export::export_engine;

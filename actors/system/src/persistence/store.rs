@@ -143,6 +143,13 @@ impl Store {
         self.engine.iter().for_each(StorageEngine::want_checkpoint);
     }
 
+    /// Releases the storage engine of a store that does not run, if it has one.
+    pub(crate) async fn close_engine(&self) {
+        if let Some(engine) = &self.engine {
+            engine.close().await;
+        }
+    }
+
     /// Whether save points write snapshots. With a storage engine they make checkpoints.
     pub(crate) fn counts_on_snapshots(&self, config: &Config) -> bool {
         self.engine.is_none() && !config.save_points.is_empty()

@@ -91,7 +91,7 @@ impl CheckpointerState {
     async fn measure(&mut self, engine: &StorageEngine) {
         if time::monotonic_ns() >= self.measure_at_ns {
             self.measure_at_ns = time::monotonic_ns() + SLOW_TICK_NS;
-            let disk = engine.engine.clone();
+            let disk = engine.disk();
             if let Ok(bytes) = blocking::run(move || disk.disk_bytes()).await {
                 engine.figures.disk_bytes.store(bytes, Relaxed);
             }

@@ -31,12 +31,15 @@ pub(crate) struct WantedKey<'a> {
     pub need: Need,
 }
 
+/// Gets a shard with its index, while the keys that were fetched for it cannot be dropped.
+type AfterFetch<'a> = &'a mut (dyn FnMut(&mut ShardHold<'_>, usize) + Send);
+
 /// Makes the keys resident. Each of their shards is then passed to `then`, still held. Returns the first error.
 pub(crate) async fn fetch(
     store: &Store,
     engine: &StorageEngine,
     wanted: &[WantedKey<'_>],
-    mut then: Option<&mut (dyn FnMut(&mut ShardHold<'_>, usize) + Send)>,
+    mut then: Option<AfterFetch<'_>>,
 ) -> Result<(), LoadError> {
     let mut by_shard: BTreeMap<usize, Vec<&WantedKey<'_>>> = BTreeMap::new();
     wanted.iter().for_each(|it| by_shard.entry(store.layout.shard_of(&it.key)).or_default().push(it));

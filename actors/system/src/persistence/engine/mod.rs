@@ -3,6 +3,7 @@
 //! | file | subject |
 //! | --- | --- |
 //! | `opening` | opens the engine, and completes a checkpoint that a crash has interrupted |
+//! | `closing` | releases it for an upgrade |
 //! | `writer` | the one way by which batches reach the engine |
 //! | `checkpoint` | a rewrite that stores only the changed keys |
 //! | `checkpointer` | the actor that begins and performs them, and deletes dead spaces |
@@ -12,6 +13,7 @@
 
 mod checkpoint;
 mod checkpointer;
+mod closing;
 mod fetch;
 mod opening;
 mod pace;
@@ -21,8 +23,7 @@ mod writer;
 pub(super) use checkpoint::Checkpoint;
 pub(crate) use checkpointer::Checkpointer;
 pub(crate) use fetch::{KeyHome, WantedKey, fetch};
-pub(super) use opening::ENGINE_FOLDER;
-pub use opening::EngineOpener;
+pub use opening::{ENGINE_FOLDER, EngineOpener};
 pub(crate) use opening::{OpenedEngine, check_without_engine, open_engine};
 pub(crate) use spill::{spill, spill_bytes};
 
@@ -40,7 +41,7 @@ use writer::EngineWriter;
 pub(crate) struct StorageEngine {
     pub kind: EngineKind,
     pub tier: Arc<Tier>,
-    engine: Arc<dyn Engine>,
+    engine: Mutex<Arc<dyn Engine>>,
     writer: simurgh_kernel::sync::Mutex<EngineWriter>,
     state: Mutex<EngineState>,
     /// Wakes the checkpointer.
@@ -89,6 +90,10 @@ fn limits_of(config: &Config) -> TierLimits {
 impl StorageEngine {
     fn state(&self) -> MutexGuard<'_, EngineState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn disk(&self) -> Arc<dyn Engine> {
+        self.engine.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 
     /// `None` before the first checkpoint.

@@ -17,7 +17,7 @@ use std::io;
 use std::sync::{Arc, Mutex};
 
 /// The engine's folder, within that of the append-only file. So whoever moves or copies the one has the other too.
-pub(in crate::persistence) const ENGINE_FOLDER: &str = "engine";
+pub const ENGINE_FOLDER: &str = "engine";
 const CACHE_BYTES_DEFAULT: u64 = 32 << 20;
 
 /// Opens an engine, given its kind, its folder below the data folder, and the bytes of its cache. It may block.
@@ -42,7 +42,7 @@ impl OpenedEngine {
         StorageEngine {
             kind: self.kind,
             tier: Arc::new(tier),
-            engine: self.engine,
+            engine: Mutex::new(self.engine),
             writer: simurgh_kernel::sync::Mutex::new(EngineWriter::default()),
             state: Mutex::new(EngineState { root: self.root.map(Arc::new), ..EngineState::default() }),
             wake: Notify::new(),

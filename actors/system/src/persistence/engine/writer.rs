@@ -64,7 +64,7 @@ impl EngineWriter {
         self.spaces.iter_mut().for_each(|spaces| spaces.extend(engine.tier.used_space_ids()));
         let lengths =
             batch.changes().iter().map(|change| change.key.len() + change.value.as_ref().map_or(0, Bytes::len));
-        let (bytes, disk) = (lengths.sum::<usize>() as u64, engine.engine.clone());
+        let (bytes, disk) = (lengths.sum::<usize>() as u64, engine.disk());
         let view = blocking::compute(move || disk.apply(&batch).and_then(|()| disk.view())).await?;
         engine.figures.written_bytes.fetch_add(bytes, Relaxed);
         Ok(StoredBatch { view, sizes, bytes })
@@ -93,7 +93,7 @@ impl EngineWriter {
         let Some((space, range)) = self.sweeping.take().or_else(|| dead().map(|it| (it, range_of_space(it)))) else {
             return Ok(false);
         };
-        let disk = engine.engine.clone();
+        let disk = engine.disk();
         let (rest, view) =
             blocking::run(move || Ok::<_, Error>((disk.remove_range(&range, SWEPT_BYTES)?, disk.view()?))).await?;
         // An old view would keep the records on the disk.
