@@ -158,7 +158,8 @@ fn fail_on_panic(picture: Option<PictureFile>) {
 struct Errors(Arc<Mutex<Vec<String>>>);
 
 /// Parts of error lines that an injected fault explains. A line that points to the one above is judged by that one.
-const EXPLAINED: [&str; 4] = ["injected", "no storage space", "stopp", "Fix the error above"];
+const EXPLAINED: [&str; 5] =
+    ["injected", "no storage space", "stopp", "Fix the error above", "the checkpoint before it"];
 
 impl Errors {
     /// Listens to the server; `print` shows all its words, between the events.

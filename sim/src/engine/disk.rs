@@ -5,7 +5,9 @@ use std::cell::Cell;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use simurgh_engines::{ApplyFault, Batch, BatchBuilder, Engine, Error, KeyRange, ModelDisk, Records, View};
+use simurgh_storage::cold::Root;
 use simurgh_system::EngineOpener;
+use simurgh_system::offline::ENGINE_FOLDER;
 use xxhash_rust::xxh3::xxh3_64;
 
 use crate::disk::{INJECTED, Platter};
@@ -59,6 +61,13 @@ pub fn opener(platter: Platter, faults: SharedFaults) -> EngineOpener {
         }
         Ok(Arc::new(SimEngine { engine, model, platter: platter.clone(), path, faults: faults.clone() }))
     })
+}
+
+/// The root of the engine in the folder of an append-only file, if it has one.
+pub fn root_in(platter: &Platter, folder: &str) -> Option<Root> {
+    let engine = ModelDisk::default().open().ok()?;
+    engine.apply(&decode(&platter.get(&format!("{folder}/{ENGINE_FOLDER}/records"))?)?).ok()?;
+    Root::read(&*engine.view().ok()?).ok()?
 }
 
 fn encode(model: &ModelDisk) -> Vec<u8> {

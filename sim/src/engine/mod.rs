@@ -11,6 +11,7 @@ pub mod disk;
 
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 
+use crate::disk::Platter;
 use crate::options::{Director, Scenario, TimelineOptions};
 use crate::random::SeededRandom;
 use crate::settings;
@@ -34,8 +35,12 @@ fn has_engine(options: &TimelineOptions, node: usize) -> bool {
 }
 
 /// Gives the node its engine, if it has one. Returns whether it has.
-pub fn configure(options: &TimelineOptions, node: usize, values: &mut ConfigValues) -> bool {
-    if !has_engine(options, node) {
+pub fn configure(options: &TimelineOptions, node: usize, platter: &Platter, values: &mut ConfigValues) -> bool {
+    let config = values.config();
+    // A judge's server may get the snapshot of a node without an engine, beside an old log that an engine would refuse.
+    let is_judge_of_snapshot =
+        node >= options.nodes && !config.append_only && disk::root_in(platter, &config.names.append_dir_name).is_none();
+    if !has_engine(options, node) || is_judge_of_snapshot {
         return false;
     }
     settings::set(values, ConfigKey::StorageEngine, "fjall");

@@ -75,7 +75,7 @@ impl SimWorld {
 
     async fn live(self, place: SimNode, disk: Arc<dyn Disk>, mut settings: ConfigValues) -> io::Result<()> {
         let mut signals = Signals::catch()?;
-        let has_engine = engine::configure(&self.options, place.index, &mut settings);
+        let has_engine = engine::configure(&self.options, place.index, &place.platter, &mut settings);
         let random = SeededRandom::of(self.options.seed, &format!("engine at {}", time::monotonic_ns()));
         let faults = Arc::new(Mutex::new(EngineFaults { reads_one_in: 0, batches_one_in: 0, random }));
         let open_engine = engine::disk::opener(place.platter.clone(), faults.clone());

@@ -183,6 +183,12 @@ impl<'a> Residence<'a> {
         {
             return Ok(());
         }
+        // A command that is about to be refused, such as WATCH in a transaction, does not hold its keys.
+        let (layout, held, mut are_held) = (&client.node.store.layout, shards.held(), true);
+        Residence(client).each_key(command, args, &mut |_, key, _| are_held &= held.has(layout.shard_of(&key)));
+        if !are_held {
+            return Ok(());
+        }
         client.with_context(shards, None, |cx| cx.load_named(command, args).map(drop))
     }
 }

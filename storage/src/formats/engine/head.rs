@@ -32,6 +32,8 @@ pub(crate) enum Form {
     Packed,
     /// `int` or `intset`.
     Integers,
+    /// `listpackex`, which a hash stays when its fields have lost their expiries.
+    Expiring,
 }
 
 /// When the next part of a value expires.
@@ -159,7 +161,9 @@ impl<'a> Head<'a> {
             None => std::str::from_utf8(read_bytes(cursor)?).map_err(|_| RdbFault::Packed)?,
         };
         let parts = has(HAS_PARTS).then(|| read_parts(cursor)).transpose()?;
-        let form = *[Form::Plain, Form::Packed, Form::Integers].get(usize::from(form)).ok_or(RdbFault::Packed)?;
+        let form = *[Form::Plain, Form::Packed, Form::Integers, Form::Expiring]
+            .get(usize::from(form))
+            .ok_or(RdbFault::Packed)?;
         let facts = KeyFacts { expires_at, inner_expiry, bin: (row != NO_BIN).then_some((row, column)) };
         // Each part has a byte at least.
         if parts.is_some_and(|it| it.base_count > it.count || u64::from(it.count) > it.bytes) {

@@ -5,7 +5,7 @@ use crate::codec::cursor::Cursor;
 use crate::formats::engine::head::{Form, Head, InnerExpiry, KeyFacts, Parts, data_bytes};
 use crate::formats::engine::{damaged, keys};
 use crate::formats::rdb::TYPE_STRING;
-use crate::formats::rdb::value::{LoadOptions, LoadedValue, kind_of, read_value};
+use crate::formats::rdb::value::{LoadOptions, LoadedValue, kind_of, read_packed_set, read_value};
 use crate::keyspace::key_sizes::bin_of;
 use crate::primitives::key_hash::KeyHasher;
 use crate::values::collection::Collection;
@@ -72,7 +72,8 @@ pub(crate) fn stored_bytes_of(entry: EntryRef<'_>) -> u64 {
 fn form_named(encoding: &str) -> Form {
     match encoding {
         "int" | "intset" => Form::Integers,
-        "embstr" | "listpack" | "listpackex" => Form::Packed,
+        "embstr" | "listpack" => Form::Packed,
+        "listpackex" => Form::Expiring,
         _ => Form::Plain,
     }
 }
@@ -106,7 +107,7 @@ pub(super) fn head_of_stub<'a>(entry: EntryRef<'a>, stub: &Stub) -> Head<'a> {
 fn packing_for(form: Form, configured: &Packing) -> Packing {
     let (packed, integers) = match form {
         Form::Plain => (0, 0),
-        Form::Packed => (u32::MAX.into(), 0),
+        Form::Packed | Form::Expiring => (u32::MAX.into(), 0),
         Form::Integers => (0, u32::MAX.into()),
     };
     Packing {
@@ -143,24 +144,34 @@ impl Tier {
         if head.rdb_type == TYPE_STRING {
             let encoding = match head.form {
                 Form::Plain => Encoding::Raw,
-                Form::Packed => Encoding::Embstr,
+                Form::Packed | Form::Expiring => Encoding::Embstr,
                 Form::Integers => Encoding::Int,
             };
             return Ok(Value::Text(bytes.into_owned(), encoding));
         }
         let mut packing = packing_for(head.form, &self.limits().packing);
+        if (head.type_name, head.form) == ("set", Form::Packed) {
+            let set = read_packed_set(head.rdb_type, &mut Cursor::new(&bytes), &self.load_options(&packing));
+            return set.map(|set| Value::Collection(Collection::Set(set))).map_err(|_| damaged("a value"));
+        }
         let mut collection = self.read_collection(head.rdb_type, &bytes, &packing)?;
         // A list's limit also shapes its nodes, so it is changed only if the list has got the other form.
         if matches!(collection, Collection::List(_)) && form_named(collection.encoding_name()) != head.form {
             packing.list_size = if head.form == Form::Plain { 1 } else { -5 };
             collection = self.read_collection(head.rdb_type, &bytes, &packing)?;
         }
+        if let (Collection::Hash(hash), Form::Expiring) = (&mut collection, head.form) {
+            hash.make_expiring();
+        }
         Ok(Value::Collection(collection))
     }
 
+    fn load_options<'a>(&'a self, packing: &'a Packing) -> LoadOptions<'a> {
+        LoadOptions { packing, hasher: &self.hasher, string_bytes_max: LENGTH_MAX }
+    }
+
     fn read_collection(&self, rdb_type: u8, bytes: &[u8], packing: &Packing) -> Result<Collection, Error> {
-        let options = LoadOptions { packing, hasher: &self.hasher, string_bytes_max: LENGTH_MAX };
-        match read_value(rdb_type, &mut Cursor::new(bytes), &options) {
+        match read_value(rdb_type, &mut Cursor::new(bytes), &self.load_options(packing)) {
             Ok(LoadedValue::Collection(collection)) => Ok(collection),
             Ok(LoadedValue::String(_)) | Err(_) => Err(damaged("a value")),
         }
