@@ -79,12 +79,14 @@ fn a_restore_takes_only_sound_files_and_keys_of_their_own_slots() {
 
 #[test]
 fn a_backup_fails_if_slots_move_meanwhile() {
-    let cluster = LocalCluster::start_with(2, 2, "repl-diskless-sync-delay 60");
+    // A snapshot rests for a minute after each key, so that of the first group lasts until the delay is lifted.
+    let cluster = LocalCluster::start_with(2, 2, "rdb-key-save-delay 60000000");
+    cluster.ask(1, "SET b 1");
     let (folder, target) = (cluster.path("backup"), cluster.ask(2, "CLUSTER MYID"));
     let mut backup = cluster.spawn(&["cluster", "backup", &cluster.address(1), &folder]);
     wait_for_info(&mut cluster.client(1), "connected_slaves", "1");
     cluster.ask(1, &format!("CLUSTER SETSLOT 7 NODE {target}"));
-    cluster.ask_all("CONFIG SET repl-diskless-sync-delay 0");
+    cluster.ask_all("CONFIG SET rdb-key-save-delay 0");
     assert_has(&backup.end().1, "slots have changed their owner meanwhile");
     assert!(!Path::new(&folder).exists());
 }
