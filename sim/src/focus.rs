@@ -25,6 +25,7 @@ pub fn apply(options: &mut TimelineOptions) {
         }
         Scenario::Group(_) => return options.director = Director::Group,
         Scenario::Cluster(_) => return options.director = Director::Cluster,
+        Scenario::Engine(_) => return options.director = crate::engine::draw_director(options.seed),
         Scenario::Swarm => return options.director = Director::Swarm,
         Scenario::Replication(mistake) => {
             let is_swarm = mistake.is_some_and(|mistake| shows_in_group(mistake).starts_with("swarm"));

@@ -47,7 +47,7 @@ impl Fixture {
     }
 
     pub fn with_shards(shards: usize) -> Self {
-        let layout = Layout { shards, databases: 16, hasher: KeyHasher::new(42) };
+        let layout = Layout { shards, databases: 16, hasher: KeyHasher::new(42), tier: None };
         Self {
             shards: Shard::all(&layout),
             layout,

@@ -236,7 +236,10 @@ impl Server {
             command.env_remove(variable);
         }
         if self.program != Program::Ours {
-            command.env_remove("SIMURGH_IO_BACKEND");
+            // An earlier release refuses a directive that it does not know.
+            for variable in ["SIMURGH_IO_BACKEND", "SIMURGH_STORAGE_ENGINE", "SIMURGH_ENGINE_DROP_KEYS"] {
+                command.env_remove(variable);
+            }
         }
         command.args(["--port", &self.address.port().to_string(), "--bind", "127.0.0.1", "--dir"]).arg(&self.folder);
         command.args(["--save", ""]).args(&self.options).current_dir(&self.folder).stdin(Stdio::null())

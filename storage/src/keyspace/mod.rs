@@ -1,7 +1,8 @@
-//! Shards and their databases: expiry, eviction, blocked commands, snapshots, and the effects of a change.
+//! Shards and their databases: expiry, eviction, blocked commands, snapshots, cold keys, and the effects of a change.
 
 pub mod audit;
 pub mod blocking;
+pub mod cold;
 pub(crate) mod database;
 pub(crate) mod databases;
 pub mod edit;
