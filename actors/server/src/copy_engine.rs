@@ -24,10 +24,20 @@ use std::sync::Arc;
 const TRIES: usize = 20;
 /// The folder in the copy that holds the server's increments until they are checked.
 const STAGE: &str = "temp-increments";
+/// The engine's folder in the copy until it is whole. Under its real name, a server would start on a part of the keys.
+const UNFINISHED: &str = "temp-engine";
 const BATCH_BYTES: usize = 32 << 20;
 
 /// Copies `from` into the empty folder `to`, up to a moment if one is given.
 pub async fn copy_engine(from: &AofFolder, to: &AofFolder, until: Option<Until>) -> Result<FinishedCopy> {
+    let copied = copy_unfinished(from, to, until).await?;
+    let path = to.path.join(ENGINE_FOLDER);
+    fs::rename(to.path.join(UNFINISHED), &path).with_context(|| cannot("create", &path))?;
+    File::open(&to.path)?.sync_all()?;
+    Ok(copied)
+}
+
+async fn copy_unfinished(from: &AofFolder, to: &AofFolder, until: Option<Until>) -> Result<FinishedCopy> {
     if let Ok(_lock) = from.lock() {
         return copy_stopped(from, to, until).await;
     }
@@ -44,7 +54,7 @@ pub async fn copy_engine(from: &AofFolder, to: &AofFolder, until: Option<Until>)
 }
 
 fn open_copy(kind: EngineKind, to: &AofFolder) -> Result<Arc<dyn Engine>> {
-    let path = to.path.join(ENGINE_FOLDER);
+    let path = to.path.join(UNFINISHED);
     simurgh_engines::open(kind, &path, &Options::default()).with_context(|| cannot("open", &path))
 }
 
@@ -66,7 +76,7 @@ async fn copy_increments(
 async fn copy_stopped(from: &AofFolder, to: &AofFolder, until: Option<Until>) -> Result<FinishedCopy> {
     let (manifest, original) = (from.manifest()?, from.path.join(ENGINE_FOLDER));
     let kind = from.engine(&manifest)?.context("the manifest has changed; try again")?;
-    copy_tree(&original, &to.path.join(ENGINE_FOLDER)).with_context(|| cannot("copy", &original))?;
+    copy_tree(&original, &to.path.join(UNFINISHED)).with_context(|| cannot("copy", &original))?;
     let engine = open_copy(kind, to)?;
     let root = root_for(&*engine, &manifest)?.context(
         "the storage engine does not hold the checkpoint that the manifest names. If the server has crashed, start it once, \

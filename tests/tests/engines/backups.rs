@@ -1,9 +1,11 @@
 //! `simurgh backup` and `simurgh restore` of a server with an engine.
 
 use crate::kit::{assert_filled, checkpoint, engine, fill, start_engine, write_every_type};
+use simurgh_tests::binary;
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, info, tool, wait_for_info};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, info, tool, wait_for_info, wait_until};
 use simurgh_tests::server::Server;
+use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 
 /// Runs the tool on the server's folder, and starts another server on the copy.
@@ -35,6 +37,36 @@ fn a_backup_has_the_checkpoint_and_the_writes_behind_it() {
         let (_copy, mut copied) = start_on_copy(&server, &["backup"]);
         assert_eq!([ask(&mut copied, "DEBUG DIGEST"), ask(&mut copied, "FCALL seven 0")], [&digest, "7"]);
     }
+}
+
+#[test]
+fn an_interrupted_backup_never_starts_with_a_part_of_the_keys() {
+    let (server, mut client) = start_engine(&[]);
+    fill(&mut client, 50_000, 1000);
+    checkpoint(&mut client);
+    let (mut copy, _) = start_engine(&[]);
+    copy.kill();
+    let target = copy.aof_folder();
+    std::fs::remove_dir_all(&target).unwrap();
+    let mut backup = Command::new(binary::path().unwrap());
+    let mut backup = backup.arg("backup").arg(server.aof_folder()).arg(&target).stdout(Stdio::null()).spawn().unwrap();
+    // The increments are copied after the first records, and before all others.
+    wait_until("an increment in the copy", || {
+        let mut files = std::fs::read_dir(&target).into_iter().flatten().flatten();
+        files.any(|file| file.file_name().to_string_lossy().ends_with(".incr.aof"))
+    });
+    backup.kill().unwrap();
+    backup.wait().unwrap();
+    if copy.launch().is_ok() {
+        let mut copied = connect(&copy);
+        wait_for_info(&mut copied, "loading", "0");
+        if ask(&mut copied, "DBSIZE") != "0" {
+            assert_filled(&mut copied, 50_000, 1000);
+        }
+    }
+    // The server is free for the next backup.
+    let (_copy, mut copied) = start_on_copy(&server, &["backup"]);
+    assert_filled(&mut copied, 50_000, 1000);
 }
 
 #[test]

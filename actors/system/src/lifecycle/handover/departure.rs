@@ -25,6 +25,7 @@ const QUEUED_PIECES: usize = 16;
 const LAST_REPLIES: Duration = Duration::from_millis(200);
 const MOMENT: Duration = Duration::from_millis(1);
 const SNAPSHOT_ENDED: HandoverError = HandoverError::Busy("a stop or a reload has ended the copy of the data");
+const CHECKPOINT_FAILED: HandoverError = HandoverError::Busy("a checkpoint has failed. Mend what the log names");
 
 /// What the new process needs before the pause. With a storage engine that is nothing.
 pub struct DataCopy(Option<MemoryCopy>);
@@ -115,8 +116,8 @@ impl Running {
     pub async fn begin_copy(&self) -> Result<DataCopy, HandoverError> {
         if self.node.store.engine.is_some() {
             // This leaves less to the checkpoint during the pause.
-            self.node.store.checkpoint().await;
-            return Ok(DataCopy(None));
+            let is_stored = self.node.store.checkpoint().await;
+            return if is_stored { Ok(DataCopy(None)) } else { Err(CHECKPOINT_FAILED) };
         }
         let mut held = loop {
             match self.hold_at_rest().await? {
