@@ -51,6 +51,21 @@ fn await_replicas([primary, replicas @ ..]: &mut [Peer; 3]) {
     }
 }
 
+/// Waits until no Sentinel has a reason to reconfigure a server, which would disconnect its clients.
+fn await_agreement(sentinels: &mut [(SentinelProcess, TestClient)], primary: &Peer) {
+    // The address changes when a Sentinel has ended its failover. Overlapping failovers can leave Sentinels disagreeing.
+    let settled = format!("address={},slaves=2,sentinels=3", primary.server.address);
+    for (_, client) in sentinels {
+        wait_until("Sentinel knows its peers", || ask(client, "INFO sentinel").contains(&settled));
+        // A Sentinel that still takes a server for a returned primary would undo its promotion at once.
+        wait_until("Sentinel has seen both replicas follow", || {
+            let replicas = ask(client, "SENTINEL REPLICAS main");
+            let link = format!("master-link-status ok master-host 127.0.0.1 master-port {} ", primary.port());
+            ["flags slave ", "role-reported slave ", &link].iter().all(|fact| replicas.matches(fact).count() == 2)
+        });
+    }
+}
+
 #[test]
 fn sentinel_fails_over_on_request_and_after_a_kill() {
     let options = "--appendonly yes --replica-switchover-timeout-ms 60000";
@@ -59,18 +74,8 @@ fn sentinel_fails_over_on_request_and_after_a_kill() {
     peers[1..].iter_mut().for_each(|replica| replica.follow(port));
     await_replicas(&mut peers);
     let mut sentinels = ["redis-7.0", "redis-8.8", "redis-8.8"].map(|program| start_sentinel(program, &peers[0]));
+    await_agreement(&mut sentinels, &peers[0]);
     for round in 0..rounds(2) {
-        // The address changes when a Sentinel has ended its failover. Overlapping failovers can leave Sentinels disagreeing.
-        let settled = format!("address={},slaves=2,sentinels=3", peers[0].server.address);
-        for (_, client) in &mut sentinels {
-            wait_until("Sentinel knows its peers", || ask(client, "INFO sentinel").contains(&settled));
-            // A Sentinel that still takes a server for a returned primary would undo its promotion at once.
-            wait_until("Sentinel has seen both replicas follow", || {
-                let replicas = ask(client, "SENTINEL REPLICAS main");
-                let link = format!("master-link-status ok master-host 127.0.0.1 master-port {} ", peers[0].port());
-                ["flags slave ", "role-reported slave ", &link].iter().all(|fact| replicas.matches(fact).count() == 2)
-            });
-        }
         assert_eq!([peers[0].ask("INCR n"), peers[0].ask("WAIT 2 0")], [(round + 1).to_string(), "2".into()]);
         peers.iter_mut().for_each(|peer| drop(peer.ask("CONFIG RESETSTAT")));
         let is_manual = round % 2 == 0;
@@ -82,20 +87,17 @@ fn sentinel_fails_over_on_request_and_after_a_kill() {
         }
         await_new_primary(&mut sentinels, &mut peers);
         assert_eq!(read(&mut idle), "closed");
-        let following = format!("master_port:{}", peers[0].port());
-        for (at, peer) in peers.iter_mut().enumerate() {
+        for peer in &mut peers {
             if !peer.server.is_alive() {
                 peer.launch();
             }
-            // Sentinel disconnects the clients of each server that it reconfigures.
-            wait_until("Sentinel has reconfigured the server", || {
-                peer.client = TestClient::connect(peer.server.address).unwrap();
-                let info = peer.client.ask(&["INFO", "replication"]);
-                info.is_ok_and(|info| at == 0 || simurgh_tests::kit::text(&info).contains(&following))
-            });
-            peer.client = TestClient::connect(peer.server.address).unwrap();
         }
+        await_agreement(&mut sentinels, &peers[0]);
+        peers.iter_mut().for_each(|peer| peer.client = connect(&peer.server));
         await_replicas(&mut peers);
-        assert_eq!([peers[0].ask("GET n"), peers[0].info("sync_full")], [(round + 1).to_string(), "0".into()]);
+        assert_eq!(peers[0].ask("GET n"), (round + 1).to_string());
+        // Sentinels publish all the time, so a killed primary may have logged a message that no replica has.
+        let full_syncs: u32 = peers[0].info("sync_full").parse().unwrap();
+        assert!(full_syncs <= u32::from(!is_manual), "{full_syncs} full syncs");
     }
 }
