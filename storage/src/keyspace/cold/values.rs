@@ -5,11 +5,12 @@ use crate::codec::cursor::Cursor;
 use crate::formats::engine::head::{Form, Head, InnerExpiry, KeyFacts, Parts, data_bytes};
 use crate::formats::engine::{damaged, keys};
 use crate::formats::rdb::TYPE_STRING;
-use crate::formats::rdb::value::{LoadOptions, LoadedValue, kind_of, read_packed_set, read_value};
+use crate::formats::rdb::value::{LoadOptions, LoadedValue, kind_of, read_packed_set, read_value, write_value};
 use crate::keyspace::key_sizes::bin_of;
 use crate::primitives::key_hash::KeyHasher;
 use crate::values::collection::Collection;
 use crate::values::entry::{Encoding, Entry, EntryRef, LENGTH_MAX};
+use crate::values::list::ListLimit;
 use crate::values::string::StringValue;
 use bytes::Bytes;
 use simurgh_engines::{Error, KeyRange, View};
@@ -78,6 +79,14 @@ fn form_named(encoding: &str) -> Form {
     }
 }
 
+fn encoding_of(form: Form) -> Encoding {
+    match form {
+        Form::Plain => Encoding::Raw,
+        Form::Packed | Form::Expiring => Encoding::Embstr,
+        Form::Integers => Encoding::Int,
+    }
+}
+
 /// Calls `with` for the entry's head. It lacks the value, unless that is a stub's.
 pub(super) fn with_head<R>(entry: EntryRef<'_>, with: impl FnOnce(Head<'_>) -> R) -> R {
     if let Some(stub) = Stub::of(entry) {
@@ -129,10 +138,24 @@ impl Tier {
         let (base, journal) = read_parts(view, space, &parts)?;
         let value = self.decode(head, Cow::Owned(base))?;
         if journal.is_empty() {
-            Ok(value)
-        } else {
-            (self.replay)(value, &journal, &self.limits().packing, &self.hasher)
+            return Ok(value);
         }
+        match (self.replay)(value, &journal, &self.limits().packing, &self.hasher)? {
+            Value::Text(bytes, _) => Ok(Value::Text(bytes, encoding_of(head.form))),
+            Value::Collection(collection) if form_named(collection.encoding_name()) != head.form => {
+                self.reform(head, collection)
+            }
+            value @ Value::Collection(_) => Ok(value),
+        }
+    }
+
+    /// Gives a collection the form in its head. A journal leads to another one if the limits of packing have changed.
+    fn reform(&self, head: &Head<'_>, collection: Collection) -> Result<Value, Error> {
+        let (entry, mut bytes) = (Entry::of_collection(head.key, collection, None, 0), Vec::new());
+        let rdb_type = kind_of(entry.view());
+        write_value(&mut bytes, entry.view());
+        entry.free();
+        self.decode(&Head { rdb_type, ..*head }, Cow::Owned(bytes))
     }
 
     /// The same as an entry, which the caller frees.
@@ -142,23 +165,16 @@ impl Tier {
 
     fn decode(&self, head: &Head<'_>, bytes: Cow<'_, [u8]>) -> Result<Value, Error> {
         if head.rdb_type == TYPE_STRING {
-            let encoding = match head.form {
-                Form::Plain => Encoding::Raw,
-                Form::Packed | Form::Expiring => Encoding::Embstr,
-                Form::Integers => Encoding::Int,
-            };
-            return Ok(Value::Text(bytes.into_owned(), encoding));
+            return Ok(Value::Text(bytes.into_owned(), encoding_of(head.form)));
         }
-        let mut packing = packing_for(head.form, &self.limits().packing);
+        let packing = packing_for(head.form, &self.limits().packing);
         if (head.type_name, head.form) == ("set", Form::Packed) {
             let set = read_packed_set(head.rdb_type, &mut Cursor::new(&bytes), &self.load_options(&packing));
             return set.map(|set| Value::Collection(Collection::Set(set))).map_err(|_| damaged("a value"));
         }
         let mut collection = self.read_collection(head.rdb_type, &bytes, &packing)?;
-        // A list's limit also shapes its nodes, so it is changed only if the list has got the other form.
-        if matches!(collection, Collection::List(_)) && form_named(collection.encoding_name()) != head.form {
-            packing.list_size = if head.form == Form::Plain { 1 } else { -5 };
-            collection = self.read_collection(head.rdb_type, &bytes, &packing)?;
+        if let Collection::List(list) = &mut collection {
+            list.set_packed(head.form == Form::Packed, ListLimit::new(&packing));
         }
         if let (Collection::Hash(hash), Form::Expiring) = (&mut collection, head.form) {
             hash.make_expiring();
