@@ -5,7 +5,7 @@ pub(crate) mod blob;
 use crate::context::{Context, HandlerSettings};
 use crate::formats::rdb::value::LoadOptions;
 use crate::keyspace::blocking::BlockRequest;
-use crate::keyspace::database::Discarded;
+use crate::keyspace::discarded::Discarded;
 use crate::keyspace::effects::Effects;
 use crate::keyspace::notify::Class;
 use crate::keyspace::shard::{Layout, Shard};

@@ -6,7 +6,7 @@
 
 use crate::context::Context;
 use crate::keyspace::cold::{ListedKey, LoadError, Need};
-use crate::keyspace::database::Discarded;
+use crate::keyspace::discarded::Discarded;
 use simurgh_protocol::glob::Glob;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};

@@ -483,36 +483,6 @@ fn expiring_in(table: &SlotTable) -> usize {
     table.iter().filter(|entry| entry.expires_at().is_some()).count()
 }
 
-/// Removed data that is freed in the background.
-#[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "few exist, and only on their way to being freed")]
-pub enum Discarded {
-    /// All of a database.
-    Database(Database),
-    /// A large collection.
-    Collection(Collection),
-}
-
-impl Discarded {
-    /// The memory that freeing it gives back.
-    #[must_use]
-    pub fn bytes(&self) -> usize {
-        match self {
-            Self::Database(database) => database.bytes(),
-            Self::Collection(collection) => collection.bytes(),
-        }
-    }
-
-    /// How many keys or collections it is.
-    #[must_use]
-    pub fn objects(&self) -> usize {
-        match self {
-            Self::Database(database) => database.len,
-            Self::Collection(_) => 1,
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests;
 mod walk;

@@ -5,6 +5,7 @@ pub mod blocking;
 pub mod cold;
 pub(crate) mod database;
 pub(crate) mod databases;
+pub(crate) mod discarded;
 pub mod edit;
 pub(crate) mod effects;
 pub mod eviction;

@@ -2,7 +2,7 @@
 
 use crate::formats::engine::counts::wrong_counts;
 use crate::keyspace::cold::{LoadError, Need};
-use crate::keyspace::database::Discarded;
+use crate::keyspace::discarded::Discarded;
 use crate::keyspace::effects::Effects;
 use crate::keyspace::shard::Shard;
 use crate::primitives::key_hash::slot_for;

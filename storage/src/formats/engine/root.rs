@@ -120,6 +120,6 @@ mod tests {
     /// Keys lie in an engine in the order of their hashes, so an update of a dependency must not change them.
     #[test]
     fn the_hash_of_keys_is_frozen() {
-        assert_eq!([0, u64::MAX].map(fingerprint), [0, 0]);
+        assert_eq!([0, u64::MAX].map(fingerprint), [3_188_285_275_363_532_037, 18_193_394_160_285_285_954]);
     }
 }

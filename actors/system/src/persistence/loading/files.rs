@@ -1,12 +1,13 @@
 //! Reads append-only files or a snapshot and hands their contents to the workers. Changes nothing on the disk.
 
+use super::delay::LoadDelay;
 use super::left_out::LeftOutKeys;
+use super::libraries::PendingLibraries;
 use super::origin::StreamOrigin;
 use super::scripts::ReplayedScripts;
 use super::{LoadContext, RecoveryError, WorkerPool, disk_error};
 use crate::persistence::Store;
 use crate::persistence::engine::{spill, spill_bytes};
-use crate::scripting::functions::{Collision, Libraries, LoadRules};
 use crate::scripting::replay::replay_function;
 use crate::shards::transient::CopyGuard;
 use simurgh_kernel::{core, time};
@@ -23,54 +24,15 @@ use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compres
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 /// Bytes that are read at once.
 pub(crate) const PIECE: usize = 1 << 20;
 /// The interval between progress lines.
 const TELL_NS: u64 = 5_000_000_000;
-/// How often a long `key-load-delay` is looked at again.
-const TICK: Duration = Duration::from_millis(10);
 /// The smallest key in a file. It bounds the announced number of keys by the file's length.
 const KEY_BYTES_MIN: u64 = 4;
 /// About what a key takes beside its bytes while it waits for a storage engine: its entry, and its place in the list of changes.
 const KEY_MEMORY_BYTES: usize = 160;
-
-/// The function libraries that are being loaded.
-pub(crate) struct PendingLibraries {
-    store: Arc<Store>,
-    libraries: Libraries,
-    collision: Collision,
-}
-
-impl PendingLibraries {
-    /// Starts without libraries.
-    pub fn of(store: &Arc<Store>) -> Self {
-        Self { store: store.clone(), libraries: Libraries::default(), collision: Collision::Refuse }
-    }
-
-    /// Starts with the libraries that the store has.
-    pub fn beside(store: &Arc<Store>, collision: Collision) -> Self {
-        Self { store: store.clone(), libraries: store.scripting.libraries().clone(), collision }
-    }
-
-    /// Replaces the node's libraries. The new generation makes engines forget the old ones.
-    pub fn install(mut self) {
-        let mut installed = self.store.scripting.libraries();
-        self.libraries.generation += installed.generation + 1;
-        *installed = self.libraries;
-    }
-
-    /// The texts of the libraries.
-    pub fn sources(&self) -> Vec<Vec<u8>> {
-        self.libraries.all().map(|library| library.source.to_vec()).collect()
-    }
-
-    fn take(&mut self, source: &[u8], path: &str) -> Result<(), RecoveryError> {
-        let loaded = self.libraries.load(&self.store.scripting, source, self.collision, LoadRules::TRUSTED);
-        loaded.map_err(|error| RecoveryError::Library { path: path.to_owned(), error: error.to_string() })
-    }
-}
 
 /// The result of loading.
 pub(crate) struct LoadedData {
@@ -117,16 +79,6 @@ pub(crate) struct Loader<'a> {
     unspilled_bytes: Option<usize>,
 }
 
-/// `key-load-delay`, which may change while a node loads.
-struct LoadDelay {
-    /// The generation of the configuration that it was read from.
-    generation: u64,
-    /// Microseconds for each key, or, below 0, keys for each microsecond.
-    value: i64,
-    /// Keys since the last pause, for a negative value.
-    keys: u64,
-}
-
 impl<'a> Loader<'a> {
     /// Begins to load into `shards`.
     pub async fn start(store: &'a Arc<Store>, shards: Vec<Shard>) -> Result<Self, RecoveryError> {
@@ -148,7 +100,7 @@ impl<'a> Loader<'a> {
             end: None,
             origin: StreamOrigin::default(),
             functions: PendingLibraries::of(store),
-            delay: LoadDelay { generation: u64::MAX, value: 0, keys: 0 },
+            delay: LoadDelay::default(),
             left_out: LeftOutKeys::default(),
             unspilled_bytes: store.engine.as_ref().map(|_| 0),
         })
@@ -313,7 +265,7 @@ impl<'a> Loader<'a> {
                     keys += 1;
                     self.pool.insert(&raw, path).await?;
                     self.spill_after(raw.key.len() + raw.value.len()).await?;
-                    self.linger().await;
+                    self.delay.linger(self.store).await;
                 }
                 RawItem::Missing { expire_at_ms, .. } if self.is_expired(expire_at_ms) => expired += 1,
                 RawItem::Missing { database, key, offset, .. } => self.leave_out(database, key, path, offset)?,
@@ -460,7 +412,7 @@ impl<'a> Loader<'a> {
         if let Some(error) = failure {
             self.context.skipped.command(command.spec().name, path, offset, error.as_bytes());
         }
-        self.linger().await;
+        self.delay.linger(self.store).await;
         Ok(())
     }
 
@@ -487,38 +439,6 @@ impl<'a> Loader<'a> {
             "fcall" | "debug" | "migrate" => return Err(unknown(record, path)),
             _ => Some("ERR this command needs a client".to_owned()),
         })
-    }
-
-    /// Sleeps for `key-load-delay`, or until that setting changes.
-    async fn linger(&mut self) {
-        let store = self.store;
-        let mut waited = Duration::ZERO;
-        loop {
-            let generation = store.configuration.generation();
-            if generation != self.delay.generation {
-                let value = store.configuration.current().config.key_load_delay;
-                self.delay = LoadDelay { generation, value, keys: 0 };
-            }
-            let pause_us = match self.delay.value {
-                0 => return,
-                delay @ 1.. => delay.unsigned_abs(),
-                _ if !waited.is_zero() => return,
-                delay => {
-                    self.delay.keys += 1;
-                    if self.delay.keys < delay.unsigned_abs() {
-                        return;
-                    }
-                    self.delay.keys = 0;
-                    1
-                }
-            };
-            let pause = Duration::from_micros(pause_us).saturating_sub(waited).min(TICK);
-            if pause.is_zero() || self.store.shutdown.is_asked() {
-                return;
-            }
-            time::sleep(pause).await;
-            waited += pause;
-        }
     }
 
     /// Reports progress and yields to clients. Fails if the node is stopping.
