@@ -153,6 +153,14 @@ impl Server {
         Ok(())
     }
 
+    /// Lowers the limit of [`Server::start_on_full_disk`] under the running server.
+    pub fn limit_files(&self, bytes: u64) -> Result<()> {
+        let id = self.child.as_ref().context("it does not run")?.id();
+        let done = Command::new("prlimit").args([format!("--pid={id}"), format!("--fsize={bytes}:")]).status()?;
+        anyhow::ensure!(done.success(), "the limit could not be lowered");
+        Ok(())
+    }
+
     /// The disk of [`Server::start_on_full_disk`] has room again.
     pub fn make_room(&mut self) -> Result<()> {
         let id = self.child.as_ref().context("it does not run")?.id();

@@ -1,7 +1,7 @@
 //! Commands on keys that are not in memory.
 
 use crate::kit::{assert_filled, checkpoint, cool, fill, for_each, restart, start_engine, write_every_type};
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info, info_number, read, send, wait_for_reply};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info, info_number, read, send, wait_for_info, wait_until};
 use simurgh_tests::resp::RespValue;
 use std::collections::BTreeSet;
 
@@ -77,9 +77,10 @@ fn cold_keys_and_fields_expire_by_the_timer_with_their_events() {
     cool(&mut client);
     ask_ok(&mut client, "PERSIST extended");
     client = restart(&mut server);
-    wait_for_reply(&mut client, "DBSIZE", "2");
+    wait_until("the end of all expiring keys", || ask(&mut client, "DBSIZE") == "2");
+    wait_for_info(&mut client, "expired_subkeys", "1");
     assert_eq!(info_number(&mut client, "expired_keys"), 2001);
-    assert_eq!([info(&mut client, "expired_subkeys"), ask(&mut client, "GET extended")], ["1", "1"]);
+    assert_eq!(ask(&mut client, "GET extended"), "1");
 
     let mut listener = connect(&server);
     ask_ok(&mut listener, "SUBSCRIBE __keyevent@0__:expired");
@@ -113,7 +114,7 @@ fn swapdb_serves_a_client_that_waits_for_a_cold_key() {
     let mut waiter = connect(&server);
     ask_ok(&mut waiter, "SELECT 1");
     send(&mut waiter, "BLPOP queue 0");
-    simurgh_tests::kit::wait_for_info(&mut client, "blocked_clients", "1");
+    wait_for_info(&mut client, "blocked_clients", "1");
     ask_ok(&mut client, "SWAPDB 0 1");
     assert_has(&read(&mut waiter), "item");
 }

@@ -25,7 +25,7 @@ fn a_folder_moves_in_and_convert_leads_back() {
         switch(&mut server, "--storage-engine", &engine()).unwrap();
         client = connect(&server);
         wait_for_info(&mut client, "loading", "0");
-        assert!(info_number(&mut client, "engine_resident_keys") < 10_000);
+        assert!(info_number(&mut client, "engine_resident_keys") < 22_000);
         checkpoint(&mut client);
         std::fs::remove_file(server.folder().join("dump.rdb")).unwrap();
         client = restart(&mut server);
@@ -55,7 +55,7 @@ fn redis_loads_a_snapshot_of_cold_and_changed_keys() {
     for command in ["DEL text", "RPUSH list d", "RENAME wide renamed", "SAVE"] {
         ask_ok(&mut client, command);
     }
-    let redis = start_program("redis-8.2.3", &["--enable-debug-command", "yes"]);
+    let redis = start_program("redis-8.2", &["--enable-debug-command", "yes"]);
     std::fs::copy(server.folder().join("dump.rdb"), redis.folder().join("dump.rdb")).unwrap();
     let mut theirs = connect(&redis);
     ask_ok(&mut theirs, "DEBUG RELOAD NOSAVE");

@@ -42,7 +42,9 @@ fn beyond_engine_max_size_the_policy_evicts_cold_keys() {
 #[test]
 fn a_failed_checkpoint_loses_nothing() {
     let options = ["--storage-engine", &engine(), "--appendonly", "no", "--maxmemory", "24mb"];
-    let mut server = Server::start_on_full_disk(&Program::Ours, &options, 1 << 20).unwrap();
+    // fjall sizes its journal when it starts, so the limit comes later.
+    let mut server = Server::start_on_full_disk(&Program::Ours, &options, 1 << 40).unwrap();
+    server.limit_files(1 << 20).unwrap();
     let mut client = connect(&server);
     let replies = for_each(&mut client, 40_000, |number| format!("SET key:{number} {}", value_of(number, 1000)));
     assert_has(replies.last().unwrap(), "MISCONF Errors writing a checkpoint");

@@ -13,7 +13,7 @@ fn follow(replica: &mut TestClient, primary: &Server) {
 #[test]
 fn a_replica_takes_more_than_its_memory_from_redis_and_passes_it_on_to_another() {
     let quick = ["--repl-diskless-sync-delay", "0"];
-    let (primary, last) = (start_program("redis-8.2.3", &quick), start_program("redis-8.2.3", &[]));
+    let (primary, last) = (start_program("redis-8.2", &quick), start_program("redis-8.2", &[]));
     let (mut middle, mut client) = start_engine(&[&quick[..], &["--maxmemory", "24mb"]].concat());
     let (mut source, mut end) = (connect(&primary), connect(&last));
     write_every_type(&mut source);
