@@ -197,7 +197,7 @@ impl List {
             self.make_room(usize::MAX, 0, limit);
         } else if matches!(self.0.get(), PackedForm::Large(_)) {
             let mut packed = Self::default();
-            self.for_each_from(0, ListEnd::Front, self.len(), |item| packed.push(ListEnd::Back, item, limit));
+            self.for_each_from(0, ListEnd::Back, self.len(), |item| packed.push(ListEnd::Back, item, limit));
             *self = packed;
         }
     }
