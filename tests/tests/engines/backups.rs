@@ -1,10 +1,9 @@
 //! `simurgh backup` and `simurgh restore` of a server with an engine.
 
 use crate::kit::{assert_filled, checkpoint, engine, fill, start_engine, write_every_type};
-use simurgh_tests::binary;
 use simurgh_tests::client::TestClient;
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, info, tool, wait_for_info, wait_until};
-use simurgh_tests::server::Server;
+use simurgh_tests::server::{Program, Server};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::SeqCst};
 
@@ -48,7 +47,7 @@ fn an_interrupted_backup_never_starts_with_a_part_of_the_keys() {
     copy.kill();
     let target = copy.aof_folder();
     std::fs::remove_dir_all(&target).unwrap();
-    let mut backup = Command::new(binary::path().unwrap());
+    let mut backup = Command::new(Program::Ours.path().unwrap());
     let mut backup = backup.arg("backup").arg(server.aof_folder()).arg(&target).stdout(Stdio::null()).spawn().unwrap();
     // The increments are copied after the first records, and before all others.
     wait_until("an increment in the copy", || {

@@ -13,6 +13,7 @@ use crate::range::KeyRange;
 use crate::records::{Collector, Records};
 use bytes::Bytes;
 use fjall::compaction::Leveled;
+use fjall::config::{PartitioningPolicy, PinningPolicy};
 use fjall::{AbstractTree, Database, Keyspace, KeyspaceCreateOptions, LsmError, Readable, Snapshot};
 use std::sync::Arc;
 use std::time::Duration;
@@ -38,9 +39,19 @@ pub(super) fn open(folder: Arc<Folder>, options: &Options) -> Result<Arc<dyn Eng
     if !folder.is_new() && !database.keyspace_exists(KEYSPACE) {
         return Err(Error::Damaged("fjall's keyspace is missing".to_owned()));
     }
-    let keyspace = database.keyspace(KEYSPACE, KeyspaceCreateOptions::default)?;
+    let keyspace = database.keyspace(KEYSPACE, keyspace_options)?;
     restore_sequence_number(&database, &keyspace);
     Ok(Arc::new(FjallEngine { store: Arc::new(Store { keyspace, database, folder }) }))
+}
+
+/// Splits filters and indexes into small blocks, except on the first level, where they stay in memory.
+///
+/// A whole filter has up to a megabyte. Once the filters outgrow the cache, each lookup would read one.
+fn keyspace_options() -> KeyspaceCreateOptions {
+    KeyspaceCreateOptions::default()
+        .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
+        .index_block_partitioning_policy(PartitioningPolicy::new([false, true]))
+        .index_block_pinning_policy(PinningPolicy::new([true, false]))
 }
 
 /// Moves fjall's sequence number past every record's, and past 0.
