@@ -69,7 +69,7 @@ fn check_files(server: &str, files: &[&str]) -> Result<(usize, usize)> {
 
 fn differs_on_engines(path: &str, case: &RecordedCase) -> bool {
     let file = path.rsplit('/').next().unwrap_or(path);
-    let name = format!("{file}: {}", case.title.trim_end_matches(" [server]"));
+    let name = format!("{file}: {}", case.title.split(" [").next().unwrap_or_default());
     include_str!("../../cases/not-on-engines.txt").lines().any(|line| line == name)
 }
 
