@@ -25,7 +25,7 @@ fn a_folder_moves_in_and_convert_leads_back() {
         switch(&mut server, "--storage-engine", &engine()).unwrap();
         client = connect(&server);
         wait_for_info(&mut client, "loading", "0");
-        assert!(info_number(&mut client, "engine_resident_keys") < 22_000);
+        assert!(info_number(&mut client, "engine_resident_keys") < 10_000);
         checkpoint(&mut client);
         std::fs::remove_file(server.folder().join("dump.rdb")).unwrap();
         client = restart(&mut server);

@@ -209,7 +209,7 @@ impl<'a> Loader<'a> {
     /// Counts a key or a record of so many bytes, and moves the keys to the storage engine when there are enough.
     async fn spill_after(&mut self, bytes: usize) -> Result<(), RecoveryError> {
         let (Some(engine), Some(unspilled)) = (&self.store.engine, &mut self.unspilled_bytes) else { return Ok(()) };
-        *unspilled += bytes + KEY_MEMORY_BYTES;
+        *unspilled = unspilled.saturating_add(bytes).saturating_add(KEY_MEMORY_BYTES);
         if *unspilled < spill_bytes(&self.context.live.config) {
             return Ok(());
         }
@@ -264,7 +264,7 @@ impl<'a> Loader<'a> {
                 RawItem::Key(raw) => {
                     keys += 1;
                     self.pool.insert(&raw, path).await?;
-                    self.spill_after(raw.key.len() + raw.value.len()).await?;
+                    self.spill_after(raw.key.len().saturating_add(raw.unpacked_bytes)).await?;
                     self.delay.linger(self.store).await;
                 }
                 RawItem::Missing { expire_at_ms, .. } if self.is_expired(expire_at_ms) => expired += 1,
