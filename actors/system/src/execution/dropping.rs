@@ -20,11 +20,18 @@ const MARGIN_BYTES_MAX: usize = 64 << 10;
 const STEPS_PER_HOLD: usize = 4;
 /// The most holds in one pass: about a millisecond.
 const HOLDS_MAX: usize = 64;
+/// After a pass that found no clean entry, the next waits this many times as long as it took.
+const REST_FACTOR: u64 = 10;
+/// A longer pass was interrupted.
+const PASS_NS_MAX: u64 = 10_000_000;
 
 /// Drops entries until memory is below `max`, or for about a millisecond. Returns whether it dropped any.
 #[cold]
 pub(super) fn drop_keys(store: &Arc<Store>, engine: &StorageEngine, live: &Live, max: usize) -> bool {
-    let (gauge, config) = (&store.memory, &live.config);
+    let (gauge, config, begin_ns) = (&store.memory, &live.config, time::monotonic_ns());
+    if begin_ns < engine.drops_rest_until_ns.load(Relaxed) {
+        return false;
+    }
     let terms = Eviction {
         policy: if config.max_memory_policy.is_lfu() { EvictionPolicy::AllkeysLfu } else { EvictionPolicy::AllkeysLru },
         samples: config.max_memory_samples as usize,
@@ -49,7 +56,12 @@ pub(super) fn drop_keys(store: &Arc<Store>, engine: &StorageEngine, live: &Live,
         });
         (holds, in_vain) = if dropped > 0 { (holds + 1, 0) } else { (holds, in_vain + 1) };
     }
-    engine.is_starved.store(gauge.used() > max && holds < HOLDS_MAX, Relaxed);
+    let is_starved = gauge.used() > max && holds < HOLDS_MAX;
+    engine.is_starved.store(is_starved, Relaxed);
+    if is_starved && holds == 0 {
+        let end_ns = time::monotonic_ns();
+        engine.drops_rest_until_ns.store(end_ns + (end_ns - begin_ns).min(PASS_NS_MAX) * REST_FACTOR, Relaxed);
+    }
     if !discarded.is_empty() {
         store.discard(discarded);
     }

@@ -50,6 +50,8 @@ pub(crate) struct StorageEngine {
     progress: Notify,
     /// Memory is full, and no clean entry is left to drop.
     pub is_starved: AtomicBool,
+    /// Until then, no request looks for entries to drop.
+    pub drops_rest_until_ns: AtomicU64,
     /// The data exceeds `engine-max-size`, and eviction does not help.
     pub is_full: AtomicBool,
     /// The last checkpoint has failed.

@@ -48,6 +48,7 @@ impl OpenedEngine {
             wake: Notify::new(),
             progress: Notify::new(),
             is_starved: false.into(),
+            drops_rest_until_ns: 0.into(),
             is_full: false.into(),
             is_failing: false.into(),
             figures: Default::default(),
