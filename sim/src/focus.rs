@@ -153,6 +153,9 @@ fn add(options: &mut TimelineOptions, part: &str) {
     match part {
         "operator" => options.director = Director::Operator,
         "cluster" => options.director = Director::Cluster,
+        "engine" => {
+            (options.scenario, options.director) = (Scenario::Engine(None), crate::engine::draw_director(options.seed));
+        }
         "group" => options.director = Director::Group,
         "replication" => options.director = Director::Replication,
         "swarm" => options.director = Director::Swarm,
