@@ -95,9 +95,6 @@ fn sentinel_fails_over_on_request_and_after_a_kill() {
         await_agreement(&mut sentinels, &peers[0]);
         peers.iter_mut().for_each(|peer| peer.client = connect(&peer.server));
         await_replicas(&mut peers);
-        assert_eq!(peers[0].ask("GET n"), (round + 1).to_string());
-        // Sentinels publish all the time, so a killed primary may have logged a message that no replica has.
-        let full_syncs: u32 = peers[0].info("sync_full").parse().unwrap();
-        assert!(full_syncs <= u32::from(!is_manual), "{full_syncs} full syncs");
+        assert_eq!([peers[0].ask("GET n"), peers[0].info("sync_full")], [(round + 1).to_string(), "0".into()]);
     }
 }
