@@ -3,6 +3,7 @@
 mod backup;
 mod local;
 mod rebalance;
+mod redirects;
 mod serving;
 mod stale;
 mod status_and_restart;

@@ -3,7 +3,7 @@
 
 use crate::shards::AllShards;
 use simurgh_cluster::group::{GroupId, GroupRecord, Migration, MigrationState, SlotAssignment};
-use simurgh_cluster::{HashSlot, Ownership, SlotSet};
+use simurgh_cluster::{HashSlot, OpenSlot, Ownership, SlotSet};
 use simurgh_storage::{SLOTS, slot_for};
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -52,6 +52,14 @@ impl Routes {
         self.assignment.map.migrations.get(&number).filter(|migration| migration.state == MigrationState::Running)
     }
 
+    /// The slots that are moving to this group, by a migration or key by key.
+    fn incoming(&self) -> SlotSet {
+        let is_importing = |(_, open): &(&HashSlot, &OpenSlot<GroupId>)| matches!(open, OpenSlot::Importing(_));
+        let by_keys: SlotSet = self.ownership.open.iter().filter(is_importing).map(|(slot, _)| *slot).collect();
+        let migrations = self.assignment.map.running_migrations().filter(|(_, it)| it.to == self.assignment.group);
+        migrations.fold(by_keys, |all, (_, migration)| all.union(&migration.slots))
+    }
+
     /// Whether the group has yet to delete old keys of one of these slots.
     pub fn has_leftovers_in(&self, slots: &SlotSet) -> bool {
         self.group().is_some_and(|group| !group.leftovers.intersection(slots).is_empty())
@@ -74,12 +82,14 @@ pub(crate) struct SlotTable {
     served: Box<[AtomicBool]>,
     routes: Mutex<Option<Arc<Routes>>>,
     exports: Mutex<BTreeMap<u64, ExportProgress>>,
+    /// Incoming slots that another node may already know as this group's.
+    expected: Mutex<SlotSet>,
 }
 
 impl SlotTable {
     pub fn new(is_cluster: bool) -> Self {
         let served = (0..if is_cluster { SLOTS } else { 0 }).map(|_| AtomicBool::new(false)).collect();
-        Self { served, routes: Mutex::default(), exports: Mutex::default() }
+        Self { served, routes: Mutex::default(), exports: Mutex::default(), expected: Mutex::default() }
     }
 
     /// Whether a primary serves this slot of the keyspace without a further check.
@@ -122,7 +132,27 @@ impl SlotTable {
         for (slots, is_served) in [(before.without(&now), false), (now.without(&before), true)] {
             slots.iter().for_each(|slot| self.served[slot_for(slot)].store(is_served, Relaxed));
         }
+        let incoming = new.as_ref().map(|routes| routes.incoming()).unwrap_or_default();
         *self.routes.lock().unwrap_or_else(PoisonError::into_inner) = new;
+        let mut expected = self.expected();
+        *expected = expected.intersection(&incoming);
+    }
+
+    /// Notes that the next entry of the map may give these incoming slots to this group. The former owner may learn of it first,
+    /// and the two would then send a client back and forth. The caller holds a shard, so that the routes stand still.
+    pub fn expect(&self, slots: &SlotSet) {
+        let incoming = self.routes().map(|routes| routes.incoming()).unwrap_or_default();
+        let mut expected = self.expected();
+        *expected = expected.union(&slots.intersection(&incoming));
+    }
+
+    /// Whether a request for this slot should wait for the next map instead of being redirected.
+    pub fn is_expected(&self, slot: HashSlot) -> bool {
+        self.expected().contains(slot)
+    }
+
+    fn expected(&self) -> MutexGuard<'_, SlotSet> {
+        self.expected.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The migrations that this node is sending, by their numbers.

@@ -230,7 +230,14 @@ impl<'a> Router<'a> {
             Command::Data(_) | Command::Connection(_) | Command::Server(_) | Command::Plugin(_) => SlotAccess::Read,
         };
         let is_asking = client.session.asking != Asking::No || flags.contains(CommandFlags::ASKING);
-        self.route(&keys, access, is_asking, exists).map_err(|error| self.reply_for(error))
+        // Read before the routes, because MULTI queues without a shard, and the map may change in between.
+        let is_expected = client.node.slots.is_expected(HashSlot::of_key(keys[0]));
+        self.route(&keys, access, is_asking, exists).map_err(|error| match error {
+            Some(RoutingError::Moved(..)) if is_expected && RouteWait::is_due(client, &CommandError::SlotInTransit) => {
+                CommandError::SlotInTransit
+            }
+            error => self.reply_for(error),
+        })
     }
 
     fn is_plainly_served(&self, keys: &[&[u8]]) -> bool {

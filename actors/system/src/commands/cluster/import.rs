@@ -13,12 +13,13 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use std::sync::atomic::Ordering::Relaxed;
 
-/// CLUSTER SYNCSLOTS BEGIN cluster migration | MARK.
+/// CLUSTER SYNCSLOTS BEGIN cluster migration | MARK \[LAST\].
 pub fn sync_slots(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     view(client)?;
     let number = |index| args.get(index).and_then(parse_i64).and_then(|number| u64::try_from(number).ok());
     match (args.len(), number(3), number(4)) {
-        (3, ..) if args.is(2, "MARK") => mark(client, shards),
+        (3, ..) if args.is(2, "MARK") => mark(client, false, shards),
+        (4, ..) if args.is(2, "MARK") && args.is(3, "LAST") => mark(client, true, shards),
         (5, Some(cluster), Some(number)) if args.is(2, "BEGIN") && client.session.import.is_none() => {
             begin(client, cluster, number, shards)
         }
@@ -66,11 +67,14 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
 }
 
 /// Answers once the group has committed all that has arrived, also in an asynchronous cluster: a failover must not lose the
-/// old keys of a slot.
-fn mark(client: &mut Client, shards: &mut dyn Shards) -> Result<(), CommandError> {
+/// old keys of a slot. The change of owner follows the last mark.
+fn mark(client: &mut Client, is_last: bool, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let import = client.session.import.as_ref().ok_or(CommandError::Text("ERR this connection brings no migration"))?;
     if import.flushes != flushes(client, shards) {
         return Err(CommandError::Text("ERR FLUSHALL, FLUSHDB or a reload ran at the target"));
+    }
+    if is_last {
+        client.node.slots.expect(&import.slots);
     }
     client.commit_so_far(shards);
     let (head, start) = (client.node.store.stream.head(), client.reply.len());

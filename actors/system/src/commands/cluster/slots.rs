@@ -121,6 +121,9 @@ pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Res
                     "ERR Can't assign hashslot {slot} to a different node while I still hold keys for this hash slot."
                 )));
             }
+            if to == view.own_id {
+                client.node.slots.expect(&slot.into());
+            }
             MapChange::AssignSlot { slot, to, empty_in_epoch: giver.map(|group| group.epoch()) }
         }
         () => return Err(BAD_ACTION),

@@ -97,9 +97,9 @@ impl Export<'_> {
             let outcome = match machine.step().clone() {
                 ExportStep::Connect => self.connect().await,
                 ExportStep::Snapshot => self.send_snapshot().await,
-                ExportStep::CatchUp => self.send_changes().await,
+                ExportStep::CatchUp => self.send_changes(false).await,
                 ExportStep::Fence => self.set_fence(!MigrationMistake::NoFence.is_planted()).await,
-                ExportStep::Drain => time::timeout(pause_max, self.send_changes()).await.unwrap_or_else(|_| {
+                ExportStep::Drain => time::timeout(pause_max, self.send_changes(true)).await.unwrap_or_else(|_| {
                     Err("the target was too slow for cluster-slot-migration-write-pause-timeout".to_owned())
                 }),
                 ExportStep::Finish { offset } => {
@@ -182,10 +182,10 @@ impl Export<'_> {
         changes.collect().map(|()| &mut changes.collected)
     }
 
-    async fn send_changes(&mut self) -> Result<ExportEvent, String> {
+    async fn send_changes(&mut self, is_last: bool) -> Result<ExportEvent, String> {
         let collected = std::mem::take(self.collect()?);
         self.send(&collected).await?;
-        let offset = self.link.as_mut().expect("the first step has connected").mark().await?;
+        let offset = self.link.as_mut().expect("the first step has connected").mark(is_last).await?;
         Ok(ExportEvent::Marked { offset, behind_bytes: self.collect()?.len() as u64 })
     }
 

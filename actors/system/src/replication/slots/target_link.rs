@@ -21,7 +21,8 @@ const RETRY: Duration = Duration::from_millis(10);
 pub(super) struct TargetLink {
     socket: NetStream,
     replies: TargetReplies,
-    mark: Vec<u8>,
+    /// The name of CLUSTER, which `rename-command` may have changed.
+    command: Vec<u8>,
     /// The longest time without progress.
     timeout: Duration,
 }
@@ -43,12 +44,8 @@ impl TargetLink {
             }
             time::sleep(RETRY).await;
         }
-        let mut mark = Vec::new();
-        encode_command(
-            &mut mark,
-            [node.new_name_of("CLUSTER").unwrap_or(b"CLUSTER"), b"SYNCSLOTS", b"MARK"].into_iter(),
-        );
-        Ok(Self { socket, replies: TargetReplies::default(), mark, timeout })
+        let command = node.new_name_of("CLUSTER").unwrap_or(b"CLUSTER").to_vec();
+        Ok(Self { socket, replies: TargetReplies::default(), command, timeout })
     }
 
     /// Sends commands. Replies are read meanwhile, because the target stops reading while they wait.
@@ -60,8 +57,10 @@ impl TargetLink {
     }
 
     /// Waits until the target's group has committed all that was sent. Returns the offset of its stream.
-    pub async fn mark(&mut self) -> Result<u64, String> {
-        self.send(&self.mark.clone()).await?;
+    pub async fn mark(&mut self, is_last: bool) -> Result<u64, String> {
+        let (words, mut mark) = ([&self.command[..], b"SYNCSLOTS", b"MARK", b"LAST"], Vec::new());
+        encode_command(&mut mark, words.into_iter().take(if is_last { 4 } else { 3 }));
+        self.send(&mark).await?;
         loop {
             if let Some(offset) = self.replies.take_mark() {
                 return Ok(offset);
