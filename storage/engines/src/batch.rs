@@ -48,6 +48,11 @@ pub struct BatchBuilder {
 }
 
 impl BatchBuilder {
+    /// A builder with room for this many changes.
+    pub fn with_capacity(changes: usize) -> Self {
+        Self { changes: Vec::with_capacity(changes) }
+    }
+
     /// Sets the value of a key.
     pub fn put(&mut self, key: impl Into<Bytes>, value: impl Into<Bytes>) {
         self.changes.push(Change { key: key.into(), value: Some(value.into()) });

@@ -47,7 +47,7 @@ impl<'a> CheckpointBatch<'a> {
     pub fn build(
         view: &'a dyn View,
         batch: &'a mut BatchBuilder,
-        changes: Vec<EncodedChange>,
+        changes: impl IntoIterator<Item = EncodedChange>,
     ) -> Result<SpaceSizes, Error> {
         let (counts, summaries, old_parts, kept_values) = Default::default();
         let mut builder = Self { view, batch, counts, summaries, old_parts, kept_values };

@@ -46,7 +46,8 @@ pub(in crate::persistence) struct Checkpoint<'a> {
     engine: &'a StorageEngine,
     spaces: BTreeMap<usize, Arc<Space>>,
     token: u64,
-    changes: Vec<EncodedChange>,
+    /// One list for each step. A single list would be copied as it grows, and be freed only once the batch is whole.
+    changes: Vec<Vec<EncodedChange>>,
     /// The writer stays locked from the batch until it is published or given up.
     stored: Option<(MutexGuard<'a, EngineWriter>, StoredBatch, Arc<Root>)>,
 }
@@ -100,7 +101,10 @@ impl<'a> Checkpoint<'a> {
     async fn collect_step(&mut self, index: usize) -> bool {
         let mut held = hold_set(&self.store.shards, ShardSet::one(index)).await;
         let _guard = AbortOnUnwind::new();
-        held.get(index).collect_changes(Knob::CheckpointBytes.or(STEP_BYTES), &mut self.changes)
+        let mut changes = Vec::new();
+        let is_done = held.get(index).collect_changes(Knob::CheckpointBytes.or(STEP_BYTES), &mut changes);
+        self.changes.push(changes);
+        is_done
     }
 
     /// Stores the batch, with a root for the manifest that is about to be installed.

@@ -6,6 +6,7 @@ use crate::shards::{HeldShards, hold_all};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::{blocking, time};
+use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::time::Duration;
@@ -14,6 +15,10 @@ use std::time::Duration;
 const TICK: Duration = Duration::from_millis(100);
 /// How often the size of the engine's files is measured, and how long a failed sweep rests.
 const SLOW_TICK_NS: u64 = 1_000_000_000;
+/// How often free memory is looked at during a checkpoint.
+const TRIM_TICK: Duration = Duration::from_millis(10);
+/// The allocator may keep this much free memory, its own tables included, and a sixteenth of `maxmemory`.
+const KEPT_BYTES: u64 = 16 << 20;
 
 /// Each message is one turn: perform a checkpoint, begin one, delete a part of a dead space, or wait.
 pub(crate) struct Checkpointer;
@@ -50,7 +55,10 @@ impl Actor for Checkpointer {
         let Some(engine) = &store.engine else { return Ok(()) };
         let begun = engine.state().begun.take();
         if let Some(begun) = begun {
-            checkpoint::perform(&store, engine, begun).await;
+            let mut performing = pin!(checkpoint::perform(&store, engine, begun));
+            while time::timeout(TRIM_TICK, &mut performing).await.is_err() {
+                trim_memory(&store);
+            }
         } else if may_begin(&store) && engine.is_checkpoint_due(&store) {
             let mut held = hold_all(&store.shards).await;
             let _guard = AbortOnUnwind::new();
@@ -60,6 +68,7 @@ impl Actor for Checkpointer {
         } else if !state.sweep(engine).await {
             let _ = time::timeout(TICK, engine.wake.notified()).await;
         }
+        trim_memory(&store);
         state.measure(engine).await;
         Ok(myself.cast(CheckpointTurn)?)
     }
@@ -73,6 +82,15 @@ fn may_begin(store: &Store) -> bool {
         && !store.replication.is_flushed.load(Acquire)
         && !store.commitment.needs_full_sync()
         && store.persistence.stopping.try_lock().is_ok()
+}
+
+/// A checkpoint and the cache take turns with the same memory, on different threads. The allocator would keep each one's share for
+/// ten seconds, far beyond `maxmemory`.
+fn trim_memory(store: &Store) {
+    let max = store.configuration.current().config.max_memory_bytes;
+    if max > 0 {
+        store.memory.purge_beyond(usize::try_from(KEPT_BYTES + max / 16).unwrap_or(usize::MAX));
+    }
 }
 
 impl CheckpointerState {

@@ -83,7 +83,7 @@ async fn read(engine: &StorageEngine, mut fetches: Vec<Fetch>) -> Vec<Fetched> {
     }
     let read_all = |fetches: Vec<Fetch>| {
         let view = engine.tier.view();
-        blocking::run(move || fetches.into_iter().map(|fetch| fetch.read(&*view)).collect::<Vec<_>>())
+        blocking::read(move || fetches.into_iter().map(|fetch| fetch.read(&*view)).collect::<Vec<_>>())
     };
     let (share, mut others) = (fetches.len().div_ceil(THREADS_MAX).max(KEYS_PER_THREAD), Vec::new());
     while fetches.len() > share {

@@ -12,6 +12,11 @@ use std::time::Duration;
 
 const CHANGED_KEYS_MAX: u64 = 100_000;
 const WRITTEN_BYTES_MAX: u64 = 64 << 20;
+/// A small `maxmemory` lowers both limits, because a checkpoint needs a copy of each value, and some 400 bytes beside it.
+const MEMORY_PER_CHANGED_KEY: u64 = 2048;
+const MEMORY_PER_WRITTEN_BYTE: u64 = 8;
+/// They fall no further than for this `maxmemory`.
+const MEMORY_MIN: u64 = 8 << 20;
 /// The longest pause after a failed checkpoint is 2 to the power of this, in tenths of a second.
 const RETRY_DOUBLINGS_MAX: u64 = 7;
 
@@ -20,8 +25,9 @@ const RETRY_DOUBLINGS_MAX: u64 = 7;
 fn reaches(backlog: Backlog, config: &Config, is_memory_short: bool, times: u64) -> bool {
     let bytes = backlog.pinned_bytes + backlog.written_bytes;
     let exceeds_share = |limit: u64, share: u64| limit > 0 && bytes > limit / share * times;
-    backlog.keys >= Knob::CheckpointKeys.or(CHANGED_KEYS_MAX) * times
-        || backlog.written_bytes >= WRITTEN_BYTES_MAX * times
+    let memory = if config.max_memory_bytes == 0 { u64::MAX } else { config.max_memory_bytes.max(MEMORY_MIN) };
+    backlog.keys >= Knob::CheckpointKeys.or(CHANGED_KEYS_MAX.min(memory / MEMORY_PER_CHANGED_KEY)) * times
+        || backlog.written_bytes >= WRITTEN_BYTES_MAX.min(memory / MEMORY_PER_WRITTEN_BYTE) * times
         || (is_memory_short && exceeds_share(config.max_memory_bytes, 8))
         || exceeds_share(config.engine_max_bytes, 16)
 }

@@ -6,7 +6,7 @@
 use super::StorageEngine;
 use bytes::Bytes;
 use simurgh_engines::KeyRange;
-use simurgh_engines::{Batch, BatchBuilder, Error, View};
+use simurgh_engines::{Batch, BatchBuilder, Change, Error, View};
 use simurgh_kernel::blocking;
 use simurgh_storage::cold::{CheckpointBatch, EncodedChange, Root, SpaceSizes, next_space, range_of_space};
 use std::collections::BTreeSet;
@@ -15,10 +15,12 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// The bytes of a dead space that one step deletes.
 const SWEPT_BYTES: usize = 4 << 20;
+/// Room in a batch for the counts and the root.
+const OTHER_RECORDS: usize = 512;
 
 #[derive(Default)]
 pub(super) struct EngineWriter {
-    in_doubt: Vec<Bytes>,
+    in_doubt: Arc<Batch>,
     /// The spaces that may have records. `None` until those of earlier runs are found.
     spaces: Option<BTreeSet<u64>>,
     /// The dead space that is being deleted, and its rest.
@@ -34,18 +36,18 @@ pub(super) struct StoredBatch {
 
 fn build(
     view: &dyn View,
-    in_doubt: &[Bytes],
-    changes: Vec<EncodedChange>,
+    in_doubt: &Batch,
+    changes: Vec<Vec<EncodedChange>>,
     root: Option<&Root>,
 ) -> Result<(Batch, SpaceSizes), Error> {
-    let mut batch = BatchBuilder::default();
-    for key in in_doubt {
+    let mut batch = BatchBuilder::with_capacity(changes.iter().map(Vec::len).sum::<usize>() + OTHER_RECORDS);
+    for Change { key, .. } in in_doubt.changes() {
         match view.get(key)? {
             Some(value) => batch.put(key.clone(), value),
             None => batch.delete(key.clone()),
         }
     }
-    let sizes = CheckpointBatch::build(view, &mut batch, changes)?;
+    let sizes = CheckpointBatch::build(view, &mut batch, changes.into_iter().flatten())?;
     root.into_iter().for_each(|root| root.write(&mut batch));
     Ok((batch.finish()?, sizes))
 }
@@ -55,12 +57,13 @@ impl EngineWriter {
     pub async fn store(
         &mut self,
         engine: &StorageEngine,
-        changes: Vec<EncodedChange>,
+        changes: Vec<Vec<EncodedChange>>,
         root: Option<Arc<Root>>,
     ) -> Result<StoredBatch, Error> {
         let (view, in_doubt) = (engine.tier.view(), self.in_doubt.clone());
         let (batch, sizes) = blocking::run(move || build(&*view, &in_doubt, changes, root.as_deref())).await?;
-        self.in_doubt = batch.changes().iter().map(|change| change.key.clone()).collect();
+        let batch = Arc::new(batch);
+        self.in_doubt = batch.clone();
         self.spaces.iter_mut().for_each(|spaces| spaces.extend(engine.tier.used_space_ids()));
         let lengths =
             batch.changes().iter().map(|change| change.key.len() + change.value.as_ref().map_or(0, Bytes::len));
@@ -72,7 +75,7 @@ impl EngineWriter {
 
     /// Lets the shards read the batch that was stored last.
     pub fn publish(&mut self, engine: &StorageEngine, stored: StoredBatch) {
-        self.in_doubt = Vec::new();
+        self.in_doubt = Arc::default();
         engine.tier.publish(stored.view);
         stored.sizes.publish(&engine.tier);
     }
