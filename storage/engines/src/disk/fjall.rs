@@ -15,6 +15,7 @@ use bytes::Bytes;
 use fjall::compaction::Leveled;
 use fjall::config::{PartitioningPolicy, PinningPolicy};
 use fjall::{AbstractTree, Database, Keyspace, KeyspaceCreateOptions, LsmError, Readable, Snapshot};
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 use std::{fs, io, thread};
@@ -28,6 +29,12 @@ const TREES: [&str; 2] = ["keyspaces/0", "keyspaces/1"];
 /// The most batches that may wait for their first merge. A read looks into each, and fjall cannot list more than 255.
 const UNMERGED_BATCHES_MAX: usize = 16;
 
+/// So many batches are merged together. With fjall's four, a byte is written twice as often.
+const BATCHES_PER_MERGE: u8 = 8;
+
+/// The range of a table's size. Larger tables mean fewer files.
+const TABLE_BYTES: RangeInclusive<u64> = 8 << 20..=64 << 20;
+
 pub(super) fn open(folder: Arc<Folder>, options: &Options) -> Result<Arc<dyn Engine>> {
     if !folder.is_new() {
         folder.require("version")?;
@@ -39,7 +46,7 @@ pub(super) fn open(folder: Arc<Folder>, options: &Options) -> Result<Arc<dyn Eng
     if !folder.is_new() && !database.keyspace_exists(KEYSPACE) {
         return Err(Error::Damaged("fjall's keyspace is missing".to_owned()));
     }
-    let keyspace = database.keyspace(KEYSPACE, keyspace_options)?;
+    let keyspace = database.keyspace(KEYSPACE, || keyspace_options(options))?;
     restore_sequence_number(&database, &keyspace);
     Ok(Arc::new(FjallEngine { store: Arc::new(Store { keyspace, database, folder }) }))
 }
@@ -47,8 +54,14 @@ pub(super) fn open(folder: Arc<Folder>, options: &Options) -> Result<Arc<dyn Eng
 /// Splits filters and indexes into small blocks, except on the first level, where they stay in memory.
 ///
 /// A whole filter has up to a megabyte. Once the filters outgrow the cache, each lookup would read one.
-fn keyspace_options() -> KeyspaceCreateOptions {
+///
+/// A table is about as large as a batch, which is twice the cache by default. Each merge rewrites the whole second level, and
+/// that has room for as many tables as a merge has batches. The folder keeps these settings.
+fn keyspace_options(options: &Options) -> KeyspaceCreateOptions {
+    let table_bytes = (options.cache_bytes as u64).saturating_mul(2).clamp(*TABLE_BYTES.start(), *TABLE_BYTES.end());
+    let merges = Leveled::default().with_l0_threshold(BATCHES_PER_MERGE).with_table_target_size(table_bytes);
     KeyspaceCreateOptions::default()
+        .compaction_strategy(Arc::new(merges))
         .filter_block_partitioning_policy(PartitioningPolicy::new([false, true]))
         .index_block_partitioning_policy(PartitioningPolicy::new([false, true]))
         .index_block_pinning_policy(PinningPolicy::new([true, false]))
@@ -100,7 +113,7 @@ impl FjallEngine {
         let tree = &self.store.keyspace.tree;
         while tree.l0_run_count() >= UNMERGED_BATCHES_MAX {
             let oldest_needed = self.store.database.supervisor.snapshot_tracker.get_seqno_safe_to_gc();
-            tree.compact(Arc::new(Leveled::default()), oldest_needed).map_err(fjall::Error::from)?;
+            tree.compact(self.store.keyspace.config.compaction_strategy.clone(), oldest_needed).map_err(fjall::Error::from)?;
             // The call returns at once if the worker is merging the same tables.
             thread::sleep(Duration::from_millis(1));
         }
