@@ -113,7 +113,8 @@ impl FjallEngine {
         let tree = &self.store.keyspace.tree;
         while tree.l0_run_count() >= UNMERGED_BATCHES_MAX {
             let oldest_needed = self.store.database.supervisor.snapshot_tracker.get_seqno_safe_to_gc();
-            tree.compact(self.store.keyspace.config.compaction_strategy.clone(), oldest_needed).map_err(fjall::Error::from)?;
+            tree.compact(self.store.keyspace.config.compaction_strategy.clone(), oldest_needed)
+                .map_err(fjall::Error::from)?;
             // The call returns at once if the worker is merging the same tables.
             thread::sleep(Duration::from_millis(1));
         }
