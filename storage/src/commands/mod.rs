@@ -8,6 +8,7 @@ pub(crate) mod execute;
 pub mod expire;
 pub mod generic;
 pub mod geo;
+mod growth;
 pub mod hash;
 pub mod hyperloglog;
 pub(crate) mod journal;

@@ -1,10 +1,11 @@
 //! With a storage engine: loads the keys that a command names before its handler runs, so that each command keeps its one
 //! implementation.
 
+use super::growth::{check_growth, may_amplify, named_memory};
 use crate::context::Context;
 use crate::keyspace::cold::{Backlog, EngineMistake, LoadError, Need};
 use crate::primitives::key_hash::Key;
-use simurgh_protocol::command::{Command, CommandFlags, ConnectionCommand, DataCommand, Origin, each_key};
+use simurgh_protocol::command::{Command, ConnectionCommand, DataCommand, Origin, each_key};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
@@ -135,17 +136,27 @@ pub(super) fn run_resident(
     run: fn(DataCommand, &mut Context<'_>, &Args<'_>) -> Result<(), CommandError>,
 ) -> Result<(), CommandError> {
     let only = cx.load_named(Command::Data(command), args)?;
-    let key = only.map(|word| if word == 1 { cx.first_key(args) } else { cx.key(args.at(word)) });
+    let memory = may_amplify(command, args).then(|| named_memory(command, cx, args));
+    check_growth(command, cx, args, memory.unwrap_or(0))?;
+    let key = only
+        .filter(|_| !searches_value(command))
+        .map(|word| if word == 1 { cx.first_key(args) } else { cx.key(args.at(word)) });
     let large = key.filter(|key| cx.database_of(key).cold.as_mut().is_some_and(|cold| cold.begin_journal(key)));
     let result = match large {
         Some(key) => run_journaled(command, cx, args, &key, run),
         None => run(command, cx, args),
     };
     if let Some(tier) = cx.layout.tier.as_ref().filter(|_| cx.effects.is_recorded()) {
-        let written_bytes = args.from(0).map(|word| word.len() as u64 + 8).sum();
+        let grown = memory.map_or(0, |before| named_memory(command, cx, args).saturating_sub(before));
+        let written_bytes = grown.max(args.from(0).map(|word| word.len() as u64 + 8).sum());
         tier.add_backlog(Backlog { written_bytes, ..Backlog::default() });
     }
     result
+}
+
+/// Whether the command's time grows with the value. In a journal, every load of the value would spend that time again.
+fn searches_value(command: DataCommand) -> bool {
+    matches!(command, DataCommand::Lrem | DataCommand::Linsert | DataCommand::Lset)
 }
 
 #[cold]
@@ -157,7 +168,7 @@ fn run_journaled(
     run: fn(DataCommand, &mut Context<'_>, &Args<'_>) -> Result<(), CommandError>,
 ) -> Result<(), CommandError> {
     cx.effects.captured = Some(Vec::new());
-    let result = check_growth(command, cx, args, key).and_then(|()| run(command, cx, args));
+    let result = run(command, cx, args);
     let mut records = cx.effects.captured.take().unwrap_or_default();
     if cx.effects.is_recorded() && !cx.effects.is_replaced() {
         records.push(args.from(0).map(<[u8]>::to_vec).collect());
@@ -168,21 +179,4 @@ fn run_journaled(
     let now_ms = cx.now_ms;
     cx.database_of(key).cold.iter_mut().for_each(|cold| cold.end_journal(key, now_ms, &records));
     result
-}
-
-/// A value must stay small enough to be loaded again, beside a copy that a checkpoint encodes.
-fn check_growth(
-    command: DataCommand,
-    cx: &mut Context<'_>,
-    args: &Args<'_>,
-    key: &Key<'_>,
-) -> Result<(), CommandError> {
-    let grows = command.spec().flags.contains(CommandFlags::DENYOOM) && !needs_only_heads(Command::Data(command), args);
-    let limit = if grows && !cx.is_repeating() { cx.settings.memory_max / 2 } else { 0 };
-    if limit > 0 && cx.database_of(key).get(key).is_some_and(|entry| entry.memory() as u64 > limit) {
-        return Err(CommandError::Text(
-            "OOM the value takes half of 'maxmemory', which is the most that one key may take",
-        ));
-    }
-    Ok(())
 }

@@ -71,3 +71,57 @@ fn a_value_cannot_grow_beyond_what_can_be_loaded() {
     cool(&mut client);
     assert_eq!(ask(&mut client, "HDEL wide f1"), "1");
 }
+
+#[test]
+fn neither_a_move_nor_one_word_makes_a_value_that_cannot_be_loaded() {
+    let (_server, mut client) = start_engine(&["--maxmemory", "8mb"]);
+    let element = "x".repeat(500_000);
+    let moves: Vec<String> = (0..12)
+        .map(|_| {
+            ask_ok(&mut client, &format!("RPUSH source {element}"));
+            let reply = ask(&mut client, "LMOVE source target LEFT RIGHT");
+            ask_ok(&mut client, "DEL source");
+            reply
+        })
+        .collect();
+    assert_has(moves.last().unwrap(), "OOM the value takes half of 'maxmemory'");
+    assert_has(&ask(&mut client, &format!("SET text {}", "x".repeat(5 << 20))), "OOM the value takes half");
+    cool(&mut client);
+    assert_eq!(ask(&mut client, "LMOVE target other LEFT RIGHT"), element);
+}
+
+#[test]
+fn a_search_through_a_list_is_not_repeated_by_each_load() {
+    let (_server, mut client) = start_engine(&[]);
+    for_each(&mut client, 2000, |number| format!("RPUSH list {}", value_of(number, 100)));
+    checkpoint(&mut client);
+    let before = info_number(&mut client, "engine_written_bytes");
+    assert_eq!(ask(&mut client, &format!("LREM list 0 {}", value_of(1999, 100))), "1");
+    checkpoint(&mut client);
+    let whole = info_number(&mut client, "engine_data_bytes");
+    assert!(info_number(&mut client, "engine_written_bytes") - before >= whole);
+}
+
+#[test]
+fn short_commands_that_make_large_values_wait_for_checkpoints() {
+    let (_server, mut client) = start_engine(&["--maxmemory", "32mb"]);
+    for_each(&mut client, 200, |number| format!("SETBIT bits:{number} 8000000 1"));
+    let peak = info_number(&mut client, "used_memory_peak");
+    assert!(peak < 100 << 20, "{peak} bytes");
+}
+
+#[test]
+fn a_replay_drops_the_keys_that_it_has_read() {
+    let (mut server, mut client) = start_engine(&["--maxmemory", "32mb"]);
+    for_each(&mut client, 200, |number| format!("SETBIT bits:{number} 4000000 1"));
+    ask_ok(&mut client, "SETBIT union 4000000 0");
+    checkpoint(&mut client);
+    // Without a limit no checkpoint begins, so all of these commands are replayed.
+    ask_ok(&mut client, "CONFIG SET maxmemory 0");
+    for_each(&mut client, 200, |number| format!("BITOP OR union union bits:{number}"));
+    client = restart(&mut server);
+    assert!(info_number(&mut client, "engine_cold_reads") >= 200);
+    let peak = info_number(&mut client, "used_memory_peak");
+    assert!(peak < 32 << 20, "{peak} bytes");
+    assert_eq!(ask(&mut client, "BITCOUNT union"), "1");
+}

@@ -4,8 +4,8 @@
 //! new list of tables. That is atomic, and needs no journal. The tables share one new sequence number, so earlier
 //! snapshots do not see them.
 
-use super::Options;
 use super::folder::Folder;
+use super::{OPEN_TABLES_MAX, Options};
 use crate::batch::{Batch, is_valid_key};
 use crate::contract::{Engine, View};
 use crate::error::{Error, Result};
@@ -41,8 +41,11 @@ pub(super) fn open(folder: Arc<Folder>, options: &Options) -> Result<Arc<dyn Eng
         TREES.iter().try_for_each(|tree| check_table_list(&folder, tree))?;
     }
     // With more workers, fjall reserves one for flushes, which ingestions do not need.
-    let database =
-        Database::builder(folder.records()).cache_size(options.cache_bytes as u64).worker_threads(1).open()?;
+    let database = Database::builder(folder.records())
+        .cache_size(options.cache_bytes as u64)
+        .max_cached_files(Some(OPEN_TABLES_MAX.into()))
+        .worker_threads(1)
+        .open()?;
     if !folder.is_new() && !database.keyspace_exists(KEYSPACE) {
         return Err(Error::Damaged("fjall's keyspace is missing".to_owned()));
     }

@@ -17,6 +17,9 @@ use folder::Folder;
 use std::path::Path;
 use std::sync::Arc;
 
+/// The most tables that an engine keeps open. It would otherwise use up the descriptors that clients need.
+pub const OPEN_TABLES_MAX: u16 = 256;
+
 /// Settings of an engine. They may differ from one opening of a folder to the next.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Options {

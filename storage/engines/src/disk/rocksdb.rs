@@ -3,9 +3,9 @@
 //! A batch is written without RocksDB's log and then flushed. It goes into a single memtable, so the flush stores all
 //! of it or none, and its bytes are written once instead of twice.
 
-use super::Options;
 use super::folder::Folder;
 use super::progress::Progress;
+use super::{OPEN_TABLES_MAX, Options};
 use crate::batch::Batch;
 use crate::contract::{Engine, View};
 use crate::error::{Error, Result};
@@ -17,9 +17,6 @@ use rocksdb::{
     WriteOptions,
 };
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
-
-/// RocksDB would otherwise keep every table open, and use up the descriptors that clients need.
-const OPEN_FILES_MAX: i32 = 512;
 
 pub(super) fn open(folder: Arc<Folder>, options: &Options) -> Result<Arc<dyn Engine>> {
     folder.require("CURRENT")?;
@@ -43,7 +40,7 @@ fn settings(options: &Options, creates: bool) -> rocksdb::Options {
     settings.create_if_missing(creates);
     // Builds of the library differ in their compressors, and any build must be able to read the folder.
     settings.set_compression_type(DBCompressionType::None);
-    settings.set_max_open_files(OPEN_FILES_MAX);
+    settings.set_max_open_files(OPEN_TABLES_MAX.into());
     settings.set_keep_log_file_num(2);
     settings.set_max_log_file_size(4 << 20);
     settings

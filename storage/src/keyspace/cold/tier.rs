@@ -27,7 +27,7 @@ pub struct Backlog {
     pub keys: u64,
     /// The memory that they took at their first change. It cannot be freed before the checkpoint.
     pub pinned_bytes: u64,
-    /// The bytes of the commands that have changed them.
+    /// The bytes of the commands that have changed them, or of what a command has added if that is more.
     pub written_bytes: u64,
 }
 

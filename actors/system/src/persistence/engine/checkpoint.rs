@@ -161,7 +161,7 @@ pub(super) async fn perform(store: &Arc<Store>, engine: &StorageEngine, pending:
             engine.is_failing.store(true, Relaxed);
             tracing::error!(
                 "A checkpoint failed: {error}. Check the data folder's space and permissions. It is tried again; if it keeps \
-                 failing on a sound disk, restart the server"
+                 failing on a sound disk, restart the server. If data is damaged, restore a backup or copy a replica"
             );
         }
     }

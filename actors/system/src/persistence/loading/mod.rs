@@ -10,6 +10,7 @@
 //! | `files` | reads files, checks sums, reports progress |
 //! | `pool` | the workers' batches and queues |
 //! | `worker` | builds entries, runs records |
+//! | `cache` | drops the cold keys that records have read |
 //! | `origin` | where the loaded data stands in the change stream |
 //! | `scripts` | runs the scripts that Redis before 7.0 wrote into its files |
 //! | `libraries` | holds function libraries until loading has succeeded |
@@ -20,6 +21,7 @@
 //! Each shard has one worker and each worker one queue, so a key's changes keep the order of the file. Short queues bound the
 //! read-ahead.
 
+mod cache;
 mod delay;
 mod error;
 mod files;

@@ -1,5 +1,6 @@
 //! A loading worker: builds keys and runs records for its own shards.
 
+use super::cache::LoadCache;
 use super::pool::WorkerFailure;
 use super::{LoadContext, RecoveryError};
 use simurgh_kernel::sync::{mpsc, oneshot};
@@ -89,6 +90,7 @@ pub(super) struct LoadWorker {
     reply: Reply,
     effects: Effects,
     random: Random,
+    cache: LoadCache,
 }
 
 impl LoadWorker {
@@ -102,6 +104,7 @@ impl LoadWorker {
             reply: Reply::default(),
             effects,
             random: Random::new(context.seed),
+            cache: LoadCache::new(context.live.config.max_memory_bytes, workers),
         }
     }
 
@@ -207,6 +210,7 @@ impl LoadWorker {
         }
         reply.truncate(0);
         self.reply = reply;
+        self.context.layout.tier.iter().for_each(|tier| self.cache.trim(tier, &mut self.share.shards));
         Ok(())
     }
 
