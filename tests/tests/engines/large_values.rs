@@ -78,14 +78,14 @@ fn neither_a_move_nor_one_word_makes_a_value_that_cannot_be_loaded() {
     let element = "x".repeat(500_000);
     let moves: Vec<String> = (0..12)
         .map(|_| {
-            ask_ok(&mut client, &format!("RPUSH source {element}"));
+            ask_ok(&mut client, &["RPUSH", "source", &element]);
             let reply = ask(&mut client, "LMOVE source target LEFT RIGHT");
             ask_ok(&mut client, "DEL source");
             reply
         })
         .collect();
     assert_has(moves.last().unwrap(), "OOM the value takes half of 'maxmemory'");
-    assert_has(&ask(&mut client, &format!("SET text {}", "x".repeat(5 << 20))), "OOM the value takes half");
+    assert_has(&ask(&mut client, &["SET", "text", &"x".repeat(5 << 20)]), "OOM the value takes half");
     cool(&mut client);
     assert_eq!(ask(&mut client, "LMOVE target other LEFT RIGHT"), element);
 }
