@@ -295,12 +295,12 @@ impl Database {
     }
 
     /// Some clean entries from `place` on, with their ranks. The order of hashes makes them a random sample.
-    fn clean_sample(
+    fn clean_sample<Rank>(
         &self,
         place: &mut (usize, u64),
         count: usize,
-        rank: impl Fn(EntryRef<'_>) -> u64,
-    ) -> Vec<(u64, Vec<u8>)> {
+        rank: impl Fn(EntryRef<'_>) -> Rank,
+    ) -> Vec<(Rank, Vec<u8>)> {
         let Some(cold) = &self.cold else { return Vec::new() };
         let (mut sample, mut looked) = (Vec::new(), 0);
         while sample.len() < count && looked < LOOKED_AT_MAX.min(self.len) {
@@ -348,8 +348,10 @@ impl Shard {
             |(_, database): &(usize, &Database)| left.checked_sub(database.len).map(|rest| left = rest).is_none();
         let Some((number, _)) = self.used_databases().find(is_drawn) else { return 0 };
         let count = samples.max(1) * DROPPED_PER_STEP;
-        let mut sample = self.databases.get(number).clean_sample(&mut self.drop_place, count, |it| rank(it.access()));
-        sample.sort_unstable_by_key(|(rank, _)| std::cmp::Reverse(*rank));
+        // Idle times count whole seconds, so in a busy cache most are equal. A large value then stays, because its load is dear.
+        let order = |entry: EntryRef<'_>| (std::cmp::Reverse(rank(entry.access())), entry.memory());
+        let mut sample = self.databases.get(number).clean_sample(&mut self.drop_place, count, order);
+        sample.sort_unstable_by_key(|(order, _)| *order);
         let keys = sample.iter().take(sample.len().div_ceil(samples.max(1))).map(|(_, key)| key.as_slice());
         self.drop_keys(number, keys, discarded)
     }
