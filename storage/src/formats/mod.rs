@@ -1,5 +1,4 @@
-//! Readers and writers of the file formats: RDB, the append-only file, and the records of a storage engine.
+//! Readers and writers of the file formats: RDB and the append-only file.
 
 pub mod aof;
-pub(crate) mod engine;
 pub mod rdb;

@@ -4,7 +4,6 @@
 //! expiries are in an index. Both are updated when another database is opened; commands that stay in one database pay nothing.
 
 use crate::keyspace::audit::Figure;
-use crate::keyspace::cold::Tier;
 use crate::keyspace::database::Database;
 use simurgh_protocol::acl::PrefixCounters;
 use std::collections::BTreeSet;
@@ -12,7 +11,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// Databases beyond Redis's default number begin sparse (`tables.rs`): where there are many, most are small.
-pub(crate) const DENSE: usize = 16;
+const DENSE: usize = 16;
 
 /// The databases.
 #[derive(Debug)]
@@ -39,7 +38,6 @@ pub(crate) struct Databases {
     prefixes_counted: usize,
     /// In debug builds: a database may have changed since the audit last asked.
     was_opened: bool,
-    tier: Option<Arc<Tier>>,
 }
 
 /// When the first key and the first hash field of a database expire.
@@ -58,16 +56,15 @@ impl Expiries {
 
 impl Databases {
     /// `count` empty databases over these slots.
-    pub fn new(count: usize, slots: Range<usize>, tier: Option<Arc<Tier>>) -> Self {
-        let empty = || Database::new(slots.clone()).over(tier.as_ref());
+    pub fn new(count: usize, slots: Range<usize>) -> Self {
         Self {
-            open: Box::new(empty()),
+            open: Box::new(Database::new(slots.clone())),
             open_number: 0,
             open_indexed: Expiries::default(),
             parked: (0..count).map(|_| None).collect(),
             parked_bytes: 0,
             parked_content_bytes: 0,
-            empty: empty(),
+            empty: Database::new(slots),
             used: BTreeSet::new(),
             is_open_listed: false,
             key_expiries: BTreeSet::new(),
@@ -75,7 +72,6 @@ impl Databases {
             prefixes: PrefixCounters::default(),
             prefixes_counted: 0,
             was_opened: false,
-            tier,
         }
     }
 
@@ -99,12 +95,7 @@ impl Databases {
         self.open_mut()
     }
 
-    /// The database that `get_mut` gave last, with its number.
-    pub fn open(&self) -> (usize, &Database) {
-        (self.open_number, &self.open)
-    }
-
-    /// That database, to be changed.
+    /// The database that `get_mut` gave last.
     #[inline]
     pub fn open_mut(&mut self) -> &mut Database {
         if cfg!(debug_assertions) {
@@ -152,8 +143,8 @@ impl Databases {
     }
 
     fn fresh(&self, number: usize) -> Database {
-        let new = if number < DENSE { Database::new } else { Database::sparse };
-        let mut fresh = new(self.empty.slots()).over(self.tier.as_ref());
+        let mut fresh =
+            if number < DENSE { Database::new(self.empty.slots()) } else { Database::sparse(self.empty.slots()) };
         fresh.follow_prefixes(&self.prefixes);
         fresh
     }
@@ -262,7 +253,7 @@ impl Databases {
 }
 
 fn is_unused(database: &Database) -> bool {
-    database.is_empty() && database.cut.is_none() && database.cold.as_ref().is_none_or(|cold| cold.is_unused())
+    database.is_empty() && database.cut.is_none()
 }
 
 fn reindex(index: &mut BTreeSet<(i64, usize)>, number: usize, before: Option<i64>, now: Option<i64>) {
@@ -285,7 +276,7 @@ mod tests {
     #[test]
     fn a_wrong_sum_or_index_is_found() {
         let found = |damage: fn(&mut Databases)| {
-            let mut databases = Databases::new(4, 0..16, None);
+            let mut databases = Databases::new(4, 0..16);
             damage(&mut databases);
             databases.wrong_figure()
         };
