@@ -92,6 +92,14 @@ knobs! {
     PrimaryBatch = 1..=4,
     /// Keys from which the table of a slot is split.
     SlotKeys = 3..=12,
+    /// Bytes from which a storage engine holds a value in parts, and in each of them. It must exceed the longest `embstr`.
+    ValuePart = 48..=256,
+    /// Bytes of a storage engine's index of expiries in one step.
+    DueBytes = 1..=128,
+    /// Changed keys from which a checkpoint is due.
+    CheckpointKeys = 2..=64,
+    /// Bytes that a checkpoint encodes in one hold, and that a load gathers for the engine.
+    CheckpointBytes = 64..=4096,
 }
 
 #[cfg(not(madsim))]

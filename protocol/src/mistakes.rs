@@ -36,6 +36,12 @@ macro_rules! plantable_mistakes {
                 PLANTED.get() == Some(self)
             }
 
+            /// Whether this timeline has any mistake of this kind.
+            #[must_use]
+            pub fn is_any_planted() -> bool {
+                Self::ALL.iter().any(|(mistake, _)| mistake.is_planted())
+            }
+
             /// Plants the mistake in this timeline.
             #[cfg(madsim)]
             pub fn plant(self) {

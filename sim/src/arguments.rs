@@ -52,6 +52,7 @@ pub const USAGE: &str =
     "cargo sim -- run --seeds A..B [--reach-all] | replay SEED [--trace] [--html FILE] | shrink SEED
     | check-replay A..B | mutants A..B | canaries A..B | score A..B | regressions
     [--scenario node | swarm | toy | replication | replication-NAME | group | group-NAME | cluster | cluster-NAME |
+     engine | engine-NAME |
                 mutant-NAME | flawed-NAME | canary-NAME] [--jobs N] [--without PART,PART]";
 
 /// Reads the words after the program's name.

@@ -16,7 +16,7 @@ use crate::options::{Scenario, TimelineOptions};
 use crate::runner::{TALLY, TimelineResult};
 use crate::subprocess;
 use crate::swarm::reach;
-use crate::tally::{CLUSTER_POINTS, GROUP_POINTS, TimelineTally, all_points};
+use crate::tally::{CLUSTER_POINTS, ENGINE_POINTS, GROUP_POINTS, TimelineTally, all_points};
 
 /// Where each campaign leaves a line.
 const LEDGER: &str = "target/sim/ledger.txt";
@@ -204,6 +204,9 @@ pub fn run(seeds: impl Iterator<Item = u64>, plan: &CampaignPlan) -> anyhow::Res
     }
     if plan.scenario == Scenario::Cluster(None) {
         CLUSTER_POINTS.iter().for_each(|point| println!("{point}: {} timelines", coverage.point(point)));
+    }
+    if plan.scenario == Scenario::Engine(None) {
+        ENGINE_POINTS.iter().for_each(|point| println!("{point}: {} timelines", coverage.point(point)));
     }
     if plan.must_reach_all {
         let missing = reach::missing(&sum.used);

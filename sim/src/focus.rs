@@ -25,6 +25,7 @@ pub fn apply(options: &mut TimelineOptions) {
         }
         Scenario::Group(_) => return options.director = Director::Group,
         Scenario::Cluster(_) => return options.director = Director::Cluster,
+        Scenario::Engine(_) => return options.director = crate::engine::draw_director(options.seed),
         Scenario::Swarm => return options.director = Director::Swarm,
         Scenario::Replication(mistake) => {
             let is_swarm = mistake.is_some_and(|mistake| shows_in_group(mistake).starts_with("swarm"));
@@ -152,6 +153,9 @@ fn add(options: &mut TimelineOptions, part: &str) {
     match part {
         "operator" => options.director = Director::Operator,
         "cluster" => options.director = Director::Cluster,
+        "engine" => {
+            (options.scenario, options.director) = (Scenario::Engine(None), crate::engine::draw_director(options.seed));
+        }
         "group" => options.director = Director::Group,
         "replication" => options.director = Director::Replication,
         "swarm" => options.director = Director::Swarm,

@@ -14,6 +14,7 @@ pub mod client;
 pub mod cluster;
 pub mod coverage;
 pub mod disk;
+pub mod engine;
 pub mod flawed;
 pub mod focus;
 #[cfg(madsim)]

@@ -133,7 +133,8 @@ impl ServerMachine {
             | Scenario::Leaking(_)
             | Scenario::Replication(_)
             | Scenario::Group(_)
-            | Scenario::Cluster(_) => self.start_node(disk, None),
+            | Scenario::Cluster(_)
+            | Scenario::Engine(_) => self.start_node(disk, None),
             Scenario::Flawed(flaw) => self.start_node(disk, is_planted.then_some(flaw)),
             Scenario::Toy => machine.spawn(crate::toy::run(disk, address, mode, None)),
             Scenario::Canary(mistake) => {

@@ -22,6 +22,9 @@ fn main() -> anyhow::Result<std::process::ExitCode> {
         SimTask::Mutants(seeds) if scenario == Scenario::Group(None) => {
             campaign::mutants(&seeds, Scenario::with_group_mistakes(), &plan)?
         }
+        SimTask::Mutants(seeds) if scenario == Scenario::Engine(None) => {
+            campaign::mutants(&seeds, Scenario::with_engine_mistakes(), &plan)?
+        }
         SimTask::Mutants(seeds) if scenario == Scenario::Cluster(None) => {
             campaign::mutants(&seeds, Scenario::with_migration_mistakes(), &plan)?
         }

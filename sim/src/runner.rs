@@ -81,6 +81,7 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
         Scenario::Replication(Some(mistake)) if options.is_planted => mistake.plant(),
         Scenario::Group(Some(mistake)) if options.is_planted => mistake.plant(),
         Scenario::Cluster(Some(mistake)) if options.is_planted => mistake.plant(),
+        Scenario::Engine(Some(mistake)) if options.is_planted => mistake.plant(),
         _ => {}
     }
     let may_diverge = options.swarm.may_diverge();
@@ -157,7 +158,8 @@ fn fail_on_panic(picture: Option<PictureFile>) {
 struct Errors(Arc<Mutex<Vec<String>>>);
 
 /// Parts of error lines that an injected fault explains. A line that points to the one above is judged by that one.
-const EXPLAINED: [&str; 4] = ["injected", "no storage space", "stopp", "Fix the error above"];
+const EXPLAINED: [&str; 5] =
+    ["injected", "no storage space", "stopp", "Fix the error above", "the checkpoint before it"];
 
 impl Errors {
     /// Listens to the server; `print` shows all its words, between the events.

@@ -6,6 +6,7 @@ use std::str::FromStr;
 use simurgh_cluster::group::GroupMistake;
 use simurgh_cluster::migration::MigrationMistake;
 use simurgh_kernel::rehearsal;
+use simurgh_storage::cold::EngineMistake;
 
 /// The kind of server under test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,6 +31,8 @@ pub enum Scenario {
     Group(Option<GroupMistake>),
     /// Groups that move slots, with or without a planted mistake.
     Cluster(Option<MigrationMistake>),
+    /// Nodes with a storage engine, with or without a planted mistake.
+    Engine(Option<EngineMistake>),
 }
 
 /// A mistake that a node makes with its files.
@@ -111,6 +114,11 @@ impl Scenario {
         MigrationMistake::ALL.iter().map(|(mistake, _)| Self::Cluster(Some(*mistake)))
     }
 
+    /// Every scenario with a mistake in checkpoints or cold keys.
+    pub fn with_engine_mistakes() -> impl Iterator<Item = Self> {
+        EngineMistake::ALL.iter().map(|(mistake, _)| Self::Engine(Some(*mistake)))
+    }
+
     /// Every scenario with a planted mistake.
     pub fn with_mistakes() -> impl Iterator<Item = Self> {
         let mutants = rehearsal::Mistake::ALL.iter().map(|(mistake, _)| Self::Mutant(*mistake));
@@ -133,7 +141,8 @@ impl Scenario {
             | Self::Leaking(_)
             | Self::Replication(_)
             | Self::Group(_)
-            | Self::Cluster(_) => true,
+            | Self::Cluster(_)
+            | Self::Engine(_) => true,
             Self::Toy | Self::Canary(_) => false,
         }
     }
@@ -149,6 +158,8 @@ impl FromStr for Scenario {
                 .chain(Self::with_replication_mistakes())
                 .chain(Self::with_group_mistakes())
                 .chain(Self::with_migration_mistakes())
+                .chain([Self::Engine(None)])
+                .chain(Self::with_engine_mistakes())
                 .chain(Self::with_mistakes())
                 .chain(Self::leaking());
         known
@@ -175,6 +186,10 @@ impl fmt::Display for Scenario {
             Self::Cluster(mistake) => match MigrationMistake::ALL.iter().find(|(known, _)| Some(*known) == *mistake) {
                 Some((_, name)) => write!(f, "cluster-{name}"),
                 None => f.write_str("cluster"),
+            },
+            Self::Engine(mistake) => match EngineMistake::ALL.iter().find(|(known, _)| Some(*known) == *mistake) {
+                Some((_, name)) => write!(f, "engine-{name}"),
+                None => f.write_str("engine"),
             },
             Self::Swarm => f.write_str("swarm"),
             Self::Toy => f.write_str("toy"),

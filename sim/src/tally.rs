@@ -92,6 +92,14 @@ pub const CLUSTER_POINTS: [&str; 6] = [
     "a slot has moved key by key",
 ];
 
+/// The points that only nodes with a storage engine reach.
+pub const ENGINE_POINTS: [&str; 4] = [
+    "keys were dropped from memory",
+    "an engine kept a batch that failed",
+    "an engine lost a batch",
+    "a read of an engine failed",
+];
+
 /// Everything counted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct TimelineTally {
@@ -180,7 +188,7 @@ pub fn fired_times(class: &'static str, times: u64) {
 /// A point was reached.
 pub fn reach(point: &'static str) {
     debug_assert!(
-        POINTS.iter().chain(&GROUP_POINTS).chain(&CLUSTER_POINTS).any(|known| *known == point),
+        POINTS.iter().chain(&GROUP_POINTS).chain(&CLUSTER_POINTS).chain(&ENGINE_POINTS).any(|known| *known == point),
         "{point} is a point"
     );
     TALLY.with_borrow_mut(|tally| *tally.reached.entry(point.into()).or_default() += 1);

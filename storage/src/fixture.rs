@@ -5,7 +5,7 @@ pub(crate) mod blob;
 use crate::context::{Context, HandlerSettings};
 use crate::formats::rdb::value::LoadOptions;
 use crate::keyspace::blocking::BlockRequest;
-use crate::keyspace::database::Discarded;
+use crate::keyspace::discarded::Discarded;
 use crate::keyspace::effects::Effects;
 use crate::keyspace::notify::Class;
 use crate::keyspace::shard::{Layout, Shard};
@@ -47,7 +47,7 @@ impl Fixture {
     }
 
     pub fn with_shards(shards: usize) -> Self {
-        let layout = Layout { shards, databases: 16, hasher: KeyHasher::new(42) };
+        let layout = Layout { shards, databases: 16, hasher: KeyHasher::new(42), tier: None };
         Self {
             shards: Shard::all(&layout),
             layout,

@@ -9,8 +9,8 @@
 //! | --- | --- |
 //! | `commands` | the handlers, by data type |
 //! | `context` | a handler's access to keys, its reply and its effects |
-//! | `keyspace` | shards, databases, expiry, eviction, blocked commands, snapshots |
-//! | `formats` | RDB files, DUMP payloads, the append-only file |
+//! | `keyspace` | shards, databases, expiry, eviction, blocked commands, snapshots, cold keys |
+//! | `formats` | RDB files, DUMP payloads, the append-only file, the records of a storage engine |
 //! | `values` | entries and the representations of each data type |
 //! | `codec` | RDB's lengths, strings, compression and checksum |
 //! | `primitives` | key hashing, random numbers |
@@ -26,14 +26,16 @@ mod primitives;
 pub mod values;
 
 pub use commands::stream::expire_producers;
-pub use commands::{effort, hash, walk};
+pub use commands::{effort, hash, residence, walk};
 pub use formats::{aof, rdb};
-pub use keyspace::{audit, blocking, eviction, expiry, snapshot};
+pub use keyspace::{audit, blocking, cold, eviction, expiry, snapshot};
 pub use values::{access, list};
 
 pub use commands::execute::execute;
+pub use commands::journal::replay_journal;
 pub use context::{Context, HandlerSettings};
-pub use keyspace::database::{Database, Discarded};
+pub use keyspace::database::Database;
+pub use keyspace::discarded::Discarded;
 pub use keyspace::edit::Edit;
 pub use keyspace::effects::{CommandRules, Effects, RecordRun, Touched};
 pub use keyspace::hidden::HiddenSlots;

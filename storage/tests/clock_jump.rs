@@ -24,7 +24,7 @@ struct ClockedKeyspace {
 impl ClockedKeyspace {
     fn new() -> Self {
         let config = Configured::default().config();
-        let layout = Layout { shards: 4, databases: 1, hasher: KeyHasher::new(3) };
+        let layout = Layout { shards: 4, databases: 1, hasher: KeyHasher::new(3), tier: None };
         let settings = HandlerSettings {
             is_migrating: false,
             access: AccessPolicy::Lru,

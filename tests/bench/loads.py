@@ -7,6 +7,7 @@ import re
 import statistics
 import subprocess
 import sys
+import time
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import dataclass
@@ -41,6 +42,12 @@ class Subject(Server):
     def resident_bytes(self) -> int:
         rollup = Path(f"/proc/{self.process.pid}/smaps_rollup").read_text()
         return int(re.findall(r"^Rss:\s+(\d+)", rollup, re.MULTILINE)[0]) * 1024
+
+
+def cpu_ns_of(server: Server) -> int:
+    """The CPU of all its threads, also of those that have ended."""
+    clock = (~server.process.pid << 3) | 2  # As clock_getcpuclockid builds it.
+    return time.clock_gettime_ns(clock)
 
 
 @functools.cache

@@ -8,7 +8,8 @@ ORACLES = Path(os.environ.get("SIMURGH_ORACLES", REPOSITORY / ".oracles")).resol
 OURS = os.path.abspath(os.environ.get("SIMURGH_BINARY", REPOSITORY / "target/release/simurgh"))
 # Our server takes every SIMURGH_ variable for a directive, and refuses those of the tests.
 ENVIRONMENT = {name: value for name, value in os.environ.items() if not name.startswith("SIMURGH_")}
-ENVIRONMENT |= {name: value for name, value in os.environ.items() if name == "SIMURGH_IO_BACKEND"}
+_DIRECTIVES = ["SIMURGH_IO_BACKEND", "SIMURGH_STORAGE_ENGINE", "SIMURGH_ENGINE_DROP_KEYS"]
+ENVIRONMENT |= {name: value for name, value in os.environ.items() if name in _DIRECTIVES}
 
 
 def program(name: str) -> str:

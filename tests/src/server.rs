@@ -153,6 +153,14 @@ impl Server {
         Ok(())
     }
 
+    /// Lowers the limit of [`Server::start_on_full_disk`] under the running server.
+    pub fn limit_files(&self, bytes: u64) -> Result<()> {
+        let id = self.child.as_ref().context("it does not run")?.id();
+        let done = Command::new("prlimit").args([format!("--pid={id}"), format!("--fsize={bytes}:")]).status()?;
+        anyhow::ensure!(done.success(), "the limit could not be lowered");
+        Ok(())
+    }
+
     /// The disk of [`Server::start_on_full_disk`] has room again.
     pub fn make_room(&mut self) -> Result<()> {
         let id = self.child.as_ref().context("it does not run")?.id();
@@ -236,7 +244,10 @@ impl Server {
             command.env_remove(variable);
         }
         if self.program != Program::Ours {
-            command.env_remove("SIMURGH_IO_BACKEND");
+            // An earlier release refuses a directive that it does not know.
+            for variable in ["SIMURGH_IO_BACKEND", "SIMURGH_STORAGE_ENGINE", "SIMURGH_ENGINE_DROP_KEYS"] {
+                command.env_remove(variable);
+            }
         }
         command.args(["--port", &self.address.port().to_string(), "--bind", "127.0.0.1", "--dir"]).arg(&self.folder);
         command.args(["--save", ""]).args(&self.options).current_dir(&self.folder).stdin(Stdio::null())

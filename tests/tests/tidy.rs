@@ -16,20 +16,33 @@ const FLOORS: &[(&str, &str, &[&str])] = &[
     ("simurgh-extension", "storage/types/extension", &[]),
     ("simurgh-sketches", "storage/types/sketches", &["simurgh-extension"]),
     ("simurgh-arrays", "storage/types/arrays", &["simurgh-protocol", "simurgh-extension"]),
-    ("simurgh-storage", "storage", &["simurgh-protocol", "simurgh-extension", "simurgh-sketches", "simurgh-arrays"]),
+    ("simurgh-engines", "storage/engines", &[]),
+    (
+        "simurgh-storage",
+        "storage",
+        &["simurgh-protocol", "simurgh-extension", "simurgh-sketches", "simurgh-arrays", "simurgh-engines"],
+    ),
     ("simurgh-cluster", "cluster", &["simurgh-protocol"]),
     ("simurgh-kernel", "actors/kernel", &["simurgh-protocol"]),
     ("simurgh-scripting", "actors/scripting", &["simurgh-protocol"]),
     (
         "simurgh-system",
         "actors/system",
-        &["simurgh-protocol", "simurgh-storage", "simurgh-cluster", "simurgh-kernel", "simurgh-scripting"],
+        &[
+            "simurgh-protocol",
+            "simurgh-engines",
+            "simurgh-storage",
+            "simurgh-cluster",
+            "simurgh-kernel",
+            "simurgh-scripting",
+        ],
     ),
     (
         "simurgh",
         "actors/server",
         &[
             "simurgh-protocol",
+            "simurgh-engines",
             "simurgh-storage",
             "simurgh-cluster",
             "simurgh-kernel",
@@ -45,6 +58,7 @@ const FLOORS: &[(&str, &str, &[&str])] = &[
         "sim",
         &[
             "simurgh-protocol",
+            "simurgh-engines",
             "simurgh-storage",
             "simurgh-cluster",
             "simurgh-kernel",
@@ -67,6 +81,7 @@ const FLOORS: &[(&str, &str, &[&str])] = &[
 const PURE: &[&str] = &[
     "protocol",
     "storage",
+    "storage/engines",
     "storage/types/extension",
     "storage/types/sketches",
     "storage/types/arrays",
@@ -75,6 +90,9 @@ const PURE: &[&str] = &[
     "sim/judges",
     "tests/grammar",
 ];
+
+/// Folders of a pure floor that wrap libraries with files and threads of their own. The simulator never calls them.
+const ADAPTERS: &[&str] = &["storage/engines/src/disk"];
 
 /// Runtime crates, and the folders or files that may name them.
 const SEAM: &[(&str, &[&str])] = &[
@@ -210,7 +228,8 @@ fn module_graph(root: &str) -> BTreeMap<String, BTreeSet<String>> {
 fn pure_floors_reach_no_world() {
     let mut complaints = Vec::new();
     for (name, text) in sources() {
-        if !PURE.iter().any(|floor| name.starts_with(&format!("{floor}/src/"))) {
+        let is_adapter = ADAPTERS.iter().any(|folder| Path::new(&name).starts_with(folder));
+        if is_adapter || !PURE.iter().any(|floor| name.starts_with(&format!("{floor}/src/"))) {
             continue;
         }
         let words = words(product_tokens(&name, &text));

@@ -35,6 +35,16 @@ pub async fn run<T: Send + 'static>(call: impl FnOnce() -> T + Send + 'static) -
     call()
 }
 
+/// As [`run`], for a read from a device. In the simulator some of these take milliseconds, so that other requests overtake them.
+pub async fn read<T: Send + 'static>(call: impl FnOnce() -> T + Send + 'static) -> T {
+    let result = run(call).await;
+    #[cfg(madsim)]
+    if crate::random::entropy_u64().is_multiple_of(4) {
+        crate::time::sleep(std::time::Duration::from_micros(crate::random::entropy_u64() % 20_000)).await;
+    }
+    result
+}
+
 /// Runs a long computation on a new thread, which the system's scheduler interleaves with the cores. If no thread can be started,
 /// the caller's core runs it. A panic in `work` must end the process.
 #[cfg(not(madsim))]

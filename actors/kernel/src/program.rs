@@ -70,10 +70,14 @@ pub fn is_trusted_user(user: u32) -> bool {
     user == 0 || user == unsafe { libc::geteuid() }
 }
 
-/// Gives new files all the permissions that their creator asks for.
-pub fn clear_umask() {
+/// Gives the files that `create` makes all the permissions that it asks for. No other thread may create files meanwhile.
+pub fn without_umask<R>(create: impl FnOnce() -> R) -> R {
     // SAFETY: the call takes no pointers and cannot fail.
-    unsafe { libc::umask(0) };
+    let set = |mask| unsafe { libc::umask(mask) };
+    let before = set(0);
+    let created = create();
+    set(before);
+    created
 }
 
 /// Sends a signal to a child that has not been waited for.

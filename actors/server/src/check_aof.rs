@@ -77,6 +77,8 @@ pub fn check_aof(path: &Path, repair: Repair, out: &mut impl Write) -> anyhow::R
 
 fn check_one(path: &Path, repair: Repair, out: &mut impl Write) -> anyhow::Result<bool> {
     let name = name_of(path);
+    let is_marker = ManifestFile::first_base(&name).is_engine();
+    anyhow::ensure!(!is_marker, "{name} only stands for the data in a storage engine. Name its folder instead");
     let folders = AofFolder::all_in(parent_of(path)).unwrap_or_default();
     let mut manifests = folders.iter().filter_map(|folder| Some((folder, folder.manifest().ok()?)));
     let owner = manifests.find(|(_, manifest)| manifest.names(&name));
@@ -118,14 +120,21 @@ pub fn check_files(
         let path = folder.path.join(&file.name);
         writeln!(out, "--- {}", file.name)?;
         let report = read(&path, before)?;
-        writeln!(out, "{report}")?;
+        if file.is_engine() {
+            writeln!(
+                out,
+                "stands for the data in a storage engine, which is not checked: `simurgh convert` reads all of it"
+            )?;
+        } else {
+            writeln!(out, "{report}")?;
+        }
         if file.whole.is_some_and(|written| written != report.whole) {
             writeln!(
                 out,
                 "result: DAMAGED: its length or checksum differs from the manifest (simurgh-whole). Restore it from a backup"
             )?;
             condition = Condition::Bad;
-        } else {
+        } else if !file.is_engine() {
             let is_last = manifest.data_files().last() == Some(file);
             condition = condition.max(mend(&path, Some(folder), &report, is_last, repair, out)?);
         }
@@ -137,6 +146,9 @@ pub fn check_files(
 }
 
 fn loads(folder: &Path, manifest: &Manifest, out: &mut impl Write) -> anyhow::Result<bool> {
+    if manifest.base().is_some_and(ManifestFile::is_engine) {
+        return Ok(true);
+    }
     tell_loaded(core::run(load_log(ConfigValues::default(), Arc::new(PlainDisk::new(folder)), ".", manifest))?, out)
 }
 

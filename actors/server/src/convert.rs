@@ -5,10 +5,12 @@
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
 use crate::check_aof::{Condition, Repair, check_files};
+use crate::engines::opener;
 use crate::tool::folder::{AofFolder, DEFAULT_PREFIX, cannot, name_of, parent_of, shell_word, write_durably};
 use crate::tool::permissions::{PrivateFolder, file_mode_like, narrow_like};
 use crate::tool::usage::AofUsage;
 use anyhow::{Context as _, anyhow, bail, ensure};
+use simurgh_engines::EngineKind;
 use simurgh_kernel::disk::PlainDisk;
 use simurgh_kernel::{core, random, time};
 use simurgh_protocol::config::ConfigValues;
@@ -17,7 +19,7 @@ use simurgh_storage::aof::manifest::{BaseFormat, Manifest};
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::rdb::value::{kind_of, version_of};
 use simurgh_storage::rdb::write::{Access, RdbOrigin, RdbWriter};
-use simurgh_system::offline::{OfflineData, load_log, load_snapshot};
+use simurgh_system::offline::{OfflineData, export_engine, load_log, load_snapshot};
 use std::fs::File;
 use std::io::{BufWriter, Write};
 use std::os::unix::fs::OpenOptionsExt;
@@ -40,6 +42,13 @@ pub fn convert(source: &Path, target: &Path, is_version_9: bool, out: &mut impl 
     let loaded = if is_log {
         let folder = AofFolder::find(source)?;
         let manifest = folder.manifest()?;
+        if let Some(engine) = folder.engine(&manifest)? {
+            ensure!(
+                !is_version_9,
+                "first convert the storage engine's data without --rdb-version, and then that file with it"
+            );
+            return from_engine(&folder, engine, target, out);
+        }
         if let AofUsage::Outdated(reason) = AofUsage::of(&folder, &manifest, manifest.lineage.is_some()) {
             writeln!(out, "warning: the append-only file may lack the latest data: {reason}")?;
         }
@@ -102,13 +111,33 @@ fn to_rdb(
     for warning in &held.warnings {
         writeln!(out, "warning: {warning}")?;
     }
+    create_rdb(target, mode, out, |file| write_rdb(held, file, is_version_9))
+}
+
+/// Writes the keys piece by piece, since they may not fit into memory.
+fn from_engine(folder: &AofFolder, engine: EngineKind, target: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
+    create_rdb(target, file_mode_like(&folder.manifest_path()), out, |mut file| {
+        let (disk, engine) = (Arc::new(PlainDisk::new(&folder.path)), (engine, opener(&folder.path)));
+        let keys = core::run(export_engine(disk, &folder.prefix, engine, |piece| file.write_all(piece)))??;
+        file.sync_all()?;
+        Ok(usize::try_from(keys)?)
+    })
+}
+
+/// `write` returns the number of keys. A file that it does not finish is deleted.
+fn create_rdb(
+    target: &Path,
+    mode: u32,
+    out: &mut impl Write,
+    write: impl FnOnce(File) -> anyhow::Result<usize>,
+) -> anyhow::Result<bool> {
     let file = File::options()
         .write(true)
         .create_new(true)
         .mode(mode)
         .open(target)
         .with_context(|| cannot("create", target))?;
-    let written = write_rdb(held, file, is_version_9).inspect_err(|_| drop(std::fs::remove_file(target)));
+    let written = write(file).inspect_err(|_| drop(std::fs::remove_file(target)));
     let keys = written.with_context(|| cannot("write", target))?;
     writeln!(out, "{keys} keys written to {}", target.display())?;
     let (dir, name) = (shell_word(&parent_of(target).to_string_lossy()), shell_word(&name_of(target)));

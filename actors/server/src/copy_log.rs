@@ -4,6 +4,7 @@
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
 use crate::check_aof::{Condition, Repair, check_files};
+use crate::copy_engine::copy_engine;
 use crate::other_server::entries;
 use crate::tool::folder::{AofFolder, DEFAULT_FOLDER, cannot, inner, names_in};
 use crate::tool::permissions::{PrivateFolder, narrow_like};
@@ -11,6 +12,7 @@ use crate::tool::usage::AofUsage;
 use anyhow::{Context as _, bail, ensure};
 use simurgh_kernel::core;
 use simurgh_kernel::disk::{Disk, PlainDisk};
+use simurgh_storage::aof::manifest::ManifestFile;
 use simurgh_storage::aof::until::Until;
 use simurgh_system::offline::{self, CopyError, FinishedCopy, date_of};
 use std::io::Write;
@@ -95,11 +97,15 @@ fn copy_steadily(
     out: &mut impl Write,
 ) -> anyhow::Result<FinishedCopy> {
     let (source, target) = (PlainDisk::new(&from.path), PlainDisk::new(&to.path));
+    let cannot_copy = || format!("cannot copy {} to {}", from.path.display(), to.path.display());
     let (mut tries, mut last_damage) = (0, None);
     loop {
         let manifest = from.manifest()?;
         core::run(target.create_directory(""))?.with_context(|| cannot("create", &to.path))?;
-        let error = match core::run(offline::copy_log((&source, "."), (&target, "."), &manifest, until))? {
+        if manifest.base().is_some_and(ManifestFile::is_engine) {
+            return core::run(copy_engine(from, to, until))?.with_context(cannot_copy);
+        }
+        let error = match core::run(offline::copy_log((&source, "."), (&target, "."), (&manifest, None), until))? {
             Ok(copied) => return Ok(copied),
             Err(error) => error,
         };
@@ -108,7 +114,7 @@ fn copy_steadily(
         let has_changed = damage != last_damage || from.manifest()?.base() != manifest.base();
         (tries, last_damage) = (tries + 1, damage);
         if !has_changed || tries == TRIES {
-            return Err(error).with_context(|| format!("cannot copy {} to {}", from.path.display(), to.path.display()));
+            return Err(error).with_context(cannot_copy);
         }
         writeln!(out, "the files may have changed while they were read; beginning again")?;
         // The folder stays, with its permissions.

@@ -108,6 +108,12 @@ fn log_panics() {
     }));
 }
 
+/// Spans would put the number of an actor in front of its lines. fjall reports each checkpoint several times.
+fn is_shown(entry: &tracing::Metadata<'_>) -> bool {
+    let is_of_fjall = ["fjall", "lsm_tree"].iter().any(|name| entry.target().starts_with(name));
+    !entry.is_span() && (!is_of_fjall || *entry.level() <= Level::WARN)
+}
+
 /// Starts logging with the configured level and targets.
 pub fn start(config: &Config) -> anyhow::Result<()> {
     // A log that cannot be written has no place for that error.
@@ -136,8 +142,7 @@ pub fn start(config: &Config) -> anyhow::Result<()> {
     let lines = tracing_subscriber::fmt::layer().with_target(false).with_ansi(false).with_writer(writer);
     // A failed write would be reported by `eprintln!`, which panics once the terminal is closed.
     let lines = lines.log_internal_errors(false);
-    // Spans would put the number of an actor in front of its lines.
-    let registry = tracing_subscriber::registry().with(level).with(filter_fn(|entry| !entry.is_span())).with(syslog);
+    let registry = tracing_subscriber::registry().with(level).with(filter_fn(is_shown)).with(syslog);
     match config.log_format {
         LogFormat::Json => registry.with(lines.json()).init(),
         LogFormat::Text => registry.with(lines).init(),

@@ -8,6 +8,8 @@ use simurgh_protocol::config::{ConfigKey, ConfigValues, IoBackend};
 const RESERVED: u64 = 52;
 /// Descriptors for two event loops: one that serves clients and one that loads data.
 const PER_THREAD: u64 = 8;
+/// Descriptors of a storage engine beside its open tables, mostly for merges.
+const PER_ENGINE: u64 = 64;
 /// Descriptors of a listening socket.
 const PER_ADDRESS: u64 = 2;
 
@@ -27,7 +29,12 @@ pub fn fit_clients(settings: &mut ConfigValues) -> anyhow::Result<()> {
     let config = settings.config();
     let threads = simurgh_system::core_count(&config) as u64;
     let per_thread = PER_THREAD + u64::from(config.io_backend == IoBackend::Uring);
-    let reserved = RESERVED + threads * per_thread + config.names.bind.len() as u64 * PER_ADDRESS + for_http(settings);
+    let for_engine = config.storage_engine.map_or(0, |_| u64::from(simurgh_engines::OPEN_TABLES_MAX) + PER_ENGINE);
+    let reserved = RESERVED
+        + threads * per_thread
+        + config.names.bind.len() as u64 * PER_ADDRESS
+        + for_http(settings)
+        + for_engine;
     let wanted = reserved + u64::from(config.max_clients);
     let limit = service::raise_open_files(wanted).context("cannot read the limit of open files")?;
     let most = u32::try_from(limit.saturating_sub(reserved).max(1)).unwrap_or(u32::MAX);

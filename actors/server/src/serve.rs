@@ -1,6 +1,7 @@
 //! Runs the server: opens the data folder, starts logging and the node, and serves until a stop or an upgrade.
 
 use crate::arguments::Sources;
+use crate::engine_export::serve_backups;
 use crate::load::load;
 use crate::server_process::ServerProcess;
 use crate::stop_requests::{StopRequests, unless};
@@ -129,7 +130,8 @@ async fn serve_until_end(
         tracing::info!("Ready to accept connections");
         supervision::notify(&process.config, "STATUS=Ready to accept connections\nREADY=1\n");
         crate::watchdog::start(&running, &process.config);
-        let upgrade = unless(running.until_asked_to_stop(), async {
+        let backups = serve_backups(&process.folder, process.config.storage_engine, &running.node);
+        let upgrade = unless(unless(backups, running.until_asked_to_stop()), async {
             if let Some(link) = &mut predecessor {
                 link.pass_probation(&running).await;
             }
@@ -167,6 +169,9 @@ async fn serve_until_end(
 /// Logs the data folder and the durability promise.
 fn banner(config: &Config, folder: &Path) {
     let promise = match (config.append_only, config.append_fsync) {
+        (false, _) if config.storage_engine.is_some() => {
+            "appendonly no: a crash loses the writes since the last checkpoint"
+        }
         (false, _) if config.save_points.is_empty() => {
             "appendonly no and no save points: only SAVE and BGSAVE keep data"
         }

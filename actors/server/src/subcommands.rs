@@ -136,7 +136,7 @@ pub const SUBCOMMANDS: &[Subcommand] = &[
         summary: "Replace the binary of a running server, and go back if the new one fails",
         arguments: Some(upgrade_arguments),
         details: &[
-            "Run this as the server's user or root. The server needs memory for its data twice.",
+            "Run this as the server's user or root. Without a storage engine, the server needs memory for its data twice.",
             "No file is installed: the next start runs the same path as the last one.",
         ],
         example: "--dir /var/lib/simurgh --signature simurgh.sig --key release.pem ./simurgh",

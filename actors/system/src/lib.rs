@@ -52,6 +52,7 @@ pub use lifecycle::preflight::Preflight;
 pub use lifecycle::{NodeOptions, Running, StartError, core_count};
 pub use listening::AcceptPause;
 pub use node::Node;
+pub use persistence::engine::EngineOpener;
 pub use persistence::offline;
 pub use shards::gauge::EvictionFigures;
 pub use stats::allocator::{Allocator, AllocatorFigures};

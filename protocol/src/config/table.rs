@@ -56,6 +56,7 @@ pub(super) const FSYNC_MODES: &[&str] = &["everysec", "always", "no", "write"];
 pub(super) const LOG_LEVELS: &[&str] = &["debug", "verbose", "notice", "warning", "nothing"];
 /// Names of the values of `log-format`; `legacy` is Valkey's word for `text`.
 pub(super) const LOG_FORMATS: &[&str] = &["text", "json", "legacy"];
+pub(super) const STORAGE_ENGINES: &[&str] = &["none", "fjall", "rocksdb", "lmdb"];
 pub(super) const IO_BACKENDS: &[&str] = &["auto", "epoll", "uring"];
 /// Names of the values of `supervised`.
 pub(super) const SUPERVISORS: &[&str] = &["upstart", "systemd", "auto", "no"];
@@ -294,6 +295,15 @@ rows! {
     MaxMemoryEvictionTenacity => integer("maxmemory-eviction-tenacity", "10", Bounds::new(0, 100));
     /// How much memory all clients together may use, in bytes or percent of maxmemory; 0 means no limit.
     MaxMemoryClients => special("maxmemory-clients", "0", ConfigKind::Share).effect(ConfigEffect::LimitClients);
+    /// Where the data is kept. With an engine it may exceed memory, and `maxmemory` bounds only the cache. `rocksdb` and `lmdb` need
+    /// a build with that feature.
+    StorageEngine => choice("storage-engine", "none", STORAGE_ENGINES).own_start_only();
+    /// How large the keys and values in a storage engine may be; 0 means no limit. `maxmemory-policy` says what happens beyond.
+    EngineMaxSize => memory("engine-max-size", "0", SIZE);
+    /// The storage engine's own cache of blocks, which is part of `maxmemory`; 0 means a sixteenth of that, or 32 MiB without it.
+    EngineCacheSize => memory("engine-cache-size", "0", SIZE).own_start_only();
+    /// For tests: make a checkpoint and drop every key from memory before each command.
+    EngineDropKeys => switch("engine-drop-keys", "no");
     /// How fast access counters grow: larger is slower.
     LfuLogFactor => integer("lfu-log-factor", "10", COUNT);
     /// After how many minutes an access counter loses one.

@@ -86,6 +86,14 @@ pub struct Config {
     pub http_console: Permission,
     /// How much memory the data may use; 0 means no limit.
     pub max_memory_bytes: u64,
+    /// The name of the storage engine, if there is one.
+    pub storage_engine: Option<&'static str>,
+    /// `engine-max-size`.
+    pub engine_max_bytes: u64,
+    /// `engine-cache-size`.
+    pub engine_cache_bytes: u64,
+    /// `engine-drop-keys`.
+    pub engine_drops_keys: bool,
     /// The eviction policy.
     pub max_memory_policy: MaxMemoryPolicy,
     /// How many keys are compared to find one to evict.
@@ -221,6 +229,10 @@ impl ConfigValues {
             enable_protected_configs: self.chosen(ConfigKey::EnableProtectedConfigs, &Permission::BY_NAME),
             http_console: self.chosen(ConfigKey::HttpConsole, &Permission::BY_NAME),
             max_memory_bytes: self.number(ConfigKey::MaxMemory),
+            storage_engine: Some(self.choice(ConfigKey::StorageEngine)).filter(|name| *name != "none"),
+            engine_max_bytes: self.number(ConfigKey::EngineMaxSize),
+            engine_cache_bytes: self.number(ConfigKey::EngineCacheSize),
+            engine_drops_keys: self.on(ConfigKey::EngineDropKeys),
             max_memory_policy: self.chosen(ConfigKey::MaxMemoryPolicy, &MaxMemoryPolicy::BY_NAME),
             max_memory_samples: self.number(ConfigKey::MaxMemorySamples),
             max_memory_eviction_tenacity: self.number(ConfigKey::MaxMemoryEvictionTenacity),

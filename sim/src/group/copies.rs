@@ -29,7 +29,9 @@ pub fn would_keep(platter: &Platter, wanted: LogPlace, seed: u64) -> bool {
     let read = |name: &str| platter.get(&format!("{FOLDER}/{name}")).unwrap_or_default();
     let covers = |place: LogPlace| place.group == wanted.group && place.end >= wanted.end;
     let Ok(manifest) = Manifest::parse(&read("appendonly.aof.manifest")) else { return false };
-    manifest.base().and_then(|base| place_of_base(&read(&base.name))).is_some_and(covers)
+    let checkpoint = crate::engine::disk::root_in(&platter, FOLDER).map(|root| root.header);
+    let base = checkpoint.or_else(|| manifest.base().map(|base| read(&base.name)));
+    base.and_then(|base| place_of_base(&base)).is_some_and(covers)
         || manifest.increments().iter().any(|file| {
             let bytes = read(&file.name);
             memmem::rfind_iter(&bytes, MARK).filter_map(|start| place_of_mark(&bytes[start + MARK.len()..])).any(covers)

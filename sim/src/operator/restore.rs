@@ -61,7 +61,7 @@ async fn load_copy(
     let target = Platter::new(world.options.seed, DiskFaults::default());
     let (from, to) = (source.mount(), target.mount());
     to.create_directory(FOLDER).await?;
-    let copied = copy_log((&from, FOLDER), (&to, FOLDER), &manifest, until).await;
+    let copied = copy_log((&from, FOLDER), (&to, FOLDER), (&manifest, None), until).await;
     world.trace.note("operator", format_args!("copies up to {until:?}: {copied:?}"));
     match copied {
         Ok(copied) => target.put(MANIFEST, &copied.manifest.format()),

@@ -9,6 +9,7 @@ use simurgh_system::{Node, NodeStatus};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use super::marks::MARKS;
+use crate::engine::disk::without_faults;
 
 /// A key, or a part of one that expires or changes by itself: a hash's field, a stream's group.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -46,6 +47,11 @@ impl Contents {
         let mut contents = Self::default();
         for shard in all.iter() {
             for (number, database) in held.get(shard).used_databases() {
+                if database.has_engine() {
+                    let walked = without_faults(|| database.for_each_value(|entry| contents.add(number, entry)));
+                    walked.expect("a judge's read does not fail");
+                    continue;
+                }
                 // Only the occupied slots are visited, which is far quicker for a few keys.
                 let mut slot = 0;
                 while let Some(occupied) = database.next_occupied(slot) {
@@ -57,7 +63,8 @@ impl Contents {
         Some((status, contents))
     }
 
-    fn add(&mut self, database: usize, entry: EntryRef<'_>) {
+    /// Adds a key.
+    pub fn add(&mut self, database: usize, entry: EntryRef<'_>) {
         let mut put = |part: &[u8], digest, field_expires_ms| {
             let place = Place { database, key: entry.key().to_vec(), part: part.to_vec() };
             self.places.insert(place, Held { digest, key_expires_ms: entry.expires_at(), field_expires_ms });

@@ -12,6 +12,8 @@ pub const EXCUSES: &[(&str, &str)] = &[
     ("tls-*", "TLS is not simulated"),
     ("group-*", "the directors of groups and clusters set them"),
     ("cluster-*", "the directors of groups and clusters set them"),
+    ("storage-engine", "the scenario `engine` sets it"),
+    ("engine-*", "the scenario `engine` sets them"),
     ("availability-zone", "the director of clusters sets it"),
     ("http-*", "the simulator has no HTTP client"),
     ("otlp-endpoint", "the simulator has no collector"),

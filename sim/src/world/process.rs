@@ -2,7 +2,7 @@
 //! production, on the simulated disk.
 
 use std::io;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use simurgh_kernel::disk::Disk;
@@ -15,8 +15,10 @@ use simurgh_system::{Node, NodeOptions};
 use super::node::{SimNode, address_of, name_of};
 use super::{CrashAt, SimWorld};
 use crate::disk::Platter;
+use crate::engine::disk::EngineFaults;
 use crate::options::Crash;
-use crate::{busy, recording, tally};
+use crate::random::SeededRandom;
+use crate::{busy, engine, recording, tally};
 
 /// How long a start or an orderly stop may take.
 pub const PATIENCE: Duration = Duration::from_secs(15);
@@ -71,14 +73,22 @@ impl SimWorld {
         node.machine.spawn(self.clone().live(node.clone(), disk, settings))
     }
 
-    async fn live(self, place: SimNode, disk: Arc<dyn Disk>, settings: ConfigValues) -> io::Result<()> {
+    async fn live(self, place: SimNode, disk: Arc<dyn Disk>, mut settings: ConfigValues) -> io::Result<()> {
         let mut signals = Signals::catch()?;
-        let options = NodeOptions { settings, config_file: None, disk, allocator: None, set_log_level: None };
+        let has_engine = engine::configure(&self.options, place.index, &place.platter, &mut settings);
+        let random = SeededRandom::of(self.options.seed, &format!("engine at {}", time::monotonic_ns()));
+        let faults = Arc::new(Mutex::new(EngineFaults { reads_one_in: 0, batches_one_in: 0, random }));
+        let open_engine = engine::disk::opener(place.platter.clone(), faults.clone());
+        let options =
+            NodeOptions { settings, config_file: None, disk, allocator: None, set_log_level: None, open_engine };
         let running = Node::start(options).await.map_err(|error| io::Error::other(error.to_string()))?;
         let node = running.node.clone();
         place.state().serving = Some(Arc::downgrade(&node));
         if place.index < self.nodes.len() {
             core::spawn(busy::hold_now_and_then(node.clone(), self.options.busy, self.options.seed));
+            if has_engine {
+                core::spawn(engine::churn::run(self.clone(), node.clone(), faults));
+            }
         }
         core::spawn(async move { while !node.store.stop_on_signal(signals.next().await).await {} });
         if running.until_shutdown().await { Ok(()) } else { Err(io::Error::other(EXIT_CODE_1)) }

@@ -43,12 +43,14 @@ pub enum RdbFault {
 pub struct Cursor<'a> {
     rest: &'a [u8],
     length: usize,
+    /// The bytes that compression has saved in the strings that were skipped.
+    pub(crate) saved_bytes: usize,
 }
 
 impl<'a> Cursor<'a> {
     /// At the front of `bytes`.
     pub fn new(bytes: &'a [u8]) -> Self {
-        Self { rest: bytes, length: bytes.len() }
+        Self { rest: bytes, length: bytes.len(), saved_bytes: 0 }
     }
 
     /// Bytes read so far.

@@ -1,5 +1,6 @@
 //! Dispatches a data command to its handler, and does the bookkeeping before and after it.
 
+use crate::commands::residence::run_resident;
 use crate::context::Context;
 use simurgh_protocol::command::{Command, CommandFlags, DataCommand};
 use simurgh_protocol::{Args, CommandError};
@@ -31,6 +32,13 @@ pub fn execute(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>, raw:
 
 #[cold]
 fn dispatch_by_rules(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    if cx.effects.rules.loads_keys() {
+        return run_resident(command, cx, args, dispatch_by_other_rules);
+    }
+    dispatch_by_other_rules(command, cx, args)
+}
+
+fn dispatch_by_other_rules(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let run = if cx.effects.rules.writes_expire() { expiring_on_write } else { dispatch };
     if !cx.effects.rules.stamps_changes() {
         return run(command, cx, args);

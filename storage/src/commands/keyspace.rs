@@ -5,7 +5,8 @@
 //! background (ASYNC).
 
 use crate::context::Context;
-use crate::keyspace::database::Discarded;
+use crate::keyspace::cold::{ListedKey, LoadError, Need};
+use crate::keyspace::discarded::Discarded;
 use simurgh_protocol::glob::Glob;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
@@ -32,13 +33,12 @@ pub fn keys(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let clock = cx.expiry_clock();
     for index in 0..cx.layout.shards {
         let shard = cx.shards.shard(index);
-        shard.database(cx.database).for_each(|entry| {
-            let is_live = entry.expires_at().is_none_or(|at| at > clock);
-            if is_live && pattern.matches(entry.key()) && !shard.hidden.has_key(entry.key()) {
-                cx.reply.bulk(entry.key());
+        shard.database(cx.database).for_each_key(|ListedKey { key, expires_at, .. }| {
+            if expires_at.is_none_or(|at| at > clock) && pattern.matches(key) && !shard.hidden.has_key(key) {
+                cx.reply.bulk(key);
                 count += 1;
             }
-        });
+        })?;
     }
     cx.reply.close_array(mark, count);
     Ok(())
@@ -57,8 +57,9 @@ pub fn randomkey(cx: &mut Context<'_>, _args: &Args<'_>) -> Result<(), CommandEr
             return Ok(());
         }
         let rank = cx.random.below(count);
-        let Some(key) = key_at(cx, rank) else { continue };
+        let Some(key) = key_at(cx, rank)? else { continue };
         let (key, now_ms) = (cx.key(&key), cx.expiry_clock());
+        cx.load(&key, Need::Head)?;
         let is_taken = if cx.expires_unnamed_keys() {
             cx.peek(&key).is_some()
         } else {
@@ -74,15 +75,19 @@ pub fn randomkey(cx: &mut Context<'_>, _args: &Args<'_>) -> Result<(), CommandEr
 }
 
 /// The key with this rank in the client's database, over all shards.
-fn key_at(cx: &mut Context<'_>, mut rank: usize) -> Option<Vec<u8>> {
+fn key_at(cx: &mut Context<'_>, mut rank: usize) -> Result<Option<Vec<u8>>, LoadError> {
     for index in 0..cx.layout.shards {
         let shard = cx.shards.shard(index);
         match rank.checked_sub(shard.visible_len(cx.database)) {
             Some(rest) => rank = rest,
-            None => return shard.nth_visible(cx.database, rank).map(|entry| entry.key().to_vec()),
+            None if cx.layout.tier.is_some() => {
+                let Some((slot, rank)) = shard.slot_of_rank(cx.database, rank) else { break };
+                return shard.database(cx.database).draw_from_slot(slot, rank, cx.random.below(usize::MAX) as u64);
+            }
+            None => return Ok(shard.nth_visible(cx.database, rank).map(|entry| entry.key().to_vec())),
         }
     }
-    None
+    Ok(None)
 }
 
 /// `FLUSHALL [ASYNC|SYNC]`.
@@ -90,6 +95,7 @@ pub fn flushall(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
     let lazily = is_lazy(cx, args)?;
     let mut used = std::collections::BTreeSet::new();
     cx.each_shard(|shard| used.extend(shard.used_databases().map(|(number, _)| number)));
+    used.iter().try_for_each(|database| load_observed(cx, *database, *database))?;
     for database in used {
         flush(cx, database, lazily);
     }
@@ -103,6 +109,7 @@ pub fn flushall(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandErro
 /// `FLUSHDB [ASYNC|SYNC]`.
 pub fn flushdb(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let lazily = is_lazy(cx, args)?;
+    load_observed(cx, cx.database, cx.database)?;
     flush(cx, cx.database, lazily);
     cx.effects.force();
     cx.effects.touch_all();
@@ -120,11 +127,18 @@ fn is_lazy(cx: &Context<'_>, args: &Args<'_>) -> Result<bool, CommandError> {
     }
 }
 
+/// Loads, in `database`, the cold keys that are watched or awaited in `observed`.
+fn load_observed(cx: &mut Context<'_>, observed: usize, database: usize) -> Result<(), CommandError> {
+    let loaded = (0..cx.layout.shards).try_for_each(|index| cx.shards.shard(index).load_observed(observed, database));
+    loaded.map_err(|error| cx.fail_to_load(error))
+}
+
 /// Empties a database in every shard.
 fn flush(cx: &mut Context<'_>, database: usize, lazily: bool) {
     for index in 0..cx.layout.shards {
         let shard = cx.shards.shard(index);
-        if shard.database(database).is_empty() {
+        // All shards must give up their space in a storage engine together.
+        if shard.database(database).is_empty() && shard.database(database).space().is_none() {
             continue;
         }
         cx.effects.ready.extend(shard.awaited_now(database));
@@ -147,6 +161,9 @@ pub fn swapdb(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     if first != second {
         let is_observed = (0..cx.layout.shards).any(|index| cx.shards.shard(index).is_observed());
         if is_observed {
+            for (observed, database) in [(first, first), (first, second), (second, first), (second, second)] {
+                load_observed(cx, observed, database)?;
+            }
             drop_expired_watched(cx, first, second);
             drop_expired_watched(cx, second, first);
         }

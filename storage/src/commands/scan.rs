@@ -8,6 +8,8 @@
 //! shrinking. So a key that is there from the first call to the last is returned at least once; one that comes or goes in
 //! between may or may not be, and one may be returned twice. Slots without a key are skipped by the group, so a step through a
 //! sparse database is short.
+//!
+//! With a storage engine, keys come in the order of their hashes, and the position is the next 39 bits of a hash.
 
 pub(super) mod found;
 pub(super) mod options;
@@ -15,8 +17,8 @@ pub(super) mod options;
 use crate::commands::scan::options::ScanOptions;
 use crate::commands::walk::WalkProgress;
 use crate::context::Context;
+use crate::keyspace::cold::{ListedKey, LoadError, Need, ScanPlace};
 use crate::primitives::key_hash::SLOTS;
-use crate::values::entry::EntryRef;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::resp::Protocol;
 use simurgh_protocol::{Args, CommandError, Reply};
@@ -44,11 +46,9 @@ impl KeyScanOptions {
         Ok(Self { common, type_name })
     }
 
-    fn wants(&self, entry: EntryRef<'_>) -> bool {
-        self.type_name
-            .as_ref()
-            .is_none_or(|name| entry.with_shown_type(|shown| shown.as_bytes().eq_ignore_ascii_case(name)))
-            && self.common.wants(entry.key())
+    fn wants(&self, listed: ListedKey<'_>) -> bool {
+        self.type_name.as_ref().is_none_or(|name| listed.type_name.as_bytes().eq_ignore_ascii_case(name))
+            && self.common.wants(listed.key)
     }
 }
 
@@ -56,6 +56,7 @@ impl KeyScanOptions {
 pub fn scan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let mut call = ScanCall::begin(args, cx.reply.protocol())?;
     while call.step(cx, u64::MAX) != WalkProgress::Done {}
+    call.failure.take().map_or(Ok(()), Err)?;
     call.finish(cx.reply);
     Ok(())
 }
@@ -77,6 +78,8 @@ pub struct ScanCall {
     /// The next cursor stands before the keys and is known after them.
     found: Reply,
     count: usize,
+    /// The read of a storage engine that has failed.
+    failure: Option<LoadError>,
 }
 
 impl ScanCall {
@@ -94,6 +97,7 @@ impl ScanCall {
             seen: 0,
             found: Reply::new(protocol),
             count: 0,
+            failure: None,
         })
     }
 
@@ -111,30 +115,32 @@ impl ScanCall {
         let database = shard.database(cx.database);
         let end = database.slots().end;
         while self.slot < end && self.seen < until {
-            match database.next_occupied(self.slot) {
-                Some(next) if next == self.slot => {
-                    self.position = database.scan(self.slot, self.position, |entry| {
-                        self.seen += 1;
-                        if shard.hidden.has_key(entry.key()) {
-                            return;
-                        }
-                        if entry.expires_at().is_some_and(|at| at <= now_ms) {
-                            expired.push(entry.key().to_vec());
-                        } else if self.options.wants(entry) {
-                            self.found.bulk(entry.key());
-                            self.count += 1;
-                        }
-                    });
-                    self.slot += usize::from(self.position == 0);
+            let (from, wanted) = (ScanPlace { slot: self.slot, position: self.position }, until - self.seen);
+            let next = database.scan_step(from, end - 1, wanted as usize, |listed| {
+                self.seen += 1;
+                if shard.hidden.has_key(listed.key) {
+                    return;
                 }
-                Some(next) => (self.slot, self.position) = (next, 0),
-                None => (self.slot, self.position) = (end, 0),
+                if listed.expires_at.is_some_and(|at| at <= now_ms) {
+                    expired.push(listed.key.to_vec());
+                } else if self.options.wants(listed) {
+                    self.found.bulk(listed.key);
+                    self.count += 1;
+                }
+            });
+            match next {
+                Ok(next) => (self.slot, self.position) = (next.slot, next.position),
+                Err(error) => (self.slot, self.failure) = (SLOTS, Some(error)),
             }
         }
         if cx.expires_unnamed_keys() {
             cx.effects.ungroup();
             for key in &expired {
-                cx.peek(&cx.key(key));
+                let key = cx.key(key);
+                // The timer removes a key that cannot be read now.
+                if cx.load(&key, Need::Head).is_ok() {
+                    cx.peek(&key);
+                }
             }
         }
         if self.slot >= SLOTS || self.seen >= self.options.common.count {
@@ -148,6 +154,9 @@ impl ScanCall {
 
     /// Writes the reply.
     pub fn finish(self, reply: &mut Reply) {
+        if let Some(error) = self.failure {
+            return CommandError::from(error).reply(reply);
+        }
         let next = if self.slot >= SLOTS { 0 } else { self.position << SLOT_BITS | self.slot as u64 };
         reply.array(2);
         reply.bulk(itoa::Buffer::new().format(next).as_bytes());

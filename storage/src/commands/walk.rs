@@ -6,6 +6,7 @@
 
 use crate::commands::scan;
 use crate::context::Context;
+use crate::keyspace::cold::{LoadError, ScanPlace};
 use crate::keyspace::database::WalkPlace;
 use crate::keyspace::shard::{Layout, Shards};
 use crate::primitives::key_hash::SLOTS;
@@ -13,7 +14,7 @@ use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::glob::Glob;
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::Protocol;
-use simurgh_protocol::{Args, Reply};
+use simurgh_protocol::{Args, CommandError, Reply};
 
 /// Up to this many keys, KEYS runs atomically with every shard held, in about a millisecond.
 pub const KEYS_AT_ONCE: usize = 8192;
@@ -95,27 +96,39 @@ impl Walk {
 pub struct KeysWalk {
     pattern: Glob,
     place: WalkPlace,
+    /// With a storage engine: the position in the place's slot, and the read that has failed.
+    position: u64,
+    failure: Option<LoadError>,
     found: Reply,
     count: usize,
 }
 
 impl KeysWalk {
     fn begin(args: &Args<'_>, protocol: Protocol) -> Self {
-        Self { pattern: Glob::new(args.at(1)), place: WalkPlace::default(), found: Reply::new(protocol), count: 0 }
+        let (pattern, found) = (Glob::new(args.at(1)), Reply::new(protocol));
+        Self { pattern, place: WalkPlace::default(), position: 0, failure: None, found, count: 0 }
     }
 
     fn step(&mut self, cx: &mut Context<'_>, limit: u64) -> WalkProgress {
         let clock = cx.expiry_clock();
         let shard = cx.shards.shard(cx.layout.shard_of_slot(self.place.slot));
         let database = shard.database(cx.database);
-        // A table is taken whole, and so no key twice.
-        self.place = database.for_each_from(self.place, limit as usize, |entry| {
-            let is_live = entry.expires_at().is_none_or(|at| at > clock);
-            if is_live && self.pattern.matches(entry.key()) && !shard.hidden.has_key(entry.key()) {
-                self.found.bulk(entry.key());
+        let mut see = |key: &[u8], expires_at: Option<i64>| {
+            if expires_at.is_none_or(|at| at > clock) && self.pattern.matches(key) && !shard.hidden.has_key(key) {
+                self.found.bulk(key);
                 self.count += 1;
             }
-        });
+        };
+        if database.has_engine() {
+            let from = ScanPlace { slot: self.place.slot, position: self.position };
+            match database.list(from, database.slots().end - 1, limit as usize, |it| see(it.key, it.expires_at)) {
+                Ok(next) => (self.place.slot, self.position) = (next.slot, next.position),
+                Err(error) => (self.place.slot, self.failure) = (SLOTS, Some(error)),
+            }
+        } else {
+            // A table is taken whole, and so no key twice.
+            self.place = database.for_each_from(self.place, limit as usize, |it| see(it.key(), it.expires_at()));
+        }
         if self.place.slot < database.slots().end {
             return WalkProgress::Paused;
         }
@@ -123,6 +136,9 @@ impl KeysWalk {
     }
 
     fn finish(self, reply: &mut Reply) {
+        if let Some(error) = self.failure {
+            return CommandError::from(error).reply(reply);
+        }
         reply.array(self.count);
         reply.buffer().extend_from_slice(self.found.bytes());
     }

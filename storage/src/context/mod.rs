@@ -20,7 +20,8 @@ mod find;
 mod large_reply;
 mod notify;
 
-use crate::keyspace::database::{Database, Discarded};
+use crate::keyspace::database::Database;
+use crate::keyspace::discarded::Discarded;
 use crate::keyspace::edit::Edit;
 use crate::keyspace::effects::{Effects, deletion};
 use crate::keyspace::expiry::remove_expired;

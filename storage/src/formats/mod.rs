@@ -1,4 +1,5 @@
-//! Readers and writers of the file formats: RDB and the append-only file.
+//! Readers and writers of the file formats: RDB, the append-only file, and the records of a storage engine.
 
 pub mod aof;
+pub(crate) mod engine;
 pub mod rdb;

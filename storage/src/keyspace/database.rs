@@ -4,7 +4,9 @@
 //! counted here, in the allocator's size classes, so that `maxmemory` and `MEMORY USAGE` need no allocator (and give
 //! the same figure in the simulator).
 
+use crate::formats::engine::counts::KeyCounts;
 use crate::formats::rdb::value::LoadedValue;
+use crate::keyspace::cold::{ColdKeys, Tier};
 use crate::keyspace::expiry_index::{ExpiryIndex, ExpiryItem, ITEM_BYTES};
 use crate::keyspace::key_sizes::{Bin, KeySizes, bin_of};
 use crate::keyspace::prefix_sizes::PrefixSizes;
@@ -18,6 +20,7 @@ use crate::values::tables::slot_table::{BucketHint, BucketPosition, SlotTable};
 use simurgh_protocol::knobs::Knob;
 use std::collections::BTreeSet;
 use std::ops::Range;
+use std::sync::Arc;
 
 /// Slots are counted in groups, so that the n-th key of a database is found without walking every slot.
 pub(crate) const GROUP: usize = 128;
@@ -46,6 +49,7 @@ pub struct Database {
     pub(crate) tables: Tables,
     begins_sparse: bool,
     pub(crate) groups: Vec<usize>,
+    /// The number of entries. Cold keys have none.
     pub(crate) len: usize,
     pub(crate) expiries: ExpiryIndex,
     /// When the next field of a hash expires, and the hash of its key.
@@ -67,6 +71,8 @@ pub struct Database {
     pub(crate) turned_slots: Vec<bool>,
     /// The snapshot that is being made.
     pub(crate) cut: Option<Box<DatabaseCut>>,
+    /// `None` without a storage engine.
+    pub(crate) cold: Option<Box<ColdKeys>>,
 }
 
 impl std::fmt::Debug for Database {
@@ -87,25 +93,35 @@ impl Database {
         Self { begins_sparse: true, ..Self::new(slots) }
     }
 
-    /// Number of keys, expired ones that are still there included.
+    /// The same empty database as a cache over a storage engine, if there is one.
+    pub(crate) fn over(mut self, tier: Option<&Arc<Tier>>) -> Self {
+        self.cold = tier.map(|tier| ColdKeys::new(tier, self.slots()));
+        self
+    }
+
+    fn cold_counts(&self) -> KeyCounts {
+        self.cold.as_ref().map_or_else(KeyCounts::default, |cold| cold.counts)
+    }
+
+    /// Number of keys, cold ones and expired ones that are still there included.
     #[must_use]
     pub fn len(&self) -> usize {
-        self.len
+        self.len + self.cold_counts().keys
     }
 
     /// Whether there is no key.
     #[must_use]
     pub fn is_empty(&self) -> bool {
-        self.len == 0
+        self.len() == 0
     }
 
     /// Number of keys that have an expiry.
     #[must_use]
     pub fn expiring(&self) -> usize {
-        self.expiries.len()
+        self.expiries.len() + self.cold_counts().expiring
     }
 
-    /// How many values are how large.
+    /// How many of the values in memory are how large.
     #[must_use]
     pub fn sizes(&self) -> Option<&KeySizes> {
         self.sizes.as_deref()
@@ -176,7 +192,7 @@ impl Database {
         Some(EntryPosition { slot, place: table.find(key.hash, key.bytes)? })
     }
 
-    /// The key's entry, expired or not.
+    /// The key's entry, expired or not. A cold key has none: see [`Database::load`].
     #[must_use]
     #[inline]
     pub fn get(&self, key: &Key<'_>) -> Option<EntryRef<'_>> {
@@ -203,7 +219,7 @@ impl Database {
     /// Sizes an empty database's tables for `keys` keys, so that loading does not resize them.
     pub fn reserve(&mut self, keys: usize) {
         let each = keys / self.slots.len().max(1);
-        if each == 0 || !self.groups.is_empty() {
+        if each == 0 || !self.groups.is_empty() || self.cold.is_some() {
             return;
         }
         self.tables.make_dense(self.slots.len(), || SlotTable::with_room(each));
@@ -227,6 +243,9 @@ impl Database {
 
     /// Adds an entry whose key is not there.
     pub(crate) fn insert_entry(&mut self, key: &Key<'_>, mut entry: Entry) {
+        if let Some(cold) = &mut self.cold {
+            cold.note_insertion(key, entry.view());
+        }
         entry.set_snapshot_mark(self.mark_for(key.hash));
         if !self.tables.is_dense() {
             self.grow_tables();
@@ -381,7 +400,13 @@ impl Database {
     /// Number of hashes that have expiring fields.
     #[must_use]
     pub fn hashes_expiring(&self) -> usize {
-        self.field_expiries.len()
+        self.field_expiries.len() + self.cold_counts().hashes_expiring
+    }
+
+    /// Number of streams that need the newest RDB form.
+    #[must_use]
+    pub fn newest_streams(&self) -> usize {
+        self.newest_streams.len() + self.cold_counts().newest_streams
     }
 
     /// The key that expires first, and when.
@@ -411,7 +436,7 @@ impl Database {
     /// Appends expiry times until `times` has `count`. They come in the order of the keys' hashes, so they are a random sample.
     pub fn sample_expiries(&self, times: &mut Vec<i64>, count: usize) {
         let before = times.len();
-        while times.len() < count.min(before + self.expiring())
+        while times.len() < count.min(before + self.expiries.len())
             && let Some((table, 0)) = self.table_of_expiring(times.len() - before)
         {
             let first = times.len();
@@ -456,36 +481,6 @@ impl Database {
 /// Counts a table's keys that have an expiry.
 fn expiring_in(table: &SlotTable) -> usize {
     table.iter().filter(|entry| entry.expires_at().is_some()).count()
-}
-
-/// Removed data that is freed in the background.
-#[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "few exist, and only on their way to being freed")]
-pub enum Discarded {
-    /// All of a database.
-    Database(Database),
-    /// A large collection.
-    Collection(Collection),
-}
-
-impl Discarded {
-    /// The memory that freeing it gives back.
-    #[must_use]
-    pub fn bytes(&self) -> usize {
-        match self {
-            Self::Database(database) => database.bytes(),
-            Self::Collection(collection) => collection.bytes(),
-        }
-    }
-
-    /// How many keys or collections it is.
-    #[must_use]
-    pub fn objects(&self) -> usize {
-        match self {
-            Self::Database(database) => database.len(),
-            Self::Collection(_) => 1,
-        }
-    }
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@
 //! expiries are in an index. Both are updated when another database is opened; commands that stay in one database pay nothing.
 
 use crate::keyspace::audit::Figure;
+use crate::keyspace::cold::Tier;
 use crate::keyspace::database::Database;
 use simurgh_protocol::acl::PrefixCounters;
 use std::collections::BTreeSet;
@@ -11,7 +12,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 /// Databases beyond Redis's default number begin sparse (`tables.rs`): where there are many, most are small.
-const DENSE: usize = 16;
+pub(crate) const DENSE: usize = 16;
 
 /// The databases.
 #[derive(Debug)]
@@ -38,6 +39,7 @@ pub(crate) struct Databases {
     prefixes_counted: usize,
     /// In debug builds: a database may have changed since the audit last asked.
     was_opened: bool,
+    tier: Option<Arc<Tier>>,
 }
 
 /// When the first key and the first hash field of a database expire.
@@ -56,15 +58,16 @@ impl Expiries {
 
 impl Databases {
     /// `count` empty databases over these slots.
-    pub fn new(count: usize, slots: Range<usize>) -> Self {
+    pub fn new(count: usize, slots: Range<usize>, tier: Option<Arc<Tier>>) -> Self {
+        let empty = || Database::new(slots.clone()).over(tier.as_ref());
         Self {
-            open: Box::new(Database::new(slots.clone())),
+            open: Box::new(empty()),
             open_number: 0,
             open_indexed: Expiries::default(),
             parked: (0..count).map(|_| None).collect(),
             parked_bytes: 0,
             parked_content_bytes: 0,
-            empty: Database::new(slots),
+            empty: empty(),
             used: BTreeSet::new(),
             is_open_listed: false,
             key_expiries: BTreeSet::new(),
@@ -72,6 +75,7 @@ impl Databases {
             prefixes: PrefixCounters::default(),
             prefixes_counted: 0,
             was_opened: false,
+            tier,
         }
     }
 
@@ -95,7 +99,12 @@ impl Databases {
         self.open_mut()
     }
 
-    /// The database that `get_mut` gave last.
+    /// The database that `get_mut` gave last, with its number.
+    pub fn open(&self) -> (usize, &Database) {
+        (self.open_number, &self.open)
+    }
+
+    /// That database, to be changed.
     #[inline]
     pub fn open_mut(&mut self) -> &mut Database {
         if cfg!(debug_assertions) {
@@ -143,8 +152,8 @@ impl Databases {
     }
 
     fn fresh(&self, number: usize) -> Database {
-        let mut fresh =
-            if number < DENSE { Database::new(self.empty.slots()) } else { Database::sparse(self.empty.slots()) };
+        let new = if number < DENSE { Database::new } else { Database::sparse };
+        let mut fresh = new(self.empty.slots()).over(self.tier.as_ref());
         fresh.follow_prefixes(&self.prefixes);
         fresh
     }
@@ -253,7 +262,7 @@ impl Databases {
 }
 
 fn is_unused(database: &Database) -> bool {
-    database.is_empty() && database.cut.is_none()
+    database.is_empty() && database.cut.is_none() && database.cold.as_ref().is_none_or(|cold| cold.is_unused())
 }
 
 fn reindex(index: &mut BTreeSet<(i64, usize)>, number: usize, before: Option<i64>, now: Option<i64>) {
@@ -276,7 +285,7 @@ mod tests {
     #[test]
     fn a_wrong_sum_or_index_is_found() {
         let found = |damage: fn(&mut Databases)| {
-            let mut databases = Databases::new(4, 0..16);
+            let mut databases = Databases::new(4, 0..16, None);
             damage(&mut databases);
             databases.wrong_figure()
         };

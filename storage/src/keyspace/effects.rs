@@ -6,6 +6,7 @@
 //! it was left at.
 
 use crate::keyspace::blocking::{BlockRequest, ReadyKey};
+use crate::keyspace::cold::LoadError;
 use crate::keyspace::notify::{Class, KeyspaceEvent};
 use simurgh_protocol::config::LazyFree;
 use simurgh_protocol::resp::encode_command;
@@ -28,12 +29,25 @@ pub struct CommandRules(u8);
 impl CommandRules {
     const WRITES_EXPIRE: u8 = 1;
     const STAMPS_CHANGES: u8 = 2;
+    const LOADS_KEYS: u8 = 4;
 
     /// The methods of the same names explain the arguments.
     #[must_use]
     #[inline]
     pub fn new(writes_expire: bool, stamps_changes: bool) -> Self {
         Self((u8::from(writes_expire) * Self::WRITES_EXPIRE) | (u8::from(stamps_changes) * Self::STAMPS_CHANGES))
+    }
+
+    /// The same rules on a node with or without a storage engine.
+    #[must_use]
+    #[inline]
+    pub fn with_engine(self, has_engine: bool) -> Self {
+        Self(self.0 | (u8::from(has_engine) * Self::LOADS_KEYS))
+    }
+
+    /// A command's keys may be cold.
+    pub(crate) fn loads_keys(self) -> bool {
+        self.0 & Self::LOADS_KEYS != 0
     }
 
     #[inline]
@@ -83,6 +97,10 @@ pub struct Effects {
     pub has_unusual_reply: bool,
     /// The read buffer of the latest large request.
     pub request: RequestBuffer,
+    /// A command of a file or of a primary could not load a key. The caller must not go on.
+    pub failed_load: Option<Box<LoadError>>,
+    /// While a command changes a large value of a storage engine: the words of its records.
+    pub(crate) captured: Option<Vec<Vec<Vec<u8>>>>,
     /// A first record that stays in the buffer of its request, with its database. It precedes `bytes`.
     large_record: Option<(usize, SharedBytes)>,
     bytes: Vec<u8>,
@@ -293,6 +311,15 @@ impl Effects {
         self.changes > 0
     }
 
+    /// Whether the running command gets a record: itself, or others in its place.
+    pub(crate) fn is_recorded(&self) -> bool {
+        self.changes > 0 || self.forced
+    }
+
+    pub(crate) fn is_replaced(&self) -> bool {
+        self.replaced
+    }
+
     /// Changes noted since the last call of [`Effects::take_changes`].
     pub fn take_changes(&mut self) -> u64 {
         std::mem::take(&mut self.changes_total)
@@ -311,6 +338,9 @@ impl Effects {
 
     /// Records `words` besides the command itself (the deletion of an expired key that it met).
     pub fn record(&mut self, database: usize, words: &[&[u8]]) {
+        if let Some(captured) = &mut self.captured {
+            captured.push(words.iter().map(|word| word.to_vec()).collect());
+        }
         if self.recording {
             self.open_run(database);
             encode_command(&mut self.bytes, words.iter().copied());

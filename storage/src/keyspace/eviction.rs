@@ -9,11 +9,12 @@
 //! Draws are uniform over all databases of a shard: of every key (`allkeys-*`) or of those with an expiry
 //! (`volatile-*`). `volatile-ttl` reads the expiry index instead.
 
+use crate::keyspace::cold::stored_bytes_of;
 use crate::keyspace::database::Database;
 use crate::keyspace::effects::Effects;
 use crate::keyspace::notify::Class;
 use crate::keyspace::shard::Shard;
-use crate::primitives::key_hash::KeyHasher;
+use crate::primitives::key_hash::{Key, KeyHasher};
 use crate::primitives::random::Random;
 use crate::values::access::{AccessPolicy, idle_seconds};
 use crate::values::entry::EntryRef;
@@ -177,15 +178,43 @@ impl Eviction<'_> {
         }?;
         let others = std::iter::repeat_with(|| self.draw(shard, random)).take(HIDDEN_DRAWS_MAX).flatten();
         let victim = [victim].into_iter().chain(others).find(|victim| !shard.hidden.has_key(&victim.key))?;
-        let key = self.hasher.key(&victim.key);
-        let database = shard.database_mut(victim.database);
+        self.evict(shard, victim.database, &self.hasher.key(&victim.key), effects)
+    }
+
+    /// Removes this key in the same way, if it is in memory.
+    pub fn evict(&self, shard: &mut Shard, number: usize, key: &Key<'_>, effects: &mut Effects) -> Option<usize> {
+        let database = shard.database_mut(number);
         let before = database.bytes();
-        database.occupied(&key)?.remove();
+        database.resident(key)?.remove();
         let freed = before.saturating_sub(database.bytes());
         shard.stats.evicted += 1;
-        shard.key_lost(victim.database, &victim.key, effects.lazy_free.eviction, effects);
-        effects.tell(self.events, Class::EVICTED, "evicted", victim.database, &victim.key);
+        shard.key_lost(number, key.bytes, effects.lazy_free.eviction, effects);
+        effects.tell(self.events, Class::EVICTED, "evicted", number, key.bytes);
         Some(freed)
+    }
+
+    /// How much a key that is in memory deserves to go, and about its size in a storage engine. `None` if it may not go.
+    #[must_use]
+    pub fn judge(&self, shard: &Shard, number: usize, key: &Key<'_>) -> Option<(u64, u64)> {
+        let entry = shard.database(number).get(key).filter(|_| !shard.hidden.has_key(key.bytes))?;
+        let rank = match (self.policy.order(), entry.expires_at()) {
+            (_, None) if self.policy.is_volatile() => return None,
+            (EvictionOrder::Expiry, at) => i64::MAX.abs_diff(at?),
+            (EvictionOrder::Idle | EvictionOrder::Frequency | EvictionOrder::None, _) => {
+                self.rank_access(entry.access())
+            }
+        };
+        Some((rank, stored_bytes_of(entry)))
+    }
+
+    /// How much a key with this access field deserves to go.
+    #[must_use]
+    pub fn rank_access(&self, access: u32) -> u64 {
+        match self.policy.order() {
+            EvictionOrder::Idle => u64::from(idle_seconds(access, self.now_ms)),
+            EvictionOrder::Frequency => u64::from(u32::MAX - self.access.frequency(access, self.now_ms)),
+            EvictionOrder::Expiry | EvictionOrder::None => 0,
+        }
     }
 
     /// Draws some keys into the pool and takes its best one that is still as it was.
@@ -235,17 +264,13 @@ impl Eviction<'_> {
 
     /// How much a candidate deserves to go.
     fn rank(&self, candidate: &Candidate) -> u64 {
-        match self.policy.order() {
-            EvictionOrder::Idle => u64::from(idle_seconds(candidate.access, self.now_ms)),
-            EvictionOrder::Frequency => u64::from(u32::MAX - self.access.frequency(candidate.access, self.now_ms)),
-            EvictionOrder::Expiry | EvictionOrder::None => 0,
-        }
+        self.rank_access(candidate.access)
     }
 
     /// A key drawn from all databases, each that may go as likely as any other.
     fn draw(&self, shard: &Shard, random: &mut Random) -> Option<Candidate> {
         let volatile = self.policy.is_volatile();
-        let population = |database: &Database| if volatile { database.expiring() } else { database.len() };
+        let population = |database: &Database| if volatile { database.expiries.len() } else { database.len };
         let total: usize = shard.used_databases().map(|(_, database)| population(database)).sum();
         if total == 0 {
             return None;

@@ -52,6 +52,15 @@ impl Shard {
         database.slots().filter(|slot| !self.hidden.has_slot(*slot)).map(|slot| database.len_of_slot(slot)).sum()
     }
 
+    /// With a storage engine: the slot of the key with this rank among those that clients see, and its rank there.
+    pub(crate) fn slot_of_rank(&self, database: usize, mut rank: usize) -> Option<(usize, usize)> {
+        let database = self.database(database);
+        let mut slots = database.slots().filter(|slot| !self.hidden.has_slot(*slot));
+        let slot =
+            slots.find(|slot| rank.checked_sub(database.len_of_slot(*slot)).map(|rest| rank = rest).is_none())?;
+        Some((slot, rank))
+    }
+
     /// The entry with this rank among those that clients see.
     pub(crate) fn nth_visible(&self, database: usize, mut rank: usize) -> Option<EntryRef<'_>> {
         let database = self.database(database);

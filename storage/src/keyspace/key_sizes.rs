@@ -4,6 +4,7 @@
 //! counts follow every change of an entry in `database.rs` and `occupied.rs`, as memory does, so that INFO needs no
 //! walk. Streams are not counted, as in Redis 8.2.
 
+use crate::keyspace::cold::Stub;
 use crate::values::collection::Collection;
 use crate::values::entry::EntryRef;
 
@@ -15,6 +16,11 @@ const TYPES: [&str; 5] = ["strings_sizes", "lists_items", "sets_items", "zsets_i
 
 /// The number of a type in [`TYPES`], and of a bin.
 pub(crate) type Bin = (u8, u8);
+
+/// Whether the histogram has this bin.
+pub(crate) fn is_bin((kind, bin): Bin) -> bool {
+    usize::from(kind) < TYPES.len() && usize::from(bin) < BINS
+}
 
 /// How many values there are in each bin.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -36,7 +42,8 @@ pub(crate) fn bin_of(entry: EntryRef<'_>) -> Option<Bin> {
             Collection::Set(set) => (2, set.len()),
             Collection::SortedSet(set) => (3, set.len()),
             Collection::Hash(hash) => (4, hash.len()),
-            Collection::Stream(_) | Collection::Extension(_) => return None,
+            Collection::Stream(_) => return None,
+            other @ Collection::Extension(_) => return Stub::in_collection(other)?.bin,
         },
     };
     let bin = size.checked_ilog2().map_or(0, |power| (power as usize + 1).min(BINS - 1));
@@ -57,6 +64,13 @@ impl KeySizes {
     pub(crate) fn subtract(&mut self, bin: Option<Bin>) {
         if let Some((kind, bin)) = bin {
             self.0[usize::from(kind)][usize::from(bin)] -= 1;
+        }
+    }
+
+    /// Changes the count of a bin that a storage engine has named, if there is such a bin.
+    pub(crate) fn adjust(&mut self, (kind, bin): Bin, values: i64) {
+        if let Some(count) = self.0.get_mut(usize::from(kind)).and_then(|bins| bins.get_mut(usize::from(bin))) {
+            *count = count.saturating_add_signed(values);
         }
     }
 

@@ -1,9 +1,11 @@
-//! Shards and their databases: expiry, eviction, blocked commands, snapshots, and the effects of a change.
+//! Shards and their databases: expiry, eviction, blocked commands, snapshots, cold keys, and the effects of a change.
 
 pub mod audit;
 pub mod blocking;
+pub mod cold;
 pub(crate) mod database;
 pub(crate) mod databases;
+pub(crate) mod discarded;
 pub mod edit;
 pub(crate) mod effects;
 pub mod eviction;

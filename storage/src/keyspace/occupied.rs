@@ -23,9 +23,23 @@ pub struct Occupied<'a> {
 }
 
 impl Database {
-    /// The key's entry, expired or not, to be changed.
+    /// The key's entry, expired or not, to be changed. A cold key is loaded.
     #[inline(always)]
     pub fn occupied(&mut self, key: &Key<'_>) -> Option<Occupied<'_>> {
+        let spot = self.find(key).or_else(|| self.cold.is_some().then(|| self.find_cold(key)).flatten())?;
+        // SAFETY: the spot was just found in this database.
+        Some(unsafe { Occupied::at(self, spot, key.hash) })
+    }
+
+    #[cold]
+    #[inline(never)]
+    fn find_cold(&mut self, key: &Key<'_>) -> Option<EntryPosition> {
+        self.load_missed(key);
+        self.find(key)
+    }
+
+    /// The same for a key that is in memory.
+    pub(crate) fn resident(&mut self, key: &Key<'_>) -> Option<Occupied<'_>> {
         let spot = self.find(key)?;
         // SAFETY: the spot was just found in this database.
         Some(unsafe { Occupied::at(self, spot, key.hash) })
@@ -68,9 +82,14 @@ impl<'a> Occupied<'a> {
         unsafe { self.place.view() }
     }
 
-    /// The entry is about to be another: a snapshot that has not seen it takes what it is now.
+    /// The entry is about to be another: a snapshot or a checkpoint that has not seen it takes what it is now.
     #[inline]
     fn hand_over(&mut self) {
+        if let Some(cold) = &mut self.database.cold {
+            std::hint::cold_path();
+            // SAFETY: the place is current, and the lists of cold keys refer to no table.
+            cold.note_change(self.hash, unsafe { self.place.view() });
+        }
         if self.database.cut.is_some() {
             std::hint::cold_path();
             let mark = self.database.mark_for(self.hash);
@@ -230,6 +249,9 @@ impl<'a> Occupied<'a> {
         // SAFETY: the place is current, and was found in the table of this slot.
         let entry = unsafe { table.remove(place) };
         database.bytes = database.bytes + table.bytes() - before - entry.view().memory();
+        if let Some(cold) = &mut database.cold {
+            cold.note_removal(entry.view().key());
+        }
         if let Some(sizes) = &mut database.prefix_sizes {
             sizes.resize(slot, entry.view().key(), (entry.view().memory(), 0), false);
         }

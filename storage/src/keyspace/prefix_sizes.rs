@@ -96,7 +96,7 @@ impl Database {
     pub(crate) fn follow_prefixes(&mut self, counters: &PrefixCounters) {
         let earlier = self.prefix_sizes.take().into_iter().flat_map(|sizes| sizes.0);
         let mut earlier: BTreeMap<_, _> = earlier.map(|share| (Arc::as_ptr(&share.counter), share)).collect();
-        let counted_slots = if self.is_empty() { ALL_SLOTS } else { 0 };
+        let counted_slots = if self.len == 0 { ALL_SLOTS } else { 0 };
         for counter in counters.iter() {
             let new = || PrefixShare { counter: counter.clone(), parent: None, counted_slots, bytes: 0, published: 0 };
             let mut share = earlier.remove(&Arc::as_ptr(counter)).unwrap_or_else(new);
@@ -167,7 +167,7 @@ mod tests {
 
     #[test]
     fn c21_prefixes_are_counted_exactly_while_keys_and_prefixes_change() {
-        let layout = Layout { shards: 1, databases: 19, hasher: KeyHasher::new(1) };
+        let layout = Layout { shards: 1, databases: 19, hasher: KeyHasher::new(1), tier: None };
         let (mut shard, mut random) = (Shard::new(0, &layout), Random::new(1));
         let all = ["", "a", "a", "ab", "abc", "ac", "c"].map(|prefix| Arc::new(PrefixCounter::new(prefix.as_bytes())));
         for round in 0..600 {

@@ -3,6 +3,7 @@
 //! A shard owns a contiguous range of slots. The caller passes the held shards to a command as [`Shards`]; a command
 //! that names keys of several shards finds them all held, so it is atomic without a coordinator.
 
+use crate::keyspace::cold::{EncodedChange, Tier};
 use crate::keyspace::database::Database;
 use crate::keyspace::databases::Databases;
 use crate::keyspace::effects::{Effects, deletion};
@@ -14,6 +15,7 @@ use crate::keyspace::watch::WatchedKey;
 use crate::primitives::key_hash::{Key, KeyHasher, SLOTS, slot_of};
 use simurgh_protocol::{SHARDS_MAX, ShardSet};
 use std::ops::Range;
+use std::sync::Arc;
 
 /// How slots are dealt out to shards.
 #[derive(Clone, Debug)]
@@ -24,6 +26,8 @@ pub struct Layout {
     pub databases: usize,
     /// The keyed hash of this process.
     pub hasher: KeyHasher,
+    /// The storage engine, if there is one.
+    pub tier: Option<Arc<Tier>>,
 }
 
 impl Layout {
@@ -68,6 +72,8 @@ pub struct ShardStats {
     pub expired_fields: u64,
     /// Keys removed to make room.
     pub evicted: u64,
+    /// With a storage engine, the keys that commands have named.
+    pub engine_lookups: u64,
 }
 
 /// One shard. The fields that every hold writes come first, where they share a cache line with the shard's lock. Those that every
@@ -94,13 +100,17 @@ pub struct Shard {
     pub(super) hasher: KeyHasher,
     /// The slots of a cluster whose keys are arriving, or are left over.
     pub hidden: HiddenSlots,
+    /// What the running checkpoint needs of flushed databases.
+    pub(super) flushed_changes: Vec<EncodedChange>,
+    /// The slot and the position from which the next clean entries are dropped.
+    pub(super) drop_place: (usize, u64),
 }
 
 impl Shard {
     /// An empty shard.
     #[must_use]
     pub fn new(index: usize, layout: &Layout) -> Self {
-        let databases = Databases::new(layout.databases, layout.slots_of(index));
+        let databases = Databases::new(layout.databases, layout.slots_of(index), layout.tier.clone());
         Self {
             index,
             databases,
@@ -113,6 +123,8 @@ impl Shard {
             hasher: layout.hasher.clone(),
             audit_debt: 0,
             hidden: HiddenSlots::default(),
+            flushed_changes: Vec::new(),
+            drop_place: (0, 0),
         }
     }
 
@@ -163,6 +175,12 @@ impl Shard {
     #[must_use]
     pub fn keys(&self) -> usize {
         self.used_databases().map(|(_, database)| database.len()).sum()
+    }
+
+    /// The same without cold keys.
+    #[must_use]
+    pub fn resident_keys(&self) -> usize {
+        self.used_databases().map(|(_, database)| database.len).sum()
     }
 
     /// Its parts of databases that have keys, with their numbers, in order. Empty databases cost nothing here.
@@ -225,6 +243,8 @@ impl Shard {
         self.hidden.flushes += 1;
         let mut taken = self.databases.take(database);
         taken.prefix_sizes = None;
+        taken.collect_changes(usize::MAX, &mut self.flushed_changes);
+        taken.forget_frozen_keys();
         taken
     }
 

@@ -1,6 +1,8 @@
 //! The keys of one slot of a cluster, over all databases.
 
-use crate::keyspace::database::Discarded;
+use crate::formats::engine::counts::wrong_counts;
+use crate::keyspace::cold::{LoadError, Need};
+use crate::keyspace::discarded::Discarded;
 use crate::keyspace::effects::Effects;
 use crate::keyspace::shard::Shard;
 use crate::primitives::key_hash::slot_for;
@@ -8,6 +10,9 @@ use simurgh_protocol::HashSlot;
 
 /// The most keys in one record.
 const RECORD_KEYS_MAX: usize = 128;
+
+/// A database, and keys that it had.
+type RemovedKeys = (usize, Vec<Vec<u8>>);
 
 impl Shard {
     /// The number of keys in a slot that the shard owns.
@@ -23,11 +28,20 @@ impl Shard {
         slot: HashSlot,
         effects: &mut Effects,
         discarded: &mut Vec<Discarded>,
-    ) -> Option<(usize, Vec<Vec<u8>>)> {
+    ) -> Result<Option<RemovedKeys>, LoadError> {
         let slot = slot_for(slot);
-        let (number, database) = self.used_databases().find(|(_, database)| database.len_of_slot(slot) > 0)?;
-        let names: Vec<_> =
-            database.entries_of_slot(slot).take(RECORD_KEYS_MAX).map(|entry| entry.key().to_vec()).collect();
+        let Some((number, database)) = self.used_databases().find(|(_, database)| database.len_of_slot(slot) > 0)
+        else {
+            return Ok(None);
+        };
+        let names = database.keys_of_slot(slot, RECORD_KEYS_MAX)?;
+        if names.is_empty() {
+            return Err(wrong_counts().into());
+        }
+        for name in &names {
+            let key = self.hasher.key(name);
+            self.database_mut(number).load(&key, Need::Head)?;
+        }
         for name in &names {
             let key = self.hasher.key(name);
             let mut entry = self.database_mut(number).occupied(&key).expect("the key was listed just now").take();
@@ -42,6 +56,6 @@ impl Shard {
         let words: Vec<&[u8]> = [&b"UNLINK"[..]].into_iter().chain(names.iter().map(Vec::as_slice)).collect();
         effects.record(number, &words);
         effects.change_many(names.len() as u64);
-        Some((number, names))
+        Ok(Some((number, names)))
     }
 }

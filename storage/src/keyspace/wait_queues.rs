@@ -116,6 +116,11 @@ impl Shard {
             .map(move |(key, _)| ReadyKey { database, key: key.into() })
     }
 
+    /// The keys awaited in a database.
+    pub(super) fn awaited_in(&self, database: usize) -> Vec<Vec<u8>> {
+        self.waiting.queues.in_database(database).map(|(key, _)| key.to_vec()).collect()
+    }
+
     /// The number of awaited keys, and of those whose removal ends a wait.
     #[must_use]
     pub fn awaited_keys(&self) -> (usize, usize) {

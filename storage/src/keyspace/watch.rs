@@ -1,5 +1,6 @@
 //! The keys of a shard that clients WATCH.
 
+use super::cold::Need;
 use super::shard::Shard;
 use crate::primitives::key_hash::Key;
 use std::collections::BTreeMap;
@@ -64,7 +65,10 @@ impl Shard {
     pub(super) fn invalidate_watches_of(&self, database: usize, replacement: Option<usize>) {
         for (bytes, watched) in self.watched.in_database(database) {
             let key = Key { bytes, hash: watched.hash };
-            let is_in = |database: usize| self.database(database).get(&key).is_some();
+            // A flush or a swap has loaded the key. Before a full sync or a reload, a cold key counts as present.
+            let is_in = |number: usize| {
+                self.database(number).get(&key).is_some() || !self.database(number).is_resident(&key, Need::Head)
+            };
             if is_in(database) || replacement.is_some_and(is_in) {
                 watched.set_flags();
             }

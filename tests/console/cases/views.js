@@ -75,6 +75,18 @@ browserTest(
   { serverOptions: "--appendfsync no" },
 );
 
+browserTest(
+  "durability shows the storage engine",
+  async ({ server, tab }) => {
+    await server.run("SET a 1", "CONFIG SET engine-drop-keys yes", "GET a", "CONFIG SET engine-drop-keys no", "GET a");
+    await tab.open("durability");
+    await tab.sees("fjall", "Storage engine");
+    await tab.sees("66.7%", "Storage engine");
+    await tab.looksRight("Durability");
+  },
+  { serverOptions: "--storage-engine fjall" },
+);
+
 browserTest("replication shows both ends of a link, and a replica offers no edit", async ({ server, tab, page, t }) => {
   await server.run("CONFIG SET repl-diskless-sync-delay 0", "SET a 1");
   await tab.open("replication");

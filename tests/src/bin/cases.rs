@@ -1,5 +1,7 @@
 //! `cases record FILE...` asks the oracle and writes its replies into the files; `cases check SERVER FILE...` runs
 //! them against a server: `ours`, `oracle` (each file's own), or one by name.
+//!
+//! With `SIMURGH_STORAGE_ENGINE`, our server is not asked the cases in `tests/cases/not-on-engines.txt`.
 
 use anyhow::{Context, Result, bail};
 use simurgh_tests::case_file::{CaseFile, RecordedCase};
@@ -48,8 +50,13 @@ fn check_files(server: &str, files: &[&str]) -> Result<(usize, usize)> {
     for path in files {
         let (_, file) = read(path)?;
         let program = Program::parse(if server == "oracle" { &file.oracle } else { server })?;
+        let has_engine = program == Program::Ours && std::env::var_os("SIMURGH_STORAGE_ENGINE").is_some();
         let address = servers.for_file(&file, program)?;
         for case in &file.cases {
+            if has_engine && differs_on_engines(path, case) {
+                println!("{path}:{}: left out with a storage engine", case.line);
+                continue;
+            }
             for resp in [2, 3].into_iter().filter(|resp| case.speaks(*resp)) {
                 let held = check_case(path, address, &file, case, resp);
                 *(if held { &mut passed } else { &mut failed }) += 1;
@@ -58,6 +65,12 @@ fn check_files(server: &str, files: &[&str]) -> Result<(usize, usize)> {
     }
     println!("cases of {} files on {server}", files.len());
     Ok((passed, failed))
+}
+
+fn differs_on_engines(path: &str, case: &RecordedCase) -> bool {
+    let file = path.rsplit('/').next().unwrap_or(path);
+    let name = format!("{file}: {}", case.title.split(" [").next().unwrap_or_default());
+    include_str!("../../cases/not-on-engines.txt").lines().any(|line| line == name)
 }
 
 fn check_case(path: &str, address: SocketAddr, file: &CaseFile, case: &RecordedCase, resp: u8) -> bool {

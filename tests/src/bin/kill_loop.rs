@@ -201,7 +201,8 @@ fn look_at_files(server: &Server) -> Result<()> {
     let manifest = std::fs::read_to_string(log.join("appendonly.aof.manifest"))?;
     for entry in std::fs::read_dir(&log)? {
         let name = entry?.file_name().to_string_lossy().into_owned();
-        let is_named = manifest.contains(&format!("file {name} ")) || name == "appendonly.aof.manifest";
+        let is_named =
+            manifest.contains(&format!("file {name} ")) || ["appendonly.aof.manifest", "engine"].contains(&&*name);
         anyhow::ensure!(is_named, "{name} was left behind: {manifest}");
     }
     Ok(())

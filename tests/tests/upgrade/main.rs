@@ -1,5 +1,6 @@
 //! `simurgh upgrade` on the real binary. `UPGRADES=100` lengthens the run under load.
 
+mod engine;
 mod fixture;
 mod load;
 mod processes;

@@ -2,7 +2,9 @@
 #![expect(clippy::disallowed_methods, reason = "tools work on files, outside the node")]
 
 use anyhow::{Context as _, bail};
+use simurgh_engines::EngineKind;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
+use simurgh_storage::cold::EngineMarker;
 use simurgh_system::offline::RecoveryError;
 use std::fs::File;
 use std::io::Write;
@@ -59,6 +61,15 @@ impl AofFolder {
             .map_err(|error| RecoveryError::Manifest { path: path.display().to_string(), error })?)
     }
 
+    /// The storage engine that has the data, if the manifest's base stands for one.
+    pub fn engine(&self, manifest: &Manifest) -> anyhow::Result<Option<EngineKind>> {
+        let Some(base) = manifest.base().filter(|base| base.is_engine()) else { return Ok(None) };
+        let path = self.path.join(&base.name);
+        let bytes = std::fs::read(&path).with_context(|| cannot("read", &path))?;
+        let marker = EngineMarker::parse(&bytes).with_context(|| format!("{} is damaged", path.display()))?;
+        Ok(Some(marker.engine.parse()?))
+    }
+
     /// Replaces the manifest in one step.
     pub fn install(&self, manifest: &Manifest) -> anyhow::Result<()> {
         let temporary = self.path.join(temporary_name(&manifest_name(&self.prefix)));
@@ -90,6 +101,9 @@ impl AofFolder {
         }
         if self.prefix != DEFAULT_PREFIX {
             write!(out, " --appendfilename {}", shell_word(&self.prefix))?;
+        }
+        if let Ok(Some(engine)) = self.manifest().and_then(|manifest| self.engine(&manifest)) {
+            write!(out, " --storage-engine {engine}")?;
         }
         Ok(writeln!(out)?)
     }

@@ -41,7 +41,9 @@ async fn prepare(
 ) -> anyhow::Result<(CandidateProcess, DataCopy, Duration)> {
     let request = tool.request().await?;
     running.check_movable()?;
-    memory::check_room((allocator::HOOKS.allocated)() as u64)?;
+    if process.config.storage_engine.is_none() {
+        memory::check_room((allocator::HOOKS.allocated)() as u64)?;
+    }
     tracing::warn!("upgrade: starting the binary with the SHA-256 sum {}", request.sum);
     let probation = request.probation;
     let mut candidate = CandidateProcess::start(process, request)?;
@@ -54,7 +56,8 @@ async fn prepare(
         tool.progress("Waiting for the snapshot or rewrite that is under way").await;
     }
     let mut copy = running.begin_copy().await?;
-    tool.progress(&format!("Copying the data to version {version} in process {}", candidate.child.id())).await;
+    let step = if process.config.storage_engine.is_some() { "Passing the storage engine" } else { "Copying the data" };
+    tool.progress(&format!("{step} to version {version} in process {}", candidate.child.id())).await;
     while let Some(piece) = copy.next_piece().await? {
         candidate.send(&piece, None).await?;
     }

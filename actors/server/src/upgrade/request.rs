@@ -1,20 +1,14 @@
-//! How a request for an upgrade reaches the server.
-//!
-//! The server listens nowhere for it. The tool creates a socket in the data folder, and the server connects to that. So a request
-//! needs the right to write there, and the kernel must name root or the server's own user as the socket's creator.
+//! The server's end of a request for an upgrade. It arrives through a [socket in the data folder](crate::meeting).
 
 use super::{PROTOCOL, SOCKET_NAME};
+use crate::meeting::next_tool;
 use anyhow::{Context as _, ensure};
 use simurgh_kernel::channel::ProcessChannel;
 use simurgh_kernel::{program, time};
-use std::fs::{self, File};
-use std::os::fd::AsRawFd;
-use std::os::unix::fs::FileTypeExt;
+use std::fs::File;
 use std::path::Path;
 use std::time::Duration;
 
-/// How often the server looks for the socket.
-const LOOK: Duration = Duration::from_millis(250);
 const TOOL_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What the tool asks for.
@@ -31,15 +25,7 @@ pub struct ToolLink(ProcessChannel);
 impl ToolLink {
     /// Waits for a tool.
     pub async fn next(folder: &Path) -> Self {
-        let path = folder.join(SOCKET_NAME);
-        loop {
-            time::sleep(LOOK).await;
-            if fs::symlink_metadata(&path).is_ok_and(|found| found.file_type().is_socket())
-                && let Ok(channel) = connect(folder).await
-            {
-                return Self(channel);
-            }
-        }
+        Self(next_tool(folder, SOCKET_NAME).await)
     }
 
     pub async fn request(&mut self) -> anyhow::Result<UpgradeRequest> {
@@ -86,11 +72,4 @@ impl ToolLink {
         tracing::info!("upgrade: {text}");
         self.tell(&["upgraded", text, installed]).await;
     }
-}
-
-#[expect(clippy::disallowed_methods, reason = "the socket is not part of the simulated disk")]
-async fn connect(folder: &Path) -> std::io::Result<ProcessChannel> {
-    // The folder's own path may be too long for a socket.
-    let folder = File::open(folder)?;
-    ProcessChannel::connect(Path::new(&format!("/proc/self/fd/{}/{SOCKET_NAME}", folder.as_raw_fd()))).await
 }

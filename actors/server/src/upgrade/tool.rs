@@ -1,23 +1,20 @@
 //! The command `simurgh upgrade`. It reads the binary once, and the server runs a sealed copy of exactly the verified bytes.
 #![expect(clippy::disallowed_methods, reason = "a tool works on the real disk")]
 
-use super::{PROTOCOL, SOCKET_NAME, elapsed_since};
+use super::{PROTOCOL, SOCKET_NAME};
+use crate::meeting::{CONTACT_MIN, ToolSocket};
 use crate::subcommands::path;
 use anyhow::{Context as _, bail, ensure};
 use clap::ArgMatches;
 use simurgh_kernel::channel::ProcessChannel;
-use simurgh_kernel::{core, program, time};
+use simurgh_kernel::{core, program};
 use std::fs::{self, File};
-use std::io::{self, Read, Write};
-use std::os::fd::{AsFd, AsRawFd};
-use std::os::unix::fs::{FileTypeExt, MetadataExt};
-use std::os::unix::net::{UnixListener, UnixStream};
+use std::io::{Read, Write};
+use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 const FILE_BYTES_MAX: u64 = 2 << 30;
-/// The server looks for the socket several times in this time.
-const CONTACT_MIN: Duration = Duration::from_secs(3);
 
 /// The arguments of the tool.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -97,22 +94,11 @@ impl UpgradeOrder {
 
     async fn meet_server(&self) -> anyhow::Result<ProcessChannel> {
         let shown = self.folder.display();
-        let socket = RequestSocket::bind(&self.folder).with_context(|| {
+        let socket = ToolSocket::bind(&self.folder, SOCKET_NAME, "upgrade").with_context(|| {
             format!("cannot create {shown}/{SOCKET_NAME}. Name the data folder with --dir, and run as the server's user or root")
         })?;
-        let (began_ns, owner) = (time::monotonic_ns(), socket.folder.metadata()?.uid());
-        while elapsed_since(began_ns) < self.timeout.max(CONTACT_MIN) {
-            if let Ok((stream, _)) = socket.listener.accept() {
-                let mut peer = ProcessChannel::new(stream)?;
-                let user = peer.peer_user()?;
-                // Another tool connects too, to see whether the socket is in use. Only a server greets.
-                if (user == owner || program::is_trusted_user(user))
-                    && matches!(time::timeout(CONTACT_MIN, peer.receive()).await, Ok(Ok(_)))
-                {
-                    return Ok(peer);
-                }
-            }
-            time::sleep(Duration::from_millis(5)).await;
+        if let Some((server, _greeting)) = socket.meet_server(self.timeout.max(CONTACT_MIN)).await? {
+            return Ok(server);
         }
         bail!(
             "no server has answered in {shown}. Check that --dir names its data folder, that it has finished loading and any other \
@@ -136,36 +122,4 @@ fn read(path: &Path) -> anyhow::Result<Vec<u8>> {
     let length = read.with_context(|| format!("cannot read {}", path.display()))?;
     ensure!((length as u64) < FILE_BYTES_MAX, "{} has 2 GiB or more; check its name", path.display());
     Ok(bytes)
-}
-
-/// The socket in the data folder. Dropping it removes its file.
-struct RequestSocket {
-    folder: File,
-    path: PathBuf,
-    listener: UnixListener,
-}
-
-impl RequestSocket {
-    fn bind(folder: &Path) -> io::Result<Self> {
-        let folder = File::open(folder)?;
-        // The folder's own path may be too long for a socket.
-        let path = PathBuf::from(format!("/proc/self/fd/{}/{SOCKET_NAME}", folder.as_raw_fd()));
-        if fs::symlink_metadata(&path).is_ok_and(|found| found.file_type().is_socket()) {
-            if UnixStream::connect(&path).is_ok() {
-                return Err(io::Error::other("another upgrade is waiting there"));
-            }
-            fs::remove_file(&path)?;
-        }
-        // The server must be able to connect to root's socket. Each side checks the other's user instead.
-        program::clear_umask();
-        let socket = Self { listener: UnixListener::bind(&path)?, folder, path };
-        socket.listener.set_nonblocking(true)?;
-        Ok(socket)
-    }
-}
-
-impl Drop for RequestSocket {
-    fn drop(&mut self) {
-        let _ = fs::remove_file(&self.path);
-    }
 }

@@ -60,6 +60,8 @@ pub enum Wait {
     Switchover,
     /// In cluster mode: a change of this state, such as a primary for the request's slot. The request runs afterwards.
     Route(RouteState),
+    /// With a storage engine: the cold keys of the request, or an overdue checkpoint. The request runs afterwards.
+    Residence,
     /// INFO: the figures of the shards. The INFO runs afterwards.
     Census(CensusDetail),
     /// GROUP, and changes of users in a group: the group's answer.
@@ -75,6 +77,8 @@ pub(crate) struct Pending {
     pub close: Option<Close>,
     /// The connection has to await this first.
     pub wait: Option<Wait>,
+    /// The next request has had its [`Wait::Residence`].
+    pub has_fetched: bool,
     /// A FLUSHALL of the current hold needs [`Wait::Flush`].
     pub has_flushed: bool,
     /// What a later request of that hold waits for.

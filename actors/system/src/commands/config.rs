@@ -153,6 +153,7 @@ impl PreparedChange {
         }
         if !self.change.is_empty {
             node.configuration.replace(self.change.settings);
+            node.store.engine.iter().for_each(|engine| engine.follow(&node.configuration.current().config));
         }
         Ok(())
     }

@@ -3,6 +3,7 @@
 mod access;
 mod counts;
 mod data;
+mod engine;
 mod group;
 mod memory;
 mod replication;
@@ -93,6 +94,7 @@ const SECTIONS: &[Section] = &[
     section("Clients", true, server::clients).needs(CensusDetail::Sums),
     section("Memory", true, memory::memory).needs(CensusDetail::Sums),
     section("Persistence", true, data::persistence),
+    section("Engine", true, engine::engine).needs(CensusDetail::Sums),
     section("Threads", true, server::threads),
     section("Stats", true, counts::stats).needs(CensusDetail::Sums),
     section("Replication", true, replication::replication),
@@ -126,7 +128,11 @@ fn is_wanted(section: &Section, args: &Args<'_>) -> bool {
 /// INFO \[section ...\].
 pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (node, begin) = (client.node.clone(), client.reply.len());
-    let is_shown = |section: &Section| section.name != "Group" || node.store.commitment.is_in_group();
+    let is_shown = |section: &Section| match section.name {
+        "Group" => node.store.commitment.is_in_group(),
+        "Engine" => node.store.engine.is_some(),
+        _ => true,
+    };
     let wanted = || SECTIONS.iter().filter(|section| is_wanted(section, args) && is_shown(section));
     let census = match (wanted().filter_map(|section| section.census).max(), client.pending.census.take()) {
         (None, _) => Census::default(),
@@ -155,8 +161,8 @@ pub fn info(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
 
 /// The sections that `/metrics` reads. No shard is held, so fields that are sums over shards are 0.
 pub(crate) fn info_without_shards(node: &Node) -> String {
-    const WANTED: [&str; 9] =
-        ["Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "Group", "CPU", "Cluster"];
+    const WANTED: [&str; 10] =
+        ["Server", "Clients", "Memory", "Persistence", "Stats", "Replication", "Group", "Engine", "CPU", "Cluster"];
     let mut source = InfoSource { node, census: &Census::default(), now_ms: time::wall_ms() };
     let mut lines = Lines::default();
     for section in SECTIONS.iter().filter(|section| WANTED.contains(&section.name)) {

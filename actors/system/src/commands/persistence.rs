@@ -85,7 +85,8 @@ pub fn lastsave(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards)
 /// BGREWRITEAOF.
 pub fn bgrewriteaof(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let node = client.node.clone();
-    if node.store.persistence.state().is_active(SnapshotJob::Rewrite) {
+    // Checkpoints begin by themselves at any time, so one that is running is no reason to refuse.
+    if node.store.engine.is_none() && node.store.persistence.state().is_active(SnapshotJob::Rewrite) {
         return Err(CommandError::Text("ERR Background append only file rewriting already in progress"));
     }
     if client.batch.executing.is_none() && begin(client, shards, SnapshotJob::Rewrite).is_some() {

@@ -12,6 +12,7 @@ use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_protocol::command::{Lookup, Origin};
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
+use simurgh_storage::cold::Need;
 
 /// MULTI.
 pub fn multi(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -65,16 +66,18 @@ pub fn unwatch(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -
 
 /// Whether a watched key has changed, or has expired since.
 fn watch_failed(client: &mut Client, shards: &mut dyn Shards) -> bool {
-    let selected = client.session.database;
+    let (selected, mut is_unknown) = (client.session.database, false);
     let keys = std::mem::take(&mut client.session.watch.keys);
     for (database, bytes) in &keys {
         client.session.database = *database;
         let key = client.node.store.layout.hasher.key(bytes);
-        client.with_context(shards, None, |cx| cx.peek(&key).is_some());
+        // A key that cannot be read may have expired.
+        is_unknown |= client
+            .with_context(shards, None, |cx| cx.load(&key, Need::Head).map(|()| cx.peek(&key).is_some()).is_err());
     }
     client.session.watch.keys = keys;
     client.session.database = selected;
-    client.session.watch.flag.is_set() && !has(Mistake::MissedWatch)
+    is_unknown || (client.session.watch.flag.is_set() && !has(Mistake::MissedWatch))
 }
 
 /// EXEC.

@@ -10,6 +10,7 @@ use crate::client::transaction::Transaction;
 use crate::control::pause::Paused;
 use crate::execution::cases::SpecialCases;
 use crate::execution::refusal::Refusal;
+use crate::execution::residence::Residence;
 use crate::execution::role_rules::check_from_primary;
 use crate::execution::routing::Router;
 use crate::scripting::intent::may_write;
@@ -93,6 +94,9 @@ impl Client {
         refuse_if(cases.contains(SpecialCases::OUT_OF_MEMORY) && self.needs_memory(origin, command), OUT_OF_MEMORY)?;
         if cases.contains(SpecialCases::DISK_FAILING) && self.begins_to_write(origin, command) {
             self.check_disk()?;
+        }
+        if cases.contains(SpecialCases::ENGINE) && self.begins_to_write(origin, command) {
+            Residence(self).check_write(command)?;
         }
         if cases.contains(SpecialCases::ROLE) && self.begins_to_write(origin, command) {
             self.check_role()?;
@@ -181,7 +185,7 @@ impl Client {
             return Err(CommandError::Owned(format!("MISCONF Errors writing to the AOF file: {why}")));
         }
         let config = &self.live().config;
-        let counts_on_snapshots = config.stop_writes_on_save_error && !config.save_points.is_empty();
+        let counts_on_snapshots = config.stop_writes_on_save_error && self.node.store.counts_on_snapshots(config);
         if counts_on_snapshots && self.node.store.persistence.save_failed() { Err(SAVE_FAILED) } else { Ok(()) }
     }
 

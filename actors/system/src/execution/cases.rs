@@ -28,6 +28,8 @@ bitflags::bitflags! {
         const ROLE = 1 << 10;
         /// CLIENT DURABILITY NEXT waits for a write.
         const NEXT_WRITE = 1 << 11;
+        /// The node has a storage engine.
+        const ENGINE = 1 << 12;
         /// The user lacks some permission.
         const RESTRICTED = 1 << 20;
         /// The user has limits, the node keeps an audit trail, or HOTKEYS is tracking.
@@ -55,6 +57,7 @@ impl Client {
         cases.set(SpecialCases::SILENT, self.output.mode.is_silent());
         cases.set(SpecialCases::CACHING, session.caching.tracks_reads || session.caching.is_opted);
         cases.set(SpecialCases::NEXT_WRITE, session.durability.next.is_some());
+        cases.set(SpecialCases::ENGINE, store.layout.tier.is_some());
         cases
     }
 }

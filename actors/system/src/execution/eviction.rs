@@ -7,7 +7,9 @@
 
 use crate::client::state::Room;
 use crate::configuration::Live;
+use crate::execution::dropping::drop_keys;
 use crate::node::Node;
+use crate::persistence::engine::StorageEngine;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
@@ -26,7 +28,23 @@ const STEP_NS: u64 = if simurgh_kernel::rehearsal::is_on() { 20_000 } else { 0 }
 #[inline]
 pub(crate) fn make_room(node: &Node, live: &Live) -> Room {
     let max = live.config.max_memory_bytes as usize;
-    if max > 0 && must_evict(node, live, max) { evict(node, live, max) } else { Room::Enough }
+    match &node.store.engine {
+        Some(engine) if max > 0 => {
+            keep_cache(node, engine, live, max);
+            Room::Enough
+        }
+        None if max > 0 && must_evict(node, live, max) => evict(node, live, max),
+        Some(_) | None => Room::Enough,
+    }
+}
+
+/// With a storage engine no key is evicted for memory. Returns whether entries were dropped.
+fn keep_cache(node: &Node, engine: &StorageEngine, live: &Live, max: usize) -> bool {
+    let is_over = node.store.exceeds_memory(max);
+    if !is_over && engine.is_starved.load(Relaxed) {
+        engine.is_starved.store(false, Relaxed);
+    }
+    is_over && drop_keys(&node.store, engine, live, max)
 }
 
 #[inline]
@@ -43,7 +61,15 @@ pub(crate) async fn keep_room(node: &Node) {
         let live = node.configuration.current();
         let max = live.config.max_memory_bytes as usize;
         if max == 0 {
+            node.store.engine.iter().for_each(|engine| engine.is_starved.store(false, Relaxed));
             return node.store.memory.rest();
+        }
+        if let Some(engine) = &node.store.engine {
+            if !keep_cache(node, engine, &live, max) {
+                return;
+            }
+            core::yield_now().await;
+            continue;
         }
         let evicted_before = node.store.eviction_figures().evicted_keys;
         if !must_evict(node, &live, max) || evict(node, &live, max) == Room::None {
@@ -67,7 +93,7 @@ fn patience_ns(tenacity: u32) -> u64 {
 }
 
 /// A pause or a new role begins with all shards held, so this is final only while a shard is held.
-fn is_eviction_off(node: &Node, live: &Live) -> bool {
+pub(crate) fn is_eviction_off(node: &Node, live: &Live) -> bool {
     node.store.pause.is_active() || (node.store.replication.is_replica() && live.config.replication.ignores_max_memory)
 }
 

@@ -6,6 +6,7 @@ use crate::client::transaction::end_watch;
 use crate::client::wait::Wait;
 use crate::execution::accounting::Sizes;
 use crate::execution::refusal::Refusal;
+use crate::execution::residence::Residence;
 use crate::execution::route_wait::RouteWait;
 use crate::execution::routing::Router;
 use crate::node::Node;
@@ -20,7 +21,7 @@ use std::sync::atomic::Ordering::Relaxed;
 
 impl Client {
     /// Admits and executes the next request. Returns false if it is not done: a walk takes several steps, a script may
-    /// have to run again, EXEC may wait for a switchover, INFO for its census, and any request for an election. Otherwise
+    /// have to run again, EXEC may wait for a switchover, INFO for its census, and any request for an election or for its cold keys. Otherwise
     /// the caller ends the request.
     #[inline(never)]
     pub(super) fn run_request(&mut self, incoming: &Incoming, next: &Prepared, shards: &mut dyn Shards) -> bool {
@@ -43,6 +44,12 @@ impl Client {
             match admission {
                 Ok(command) if self.queues(command) => self.queue(command, &args, &next.placement),
                 Ok(Command::EXEC) if self.begins_switchover() => return false,
+                Ok(command)
+                    if self.node.store.layout.tier.is_some()
+                        && Residence::begins_wait(self, command, &args, shards) =>
+                {
+                    return false;
+                }
                 Ok(command)
                     if command.has(CommandTraits::WALKS_KEYSPACE) && self.begins_walk(command, &args, shards) => {}
                 Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),
@@ -161,7 +168,9 @@ impl Client {
         // Only such a command can weaken the promise.
         self.keep_promise();
         let started = self.batch.ticks;
-        let result = (self.dispatch)(self, command, args, shards);
+        let loaded =
+            if self.node.store.layout.tier.is_some() { Residence::load(self, command, args, shards) } else { Ok(()) };
+        let result = loaded.and_then(|()| (self.dispatch)(self, command, args, shards));
         // The time of EXEC or a script includes that of its commands.
         self.batch.ticks = started;
         self.settle_script_errors(command);
@@ -230,7 +239,8 @@ impl Client {
         (effects.keeps_expired, effects.is_importing, effects.shows_expired) =
             (keeps_expired, is_importing, shows_expired);
         let writes_expire = is_importing || (keeps_expired && !has(Mistake::StalePause));
-        effects.rules = CommandRules::new(writes_expire, stamps_changes);
+        effects.rules =
+            CommandRules::new(writes_expire, stamps_changes).with_engine(self.node.store.layout.tier.is_some());
     }
 
     /// Builds the context for a data command.

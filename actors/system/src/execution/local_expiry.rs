@@ -11,6 +11,7 @@ use simurgh_protocol::command::{Command, CommandFlags, DataCommand, KeyFlags, Lo
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::number::parse_i64;
 use simurgh_storage::aof::record::{self, Parsed, RecordLimits};
+use simurgh_storage::cold::Need;
 use simurgh_storage::expiry::remove_expired;
 use simurgh_storage::{Effects, Shards};
 use std::ops::Bound;
@@ -93,6 +94,9 @@ impl Node {
             return false;
         };
         let noted = store.replication.local_expiries().get(local).copied().filter(|_| store.replication.is_replica());
+        if held.get(index).database_mut(local.database).load(&key, Need::Head).is_err() {
+            return false;
+        }
         let stored = held.get(index).database(local.database).get(&key).and_then(|entry| entry.expires_at());
         if let Some(at) = noted.filter(|_| noted == stored) {
             if at > time::wall_ms() {

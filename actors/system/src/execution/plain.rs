@@ -5,6 +5,7 @@
 //! ends the run, and the general path concludes it.
 
 use super::cases::SpecialCases;
+use super::residence::Residence;
 use super::routing::Router;
 use super::slide::Slide;
 use super::wide_hold::WIDE_NS_MAX;
@@ -91,19 +92,43 @@ impl Client {
 
     /// The next requests, as far as the plain ones among them are admitted.
     #[inline]
-    fn admit_plain<'a>(&self, incoming: &'a Incoming, held: &ShardHold<'_>) -> &'a [Prepared] {
+    fn admit_plain<'a>(&mut self, incoming: &'a Incoming, held: &mut ShardHold<'_>) -> &'a [Prepared] {
         let cases = self.special_cases();
         if cases.is_empty() {
             incoming.waiting()
-        } else if cases == SpecialCases::RESTRICTED
-            && let permitted @ [_, ..] = self.plainly_permitted(incoming, held.set())
+        } else if cases.contains(SpecialCases::ENGINE) {
+            self.admit_resident(incoming, held, cases - SpecialCases::ENGINE)
+        } else {
+            self.admit_in_case(incoming, held.set(), cases)
+        }
+    }
+
+    #[inline(always)]
+    fn admit_in_case<'a>(&self, incoming: &'a Incoming, held: ShardSet, cases: SpecialCases) -> &'a [Prepared] {
+        if cases == SpecialCases::RESTRICTED
+            && let permitted @ [_, ..] = self.plainly_permitted(incoming, held)
         {
             permitted
         } else if ADMISSION_ONLY.contains(cases) && !ReplicationMistake::ReadExpires.is_planted() {
-            self.admit_by_rules(incoming, held.set(), cases)
+            self.admit_by_rules(incoming, held, cases)
         } else {
             &[]
         }
+    }
+
+    /// With a storage engine, a run also ends at a request with a cold key.
+    #[inline(never)]
+    fn admit_resident<'a>(
+        &mut self,
+        incoming: &'a Incoming,
+        held: &mut ShardHold<'_>,
+        cases: SpecialCases,
+    ) -> &'a [Prepared] {
+        let admitted =
+            if cases.is_empty() { incoming.waiting() } else { self.admit_in_case(incoming, held.set(), cases) };
+        let ready = Residence(self).ready(admitted, incoming, held);
+        self.pending.has_fetched &= ready.is_empty();
+        ready
     }
 
     /// A function of its own, so that a node without such rules pays nothing for them.

@@ -67,7 +67,8 @@ impl PrimarySession {
         self.client.effects.shows_expired = !ReplicationMistake::ReplicaExpires.is_planted();
         (self.client.effects.keeps_expired, self.client.effects.is_importing) = (false, false);
         self.client.effects.rules =
-            simurgh_storage::CommandRules::new(false, self.client.live.config.max_memory_policy.is_lrm());
+            simurgh_storage::CommandRules::new(false, self.client.live.config.max_memory_policy.is_lrm())
+                .with_engine(self.client.node.store.engine.is_some());
         self.client.batch.executing = Some(0);
     }
 
@@ -122,6 +123,12 @@ impl PrimarySession {
 
     #[cold]
     fn report_divergence(&self, name: &[u8]) {
+        if let Some(error) = &self.client.effects.failed_load {
+            tracing::error!(
+                "{error}. The server stops, because it must not skip a command of its primary. Check the disk"
+            );
+            simurgh_kernel::core::abort_node();
+        }
         let (errors, config) = (&self.client.node.stats.unexpected_error_replies, &self.client.live.config.replication);
         // A writable replica is meant to differ, so a local write must not be able to stop it.
         let stops = config.stops_on_error && config.is_read_only;

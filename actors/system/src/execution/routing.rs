@@ -21,6 +21,7 @@ use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, ShardSet};
 use simurgh_storage::Shards;
 use simurgh_storage::blocking::Waiter;
+use simurgh_storage::cold::Need;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Acquire;
@@ -156,8 +157,12 @@ impl<'a> Router<'a> {
             let own = [client.session.database];
             !shards.held().has(index)
                 || databases.get(name).map_or(&own[..], Vec::as_slice).iter().all(|database| {
-                    (shards.shard(index).database(*database).get(&key))
-                        .is_some_and(|entry| entry.expires_at().is_none_or(|at| at > client.batch.now_ms))
+                    let database = shards.shard(index).database_mut(*database);
+                    // The command reports a key that cannot be read.
+                    database.load(&key, Need::Head).is_err()
+                        || database
+                            .get(&key)
+                            .is_some_and(|it| it.expires_at().is_none_or(|at| at > client.batch.now_ms))
                 })
         })
     }

@@ -173,7 +173,7 @@ pub(super) fn expire_after_snapshot(node: &Node, held: &mut ShardHold<'_>) {
     }
 }
 
-fn expire_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -> bool {
+pub(super) fn expire_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -> bool {
     // A pause or a new role may have begun since the last step.
     if node.store.replication.is_replica() || node.store.pause.is_active() {
         return false;
@@ -196,20 +196,25 @@ async fn expire_producers(node: &Node) {
     }
     for index in 0..node.store.layout.shards {
         for _ in 0..PRODUCER_STEPS {
-            let is_more_due = node.store.shards.try_hold_one(index).is_none_or(|mut held| {
-                let _guard = AbortOnUnwind::new();
-                let (shard, step) = (held.get(index), Knob::ExpiryStep.or(EXPIRE_STEP));
-                let hasher = &node.store.layout.hasher;
-                let is_more_due = simurgh_storage::expire_producers(shard, hasher, time::wall_ms(), step);
-                node.store.memory.publish(shard);
-                is_more_due
-            });
+            let is_more_due = node
+                .store
+                .shards
+                .try_hold_one(index)
+                .is_none_or(|mut held| expire_producers_step(node, &mut held, index));
             if !is_more_due {
                 break;
             }
             simurgh_kernel::core::yield_now().await;
         }
     }
+}
+
+pub(super) fn expire_producers_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -> bool {
+    let _guard = AbortOnUnwind::new();
+    let (shard, step) = (held.get(index), Knob::ExpiryStep.or(EXPIRE_STEP));
+    let is_more_due = simurgh_storage::expire_producers(shard, &node.store.layout.hasher, time::wall_ms(), step);
+    node.store.memory.publish(shard);
+    is_more_due
 }
 
 /// Closes clients that have been idle for longer than `timeout`.

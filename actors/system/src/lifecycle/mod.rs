@@ -3,6 +3,7 @@
 //! The binary and the simulator both call [`Node::start`]. They differ only in the disk and in the kernel's runtime.
 
 mod balance;
+mod cold_timer;
 mod cron;
 pub mod handover;
 mod liveness;
@@ -18,8 +19,10 @@ use crate::lifecycle::starting::StartingNode;
 pub use crate::lifecycle::stop::Running;
 use crate::listening::{BindError, bind};
 use crate::node::Node;
+use crate::persistence::AofLocation;
+use crate::persistence::engine::{EngineOpener, OpenedEngine, check_without_engine, open_engine};
 use crate::persistence::loading::{PendingLibraries, RecoveryError};
-use crate::persistence::recovery::{RecoveredAof, load_snapshot, recover};
+use crate::persistence::recovery::{RecoveredAof, load_checkpoint, load_snapshot, recover};
 use crate::sampling::CollectorError;
 use crate::shards::hold_all;
 use crate::stats::allocator::Allocator;
@@ -46,6 +49,8 @@ pub struct NodeOptions {
     pub set_log_level: Option<fn(LogLevel)>,
     /// The allocator's statistics. Without them, only the keyspace's bytes count.
     pub allocator: Option<Allocator>,
+    /// Opens the storage engine, if the settings name one.
+    pub open_engine: EngineOpener,
 }
 
 /// Why a node did not start.
@@ -88,7 +93,8 @@ impl Node {
     /// As [`Node::start`]; `on_listening` runs when the folder is locked and the sockets are bound, before data is loaded.
     pub async fn start_with(options: NodeOptions, on_listening: impl FnOnce()) -> Result<Running, StartError> {
         let lock = lock_folder(options.disk.as_ref()).await?;
-        let mut starting = StartingNode::new(options, None)?;
+        let engine = open_configured_engine(&options).await?;
+        let mut starting = StartingNode::new(options, None, engine)?;
         let mut group = PreparedGroup::at_start(&starting.node).await?;
         let supervisor = starting.listen(bind(&starting.config)?).await?;
         on_listening();
@@ -114,6 +120,7 @@ impl Node {
     /// Loads the data, from the append-only file if there is one, else from the last snapshot. Returns where records go on.
     async fn load(node: &Arc<Self>, config: &Config) -> Result<(Option<LogFile>, Sealer), StartError> {
         node.store.persistence.state().last_save_s = node.process.started_ms / 1000;
+        node.store.persistence.state().last_checkpoint_s = node.process.started_ms / 1000;
         let started = time::monotonic_ns();
         let mut loaded = Shard::all(&node.store.layout);
         node.store.loading.started_ms.store(u64::try_from(time::wall_ms()).unwrap_or(0), Ordering::Relaxed);
@@ -127,7 +134,11 @@ impl Node {
             crate::persistence::discard_leftovers(&node.store).await?;
             (Some(file), sealer, "append only file")
         } else {
-            let found = load_snapshot(&node.store, &mut loaded, PendingLibraries::of(&node.store)).await?;
+            let found = if node.store.engine.as_ref().is_some_and(|engine| engine.root().is_some()) {
+                Some(load_checkpoint(&node.store, &AofLocation::of(&node.store), &mut loaded).await?)
+            } else {
+                load_snapshot(&node.store, &mut loaded, PendingLibraries::of(&node.store)).await?
+            };
             let origin = found.map(|beside| {
                 beside.functions.install();
                 beside.origin
@@ -159,6 +170,21 @@ impl Node {
 #[must_use]
 pub fn core_count(config: &Config) -> usize {
     if config.threads == 0 { core::available_cores() } else { config.threads as usize }
+}
+
+async fn open_configured_engine(options: &NodeOptions) -> Result<Option<OpenedEngine>, RecoveryError> {
+    let (config, disk) = (options.settings.config(), options.disk.as_ref());
+    let place = AofLocation::in_config(&config);
+    let Some(kind) = config.storage_engine.and_then(|name| name.parse().ok()) else {
+        return if config.append_only { Ok(None) } else { check_without_engine(disk, &place).await.map(|()| None) };
+    };
+    let opened = open_engine((kind, options.open_engine.clone()), &config, disk, &place).await?;
+    match opened.root().map(|root| root.is_for_cluster) {
+        Some(is_for_cluster) if is_for_cluster != config.cluster.is_some() => {
+            Err(RecoveryError::EngineMode { is_for_cluster })
+        }
+        Some(_) | None => Ok(Some(opened)),
+    }
 }
 
 async fn lock_folder(disk: &dyn Disk) -> Result<DirectoryLock, StartError> {

@@ -1,5 +1,6 @@
 //! The steps that every start shares, whether the data comes from the disk or from another process.
 
+use super::cold_timer::ColdTimer;
 use super::stop::Running;
 use super::supervisor::supervise;
 use super::{NodeOptions, StartError, core_count};
@@ -8,6 +9,7 @@ use crate::access::tls::LoadedTls;
 use crate::listening::{bind_http, close_unused};
 use crate::node::{Node, NodeProcess};
 use crate::persistence::Store;
+use crate::persistence::engine::{Checkpointer, OpenedEngine};
 use crate::persistence::log_writer::{AofWriter, LogWriter, write_for};
 use crate::persistence::snapshotter::Snapshotter;
 use crate::replication::RoleActor;
@@ -33,12 +35,17 @@ pub(super) struct StartingNode {
     http_core: Option<Core>,
     log_core: Core,
     snapshot_core: Core,
+    engine_core: Option<Core>,
 }
 
 impl StartingNode {
     /// With `earlier`, the node can take shards that were built for that store.
-    pub fn new(options: NodeOptions, earlier: Option<&Store>) -> Result<Self, StartError> {
-        let NodeOptions { settings, config_file, disk, set_log_level, allocator } = options;
+    pub fn new(
+        options: NodeOptions,
+        earlier: Option<&Store>,
+        engine: Option<OpenedEngine>,
+    ) -> Result<Self, StartError> {
+        let NodeOptions { settings, config_file, disk, set_log_level, allocator, .. } = options;
         let mut config = settings.config();
         config.shards = earlier.map_or(config.shards, |earlier| earlier.layout.shards as u32);
         let core_count = core_count(&config);
@@ -48,6 +55,7 @@ impl StartingNode {
         if let Some(earlier) = earlier {
             store.set_hash_seed(earlier.hash_seed);
         }
+        engine.into_iter().for_each(|engine| store.set_engine(engine));
         let (run_id, started_ms) = (fresh_id().as_str().to_owned(), time::wall_ms());
         let process = NodeProcess { run_id, started_ms, cores: core_count, config_file, set_log_level };
         let node = Arc::new(Node::new(store, process, audit));
@@ -76,7 +84,8 @@ impl StartingNode {
         listeners.spawn(async move { watched.tls.watch_files(&watched.configuration).await });
         crate::sampling::start(&node, &listeners)?;
         let (log_core, snapshot_core) = (start("log", 0)?, start("snapshot", 0)?);
-        Ok(Self { node, config, cores, listeners, http_core: None, log_core, snapshot_core })
+        let engine_core = node.store.engine.as_ref().map(|_| start("engine", 0)).transpose()?;
+        Ok(Self { node, config, cores, listeners, http_core: None, log_core, snapshot_core, engine_core })
     }
 
     /// Serves HTTP, and starts the supervisor with the timer and the listeners of `sockets`.
@@ -99,7 +108,7 @@ impl StartingNode {
 
     /// The shards have their data: starts the log writer on `file`, and the snapshotter.
     pub fn run(self, supervisor: ActorCell, (file, sealer): (Option<LogFile>, Sealer), lock: DirectoryLock) -> Running {
-        let Self { node, config, cores, listeners, http_core, log_core, snapshot_core } = self;
+        let Self { node, config, cores, listeners, http_core, log_core, snapshot_core, engine_core } = self;
         node.store.log.begin_at(sealer.position());
         node.store.log.set_mode(mode_of(&config));
         node.store.log.set_timestamps(config.aof_tells_time);
@@ -108,10 +117,14 @@ impl StartingNode {
         for core in cores.iter() {
             core.spawn(abort_on_panic(write_for(writing.clone(), node.store.clone(), core.index())));
         }
+        if let Some(core) = &engine_core {
+            spawn_supervised(core, Checkpointer, node.store.clone(), supervisor.clone());
+            spawn_supervised(core, ColdTimer, node.clone(), supervisor.clone());
+        }
         spawn_supervised(&snapshot_core, Snapshotter, node.store.clone(), supervisor);
         node.store.loading.is_loading.store(false, Ordering::Release);
         node.listening.gate.open_after_loading();
-        Running { node, cores, listeners, http_core, log_core, snapshot_core, writing, lock }
+        Running { node, cores, listeners, http_core, log_core, snapshot_core, engine_core, writing, lock }
     }
 }
 

@@ -21,6 +21,7 @@ pub struct Running {
     pub(crate) http_core: Option<Core>,
     pub(crate) log_core: Core,
     pub(crate) snapshot_core: Core,
+    pub(crate) engine_core: Option<Core>,
     pub(crate) writing: SharedAofWriter,
     pub(crate) lock: DirectoryLock,
 }
@@ -70,6 +71,7 @@ impl Running {
         }
         self.log_core.stop();
         self.snapshot_core.stop();
+        self.engine_core.iter().for_each(Core::stop);
         is_kept
     }
 
@@ -95,6 +97,8 @@ impl Running {
             );
         } else if stage == AofStage::On {
             tracing::info!("stopped: every acknowledged write is in the append-only file in {folder}");
+        } else if self.node.store.engine.is_some() {
+            tracing::info!("stopped: appendonly is off, so only the last checkpoint in {folder} is kept");
         } else {
             tracing::info!("stopped: appendonly is off, so only what was saved to {snapshot} is kept");
         }

@@ -20,6 +20,11 @@ impl Store {
         let has_save_points = !self.configuration.current().config.save_points.is_empty();
         let stage = self.log.stage();
         let must_wait = has_save_points && (stage == AofStage::Off || stage.lacks_base());
+        if let Some(engine) = &self.engine {
+            self.cancel_snapshot(SnapshotJob::Save);
+            engine.want_checkpoint();
+            return must_wait;
+        }
         let snapshot = must_wait.then(|| keyless_snapshot(self, true));
         let mut state = self.persistence.state();
         if let Some(active) = state.active.as_ref().filter(|active| active.job == SnapshotJob::Save) {
@@ -38,6 +43,10 @@ impl Store {
     /// Replaces the snapshot with an empty one, unless one from after the last FLUSHALL is there already. As in Redis, a failure
     /// is only logged.
     pub(crate) async fn save_flush(&self) {
+        if self.engine.is_some() {
+            self.checkpoint().await;
+            return;
+        }
         let _alone = self.persistence.replacing_snapshot.lock().await;
         let Some(snapshot) = self.persistence.state().unsaved_flush.take() else { return };
         let name = self.configuration.current().config.names.db_file_name.clone();

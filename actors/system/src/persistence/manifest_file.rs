@@ -3,6 +3,7 @@
 use crate::persistence::Store;
 use crate::persistence::recovery::RecoveryError;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
+use simurgh_protocol::config::Config;
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use std::io;
 
@@ -16,8 +17,12 @@ pub(crate) struct AofLocation {
 impl AofLocation {
     /// From the current configuration.
     pub fn of(store: &Store) -> Self {
-        let live = store.configuration.current();
-        Self { folder: live.config.names.append_dir_name.clone(), prefix: live.config.names.append_file_name.clone() }
+        Self::in_config(&store.configuration.current().config)
+    }
+
+    /// From this configuration.
+    pub fn in_config(config: &Config) -> Self {
+        Self { folder: config.names.append_dir_name.clone(), prefix: config.names.append_file_name.clone() }
     }
 
     /// The path of a file.

@@ -5,9 +5,11 @@
 //! save points, growth of the log, SCHEDULE  the snapshotter takes all shards and cuts ─┴─> snapshotter writes
 //! ```
 //!
-//! At most one snapshot runs at a time. `storage::snapshot` encodes it, and [`snapshotter`] writes it.
+//! At most one snapshot runs at a time. `storage::snapshot` encodes it, and [`snapshotter`] writes it. With a storage
+//! [`engine`], a rewrite is a checkpoint, and may run beside a snapshot.
 
 mod append_only;
+pub(crate) mod engine;
 mod flush;
 mod group_commit;
 pub(crate) mod loading;
@@ -43,6 +45,7 @@ use crate::stream::log::{AofEvent, FsyncMode, NextIncrement, mode_of};
 use simurgh_kernel::sync::{Notify, oneshot};
 use simurgh_kernel::{rehearsal, time};
 use simurgh_protocol::SlotSet;
+use simurgh_storage::cold::ColdExport;
 use simurgh_storage::snapshot::{DatabaseSizeHint, SnapshotFormat, SnapshotPlan};
 use simurgh_storage::{Shards, slot_for};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -73,6 +76,8 @@ pub(crate) enum SnapshotError {
 /// How a snapshot ended.
 pub(crate) type SnapshotOutcome = Result<(), SnapshotError>;
 
+type IncrementSwitch = oneshot::Receiver<Result<NextIncrement, String>>;
+
 /// A snapshot that has begun: the cut is made, nothing is written.
 pub(crate) struct PendingSnapshot {
     pub active: Arc<ActiveSnapshot>,
@@ -86,10 +91,12 @@ pub(crate) struct PendingSnapshot {
     /// Other servers share that stream.
     pub is_replicated: bool,
     pub transfer: Option<SyncTransfer>,
+    /// The keys that a storage engine has to add.
+    pub cold: Mutex<Option<ColdExport>>,
     /// Changes of the keyspace before the cut.
     pub changes: u64,
     /// Yields the increment that takes the records after the cut.
-    pub switch: Option<oneshot::Receiver<Result<NextIncrement, String>>>,
+    pub switch: Option<IncrementSwitch>,
     /// Reports the outcome.
     pub ended: oneshot::Sender<SnapshotOutcome>,
 }
@@ -167,6 +174,9 @@ impl Store {
         shards: &mut dyn Shards,
         job: SnapshotJob,
     ) -> Option<oneshot::Receiver<SnapshotOutcome>> {
+        if let Some(engine) = self.engine.as_ref().filter(|_| job == SnapshotJob::Rewrite) {
+            return engine.begin_checkpoint(self, shards);
+        }
         let (begun, waits) = self.cut(shards, job, None)?;
         self.hand_to_snapshotter(begun);
         Some(waits)
@@ -211,6 +221,7 @@ impl Store {
         for index in 0..self.layout.shards {
             shards.shard(index).begin_snapshot(&plan);
         }
+        let cold = ColdExport::begin(shards, &self.layout, &plan);
         let keys_total = match &plan.slots {
             Some(slots) => self.keys_in(shards, slots),
             None => hints.iter().map(|hint| hint.keys).sum(),
@@ -218,12 +229,23 @@ impl Store {
         let active = Arc::new(ActiveSnapshot { job, plan, began_ms: now_ms, keys_total });
         let switch =
             if job == SnapshotJob::Rewrite { self.switch_increment(&active.plan, mode_of(&live.config)) } else { None };
-        let position = (self.log.mode() != FsyncMode::Off).then(|| self.log.end());
-        let stream = transfer.as_ref().map_or_else(|| self.stream.head(), |it| it.head);
-        let (ended, waits) = oneshot::channel();
         state.active = Some(active.clone());
         self.persistence.is_active.store(true, Ordering::Release);
         state.began(job, now_ms);
+        let (begun, waits) = self.pending_snapshot(active, switch, transfer);
+        Some((PendingSnapshot { hints, cold: Mutex::new(cold), ..begun }, waits))
+    }
+
+    /// Notes all that a snapshot or a checkpoint needs of its cut beside the keys. All shards are held.
+    fn pending_snapshot(
+        &self,
+        active: Arc<ActiveSnapshot>,
+        switch: Option<IncrementSwitch>,
+        transfer: Option<SyncTransfer>,
+    ) -> (PendingSnapshot, oneshot::Receiver<SnapshotOutcome>) {
+        let position = (self.log.mode() != FsyncMode::Off).then(|| self.log.end());
+        let stream = transfer.as_ref().map_or_else(|| self.stream.head(), |it| it.head);
+        let (ended, waits) = oneshot::channel();
         let is_whole = active.plan.slots.is_none();
         let libraries = self
             .scripting
@@ -234,25 +256,22 @@ impl Store {
             .collect();
         let begun = PendingSnapshot {
             active,
-            hints,
+            hints: Vec::new(),
             libraries,
             position,
             stream,
             is_replicated: self.stream.is_continuable(),
             transfer,
+            cold: Mutex::default(),
             changes: self.stats.changes.get(),
             switch,
             ended,
         };
-        Some((begun, waits))
+        (begun, waits)
     }
 
     /// Makes records go on in a new increment, if `appendonly` is on.
-    fn switch_increment(
-        &self,
-        plan: &Arc<SnapshotPlan>,
-        mode: FsyncMode,
-    ) -> Option<oneshot::Receiver<Result<NextIncrement, String>>> {
+    fn switch_increment(&self, plan: &Arc<SnapshotPlan>, mode: FsyncMode) -> Option<IncrementSwitch> {
         let starts = self.log.advance(AofEvent::Cut).lacks_base();
         let switch = (starts || self.log.mode() != FsyncMode::Off).then(|| self.log.cut(starts, plan.clone()));
         if starts {
@@ -293,12 +312,6 @@ impl Store {
             SnapshotJob::Rewrite => std::mem::take(&mut state.rewrite_scheduled),
             SnapshotJob::FullSync => false,
         };
-        match &state.active {
-            Some(active) if active.job == job => {
-                active.plan.cancel();
-                true
-            }
-            Some(_) | None => scheduled,
-        }
+        state.running(job).inspect(|active| active.plan.cancel()).is_some() || scheduled
     }
 }

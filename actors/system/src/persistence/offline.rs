@@ -1,9 +1,12 @@
 //! Files without a running server, for tools and the simulator. The server's own loader reads them, so a tool judges as a start would.
 
 mod copy;
+mod export;
 
+pub use crate::persistence::engine::ENGINE_FOLDER;
 pub use crate::persistence::recovery::RecoveryError;
 pub use copy::{CopyError, FinishedCopy, copy_log, date_of};
+pub use export::export_engine;
 
 use crate::persistence::loading::{Loader, disk_error};
 use crate::persistence::recovery::Strays;

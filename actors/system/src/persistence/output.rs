@@ -120,6 +120,13 @@ pub(super) fn describe<'a>(store: &Store, version: &'a str) -> RdbOrigin<'a> {
     }
 }
 
+/// A whole snapshot without keys, for the root of a storage engine.
+pub(super) fn keyless_header(store: &Store, begun: &PendingSnapshot) -> Vec<u8> {
+    let mut bytes = Vec::new();
+    write_header(store, begun, &mut bytes).end(&mut bytes, true);
+    bytes
+}
+
 fn write_header(store: &Store, begun: &PendingSnapshot, out: &mut Vec<u8>) -> SnapshotFile {
     let (live, plan) = (store.configuration.current(), &begun.active.plan);
     let mut origin = describe(store, &live.config.names.advertised_version);

@@ -122,7 +122,7 @@ pub(crate) async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Resu
 }
 
 /// The manifest on the disk, or one without files.
-async fn read_manifest(disk: &dyn Disk, place: &AofLocation) -> Result<Manifest, RecoveryError> {
+pub(crate) async fn read_manifest(disk: &dyn Disk, place: &AofLocation) -> Result<Manifest, RecoveryError> {
     let path = place.path(&manifest_name(&place.prefix));
     match disk.read(&path).await {
         Ok(bytes) => Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error }),
@@ -183,6 +183,22 @@ pub(crate) async fn load_snapshot(
     let loaded = loader.finish().await?;
     *shards = loaded.shards;
     Ok(Some(SnapshotExtras { functions: loaded.functions, origin: loaded.origin }))
+}
+
+/// With `appendonly no`: loads the engine's last checkpoint, and what a run with `appendonly yes` has left behind it.
+pub(crate) async fn load_checkpoint(
+    store: &Arc<Store>,
+    place: &AofLocation,
+    shards: &mut Vec<Shard>,
+) -> Result<SnapshotExtras, RecoveryError> {
+    let manifest = read_manifest(store.disk.as_ref(), place).await?;
+    let mut loader = Loader::start(store, std::mem::take(shards)).await?;
+    loader.load_all(&manifest, |name| place.path(name)).await?;
+    let loaded = loader.finish().await?;
+    *shards = loaded.shards;
+    // The checkpoint's offset does not count the increments.
+    let origin = if manifest.increments().is_empty() { loaded.origin } else { StreamOrigin::default() };
+    Ok(SnapshotExtras { functions: loaded.functions, origin })
 }
 
 /// The total length of the files. Missing files are reported later, by the loader.

@@ -31,6 +31,9 @@ pub enum Reload {
 
 /// Reloads the keyspace, with every shard held.
 pub(crate) async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), RecoveryError> {
+    if store.engine.is_some() && matches!(source, Reload::Snapshot { flushes: false, .. }) {
+        return Err(RecoveryError::NoFlushWithEngine);
+    }
     if source == Reload::Log {
         store.finish_base().await;
     }
@@ -41,7 +44,7 @@ pub(crate) async fn reload(store: &Arc<Store>, source: Reload) -> Result<(), Rec
         store.cancel_snapshot(SnapshotJob::FullSync);
         store.cancel_snapshot(SnapshotJob::Rewrite);
         let held = hold_all(&store.shards).await;
-        if store.persistence.state().active.is_none() {
+        if store.persistence.state().is_at_rest() {
             break held;
         }
         drop(held);

@@ -11,6 +11,7 @@
 //! After a crash at any step, the manifest names a complete set of files; the next start sets other files aside. After `CONFIG
 //! SET appendonly yes`, no manifest names the increment until the first base is whole.
 
+use super::engine::Checkpoint;
 use super::manifest_file::{
     AofLocation, ManifestInstalled, announce_manifest, current_manifest, install_manifest, manifest_unsynced,
 };
@@ -20,15 +21,20 @@ use crate::persistence::Store;
 use crate::persistence::recovery::RecoveryError;
 use crate::stream::log::{AofEvent, NextIncrement};
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
+use simurgh_storage::cold::EngineMistake;
 use simurgh_storage::snapshot::SnapshotFormat;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 /// Writes the base and installs it. A failure goes to the append-only file's state machine at once, so that the log writer closes
 /// the temporary increment. The caller reports a success, together with the end of the job.
-pub(super) async fn rewrite(store: &Arc<Store>, begun: &mut PendingSnapshot) -> SnapshotOutcome {
+pub(super) async fn rewrite(
+    store: &Arc<Store>,
+    begun: &mut PendingSnapshot,
+    checkpoint: Option<&mut Checkpoint<'_>>,
+) -> SnapshotOutcome {
     let (place, mut created) = (AofLocation::of(store), Vec::new());
-    let outcome = rebase(store, &place, begun, &mut created).await;
+    let outcome = rebase(store, &place, begun, checkpoint, &mut created).await;
     let Err(error) = &outcome else {
         forget_history(store, &place).await;
         return outcome;
@@ -58,6 +64,7 @@ async fn rebase(
     store: &Arc<Store>,
     place: &AofLocation,
     begun: &mut PendingSnapshot,
+    mut checkpoint: Option<&mut Checkpoint<'_>>,
     created: &mut Vec<String>,
 ) -> SnapshotOutcome {
     let switched = switched(begun).await?;
@@ -66,12 +73,16 @@ async fn rebase(
     created.extend(first_increment.as_deref().map(temporary));
     let mut manifest = current_manifest(store, place).await.map_err(|error| failed(&place.folder, error))?;
     let format = match begun.active.plan.format {
+        _ if checkpoint.is_some() => BaseFormat::Engine,
         SnapshotFormat::Rdb => BaseFormat::Rdb,
         SnapshotFormat::Commands => BaseFormat::Aof,
     };
     let mut base = manifest.next_base(&place.prefix, format);
     created.push(temporary(&base.name));
-    let whole = super::snapshotter::write(store, &SnapshotTarget::File(temporary(&base.name)), begun, None).await?;
+    let whole = match &mut checkpoint {
+        Some(checkpoint) => checkpoint.write_marker(&temporary(&base.name), begun).await?,
+        None => super::snapshotter::write(store, &SnapshotTarget::File(temporary(&base.name)), begun, None).await?,
+    };
     base.whole = Some(whole);
     announce_manifest(store.disk.as_ref(), place).await.map_err(|error| failed(&place.folder, error))?;
     for name in [base.name.clone()].into_iter().chain(first_increment) {
@@ -83,6 +94,12 @@ async fn rebase(
     manifest.lineage = begun.position.map(|_| store.stream.head().lineage);
     replace(&mut manifest, base, switched.as_ref())
         .ok_or_else(|| failed(&place.prefix, "a manifest cannot hold this name; change appendfilename"))?;
+    if let Some(checkpoint) = checkpoint {
+        if EngineMistake::IncrementsDroppedEarly.is_planted() {
+            install_manifest(store.disk.as_ref(), place, &manifest).await;
+        }
+        checkpoint.store_batch(&manifest, begun).await?;
+    }
     match install_manifest(store.disk.as_ref(), place, &manifest).await {
         ManifestInstalled::Yes => {}
         ManifestInstalled::No(error) => return Err(failed(&place.folder, error)),
@@ -150,7 +167,8 @@ pub(crate) async fn discard_leftovers(store: &Store) -> Result<(), RecoveryError
     let temporary = temporary_name(&format!("{}.", place.prefix));
     let failed = |error| RecoveryError::Disk { path: place.folder.clone(), error };
     for name in store.disk.list(&place.folder).await.map_err(failed)? {
-        if name.starts_with(&temporary) && [".manifest", ".base.rdb", ".base.aof"].iter().any(|end| name.ends_with(end))
+        if name.starts_with(&temporary)
+            && [".manifest", ".base.rdb", ".base.aof", ".base.engine"].iter().any(|end| name.ends_with(end))
         {
             tracing::info!(file = %name, "deleting a temporary file of an unfinished rewrite");
             store.disk.unlink(&place.path(&name)).await.map_err(failed)?;

@@ -42,6 +42,12 @@ pub(super) fn due(
     (has_grown && may_rewrite).then_some(SnapshotJob::Rewrite)
 }
 
+/// With a storage engine, a save point asks for a checkpoint. A snapshot would write all data.
+pub(super) fn is_save_point_met(state: &PersistenceState, config: &Config, changes: u64, now_ms: i64) -> bool {
+    let changes = changes.saturating_sub(state.changes_checkpointed);
+    is_save_due(&config.save_points, changes, now_ms / 1000 - state.last_checkpoint_s)
+}
+
 fn is_save_due(points: &[SavePoint], changes: u64, since_save_s: i64) -> bool {
     let is_met =
         |point: &SavePoint| changes >= u64::try_from(point.changes).unwrap_or(0) && since_save_s > point.seconds;

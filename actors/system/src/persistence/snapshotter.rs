@@ -17,8 +17,8 @@ use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::snapshot::{SnapshotPiece, SnapshotPlan, StepBudget, Stop, Tour};
 use simurgh_storage::{Discarded, Shard};
-use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 /// How often the schedule is checked.
@@ -90,11 +90,15 @@ fn due(store: &Store) -> Option<SnapshotJob> {
     let log_bytes = (size, store.persistence.aof_base_size.load(Ordering::Relaxed));
     let mut state = store.persistence.state();
     // A failed save refuses writes, so no save point may ever be met again. A group must not wait for an operator's BGSAVE.
-    state.save_scheduled |= !state.saves.is_ok && store.commitment.is_in_group() && !live.config.save_points.is_empty();
+    state.save_scheduled |=
+        !state.saves.is_ok && store.commitment.is_in_group() && store.counts_on_snapshots(&live.config);
     // A stop that waits for its final snapshot would cancel whatever begins now.
     let is_stopping = store.persistence.stopping.try_lock().is_err() || store.replication.drain.running().is_some();
     if is_stopping {
         return None;
+    }
+    if store.engine.is_some() {
+        return state.save_scheduled.then_some(SnapshotJob::Save);
     }
     if schedule::is_base_due(store.log.stage(), &state.rewrites, time::wall_ms()) {
         return Some(SnapshotJob::Rewrite);
@@ -112,7 +116,7 @@ async fn perform(
     tracing::info!(keys = begun.active.keys_total, "{} started", title(job));
     let outcome = match job {
         SnapshotJob::Save => save(store, &begun, held.as_deref_mut()).await,
-        SnapshotJob::Rewrite => super::rewrite::rewrite(store, &mut begun).await,
+        SnapshotJob::Rewrite => super::rewrite::rewrite(store, &mut begun, None).await,
         SnapshotJob::FullSync => super::transfer::send(store, &mut begun).await,
     };
     if outcome.is_err() {
@@ -154,6 +158,14 @@ async fn perform(
     outcome
 }
 
+/// Writes the snapshot that has begun, for a store without a snapshotter.
+pub(super) async fn perform_begun(store: Arc<Store>) {
+    if let Some(begun) = store.persistence.take_begun() {
+        // The outcome goes to whoever began it.
+        let _ = perform(&store, begun, None).await;
+    }
+}
+
 /// Saves while the caller holds all shards, for DEBUG RELOAD.
 pub(crate) async fn save_held(store: &Arc<Store>, held: &mut AllHeld<'_>) -> SnapshotOutcome {
     match store.cut(&mut HeldShards(held), SnapshotJob::Save, None) {
@@ -175,6 +187,12 @@ async fn save(store: &Arc<Store>, begun: &PendingSnapshot, held: Option<&mut All
     let live = store.configuration.current();
     let name = &live.config.names.db_file_name;
     let temporary = temporary_name(name);
+    // A start reads the engine, not this file. A reload and a stop make their own checkpoint.
+    let needs_checkpoint =
+        store.engine.is_some() && !live.config.append_only && held.is_none() && !store.shutdown.is_asked();
+    if needs_checkpoint && !store.checkpoint().await {
+        return Err(failed(name, std::io::Error::other("the checkpoint before it has failed")));
+    }
     let written = write(store, &SnapshotTarget::File(temporary.clone()), begun, held).await;
     let _alone = store.persistence.replacing_snapshot.lock().await;
     let plan = &begun.active.plan;
@@ -215,6 +233,20 @@ pub(super) async fn write(
         }
         linger(store, plan, &mut keys).await;
         core::give_way().await;
+    }
+    let cold = begun.cold.lock().unwrap_or_else(PoisonError::into_inner).take();
+    if let Some(mut cold) = cold {
+        let piece_bytes = Knob::SnapshotBytes.or(PIECE);
+        // This thread serves no client, so it may wait for the disk.
+        while !plan.is_cancelled()
+            && cold.step(plan, piece_bytes, &mut output.piece).map_err(|it| failed("engine", it))?
+        {
+            if output.piece.bytes.len() >= piece_bytes / 2 {
+                output.write().await?;
+            }
+            linger(store, plan, &mut keys).await;
+            core::give_way().await;
+        }
     }
     if plan.is_cancelled() {
         return Err(SnapshotError::Cancelled);

@@ -42,6 +42,8 @@ impl Default for SnapshotHistory {
 pub(crate) struct PersistenceState {
     /// The running snapshot.
     pub active: Option<Arc<ActiveSnapshot>>,
+    /// With a storage engine, the running rewrite.
+    pub checkpoint: Option<Arc<ActiveSnapshot>>,
     /// A save starts as soon as no snapshot is running.
     pub save_scheduled: bool,
     /// The same for a rewrite.
@@ -57,6 +59,9 @@ pub(crate) struct PersistenceState {
     pub last_save_s: i64,
     /// Changes of the keyspace that the last snapshot holds.
     pub changes_saved: u64,
+    /// The same two for the last checkpoint.
+    pub last_checkpoint_s: i64,
+    pub changes_checkpointed: u64,
 }
 
 impl PersistenceState {
@@ -81,7 +86,22 @@ impl PersistenceState {
 
     /// Notes the end of the running snapshot.
     pub fn ended(&mut self, outcome: &SnapshotOutcome, now_ms: i64, changes: u64) {
-        let Some(active) = self.active.take() else { return };
+        if let Some(active) = self.active.take() {
+            self.note_end(&active, outcome, now_ms, changes);
+        }
+    }
+
+    /// Notes the end of the running checkpoint. Save points count from here.
+    pub fn checkpoint_ended(&mut self, outcome: &SnapshotOutcome, now_ms: i64, changes: u64) {
+        if let Some(active) = self.checkpoint.take() {
+            self.note_end(&active, outcome, now_ms, changes);
+        }
+        if outcome.is_ok() {
+            (self.last_checkpoint_s, self.changes_checkpointed) = (now_ms / 1000, changes);
+        }
+    }
+
+    fn note_end(&mut self, active: &ActiveSnapshot, outcome: &SnapshotOutcome, now_ms: i64, changes: u64) {
         let record = self.record(active.job);
         record.seconds = (now_ms - active.began_ms).max(0) / 1000;
         record.held_bytes = active.plan.peak_bytes();
@@ -104,6 +124,11 @@ impl PersistenceState {
         }
     }
 
+    /// Whether neither a snapshot nor a checkpoint is running.
+    pub fn is_at_rest(&self) -> bool {
+        self.active.is_none() && self.checkpoint.is_none()
+    }
+
     /// The manifest, unless a rewrite is about to replace it.
     pub fn manifest_at_rest(&self) -> Option<Manifest> {
         if self.is_active(SnapshotJob::Rewrite) { None } else { self.manifest.clone() }
@@ -116,6 +141,11 @@ impl PersistenceState {
 
     /// Whether a snapshot of this kind is running.
     pub fn is_active(&self, job: SnapshotJob) -> bool {
-        self.active.as_ref().is_some_and(|active| active.job == job)
+        self.running(job).is_some()
+    }
+
+    /// The running snapshot of this kind.
+    pub fn running(&self, job: SnapshotJob) -> Option<&Arc<ActiveSnapshot>> {
+        self.active.iter().chain(&self.checkpoint).find(|active| active.job == job)
     }
 }

@@ -4,6 +4,7 @@ use super::{AofLocation, SnapshotJob};
 use crate::control::pause::{Paused, WriteFence};
 use crate::persistence::Store;
 use crate::shards::{HeldShards, hold_all};
+use crate::stream::log::AofStage;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
@@ -82,7 +83,27 @@ impl Store {
         } else if !self.base_before_stop().await {
             return false;
         }
-        !saves || self.save_before_stop().await || forced
+        let is_saved = match &self.engine {
+            _ if !saves => true,
+            Some(_) => self.checkpoint_before_stop().await,
+            None => self.save_before_stop().await,
+        };
+        is_saved || forced
+    }
+
+    /// With a storage engine: holds back writes and makes a checkpoint. If that fails and nothing else keeps the writes, they go on
+    /// and the result is false.
+    async fn checkpoint_before_stop(&self) -> bool {
+        let _alone = self.persistence.stopping.lock().await;
+        self.pause.raise_fence(WriteFence::FinalSnapshot);
+        let is_kept = self.checkpoint().await || self.log.stage() == AofStage::On;
+        if !is_kept && !self.shutdown.is_asked() {
+            self.pause.lift_fence(WriteFence::FinalSnapshot);
+            tracing::error!(
+                "The final checkpoint failed. Fix the error above, or use SHUTDOWN NOSAVE to exit without it"
+            );
+        }
+        is_kept
     }
 
     async fn base_before_stop(&self) -> bool {

@@ -4,6 +4,7 @@ use crate::configuration::Configuration;
 use crate::control::pause::Pause;
 use crate::control::shutdown::Shutdown;
 use crate::persistence::Persistence;
+use crate::persistence::engine::{OpenedEngine, StorageEngine};
 use crate::persistence::loading::LoadProgress;
 use crate::scripting::Scripting;
 use crate::shards::gauge::{EvictionFigures, ExemptMemory, Gauge};
@@ -20,6 +21,7 @@ use simurgh_kernel::mailbox::Mailboxes;
 use simurgh_kernel::random;
 use simurgh_protocol::SHARDS_MAX;
 use simurgh_protocol::config::{Config, ConfigValues};
+use simurgh_storage::cold::Tier;
 use simurgh_storage::{Discarded, KeyHasher, Layout, Shard};
 use std::io;
 use std::sync::Arc;
@@ -48,6 +50,8 @@ pub struct Store {
     pub(crate) commitment: Commitment,
     /// The data folder.
     pub(crate) disk: Arc<dyn Disk>,
+    /// `None` if all data is in memory.
+    pub(crate) engine: Option<StorageEngine>,
     pub(crate) persistence: Persistence,
     pub(crate) loading: LoadProgress,
     pub(crate) pause: Pause,
@@ -86,6 +90,7 @@ impl Store {
             shards,
             databases: config.databases as usize,
             hasher: KeyHasher::for_mode(hash_seed, config.cluster.is_some()),
+            tier: None,
         };
         let (capacity, spins) = (config.max_clients as usize + 64, if cores == 1 { 0 } else { core::spins_in(SPIN) });
         Ok(Self {
@@ -99,6 +104,7 @@ impl Store {
             replication: Replication::new(config.replication.primary.clone()),
             commitment: Commitment::default(),
             disk,
+            engine: None,
             persistence: Persistence::default(),
             loading: LoadProgress { is_loading: AtomicBool::new(true), ..LoadProgress::default() },
             pause: Pause::default(),
@@ -114,6 +120,39 @@ impl Store {
     /// Makes an empty store hash its keys as another one does.
     pub(crate) fn set_hash_seed(&mut self, seed: u64) {
         (self.hash_seed, self.layout.hasher) = (seed, KeyHasher::for_mode(seed, self.layout.hasher.is_for_cluster()));
+    }
+
+    /// Makes an empty store a cache over an engine.
+    pub(crate) fn set_engine(&mut self, opened: OpenedEngine) {
+        if let Some(root) = opened.root() {
+            (self.hash_seed, self.layout.hasher) =
+                (root.hash_seed, KeyHasher::for_mode(root.hash_seed, root.is_for_cluster));
+        }
+        let engine = opened.into_engine(&self.layout.hasher, &self.configuration.current().config);
+        (self.layout.tier, self.engine) = (Some(engine.tier.clone()), Some(engine));
+    }
+
+    /// The storage engine as shards see it, if there is one.
+    #[must_use]
+    pub fn tier(&self) -> Option<&Arc<Tier>> {
+        self.layout.tier.as_ref()
+    }
+
+    /// Asks for a checkpoint, whatever has changed. Does nothing without a storage engine.
+    pub fn want_checkpoint(&self) {
+        self.engine.iter().for_each(StorageEngine::want_checkpoint);
+    }
+
+    /// Releases the storage engine of a store that does not run, if it has one.
+    pub(crate) async fn close_engine(&self) {
+        if let Some(engine) = &self.engine {
+            engine.close().await;
+        }
+    }
+
+    /// Whether save points write snapshots. With a storage engine they make checkpoints.
+    pub(crate) fn counts_on_snapshots(&self, config: &Config) -> bool {
+        self.engine.is_none() && !config.save_points.is_empty()
     }
 
     /// Whether changes are encoded, for the append-only file or for replicas. This is switched on with all shards held.

@@ -104,7 +104,8 @@ impl Store {
         self.stats.changes.add(1 + loaded.shards.iter().map(Shard::keys).sum::<usize>() as u64);
         super::reload::replace(self, held, loaded.shards);
         loaded.functions.install();
-        self.persistence.state().save_scheduled |= !self.configuration.current().config.save_points.is_empty();
+        self.persistence.state().save_scheduled |= self.counts_on_snapshots(&self.configuration.current().config);
+        self.want_checkpoint();
         self.persistence.wake.notify_one();
     }
 
@@ -112,6 +113,7 @@ impl Store {
     pub(crate) async fn has_unrenewed_snapshot(&self) -> bool {
         let live = self.configuration.current();
         !live.config.append_only
+            && self.engine.is_none()
             && live.config.save_points.is_empty()
             && self.disk.length(&live.config.names.db_file_name).await.is_ok()
     }

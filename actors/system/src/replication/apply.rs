@@ -4,10 +4,13 @@
 
 use super::LinkError;
 use crate::client::Dispatch;
+use crate::execution::eviction::make_room;
 use crate::execution::prefetch::PREFETCHED_TOGETHER;
 use crate::execution::primary::PrimarySession;
+use crate::execution::primary_keys::keys_of_batch;
 use crate::execution::primary_run::PrimaryCommand;
 use crate::node::Node;
+use crate::persistence::engine::{StorageEngine, WantedKey, fetch};
 use crate::registry::shared::ClientShared;
 use crate::shards::{ShardHold, hold_all};
 use crate::stream::StreamHead;
@@ -68,6 +71,21 @@ fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut ShardHold
     store.replication.role_actor.tell(RoleMessage::BatchAbandoned);
 }
 
+/// Waits for an overdue checkpoint, and fetches the keys of a batch. Returns false if the engine takes no more changes.
+async fn prepare_engine(node: &Node, engine: &StorageEngine, wanted: &[WantedKey<'_>]) -> bool {
+    let live = node.configuration.current();
+    if engine.is_behind(&live.config) {
+        engine.catch_up(&node.store).await;
+        if engine.is_failing() {
+            return false;
+        }
+    }
+    make_room(node, &live);
+    // A command reads its key again after a failure, and reports the error.
+    let _ = fetch(&node.store, engine, wanted, None).await;
+    true
+}
+
 impl StreamApplier {
     pub fn new(node: &Arc<Node>, entry: Arc<ClientShared>, dispatch: Dispatch, epoch: u64) -> Result<Self, LinkError> {
         let is_forgotten = ReplicationMistake::ForgottenDatabase.is_planted();
@@ -93,6 +111,12 @@ impl StreamApplier {
         session.begin_batch();
         if !session.live().config.skips_missing_types {
             refuse_missing_types(commands)?;
+        }
+        if let Some(engine) = &node.store.engine {
+            let wanted = keys_of_batch(session, commands.iter().map(|(args, _)| args));
+            if !prepare_engine(node, engine, &wanted).await {
+                return Ok(false);
+            }
         }
         let mut held = hold_all(&node.store.shards).await;
         node.check_epoch(self.epoch)?;

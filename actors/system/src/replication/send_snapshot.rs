@@ -78,7 +78,9 @@ impl<'a> ReplicaLink<'a> {
         let mut held = hold_all(&node.store.shards).await;
         let found = (0..node.store.layout.shards).find_map(|index| {
             let mut databases = held.get(index).used_databases();
-            databases.find_map(|(number, database)| Some((number, database.newest_stream_due(i64::MAX)?)))
+            databases.find_map(|(number, database)| {
+                (database.newest_streams() > 0).then(|| (number, database.newest_stream_due(i64::MAX)))
+            })
         });
         drop(held);
         let Some((database, key)) = found else { return Ok(()) };
@@ -89,9 +91,9 @@ impl<'a> ReplicaLink<'a> {
             return Ok(());
         }
         let why = format!(
-            "the stream '{}' in database {database} has used XADD IDMP, XCFGSET or XNACK, which this replica is not known \
+            "the stream {} in database {database} has used XADD IDMP, XCFGSET or XNACK, which this replica is not known \
              to read. Use Redis 8.8 or later, or delete the stream",
-            key[..key.len().min(128)].escape_ascii()
+            quoted(key)
         );
         self.write(format!("-ERR {why}\r\n").as_bytes()).await?;
         Err(LinkError::Refused(why))
@@ -338,6 +340,11 @@ async fn await_more_replicas(node: &Node, since_ns: u64) {
     }
 }
 
+/// A key for a message. The name of a cold one is not known.
+fn quoted(key: Option<Vec<u8>>) -> String {
+    key.map_or("of a cold key".to_owned(), |key| format!("'{}'", key[..key.len().min(128)].escape_ascii()))
+}
+
 /// Why the replica could not load the snapshot. It would drop its own data before it noticed.
 fn unreadable_key(node: &Node, shards: &mut dyn Shards, support: FieldExpirySupport) -> Option<String> {
     if support != FieldExpirySupport::Unknown || ReplicationMistake::UnreadableSnapshot.is_planted() {
@@ -346,11 +353,12 @@ fn unreadable_key(node: &Node, shards: &mut dyn Shards, support: FieldExpirySupp
     let mut places =
         (0..node.store.layout.shards).flat_map(|shard| (0..node.store.layout.databases).map(move |at| (shard, at)));
     places.find_map(|(shard, database)| {
-        let key = shards.shard(shard).database(database).field_due(i64::MAX)?;
+        let key =
+            Some(shards.shard(shard).database(database)).filter(|it| it.hashes_expiring() > 0)?.field_due(i64::MAX);
         Some(format!(
-            "the hash '{}' in database {database} has expiring fields, which this replica is not known to read. \
+            "the hash {} in database {database} has expiring fields, which this replica is not known to read. \
              Use Redis 8 with repl-rdb-channel yes or Valkey 9, or remove the expiry with HPERSIST",
-            key[..key.len().min(128)].escape_ascii()
+            quoted(key)
         ))
     })
 }

@@ -31,6 +31,8 @@ pub enum CensusDetail {
 pub(crate) struct ShardFigures {
     pub stats: ShardStats,
     pub bytes: usize,
+    /// With a storage engine, the keys in memory.
+    pub resident_keys: usize,
     pub watched_keys: usize,
     pub awaited_keys: usize,
     /// Awaited keys whose deletion ends a wait.
@@ -52,6 +54,8 @@ pub(crate) struct DatabaseFigures {
     /// A sample of expiry times.
     pub expiries: Vec<i64>,
     pub sizes: KeySizes,
+    /// `sizes` includes the cold keys, which all shards count together.
+    has_cold_sizes: bool,
 }
 
 /// What the last visit of a shard found.
@@ -65,7 +69,8 @@ impl LastVisit {
     fn renew(&mut self, shard: &Shard, detail: CensusDetail) {
         let (awaited_keys, awaited_until_deleted) = shard.awaited_keys();
         let (stats, bytes, watched_keys) = (shard.stats, shard.bytes(), shard.watched_keys());
-        self.figures = ShardFigures { stats, bytes, watched_keys, awaited_keys, awaited_until_deleted };
+        let resident_keys = if shard.database(0).has_engine() { shard.resident_keys() } else { 0 };
+        self.figures = ShardFigures { stats, bytes, resident_keys, watched_keys, awaited_keys, awaited_until_deleted };
         if detail == CensusDetail::Databases {
             self.databases.clear();
             self.databases.extend(shard.used_databases().map(|(number, database)| {
@@ -155,6 +160,10 @@ impl Census {
                 let figures = self.databases.entry(number).or_default();
                 database.sample_expiries(&mut figures.expiries, TTL_SAMPLES);
                 database.sizes().into_iter().for_each(|sizes| figures.sizes.merge(sizes));
+                if let Some(space) = database.space().filter(|_| !std::mem::replace(&mut figures.has_cold_sizes, true))
+                {
+                    figures.sizes.merge(&space.cold_sizes());
+                }
             }
         }
     }

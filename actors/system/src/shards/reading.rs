@@ -78,6 +78,14 @@ impl Gauge {
         Some(last.allocator.insert((allocator.figures)()).allocated)
     }
 
+    /// Gives unused memory back to the system if the allocator keeps more than `bytes_max` of it.
+    pub(crate) fn purge_beyond(&self, bytes_max: usize) {
+        let figures = self.allocator.map(|allocator| (allocator.figures)());
+        if figures.is_some_and(|figures| figures.resident.saturating_sub(figures.active) > bytes_max) {
+            self.purge();
+        }
+    }
+
     /// Gives unused memory back to the system.
     pub(crate) fn purge(&self) {
         if let Some(allocator) = self.allocator {

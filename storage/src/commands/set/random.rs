@@ -143,7 +143,7 @@ fn pop_several(cx: &mut Context<'_>, args: &Args<'_>, count: usize) -> Result<()
     }
     if cx.peek(&key).is_none() {
         cx.log_deletion(&key, cx.effects.lazy_free.by_command);
-    } else if cx.effects.recording {
+    } else if cx.effects.recording || cx.effects.captured.is_some() {
         log_removed(cx, &key, &taken);
     }
     popped(cx, &key, taken.len());

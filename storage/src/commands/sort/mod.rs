@@ -39,6 +39,7 @@ pub fn sort_ro(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
 fn run(cx: &mut Context<'_>, args: &Args<'_>, options: &SortOptions<'_>) -> Result<(), CommandError> {
     let key = cx.first_key(args);
     let picked = &pick(cx, &key, options)?;
+    options.get.iter().try_for_each(|pattern| pattern.load(cx, picked))?;
     match options.store {
         Some(destination) => store(cx, &cx.key(destination), picked, options),
         None => answer(cx, picked, options),
@@ -58,6 +59,7 @@ fn pick(cx: &mut Context<'_>, key: &Key<'_>, options: &SortOptions<'_>) -> Resul
         return elements(&collection, picked, options.is_descending);
     }
     let all = elements(&collection, 0..length, false)?;
+    options.by.iter().try_for_each(|pattern| pattern.load(cx, &all))?;
     let mut sorted =
         if options.is_unsorted() { order::by_text(all, options.is_descending) } else { order::sort(cx, all, options)? };
     sorted.truncate(picked.end);

@@ -2,7 +2,9 @@
 //! the place of the first asterisk.
 
 use crate::context::Context;
+use crate::keyspace::cold::Need;
 use crate::values::collection::Collection;
+use simurgh_protocol::CommandError;
 use std::borrow::Cow;
 
 /// A pattern, taken apart.
@@ -39,6 +41,12 @@ impl<'a> SortPattern<'a> {
     /// Whether it names a field of a hash.
     pub fn is_of_field(&self) -> bool {
         matches!(self, Self::Key { field: Some(_), .. })
+    }
+
+    /// With a storage engine, loads the keys that the pattern names for these elements.
+    pub fn load(&self, cx: &mut Context<'_>, elements: &[Vec<u8>]) -> Result<(), CommandError> {
+        let (Self::Key { before, after, .. }, Some(_)) = (self, &cx.layout.tier) else { return Ok(()) };
+        elements.iter().try_for_each(|element| cx.load(&cx.key(&[before, &element[..], after].concat()), Need::Value))
     }
 
     /// The pattern's value for this element.

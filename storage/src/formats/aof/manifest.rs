@@ -26,6 +26,8 @@ use simurgh_protocol::quoted::{quote, split_quoted};
 const LINE_BYTES_MAX: usize = 1024;
 /// The key of what a file must be; other servers skip keys that they do not know.
 const WHOLE: &[u8] = b"simurgh-whole";
+/// How the name of a storage engine's marker ends.
+const ENGINE_SUFFIX: &str = ".base.engine";
 /// The key of the stream's id.
 const ID: &[u8] = b"simurgh-replid";
 /// The key of the stream before it, with the first offset that it has no part in.
@@ -74,12 +76,17 @@ pub struct ManifestFile {
 impl ManifestFile {
     /// The prefix and the entry that a file's name implies, e.g. increment 3 for `appendonly.aof.3.incr.aof`.
     pub fn from_name(name: &str) -> Option<(&str, Self)> {
-        let suffixes =
-            [(".base.rdb", FileKind::Base), (".base.aof", FileKind::Base), (".incr.aof", FileKind::Increment)];
-        let (rest, kind) = suffixes.into_iter().find_map(|(suffix, kind)| Some((name.strip_suffix(suffix)?, kind)))?;
+        let bases = [".base.rdb", ".base.aof", ENGINE_SUFFIX].map(|suffix| (suffix, FileKind::Base));
+        let mut suffixes = bases.into_iter().chain([(".incr.aof", FileKind::Increment)]);
+        let (rest, kind) = suffixes.find_map(|(suffix, kind)| Some((name.strip_suffix(suffix)?, kind)))?;
         let (prefix, number) = rest.rsplit_once('.')?;
         let sequence = take_number(number.as_bytes()).filter(|&number| number > 0)?;
         Some((prefix, Self { kind, sequence, ..Self::first_base(name) }))
+    }
+
+    /// Whether it only stands for the data in a storage engine.
+    pub fn is_engine(&self) -> bool {
+        self.name.ends_with(ENGINE_SUFFIX)
     }
 
     /// A file of any name as the first base, e.g. the single file of a server before Redis 7.
@@ -261,6 +268,7 @@ impl Manifest {
         let suffix = match format {
             BaseFormat::Rdb => "rdb",
             BaseFormat::Aof => "aof",
+            BaseFormat::Engine => "engine",
         };
         let name = format!("{prefix}.{sequence}.base.{suffix}");
         ManifestFile { name, sequence, kind: FileKind::Base, start_offset: None, end_offset: None, whole: None }
@@ -313,6 +321,8 @@ pub enum BaseFormat {
     Rdb,
     /// Records.
     Aof,
+    /// A marker that stands for the data in a storage engine.
+    Engine,
 }
 
 /// Name of the manifest of the data set called `prefix`.

@@ -125,6 +125,8 @@ pub struct RawKey<'a> {
     pub kind: u8,
     /// The bytes behind key.
     pub value: &'a [u8],
+    /// Their length without compression.
+    pub unpacked_bytes: usize,
     /// When it expires, in ms since 1970; may have passed.
     pub expire_at_ms: Option<i64>,
     /// The key's idle time or frequency.
@@ -390,6 +392,7 @@ impl RdbReaderState {
             key,
             kind,
             value,
+            unpacked_bytes: value.len().saturating_add(end.saved_bytes),
             expire_at_ms,
             access,
             offset,

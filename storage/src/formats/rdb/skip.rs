@@ -20,7 +20,8 @@ pub(super) fn skip_string(cursor: &mut Cursor<'_>, bytes_max: usize) -> Result<(
         Length::Encoding(encoding::INTEGER_32) => 4,
         Length::Encoding(encoding::LZF) => {
             let packed_length = bounded(read_length(cursor)?, bytes_max)?;
-            bounded(read_length(cursor)?, bytes_max)?;
+            let saved = bounded(read_length(cursor)?, bytes_max)?.saturating_sub(packed_length);
+            cursor.saved_bytes = cursor.saved_bytes.saturating_add(saved);
             packed_length
         }
         Length::Encoding(_) => return Err(RdbFault::StringEncoding),

@@ -1,4 +1,4 @@
-//! Walks and scans of a database, in the order of its slots.
+//! Walks and scans of a database's entries, in the order of its slots. `cold/listing.rs` walks cold keys too.
 
 use super::{Database, GROUP};
 use crate::values::entry::EntryRef;
@@ -59,6 +59,11 @@ impl Database {
     /// The number of keys in `slot`, which the shard owns.
     #[must_use]
     pub fn len_of_slot(&self, slot: usize) -> usize {
+        self.entries_in_slot(slot) + self.cold.as_ref().map_or(0, |cold| cold.len_of_slot(slot))
+    }
+
+    /// The same without cold keys.
+    pub(crate) fn entries_in_slot(&self, slot: usize) -> usize {
         self.tables.of_slot(slot - self.slots.start).iter().map(SlotTable::len).sum()
     }
 

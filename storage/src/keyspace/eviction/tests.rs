@@ -16,7 +16,7 @@ struct EvictionFixture {
 
 impl EvictionFixture {
     fn new() -> Self {
-        let layout = Layout { shards: 1, databases: 16, hasher: KeyHasher::new(3) };
+        let layout = Layout { shards: 1, databases: 16, hasher: KeyHasher::new(3), tier: None };
         let mut effects = Effects::default();
         effects.recording = true;
         Self { shard: Shard::new(0, &layout), layout, random: Random::new(1), effects, now_ms: 1_700_000_000_000 }

@@ -1,6 +1,7 @@
 //! A database's snapshot state: the unwritten entries, the visit's position, and the entries handed over.
 
 use super::large::{begin, is_large};
+use crate::keyspace::cold::{ChangedKeys, Stub};
 use crate::keyspace::database::Database;
 use crate::primitives::key_hash::{Key, cluster_slot_at};
 use crate::values::entry::{Entry, EntryRef};
@@ -25,6 +26,8 @@ pub(crate) struct DatabaseCut {
     open: VecDeque<Box<[u8]>>,
     /// The memory counted for a detached database.
     detached_bytes: usize,
+    /// With a storage engine, the only keys to write. The engine has the others.
+    only: Option<Arc<ChangedKeys>>,
 }
 
 impl DatabaseCut {
@@ -38,7 +41,18 @@ impl DatabaseCut {
             position: 0,
             open: VecDeque::new(),
             detached_bytes: 0,
+            only: None,
         }
+    }
+
+    /// Leaves all other keys, and stubs, to a `ColdExport`.
+    pub(crate) fn restrict_to(&mut self, keys: &Arc<ChangedKeys>) {
+        self.only = Some(keys.clone());
+    }
+
+    fn leaves_out(&self, entry: EntryRef<'_>) -> bool {
+        let lacks = |only: &Arc<ChangedKeys>| !only.contains(&self.plan.hasher.key(entry.key()));
+        self.only.as_ref().is_some_and(|only| lacks(only) || Stub::of(entry).is_some())
     }
 
     /// The number of entries that the snapshot has not seen.
@@ -59,7 +73,9 @@ impl DatabaseCut {
         if entry.view().snapshot_mark() == snapshot_mark {
             return;
         }
-        if is_large(entry.view(), &self.plan) {
+        if self.leaves_out(entry.view()) {
+            self.left -= 1;
+        } else if is_large(entry.view(), &self.plan) {
             self.begin_with(entry.view().key());
             begin(entry, &self.plan, self.database);
         } else {
@@ -81,7 +97,7 @@ impl DatabaseCut {
     }
 }
 
-fn covers(plan: &SnapshotPlan, slot: usize) -> bool {
+pub(crate) fn covers(plan: &SnapshotPlan, slot: usize) -> bool {
     plan.slots.as_ref().is_none_or(|slots| slots.contains(cluster_slot_at(slot)))
 }
 
@@ -92,7 +108,7 @@ impl Database {
             self.turn_slots(plan)
         } else {
             self.snapshot_mark = !self.snapshot_mark;
-            self.len()
+            self.len
         };
         if keys > 0 {
             self.cut = Some(Box::new(DatabaseCut::new(plan, database, keys, self.slots().start)));
@@ -105,7 +121,7 @@ impl Database {
         self.turned_slots.resize(slots.len(), false);
         for slot in slots.clone().filter(|slot| covers(plan, *slot)) {
             self.turned_slots[slot - slots.start] ^= true;
-            keys += self.len_of_slot(slot);
+            keys += self.entries_in_slot(slot);
         }
         keys
     }
@@ -184,7 +200,9 @@ impl Database {
                 if entry.view().snapshot_mark() == snapshot_mark {
                     return;
                 }
-                if is_large(entry.view(), &cut.plan) {
+                if cut.leaves_out(entry.view()) {
+                    cut.left -= 1;
+                } else if is_large(entry.view(), &cut.plan) {
                     cut.begin_with(entry.view().key());
                     begin(entry, &cut.plan, cut.database);
                 } else {
@@ -202,7 +220,7 @@ impl Database {
 
     fn step_in_open(&mut self, cut: &mut DatabaseCut, step: StepBudget, piece: &mut SnapshotPiece) -> bool {
         while let Some(bytes) = cut.open.pop_front() {
-            let Some(mut entry) = self.occupied(&cut.plan.hasher.key(&bytes)) else { continue };
+            let Some(mut entry) = self.resident(&cut.plan.hasher.key(&bytes)) else { continue };
             let Some(mut collection) = entry.borrow_collection() else { continue };
             let mut stays = false;
             let visited = match collection.as_stepwise() {

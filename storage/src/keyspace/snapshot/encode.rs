@@ -13,7 +13,7 @@ use simurgh_protocol::resp::encode_command;
 const STRING_PIECE: usize = 1 << 20;
 
 /// Appends a key with its value.
-pub(super) fn entry(out: &mut Vec<u8>, plan: &SnapshotPlan, entry: EntryRef<'_>) {
+pub(crate) fn entry(out: &mut Vec<u8>, plan: &SnapshotPlan, entry: EntryRef<'_>) {
     match plan.format {
         SnapshotFormat::Rdb if write_in_dialect(out, plan, entry, true) => {}
         SnapshotFormat::Rdb => write_key(out, entry, access_of(plan, entry), plan.compresses),

@@ -30,7 +30,8 @@ mod tests;
 
 pub use crate::values::handover::{RdbDialect, SnapshotFormat, SnapshotPiece, SnapshotPlan, StepBudget};
 pub use cursor::{Stop, Tour};
-pub(crate) use cut::DatabaseCut;
+pub(crate) use cut::{DatabaseCut, covers};
+pub(crate) use encode::entry as write_entry;
 pub use file::{DatabaseSizeHint, SnapshotFile, SnapshotHeader};
 
 use crate::keyspace::database::Database;

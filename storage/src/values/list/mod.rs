@@ -191,6 +191,17 @@ impl List {
         self.pack(limit, true);
     }
 
+    /// Makes the list packed or large, whatever the limit says. A list that is loaded again gets its earlier form so.
+    pub(crate) fn set_packed(&mut self, is_packed: bool, limit: ListLimit) {
+        if !is_packed {
+            self.make_room(usize::MAX, 0, limit);
+        } else if matches!(self.0.get(), PackedForm::Large(_)) {
+            let mut packed = Self::default();
+            self.for_each_from(0, ListEnd::Back, self.len(), |item| packed.push(ListEnd::Back, item, limit));
+            *self = packed;
+        }
+    }
+
     fn pack(&mut self, limit: ListLimit, is_shrinking: bool) {
         let PackedForm::Large(list) = self.0.get() else { return };
         let packs = match list.only_node().and_then(node::ListNode::size) {

@@ -218,3 +218,18 @@ fn a_large_element_is_a_node_of_its_own() {
     list.shrink(limit);
     assert_eq!(list.encoding_name(), "listpack");
 }
+
+#[test]
+fn a_list_takes_either_form_and_keeps_its_elements() {
+    let limit = ListLimit::of(2);
+    for length in [1, 5] {
+        let texts: Vec<Vec<u8>> = (b'a'..).take(length).map(|letter| vec![letter]).collect();
+        let mut list = List::of_items(texts.iter().map(|text| Item::from(&text[..])), limit);
+        for (is_packed, name) in [(false, "quicklist"), (true, "listpack"), (false, "quicklist")] {
+            list.set_packed(is_packed, limit);
+            let mut found = Vec::new();
+            list.for_each(&mut |words| found.push(words[0].to_vec()));
+            assert_eq!((list.encoding_name(), &found), (name, &texts));
+        }
+    }
+}

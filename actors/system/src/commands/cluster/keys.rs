@@ -41,9 +41,9 @@ pub fn list(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Re
     let (Ok(slot), Ok(wanted)) = (parse_slot(args.at(2)), usize::try_from(wanted)) else {
         return Err(CommandError::Text("ERR Invalid slot or number of keys"));
     };
-    let database = database_of(client, slot, shards);
-    client.reply.array(database.len_of_slot(slot_for(slot)).min(wanted));
-    database.entries_of_slot(slot_for(slot)).take(wanted).for_each(|entry| client.reply.bulk(entry.key()));
+    let keys = database_of(client, slot, shards).keys_of_slot(slot_for(slot), wanted)?;
+    client.reply.array(keys.len());
+    keys.iter().for_each(|key| client.reply.bulk(key));
     Ok(())
 }
 
@@ -62,13 +62,17 @@ pub fn flush(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> R
         cx.effects.begin();
         cx.effects.suppress();
         let index = cx.layout.shard_of_slot(slot_for(slot));
-        while let Some((database, names)) = cx.shards.shard(index).remove_from_slot(slot, cx.effects, cx.discarded) {
-            cx.in_database(database, |cx| {
-                names.iter().for_each(|name| cx.notify(Class::GENERIC, "del", &cx.key(name)))
-            });
-        }
+        let outcome = loop {
+            match cx.shards.shard(index).remove_from_slot(slot, cx.effects, cx.discarded) {
+                Ok(Some((database, names))) => cx.in_database(database, |cx| {
+                    names.iter().for_each(|name| cx.notify(Class::GENERIC, "del", &cx.key(name)))
+                }),
+                end @ (Ok(None) | Err(_)) => break end,
+            }
+        };
         cx.effects.finish(cx.database, None, std::iter::empty());
-    });
+        outcome
+    })?;
     client.reply.ok();
     Ok(())
 }

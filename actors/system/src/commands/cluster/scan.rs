@@ -13,7 +13,8 @@ use crate::client::Client;
 use simurgh_protocol::glob::Glob;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, HashSlot, Reply};
-use simurgh_storage::{Context, EntryRef, Shards, slot_for};
+use simurgh_storage::cold::{ListedKey, LoadError, ScanPlace};
+use simurgh_storage::{Context, Shards, slot_for};
 use std::sync::LazyLock;
 
 const COUNT_DEFAULT: usize = 10;
@@ -116,9 +117,9 @@ impl<'a> ScanOptions<'a> {
         Ok(options)
     }
 
-    fn wants(&self, entry: EntryRef<'_>) -> bool {
-        let has_type = |name| entry.with_shown_type(|shown| shown.as_bytes().eq_ignore_ascii_case(name));
-        self.type_name.is_none_or(has_type) && self.pattern.as_ref().is_none_or(|glob| glob.matches(entry.key()))
+    fn wants(&self, listed: ListedKey<'_>) -> bool {
+        let has_type = |name| listed.type_name.as_bytes().eq_ignore_ascii_case(name);
+        self.type_name.is_none_or(has_type) && self.pattern.as_ref().is_none_or(|glob| glob.matches(listed.key))
     }
 }
 
@@ -137,27 +138,28 @@ impl FoundKeys {
         options: &ScanOptions<'_>,
         cursor: Cursor,
         last: HashSlot,
-    ) -> Option<Cursor> {
+    ) -> Result<Option<Cursor>, LoadError> {
         let (mut position, mut seen) = (cursor.position, 0);
         for slot in (cursor.slot.index()..=last.index()).map(HashSlot::wrapping) {
             let database = cx.shards.shard(cx.layout.shard_of_slot(slot_for(slot))).database(cx.database);
             let mut has_more = database.len_of_slot(slot_for(slot)) > 0;
             while has_more {
                 if seen >= options.count {
-                    return Some(Cursor { slot, position, is_marked: true });
+                    return Ok(Some(Cursor { slot, position, is_marked: true }));
                 }
-                position = database.scan(slot_for(slot), position, |entry| {
+                let from = ScanPlace { slot: slot_for(slot), position };
+                let next = database.scan_step(from, from.slot, options.count - seen, |listed| {
                     seen += 1;
-                    if entry.expires_at().is_none_or(|at| at > cx.now_ms) && options.wants(entry) {
-                        self.encoded.bulk(entry.key());
+                    if listed.expires_at.is_none_or(|at| at > cx.now_ms) && options.wants(listed) {
+                        self.encoded.bulk(listed.key);
                         self.count += 1;
                     }
-                });
-                has_more = position != 0;
+                })?;
+                (position, has_more) = (next.position, next.slot == from.slot);
             }
             position = 0;
         }
-        None
+        Ok(None)
     }
 }
 
@@ -194,7 +196,7 @@ pub fn clusterscan(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards
             let last = last_whole_slot(client, cursor.slot)?;
             let last = only.unwrap_or(last);
             let behind = HashSlot::new(last.index() as u16 + 1).filter(|_| only.is_none()).map(Cursor::at_start_of);
-            client.with_context(shards, None, |cx| found.scan(cx, &options, cursor, last)).or(behind)
+            client.with_context(shards, None, |cx| found.scan(cx, &options, cursor, last))?.or(behind)
         }
     };
     client.reply.array(2);

@@ -7,6 +7,7 @@
 use crate::client::Client;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::cold::Need;
 use simurgh_storage::values::stream::Stream;
 use simurgh_storage::{Collection, EntryRef, Shards};
 use xxhash_rust::xxh3::{xxh3_64_with_seed, xxh3_128};
@@ -126,11 +127,11 @@ pub(super) fn all(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards)
     let mut digest = Digest::default();
     for index in 0..layout.shards {
         for database in 0..layout.databases {
-            shards.shard(index).database(database).for_each(|entry| {
+            shards.shard(index).database(database).for_each_value(|entry| {
                 if is_live(entry, now_ms) {
                     digest.toggle(of_key(database, entry, now_ms));
                 }
-            });
+            })?;
         }
     }
     client.reply.simple(&digest.text());
@@ -143,6 +144,7 @@ pub(super) fn values(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shar
     for key in args.from(2) {
         let key = client.node.store.layout.hasher.key(key);
         let index = client.node.store.layout.shard_of(&key);
+        shards.shard(index).database_mut(client.session.database).load(&key, Need::Value)?;
         let entry = shards.shard(index).database(client.session.database).get(&key);
         let entry = entry.filter(|entry| is_live(*entry, client.batch.now_ms));
         let digest = entry.map_or_else(Digest::default, |entry| of_value(entry, Vec::new(), client.batch.now_ms));

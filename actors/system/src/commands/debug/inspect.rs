@@ -5,6 +5,7 @@ use simurgh_kernel::rehearsal;
 use simurgh_protocol::config::Packing;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::cold::Need;
 use simurgh_storage::list::List;
 use simurgh_storage::rdb::value::write_value;
 use simurgh_storage::rdb::write::string_length;
@@ -17,8 +18,9 @@ const POPULATE_SIZE_MAX: i64 = 512 << 20;
 pub(super) fn object(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let (now_ms, live) = (client.batch.now_ms, client.live().clone());
     let policy = live.storage.access;
-    let text = client.with_context(shards, None, |cx| {
+    let text = client.with_context(shards, None, |cx| -> Result<_, CommandError> {
         let key = cx.key(args.at(2));
+        cx.load(&key, Need::Value)?;
         // Includes expired keys that are not removed yet.
         let entry = cx.database_of(&key).get(&key).ok_or(CommandError::NoSuchKey)?;
         // An address would differ between two runs of a simulated timeline.
@@ -70,6 +72,7 @@ fn describe_nodes(list: &List, packing: &Packing) -> String {
 pub(super) fn table_of_key(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     let text = client.with_context(shards, None, |cx| {
         let key = cx.key(args.at(2));
+        cx.load(&key, Need::Value)?;
         let entry = cx.peek(&key).ok_or(CommandError::NoSuchKey)?;
         match entry.collection() {
             Some(collection) if ["hashtable", "skiplist"].contains(&entry.encoding_name()) => Ok(format!(
@@ -90,6 +93,7 @@ pub(super) fn table_of_key(client: &mut Client, args: &Args<'_>, shards: &mut dy
 pub(super) fn listpack(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
     client.with_context(shards, None, |cx| {
         let key = cx.key(args.at(2));
+        cx.load(&key, Need::Value)?;
         let entry = cx.peek(&key).ok_or(CommandError::NoSuchKey)?;
         match entry.collection() {
             Some(collection) if entry.encoding_name().starts_with("listpack") => {
@@ -146,12 +150,14 @@ pub(super) fn populate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Sh
                 value.resize(size, 0);
             }
             let key = cx.key(&name);
+            cx.load(&key, Need::Head)?;
             if cx.peek(&key).is_none() {
                 cx.store(&key, StringValue::from_bytes(&value), Expiry::Clear);
                 cx.log_instead(&[b"SET", &name, &value]);
             }
         }
-    });
+        Ok::<(), CommandError>(())
+    })?;
     client.reply.ok();
     Ok(())
 }

@@ -28,10 +28,7 @@ pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("current_save_keys_processed", keys);
     lines.field("current_save_keys_total", total);
     let now_s = source.now_ms / 1000;
-    let seconds_of = |job| match &active {
-        Some(active) if active.job == job => (now_s - active.began_ms / 1000).max(0),
-        Some(_) | None => -1,
-    };
+    let seconds_of = |job| state.running(job).map_or(-1, |active| (now_s - active.began_ms / 1000).max(0));
     let status = |is_ok| if is_ok { "ok" } else { "err" };
     lines.field("rdb_changes_since_last_save", node.stats.changes.get().saturating_sub(state.changes_saved));
     lines.field("rdb_bgsave_in_progress", u8::from(state.is_saving()));

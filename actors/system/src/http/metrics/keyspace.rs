@@ -63,6 +63,7 @@ impl DatabaseTotals {
 pub(super) struct KeyspaceTotals {
     sums: [u64; SUMS.len()],
     bytes: usize,
+    pub engine_lookups: u64,
     databases: Vec<DatabaseTotals>,
 }
 
@@ -94,6 +95,7 @@ impl KeyspaceTotals {
     fn add(&mut self, shard: &Shard, now_ms: i64) {
         self.sums.iter_mut().zip(SUMS).for_each(|(sum, (.., part))| *sum += part(shard));
         self.bytes += shard.bytes();
+        self.engine_lookups += shard.stats.engine_lookups;
         for (number, database) in shard.used_databases() {
             self.databases[number.min(DATABASES_MAX)].add(database, now_ms);
         }

@@ -4,6 +4,7 @@
 
 mod cluster;
 mod commands;
+mod engine;
 mod exposition;
 mod group;
 mod info_fields;
@@ -29,6 +30,7 @@ pub(super) async fn scrape(server: &HttpServer) -> HttpResponse {
     replication::write(node, &info, &mut page);
     group::write(&info, &mut page);
     cluster::write(node, &mut page);
+    engine::write(&info, keyspace.as_ref().map(|keyspace| keyspace.engine_lookups), &mut page);
     commands::write(node, &mut page);
     internals::write(server, &mut page);
     page.gauge("simurgh_scrape_complete", "0 if a long command kept the keyspace from being counted.")

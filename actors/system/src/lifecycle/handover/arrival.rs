@@ -41,9 +41,24 @@ impl NodeImage {
         lock: DirectoryLock,
         sink: Option<Arc<dyn RecordSink>>,
     ) -> Result<PausedNode, StartError> {
+        let listeners = bind(&options.settings.config())?;
+        let running = if self.has_engine() {
+            self.reopen(options, lock, sink).await?
+        } else {
+            self.start_from_memory(options, lock, sink).await?
+        };
+        let connections = std::mem::take(&mut self.connections);
+        Ok(PausedNode { running, listeners, connections, last_client_id: self.last_client_id })
+    }
+
+    async fn start_from_memory(
+        &mut self,
+        options: NodeOptions,
+        lock: DirectoryLock,
+        sink: Option<Arc<dyn RecordSink>>,
+    ) -> Result<Running, StartError> {
         let config = options.settings.config();
-        let listeners = bind(&config)?;
-        let mut starting = StartingNode::new(options, Some(&self.store))?;
+        let mut starting = StartingNode::new(options, Some(&self.store), None)?;
         let store = starting.node.store.clone();
         store.pause.raise_fence(WriteFence::Upgrade);
         let (file, sealer) = self.open_aof(&store, sink.is_some()).await?;
@@ -56,8 +71,7 @@ impl NodeImage {
         let running = starting.run(supervisor, (file, sealer), lock);
         // Without a base the node answers reads, and refuses writes until a later attempt succeeds.
         store.finish_base().await;
-        let connections = std::mem::take(&mut self.connections);
-        Ok(PausedNode { running, listeners, connections, last_client_id: self.last_client_id })
+        Ok(running)
     }
 
     /// A process on probation gives up if the file cannot be continued, because the old process may do better.

@@ -25,9 +25,26 @@ const QUEUED_PIECES: usize = 16;
 const LAST_REPLIES: Duration = Duration::from_millis(200);
 const MOMENT: Duration = Duration::from_millis(1);
 const SNAPSHOT_ENDED: HandoverError = HandoverError::Busy("a stop or a reload has ended the copy of the data");
+const CHECKPOINT_FAILED: HandoverError = HandoverError::Busy("a checkpoint has failed. Mend what the log names");
+
+/// What the new process needs before the pause. With a storage engine that is nothing.
+pub struct DataCopy(Option<MemoryCopy>);
+
+impl DataCopy {
+    /// The next record of the snapshot. After `None`, go on with [`Self::take_changes`].
+    pub async fn next_piece(&mut self) -> Result<Option<HandoverRecord>, HandoverError> {
+        let Some(copy) = &mut self.0 else { return Ok(None) };
+        copy.next_piece().await
+    }
+
+    /// The changes since the last call.
+    pub fn take_changes(&self) -> Result<Vec<HandoverRecord>, HandoverError> {
+        self.0.as_ref().map_or(Ok(Vec::new()), |copy| copy.changes.take())
+    }
+}
 
 /// A snapshot of a running node and its later changes. Dropping it ends both.
-pub struct DataCopy {
+struct MemoryCopy {
     store: Arc<Store>,
     position: Option<HandoverRecord>,
     plan: Arc<SnapshotPlan>,
@@ -36,9 +53,8 @@ pub struct DataCopy {
     changes: Arc<RecordQueue>,
 }
 
-impl DataCopy {
-    /// The next record of the snapshot. After `None`, go on with [`Self::take_changes`].
-    pub async fn next_piece(&mut self) -> Result<Option<HandoverRecord>, HandoverError> {
+impl MemoryCopy {
+    async fn next_piece(&mut self) -> Result<Option<HandoverRecord>, HandoverError> {
         if self.position.is_some() {
             return Ok(self.position.take());
         }
@@ -48,14 +64,9 @@ impl DataCopy {
             None => Err(SNAPSHOT_ENDED),
         }
     }
-
-    /// The changes since the last call.
-    pub fn take_changes(&self) -> Result<Vec<HandoverRecord>, HandoverError> {
-        self.changes.take()
-    }
 }
 
-impl Drop for DataCopy {
+impl Drop for MemoryCopy {
     fn drop(&mut self) {
         self.plan.cancel();
         self.store.stream.set_mirror(None, 0);
@@ -73,6 +84,9 @@ impl Running {
         let store = &self.node.store;
         if store.commitment.is_in_group() {
             return Err(HandoverError::InGroup);
+        }
+        if store.engine.is_some() && store.log.stage() == AofStage::Off {
+            return Err(HandoverError::EngineWithoutLog);
         }
         let receives_snapshot = store.replication.peers().is_receiving_snapshot();
         let obstacles = [
@@ -100,6 +114,11 @@ impl Running {
 
     /// Cuts a snapshot as soon as no other one runs, and mirrors the changes from there on.
     pub async fn begin_copy(&self) -> Result<DataCopy, HandoverError> {
+        if self.node.store.engine.is_some() {
+            // This leaves less to the checkpoint during the pause.
+            let is_stored = self.node.store.checkpoint().await;
+            return if is_stored { Ok(DataCopy(None)) } else { Err(CHECKPOINT_FAILED) };
+        }
         let mut held = loop {
             match self.hold_at_rest().await? {
                 Some(held) => break held,
@@ -119,7 +138,7 @@ impl Running {
         let (plan, ended) = store.begin_transfer(&mut HeldShards(&mut held), transfer).ok_or(SNAPSHOT_ENDED)?;
         let tail = store.stream.set_mirror(Some(RecordMirror::to(changes.clone())), StreamTail::BACKLOG_BYTES_MAX);
         let position = Some(record("position", [number(tail.offset), number(tail.database), tail.backlog]));
-        Ok(DataCopy { store, position, plan, pieces, ended, changes })
+        Ok(DataCopy(Some(MemoryCopy { store, position, plan, pieces, ended, changes })))
     }
 
     /// Syncs the append-only file, so that little is left to sync during the pause.
@@ -144,12 +163,17 @@ impl Running {
     /// Returns the node if a SHUTDOWN that began before the pause has asked it to stop.
     pub async fn hand_over(self) -> Result<(NodeImage, DirectoryLock), Box<Self>> {
         let (store, mut connections) = (self.node.store.clone(), self.detach_connections().await);
+        if store.engine.is_some() {
+            // Storing the changes is quicker than replaying them. After a failure they are still in the log.
+            store.checkpoint().await;
+        }
         if store.shutdown.is_asked() {
             return Err(Box::new(self));
         }
         store.shutdown.ask();
         self.end_snapshots().await;
         self.stop().await;
+        store.close_engine().await;
         let aof = self.writing.lock().await.closed();
         if aof.is_none() && store.log.stage() != AofStage::Off {
             // Their replies would acknowledge writes that are not on the disk.
@@ -194,7 +218,7 @@ impl Running {
     /// A save point may have begun a snapshot during the pause. Its marks must leave the shards.
     async fn end_snapshots(&self) {
         drop(hold_all(&self.node.store.shards).await);
-        while self.is_snapshotting() {
+        while !self.node.store.persistence.state().is_at_rest() {
             for job in [SnapshotJob::Save, SnapshotJob::Rewrite, SnapshotJob::FullSync] {
                 self.node.store.cancel_snapshot(job);
             }

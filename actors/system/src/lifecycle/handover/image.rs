@@ -64,6 +64,11 @@ impl NodeImage {
         }
     }
 
+    /// Whether the data is in a storage engine. It then passes to the next node through the files.
+    pub(super) fn has_engine(&self) -> bool {
+        self.settings.config().storage_engine.is_some()
+    }
+
     /// The number of keys.
     pub fn keys(&self) -> u64 {
         self.shards.iter().map(Shard::keys).sum::<usize>() as u64
@@ -104,7 +109,12 @@ impl NodeImage {
     /// Takes a record that changes no key.
     pub(super) fn read(&mut self, mut words: RecordReader, socket: Option<OwnedFd>) -> Result<(), HandoverError> {
         match (words.name.as_str(), socket) {
-            ("settings", _) => self.settings = words.settings()?,
+            ("settings", _) => {
+                self.settings = words.settings()?;
+                if self.has_engine() && !self.settings.config().append_only {
+                    return Err(HandoverError::EngineWithoutLog);
+                }
+            }
             ("identity", _) => self.stream.identify(words.identity()?),
             ("position", _) => {
                 (self.stream.offset, self.stream.database, self.stream.backlog) =

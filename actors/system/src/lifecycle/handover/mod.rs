@@ -13,12 +13,14 @@
 //! | `departure` | copying the data, pausing, stopping |
 //! | `standby` | applies records to an image |
 //! | `arrival` | starts a node from an image, and checks its health |
+//! | `reopening` | the same with a storage engine, whose data goes through the files |
 
 mod arrival;
 mod departure;
 mod image;
 mod mirror;
 mod record;
+mod reopening;
 mod standby;
 
 pub use arrival::PausedNode;
@@ -38,6 +40,8 @@ pub enum HandoverError {
     Busy(&'static str),
     #[error("this server is in a group. Install the new binary, and run `simurgh group restart`")]
     InGroup,
+    #[error("with a storage engine a rollback needs the append-only file. Set appendonly yes, or restart the server")]
+    EngineWithoutLog,
     #[error("the data changes faster than the new process takes it; try again under less load")]
     TooSlow,
     #[error("a full sync or DEBUG RELOAD has replaced the data")]

@@ -7,7 +7,9 @@ use crate::persistence::loading::{Loader, PendingLibraries};
 use crate::scripting::functions::Collision;
 use crate::stream::mirror::StreamTail;
 use simurgh_cluster::replication::CommandSplitter;
+use simurgh_kernel::{blocking, core};
 use simurgh_protocol::number::parse_i64;
+use simurgh_storage::Shard;
 use simurgh_storage::aof::replay::AofRecord;
 use simurgh_storage::rdb::read::RdbReader;
 use std::os::fd::OwnedFd;
@@ -34,6 +36,11 @@ pub struct Standby<'a> {
 impl<'a> Standby<'a> {
     /// `store` is that of the image.
     pub async fn start(store: &'a Arc<Store>, mut image: NodeImage) -> Result<Self, HandoverError> {
+        if store.engine.is_some() {
+            // The keys are only a cache of the files, which the other process is about to change.
+            let cache = std::mem::replace(&mut image.shards, Shard::all(&store.layout));
+            core::spawn(blocking::run(move || drop(cache)));
+        }
         let mut loader = Loader::start(store, std::mem::take(&mut image.shards)).await?;
         loader.functions = PendingLibraries::beside(store, Collision::Refuse);
         Ok(Self {
@@ -122,7 +129,7 @@ impl<'a> Standby<'a> {
         loaded.functions.install();
         self.image.shards = loaded.shards;
         let (keys, offset) = (self.image.keys(), self.image.stream.offset);
-        match self.expected {
+        match self.expected.filter(|_| !self.image.has_engine()) {
             Some(expected) if expected != (keys, offset) || !self.snapshot.is_ended() => Err(HandoverError::Differs(
                 format!("{keys} keys at offset {offset} instead of {} at {}", expected.0, expected.1),
             )),

@@ -33,6 +33,32 @@ pub enum RecoveryError {
          or copied in part. Put the whole file there, or accept the loss with `simurgh check-aof --fix` on its folder"
     )]
     Short { path: String, bytes: u64 },
+    #[error("{folder}: {error}")]
+    Engine { folder: String, error: simurgh_engines::Error },
+    #[error(
+        "the data of {folder} is in the storage engine {engine}. Set `storage-engine {engine}`, or turn it into an RDB file with \
+         `simurgh convert`"
+    )]
+    NeedsEngine { folder: String, engine: String },
+    #[error(
+        "{folder} has an append-only file, which a storage engine would replace. Start once with `--appendonly yes` to move its \
+         data in, or move the folder away"
+    )]
+    EngineReplacesLog { folder: String },
+    #[error(
+        "{folder} does not hold the checkpoint that the manifest beside it names. One of them is missing, or they were copied at \
+         different times. Restore both from one copy of a stopped server"
+    )]
+    EngineMismatch { folder: String },
+    #[error(
+        "the storage engine holds data of a node {} cluster-enabled. To change that, turn it into an RDB file with `simurgh convert`",
+        if *is_for_cluster { "with" } else { "without" }
+    )]
+    EngineMode { is_for_cluster: bool },
+    #[error("{path}: the command at byte {offset} cannot be replayed: {error}")]
+    ColdKey { path: String, offset: u64, error: simurgh_storage::cold::LoadError },
+    #[error("NOFLUSH does not work with a storage engine")]
+    NoFlushWithEngine,
     #[error("{path}: {error}")]
     Log { path: String, error: ReplayError },
     #[error("{path} is incomplete at byte {offset}: {reason}. Later files build on it: restore it from a backup")]

@@ -1,11 +1,13 @@
 //! Reads append-only files or a snapshot and hands their contents to the workers. Changes nothing on the disk.
 
+use super::delay::LoadDelay;
 use super::left_out::LeftOutKeys;
+use super::libraries::PendingLibraries;
 use super::origin::StreamOrigin;
 use super::scripts::ReplayedScripts;
 use super::{LoadContext, RecoveryError, WorkerPool, disk_error};
 use crate::persistence::Store;
-use crate::scripting::functions::{Collision, Libraries, LoadRules};
+use crate::persistence::engine::{spill, spill_bytes};
 use crate::scripting::replay::replay_function;
 use crate::shards::transient::CopyGuard;
 use simurgh_kernel::{core, time};
@@ -16,57 +18,21 @@ use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::replay::{AofEnd, AofRecord, PrecedingFile, Replay, ReplayError, ReplayOptions};
 use simurgh_storage::aof::seal::Sealer;
 use simurgh_storage::aof::whole::FileChecksum;
+use simurgh_storage::cold::{EngineMarker, attach};
 use simurgh_storage::rdb::missing::MissingKey;
 use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compressor, is_rdb};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::time::Duration;
 
 /// Bytes that are read at once.
 pub(crate) const PIECE: usize = 1 << 20;
 /// The interval between progress lines.
 const TELL_NS: u64 = 5_000_000_000;
-/// How often a long `key-load-delay` is looked at again.
-const TICK: Duration = Duration::from_millis(10);
 /// The smallest key in a file. It bounds the announced number of keys by the file's length.
 const KEY_BYTES_MIN: u64 = 4;
-
-/// The function libraries that are being loaded.
-pub(crate) struct PendingLibraries {
-    store: Arc<Store>,
-    libraries: Libraries,
-    collision: Collision,
-}
-
-impl PendingLibraries {
-    /// Starts without libraries.
-    pub fn of(store: &Arc<Store>) -> Self {
-        Self { store: store.clone(), libraries: Libraries::default(), collision: Collision::Refuse }
-    }
-
-    /// Starts with the libraries that the store has.
-    pub fn beside(store: &Arc<Store>, collision: Collision) -> Self {
-        Self { store: store.clone(), libraries: store.scripting.libraries().clone(), collision }
-    }
-
-    /// Replaces the node's libraries. The new generation makes engines forget the old ones.
-    pub fn install(mut self) {
-        let mut installed = self.store.scripting.libraries();
-        self.libraries.generation += installed.generation + 1;
-        *installed = self.libraries;
-    }
-
-    /// The texts of the libraries.
-    pub fn sources(&self) -> Vec<Vec<u8>> {
-        self.libraries.all().map(|library| library.source.to_vec()).collect()
-    }
-
-    fn take(&mut self, source: &[u8], path: &str) -> Result<(), RecoveryError> {
-        let loaded = self.libraries.load(&self.store.scripting, source, self.collision, LoadRules::TRUSTED);
-        loaded.map_err(|error| RecoveryError::Library { path: path.to_owned(), error: error.to_string() })
-    }
-}
+/// About what a key takes beside its bytes while it waits for a storage engine: its entry, and its place in the list of changes.
+const KEY_MEMORY_BYTES: usize = 160;
 
 /// The result of loading.
 pub(crate) struct LoadedData {
@@ -109,16 +75,8 @@ pub(crate) struct Loader<'a> {
     pub functions: PendingLibraries,
     delay: LoadDelay,
     left_out: LeftOutKeys,
-}
-
-/// `key-load-delay`, which may change while a node loads.
-struct LoadDelay {
-    /// The generation of the configuration that it was read from.
-    generation: u64,
-    /// Microseconds for each key, or, below 0, keys for each microsecond.
-    value: i64,
-    /// Keys since the last pause, for a negative value.
-    keys: u64,
+    /// With a storage engine, about how much memory the keys since the last spill take. `None` if they must stay in memory.
+    unspilled_bytes: Option<usize>,
 }
 
 impl<'a> Loader<'a> {
@@ -142,8 +100,9 @@ impl<'a> Loader<'a> {
             end: None,
             origin: StreamOrigin::default(),
             functions: PendingLibraries::of(store),
-            delay: LoadDelay { generation: u64::MAX, value: 0, keys: 0 },
+            delay: LoadDelay::default(),
             left_out: LeftOutKeys::default(),
+            unspilled_bytes: store.engine.as_ref().map(|_| 0),
         })
     }
 
@@ -203,6 +162,9 @@ impl<'a> Loader<'a> {
         tracing::info!(file = %path, bytes = length, "reading");
         self.read = FileChecksum::default();
         let front = disk.read_range(&path, 0, 16).await.map_err(disk_error(&path))?;
+        if EngineMarker::begins(&front) {
+            return self.load_engine(&path).await;
+        }
         let mut offset = 0;
         // For a file of unknown format, the snapshot reader has the better error.
         let is_misnamed = file.name.ends_with(".rdb") && !matches!(front.first(), Some(b'*' | b'#'));
@@ -218,6 +180,43 @@ impl<'a> Loader<'a> {
             Some(written) if written != self.read => Err(RecoveryError::NotWhole { path, found: self.read, written }),
             Some(_) | None => Ok(()),
         }
+    }
+
+    /// Takes the keys of the engine's last checkpoint, all of them cold. `path` is its marker.
+    async fn load_engine(&mut self, path: &str) -> Result<(), RecoveryError> {
+        let (store, folder) = (self.store, path.rsplit_once('/').map_or(".", |(folder, _)| folder).to_owned());
+        let bytes = store.disk.read_range(path, 0, EngineMarker::BYTES_MAX).await.map_err(disk_error(path))?;
+        let mismatch = || RecoveryError::EngineMismatch { folder: format!("{folder}/engine") };
+        let marker = EngineMarker::parse(&bytes).ok_or_else(mismatch)?;
+        let Some(engine) = &store.engine else {
+            return Err(RecoveryError::NeedsEngine { folder, engine: marker.engine });
+        };
+        let root = engine.root().filter(|root| root.token == marker.token).ok_or_else(mismatch)?;
+        let databases = store.layout.databases;
+        if root.spaces.keys().any(|database| *database >= databases) {
+            return Err(RecoveryError::Databases { path: path.to_owned(), offset: 0, databases });
+        }
+        let mut shards = self.pool.gather().await?;
+        attach(&mut shards, &store.layout, &engine.tier, &root)
+            .map_err(|error| RecoveryError::Engine { folder, error })?;
+        self.pool.deal_out(shards).await?;
+        // The root names these spaces, so only a checkpoint may write to them.
+        self.unspilled_bytes = None;
+        let mut reader = self.begin_rdb().await?;
+        self.feed_rdb(&mut reader, &root.header, &path.into(), 0).await
+    }
+
+    /// Counts a key or a record of so many bytes, and moves the keys to the storage engine when there are enough.
+    async fn spill_after(&mut self, bytes: usize) -> Result<(), RecoveryError> {
+        let (Some(engine), Some(unspilled)) = (&self.store.engine, &mut self.unspilled_bytes) else { return Ok(()) };
+        *unspilled = unspilled.saturating_add(bytes).saturating_add(KEY_MEMORY_BYTES);
+        if *unspilled < spill_bytes(&self.context.live.config) {
+            return Ok(());
+        }
+        *unspilled = 0;
+        let (mut shards, folder) = (self.pool.gather().await?, self.context.live.config.names.append_dir_name.clone());
+        spill(self.store, engine, &mut shards).await.map_err(|error| RecoveryError::Engine { folder, error })?;
+        self.pool.deal_out(shards).await
     }
 
     /// Loads an RDB file of `length` bytes, or an RDB preamble. Returns where it ends.
@@ -265,7 +264,8 @@ impl<'a> Loader<'a> {
                 RawItem::Key(raw) => {
                     keys += 1;
                     self.pool.insert(&raw, path).await?;
-                    self.linger().await;
+                    self.spill_after(raw.key.len().saturating_add(raw.unpacked_bytes)).await?;
+                    self.delay.linger(self.store).await;
                 }
                 RawItem::Missing { expire_at_ms, .. } if self.is_expired(expire_at_ms) => expired += 1,
                 RawItem::Missing { database, key, offset, .. } => self.leave_out(database, key, path, offset)?,
@@ -404,6 +404,7 @@ impl<'a> Loader<'a> {
             Some("ERR wrong number of arguments".to_owned())
         } else if let Command::Data(command) = command {
             self.pool.run(command, args, record.database, offset, path).await?;
+            self.spill_after(args.from(0).map(<[u8]>::len).sum()).await?;
             None
         } else {
             self.run_here(command, record, path).await?
@@ -411,7 +412,7 @@ impl<'a> Loader<'a> {
         if let Some(error) = failure {
             self.context.skipped.command(command.spec().name, path, offset, error.as_bytes());
         }
-        self.linger().await;
+        self.delay.linger(self.store).await;
         Ok(())
     }
 
@@ -438,38 +439,6 @@ impl<'a> Loader<'a> {
             "fcall" | "debug" | "migrate" => return Err(unknown(record, path)),
             _ => Some("ERR this command needs a client".to_owned()),
         })
-    }
-
-    /// Sleeps for `key-load-delay`, or until that setting changes.
-    async fn linger(&mut self) {
-        let store = self.store;
-        let mut waited = Duration::ZERO;
-        loop {
-            let generation = store.configuration.generation();
-            if generation != self.delay.generation {
-                let value = store.configuration.current().config.key_load_delay;
-                self.delay = LoadDelay { generation, value, keys: 0 };
-            }
-            let pause_us = match self.delay.value {
-                0 => return,
-                delay @ 1.. => delay.unsigned_abs(),
-                _ if !waited.is_zero() => return,
-                delay => {
-                    self.delay.keys += 1;
-                    if self.delay.keys < delay.unsigned_abs() {
-                        return;
-                    }
-                    self.delay.keys = 0;
-                    1
-                }
-            };
-            let pause = Duration::from_micros(pause_us).saturating_sub(waited).min(TICK);
-            if pause.is_zero() || self.store.shutdown.is_asked() {
-                return;
-            }
-            time::sleep(pause).await;
-            waited += pause;
-        }
     }
 
     /// Reports progress and yields to clients. Fails if the node is stopping.

@@ -10,17 +10,23 @@
 //! | `files` | reads files, checks sums, reports progress |
 //! | `pool` | the workers' batches and queues |
 //! | `worker` | builds entries, runs records |
+//! | `cache` | drops the cold keys that records have read |
 //! | `origin` | where the loaded data stands in the change stream |
 //! | `scripts` | runs the scripts that Redis before 7.0 wrote into its files |
+//! | `libraries` | holds function libraries until loading has succeeded |
+//! | `delay` | `key-load-delay` |
 //! | `skipped` | counts commands that failed and keys that were empty |
 //! | `error` | why data does not load |
 //!
 //! Each shard has one worker and each worker one queue, so a key's changes keep the order of the file. Short queues bound the
 //! read-ahead.
 
+mod cache;
+mod delay;
 mod error;
 mod files;
 mod left_out;
+mod libraries;
 mod origin;
 mod pool;
 mod scripts;
@@ -29,7 +35,8 @@ mod worker;
 
 pub use error::RecoveryError;
 pub(crate) use error::disk_error;
-pub(crate) use files::{LoadedData, Loader, PIECE, PendingLibraries};
+pub(crate) use files::{LoadedData, Loader, PIECE};
+pub(crate) use libraries::PendingLibraries;
 pub(crate) use origin::StreamOrigin;
 pub(crate) use pool::WorkerPool;
 

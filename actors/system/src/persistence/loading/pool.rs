@@ -190,14 +190,10 @@ impl WorkerPool {
             Some((_, 0)) if has_one_worker => self.resume().await?,
             Some((worker, left)) => {
                 *left = if has_one_worker { *left - 1 } else { Knob::LoadAlone.or(ALONE) };
-                worker.run_record(&record, args, path);
-                return Ok(());
+                return worker.run_record(&record, args, path);
             }
             None if has_one_worker => {}
-            None => {
-                self.all_shards().await?.run_record(&record, args, path);
-                return Ok(());
-            }
+            None => return self.all_shards().await?.run_record(&record, args, path),
         }
         // Offsets in a batch are 32 bits wide, as in a record; so a large one begins a batch.
         if args.from(0).map(<[u8]>::len).sum::<usize>() >= BATCH_BYTES {

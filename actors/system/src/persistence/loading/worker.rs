@@ -1,5 +1,6 @@
 //! A loading worker: builds keys and runs records for its own shards.
 
+use super::cache::LoadCache;
 use super::pool::WorkerFailure;
 use super::{LoadContext, RecoveryError};
 use simurgh_kernel::sync::{mpsc, oneshot};
@@ -7,6 +8,7 @@ use simurgh_kernel::{core, time};
 use simurgh_protocol::command::{DataCommand, Origin};
 use simurgh_protocol::resp::Range;
 use simurgh_protocol::{Args, Reply};
+use simurgh_storage::cold::Need;
 use simurgh_storage::rdb::read::build_value;
 use simurgh_storage::rdb::value::LoadOptions;
 use simurgh_storage::rdb::write::Access;
@@ -88,17 +90,21 @@ pub(super) struct LoadWorker {
     reply: Reply,
     effects: Effects,
     random: Random,
+    cache: LoadCache,
 }
 
 impl LoadWorker {
     /// One of `workers`.
     pub fn new(context: &Arc<LoadContext>, workers: usize) -> Self {
+        let mut effects = Effects::default();
+        effects.rules = effects.rules.with_engine(context.layout.tier.is_some());
         Self {
             context: context.clone(),
             share: WorkerShards { shards: Vec::new(), stride: workers },
             reply: Reply::default(),
-            effects: Effects::default(),
+            effects,
             random: Random::new(context.seed),
+            cache: LoadCache::new(context.live.config.max_memory_bytes, workers),
         }
     }
 
@@ -161,7 +167,7 @@ impl LoadWorker {
         }
         for record in &batch.records {
             let args = Args::new(&batch.bytes, &batch.ranges[record.arguments.clone()]);
-            self.run_record(record, &args, path);
+            self.run_record(record, &args, path)?;
         }
         Ok(())
     }
@@ -183,6 +189,8 @@ impl LoadWorker {
         };
         let key = Key { bytes: key, hash: entry.hash };
         let database = self.share.shard(entry.shard).database_mut(entry.database as usize);
+        let failed = |error| RecoveryError::ColdKey { path: path.to_owned(), offset: entry.offset, error };
+        database.load(&key, Need::Head).map_err(failed)?;
         if database.get(&key).is_some() {
             return Err(RecoveryError::Repeated { path: path.to_owned(), offset: entry.offset });
         }
@@ -191,14 +199,19 @@ impl LoadWorker {
         Ok(())
     }
 
-    /// Runs a record as a command; one that fails is counted.
-    pub fn run_record(&mut self, record: &BatchedRecord, args: &Args<'_>, path: &str) {
+    /// Runs a record as a command; one that fails is counted. Returns an error if a cold key cannot be read.
+    pub fn run_record(&mut self, record: &BatchedRecord, args: &Args<'_>, path: &str) -> Result<(), RecoveryError> {
         let mut reply = std::mem::take(&mut self.reply);
         if !self.execute(record.command, args, record.database, record.first_hash, &mut reply) {
+            if let Some(error) = self.effects.failed_load.take() {
+                return Err(RecoveryError::ColdKey { path: path.to_owned(), offset: record.offset, error: *error });
+            }
             self.context.skipped.command(record.command.spec().name, path, record.offset, reply.bytes());
         }
         reply.truncate(0);
         self.reply = reply;
+        self.context.layout.tier.iter().for_each(|tier| self.cache.trim(tier, &mut self.share.shards));
+        Ok(())
     }
 
     /// Runs a command whose arity and database were checked. Returns whether it succeeded.

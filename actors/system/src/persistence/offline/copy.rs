@@ -11,6 +11,7 @@ use simurgh_storage::aof::check::{AofCheck, AofReport, AofVerdict};
 use simurgh_storage::aof::manifest::{LineFault, Manifest, ManifestFile};
 use simurgh_storage::aof::replay::PrecedingFile;
 use simurgh_storage::aof::until::{CutPoint, CutPointFinder, Until};
+use simurgh_storage::cold::Root;
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
 
 /// A folder on a disk.
@@ -62,17 +63,17 @@ pub struct FinishedCopy {
 }
 
 /// Copies the files that `manifest` names into the existing folder `target`, up to a moment if one is given. A server may be
-/// writing to them.
+/// writing to them. With a storage engine, `root` is that of the manifest's checkpoint; the caller copies the engine.
 ///
 /// # Errors
 /// [`CopyError`]. A moment is refused before anything is written.
 pub async fn copy_log(
     source: DiskFolder<'_>,
     target: DiskFolder<'_>,
-    manifest: &Manifest,
+    (manifest, root): (&Manifest, Option<&Root>),
     until: Option<Until>,
 ) -> Result<FinishedCopy, CopyError> {
-    let plan = CopyPlan::make(source, manifest, until).await?;
+    let plan = CopyPlan::make(source, manifest, root, until).await?;
     if !has(Mistake::LateRestore) {
         plan.check(until)?;
     }
@@ -113,9 +114,17 @@ struct CopyPlan {
 }
 
 impl CopyPlan {
-    async fn make(source: DiskFolder<'_>, manifest: &Manifest, until: Option<Until>) -> Result<Self, CopyError> {
+    async fn make(
+        source: DiskFolder<'_>,
+        manifest: &Manifest,
+        root: Option<&Root>,
+        until: Option<Until>,
+    ) -> Result<Self, CopyError> {
         let (mut plan, mut before) = (Self::default(), PrecedingFile::Unknown);
-        if let Some(base) = manifest.base() {
+        if let Some(root) = root {
+            plan.base_s = RdbAuxFields::read(&root.header).created_s;
+            plan.may_be_later = plan.base_s.is_none();
+        } else if let Some(base) = manifest.base() {
             let path = path(source, base);
             let front = source.0.read_range(&path, 0, FRONT_BYTES).await.map_err(disk_error(&path))?;
             plan.base_s = RdbAuxFields::read(&front).created_s;

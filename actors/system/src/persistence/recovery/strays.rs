@@ -42,10 +42,8 @@ impl Strays {
             let path = place.path(name);
             let front = disk.read_range(&path, 0, FRONT_BYTES).await.map_err(disk_error(&path))?;
             let is_start_line = matches!(seal::parse(&front), Annotation::Start(_));
-            files.push(Stray {
-                file,
-                may_hold_data: !(front.is_empty() || is_start_line || RdbAuxFields::read(&front).is_empty),
-            });
+            let is_empty = front.is_empty() || is_start_line || RdbAuxFields::read(&front).is_empty;
+            files.push(Stray { may_hold_data: !is_empty && !file.is_engine(), file });
         }
         let has_partial_base = names.iter().any(|name| name.starts_with("temp-") && name.contains(".base."));
         Ok(Self {

@@ -5,6 +5,7 @@
 
 use super::{RecoveryError, copy_file, disk_error, length_of};
 use crate::persistence::AofLocation;
+use crate::persistence::engine::ENGINE_FOLDER;
 use crate::persistence::loading::PIECE;
 use simurgh_cluster::group::EpochStart;
 use simurgh_kernel::disk::Disk;
@@ -18,7 +19,7 @@ use std::io;
 
 /// With `appendonly no`: warns of append-only files. `loaded` is the snapshot, if there is one.
 pub(super) async fn beside_snapshot(disk: &dyn Disk, place: &AofLocation, loaded: Option<&str>) {
-    let has_folder = disk.list(&place.folder).await.is_ok_and(|names| !names.is_empty());
+    let has_folder = disk.list(&place.folder).await.is_ok_and(|names| names.iter().any(|name| name != ENGINE_FOLDER));
     let has_single = disk.length(&place.prefix).await.is_ok();
     for (_, path) in [(has_folder, &place.folder), (has_single, &place.prefix)].into_iter().filter(|(has, _)| *has) {
         tracing::warn!(

@@ -55,19 +55,24 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
             let leftovers = due(node)?.0;
             while own.pop_if(|slot| !leftovers.contains(*slot) || held.get(index).keys_in_slot(*slot) == 0).is_some() {}
             let Some(&slot) = own.last() else { break };
-            if store.pause.is_active() || store.log.refuses() || store.is_congested() {
+            let is_behind = store.engine.as_ref().is_some_and(|it| it.is_behind(&node.configuration.current().config));
+            if store.pause.is_active() || store.log.refuses() || store.is_congested() || is_behind {
                 drop(held);
                 time::sleep(LOOK).await;
                 continue;
             }
             let (guard, mut discarded) = (AbortOnUnwind::new(), Vec::new());
             let live = node.configuration.current();
-            node.change_in_background(&live, &mut held, index, |shard, effects| {
+            let removed = node.change_in_background(&live, &mut held, index, |shard, effects| {
                 shard.remove_from_slot(slot, effects, &mut discarded)
             });
             drop((guard, held));
             if !discarded.is_empty() {
                 store.discard(discarded);
+            }
+            if let Err(error) = removed {
+                tracing::warn!("The keys of slot {slot} cannot be deleted yet: {error}");
+                return None;
             }
             core::yield_now().await;
         }

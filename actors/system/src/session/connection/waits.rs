@@ -7,6 +7,7 @@ use crate::client::durability::{Acknowledged, UNBLOCKED};
 use crate::client::wait::{Close, OrderReply, Wait};
 use crate::commands::cluster::migrations::newest_name;
 use crate::commands::token::reply_token;
+use crate::execution::residence::Residence;
 use crate::execution::route_wait::RouteWait;
 use crate::persistence::Reload;
 use crate::registry::inbox::WaitEnd;
@@ -68,6 +69,9 @@ impl Connection {
             Wait::Panic => simurgh_kernel::core::panic_as_asked(),
             Wait::Replicate => Box::pin(self.replicate()).await,
             Wait::Switchover => Box::pin(switch_over(&self.node)).await,
+            Wait::Residence => {
+                Box::pin(Residence::wait(self.client.as_mut().expect("a client waits at its connection"))).await
+            }
             Wait::Route(seen) => {
                 Box::pin(RouteWait::perform(self.client.as_mut().expect("a client waits at its connection"), seen))
                     .await

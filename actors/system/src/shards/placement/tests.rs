@@ -103,7 +103,7 @@ struct PlacementFixture {
 
 impl PlacementFixture {
     fn new(seed: u64) -> Self {
-        let layout = Layout { shards: 100, databases: 3, hasher: KeyHasher::new(seed) };
+        let layout = Layout { shards: 100, databases: 3, hasher: KeyHasher::new(seed), tier: None };
         let watched = Watched { shards: Shard::all(&layout), allowed: ShardSet::EMPTY, request: String::new() };
         let settings = HandlerSettings {
             is_migrating: false,

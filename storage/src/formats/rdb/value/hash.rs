@@ -29,7 +29,7 @@ impl HashBuilder<'_> {
 
     /// Rows of `stride` items: field, value and, if there is a third, the expiry.
     fn add_rows(&mut self, list: &Listpack, stride: usize) -> Result<(), RdbFault> {
-        let mut items = list.iter();
+        let (mut items, mut expiring) = (list.iter(), Vec::new());
         while let Some(field) = items.next() {
             let value = items.next().ok_or(RdbFault::Packed)?;
             let expires_at = match stride {
@@ -40,6 +40,14 @@ impl HashBuilder<'_> {
                     .map(|at| (at != 0).then_some(at))?,
                 _ => None,
             };
+            if expires_at.is_some() {
+                expiring.push((field, value, expires_at));
+            } else {
+                field.with_text(|field| value.with_text(|value| self.add(field, value, None)))?;
+            }
+        }
+        // A field goes before those that expire at the same time, so the last one comes first to keep their order.
+        for (field, value, expires_at) in expiring.into_iter().rev() {
             field.with_text(|field| value.with_text(|value| self.add(field, value, expires_at)))?;
         }
         Ok(())

@@ -13,6 +13,8 @@ mod sorted_set;
 pub(crate) mod stream;
 pub(crate) mod version_9;
 
+pub(crate) use set::read_packed_set;
+
 use super::kind::type_name;
 use super::module::ModuleType;
 use super::{TYPE_STRING, VERSION_WRITTEN};

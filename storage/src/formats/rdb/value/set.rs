@@ -6,13 +6,21 @@ use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
 use crate::values::handover::{ElementFormat, SnapshotElement};
 use crate::values::packed::intset::Intset;
-use crate::values::packed::listpack::Item;
+use crate::values::packed::listpack::{Item, Listpack};
 use crate::values::set::{Set, SetLimits, SetShape};
 use crate::values::tables::member::Member;
 
 pub(super) fn read(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Set, RdbFault> {
+    read_into(Set::default(), kind, cursor, loading)
+}
+
+/// Reads a set that was a listpack into one, even if its members are integers.
+pub(crate) fn read_packed_set(kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Set, RdbFault> {
+    read_into(Set::of_listpack(Listpack::new()), kind, cursor, loading)
+}
+
+fn read_into(mut set: Set, kind: u8, cursor: &mut Cursor<'_>, loading: &LoadOptions<'_>) -> Result<Set, RdbFault> {
     let limits = SetLimits::new(loading.packing, loading.hasher);
-    let mut set = Set::default();
     let add = |set: &mut Set, item: Item<'_>| set.insert(item, &limits).then_some(()).ok_or(RdbFault::Repeated);
     match kind {
         kind::SET_INTSET => {

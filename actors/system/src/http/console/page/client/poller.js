@@ -8,9 +8,8 @@ import { isDenied } from "./resp.js";
 
 export const POLL_MS = 2000;
 const HISTORY_MS = 5 * 60_000;
-const INFO = "INFO server clients memory persistence stats replication group cpu commandstats cluster keyspace".split(
-  " ",
-);
+const SECTIONS = "server clients memory persistence engine stats replication group cpu commandstats cluster keyspace";
+const INFO = ["INFO", ...SECTIONS.split(" ")];
 
 /** Dispatches "reading". A denied command is not repeated, because each refusal enters ACL LOG. */
 export class Poller extends EventTarget {

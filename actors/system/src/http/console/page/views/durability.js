@@ -2,7 +2,7 @@
 
 import { unsyncedBytes } from "../client/info.js";
 import { el, fill, isInUse } from "../ui/dom.js";
-import { count, counted, dateTime, size } from "../ui/format.js";
+import { count, counted, dateTime, percent, size } from "../ui/format.js";
 import { followInfo } from "../ui/loading.js";
 import { Plot } from "../ui/plot.js";
 import { card, facts, tile } from "../ui/widgets.js";
@@ -14,8 +14,10 @@ function risks(info, mode) {
   const both = (/** @type {string[]} */ ...risk) => [risk, risk];
   if (info.aof_enabled !== "1") {
     return both(
-      counted(info.rdb_changes_since_last_save, "change"),
-      "The append-only file is off. Only the last snapshot survives.",
+      info.storage_engine
+        ? counted(info.engine_changed_keys, "changed key")
+        : counted(info.rdb_changes_since_last_save, "change"),
+      `The append-only file is off. Only the last ${info.storage_engine ? "checkpoint" : "snapshot"} survives.`,
     );
   }
   if (info.aof_base_missing === "1") return both("Recent writes", "The append-only file has no base yet.");
@@ -58,6 +60,23 @@ function snapshots(info) {
   });
 }
 
+/** @param {Fields} info */
+function storageEngine(info) {
+  const [lookups, coldReads] = [+info.engine_lookups, +info.engine_cold_reads];
+  return facts({
+    Engine: info.storage_engine,
+    "Keys in memory": count(info.engine_resident_keys),
+    Hits: lookups > 0 && percent(Math.max(0, 1 - coldReads / lookups)),
+    "Cold reads": count(coldReads),
+    "Failed reads": +info.engine_read_errors > 0 && count(info.engine_read_errors),
+    Data: size(info.engine_data_bytes) + (+info.engine_max_size > 0 ? ` of ${size(info.engine_max_size)}` : ""),
+    Files: size(info.engine_disk_bytes),
+    Checkpoint: jobState(info.engine_checkpoint_in_progress, info.engine_last_checkpoint_status),
+    Checkpoints: count(info.engine_checkpoints),
+    "Keys for the next one": count(info.engine_changed_keys),
+  });
+}
+
 /** @param {ViewContext} context */
 export function durability(context) {
   const cards = el("div", "columns");
@@ -73,6 +92,7 @@ export function durability(context) {
       tile("Lost if the power fails now", power[0], power[1]),
       card("Append-only file", appendOnlyFile(info, info.aof_fsync)),
       card("Snapshots", snapshots(info)),
+      info.storage_engine && card("Storage engine", storageEngine(info)),
     );
   });
 }

@@ -1,0 +1,83 @@
+//! With a storage engine, `maxmemory` bounds a cache: clean entries are dropped, and no key is lost. That is no change, so it goes
+//! on during a pause and on a replica.
+
+use crate::configuration::Live;
+use crate::persistence::Store;
+use crate::persistence::engine::StorageEngine;
+use crate::shards::hold_set;
+use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_storage::Random;
+use simurgh_storage::eviction::{Eviction, EvictionPolicy};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// A pass frees this share of the limit beyond what it must, so that not every request begins one.
+const MARGIN_SHARE: usize = 256;
+const MARGIN_BYTES_MAX: usize = 64 << 10;
+/// The steps in one hold of a shard.
+const STEPS_PER_HOLD: usize = 4;
+/// The most holds in one pass: about a millisecond.
+const HOLDS_MAX: usize = 64;
+/// After a pass that found no clean entry, the next waits this many times as long as it took.
+const REST_FACTOR: u64 = 10;
+/// A longer pass was interrupted.
+const PASS_NS_MAX: u64 = 10_000_000;
+
+/// Drops entries until memory is below `max`, or for about a millisecond. Returns whether it dropped any.
+#[cold]
+pub(super) fn drop_keys(store: &Arc<Store>, engine: &StorageEngine, live: &Live, max: usize) -> bool {
+    let (gauge, config, begin_ns) = (&store.memory, &live.config, time::monotonic_ns());
+    if begin_ns < engine.drops_rest_until_ns.load(Relaxed) {
+        return false;
+    }
+    let terms = Eviction {
+        policy: if config.max_memory_policy.is_lfu() { EvictionPolicy::AllkeysLfu } else { EvictionPolicy::AllkeysLru },
+        samples: config.max_memory_samples as usize,
+        access: live.storage.access,
+        now_ms: time::wall_ms(),
+        hasher: &store.layout.hasher,
+        events: live.storage.events,
+    };
+    let mut random = Random::new(store.seed ^ gauge.passes.fetch_add(1, Relaxed).wrapping_mul(0x9e37_79b9_7f4a_7c15));
+    let (target, mut discarded) = (max - (max / MARGIN_SHARE).min(MARGIN_BYTES_MAX), Vec::new());
+    let (mut holds, mut in_vain) = (0, 0);
+    while gauge.used() > target && holds < HOLDS_MAX && in_vain < store.layout.shards.max(2) {
+        let index = gauge.next_shard.fetch_add(1, Relaxed) % store.layout.shards;
+        let dropped = store.shards.try_hold_one(index).map_or(0, |mut held| {
+            let (_guard, shard) = (AbortOnUnwind::new(), held.get(index));
+            let step =
+                || shard.drop_some(terms.samples, |access| terms.rank_access(access), &mut random, &mut discarded);
+            let steps = if max < 1 << 20 { 1 } else { STEPS_PER_HOLD };
+            let dropped = std::iter::repeat_with(step).take(steps).take_while(|count| *count > 0).sum();
+            gauge.publish(shard);
+            dropped
+        });
+        (holds, in_vain) = if dropped > 0 { (holds + 1, 0) } else { (holds, in_vain + 1) };
+    }
+    let is_starved = gauge.used() > max && holds < HOLDS_MAX;
+    engine.is_starved.store(is_starved, Relaxed);
+    if is_starved && holds == 0 {
+        let end_ns = time::monotonic_ns();
+        engine.drops_rest_until_ns.store(end_ns + (end_ns - begin_ns).min(PASS_NS_MAX) * REST_FACTOR, Relaxed);
+    }
+    if !discarded.is_empty() {
+        store.discard(discarded);
+    }
+    holds > 0
+}
+
+/// For `engine-drop-keys`: makes a checkpoint if a key has changed, and drops all clean entries.
+pub(super) async fn drop_everything(store: &Arc<Store>) {
+    let Some(engine) = &store.engine else { return };
+    if engine.tier.backlog().keys > 0 || store.persistence.state().checkpoint.is_some() {
+        store.checkpoint().await;
+    }
+    for index in 0..store.layout.shards {
+        let mut held = hold_set(&store.shards, ShardSet::one(index)).await;
+        let _guard = AbortOnUnwind::new();
+        held.get(index).drop_all(&mut Vec::new());
+        store.memory.publish(held.get(index));
+    }
+}

@@ -1,0 +1,179 @@
+//! A checkpoint is a rewrite whose base is the engine. `rewrite.rs` has the order of the files; this adds the batch.
+//!
+//! | step | a crash leaves |
+//! | --- | --- |
+//! | cut, and switch to a new increment; the old one is synced | the old root, both increments |
+//! | collect the changed keys, and write the marker that stands for the base | the same, and a file to delete |
+//! | store one batch with the new root | the old root or the new one |
+//! | install the manifest, which the root has a copy of | the new root; a start installs its manifest |
+//! | release the keys, and delete the old increments | spare files |
+
+use super::StorageEngine;
+use super::writer::{EngineWriter, StoredBatch};
+use crate::persistence::output::{failed, keyless_header};
+use crate::persistence::{
+    ActiveSnapshot, PendingSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, Store, write_new,
+};
+use crate::shards::hold_set;
+use crate::stream::log::{AofEvent, mode_of};
+use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::sync::{MutexGuard, oneshot};
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_protocol::knobs::Knob;
+use simurgh_storage::Shards;
+use simurgh_storage::aof::manifest::Manifest;
+use simurgh_storage::aof::whole::FileChecksum;
+use simurgh_storage::cold::{self, Backlog, EncodedChange, EngineMarker, Root, Space};
+use simurgh_storage::snapshot::{SnapshotFormat, SnapshotPlan};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The bytes that one hold encodes: a fraction of a millisecond.
+const STEP_BYTES: usize = 64 << 10;
+
+/// A checkpoint whose cut is made.
+pub(super) struct PendingCheckpoint {
+    begun: PendingSnapshot,
+    spaces: BTreeMap<usize, Arc<Space>>,
+    backlog: Backlog,
+}
+
+/// A checkpoint on its way through a rewrite.
+pub(in crate::persistence) struct Checkpoint<'a> {
+    store: &'a Store,
+    engine: &'a StorageEngine,
+    spaces: BTreeMap<usize, Arc<Space>>,
+    token: u64,
+    /// One list for each step. A single list would be copied as it grows, and be freed only once the batch is whole.
+    changes: Vec<Vec<EncodedChange>>,
+    /// The writer stays locked from the batch until it is published or given up.
+    stored: Option<(MutexGuard<'a, EngineWriter>, StoredBatch, Arc<Root>)>,
+}
+
+impl StorageEngine {
+    /// Makes the cut and wakes the checkpointer. All shards are held. Returns `None` if another checkpoint is running.
+    pub(in crate::persistence) fn begin_checkpoint(
+        &self,
+        store: &Store,
+        shards: &mut dyn Shards,
+    ) -> Option<oneshot::Receiver<SnapshotOutcome>> {
+        let (mut state, now_ms) = (store.persistence.state(), time::wall_ms());
+        if state.checkpoint.is_some() {
+            return None;
+        }
+        let former = self.root().map(|root| root.spaces.clone()).unwrap_or_default();
+        let (spaces, backlog) = (cold::cut(shards, &store.layout, &former), self.tier.take_backlog());
+        // Only its flag for a cancellation is used.
+        let plan = Arc::new(SnapshotPlan::new(SnapshotFormat::Rdb, None, false, &store.layout.hasher));
+        let switch = store.switch_increment(&plan, mode_of(&store.configuration.current().config));
+        let active =
+            Arc::new(ActiveSnapshot { job: SnapshotJob::Rewrite, plan, began_ms: now_ms, keys_total: backlog.keys });
+        state.checkpoint = Some(active.clone());
+        state.began(SnapshotJob::Rewrite, now_ms);
+        let (begun, ended) = store.pending_snapshot(active, switch, None);
+        let mut own = self.state();
+        (own.begun, own.is_wanted) = (Some(PendingCheckpoint { begun, spaces, backlog }), false);
+        self.wake.notify_one();
+        self.progress.notify_waiters();
+        Some(ended)
+    }
+}
+
+impl<'a> Checkpoint<'a> {
+    /// Collects the changed keys, and writes the marker to `path`. Returns its length and checksum.
+    pub async fn write_marker(&mut self, path: &str, begun: &PendingSnapshot) -> Result<FileChecksum, SnapshotError> {
+        for index in 0..self.store.layout.shards {
+            while !self.collect_step(index).await {
+                core::give_way().await;
+            }
+        }
+        if begun.active.plan.is_cancelled() {
+            return Err(SnapshotError::Cancelled);
+        }
+        let marker = EngineMarker { engine: self.engine.kind.name().to_owned(), token: self.token }.format();
+        let whole = FileChecksum::of(&marker);
+        write_new(self.store.disk.as_ref(), path, marker).await.map_err(|error| failed(path, error))?;
+        Ok(whole)
+    }
+
+    async fn collect_step(&mut self, index: usize) -> bool {
+        let mut held = hold_set(&self.store.shards, ShardSet::one(index)).await;
+        let _guard = AbortOnUnwind::new();
+        let mut changes = Vec::new();
+        let is_done = held.get(index).collect_changes(Knob::CheckpointBytes.or(STEP_BYTES), &mut changes);
+        self.changes.push(changes);
+        is_done
+    }
+
+    /// Stores the batch, with a root for the manifest that is about to be installed.
+    pub async fn store_batch(&mut self, manifest: &Manifest, begun: &PendingSnapshot) -> SnapshotOutcome {
+        let root = Arc::new(Root {
+            hash_seed: self.store.hash_seed,
+            is_for_cluster: self.store.layout.hasher.is_for_cluster(),
+            token: self.token,
+            spaces: self.spaces.iter().map(|(database, space)| (*database, space.id)).collect(),
+            manifest: manifest.clone(),
+            header: keyless_header(self.store, begun),
+        });
+        let (mut writer, changes) = (self.engine.writer.lock().await, std::mem::take(&mut self.changes));
+        let stored = writer.store(self.engine, changes, Some(root.clone())).await;
+        self.stored = Some((writer, stored.map_err(|error| failed(self.engine.kind.name(), error))?, root));
+        Ok(())
+    }
+
+    /// Publishes the batch, and makes its keys clean. After a failure they are listed as changed again.
+    async fn end(mut self, is_installed: bool) {
+        if let Some((mut writer, stored, root)) = self.stored.take().filter(|_| is_installed) {
+            self.engine.figures.last_checkpoint_bytes.store(stored.bytes, Relaxed);
+            writer.publish(self.engine, stored);
+            self.engine.state().root = Some(root);
+        }
+        for index in 0..self.store.layout.shards {
+            let mut held = hold_set(&self.store.shards, ShardSet::one(index)).await;
+            let guard = AbortOnUnwind::new();
+            let lists = held.get(index).end_checkpoint(is_installed);
+            drop((guard, held));
+            drop(lists);
+        }
+    }
+}
+
+/// Performs a checkpoint whose cut is made, and reports the outcome.
+pub(super) async fn perform(store: &Arc<Store>, engine: &StorageEngine, pending: PendingCheckpoint) {
+    let PendingCheckpoint { mut begun, spaces, backlog } = pending;
+    let (began_ns, token) = (time::monotonic_ns(), engine.tier.new_id());
+    let mut checkpoint = Checkpoint { store, engine, spaces, token, changes: Vec::new(), stored: None };
+    let outcome = crate::persistence::rewrite::rewrite(store, &mut begun, Some(&mut checkpoint)).await;
+    checkpoint.end(outcome.is_ok()).await;
+    match &outcome {
+        Ok(()) => {
+            engine.figures.last_checkpoint_keys.store(backlog.keys, Relaxed);
+            engine.figures.last_checkpoint_ms.store((time::monotonic_ns() - began_ns) / 1_000_000, Relaxed);
+            engine.is_failing.store(false, Relaxed);
+            tracing::debug!(keys = backlog.keys, "Checkpoint stored");
+        }
+        Err(SnapshotError::Cancelled) => engine.tier.add_backlog(backlog),
+        Err(error) => {
+            engine.tier.add_backlog(backlog);
+            engine.state().failure = error.to_string().replace(['\r', '\n'], " ");
+            engine.is_failing.store(true, Relaxed);
+            tracing::error!(
+                "A checkpoint failed: {error}. Check the data folder's space and permissions. It is tried again; if it keeps \
+                 failing on a sound disk, restart the server. If data is damaged, restore a backup or copy a replica"
+            );
+        }
+    }
+    {
+        let mut state = store.persistence.state();
+        state.checkpoint_ended(&outcome, time::wall_ms(), begun.changes);
+        // Under the same lock, so that a client that has waited for the first base finds no rewrite in progress.
+        if outcome.is_ok() {
+            store.log.advance(AofEvent::BaseInstalled);
+        }
+    }
+    engine.progress.notify_waiters();
+    // A checkpoint that nobody waits for has no receiver.
+    let _ = begun.ended.send(outcome);
+}

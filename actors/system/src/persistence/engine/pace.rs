@@ -1,0 +1,90 @@
+//! When a checkpoint is due, and when writes wait for it. The limits bound the memory that cannot be dropped, and the log that a
+//! restart replays.
+
+use super::StorageEngine;
+use crate::persistence::{Store, schedule};
+use simurgh_kernel::time;
+use simurgh_protocol::config::Config;
+use simurgh_protocol::knobs::Knob;
+use simurgh_storage::cold::Backlog;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+const CHANGED_KEYS_MAX: u64 = 100_000;
+const WRITTEN_BYTES_MAX: u64 = 64 << 20;
+/// A small `maxmemory` lowers both limits, because a checkpoint needs a copy of each value, and some 400 bytes beside it.
+const MEMORY_PER_CHANGED_KEY: u64 = 2048;
+const MEMORY_PER_WRITTEN_BYTE: u64 = 8;
+/// They fall no further than for this `maxmemory`.
+const MEMORY_MIN: u64 = 8 << 20;
+/// The longest pause after a failed checkpoint is 2 to the power of this, in tenths of a second.
+const RETRY_DOUBLINGS_MAX: u64 = 7;
+
+/// Whether the backlog has reached `times` its limits. `is_memory_short` adds the limit of an eighth of `maxmemory`.
+#[inline]
+fn reaches(backlog: Backlog, config: &Config, is_memory_short: bool, times: u64) -> bool {
+    let bytes = backlog.pinned_bytes + backlog.written_bytes;
+    let exceeds_share = |limit: u64, share: u64| limit > 0 && bytes > limit / share * times;
+    let memory = if config.max_memory_bytes == 0 { u64::MAX } else { config.max_memory_bytes.max(MEMORY_MIN) };
+    backlog.keys >= Knob::CheckpointKeys.or(CHANGED_KEYS_MAX.min(memory / MEMORY_PER_CHANGED_KEY)) * times
+        || backlog.written_bytes >= WRITTEN_BYTES_MAX.min(memory / MEMORY_PER_WRITTEN_BYTE) * times
+        || (is_memory_short && exceeds_share(config.max_memory_bytes, 8))
+        || exceeds_share(config.engine_max_bytes, 16)
+}
+
+impl StorageEngine {
+    /// Whether the next checkpoint is overdue, so that writes wait for its cut.
+    #[inline]
+    pub fn is_behind(&self, config: &Config) -> bool {
+        reaches(self.tier.backlog(), config, self.is_starved.load(Relaxed), 2)
+    }
+
+    /// Whether a write may have to wait or be refused.
+    #[inline]
+    pub fn hinders_writes(&self, config: &Config) -> bool {
+        self.is_full.load(Relaxed) || self.is_behind(config)
+    }
+
+    /// Why writes are refused, if checkpoints fail and no more changes can be kept in memory.
+    pub fn refusal(&self, config: &Config) -> Option<String> {
+        (self.is_failing() && self.is_behind(config)).then(|| self.state().failure.clone())
+    }
+
+    /// Whether the last checkpoint has failed.
+    pub fn is_failing(&self) -> bool {
+        self.is_failing.load(Relaxed)
+    }
+
+    /// Waits until writes may go on, or are refused.
+    pub async fn catch_up(&self, store: &Store) {
+        self.figures.delayed_writes.fetch_add(1, Relaxed);
+        while self.is_behind(&store.configuration.current().config) && !self.is_failing() && !store.shutdown.is_asked()
+        {
+            self.wake.notify_one();
+            let _ = time::timeout(Duration::from_millis(10), self.progress.notified()).await;
+        }
+    }
+
+    pub(super) fn is_checkpoint_due(&self, store: &Store) -> bool {
+        let (live, now_ms, backlog) = (store.configuration.current(), time::wall_ms(), self.tier.backlog());
+        let is_wanted = self.state().is_wanted;
+        let used = self.tier.used_space_ids();
+        let is_root_outdated = self.root().is_none_or(|root| root.spaces.values().any(|space| !used.contains(space)));
+        let is_memory_short = store.memory.used() as u64 > live.config.max_memory_bytes / 4 * 3;
+        let is_needed = backlog.keys > 0 && (self.is_starved.load(Relaxed) || self.is_full.load(Relaxed));
+        let state = store.persistence.state();
+        let pause_ms =
+            state.rewrites.failures.checked_sub(1).map_or(0, |doublings| 100 << doublings.min(RETRY_DOUBLINGS_MAX));
+        let is_asked = is_wanted
+            || state.rewrite_scheduled
+            || store.log.stage().lacks_base()
+            || schedule::is_save_point_met(&state, &live.config, store.stats.changes.get(), now_ms);
+        state.checkpoint.is_none()
+            && now_ms.abs_diff(state.rewrites.tried_ms) >= pause_ms
+            && (is_asked
+                || is_root_outdated
+                || is_needed
+                || self.is_behind(&live.config)
+                || reaches(backlog, &live.config, is_memory_short, 1))
+    }
+}

@@ -1,0 +1,122 @@
+//! Stores batches in the engine, one at a time.
+//!
+//! A batch counts only once its view is published. Until then it is *in doubt*: the engine may have it, although shards go on
+//! with the old view. So the next batch first puts back what the old view has under the same keys.
+
+use super::StorageEngine;
+use bytes::Bytes;
+use simurgh_engines::KeyRange;
+use simurgh_engines::{Batch, BatchBuilder, Change, Error, View};
+use simurgh_kernel::blocking;
+use simurgh_storage::cold::{CheckpointBatch, EncodedChange, Root, SpaceSizes, next_space, range_of_space};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// The bytes of a dead space that one step deletes.
+const SWEPT_BYTES: usize = 4 << 20;
+/// Room in a batch for the counts and the root.
+const OTHER_RECORDS: usize = 512;
+
+#[derive(Default)]
+pub(super) struct EngineWriter {
+    in_doubt: Arc<Batch>,
+    /// The spaces that may have records. `None` until those of earlier runs are found.
+    spaces: Option<BTreeSet<u64>>,
+    /// The dead space that is being deleted, and its rest.
+    sweeping: Option<(u64, KeyRange)>,
+}
+
+/// A batch that the engine has synced.
+pub(super) struct StoredBatch {
+    view: Arc<dyn View>,
+    sizes: SpaceSizes,
+    pub bytes: u64,
+}
+
+fn build(
+    view: &dyn View,
+    in_doubt: &Batch,
+    changes: Vec<Vec<EncodedChange>>,
+    root: Option<&Root>,
+) -> Result<(Batch, SpaceSizes), Error> {
+    let mut batch = BatchBuilder::with_capacity(changes.iter().map(Vec::len).sum::<usize>() + OTHER_RECORDS);
+    for Change { key, .. } in in_doubt.changes() {
+        match view.get(key)? {
+            Some(value) => batch.put(key.clone(), value),
+            None => batch.delete(key.clone()),
+        }
+    }
+    let sizes = CheckpointBatch::build(view, &mut batch, changes.into_iter().flatten())?;
+    root.into_iter().for_each(|root| root.write(&mut batch));
+    Ok((batch.finish()?, sizes))
+}
+
+impl EngineWriter {
+    /// Stores the changes, and the root if there is one. Without a root they must lie in spaces that no root names.
+    pub async fn store(
+        &mut self,
+        engine: &StorageEngine,
+        changes: Vec<Vec<EncodedChange>>,
+        root: Option<Arc<Root>>,
+    ) -> Result<StoredBatch, Error> {
+        let (view, in_doubt) = (engine.tier.view(), self.in_doubt.clone());
+        let (batch, sizes) = blocking::run(move || build(&*view, &in_doubt, changes, root.as_deref())).await?;
+        let batch = Arc::new(batch);
+        self.in_doubt = batch.clone();
+        self.spaces.iter_mut().for_each(|spaces| spaces.extend(engine.tier.used_space_ids()));
+        let lengths =
+            batch.changes().iter().map(|change| change.key.len() + change.value.as_ref().map_or(0, Bytes::len));
+        let (bytes, disk) = (lengths.sum::<usize>() as u64, engine.disk());
+        let view = blocking::compute(move || disk.apply(&batch).and_then(|()| disk.view())).await?;
+        engine.figures.written_bytes.fetch_add(bytes, Relaxed);
+        Ok(StoredBatch { view, sizes, bytes })
+    }
+
+    /// Lets the shards read the batch that was stored last.
+    pub fn publish(&mut self, engine: &StorageEngine, stored: StoredBatch) {
+        self.in_doubt = Arc::default();
+        engine.tier.publish(stored.view);
+        stored.sizes.publish(&engine.tier);
+    }
+
+    /// Deletes a part of a space that neither the root nor a database has. Returns whether there may be more.
+    pub async fn sweep(&mut self, engine: &StorageEngine) -> Result<bool, Error> {
+        // The root that is in doubt may name other spaces.
+        if !self.in_doubt.is_empty() {
+            return Ok(false);
+        }
+        let spaces = match &mut self.spaces {
+            Some(spaces) => spaces,
+            unknown @ None => unknown.insert(find_spaces(engine).await?),
+        };
+        let (used, root) = (engine.tier.used_space_ids(), engine.root());
+        let is_named = |space: &u64| root.iter().any(|root| root.spaces.values().any(|named| named == space));
+        let dead = || spaces.iter().copied().find(|space| !used.contains(space) && !is_named(space));
+        let Some((space, range)) = self.sweeping.take().or_else(|| dead().map(|it| (it, range_of_space(it)))) else {
+            return Ok(false);
+        };
+        let disk = engine.disk();
+        let (rest, view) =
+            blocking::run(move || Ok::<_, Error>((disk.remove_range(&range, SWEPT_BYTES)?, disk.view()?))).await?;
+        // An old view would keep the records on the disk.
+        engine.tier.publish(view);
+        self.sweeping = rest.map(|rest| (space, rest));
+        if self.sweeping.is_none() {
+            spaces.remove(&space);
+        }
+        Ok(true)
+    }
+}
+
+async fn find_spaces(engine: &StorageEngine) -> Result<BTreeSet<u64>, Error> {
+    let view = engine.tier.view();
+    blocking::run(move || {
+        let mut spaces = BTreeSet::new();
+        while let Some(space) = next_space(&*view, spaces.last().copied())? {
+            spaces.insert(space);
+        }
+        Ok(spaces)
+    })
+    .await
+}

@@ -1,0 +1,103 @@
+//! Makes checkpoints and drops keys at random moments, so that commands meet keys in every state. It judges what only a node with
+//! an engine can get wrong:
+//!
+//! * E4, E8: dropping the clean entries changes no data and no encoding.
+//! * E6: the counts of each database equal a walk over its keys.
+//! * E7, E9: each head has its due record and its parts, and no record is left over.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use simurgh_kernel::time;
+use simurgh_storage::Shard;
+use simurgh_storage::cold::audit_space;
+use simurgh_system::Node;
+
+use super::disk::{SharedFaults, without_faults};
+use crate::options::Director;
+use crate::random::SeededRandom;
+use crate::swarm::contents::Contents;
+use crate::tally;
+use crate::world::{Finding, SimWorld};
+
+/// Runs for as long as the node does.
+pub async fn run(world: SimWorld, node: Arc<Node>, faults: SharedFaults) {
+    let mut random = SeededRandom::of(world.options.seed, "churn");
+    let is_swarm = world.options.director == Director::Swarm;
+    // A replica stops at a failed read, and exact workloads take no error for an answer.
+    let reads_one_in = if is_swarm && world.nodes.len() == 1 { *random.pick(&[0, 0, 10, 100]) } else { 0 };
+    let batches_one_in = if is_swarm { *random.pick(&[0, 0, 3, 10]) } else { 0 };
+    let pause_ms_max = *random.pick(if is_swarm { &[4, 20, 100] } else { &[50, 200, 1000] });
+    while !node.store.shutdown.is_asked() && world.findings().is_empty() {
+        {
+            let mut faults = faults.lock().unwrap_or_else(PoisonError::into_inner);
+            (faults.reads_one_in, faults.batches_one_in) =
+                if world.is_healed() { (0, 0) } else { (reads_one_in, batches_one_in) };
+        }
+        let pause_ms_max = if world.is_healed() { 1000 } else { pause_ms_max };
+        time::sleep(Duration::from_millis(random.between(1, pause_ms_max))).await;
+        if random.chance(2) {
+            node.store.want_checkpoint();
+        }
+        if let Err(what) = drop_and_judge(&node, &mut random) {
+            world.find(Finding::Broken, what);
+        }
+    }
+}
+
+fn drop_and_judge(node: &Node, random: &mut SeededRandom) -> Result<(), String> {
+    let (all, judges) = (node.store.shards.all(), random.chance(2));
+    // The hold outlives the judge, because its end runs the requests that wait for it.
+    let Some(mut held) = node.store.shards.try_hold(all) else { return Ok(()) };
+    without_faults(|| {
+        for index in all.iter() {
+            let shard = held.get(index);
+            let before = judges.then(|| read(shard)).transpose()?;
+            if shard.resident_keys() > 0 {
+                shard.drop_all(&mut Vec::new());
+                tally::reach("keys were dropped from memory");
+            }
+            let Some((contents, encodings)) = before else { continue };
+            let after = read(shard)?;
+            if let Some(difference) = contents.difference(&after.0, None) {
+                return Err(format!("E4: dropping keys has changed the data: {difference}"));
+            }
+            if let Some((before, after)) = encodings.iter().zip(&after.1).find(|(before, after)| before != after) {
+                return Err(format!("E8: dropping keys has changed {before:?} to {after:?}"));
+            }
+        }
+        if let Some(tier) = node.store.tier().filter(|_| judges) {
+            let mut spaces = tier.used_spaces().into_iter();
+            spaces
+                .try_for_each(|space| audit_space(&*tier.view(), space.id))
+                .map_err(|error| format!("E9: {error}"))?;
+        }
+        Ok(())
+    })
+}
+
+/// The encoding of each key, by its database and its name.
+type Encodings = BTreeMap<(usize, String), &'static str>;
+
+/// Reads a shard's data, and judges its counts.
+fn read(shard: &Shard) -> Result<(Contents, Encodings), String> {
+    let (mut contents, mut encodings) = (Contents::default(), Encodings::new());
+    for (number, database) in shard.used_databases() {
+        let (mut keys, mut expiring) = (0, 0);
+        let walked = database.for_each_value(|entry| {
+            (keys, expiring) = (keys + 1, expiring + usize::from(entry.expires_at().is_some()));
+            encodings.insert((number, entry.key().escape_ascii().to_string()), entry.encoding_name());
+            contents.add(number, entry);
+        });
+        walked.map_err(|error| format!("E4: {error}"))?;
+        let counted = (database.len(), database.expiring());
+        if counted != (keys, expiring) {
+            return Err(format!(
+                "E6: database {number} counts {counted:?} keys, and a walk finds {:?}",
+                (keys, expiring)
+            ));
+        }
+    }
+    Ok((contents, encodings))
+}

@@ -1,0 +1,56 @@
+//! The two traits that every engine implements, and the promises that the conformance suite checks.
+
+use crate::batch::{Batch, BatchBuilder};
+use crate::error::Result;
+use crate::range::KeyRange;
+use crate::records::Records;
+use bytes::Bytes;
+use std::sync::Arc;
+
+/// A durable map from keys to values, ordered by the keys' bytes. Every call may block.
+///
+/// The caller runs one of [`apply`](Self::apply) and [`remove_range`](Self::remove_range) at a time. Everything else
+/// may run beside them. The engine closes, and its folder is unlocked, when it and all its views have been dropped.
+/// That last drop may block too.
+pub trait Engine: Send + Sync {
+    /// Returns the records as they are now: with each batch whose `apply` has succeeded, and with no unsynced batch.
+    fn view(&self) -> Result<Arc<dyn View>>;
+
+    /// Stores all of the batch and syncs it. A crash during the call leaves all of the batch or none.
+    ///
+    /// An error also leaves all or none, and a batch that looks lost may still show after the next batch or a
+    /// reopening. So the next batch must write the same keys again. After an error, held views go on working, but an
+    /// engine may refuse batches and new views until it is reopened.
+    fn apply(&self, batch: &Batch) -> Result<()>;
+
+    /// Deletes records from the start of a dead range, about `bytes_max` of them or more, and syncs that. Returns the
+    /// range for the next call, or `None` once the range is empty.
+    ///
+    /// The steps are not atomic together, since fjall and LMDB can only delete key by key. So the caller first applies
+    /// a batch which notes that the range is dead, never reads or writes the range again, and starts over after a
+    /// crash. Earlier views keep the records.
+    fn remove_range(&self, range: &KeyRange, bytes_max: usize) -> Result<Option<KeyRange>> {
+        let found = self.view()?.scan(range, bytes_max)?;
+        let mut batch = BatchBuilder::default();
+        for record in found.records {
+            batch.delete(record.key);
+        }
+        self.apply(&batch.finish()?)?;
+        Ok(found.rest)
+    }
+
+    /// Returns the space that the engine takes, including old records that it has not freed yet.
+    fn disk_bytes(&self) -> Result<u64>;
+}
+
+/// The records at one moment, whatever is applied later. Several threads may read one view.
+///
+/// A held view keeps the engine from freeing the space of records that were replaced since.
+pub trait View: Send + Sync {
+    /// Returns the value of a key. `None` means that there is no such record: a failed or damaged read is an error.
+    fn get(&self, key: &[u8]) -> Result<Option<Bytes>>;
+
+    /// Returns the first records of the range, as many as fit in `bytes_max` with their keys, and at least one if the
+    /// range has any.
+    fn scan(&self, range: &KeyRange, bytes_max: usize) -> Result<Records>;
+}

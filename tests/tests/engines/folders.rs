@@ -1,0 +1,104 @@
+//! Moving data into an engine and out of it, and the folders that a start refuses.
+
+use crate::kit::{assert_filled, checkpoint, cool, engine, fill, restart, start_engine, write_every_type};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, info_number, start, start_program, tool};
+use simurgh_tests::kit::{wait_for_info, wait_until};
+use simurgh_tests::server::Server;
+
+/// Kills the server, and starts it with one more option.
+fn switch(server: &mut Server, option: &str, value: &str) -> anyhow::Result<()> {
+    server.kill();
+    server.options.extend([option.to_owned(), value.to_owned()]);
+    server.launch()
+}
+
+#[test]
+fn a_folder_moves_in_and_convert_leads_back() {
+    for append_only in ["yes", "no"] {
+        let mut server = start(&["--enable-debug-command", "yes", "--appendonly", append_only]);
+        let mut client = connect(&server);
+        write_every_type(&mut client);
+        fill(&mut client, 30_000, 1000);
+        ask_ok(&mut client, "SAVE");
+        let digest = ask_ok(&mut client, "DEBUG DIGEST");
+        server.options.extend(["--maxmemory", "24mb"].map(str::to_owned));
+        switch(&mut server, "--storage-engine", &engine()).unwrap();
+        client = connect(&server);
+        wait_for_info(&mut client, "loading", "0");
+        assert!(info_number(&mut client, "engine_resident_keys") < 10_000);
+        checkpoint(&mut client);
+        std::fs::remove_file(server.folder().join("dump.rdb")).unwrap();
+        client = restart(&mut server);
+        assert_eq!([ask(&mut client, "DEBUG DIGEST"), ask(&mut client, "FCALL seven 0")], [&digest, "7"]);
+
+        let (folder, file) =
+            (server.folder().display().to_string(), server.folder().join("out.rdb").display().to_string());
+        assert_has(&failing_tool(&["convert", &folder, &file]), "in use");
+        assert!(switch(&mut server, "--storage-engine", "none").is_err());
+        assert_has(&server.log(), &format!("Set `storage-engine {}`", engine()));
+        assert_has(&tool(&["check-aof", &folder]), "all good");
+        assert_has(&tool(&["convert", &folder, &file]), "30009 keys");
+        let plain = start(&["--enable-debug-command", "yes"]);
+        std::fs::copy(&file, plain.folder().join("dump.rdb")).unwrap();
+        let mut client = connect(&plain);
+        ask_ok(&mut client, "DEBUG RELOAD NOSAVE");
+        assert_eq!([ask(&mut client, "DEBUG DIGEST"), ask(&mut client, "FCALL seven 0")], [&digest, "7"]);
+    }
+}
+
+#[test]
+fn redis_loads_a_snapshot_of_cold_and_changed_keys() {
+    let (server, mut client) = start_engine(&[]);
+    write_every_type(&mut client);
+    fill(&mut client, 1000, 100);
+    cool(&mut client);
+    for command in ["DEL text", "RPUSH list d", "RENAME wide renamed", "SAVE"] {
+        ask_ok(&mut client, command);
+    }
+    let redis = start_program("redis-8.2", &["--enable-debug-command", "yes"]);
+    std::fs::copy(server.folder().join("dump.rdb"), redis.folder().join("dump.rdb")).unwrap();
+    let mut theirs = connect(&redis);
+    ask_ok(&mut theirs, "DEBUG RELOAD NOSAVE");
+    assert_filled(&mut theirs, 1000, 100);
+    for command in
+        ["DBSIZE", "EXISTS text", "LRANGE list 0 -1", "HLEN renamed", "STRLEN large", "XPENDING events readers"]
+    {
+        assert_eq!(ask(&mut theirs, command), ask(&mut client, command), "{command}");
+    }
+}
+
+#[test]
+fn a_start_refuses_a_folder_that_does_not_fit() {
+    let (mut server, mut client) = start_engine(&[]);
+    ask_ok(&mut client, "SET key 1");
+    checkpoint(&mut client);
+    let other = if engine() == "lmdb" { "fjall" } else { "lmdb" };
+    let own = server.options.clone();
+    for (option, value, message) in [
+        ("--storage-engine", other, "is in the storage engine"),
+        ("--cluster-enabled", "yes", "without cluster-enabled"),
+    ] {
+        assert!(switch(&mut server, option, value).is_err());
+        assert_has(&server.log(), message);
+        server.options.clone_from(&own);
+    }
+    assert_eq!(ask(&mut restart(&mut server), "GET key"), "1");
+    server.kill();
+    std::fs::remove_dir_all(server.aof_folder().join("engine")).unwrap();
+    assert!(server.launch().is_err());
+    assert_has(&server.log(), "does not hold the checkpoint");
+}
+
+#[test]
+fn without_the_log_a_stop_and_a_flush_make_checkpoints() {
+    let (mut server, mut client) = start_engine(&["--appendonly", "no", "--save", "3600 1"]);
+    fill(&mut client, 1000, 100);
+    assert!(server.terminate().unwrap().success());
+    client = restart(&mut server);
+    assert_filled(&mut client, 1000, 100);
+    ask_ok(&mut client, "FLUSHALL");
+    client = restart(&mut server);
+    assert_eq!(ask(&mut client, "DBSIZE"), "0");
+    wait_until("a checkpoint", || info_number(&mut client, "engine_data_bytes") == 0);
+    assert!(!server.folder().join("dump.rdb").exists());
+}

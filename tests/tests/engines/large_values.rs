@@ -1,0 +1,127 @@
+//! Values that an engine holds in parts.
+
+use crate::kit::{checkpoint, cool, for_each, restart, start_engine, value_of};
+use simurgh_tests::client::TestClient;
+use simurgh_tests::kit::{ask, ask_ok, assert_has, info_number};
+
+fn write_wide(client: &mut TestClient, fields: usize) -> Vec<String> {
+    let pairs =
+        |first: usize| (first..first + 100).map(|it| format!(" f{it} {}", value_of(it, 50))).collect::<String>();
+    for_each(client, fields / 100, |step| format!("HSET wide{}", pairs(step * 100)))
+}
+
+#[test]
+fn one_change_of_a_large_value_writes_little_and_survives() {
+    let (mut server, mut client) = start_engine(&[]);
+    write_wide(&mut client, 50_000);
+    ask_ok(&mut client, "SETBIT bits 20000000 1");
+    for_each(&mut client, 5000, |number| format!("XADD events * n {}", value_of(number, 50)));
+    ask_ok(&mut client, "XGROUP CREATE events readers 0");
+    for command in [
+        "HSET wide f7 changed",
+        "HINCRBYFLOAT wide new 1.5",
+        "SETBIT bits 7 1",
+        "XREADGROUP GROUP readers first COUNT 2 STREAMS events >",
+        "RENAME wide renamed",
+        "HDEL renamed f8",
+    ] {
+        cool(&mut client);
+        let before = info_number(&mut client, "engine_written_bytes");
+        ask_ok(&mut client, command);
+        checkpoint(&mut client);
+        assert!(info_number(&mut client, "engine_written_bytes") - before < 16 << 10, "{command}");
+    }
+    let digest = ask_ok(&mut client, "DEBUG DIGEST");
+    client = restart(&mut server);
+    assert_eq!([ask(&mut client, "DEBUG DIGEST"), ask(&mut client, "HGET renamed f7")], [&digest, "changed"]);
+}
+
+#[test]
+fn commands_about_a_key_leave_its_value_on_the_disk() {
+    let (_server, mut client) = start_engine(&[]);
+    write_wide(&mut client, 50_000);
+    cool(&mut client);
+    ask_ok(&mut client, "CONFIG SET maxmemory 2mb");
+    assert_has(&ask(&mut client, "HLEN wide"), "OOM the value needs");
+    for (command, reply) in [
+        ("EXISTS wide", "1"),
+        ("TYPE wide", "hash"),
+        ("EXPIRE wide 1000", "1"),
+        ("RENAME wide other", "OK"),
+        ("SAVE", "OK"),
+    ] {
+        assert_eq!(ask(&mut client, command), reply, "{command}");
+    }
+    ask_ok(&mut client, "CONFIG SET maxmemory 0");
+    assert_eq!([ask(&mut client, "HLEN other"), ask(&mut client, "PERSIST other")], ["50000", "1"]);
+    ask_ok(&mut client, "DEBUG RELOAD NOSAVE");
+    assert_eq!(ask(&mut client, "HLEN other"), "50000");
+    cool(&mut client);
+    ask_ok(&mut client, "CONFIG SET maxmemory 2mb");
+    assert_eq!(ask(&mut client, "DEL other"), "1");
+    checkpoint(&mut client);
+    simurgh_tests::kit::wait_for_info(&mut client, "engine_data_bytes", "0");
+}
+
+#[test]
+fn a_value_cannot_grow_beyond_what_can_be_loaded() {
+    let (_server, mut client) = start_engine(&["--maxmemory", "24mb"]);
+    let replies = write_wide(&mut client, 400_000);
+    assert_has(replies.last().unwrap(), "OOM the value takes half of 'maxmemory'");
+    cool(&mut client);
+    assert_eq!(ask(&mut client, "HDEL wide f1"), "1");
+}
+
+#[test]
+fn neither_a_move_nor_one_word_makes_a_value_that_cannot_be_loaded() {
+    let (_server, mut client) = start_engine(&["--maxmemory", "8mb"]);
+    let element = "x".repeat(500_000);
+    let moves: Vec<String> = (0..12)
+        .map(|_| {
+            ask_ok(&mut client, &["RPUSH", "source", &element]);
+            let reply = ask(&mut client, "LMOVE source target LEFT RIGHT");
+            ask_ok(&mut client, "DEL source");
+            reply
+        })
+        .collect();
+    assert_has(moves.last().unwrap(), "OOM the value takes half of 'maxmemory'");
+    assert_has(&ask(&mut client, &["SET", "text", &"x".repeat(5 << 20)]), "OOM the value takes half");
+    cool(&mut client);
+    assert_eq!(ask(&mut client, "LMOVE target other LEFT RIGHT"), element);
+}
+
+#[test]
+fn a_search_through_a_list_is_not_repeated_by_each_load() {
+    let (_server, mut client) = start_engine(&[]);
+    for_each(&mut client, 2000, |number| format!("RPUSH list {}", value_of(number, 100)));
+    checkpoint(&mut client);
+    let before = info_number(&mut client, "engine_written_bytes");
+    assert_eq!(ask(&mut client, &format!("LREM list 0 {}", value_of(1999, 100))), "1");
+    checkpoint(&mut client);
+    let whole = info_number(&mut client, "engine_data_bytes");
+    assert!(info_number(&mut client, "engine_written_bytes") - before >= whole);
+}
+
+#[test]
+fn short_commands_that_make_large_values_wait_for_checkpoints() {
+    let (_server, mut client) = start_engine(&["--maxmemory", "32mb"]);
+    for_each(&mut client, 200, |number| format!("SETBIT bits:{number} 8000000 1"));
+    let peak = info_number(&mut client, "used_memory_peak");
+    assert!(peak < 100 << 20, "{peak} bytes");
+}
+
+#[test]
+fn a_replay_drops_the_keys_that_it_has_read() {
+    let (mut server, mut client) = start_engine(&["--maxmemory", "32mb"]);
+    for_each(&mut client, 200, |number| format!("SETBIT bits:{number} 4000000 1"));
+    ask_ok(&mut client, "SETBIT union 4000000 0");
+    checkpoint(&mut client);
+    // Without a limit no checkpoint begins, so all of these commands are replayed.
+    ask_ok(&mut client, "CONFIG SET maxmemory 0");
+    for_each(&mut client, 200, |number| format!("BITOP OR union union bits:{number}"));
+    client = restart(&mut server);
+    assert!(info_number(&mut client, "engine_cold_reads") >= 200);
+    let peak = info_number(&mut client, "used_memory_peak");
+    assert!(peak < 32 << 20, "{peak} bytes");
+    assert_eq!(ask(&mut client, "BITCOUNT union"), "1");
+}

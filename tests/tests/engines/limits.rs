@@ -1,0 +1,93 @@
+//! `engine-max-size`, a full disk, and a damaged one.
+
+use crate::kit::{assert_filled, checkpoint, cool, engine, fill, for_each, restart, start_engine, value_of};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, wait_for_info, wait_for_reply, wait_until};
+use simurgh_tests::server::{Program, Server};
+use std::path::{Path, PathBuf};
+
+#[test]
+fn beyond_engine_max_size_writes_are_refused_until_keys_are_deleted() {
+    let (_server, mut client) = start_engine(&[]);
+    fill(&mut client, 3000, 1000);
+    ask_ok(&mut client, "CONFIG SET engine-max-size 2mb");
+    wait_for_reply(&mut client, "SET another 1", "OOM command not allowed when the data exceeds 'engine-max-size'");
+    assert_filled(&mut client, 3000, 1000);
+    for_each(&mut client, 1500, |number| format!("DEL key:{number}"));
+    wait_for_reply(&mut client, "SET another 1", "OK");
+}
+
+#[test]
+fn beyond_engine_max_size_the_policy_evicts_cold_keys() {
+    for policy in ["allkeys-lru", "allkeys-random", "volatile-ttl", "volatile-lfu"] {
+        let (_server, mut client) = start_engine(&["--maxmemory-policy", policy]);
+        fill(&mut client, 1000, 1000);
+        for_each(&mut client, 3000, |number| {
+            format!("SET brief:{number} {} EX {}", value_of(number, 1000), 1000 + number)
+        });
+        cool(&mut client);
+        ask_ok(&mut client, "CONFIG SET engine-max-size 2mb");
+        wait_until(policy, || info_number(&mut client, "engine_data_bytes") <= 2 << 20);
+        let (kept, evicted) =
+            (ask(&mut client, "DBSIZE").parse::<u64>().unwrap(), info_number(&mut client, "evicted_keys"));
+        assert!(kept + evicted == 4000 && kept > 1700, "{policy}: {kept} kept, {evicted} evicted");
+        if policy.starts_with("volatile") {
+            assert_filled(&mut client, 1000, 1000);
+        }
+        if policy == "volatile-ttl" {
+            assert_eq!([ask(&mut client, "EXISTS brief:0"), ask(&mut client, "EXISTS brief:2999")], ["0", "1"]);
+        }
+    }
+}
+
+#[test]
+fn a_failed_checkpoint_loses_nothing() {
+    let options = ["--storage-engine", &engine(), "--appendonly", "no", "--maxmemory", "24mb"];
+    // fjall sizes its journal when it starts, so the limit comes later.
+    let mut server = Server::start_on_full_disk(&Program::Ours, &options, 1 << 40).unwrap();
+    server.limit_files(1 << 20).unwrap();
+    let mut client = connect(&server);
+    let replies = for_each(&mut client, 40_000, |number| format!("SET key:{number} {}", value_of(number, 1000)));
+    assert_has(replies.last().unwrap(), "MISCONF Errors writing a checkpoint");
+    wait_for_info(&mut client, "engine_last_checkpoint_status", "err");
+    let written = replies.iter().take_while(|reply| *reply == "OK").count();
+    assert_filled(&mut client, written, 1000);
+    assert_has(&ask(&mut client, "SHUTDOWN SAVE"), "Errors trying to SHUTDOWN");
+    server.make_room().unwrap();
+    // Such an engine takes batches again only after a restart.
+    if engine() != "rocksdb" {
+        wait_for_info(&mut client, "engine_last_checkpoint_status", "ok");
+        checkpoint(&mut client);
+        assert_filled(&mut restart(&mut server), written, 1000);
+    }
+}
+
+fn largest_file(folder: &Path) -> Option<(u64, PathBuf)> {
+    let entries = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    let has_values = |path: &Path| std::fs::read(path).unwrap().windows(64).any(|bytes| bytes == [b'x'; 64]);
+    let size = |path: PathBuf| has_values(&path).then(|| (path.metadata().unwrap().len(), path));
+    entries.filter_map(|path| if path.is_dir() { largest_file(&path) } else { size(path) }).max()
+}
+
+#[test]
+fn a_damaged_record_is_an_error_and_never_an_absent_key() {
+    let (mut server, mut client) = start_engine(&[]);
+    fill(&mut client, 3000, 1000);
+    checkpoint(&mut client);
+    server.kill();
+    let (_, path) = largest_file(&server.aof_folder().join("engine")).unwrap();
+    let mut bytes = std::fs::read(&path).unwrap();
+    let middle = bytes.len() / 2;
+    let place = middle + bytes[middle..].windows(64).position(|bytes| bytes == [b'x'; 64]).unwrap();
+    bytes[place + 32] = b'y';
+    std::fs::write(&path, bytes).unwrap();
+    client = restart(&mut server);
+    let replies = for_each(&mut client, 3000, |number| format!("GET key:{number}"));
+    let wrong: Vec<usize> = (0..3000).filter(|number| replies[*number] != value_of(*number, 1000)).collect();
+    assert!(!wrong.is_empty());
+    wrong.iter().for_each(|number| assert_has(&replies[*number], "IOERR cannot read a key from the disk"));
+    for command in [format!("SET key:{} new", wrong[0]), "KEYS *".to_owned()] {
+        assert_has(&ask(&mut client, &command), "IOERR");
+    }
+    assert!(ask(&mut client, "SAVE").starts_with("ERR"));
+    assert_eq!(ask(&mut client, "DBSIZE"), "3000");
+}

@@ -1,0 +1,9 @@
+//! The server with a storage engine. `TEST_ENGINE` chooses another one than fjall, for a binary that has it.
+
+mod backups;
+mod cold_keys;
+mod folders;
+mod kit;
+mod large_values;
+mod limits;
+mod replication;
