@@ -1,10 +1,19 @@
-//! What the nodes of a group testify to the simulator's judges (`rehearsal::testify`). Other builds create none of these.
+//! What nodes testify to the simulator's judges (`rehearsal::testify`). Other builds create none of these.
 
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::{EpochStart, GroupId, GroupView, LogEnd, LogPlace, Members, NodeId};
 use std::sync::Arc;
 
-/// Something that has just become true on a node.
+/// A node begins a full sync for a replica.
+#[derive(Clone, Debug)]
+pub struct HistoryOffered {
+    /// The replication id that the replica gets.
+    pub id: String,
+    /// Whether the node is a primary.
+    pub is_by_primary: bool,
+}
+
+/// Something that has just become true on a node of a group.
 #[derive(Clone, Debug)]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum GroupFact {

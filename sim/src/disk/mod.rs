@@ -200,6 +200,11 @@ impl Platter {
         self.state().sync_time = time;
     }
 
+    /// Whether syncs have been given a time, so that a judge can count them.
+    pub fn has_sync_time(&self) -> bool {
+        !self.state().sync_time.is_zero()
+    }
+
     /// Whether operations that do not stall take no time.
     pub fn set_quick(&self, is_quick: bool) {
         self.state().is_quick = is_quick;

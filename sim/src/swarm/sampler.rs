@@ -2,10 +2,11 @@
 //! node may evict a key while its data fits into `maxmemory`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
+use std::sync::{Arc, mpsc};
 use std::time::Duration;
 
-use simurgh_kernel::time;
+use simurgh_kernel::{rehearsal, time};
+use simurgh_system::facts::HistoryOffered;
 
 use super::contents::Contents;
 use super::fleet::Fleet;
@@ -32,11 +33,24 @@ pub async fn watch_evictions(fleet: Arc<Fleet>) {
     }
 }
 
+/// The ids under which primaries begin a full sync. Such an id may begin and end between two looks.
+fn watch_offered_ids() -> mpsc::Receiver<String> {
+    let (sender, ids) = mpsc::channel();
+    rehearsal::set_judge(move |fact| {
+        if let Some(HistoryOffered { id, is_by_primary: true }) = fact.downcast_ref() {
+            // The receiver is gone once the timeline is over.
+            let _ = sender.send(id.clone());
+        }
+    });
+    ids
+}
+
 /// Compares the nodes until the timeline is over.
 pub async fn compare_nodes(fleet: Arc<Fleet>) {
     let world = &fleet.world;
     let mut first_seen: BTreeMap<(String, u64), (usize, Contents)> = BTreeMap::new();
     let mut primaries_ids = BTreeSet::new();
+    let offered_ids = watch_offered_ids();
     let mut last_places = vec![None; world.nodes.len()];
     for looks in (0_u64..).take_while(|_| !fleet.state().is_over && world.findings().is_empty()) {
         time::sleep(PERIOD).await;
@@ -44,11 +58,7 @@ pub async fn compare_nodes(fleet: Arc<Fleet>) {
         let servers: Vec<_> = servers.collect();
         primaries_ids
             .extend(servers.iter().filter(|(_, status, _)| !status.is_replica).map(|(_, status, _)| status.id.clone()));
-        // A primary's id may begin and end between two looks, and is then seen only on its own replicas.
-        let is_primary = |index| servers.iter().any(|(node, status, _)| node.index == index && !status.is_replica);
-        let follows_primary = |index: usize| fleet.state().members[index].parent.is_some_and(is_primary);
-        let direct = servers.iter().filter(|(node, status, _)| status.is_link_up && follows_primary(node.index));
-        primaries_ids.extend(direct.map(|(_, status, _)| status.id.clone()));
+        primaries_ids.extend(offered_ids.try_iter());
         for (node, status, server) in servers {
             // Data without a history is at offset 0, which is rare otherwise.
             if status.is_link_up && status.offset == 0 && !primaries_ids.contains(&status.id) {

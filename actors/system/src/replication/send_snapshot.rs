@@ -7,6 +7,7 @@ use super::file_backlog::index_increment;
 use super::replica_link::ReplicaLink;
 use super::version_probe::knows_command;
 use super::{LinkError, unless};
+use crate::facts::HistoryOffered;
 use crate::node::Node;
 use crate::persistence::{
     SnapshotError, SnapshotShare, SnapshotTarget, SyncSnapshot, SyncTransfer, keyless_snapshot, sync_file_name,
@@ -19,7 +20,7 @@ use crate::stream::{StreamHead, SubscriptionEnd, fresh_id};
 use simurgh_cluster::replication::{FieldExpirySupport, SnapshotFilter};
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::huge_pages::SmallPages;
-use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_kernel::rehearsal::{self, ReplicationMistake};
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::sync::oneshot::{self, error::TryRecvError};
 use simurgh_kernel::time;
@@ -288,6 +289,10 @@ impl<'a> ReplicaLink<'a> {
         let head =
             self.subscription.insert(self.node.store.stream.subscribe_at_cut(&self.node.store.log, allows_zero)).head;
         self.node.store.replication.role_actor.tell(RoleMessage::BacklogStarted);
+        rehearsal::testify(|| HistoryOffered {
+            id: head.lineage.id.to_string(),
+            is_by_primary: !self.node.store.replication.is_replica(),
+        });
         head
     }
 
