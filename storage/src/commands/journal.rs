@@ -5,7 +5,7 @@ use crate::context::{Context, HandlerSettings};
 use crate::formats::engine::damaged;
 use crate::formats::engine::journal::JournalReader;
 use crate::formats::rdb::dump::Trust;
-use crate::keyspace::cold::Value;
+use crate::keyspace::cold::{Value, stream_notes};
 use crate::keyspace::effects::Effects;
 use crate::keyspace::notify::Class;
 use crate::keyspace::occupied::Occupied;
@@ -13,6 +13,7 @@ use crate::keyspace::shard::{Layout, Shard};
 use crate::primitives::key_hash::KeyHasher;
 use crate::primitives::random::Random;
 use crate::values::access::AccessPolicy;
+use crate::values::collection::Collection;
 use crate::values::entry::LENGTH_MAX;
 use bytes::Bytes;
 use simurgh_engines::Error;
@@ -64,11 +65,20 @@ impl Scratch {
         let mut reader = JournalReader::new(part)?;
         let key = self.layout.hasher.key(reader.key);
         self.shards[0].database_mut(DATABASE).insert_entry(&key, value.into_entry(key.bytes, None, 0));
-        while let Some((now_ms, args)) = reader.next_command()? {
+        let mut next = reader.next_command()?;
+        while let Some((now_ms, args)) = next.take_if(|(_, args)| !stream_notes::is_note(args)) {
             self.run(now_ms, &args)?;
+            next = reader.next_command()?;
         }
+        let malformed = || damaged("the journal of a large value");
         let entry = self.shards[0].database_mut(DATABASE).occupied(&key).map(Occupied::take);
-        entry.map(Value::of_entry).ok_or_else(|| damaged("the journal of a large value"))
+        let mut value = entry.map(Value::of_entry).ok_or_else(malformed)?;
+        while let Some((_, note)) = next {
+            let Value::Collection(Collection::Stream(stream)) = &mut value else { return Err(malformed()) };
+            stream_notes::apply(stream, &note).ok_or_else(malformed)?;
+            next = reader.next_command()?;
+        }
+        Ok(value)
     }
 }
 

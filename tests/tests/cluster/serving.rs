@@ -81,6 +81,25 @@ fn a_full_cache_evicts_its_own_keys_for_a_slot_that_arrives() {
 }
 
 #[test]
+fn cold_keys_move_unless_they_exceed_the_engine_max_size_of_the_target() {
+    let cluster = LocalCluster::start_with(2, 2, "storage-engine fjall\nmaxmemory 8mb");
+    let (source, target) = owner_and_other(&cluster);
+    let mut client = cluster.client(source);
+    (0..400).for_each(|key| _ = ask_ok(&mut client, &format!("SETRANGE {{b}}{key} 50000 x")));
+    assert_eq!(cluster.ask(target, "CONFIG SET engine-max-size 1mb"), "OK");
+    let order = format!("CLUSTER MIGRATESLOTS SLOTSRANGE 3300 3300 NODE {}", cluster.ask(target, "CLUSTER MYID"));
+    assert_eq!(cluster.ask(source, &order), "OK");
+    wait_until("the migration fails", || ask(&mut client, "CLUSTER GETSLOTMIGRATIONS").contains("engine-max-size"));
+    assert_eq!(cluster.ask(source, "DBSIZE"), "400");
+
+    assert_eq!(cluster.ask(target, "CONFIG SET engine-max-size 0"), "OK");
+    wait_for_reply(&mut cluster.client(target), "SET a 1", "OK");
+    wait_for_reply(&mut client, &order, "OK");
+    wait_for_reply(&mut cluster.client(target), "STRLEN {b}399", "50001");
+    wait_for_reply(&mut cluster.client(target), "DBSIZE", "401");
+}
+
+#[test]
 fn only_a_user_who_may_replicate_can_bring_slots() {
     let cluster = LocalCluster::start_with(2, 2, "user app on nopass ~app:* +cluster");
     let mut client = cluster.client(1);

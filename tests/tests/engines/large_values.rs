@@ -2,7 +2,7 @@
 
 use crate::kit::{checkpoint, cool, for_each, restart, start_engine, value_of};
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, assert_has, info_number};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, read, send_pipeline};
 
 fn write_wide(client: &mut TestClient, fields: usize) -> Vec<String> {
     let pairs =
@@ -124,4 +124,38 @@ fn a_replay_drops_the_keys_that_it_has_read() {
     let peak = info_number(&mut client, "used_memory_peak");
     assert!(peak < 32 << 20, "{peak} bytes");
     assert_eq!(ask(&mut client, "BITCOUNT union"), "1");
+}
+
+#[test]
+fn clients_that_want_the_same_value_share_one_load() {
+    let (server, mut client) = start_engine(&[]);
+    write_wide(&mut client, 100_000);
+    cool(&mut client);
+    let before = info_number(&mut client, "engine_cold_reads");
+    let mut readers: Vec<_> = (0..16).map(|_| connect(&server)).collect();
+    readers.iter_mut().for_each(|reader| send_pipeline(reader, &[&["HLEN", "wide"]]));
+    readers.iter_mut().for_each(|reader| assert_eq!(read(reader), "100000"));
+    assert_eq!(info_number(&mut client, "engine_cold_reads") - before, 1);
+}
+
+#[test]
+fn a_large_stream_keeps_what_no_record_tells() {
+    let (_server, mut client) = start_engine(&[]);
+    for_each(&mut client, 2000, |number| format!("XADD events {number}-1 n {}", value_of(number, 50)));
+    ask_ok(&mut client, "XGROUP CREATE events readers 1997-1");
+    for command in [
+        "XREADGROUP GROUP readers first COUNT 1 STREAMS events >",
+        "XREADGROUP GROUP readers first NOACK STREAMS events >",
+        "XREADGROUP GROUP readers first STREAMS events >",
+        "XREADGROUP GROUP readers first STREAMS events 0",
+        "XAUTOCLAIM events readers second 9999999 0",
+        "XADD events IDMP producer 1 * n 1",
+        "XADD events IDMP producer 1 * n 1",
+    ] {
+        cool(&mut client);
+        ask_ok(&mut client, command);
+        let before = ask_ok(&mut client, "XINFO STREAM events FULL COUNT 1");
+        cool(&mut client);
+        assert_eq!(ask(&mut client, "XINFO STREAM events FULL COUNT 1"), before, "{command}");
+    }
 }

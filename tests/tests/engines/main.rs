@@ -2,8 +2,9 @@
 
 mod backups;
 mod cold_keys;
+mod disk_faults;
 mod folders;
 mod kit;
 mod large_values;
-mod limits;
+mod max_size;
 mod replication;

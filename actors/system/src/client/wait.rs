@@ -11,6 +11,7 @@ use simurgh_cluster::group::{ClusterMap, MapChange};
 use simurgh_kernel::sync::oneshot;
 use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::blocking::{Waiter, WaiterState};
+use simurgh_storage::cold::ValuePin;
 use simurgh_storage::walk::Walk;
 use std::sync::Arc;
 use std::time::Duration;
@@ -77,8 +78,8 @@ pub(crate) struct Pending {
     pub close: Option<Close>,
     /// The connection has to await this first.
     pub wait: Option<Wait>,
-    /// The next request has had its [`Wait::Residence`].
-    pub has_fetched: bool,
+    /// The pins of the next request's large values, once it has had its [`Wait::Residence`].
+    pub fetched: Option<Vec<ValuePin>>,
     /// A FLUSHALL of the current hold needs [`Wait::Flush`].
     pub has_flushed: bool,
     /// What a later request of that hold waits for.

@@ -96,7 +96,7 @@ impl Client {
             self.check_disk()?;
         }
         if cases.contains(SpecialCases::ENGINE) && self.begins_to_write(origin, command) {
-            Residence(self).check_write(command)?;
+            Residence(self).check_write(self.needs_memory(origin, command))?;
         }
         if cases.contains(SpecialCases::ROLE) && self.begins_to_write(origin, command) {
             self.check_role()?;
@@ -124,10 +124,14 @@ impl Client {
         if self.has_role_rules() {
             self.check_script_role(flags)?;
         }
-        let has_no_room = self.batch.room == Room::None && !(flags.are_given && flags.allow_oom);
+        let is_full = self.batch.room == Room::None || Residence(self).is_full();
+        let has_no_room = is_full && !(flags.are_given && flags.allow_oom);
         if flags.are_given && !flags.no_writes {
             refuse_if(is_ro, "ERR Can not execute a script with write flag using *_ro command.")?;
             self.check_disk()?;
+            if !self.effects.is_halfway() {
+                Residence(self).check_write(has_no_room)?;
+            }
             refuse_if(has_no_room, OUT_OF_MEMORY)?;
         }
         let has_one_slot = flags.are_given && !flags.allow_cross_slot_keys;

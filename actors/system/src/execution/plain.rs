@@ -127,7 +127,9 @@ impl Client {
         let admitted =
             if cases.is_empty() { incoming.waiting() } else { self.admit_in_case(incoming, held.set(), cases) };
         let ready = Residence(self).ready(admitted, incoming, held);
-        self.pending.has_fetched &= ready.is_empty();
+        if !ready.is_empty() {
+            self.pending.fetched = None;
+        }
         ready
     }
 

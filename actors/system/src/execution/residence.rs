@@ -7,7 +7,7 @@ use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::wait::Wait;
 use crate::execution::dropping::drop_everything;
-use crate::persistence::engine::{KeyHome, WantedKey, fetch};
+use crate::persistence::engine::{KeyHome, WantedKey, fetch_ahead};
 use crate::scripting::intent::may_write;
 use crate::shards::placement::Placement;
 use crate::shards::{HeldShards, ShardHold};
@@ -17,6 +17,7 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::cold::Need;
 use simurgh_storage::residence::{each_needed_key, need_of};
 use simurgh_storage::{Key, Shards};
+use std::sync::atomic::Ordering::Relaxed;
 
 const FULL: &str = "OOM command not allowed when the data exceeds 'engine-max-size'.";
 
@@ -104,23 +105,22 @@ impl<'a> Residence<'a> {
         let Some(engine) = &client.node.store.engine else { return false };
         let uses_keys = matches!(command, Command::Data(_) | Command::EXEC) || command.spec().has_keys();
         (config.engine_drops_keys && uses_keys)
-            || (engine.is_behind(config) && !engine.is_failing() && self.may_write(command, args))
+            || (engine.delays_writes(config) && !engine.is_failing() && self.may_write(command, args))
             || !self.is_resident(command, args, shards)
     }
 
-    /// Refuses a write that the disk cannot take.
-    pub(super) fn check_write(&self, command: Command) -> Result<(), CommandError> {
+    /// Whether the data exceeds `engine-max-size`, and eviction does not help.
+    pub(super) fn is_full(&self) -> bool {
+        self.0.node.store.engine.as_ref().is_some_and(|engine| engine.is_full.load(Relaxed))
+    }
+
+    /// Refuses a write that the disk cannot take. `grows` says whether it may add data.
+    pub(super) fn check_write(&self, grows: bool) -> Result<(), CommandError> {
         let Some(engine) = &self.0.node.store.engine else { return Ok(()) };
         if let Some(why) = engine.refusal(&self.0.live.config) {
             return Err(CommandError::Owned(format!("MISCONF Errors writing a checkpoint: {why}")));
         }
-        let grows = command.spec().flags.contains(CommandFlags::DENYOOM)
-            || self.0.transaction_run_by(command).is_some_and(|transaction| transaction.needs_memory());
-        if grows && engine.is_full.load(std::sync::atomic::Ordering::Relaxed) {
-            Err(CommandError::Text(FULL))
-        } else {
-            Ok(())
-        }
+        if grows && self.is_full() { Err(CommandError::Text(FULL)) } else { Ok(()) }
     }
 
     /// The keys of the next request, and those of the data commands behind it. The latter are not admitted yet, so their large
@@ -147,7 +147,7 @@ impl<'a> Residence<'a> {
         let node = client.node.clone();
         let next = client.incoming.peek().map(|next| (next.found, client.incoming.args(next)));
         let (Some(engine), Some((Lookup::Found(command), args))) = (&node.store.engine, next) else { return };
-        let is_delayed = engine.is_behind(&client.live.config) && Residence(client).may_write(command, &args);
+        let is_delayed = engine.delays_writes(&client.live.config) && Residence(client).may_write(command, &args);
         let (drops_keys, wanted) = (client.live.config.engine_drops_keys, Residence(client).wanted_keys(command));
         if is_delayed {
             engine.catch_up(&node.store).await;
@@ -155,15 +155,13 @@ impl<'a> Residence<'a> {
         if drops_keys {
             drop_everything(&node.store).await;
         }
-        let _ = fetch(&node.store, engine, &wanted, None).await;
-        client.pending.has_fetched = true;
+        client.pending.fetched = Some(fetch_ahead(&node.store, engine, &wanted).await);
     }
 
     /// Begins that wait if the request needs it, and has not just had it. Returns whether it did.
     #[inline(never)]
     pub(super) fn begins_wait(client: &mut Client, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
-        let must_wait =
-            !std::mem::take(&mut client.pending.has_fetched) && Residence(client).must_wait(command, args, shards);
+        let must_wait = client.pending.fetched.take().is_none() && Residence(client).must_wait(command, args, shards);
         if must_wait {
             client.pending.wait = Some(Wait::Residence);
         }

@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::client::state::{ImportSession, Room};
+use crate::execution::residence::Residence;
 use crate::execution::routing::add_keys;
 use crate::shards::placement::Placement;
 use simurgh_cluster::HashSlot;
@@ -21,6 +22,7 @@ impl ImportSession {
         if client.batch.room == Room::None {
             return Err(CommandError::Text("OOM the slots do not fit into maxmemory"));
         }
+        Residence(client).check_write(true)?;
         client.check_disk().and(client.check_role())
     }
 

@@ -86,7 +86,7 @@ async fn expire(node: &Node, engine: &StorageEngine) -> Result<(), LoadError> {
             let mut remove_due = |held: &mut ShardHold<'_>, index: usize| {
                 while expire_step(node, held, index) || expire_producers_step(node, held, index) {}
             };
-            match fetch(&node.store, engine, &heads(id, &names), Some(&mut remove_due)).await {
+            match fetch(&node.store, engine, &heads(id, &names), &mut remove_due).await {
                 // A value beyond `maxmemory` must not hold up the keys behind it.
                 Ok(()) | Err(LoadError::TooLarge(_)) => {}
                 Err(error @ LoadError::Engine(_)) => return Err(error),
@@ -108,19 +108,11 @@ async fn keep_size(node: &Node, engine: &StorageEngine) -> Result<(), LoadError>
         return Ok(());
     }
     // Writes may be faster than eviction.
-    engine.is_full.store(bytes > max.saturating_add(max / 4), Relaxed);
-    let mut round =
-        EvictionRound { node, engine, live: &live, policy, left_bytes: bytes - max + max / MARGIN_SHARE, keys: 0 };
-    if policy.is_volatile() {
-        round.evict_soonest().await?
-    } else {
-        round.evict_anywhere().await?
-    }
-    if round.keys > 0 || engine.tier.backlog().keys > 0 {
-        node.store.checkpoint().await;
-    }
-    engine.is_full.store(round.keys == 0 && engine.data_bytes() > max, Relaxed);
-    Ok(())
+    engine.is_eviction_behind.store(bytes > max.saturating_add(max / 4), Relaxed);
+    let outcome = EvictionRound { node, engine, live: &live, policy, left_bytes: 0, keys: 0 }.run().await;
+    engine.is_eviction_behind.store(false, Relaxed);
+    engine.is_full.store(!matches!(outcome, Ok(1..)) && engine.data_bytes() > max, Relaxed);
+    outcome.map(drop)
 }
 
 /// Evicts keys between two checkpoints.
@@ -134,8 +126,51 @@ struct EvictionRound<'a> {
 }
 
 impl EvictionRound<'_> {
+    /// Returns the number of evicted keys.
+    async fn run(mut self) -> Result<u64, LoadError> {
+        let max = self.live.config.engine_max_bytes;
+        let Some(bytes) = self.measure().await.filter(|bytes| *bytes > max) else { return Ok(0) };
+        self.left_bytes = bytes - max + max / MARGIN_SHARE;
+        if !self.policy.is_volatile()
+            || (self.policy != EvictionPolicy::VolatileTtl && self.has_expiring_keys().await?)
+        {
+            self.evict_anywhere().await?;
+        }
+        if self.policy.is_volatile() {
+            self.evict_soonest().await?;
+        }
+        self.measure().await;
+        Ok(self.keys)
+    }
+
+    /// The size of the data with all changes so far, which only a checkpoint tells. `None` while checkpoints fail.
+    async fn measure(&self) -> Option<u64> {
+        let store = &self.node.store;
+        let is_outdated = self.engine.tier.backlog().keys > 0 || store.persistence.state().checkpoint.is_some();
+        if self.engine.is_failing() || (is_outdated && !store.checkpoint().await) {
+            return None;
+        }
+        Some(self.engine.data_bytes())
+    }
+
+    async fn has_expiring_keys(&self) -> Result<bool, LoadError> {
+        for space in self.engine.tier.used_spaces() {
+            let view = self.engine.tier.view();
+            let (names, _) = blocking::run(move || space.soonest(&*view, None)).await?;
+            if !names.is_empty() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// A round ends early if CONFIG SET changes its limit or its policy.
     fn goes_on(&self) -> bool {
-        self.left_bytes > 0 && !self.node.store.shutdown.is_asked() && !is_eviction_off(self.node, self.live)
+        let terms_of = |live: &Live| (live.config.engine_max_bytes, live.config.max_memory_policy);
+        self.left_bytes > 0
+            && terms_of(&self.node.configuration.current()) == terms_of(self.live)
+            && !self.node.store.shutdown.is_asked()
+            && !is_eviction_off(self.node, self.live)
     }
 
     /// A space, drawn by its share of the data.
@@ -193,7 +228,7 @@ impl EvictionRound<'_> {
                     .extend(terms.judge(shard, database, &name.key()).map(|(rank, bytes)| (rank, bytes, name.clone())));
             }
         };
-        let outcome = fetch(&node.store, self.engine, &heads(space, names), Some(&mut judge)).await;
+        let outcome = fetch(&node.store, self.engine, &heads(space, names), &mut judge).await;
         if let Err(error @ LoadError::Engine(_)) = outcome {
             return Err(error);
         }

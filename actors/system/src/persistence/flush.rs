@@ -6,6 +6,7 @@ use super::loading::{RecoveryError, disk_error};
 use super::{SnapshotJob, Store, keyless_snapshot, write_new};
 use crate::stream::log::AofStage;
 use simurgh_storage::aof::manifest::temporary_name;
+use std::sync::atomic::Ordering::Relaxed;
 
 /// The name under which the empty snapshot is written before it replaces `db_file_name`.
 pub(crate) fn flush_file_name(db_file_name: &str) -> String {
@@ -22,6 +23,7 @@ impl Store {
         let must_wait = has_save_points && (stage == AofStage::Off || stage.lacks_base());
         if let Some(engine) = &self.engine {
             self.cancel_snapshot(SnapshotJob::Save);
+            engine.is_full.store(false, Relaxed);
             engine.want_checkpoint();
             return must_wait;
         }

@@ -10,7 +10,7 @@ use crate::execution::primary::PrimarySession;
 use crate::execution::primary_keys::keys_of_batch;
 use crate::execution::primary_run::PrimaryCommand;
 use crate::node::Node;
-use crate::persistence::engine::{StorageEngine, WantedKey, fetch};
+use crate::persistence::engine::{StorageEngine, WantedKey, fetch_ahead};
 use crate::registry::shared::ClientShared;
 use crate::shards::{ShardHold, hold_all};
 use crate::stream::StreamHead;
@@ -81,8 +81,7 @@ async fn prepare_engine(node: &Node, engine: &StorageEngine, wanted: &[WantedKey
         }
     }
     make_room(node, &live);
-    // A command reads its key again after a failure, and reports the error.
-    let _ = fetch(&node.store, engine, wanted, None).await;
+    fetch_ahead(&node.store, engine, wanted).await;
     true
 }
 

@@ -56,6 +56,8 @@ pub(crate) struct Parts {
     pub bytes: u64,
     /// What the value took in memory when it was written.
     pub memory_bytes: u64,
+    /// About what it would take if it were written whole. `bytes` also grows when elements are removed.
+    pub live_bytes: u64,
 }
 
 /// What the counts and indexes of a database know of a key.
@@ -100,7 +102,7 @@ pub(crate) struct Head<'a> {
 
 impl<'a> Head<'a> {
     pub fn data_bytes(&self) -> u64 {
-        data_bytes(self.key, self.parts.map_or(self.value.len() as u64, |parts| parts.bytes))
+        data_bytes(self.key, self.parts.map_or(self.value.len() as u64, |parts| parts.live_bytes))
     }
 
     pub fn encode(&self) -> Vec<u8> {
@@ -125,8 +127,8 @@ impl<'a> Head<'a> {
         if type_index == TYPE_NAMES.len() {
             write_bytes(&mut out, self.type_name.as_bytes());
         }
-        if let Some(Parts { id, base_count, count, base_bytes, bytes, memory_bytes }) = self.parts {
-            for number in [id, base_count.into(), count.into(), base_bytes, bytes, memory_bytes] {
+        if let Some(Parts { id, base_count, count, base_bytes, bytes, memory_bytes, live_bytes }) = self.parts {
+            for number in [id, base_count.into(), count.into(), base_bytes, bytes, memory_bytes, live_bytes] {
                 write_length(&mut out, number);
             }
         }
@@ -182,6 +184,7 @@ fn read_parts(cursor: &mut Cursor<'_>) -> Result<Parts, RdbFault> {
         base_bytes: read_length(cursor)?,
         bytes: read_length(cursor)?,
         memory_bytes: read_length(cursor)?,
+        live_bytes: read_length(cursor)?,
     })
 }
 
@@ -207,8 +210,15 @@ mod tests {
 
     #[test]
     fn a_head_with_every_option_is_read_back_and_no_prefix_of_it_is() {
-        let parts =
-            Parts { id: u64::MAX, base_count: 2, count: 3, base_bytes: 70_000, bytes: 70_100, memory_bytes: 1 << 33 };
+        let parts = Parts {
+            id: u64::MAX,
+            base_count: 2,
+            count: 3,
+            base_bytes: 70_000,
+            bytes: 70_100,
+            memory_bytes: 1 << 33,
+            live_bytes: 69_000,
+        };
         let facts = KeyFacts { expires_at: Some(-1), inner_expiry: InnerExpiry::Producer(5), bin: None };
         let head = Head { key: &[7; 200], type_name: "MBbloom--", facts, parts: Some(parts), value: b"", ..SMALL };
         let bytes = head.encode();

@@ -12,8 +12,6 @@ use std::sync::Arc;
 
 /// The memory of a list's item beside its key.
 const CHANGE_BYTES: usize = 96;
-/// The most bytes in one part of a journal.
-const JOURNAL_PART_BYTES_MAX: usize = 256 << 20;
 
 /// What the engine has under a changed key.
 #[derive(Clone, Copy, Debug)]
@@ -143,7 +141,7 @@ impl ColdKeys {
         });
         self.changed.insert(place, key.bytes.into(), before);
         let pinned_bytes = (memory + key.bytes.len() + CHANGE_BYTES) as u64;
-        self.tier.add_backlog(Backlog { keys: 1, pinned_bytes, written_bytes: 0 });
+        self.tier.add_backlog(Backlog { keys: 1, pinned_bytes, largest_bytes: pinned_bytes, written_bytes: 0 });
     }
 
     /// Lets the running command change a large value without making its parts obsolete. Returns false for any other key.
@@ -163,8 +161,7 @@ impl ColdKeys {
         for words in records {
             journal::append(&mut large.journal, key.bytes, now_ms, words.iter().map(Vec::as_slice));
         }
-        let is_outgrown = large.parts.bytes + large.journal.len() as u64 > large.parts.base_bytes / 2 * 3;
-        if is_outgrown || large.journal.len() > JOURNAL_PART_BYTES_MAX {
+        if large.is_outgrown() {
             self.large.remove(key.bytes);
         }
     }

@@ -26,8 +26,6 @@ use std::sync::atomic::Ordering::Relaxed;
 
 /// A value of this many bytes is stored in parts of that size.
 const PART_BYTES: usize = 64 << 10;
-/// A value with a longer journal is written anew, so that loading it stays quick.
-const JOURNAL_PARTS_MAX: u32 = 4096;
 
 /// A changed key as it was at the cut.
 #[derive(Debug)]
@@ -78,7 +76,7 @@ impl ColdKeys {
         if head.parts.is_some() {
             return EncodedKey::new(&head, Vec::new());
         }
-        if let Some(encoded) = self.encode_journal(head, entry.memory() as u64) {
+        if let Some(encoded) = self.encode_journal(head, entry) {
             return encoded;
         }
         self.large.remove(head.key);
@@ -93,17 +91,10 @@ impl ColdKeys {
     }
 
     /// Adds a large value's journal to its parts. Returns `None` if the value must be written whole.
-    fn encode_journal(&mut self, head: Head<'_>, memory_bytes: u64) -> Option<EncodedKey> {
-        let LargeValue { parts, rdb_type, journal } = self.large.get_mut(head.key)?;
-        let has_shrunk = memory_bytes < parts.base_bytes / 4;
-        if has_shrunk || parts.count - parts.base_count >= JOURNAL_PARTS_MAX {
-            return None;
-        }
-        let new_parts: Vec<Bytes> = (!journal.is_empty()).then(|| std::mem::take(journal).into()).into_iter().collect();
-        parts.count += new_parts.len() as u32;
-        parts.bytes += new_parts.iter().map(|part| part.len() as u64).sum::<u64>();
-        parts.memory_bytes = memory_bytes;
-        Some(EncodedKey::new(&Head { rdb_type: *rdb_type, parts: Some(*parts), ..head }, new_parts))
+    fn encode_journal(&mut self, head: Head<'_>, entry: EntryRef<'_>) -> Option<EncodedKey> {
+        let large = self.large.get_mut(head.key)?;
+        let new_parts = large.seal_journal(entry)?;
+        Some(EncodedKey::new(&Head { rdb_type: large.rdb_type, parts: Some(large.parts), ..head }, new_parts))
     }
 
     fn encode_whole(&mut self, head: Head<'_>, value: &[u8], entry: EntryRef<'_>) -> EncodedKey {
@@ -113,8 +104,16 @@ impl ColdKeys {
         }
         let new_parts: Vec<Bytes> = value.chunks(part_bytes).map(Bytes::copy_from_slice).collect();
         let (count, bytes, memory_bytes) = (new_parts.len() as u32, value.len() as u64, entry.memory() as u64);
-        let parts = Parts { id: self.tier.new_id(), base_count: count, count, base_bytes: bytes, bytes, memory_bytes };
-        self.large.insert(head.key.into(), LargeValue { parts, rdb_type: head.rdb_type, journal: Vec::new() });
+        let parts = Parts {
+            id: self.tier.new_id(),
+            base_count: count,
+            count,
+            base_bytes: bytes,
+            bytes,
+            memory_bytes,
+            live_bytes: bytes,
+        };
+        self.large.insert(head.key.into(), LargeValue::new(parts, head.rdb_type));
         EncodedKey::new(&Head { parts: Some(parts), ..head }, new_parts)
     }
 

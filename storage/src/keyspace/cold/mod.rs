@@ -15,6 +15,7 @@
 //! | `tier` | what all shards share: the engine's newest view, and counters |
 //! | `changes` | the lists of changed keys |
 //! | `values`, `stub` | entries as records and back; the entry that stands for a large value on the disk |
+//! | `large`, `stream_notes` | a value in memory that the engine has in parts, and its journal |
 //! | `residence` | loading, fetching and dropping keys |
 //! | `checkpoint`, `batch` | the cut, the encoding of its keys, and the records that they make |
 //! | `listing` | walks over all keys |
@@ -27,10 +28,12 @@ mod batch;
 mod changes;
 mod checkpoint;
 mod export;
+mod large;
 mod listing;
 mod mistake;
 mod residence;
 mod sampling;
+pub(crate) mod stream_notes;
 mod stub;
 mod tier;
 mod values;
@@ -41,6 +44,7 @@ pub use batch::{CheckpointBatch, SpaceSizes, next_space, range_of_space};
 pub(crate) use changes::ChangedKeys;
 pub use checkpoint::{EncodedChange, attach, cut};
 pub use export::ColdExport;
+pub use large::ValuePin;
 pub use listing::{ListedKey, ScanPlace};
 pub use mistake::EngineMistake;
 pub use residence::{Fetch, Fetched, LoadError, Need};
@@ -51,9 +55,9 @@ pub(crate) use values::stored_bytes_of;
 pub use values::{JournalReplay, Value};
 
 use crate::formats::engine::counts::KeyCounts;
-use crate::formats::engine::head::Parts;
 use crate::primitives::key_hash::Key;
 use changes::ChangeSet;
+use large::LargeValue;
 use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
@@ -84,15 +88,6 @@ pub(crate) struct ColdKeys {
     journaling: Option<u64>,
     /// There is or was a stub among the entries.
     has_stubs: bool,
-}
-
-/// A large value in memory.
-struct LargeValue {
-    parts: Parts,
-    /// The RDB type of the first parts.
-    rdb_type: u8,
-    /// The commands since the last checkpoint.
-    journal: Vec<u8>,
 }
 
 impl ColdKeys {

@@ -16,6 +16,7 @@ use crate::keyspace::shard::Shard;
 use crate::primitives::key_hash::Key;
 use crate::primitives::random::Random;
 use crate::values::entry::{Entry, EntryRef};
+use bytes::Bytes;
 use simurgh_engines::{Error, View};
 use simurgh_protocol::CommandError;
 use std::sync::Arc;
@@ -74,7 +75,7 @@ enum Source {
     /// The key is cold.
     Key { ticket: u64 },
     /// The key has a stub with this head. The engine may still have its parts under another key.
-    Stub { head: Vec<u8>, parts: Parts },
+    Stub { head: Bytes, parts: Parts },
 }
 
 /// The result of a [`Fetch`].
@@ -94,17 +95,42 @@ struct Found {
 }
 
 impl Fetch {
-    /// The hash of the key.
+    /// The key, its space, and how much of it is needed.
     #[must_use]
-    pub fn hash(&self) -> u64 {
-        self.hash
+    pub fn wanted(&self) -> (Key<'_>, u64, Need) {
+        (Key { bytes: &self.key, hash: self.hash }, self.space, self.need)
     }
 
     /// Reads the key and builds its value. This may block. The view must have been taken after the fetch began.
     #[must_use]
     pub fn read(self, view: &dyn View) -> Fetched {
+        let record = self.read_head(view);
+        self.finish(view, record)
+    }
+
+    /// As [`Fetch::read`], but gives the fetch back if it would have to read the parts of a large value.
+    pub fn read_if_small(self, view: &dyn View) -> Result<Fetched, Box<Self>> {
+        let record = self.read_head(view);
+        let needs_parts = |head: Head<'_>| head.parts.is_some() && self.stub_for(&head).is_none();
+        match &record {
+            Ok(Some(record)) if Head::decode(&self.key, record).is_ok_and(needs_parts) => Err(Box::new(self)),
+            Ok(_) | Err(_) => Ok(self.finish(view, record)),
+        }
+    }
+
+    fn read_head(&self, view: &dyn View) -> Result<Option<Bytes>, Error> {
+        match &self.source {
+            Source::Stub { head, .. } => Ok(Some(head.clone())),
+            Source::Key { .. } => view.get(&keys::head(self.space, &Key { bytes: &self.key, hash: self.hash })),
+        }
+    }
+
+    fn finish(self, view: &dyn View, record: Result<Option<Bytes>, Error>) -> Fetched {
         self.tier.cold_reads.fetch_add(1, Relaxed);
-        let mut found = self.find(view);
+        let mut found = match record {
+            Ok(record) => record.map(|record| self.build(view, &record)).transpose(),
+            Err(error) => Err(error.into()),
+        };
         if let Err(LoadError::Engine(_)) = found {
             self.tier.read_errors.fetch_add(1, Relaxed);
             if EngineMistake::FailedReadAbsent.is_planted() {
@@ -114,14 +140,9 @@ impl Fetch {
         Fetched { fetch: self, found }
     }
 
-    fn find(&self, view: &dyn View) -> Result<Option<Found>, LoadError> {
-        match &self.source {
-            Source::Stub { head, .. } => self.build(view, head).map(Some),
-            Source::Key { .. } => {
-                let record = view.get(&keys::head(self.space, &Key { bytes: &self.key, hash: self.hash }))?;
-                record.map(|record| self.build(view, &record)).transpose()
-            }
-        }
+    /// The stub for a head, if that meets the need.
+    fn stub_for(&self, head: &Head<'_>) -> Option<Stub> {
+        Stub::for_head(head).filter(|_| self.need == Need::Head)
     }
 
     fn build(&self, view: &dyn View, record: &[u8]) -> Result<Found, LoadError> {
@@ -130,7 +151,7 @@ impl Fetch {
         if !facts.bin.is_none_or(is_bin) {
             return Err(damaged("the head of a key").into());
         }
-        if let Some(stub) = Stub::for_head(&head).filter(|_| self.need == Need::Head) {
+        if let Some(stub) = self.stub_for(&head) {
             return Ok(Found { value: Value::Collection(stub.into()), access, facts, large: None });
         }
         if let Some(Parts { memory_bytes, .. }) = head.parts.filter(|_| self.need == Need::Value)
@@ -205,7 +226,8 @@ impl Database {
             return None;
         }
         let stub = self.get(key).and_then(|entry| {
-            Stub::of(entry).map(|stub| Source::Stub { head: head_of_stub(entry, &stub).encode(), parts: stub.parts })
+            Stub::of(entry)
+                .map(|stub| Source::Stub { head: head_of_stub(entry, &stub).encode().into(), parts: stub.parts })
         });
         let cold = self.cold.as_mut()?;
         let (tier, space) = (cold.tier.clone(), cold.space.as_ref()?.id);
@@ -260,11 +282,13 @@ impl Database {
         if stub_state.is_none() {
             cold.count_loaded(key.slot(), &found.facts)?;
         }
-        if let Some((parts, rdb_type)) = found.large {
-            cold.large.insert(fetch.key.clone(), LargeValue { parts, rdb_type, journal: Vec::new() });
-        }
         let (expires_at, access) = stub_state.unwrap_or((found.facts.expires_at, found.access));
         let entry = found.value.into_entry(key.bytes, expires_at, access);
+        if let Some((parts, rdb_type)) = found.large {
+            // A value that was built anew may take another amount of memory.
+            let parts = Parts { memory_bytes: entry.view().memory() as u64, ..parts };
+            cold.large.insert(fetch.key.clone(), LargeValue::new(parts, rdb_type));
+        }
         cold.has_stubs |= Stub::of(entry.view()).is_some();
         self.unlisted(|database| {
             stub_state.and_then(|_| database.occupied(&key)).into_iter().for_each(Occupied::remove);
@@ -281,10 +305,13 @@ impl Database {
         result
     }
 
-    /// Takes a clean entry out of memory. Returns `None` for any other key.
+    /// Takes a clean entry out of memory, unless it is pinned. Returns `None` for any other key.
     fn drop_entry(&mut self, key: &Key<'_>) -> Option<Entry> {
         let facts = facts_of(self.get(key)?);
         let cold = self.cold.as_mut().filter(|cold| !cold.is_dirty(key))?;
+        if cold.large.get(key.bytes).is_some_and(LargeValue::is_pinned) {
+            return None;
+        }
         let space = cold.space.clone()?;
         cold.count_cold(key.slot(), KeyCounts::of_key(&facts)).ok()?;
         cold.large.remove(key.bytes);

@@ -27,6 +27,8 @@ pub struct Backlog {
     pub keys: u64,
     /// The memory that they took at their first change. It cannot be freed before the checkpoint.
     pub pinned_bytes: u64,
+    /// The share of the largest value in that.
+    pub largest_bytes: u64,
     /// The bytes of the commands that have changed them, or of what a command has added if that is more.
     pub written_bytes: u64,
 }
@@ -41,6 +43,7 @@ pub struct Tier {
     spaces: Mutex<Vec<Weak<Space>>>,
     changed_keys: AtomicU64,
     pinned_bytes: AtomicU64,
+    largest_bytes: AtomicU64,
     written_bytes: AtomicU64,
     /// Keys that were looked up in the engine.
     pub cold_reads: AtomicU64,
@@ -71,6 +74,7 @@ impl Tier {
             spaces: Mutex::default(),
             changed_keys: AtomicU64::new(0),
             pinned_bytes: AtomicU64::new(0),
+            largest_bytes: AtomicU64::new(0),
             written_bytes: AtomicU64::new(0),
             cold_reads: AtomicU64::new(0),
             stalling_reads: AtomicU64::new(0),
@@ -134,6 +138,7 @@ impl Tier {
         Backlog {
             keys: self.changed_keys.load(Relaxed),
             pinned_bytes: self.pinned_bytes.load(Relaxed),
+            largest_bytes: self.largest_bytes.load(Relaxed),
             written_bytes: self.written_bytes.load(Relaxed),
         }
     }
@@ -143,6 +148,7 @@ impl Tier {
         Backlog {
             keys: self.changed_keys.swap(0, Relaxed),
             pinned_bytes: self.pinned_bytes.swap(0, Relaxed),
+            largest_bytes: self.largest_bytes.swap(0, Relaxed),
             written_bytes: self.written_bytes.swap(0, Relaxed),
         }
     }
@@ -150,6 +156,9 @@ impl Tier {
     /// Adds to the backlog.
     #[inline]
     pub fn add_backlog(&self, more: Backlog) {
+        if more.largest_bytes > self.largest_bytes.load(Relaxed) {
+            self.largest_bytes.fetch_max(more.largest_bytes, Relaxed);
+        }
         let sums = [
             (&self.changed_keys, more.keys),
             (&self.pinned_bytes, more.pinned_bytes),

@@ -65,7 +65,7 @@ pub(super) fn facts_of(entry: EntryRef<'_>) -> KeyFacts {
 
 /// About what an entry adds to the size of the data in an engine.
 pub(crate) fn stored_bytes_of(entry: EntryRef<'_>) -> u64 {
-    let of_stub = Stub::of(entry).map(|stub| stub.parts.bytes);
+    let of_stub = Stub::of(entry).map(|stub| stub.parts.live_bytes);
     let of_text = || entry.string().ok().map(|text| text.text_length() as u64);
     data_bytes(entry.key(), of_stub.or_else(of_text).unwrap_or(entry.memory() as u64))
 }

@@ -129,6 +129,7 @@ impl<'a> Checkpoint<'a> {
             self.engine.figures.last_checkpoint_bytes.store(stored.bytes, Relaxed);
             writer.publish(self.engine, stored);
             self.engine.state().root = Some(root);
+            self.engine.review_size(&self.store.configuration.current().config);
         }
         for index in 0..self.store.layout.shards {
             let mut held = hold_set(&self.store.shards, ShardSet::one(index)).await;

@@ -17,7 +17,7 @@ const TICK: Duration = Duration::from_millis(100);
 const SLOW_TICK_NS: u64 = 1_000_000_000;
 /// How often free memory is looked at during a checkpoint.
 const TRIM_TICK: Duration = Duration::from_millis(10);
-/// The allocator may keep this much free memory, its own tables included, and a sixteenth of `maxmemory`.
+/// The allocator may keep this much free memory, its own tables included, and a thirty-second of `maxmemory`.
 const KEPT_BYTES: u64 = 16 << 20;
 
 /// Each message is one turn: perform a checkpoint, begin one, delete a part of a dead space, or wait.
@@ -89,7 +89,7 @@ fn may_begin(store: &Store) -> bool {
 fn trim_memory(store: &Store) {
     let max = store.configuration.current().config.max_memory_bytes;
     if max > 0 {
-        store.memory.purge_beyond(usize::try_from(KEPT_BYTES + max / 16).unwrap_or(usize::MAX));
+        store.memory.purge_beyond(usize::try_from(KEPT_BYTES + max / 32).unwrap_or(usize::MAX));
     }
 }
 

@@ -22,12 +22,13 @@ mod writer;
 
 pub(super) use checkpoint::Checkpoint;
 pub(crate) use checkpointer::Checkpointer;
-pub(crate) use fetch::{KeyHome, WantedKey, fetch};
+pub(crate) use fetch::{KeyHome, WantedKey, fetch, fetch_ahead};
 pub use opening::{ENGINE_FOLDER, EngineOpener};
 pub(crate) use opening::{OpenedEngine, check_without_engine, open_engine};
 pub(crate) use spill::{spill, spill_bytes};
 
 use checkpoint::PendingCheckpoint;
+use fetch::LoadTurns;
 use simurgh_engines::{Engine, EngineKind};
 use simurgh_kernel::sync::Notify;
 use simurgh_protocol::config::Config;
@@ -44,6 +45,7 @@ pub(crate) struct StorageEngine {
     engine: Mutex<Arc<dyn Engine>>,
     writer: simurgh_kernel::sync::Mutex<EngineWriter>,
     state: Mutex<EngineState>,
+    load_turns: LoadTurns,
     /// Wakes the checkpointer.
     wake: Notify,
     /// A checkpoint has begun or ended.
@@ -54,6 +56,8 @@ pub(crate) struct StorageEngine {
     pub drops_rest_until_ns: AtomicU64,
     /// The data exceeds `engine-max-size`, and eviction does not help.
     pub is_full: AtomicBool,
+    /// The data is so far beyond `engine-max-size` that writes wait for the eviction.
+    pub is_eviction_behind: AtomicBool,
     /// The last checkpoint has failed.
     is_failing: AtomicBool,
     pub figures: EngineFigures,

@@ -49,6 +49,8 @@ impl OpenedEngine {
             progress: Notify::new(),
             is_starved: false.into(),
             drops_rest_until_ns: 0.into(),
+            load_turns: Default::default(),
+            is_eviction_behind: false.into(),
             is_full: false.into(),
             is_failing: false.into(),
             figures: Default::default(),

@@ -7,42 +7,74 @@ use simurgh_kernel::time;
 use simurgh_protocol::config::Config;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::Backlog;
+use simurgh_storage::eviction::EvictionPolicy;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 const CHANGED_KEYS_MAX: u64 = 100_000;
 const WRITTEN_BYTES_MAX: u64 = 64 << 20;
 /// A small `maxmemory` lowers both limits, because a checkpoint needs a copy of each value, and some 400 bytes beside it.
-const MEMORY_PER_CHANGED_KEY: u64 = 2048;
+const MEMORY_PER_CHANGED_KEY: u64 = 3072;
 const MEMORY_PER_WRITTEN_BYTE: u64 = 8;
 /// They fall no further than for this `maxmemory`.
 const MEMORY_MIN: u64 = 8 << 20;
 /// The longest pause after a failed checkpoint is 2 to the power of this, in tenths of a second.
 const RETRY_DOUBLINGS_MAX: u64 = 7;
 
-/// Whether the backlog has reached `times` its limits. `is_memory_short` adds the limit of an eighth of `maxmemory`.
+/// How much room the cache has.
+#[derive(Clone, Copy)]
+enum Cache {
+    Roomy,
+    /// Three quarters of `maxmemory` are used.
+    Short,
+    /// No clean entry is left to drop.
+    Starved,
+}
+
+/// Whether the backlog has reached `times` its limits.
 #[inline]
-fn reaches(backlog: Backlog, config: &Config, is_memory_short: bool, times: u64) -> bool {
-    let bytes = backlog.pinned_bytes + backlog.written_bytes;
-    let exceeds_share = |limit: u64, share: u64| limit > 0 && bytes > limit / share * times;
+fn reaches(backlog: Backlog, config: &Config, cache: Cache, times: u64) -> bool {
+    // One large value that changes all the time would make each checkpoint due at once.
+    let bytes = backlog.pinned_bytes.saturating_sub(backlog.largest_bytes) + backlog.written_bytes;
+    let needed_bytes = match cache {
+        Cache::Roomy => 0,
+        Cache::Short => bytes,
+        Cache::Starved => bytes + backlog.largest_bytes,
+    };
+    let exceeds_share = |bytes: u64, limit: u64, share: u64| limit > 0 && bytes > limit / share * times;
     let memory = if config.max_memory_bytes == 0 { u64::MAX } else { config.max_memory_bytes.max(MEMORY_MIN) };
     backlog.keys >= Knob::CheckpointKeys.or(CHANGED_KEYS_MAX.min(memory / MEMORY_PER_CHANGED_KEY)) * times
         || backlog.written_bytes >= WRITTEN_BYTES_MAX.min(memory / MEMORY_PER_WRITTEN_BYTE) * times
-        || (is_memory_short && exceeds_share(config.max_memory_bytes, 8))
-        || exceeds_share(config.engine_max_bytes, 16)
+        || exceeds_share(needed_bytes, config.max_memory_bytes, 8)
+        || exceeds_share(bytes, config.engine_max_bytes, 16)
 }
 
 impl StorageEngine {
     /// Whether the next checkpoint is overdue, so that writes wait for its cut.
     #[inline]
     pub fn is_behind(&self, config: &Config) -> bool {
-        reaches(self.tier.backlog(), config, self.is_starved.load(Relaxed), 2)
+        let cache = if self.is_starved.load(Relaxed) { Cache::Starved } else { Cache::Roomy };
+        reaches(self.tier.backlog(), config, cache, 2)
+    }
+
+    /// Whether writes wait for a checkpoint or for eviction.
+    #[inline]
+    pub fn delays_writes(&self, config: &Config) -> bool {
+        self.is_eviction_behind.load(Relaxed) || self.is_behind(config)
+    }
+
+    /// Follows the size that a checkpoint has measured. The timer decides whether eviction helps.
+    pub(super) fn review_size(&self, config: &Config) {
+        let is_over = (1..self.data_bytes()).contains(&config.engine_max_bytes);
+        if !is_over || EvictionPolicy::parse(config.max_memory_policy.name()) == Some(EvictionPolicy::NoEviction) {
+            self.is_full.store(is_over, Relaxed);
+        }
     }
 
     /// Whether a write may have to wait or be refused.
     #[inline]
     pub fn hinders_writes(&self, config: &Config) -> bool {
-        self.is_full.load(Relaxed) || self.is_behind(config)
+        self.is_full.load(Relaxed) || self.delays_writes(config)
     }
 
     /// Why writes are refused, if checkpoints fail and no more changes can be kept in memory.
@@ -58,7 +90,9 @@ impl StorageEngine {
     /// Waits until writes may go on, or are refused.
     pub async fn catch_up(&self, store: &Store) {
         self.figures.delayed_writes.fetch_add(1, Relaxed);
-        while self.is_behind(&store.configuration.current().config) && !self.is_failing() && !store.shutdown.is_asked()
+        while self.delays_writes(&store.configuration.current().config)
+            && !self.is_failing()
+            && !store.shutdown.is_asked()
         {
             self.wake.notify_one();
             let _ = time::timeout(Duration::from_millis(10), self.progress.notified()).await;
@@ -71,6 +105,7 @@ impl StorageEngine {
         let used = self.tier.used_space_ids();
         let is_root_outdated = self.root().is_none_or(|root| root.spaces.values().any(|space| !used.contains(space)));
         let is_memory_short = store.memory.used() as u64 > live.config.max_memory_bytes / 4 * 3;
+        let cache = if is_memory_short { Cache::Short } else { Cache::Roomy };
         let is_needed = backlog.keys > 0 && (self.is_starved.load(Relaxed) || self.is_full.load(Relaxed));
         let state = store.persistence.state();
         let pause_ms =
@@ -85,6 +120,21 @@ impl StorageEngine {
                 || is_root_outdated
                 || is_needed
                 || self.is_behind(&live.config)
-                || reaches(backlog, &live.config, is_memory_short, 1))
+                || reaches(backlog, &live.config, cache, 1))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use simurgh_protocol::config::ConfigValues;
+
+    #[test]
+    fn one_large_value_makes_a_checkpoint_due_only_once_nothing_else_can_be_dropped() {
+        let config = Config { max_memory_bytes: 32 << 20, ..ConfigValues::default().config() };
+        let one = Backlog { keys: 1, pinned_bytes: 10 << 20, largest_bytes: 10 << 20, written_bytes: 50 };
+        assert!(!reaches(one, &config, Cache::Short, 1));
+        assert!(reaches(one, &config, Cache::Starved, 1));
+        assert!(reaches(Backlog { keys: 2, pinned_bytes: 15 << 20, ..one }, &config, Cache::Short, 1));
     }
 }

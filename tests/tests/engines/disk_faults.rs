@@ -1,43 +1,9 @@
-//! `engine-max-size`, a full disk, and a damaged one.
+//! A full disk, and a damaged one.
 
-use crate::kit::{assert_filled, checkpoint, cool, engine, fill, for_each, restart, start_engine, value_of};
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info_number, wait_for_info, wait_for_reply, wait_until};
+use crate::kit::{assert_filled, checkpoint, engine, fill, for_each, restart, start_engine, value_of};
+use simurgh_tests::kit::{ask, assert_has, connect, wait_for_info};
 use simurgh_tests::server::{Program, Server};
 use std::path::{Path, PathBuf};
-
-#[test]
-fn beyond_engine_max_size_writes_are_refused_until_keys_are_deleted() {
-    let (_server, mut client) = start_engine(&[]);
-    fill(&mut client, 3000, 1000);
-    ask_ok(&mut client, "CONFIG SET engine-max-size 2mb");
-    wait_for_reply(&mut client, "SET another 1", "OOM command not allowed when the data exceeds 'engine-max-size'");
-    assert_filled(&mut client, 3000, 1000);
-    for_each(&mut client, 1500, |number| format!("DEL key:{number}"));
-    wait_for_reply(&mut client, "SET another 1", "OK");
-}
-
-#[test]
-fn beyond_engine_max_size_the_policy_evicts_cold_keys() {
-    for policy in ["allkeys-lru", "allkeys-random", "volatile-ttl", "volatile-lfu"] {
-        let (_server, mut client) = start_engine(&["--maxmemory-policy", policy]);
-        fill(&mut client, 1000, 1000);
-        for_each(&mut client, 3000, |number| {
-            format!("SET brief:{number} {} EX {}", value_of(number, 1000), 1000 + number)
-        });
-        cool(&mut client);
-        ask_ok(&mut client, "CONFIG SET engine-max-size 2mb");
-        wait_until(policy, || info_number(&mut client, "engine_data_bytes") <= 2 << 20);
-        let (kept, evicted) =
-            (ask(&mut client, "DBSIZE").parse::<u64>().unwrap(), info_number(&mut client, "evicted_keys"));
-        assert!(kept + evicted == 4000 && kept > 1700, "{policy}: {kept} kept, {evicted} evicted");
-        if policy.starts_with("volatile") {
-            assert_filled(&mut client, 1000, 1000);
-        }
-        if policy == "volatile-ttl" {
-            assert_eq!([ask(&mut client, "EXISTS brief:0"), ask(&mut client, "EXISTS brief:2999")], ["0", "1"]);
-        }
-    }
-}
 
 #[test]
 fn a_failed_checkpoint_loses_nothing() {

@@ -1,0 +1,98 @@
+//! `engine-max-size` and its eviction.
+
+use crate::kit::{assert_filled, checkpoint, cool, fill, for_each, start_engine, value_of};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, info_number, wait_for_reply, wait_until};
+
+#[test]
+fn beyond_engine_max_size_writes_are_refused_until_keys_are_deleted() {
+    let (_server, mut client) = start_engine(&[]);
+    fill(&mut client, 3000, 1000);
+    ask_ok(&mut client, "CONFIG SET engine-max-size 2mb");
+    wait_for_reply(&mut client, "SET another 1", "OOM command not allowed when the data exceeds 'engine-max-size'");
+    assert_filled(&mut client, 3000, 1000);
+    for_each(&mut client, 1500, |number| format!("DEL key:{number}"));
+    wait_for_reply(&mut client, "SET another 1", "OK");
+}
+
+#[test]
+fn beyond_engine_max_size_the_policy_evicts_cold_keys() {
+    for policy in ["allkeys-lru", "allkeys-random", "volatile-ttl", "volatile-lfu"] {
+        let (_server, mut client) = start_engine(&["--maxmemory-policy", policy]);
+        fill(&mut client, 1000, 1000);
+        for_each(&mut client, 3000, |number| {
+            format!("SET brief:{number} {} EX {}", value_of(number, 1000), 1000 + number)
+        });
+        cool(&mut client);
+        ask_ok(&mut client, "CONFIG SET engine-max-size 2mb");
+        wait_until(policy, || info_number(&mut client, "engine_data_bytes") <= 2 << 20);
+        let (kept, evicted) =
+            (ask(&mut client, "DBSIZE").parse::<u64>().unwrap(), info_number(&mut client, "evicted_keys"));
+        assert!(kept + evicted == 4000 && kept > 1700, "{policy}: {kept} kept, {evicted} evicted");
+        if policy.starts_with("volatile") {
+            assert_filled(&mut client, 1000, 1000);
+        }
+        if policy == "volatile-ttl" {
+            assert_eq!([ask(&mut client, "EXISTS brief:0"), ask(&mut client, "EXISTS brief:2999")], ["0", "1"]);
+        }
+    }
+}
+
+#[test]
+fn removing_elements_of_a_large_value_lowers_the_size() {
+    for (add, remove) in [("RPUSH", "LPOP"), ("SADD", "SPOP")] {
+        let (_server, mut client) = start_engine(&[]);
+        for_each(&mut client, 3000, |number| format!("{add} large {}", value_of(number, 1000)));
+        cool(&mut client);
+        ask_ok(&mut client, &format!("{remove} large 1000"));
+        checkpoint(&mut client);
+        let bytes = info_number(&mut client, "engine_data_bytes");
+        assert!((1_900_000..2_200_000).contains(&bytes), "{remove}: {bytes}");
+    }
+}
+
+#[test]
+fn no_key_is_evicted_for_a_value_that_is_deleted() {
+    let (_server, mut client) = start_engine(&["--maxmemory-policy", "allkeys-lru"]);
+    fill(&mut client, 100, 1000);
+    ask_ok(&mut client, "SETRANGE large 5000000 x");
+    cool(&mut client);
+    ask_ok(&mut client, "DEL large");
+    ask_ok(&mut client, "CONFIG SET engine-max-size 3mb");
+    wait_until("the new size", || info_number(&mut client, "engine_data_bytes") < 3 << 20);
+    assert_filled(&mut client, 100, 1000);
+}
+
+#[test]
+fn a_burst_of_writes_waits_for_the_eviction() {
+    let (_server, mut client) = start_engine(&["--maxmemory-policy", "allkeys-lru", "--engine-max-size", "8mb"]);
+    fill(&mut client, 4000, 10_000);
+    wait_until("the eviction", || info_number(&mut client, "engine_data_bytes") <= 8 << 20);
+}
+
+#[test]
+fn volatile_lfu_keeps_frequent_keys_that_expire_first() {
+    let (_server, mut client) = start_engine(&["--maxmemory-policy", "volatile-lfu", "--lfu-log-factor", "0"]);
+    for_each(&mut client, 3000, |number| format!("SET idle:{number} {} EX 9000", value_of(number, 1000)));
+    for_each(&mut client, 1000, |number| format!("SET used:{number} {} EX 900", value_of(number, 1000)));
+    for_each(&mut client, 10_000, |number| format!("STRLEN used:{}", number % 1000));
+    checkpoint(&mut client);
+    ask_ok(&mut client, "CONFIG SET engine-max-size 3900000");
+    wait_until("the eviction", || info_number(&mut client, "engine_data_bytes") <= 3_900_000);
+    let replies = for_each(&mut client, 1000, |number| format!("EXISTS used:{number}"));
+    assert!(replies.iter().filter(|reply| *reply == "0").count() < 30);
+}
+
+#[test]
+fn the_flags_of_a_script_count_as_they_do_for_maxmemory() {
+    let (_server, mut client) = start_engine(&[]);
+    fill(&mut client, 2000, 1000);
+    ask_ok(&mut client, "CONFIG SET engine-max-size 1mb");
+    wait_for_reply(&mut client, "SET another 1", "OOM");
+    for (script, reply) in [
+        ("#!lua flags=allow-oom\nreturn redis.call('SET', 'a', 1)", "OK"),
+        ("#!lua\nredis.call('DEL', 'none') return redis.call('SET', 'a', 1)", "engine-max-size"),
+        ("return redis.call('SET', 'a', 1)", "engine-max-size"),
+    ] {
+        assert_has(&ask(&mut client, &["EVAL", script, "0"]), reply);
+    }
+}
