@@ -70,16 +70,19 @@ fn a_burst_of_writes_waits_for_the_eviction() {
 }
 
 #[test]
-fn volatile_lfu_keeps_frequent_keys_that_expire_first() {
-    let (_server, mut client) = start_engine(&["--maxmemory-policy", "volatile-lfu", "--lfu-log-factor", "0"]);
-    for_each(&mut client, 3000, |number| format!("SET idle:{number} {} EX 9000", value_of(number, 1000)));
-    for_each(&mut client, 1000, |number| format!("SET used:{number} {} EX 900", value_of(number, 1000)));
-    for_each(&mut client, 10_000, |number| format!("STRLEN used:{}", number % 1000));
-    checkpoint(&mut client);
-    ask_ok(&mut client, "CONFIG SET engine-max-size 3900000");
-    wait_until("the eviction", || info_number(&mut client, "engine_data_bytes") <= 3_900_000);
-    let replies = for_each(&mut client, 1000, |number| format!("EXISTS used:{number}"));
-    assert!(replies.iter().filter(|reply| *reply == "0").count() < 30);
+fn volatile_lfu_keeps_frequent_keys_whether_expiring_keys_are_common_or_rare() {
+    for (lasting, idle, used) in [(0, 750, 250), (900, 75, 25)] {
+        let (_server, mut client) = start_engine(&["--maxmemory-policy", "volatile-lfu", "--lfu-log-factor", "0"]);
+        fill(&mut client, lasting, 4000);
+        for_each(&mut client, idle, |number| format!("SET idle:{number} {} EX 9000", value_of(number, 4000)));
+        for_each(&mut client, used, |number| format!("SET used:{number} {} EX 900", value_of(number, 4000)));
+        for_each(&mut client, 10 * used, |number| format!("STRLEN used:{}", number % used));
+        checkpoint(&mut client);
+        ask_ok(&mut client, "CONFIG SET engine-max-size 4000000");
+        wait_until("the eviction", || info_number(&mut client, "engine_data_bytes") <= 4_000_000);
+        let replies = for_each(&mut client, used, |number| format!("EXISTS used:{number}"));
+        assert!(replies.iter().filter(|reply| *reply == "0").count() < 4, "beside {lasting} keys without an expiry");
+    }
 }
 
 #[test]

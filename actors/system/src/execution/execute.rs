@@ -54,6 +54,7 @@ impl Client {
                     if command.has(CommandTraits::WALKS_KEYSPACE) && self.begins_walk(command, &args, shards) => {}
                 Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),
                 Err(refusal) => {
+                    self.pending.fetched = None;
                     self.note_refusal(next.found, &args, &refusal);
                     self.refuse(next.found, &refusal);
                     // The reply tells that a key is missing, so it waits as that of a read does.

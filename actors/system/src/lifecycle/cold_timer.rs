@@ -107,12 +107,13 @@ async fn keep_size(node: &Node, engine: &StorageEngine) -> Result<(), LoadError>
         engine.is_full.store(is_over, Relaxed);
         return Ok(());
     }
-    // Writes may be faster than eviction.
-    engine.is_eviction_behind.store(bytes > max.saturating_add(max / 4), Relaxed);
-    let outcome = EvictionRound { node, engine, live: &live, policy, left_bytes: 0, keys: 0 }.run().await;
-    engine.is_eviction_behind.store(false, Relaxed);
-    engine.is_full.store(!matches!(outcome, Ok(1..)) && engine.data_bytes() > max, Relaxed);
-    outcome.map(drop)
+    engine.review_size(&live.config);
+    engine.is_evicting.store(true, Relaxed);
+    let mut round = EvictionRound { node, engine, live: &live, policy, left_bytes: 0, keys: 0 };
+    let outcome = round.run().await;
+    engine.is_full.store(round.keys == 0 && round.has_current_terms() && engine.data_bytes() > max, Relaxed);
+    engine.is_evicting.store(false, Relaxed);
+    outcome
 }
 
 /// Evicts keys between two checkpoints.
@@ -126,10 +127,9 @@ struct EvictionRound<'a> {
 }
 
 impl EvictionRound<'_> {
-    /// Returns the number of evicted keys.
-    async fn run(mut self) -> Result<u64, LoadError> {
+    async fn run(&mut self) -> Result<(), LoadError> {
         let max = self.live.config.engine_max_bytes;
-        let Some(bytes) = self.measure().await.filter(|bytes| *bytes > max) else { return Ok(0) };
+        let Some(bytes) = self.measure().await.filter(|bytes| *bytes > max) else { return Ok(()) };
         self.left_bytes = bytes - max + max / MARGIN_SHARE;
         if !self.policy.is_volatile()
             || (self.policy != EvictionPolicy::VolatileTtl && self.has_expiring_keys().await?)
@@ -140,7 +140,7 @@ impl EvictionRound<'_> {
             self.evict_soonest().await?;
         }
         self.measure().await;
-        Ok(self.keys)
+        Ok(())
     }
 
     /// The size of the data with all changes so far, which only a checkpoint tells. `None` while checkpoints fail.
@@ -164,11 +164,15 @@ impl EvictionRound<'_> {
         Ok(false)
     }
 
-    /// A round ends early if CONFIG SET changes its limit or its policy.
-    fn goes_on(&self) -> bool {
+    /// False once CONFIG SET has changed the limit or the policy.
+    fn has_current_terms(&self) -> bool {
         let terms_of = |live: &Live| (live.config.engine_max_bytes, live.config.max_memory_policy);
+        terms_of(&self.node.configuration.current()) == terms_of(self.live)
+    }
+
+    fn goes_on(&self) -> bool {
         self.left_bytes > 0
-            && terms_of(&self.node.configuration.current()) == terms_of(self.live)
+            && self.has_current_terms()
             && !self.node.store.shutdown.is_asked()
             && !is_eviction_off(self.node, self.live)
     }
@@ -181,11 +185,13 @@ impl EvictionRound<'_> {
     }
 
     async fn evict_anywhere(&mut self) -> Result<(), LoadError> {
+        // The only expiring key of a sample would go however much it is used. The index serves better where they are so rare.
+        let candidates_min = if self.policy.is_volatile() { self.live.config.max_memory_samples as usize } else { 1 };
         let mut in_vain = 0;
         while let Some(space) = self.draw_space().filter(|_| self.goes_on() && in_vain < EMPTY_SAMPLES_MAX) {
             let (id, view, hash, before) = (space.id, self.engine.tier.view(), random::entropy_u64(), self.keys);
             let names = blocking::run(move || space.sample(&*view, hash, SAMPLE_BYTES)).await?;
-            self.evict_among(id, &names).await?;
+            self.evict_among(id, &names, candidates_min).await?;
             in_vain = if self.keys > before { 0 } else { in_vain + 1 };
         }
         Ok(())
@@ -198,14 +204,15 @@ impl EvictionRound<'_> {
         while let Some((space, from)) = spaces.pop().filter(|_| self.goes_on()) {
             let (view, read) = (self.engine.tier.view(), space.clone());
             let (names, rest) = blocking::run(move || read.soonest(&*view, from)).await?;
-            self.evict_among(space.id, &names).await?;
+            self.evict_among(space.id, &names, 1).await?;
             spaces.splice(0..0, rest.map(|rest| (space, Some(rest))));
         }
         Ok(())
     }
 
-    /// Evicts the share of the keys that `maxmemory-samples` gives, the most deserving first.
-    async fn evict_among(&mut self, space: u64, names: &[NamedKey]) -> Result<(), LoadError> {
+    /// Evicts the share of the keys that `maxmemory-samples` gives, the most deserving first. Evicts none if the policy allows
+    /// fewer than `candidates_min` of them.
+    async fn evict_among(&mut self, space: u64, names: &[NamedKey], candidates_min: usize) -> Result<(), LoadError> {
         let (node, live, layout) = (self.node, self.live, &self.node.store.layout);
         let terms = Eviction {
             policy: self.policy,
@@ -231,6 +238,9 @@ impl EvictionRound<'_> {
         let outcome = fetch(&node.store, self.engine, &heads(space, names), &mut judge).await;
         if let Err(error @ LoadError::Engine(_)) = outcome {
             return Err(error);
+        }
+        if ranked.len() < candidates_min {
+            ranked.clear();
         }
         ranked.sort_by_key(|(rank, ..)| std::cmp::Reverse(*rank));
         ranked.truncate(ranked.len().div_ceil(terms.samples.max(1)));

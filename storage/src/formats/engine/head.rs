@@ -56,7 +56,8 @@ pub(crate) struct Parts {
     pub bytes: u64,
     /// What the value took in memory when it was written.
     pub memory_bytes: u64,
-    /// About what it would take if it were written whole. `bytes` also grows when elements are removed.
+    /// About what it would take if it were written whole. `bytes` also grows when elements are removed. A head leaves this out
+    /// if the two are equal.
     pub live_bytes: u64,
 }
 
@@ -128,8 +129,11 @@ impl<'a> Head<'a> {
             write_bytes(&mut out, self.type_name.as_bytes());
         }
         if let Some(Parts { id, base_count, count, base_bytes, bytes, memory_bytes, live_bytes }) = self.parts {
-            for number in [id, base_count.into(), count.into(), base_bytes, bytes, memory_bytes, live_bytes] {
+            for number in [id, base_count.into(), count.into(), base_bytes, bytes, memory_bytes] {
                 write_length(&mut out, number);
+            }
+            if live_bytes != bytes {
+                write_length(&mut out, live_bytes);
             }
         }
         out.extend_from_slice(self.value);
@@ -177,15 +181,10 @@ impl<'a> Head<'a> {
 }
 
 fn read_parts(cursor: &mut Cursor<'_>) -> Result<Parts, RdbFault> {
-    Ok(Parts {
-        id: read_length(cursor)?,
-        base_count: read_number(cursor)?,
-        count: read_number(cursor)?,
-        base_bytes: read_length(cursor)?,
-        bytes: read_length(cursor)?,
-        memory_bytes: read_length(cursor)?,
-        live_bytes: read_length(cursor)?,
-    })
+    let (id, base_count, count) = (read_length(cursor)?, read_number(cursor)?, read_number(cursor)?);
+    let (base_bytes, bytes, memory_bytes) = (read_length(cursor)?, read_length(cursor)?, read_length(cursor)?);
+    let live_bytes = if cursor.remaining() > 0 { read_length(cursor)? } else { bytes };
+    Ok(Parts { id, base_count, count, base_bytes, bytes, memory_bytes, live_bytes })
 }
 
 #[cfg(test)]
@@ -217,12 +216,14 @@ mod tests {
             base_bytes: 70_000,
             bytes: 70_100,
             memory_bytes: 1 << 33,
-            live_bytes: 69_000,
+            live_bytes: 70_100,
         };
         let facts = KeyFacts { expires_at: Some(-1), inner_expiry: InnerExpiry::Producer(5), bin: None };
         let head = Head { key: &[7; 200], type_name: "MBbloom--", facts, parts: Some(parts), value: b"", ..SMALL };
         let bytes = head.encode();
         assert_eq!(Head::decode(b"", &bytes), Ok(head));
         assert!((0..bytes.len()).all(|length| Head::decode(b"", &bytes[..length]).is_err()));
+        let shrunk = Head { parts: Some(Parts { live_bytes: 50_000, ..parts }), ..head };
+        assert_eq!(Head::decode(b"", &shrunk.encode()), Ok(shrunk));
     }
 }

@@ -19,6 +19,7 @@ use crate::values::entry::{Entry, EntryRef};
 use bytes::Bytes;
 use simurgh_engines::{Error, View};
 use simurgh_protocol::CommandError;
+use simurgh_protocol::knobs::Knob;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -30,6 +31,8 @@ const DROPPED_PER_STEP: usize = 4;
 const LOOKED_AT_MAX: usize = 512;
 /// A dropped collection of more bytes is freed in the background.
 const FREED_IN_PLACE_BYTES_MAX: usize = 64 << 10;
+/// Clients share the load of a value that takes this much memory. That costs a second read of its head.
+const SHARED_LOAD_BYTES_MIN: u64 = 256 << 10;
 
 /// How much of a key a command needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -108,10 +111,11 @@ impl Fetch {
         self.finish(view, record)
     }
 
-    /// As [`Fetch::read`], but gives the fetch back if it would have to read the parts of a large value.
+    /// As [`Fetch::read`], but gives the fetch back if it would have to build a value that is too large to be built twice.
     pub fn read_if_small(self, view: &dyn View) -> Result<Fetched, Box<Self>> {
         let record = self.read_head(view);
-        let needs_parts = |head: Head<'_>| head.parts.is_some() && self.stub_for(&head).is_none();
+        let is_large = |parts: Parts| parts.memory_bytes >= Knob::ValuePart.or(SHARED_LOAD_BYTES_MIN);
+        let needs_parts = |head: Head<'_>| head.parts.is_some_and(is_large) && self.stub_for(&head).is_none();
         match &record {
             Ok(Some(record)) if Head::decode(&self.key, record).is_ok_and(needs_parts) => Err(Box::new(self)),
             Ok(_) | Err(_) => Ok(self.finish(view, record)),
@@ -178,6 +182,10 @@ impl ColdKeys {
         self.len_of_slot(key.slot()) == 0
             || self.absent.get(&key.hash).is_some_and(|bytes| **bytes == *key.bytes)
             || (self.is_dirty(key) && !EngineMistake::DeletionForgotten.is_planted())
+    }
+
+    fn is_pinned(&self, key: &[u8]) -> bool {
+        self.large.get(key).is_some_and(LargeValue::is_pinned)
     }
 
     pub(super) fn count_cold(&mut self, slot: usize, more: KeyCounts) -> Result<(), Error> {
@@ -309,7 +317,7 @@ impl Database {
     fn drop_entry(&mut self, key: &Key<'_>) -> Option<Entry> {
         let facts = facts_of(self.get(key)?);
         let cold = self.cold.as_mut().filter(|cold| !cold.is_dirty(key))?;
-        if cold.large.get(key.bytes).is_some_and(LargeValue::is_pinned) {
+        if cold.is_pinned(key.bytes) {
             return None;
         }
         let space = cold.space.clone()?;
@@ -336,7 +344,8 @@ impl Database {
             let next = self.scan(slot, position, |entry| {
                 looked += 1;
                 let is_listed = !(cold.changed.is_empty() && cold.frozen.is_empty());
-                if !(is_listed && cold.is_dirty(&cold.tier.hasher.key(entry.key()))) {
+                let is_dirty = is_listed && cold.is_dirty(&cold.tier.hasher.key(entry.key()));
+                if !is_dirty && !cold.is_pinned(entry.key()) {
                     sample.push((rank(entry), entry.key().to_vec()));
                 }
             });

@@ -56,8 +56,10 @@ pub(crate) struct StorageEngine {
     pub drops_rest_until_ns: AtomicU64,
     /// The data exceeds `engine-max-size`, and eviction does not help.
     pub is_full: AtomicBool,
-    /// The data is so far beyond `engine-max-size` that writes wait for the eviction.
-    pub is_eviction_behind: AtomicBool,
+    /// A round of eviction is running.
+    pub is_evicting: AtomicBool,
+    /// The data exceeds `engine-max-size` by a quarter, so that writes wait for such a round.
+    is_far_too_large: AtomicBool,
     /// The last checkpoint has failed.
     is_failing: AtomicBool,
     pub figures: EngineFigures,

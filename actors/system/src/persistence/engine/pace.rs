@@ -60,12 +60,14 @@ impl StorageEngine {
     /// Whether writes wait for a checkpoint or for eviction.
     #[inline]
     pub fn delays_writes(&self, config: &Config) -> bool {
-        self.is_eviction_behind.load(Relaxed) || self.is_behind(config)
+        (self.is_far_too_large.load(Relaxed) && self.is_evicting.load(Relaxed)) || self.is_behind(config)
     }
 
     /// Follows the size that a checkpoint has measured. The timer decides whether eviction helps.
-    pub(super) fn review_size(&self, config: &Config) {
-        let is_over = (1..self.data_bytes()).contains(&config.engine_max_bytes);
+    pub fn review_size(&self, config: &Config) {
+        let (max, bytes) = (config.engine_max_bytes, self.data_bytes());
+        let is_over = max > 0 && bytes > max;
+        self.is_far_too_large.store(is_over && bytes - max > max / 4, Relaxed);
         if !is_over || EvictionPolicy::parse(config.max_memory_policy.name()) == Some(EvictionPolicy::NoEviction) {
             self.is_full.store(is_over, Relaxed);
         }
