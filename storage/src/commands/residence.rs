@@ -5,7 +5,7 @@ use super::growth::{check_growth, may_amplify, named_memory};
 use crate::context::Context;
 use crate::keyspace::cold::{Backlog, EngineMistake, LoadError, Need};
 use crate::primitives::key_hash::Key;
-use simurgh_protocol::command::{Command, ConnectionCommand, DataCommand, Origin, each_key};
+use simurgh_protocol::command::{Command, CommandFlags, ConnectionCommand, DataCommand, Origin, each_key};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 
@@ -128,8 +128,29 @@ impl Context<'_> {
     }
 }
 
-/// Runs a handler on resident keys, and keeps the journal of a large value that it changes.
+/// Runs a handler on resident keys. A read of one small value in memory needs neither a load nor a journal.
+#[inline]
 pub(super) fn run_resident(
+    command: DataCommand,
+    cx: &mut Context<'_>,
+    args: &Args<'_>,
+    run: fn(DataCommand, &mut Context<'_>, &Args<'_>) -> Result<(), CommandError>,
+) -> Result<(), CommandError> {
+    if command.spec().flags.contains(CommandFlags::READONLY) && command.spec().takes_one_key() {
+        let (key, number) = (cx.first_key(args), cx.database);
+        let shard = cx.shard_of(&key);
+        let database = shard.database(number);
+        if database.is_resident(&key, Need::Value) && !database.is_large(key.bytes) {
+            shard.stats.engine_lookups += 1;
+            return run(command, cx, args);
+        }
+    }
+    load_and_run(command, cx, args, run)
+}
+
+/// Loads the keys of a handler, runs it, and keeps the journal of a large value that it changes.
+#[inline(never)]
+fn load_and_run(
     command: DataCommand,
     cx: &mut Context<'_>,
     args: &Args<'_>,

@@ -84,7 +84,8 @@ impl<'a> Residence<'a> {
             match next.placement {
                 Placement::Key(place) if data != DataCommand::Move => {
                     let (key, shard) = (Key { bytes: args.at(1), hash: place.hash }, held.get(place.shard()));
-                    shard.database(client.session.database).is_resident(&key, need_of(command, &args))
+                    let database = shard.database(client.session.database);
+                    database.is_resident(&key, Need::Value) || database.is_resident(&key, need_of(command, &args))
                 }
                 Placement::Key(_) | Placement::Shards(_) => self.is_resident(command, &args, &mut HeldShards(held)),
             }

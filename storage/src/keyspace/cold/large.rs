@@ -71,6 +71,12 @@ impl LargeValue {
 }
 
 impl Database {
+    /// Whether the value of a key is large and in memory.
+    #[inline]
+    pub(crate) fn is_large(&self, key: &[u8]) -> bool {
+        self.cold.as_ref().is_some_and(|cold| cold.large.contains_key(key))
+    }
+
     /// Pins the value of a key, if it is large and in memory.
     #[must_use]
     pub fn pin(&self, key: &[u8]) -> Option<ValuePin> {
