@@ -21,7 +21,7 @@ proc cold_begin_test {args} {
 }
 
 proc cold_count_command {args} {
-    incr ::cold_commands
+    if {[incr ::cold_commands] == $::cold_limit + 10} {puts "\[sampled\]"}
     cold_switch [expr {$::cold_commands <= $::cold_limit || $::cold_commands % $::cold_limit < 10 ? "yes" : "no"}]
 }
 
