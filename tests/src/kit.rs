@@ -169,6 +169,14 @@ pub fn info_number(client: &mut TestClient, name: &str) -> u64 {
     info(client, name).parse().expect("a number")
 }
 
+/// The most memory that the process has ever had resident.
+pub fn peak_megabytes(client: &mut TestClient) -> u64 {
+    let status = std::fs::read_to_string(format!("/proc/{}/status", info(client, "process_id")))
+        .expect("the status of a process");
+    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).expect("the status of a process");
+    line.trim_end_matches("kB").trim().parse::<u64>().expect("the status of a process") / 1024
+}
+
 /// Polls until a condition holds. `what` describes it for the failure message.
 #[track_caller]
 pub fn wait_until(what: &str, mut holds: impl FnMut() -> bool) {

@@ -54,7 +54,7 @@ impl<'a> StreamCommands<'a> {
 }
 
 impl CommandSplitter {
-    /// The next batch at the front of `input`. After a batch, call again with the input that follows its bytes.
+    /// The next batch at the front of `input`. After a batch, call again with the input behind the commands that were applied.
     pub fn split<'a>(&'a mut self, input: &'a [u8]) -> Result<Option<StreamCommands<'a>>, PeerError> {
         if self.whole > 0 {
             self.ranges.clear();

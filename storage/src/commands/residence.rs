@@ -167,7 +167,7 @@ fn load_and_run(
         Some(key) => run_journaled(command, cx, args, &key, run),
         None => run(command, cx, args),
     };
-    if let Some(tier) = cx.layout.tier.as_ref().filter(|_| cx.effects.is_recorded()) {
+    if let Some(tier) = cx.layout.tier.as_ref().filter(|_| cx.effects.is_recorded() || cx.effects.is_replaced()) {
         let grown = memory.map_or(0, |before| named_memory(command, cx, args).saturating_sub(before));
         let written_bytes = grown.max(args.from(0).map(|word| word.len() as u64 + 8).sum());
         tier.add_backlog(Backlog { written_bytes, ..Backlog::default() });

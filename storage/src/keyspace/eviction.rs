@@ -9,7 +9,7 @@
 //! Draws are uniform over all databases of a shard: of every key (`allkeys-*`) or of those with an expiry
 //! (`volatile-*`). `volatile-ttl` reads the expiry index instead.
 
-use crate::keyspace::cold::stored_bytes_of;
+use crate::keyspace::cold::{KeyUse, Need, SampledKey, stored_bytes_of};
 use crate::keyspace::database::Database;
 use crate::keyspace::effects::Effects;
 use crate::keyspace::notify::Class;
@@ -197,14 +197,30 @@ impl Eviction<'_> {
     #[must_use]
     pub fn judge(&self, shard: &Shard, number: usize, key: &Key<'_>) -> Option<(u64, u64)> {
         let entry = shard.database(number).get(key).filter(|_| !shard.hidden.has_key(key.bytes))?;
-        let rank = match (self.policy.order(), entry.expires_at()) {
+        self.judge_use(KeyUse {
+            access: entry.access(),
+            expires_at: entry.expires_at(),
+            data_bytes: stored_bytes_of(entry),
+        })
+    }
+
+    /// As [`Eviction::judge`]. A cold key is judged by its head, so that its value stays on the disk.
+    #[must_use]
+    pub fn judge_sampled(&self, shard: &Shard, number: usize, sampled: &SampledKey) -> Option<(u64, u64)> {
+        let key = sampled.name.key();
+        if shard.database(number).is_resident(&key, Need::Head) {
+            return self.judge(shard, number, &key);
+        }
+        self.judge_use(sampled.stored).filter(|_| !shard.hidden.has_key(key.bytes))
+    }
+
+    fn judge_use(&self, KeyUse { access, expires_at, data_bytes }: KeyUse) -> Option<(u64, u64)> {
+        let rank = match (self.policy.order(), expires_at) {
             (_, None) if self.policy.is_volatile() => return None,
             (EvictionOrder::Expiry, at) => i64::MAX.abs_diff(at?),
-            (EvictionOrder::Idle | EvictionOrder::Frequency | EvictionOrder::None, _) => {
-                self.rank_access(entry.access())
-            }
+            (EvictionOrder::Idle | EvictionOrder::Frequency | EvictionOrder::None, _) => self.rank_access(access),
         };
-        Some((rank, stored_bytes_of(entry)))
+        Some((rank, data_bytes))
     }
 
     /// How much a key with this access field deserves to go.

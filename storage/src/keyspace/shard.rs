@@ -203,6 +203,7 @@ impl Shard {
     /// stays with the shard instead.
     pub fn flush_database(&mut self, database: usize) -> Option<Database> {
         let taken = self.take_database(database);
+        taken.space().into_iter().for_each(|space| space.note_flush());
         self.detach(taken)
     }
 

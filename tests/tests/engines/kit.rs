@@ -38,6 +38,11 @@ pub fn restart(server: &mut Server) -> TestClient {
     client
 }
 
+pub fn follow(replica: &mut TestClient, primary: &Server) {
+    ask_ok(replica, &format!("REPLICAOF 127.0.0.1 {}", primary.address.port()));
+    wait_for_info(replica, "master_link_status", "up");
+}
+
 pub fn value_of(number: usize, bytes: usize) -> String {
     format!("{number:x<bytes$}")
 }

@@ -7,4 +7,5 @@ mod folders;
 mod kit;
 mod large_values;
 mod max_size;
+mod memory;
 mod replication;

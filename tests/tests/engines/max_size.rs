@@ -1,6 +1,6 @@
 //! `engine-max-size` and its eviction.
 
-use crate::kit::{assert_filled, checkpoint, cool, fill, for_each, start_engine, value_of};
+use crate::kit::{assert_filled, checkpoint, cool, fill, follow, for_each, start_engine, value_of};
 use simurgh_tests::kit::{ask, ask_ok, assert_has, info_number, wait_for_reply, wait_until};
 
 #[test]
@@ -98,4 +98,46 @@ fn the_flags_of_a_script_count_as_they_do_for_maxmemory() {
     ] {
         assert_has(&ask(&mut client, &["EVAL", script, "0"]), reply);
     }
+}
+
+#[test]
+fn a_refusal_ends_with_its_cause() {
+    for mend in ["FLUSHDB", "FLUSHDB ASYNC", "CONFIG SET engine-max-size 0", "CONFIG SET maxmemory-policy allkeys-lru"]
+    {
+        let (_server, mut client) = start_engine(&[]);
+        fill(&mut client, 2000, 1000);
+        ask_ok(&mut client, "CONFIG SET engine-max-size 1mb");
+        wait_for_reply(&mut client, "SET another 1", "OOM");
+        let commands = [mend, "SET another 1"];
+        assert_eq!(for_each(&mut client, 2, |index| commands[index].to_owned()), ["OK", "OK"], "{mend}");
+    }
+}
+
+#[test]
+fn a_replica_beyond_its_limit_takes_writes_as_soon_as_it_is_promoted() {
+    let (primary, mut source) = start_engine(&["--repl-diskless-sync-delay", "0"]);
+    let (_replica, mut client) = start_engine(&["--maxmemory-policy", "allkeys-lru", "--engine-max-size", "1mb"]);
+    fill(&mut source, 5000, 1000);
+    follow(&mut client, &primary);
+    wait_until("the size", || info_number(&mut client, "engine_data_bytes") > 4 << 20);
+    // The timer gets a few turns.
+    std::thread::sleep(std::time::Duration::from_millis(400));
+    ask_ok(&mut client, "REPLICAOF NO ONE");
+    wait_until("the eviction", || {
+        assert_eq!(ask(&mut client, "SET another 1"), "OK");
+        info_number(&mut client, "engine_data_bytes") <= 1 << 20
+    });
+}
+
+#[test]
+fn a_volatile_policy_does_not_load_hashes_whose_fields_expire() {
+    let (_server, mut client) = start_engine(&["--maxmemory-policy", "volatile-lru"]);
+    for_each(&mut client, 2000, |number| format!("HSETEX hash:{number} EX 9000 FIELDS 1 f {}", value_of(number, 1000)));
+    ask_ok(&mut client, "SET brief 1 EX 90000");
+    cool(&mut client);
+    let before = info_number(&mut client, "engine_cold_reads");
+    ask_ok(&mut client, "CONFIG SET engine-max-size 1mb");
+    wait_for_reply(&mut client, "SET another 1", "OOM");
+    assert_eq!(info_number(&mut client, "evicted_keys"), 1);
+    assert!(info_number(&mut client, "engine_cold_reads") - before < 10);
 }

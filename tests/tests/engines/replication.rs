@@ -1,14 +1,7 @@
 //! Full syncs and streams, to and from a node with an engine.
 
-use crate::kit::{assert_filled, checkpoint, cool, fill, restart, start_engine, write_every_type};
-use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, connect, info_number, start_program, wait_for_info, wait_for_reply};
-use simurgh_tests::server::Server;
-
-fn follow(replica: &mut TestClient, primary: &Server) {
-    ask_ok(replica, &format!("REPLICAOF 127.0.0.1 {}", primary.address.port()));
-    wait_for_info(replica, "master_link_status", "up");
-}
+use crate::kit::{assert_filled, checkpoint, cool, fill, follow, restart, start_engine, write_every_type};
+use simurgh_tests::kit::{ask, ask_ok, connect, info_number, start_program, wait_for_reply};
 
 #[test]
 fn a_replica_takes_more_than_its_memory_from_redis_and_passes_it_on_to_another() {

@@ -1,14 +1,6 @@
 //! Input beyond the limits in `docs/limits.md` is refused before memory is taken for it.
 
-use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, info, read, start};
-
-/// The most memory that the process has ever had resident.
-fn peak_megabytes(client: &mut TestClient) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{}/status", info(client, "process_id"))).unwrap();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
-    line.trim_end_matches("kB").trim().parse::<u64>().unwrap() / 1024
-}
+use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, peak_megabytes, read, start};
 
 #[test]
 fn oversized_requests_are_refused_without_taking_memory() {

@@ -152,8 +152,11 @@ impl PreparedChange {
             node.tls.replace(tls);
         }
         if !self.change.is_empty {
+            let before = node.configuration.current();
             node.configuration.replace(self.change.settings);
-            node.store.engine.iter().for_each(|engine| engine.follow(&node.configuration.current().config));
+            if let Some(engine) = &node.store.engine {
+                engine.follow_change(&before.config, &node.configuration.current().config);
+            }
         }
         Ok(())
     }

@@ -8,14 +8,15 @@ use simurgh_protocol::Args;
 use simurgh_protocol::command::{Lookup, check_arity};
 use simurgh_storage::residence::each_needed_key;
 
-/// The keys of `commands`, which `session` is about to run.
+/// The keys of `commands`, which `session` is about to run. Also returns for each key the index of its command.
 pub(crate) fn keys_of_batch<'a>(
     session: &PrimarySession,
     commands: impl Iterator<Item = Args<'a>>,
-) -> Vec<WantedKey<'a>> {
+) -> (Vec<WantedKey<'a>>, Vec<usize>) {
     let (node, mut database, mut wanted) = (&session.client.node, session.client.session.database, Vec::new());
     let layout = &node.store.layout;
-    for args in commands {
+    let mut indexes = Vec::new();
+    for (index, args) in commands.enumerate() {
         let Lookup::Found(command) = node.configuration.renames.lookup_recorded(args.at(0), args.get(1)) else {
             continue;
         };
@@ -26,8 +27,9 @@ pub(crate) fn keys_of_batch<'a>(
         if command.spec().has_keys() {
             each_needed_key(command, &args, (database, layout.databases), |number, word, need| {
                 wanted.push(WantedKey { home: KeyHome::Number(number), key: layout.hasher.key(args.at(word)), need });
+                indexes.push(index);
             });
         }
     }
-    wanted
+    (wanted, indexes)
 }

@@ -7,7 +7,7 @@ use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::wait::Wait;
 use crate::execution::dropping::drop_everything;
-use crate::persistence::engine::{KeyHome, WantedKey, fetch_ahead};
+use crate::persistence::engine::{KeyHome, WantedKey, fetch_pinned, fetch_small};
 use crate::scripting::intent::may_write;
 use crate::shards::placement::Placement;
 use crate::shards::{HeldShards, ShardHold};
@@ -17,7 +17,6 @@ use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::cold::Need;
 use simurgh_storage::residence::{each_needed_key, need_of};
 use simurgh_storage::{Key, Shards};
-use std::sync::atomic::Ordering::Relaxed;
 
 const FULL: &str = "OOM command not allowed when the data exceeds 'engine-max-size'.";
 
@@ -112,7 +111,7 @@ impl<'a> Residence<'a> {
 
     /// Whether the data exceeds `engine-max-size`, and eviction does not help.
     pub(super) fn is_full(&self) -> bool {
-        self.0.node.store.engine.as_ref().is_some_and(|engine| engine.is_full.load(Relaxed))
+        self.0.node.store.engine.as_ref().is_some_and(|engine| engine.refuses_growth(&self.0.live.config))
     }
 
     /// Refuses a write that the disk cannot take. `grows` says whether it may add data.
@@ -124,14 +123,16 @@ impl<'a> Residence<'a> {
         if grows && self.is_full() { Err(CommandError::Text(FULL)) } else { Ok(()) }
     }
 
-    /// The keys of the next request, and those of the data commands behind it. The latter are not admitted yet, so their large
-    /// values stay on the disk, and a restricted user gets none of them.
-    fn wanted_keys(&self, command: Command) -> Vec<WantedKey<'a>> {
+    /// The keys of the next request, and then those of the data commands behind it. Also returns the number of the former.
+    ///
+    /// The later commands are not admitted yet, so their large values stay on the disk, and a restricted user gets none of their keys.
+    fn wanted_keys(&self, command: Command) -> (Vec<WantedKey<'a>>, usize) {
         let (incoming, mut wanted) = (&self.0.incoming, Vec::new());
-        let Some((first, later)) = incoming.waiting().split_first() else { return wanted };
+        let Some((first, later)) = incoming.waiting().split_first() else { return (wanted, 0) };
         self.each_key(command, &incoming.args(first), &mut |database, key, need| {
             wanted.push(WantedKey { home: KeyHome::Number(database), key, need });
         });
+        let own_keys = wanted.len();
         let looks_ahead = matches!(command, Command::Data(_))
             && !self.0.special_cases().contains(SpecialCases::RESTRICTED)
             && !self.0.live.config.engine_drops_keys;
@@ -140,7 +141,7 @@ impl<'a> Residence<'a> {
                 wanted.push(WantedKey { home: KeyHome::Number(database), key, need: Need::Head });
             });
         }
-        wanted
+        (wanted, own_keys)
     }
 
     /// Performs [`Wait::Residence`]. The request then runs, and reports a failed read itself.
@@ -149,14 +150,19 @@ impl<'a> Residence<'a> {
         let next = client.incoming.peek().map(|next| (next.found, client.incoming.args(next)));
         let (Some(engine), Some((Lookup::Found(command), args))) = (&node.store.engine, next) else { return };
         let is_delayed = engine.delays_writes(&client.live.config) && Residence(client).may_write(command, &args);
-        let (drops_keys, wanted) = (client.live.config.engine_drops_keys, Residence(client).wanted_keys(command));
+        let (wanted, own_keys) = Residence(client).wanted_keys(command);
         if is_delayed {
             engine.catch_up(&node.store).await;
         }
-        if drops_keys {
+        if client.live.config.engine_drops_keys {
             drop_everything(&node.store).await;
         }
-        client.pending.fetched = Some(fetch_ahead(&node.store, engine, &wanted).await);
+        let (unread, _) = fetch_small(&node.store, engine, &wanted, None).await;
+        let mut pins = Vec::new();
+        for place in unread.into_iter().take_while(|place| *place < own_keys) {
+            pins.extend(fetch_pinned(&node.store, engine, &wanted[place]).await);
+        }
+        client.pending.fetched = Some(pins);
     }
 
     /// Begins that wait if the request needs it, and has not just had it. Returns whether it did.

@@ -3,6 +3,8 @@
 //! The binary and the simulator both call [`Node::start`]. They differ only in the disk and in the kernel's runtime.
 
 mod balance;
+mod cold_eviction;
+mod cold_removal;
 mod cold_timer;
 mod cron;
 pub mod handover;

@@ -3,14 +3,12 @@
 //! A batch holds all shards, so a snapshot or a change of role always finds the data exactly at the stream's offset.
 
 use super::LinkError;
+use super::engine_batch::EngineBatch;
 use crate::client::Dispatch;
-use crate::execution::eviction::make_room;
 use crate::execution::prefetch::PREFETCHED_TOGETHER;
 use crate::execution::primary::PrimarySession;
-use crate::execution::primary_keys::keys_of_batch;
 use crate::execution::primary_run::PrimaryCommand;
 use crate::node::Node;
-use crate::persistence::engine::{StorageEngine, WantedKey, fetch_ahead};
 use crate::registry::shared::ClientShared;
 use crate::shards::{ShardHold, hold_all};
 use crate::stream::StreamHead;
@@ -71,20 +69,6 @@ fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut ShardHold
     store.replication.role_actor.tell(RoleMessage::BatchAbandoned);
 }
 
-/// Waits for an overdue checkpoint, and fetches the keys of a batch. Returns false if the engine takes no more changes.
-async fn prepare_engine(node: &Node, engine: &StorageEngine, wanted: &[WantedKey<'_>]) -> bool {
-    let live = node.configuration.current();
-    if engine.is_behind(&live.config) {
-        engine.catch_up(&node.store).await;
-        if engine.is_failing() {
-            return false;
-        }
-    }
-    make_room(node, &live);
-    fetch_ahead(&node.store, engine, wanted).await;
-    true
-}
-
 impl StreamApplier {
     pub fn new(node: &Arc<Node>, entry: Arc<ClientShared>, dispatch: Dispatch, epoch: u64) -> Result<Self, LinkError> {
         let is_forgotten = ReplicationMistake::ForgottenDatabase.is_planted();
@@ -104,29 +88,32 @@ impl StreamApplier {
         })
     }
 
-    /// Returns false, and applies nothing, during CLIENT PAUSE or while the disk takes no more.
-    pub async fn apply(&mut self, commands: StreamCommands<'_>) -> Result<bool, LinkError> {
+    /// Returns how many bytes it has applied. Those are none during CLIENT PAUSE or while the disk takes no more, and with a storage
+    /// engine they may be only the first commands.
+    pub async fn apply(&mut self, commands: StreamCommands<'_>) -> Result<usize, LinkError> {
         let (node, session) = (&self.node, &mut self.session);
         session.begin_batch();
         if !session.live().config.skips_missing_types {
             refuse_missing_types(commands)?;
         }
+        let mut engine_batch = None;
         if let Some(engine) = &node.store.engine {
-            let wanted = keys_of_batch(session, commands.iter().map(|(args, _)| args));
-            if !prepare_engine(node, engine, &wanted).await {
-                return Ok(false);
+            engine_batch = EngineBatch::prepare(node, engine, session, commands).await;
+            if engine_batch.is_none() {
+                return Ok(0);
             }
         }
         let mut held = hold_all(&node.store.shards).await;
         node.check_epoch(self.epoch)?;
         if node.store.pause.is_active() || node.store.log.refuses() || node.store.is_congested() {
-            return Ok(false);
+            return Ok(0);
         }
         let _guard = AbortOnUnwind::new();
         session.begin_hold();
         let mut later = commands.iter();
         let (mut group, mut hashes) = (Vec::new(), [0; PREFETCHED_TOGETHER]);
-        loop {
+        let mut applied = commands.bytes;
+        'batch: loop {
             group.clear();
             group.extend(
                 later.by_ref().take(PREFETCHED_TOGETHER).map(|(args, raw)| PrimaryCommand::new(node, args, raw)),
@@ -140,7 +127,8 @@ impl StreamApplier {
             while let Some(first) = rest.first() {
                 let is_question = first.args.is(0, "REPLCONF");
                 self.is_asked |= is_question;
-                let (count, succeeded) = if is_question { (1, true) } else { session.run(&mut held, rest) };
+                let run = if engine_batch.is_some() { &rest[..1] } else { rest };
+                let (count, succeeded) = if is_question { (1, true) } else { session.run(&mut held, run) };
                 if !succeeded {
                     let is_select = rest[count - 1].args.is(0, "SELECT");
                     if node.store.commitment.is_in_group() {
@@ -156,6 +144,11 @@ impl StreamApplier {
                     }
                 }
                 rest = &rest[count..];
+                if engine_batch.as_mut().is_some_and(|batch| batch.ends_after(first)) {
+                    let left = rest.iter().map(|command| command.raw).chain(later.map(|(_, raw)| raw));
+                    applied = &applied[..applied.len() - left.map(<[u8]>::len).sum::<usize>()];
+                    break 'batch;
+                }
                 if ReplicationMistake::HalfTransaction.is_planted() {
                     drop(held);
                     time::sleep(Duration::from_millis(1)).await;
@@ -164,9 +157,9 @@ impl StreamApplier {
             }
         }
         let is_dropped = ReplicationMistake::UncountedPing.is_planted() && commands.bytes == b"*1\r\n$4\r\nPING\r\n";
-        session.end_batch(&mut held, if is_dropped { &[] } else { commands.bytes });
+        session.end_batch(&mut held, if is_dropped { &[] } else { applied });
         node.store.replication.applied.notify_waiters();
-        Ok(true)
+        Ok(applied.len())
     }
 
     /// Whether the primary may be waiting for a sync that is on its way.

@@ -14,6 +14,7 @@
 //! | `primary_link` | a replica's connection to its primary |
 //! | `receive_snapshot` | a full sync on that connection |
 //! | `apply` | batches of the primary's commands, and acknowledgements |
+//! | `engine_batch` | where such a batch ends with a storage engine |
 //! | `switchover` | a FAILOVER before a promotion by Sentinel |
 //! | `lag_probe` | how old a replica's data is |
 //! | `migration` | the network side of MIGRATE |
@@ -24,6 +25,7 @@
 
 mod apply;
 mod duty;
+mod engine_batch;
 mod file_backlog;
 mod heartbeat;
 mod lag_probe;

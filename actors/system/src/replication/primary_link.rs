@@ -348,10 +348,10 @@ impl<'a> PrimaryLink<'a> {
                 None => self.node.store.stream.forget_history(),
             });
             let Some(commands) = split? else { break true };
-            if !applier.apply(commands).await? {
-                break false;
+            match applier.apply(commands).await? {
+                0 => break false,
+                bytes => applied += bytes,
             }
-            applied += commands.bytes.len();
             core::yield_now().await;
         };
         self.input.drain(..applied);

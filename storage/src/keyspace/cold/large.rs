@@ -13,8 +13,12 @@ const JOURNAL_PART_BYTES_MAX: usize = 256 << 20;
 const JOURNAL_PARTS_MAX: u32 = 4096;
 
 /// Keeps a large value in memory from its load until its command runs.
-#[derive(Clone, Debug, Default)]
-pub struct ValuePin(Arc<()>);
+#[derive(Debug)]
+pub struct ValuePin {
+    _holders: Arc<()>,
+    /// The memory that the value took at its load or its last checkpoint.
+    pub memory_bytes: u64,
+}
 
 pub(super) struct LargeValue {
     pub parts: Parts,
@@ -22,16 +26,16 @@ pub(super) struct LargeValue {
     pub rdb_type: u8,
     /// The commands since the last checkpoint.
     pub journal: Vec<u8>,
-    pin: ValuePin,
+    holders: Arc<()>,
 }
 
 impl LargeValue {
     pub fn new(parts: Parts, rdb_type: u8) -> Self {
-        Self { parts, rdb_type, journal: Vec::new(), pin: ValuePin::default() }
+        Self { parts, rdb_type, journal: Vec::new(), holders: Arc::default() }
     }
 
     pub fn is_pinned(&self) -> bool {
-        Arc::strong_count(&self.pin.0) > 1
+        Arc::strong_count(&self.holders) > 1
     }
 
     /// Whether the journal has outgrown half of the value, so that the value must be written anew.
@@ -80,6 +84,7 @@ impl Database {
     /// Pins the value of a key, if it is large and in memory.
     #[must_use]
     pub fn pin(&self, key: &[u8]) -> Option<ValuePin> {
-        self.cold.as_ref()?.large.get(key).map(|large| large.pin.clone())
+        let large = self.cold.as_ref()?.large.get(key)?;
+        Some(ValuePin { _holders: large.holders.clone(), memory_bytes: large.parts.memory_bytes })
     }
 }

@@ -48,7 +48,7 @@ pub use large::ValuePin;
 pub use listing::{ListedKey, ScanPlace};
 pub use mistake::EngineMistake;
 pub use residence::{Fetch, Fetched, LoadError, Need};
-pub use sampling::{DueKeys, NamedKey};
+pub use sampling::{DueKeys, KeyUse, NamedKey, SampledKey};
 pub(crate) use stub::Stub;
 pub use tier::{Backlog, Space, Tier, TierLimits};
 pub(crate) use values::stored_bytes_of;

@@ -19,7 +19,6 @@ use crate::values::entry::{Entry, EntryRef};
 use bytes::Bytes;
 use simurgh_engines::{Error, View};
 use simurgh_protocol::CommandError;
-use simurgh_protocol::knobs::Knob;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -31,8 +30,6 @@ const DROPPED_PER_STEP: usize = 4;
 const LOOKED_AT_MAX: usize = 512;
 /// A dropped collection of more bytes is freed in the background.
 const FREED_IN_PLACE_BYTES_MAX: usize = 64 << 10;
-/// Clients share the load of a value that takes this much memory. That costs a second read of its head.
-const SHARED_LOAD_BYTES_MIN: u64 = 256 << 10;
 
 /// How much of a key a command needs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -86,6 +83,7 @@ enum Source {
 pub struct Fetched {
     fetch: Fetch,
     found: Result<Option<Found>, LoadError>,
+    head_bytes: usize,
 }
 
 #[derive(Debug)]
@@ -98,12 +96,6 @@ struct Found {
 }
 
 impl Fetch {
-    /// The key, its space, and how much of it is needed.
-    #[must_use]
-    pub fn wanted(&self) -> (Key<'_>, u64, Need) {
-        (Key { bytes: &self.key, hash: self.hash }, self.space, self.need)
-    }
-
     /// Reads the key and builds its value. This may block. The view must have been taken after the fetch began.
     #[must_use]
     pub fn read(self, view: &dyn View) -> Fetched {
@@ -111,14 +103,14 @@ impl Fetch {
         self.finish(view, record)
     }
 
-    /// As [`Fetch::read`], but gives the fetch back if it would have to build a value that is too large to be built twice.
-    pub fn read_if_small(self, view: &dyn View) -> Result<Fetched, Box<Self>> {
+    /// As [`Fetch::read`], but reads no parts. Returns `None` for a large value that no stub can stand for.
+    #[must_use]
+    pub fn read_if_small(self, view: &dyn View) -> Option<Fetched> {
         let record = self.read_head(view);
-        let is_large = |parts: Parts| parts.memory_bytes >= Knob::ValuePart.or(SHARED_LOAD_BYTES_MIN);
-        let needs_parts = |head: Head<'_>| head.parts.is_some_and(is_large) && self.stub_for(&head).is_none();
+        let needs_parts = |head: Head<'_>| head.parts.is_some() && self.stub_for(&head).is_none();
         match &record {
-            Ok(Some(record)) if Head::decode(&self.key, record).is_ok_and(needs_parts) => Err(Box::new(self)),
-            Ok(_) | Err(_) => Ok(self.finish(view, record)),
+            Ok(Some(record)) if Head::decode(&self.key, record).is_ok_and(needs_parts) => None,
+            Ok(_) | Err(_) => Some(self.finish(view, record)),
         }
     }
 
@@ -131,6 +123,7 @@ impl Fetch {
 
     fn finish(self, view: &dyn View, record: Result<Option<Bytes>, Error>) -> Fetched {
         self.tier.cold_reads.fetch_add(1, Relaxed);
+        let head_bytes = record.iter().flatten().map(Bytes::len).sum();
         let mut found = match record {
             Ok(record) => record.map(|record| self.build(view, &record)).transpose(),
             Err(error) => Err(error.into()),
@@ -141,7 +134,7 @@ impl Fetch {
                 found = Ok(None);
             }
         }
-        Fetched { fetch: self, found }
+        Fetched { fetch: self, found, head_bytes }
     }
 
     /// The stub for a head, if that meets the need.
@@ -173,6 +166,12 @@ impl Fetched {
     #[must_use]
     pub fn hash(&self) -> u64 {
         self.fetch.hash
+    }
+
+    /// The length of the key's head, which includes a small value.
+    #[must_use]
+    pub fn head_bytes(&self) -> usize {
+        self.head_bytes
     }
 }
 
@@ -268,7 +267,7 @@ impl Database {
     }
 
     /// Does nothing if the key has been in memory since the fetch began, because the result may be outdated.
-    fn install(&mut self, Fetched { fetch, found }: Fetched) -> Result<(), LoadError> {
+    fn install(&mut self, Fetched { fetch, found, .. }: Fetched) -> Result<(), LoadError> {
         let key = Key { bytes: &fetch.key, hash: fetch.hash };
         let resident = self.get(&key).map(|entry| (Stub::of(entry), entry.expires_at(), entry.access()));
         let Some(cold) = &mut self.cold else { return Ok(()) };

@@ -1,6 +1,6 @@
 //! Finds keys in the engine that the server removes by itself: those that are due, and those to evict when the disk is full.
 //!
-//! These are only names. The caller fetches each key, and judges its entry.
+//! The engine may be outdated, so the caller fetches each key and judges its entry before it removes it.
 
 use super::{Space, Tier};
 use crate::formats::engine::head::Head;
@@ -26,6 +26,30 @@ impl NamedKey {
     #[must_use]
     pub fn key(&self) -> Key<'_> {
         Key { bytes: &self.bytes, hash: self.hash }
+    }
+}
+
+/// What the eviction policies need to know of a key.
+#[derive(Clone, Copy, Debug)]
+pub struct KeyUse {
+    pub(crate) access: u32,
+    pub(crate) expires_at: Option<i64>,
+    pub(crate) data_bytes: u64,
+}
+
+/// A key as its head describes it.
+#[derive(Debug)]
+pub struct SampledKey {
+    /// The key.
+    pub name: NamedKey,
+    /// Its use at the checkpoint that stored it.
+    pub stored: KeyUse,
+}
+
+impl SampledKey {
+    fn of_head(hash: u64, head: &Head<'_>) -> Self {
+        let stored = KeyUse { access: head.access, expires_at: head.facts.expires_at, data_bytes: head.data_bytes() };
+        Self { name: NamedKey { bytes: head.key.to_vec(), hash }, stored }
     }
 }
 
@@ -88,18 +112,30 @@ impl Drop for DueKeys {
 
 impl Space {
     /// Keys from a random hash on, with about `bytes_max` of heads. This may block.
-    pub fn sample(&self, view: &dyn View, hash: u64, bytes_max: usize) -> Result<Vec<NamedKey>, Error> {
+    pub fn sample(&self, view: &dyn View, hash: u64, bytes_max: usize) -> Result<Vec<SampledKey>, Error> {
         let mut records = view.scan(&keys::heads(self.id, &(hash..=u64::MAX)), bytes_max)?.records;
         if records.is_empty() {
             records = view.scan(&keys::heads(self.id, &(0..=hash)), bytes_max)?.records;
         }
-        let name = |(hash, head): (u64, Head<'_>)| NamedKey { bytes: head.key.to_vec(), hash };
-        records.iter().map(|record| Head::of_record(record).map(name)).collect()
+        records
+            .iter()
+            .map(|record| Head::of_record(record).map(|(hash, head)| SampledKey::of_head(hash, &head)))
+            .collect()
     }
 
-    /// The keys that expire soonest, from `rest` on, and the range behind them. This may block.
-    pub fn soonest(&self, view: &dyn View, rest: Option<KeyRange>) -> Result<(Vec<NamedKey>, Option<KeyRange>), Error> {
-        let (keys, rest) = read_due(view, &rest.unwrap_or_else(|| keys::due_from(self.id, i64::MIN)))?;
-        Ok((keys.into_iter().map(|(_, key)| key).collect(), rest))
+    /// The keys that are due soonest, from `rest` on, and the range behind them. This may block.
+    pub fn soonest(
+        &self,
+        view: &dyn View,
+        rest: Option<KeyRange>,
+    ) -> Result<(Vec<SampledKey>, Option<KeyRange>), Error> {
+        let (due, rest) = read_due(view, &rest.unwrap_or_else(|| keys::due_from(self.id, i64::MIN)))?;
+        let mut sampled = Vec::new();
+        for (_, name) in due {
+            if let Some(record) = view.get(&keys::head(self.id, &name.key()))? {
+                sampled.push(SampledKey::of_head(name.hash, &Head::decode(&name.bytes, &record)?));
+            }
+        }
+        Ok((sampled, rest))
     }
 }

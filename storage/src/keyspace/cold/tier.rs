@@ -8,7 +8,7 @@ use simurgh_engines::View;
 use simurgh_protocol::config::Packing;
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering::Relaxed;
-use std::sync::atomic::{AtomicI64, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, Weak};
 
 /// The settings that loading a key depends on.
@@ -111,8 +111,13 @@ impl Tier {
     }
 
     pub(super) fn open_space(&self, id: u64) -> Arc<Space> {
-        let due_from = AtomicI64::new(i64::MIN);
-        let space = Arc::new(Space { id, due_from, data_bytes: AtomicU64::new(0), cold_sizes: Mutex::default() });
+        let space = Arc::new(Space {
+            id,
+            due_from: AtomicI64::new(i64::MIN),
+            data_bytes: AtomicU64::new(0),
+            is_flushed: AtomicBool::new(false),
+            cold_sizes: Mutex::default(),
+        });
         let mut spaces = self.spaces.lock().unwrap_or_else(PoisonError::into_inner);
         spaces.retain(|space| space.strong_count() > 0);
         spaces.push(Arc::downgrade(&space));
@@ -176,14 +181,20 @@ pub struct Space {
     /// No cold key is due before this time.
     pub(super) due_from: AtomicI64,
     pub(super) data_bytes: AtomicU64,
+    is_flushed: AtomicBool,
     cold_sizes: Mutex<KeySizes>,
 }
 
 impl Space {
-    /// The size of the keys and values at the last checkpoint.
+    /// The size of the keys and values at the last checkpoint, or 0 after a flush.
     #[must_use]
     pub fn data_bytes(&self) -> u64 {
-        self.data_bytes.load(Relaxed)
+        if self.is_flushed.load(Relaxed) { 0 } else { self.data_bytes.load(Relaxed) }
+    }
+
+    /// Notes a flush. The space lives on while its database is freed, or while a checkpoint writes to it.
+    pub(crate) fn note_flush(&self) {
+        self.is_flushed.store(true, Relaxed);
     }
 
     /// How many cold values are how large.

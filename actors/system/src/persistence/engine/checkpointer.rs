@@ -120,8 +120,20 @@ impl CheckpointerState {
 impl Store {
     /// Waits for a checkpoint that begins after this call. Returns whether it was stored. No shard may be held.
     pub(crate) async fn checkpoint(&self) -> bool {
+        self.checkpoint_if(|_| true).await
+    }
+
+    /// As [`Store::checkpoint`], for background work. Returns false where the checkpointer would not begin one.
+    pub(crate) async fn checkpoint_if_allowed(&self) -> bool {
+        self.checkpoint_if(may_begin).await
+    }
+
+    async fn checkpoint_if(&self, is_allowed: fn(&Self) -> bool) -> bool {
         loop {
             let mut held = hold_all(&self.shards).await;
+            if !is_allowed(self) {
+                return false;
+            }
             // The files have the only copy of the flushed data, in case the full sync never ends.
             if self.replication.is_flushed.load(Acquire) {
                 return true;

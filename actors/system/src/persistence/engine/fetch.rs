@@ -1,4 +1,6 @@
 //! Reads cold keys on other threads, with no shard held.
+//!
+//! Small values are read together. Large ones are read one by one, so that the caller can bound the memory that they take.
 
 use super::StorageEngine;
 use crate::persistence::Store;
@@ -8,13 +10,16 @@ use simurgh_kernel::blocking;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::sync::{Mutex, oneshot};
 use simurgh_protocol::ShardSet;
-use simurgh_storage::Key;
+use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::{Fetch, Fetched, LoadError, Need, ValuePin};
+use simurgh_storage::{Key, Shard};
 use std::collections::BTreeMap;
 
 /// One thread reads this many keys one after the other. Handing work to a thread costs as much as a few reads from a cache.
 const KEYS_PER_THREAD: usize = 32;
 const THREADS_MAX: usize = 8;
+/// A thread leaves the rest of its keys unread once their values have this many bytes.
+const BYTES_PER_THREAD: usize = 512 << 10;
 
 /// The database of a key.
 #[derive(Clone, Copy, Debug)]
@@ -22,6 +27,15 @@ pub(crate) enum KeyHome {
     Number(usize),
     /// Whichever has this space by now.
     Space(u64),
+}
+
+impl KeyHome {
+    fn number_in(self, shard: &Shard) -> Option<usize> {
+        match self {
+            Self::Number(number) => Some(number),
+            Self::Space(space) => shard.database_with(space),
+        }
+    }
 }
 
 /// A key that may be cold.
@@ -33,10 +47,10 @@ pub(crate) struct WantedKey<'a> {
 }
 
 /// Gets a shard with its index, while the keys that were fetched for it cannot be dropped.
-type AfterFetch<'a> = &'a mut (dyn FnMut(&mut ShardHold<'_>, usize) + Send);
+pub(crate) type AfterFetch<'a> = &'a mut (dyn FnMut(&mut ShardHold<'_>, usize) + Send);
 
-/// Reads a key, or gives its fetch back.
-type Reader = fn(Fetch, &dyn View) -> Result<Fetched, Box<Fetch>>;
+/// Reads a key, or leaves it unread.
+type Reader = fn(Fetch, &dyn View) -> Option<Fetched>;
 
 /// Lets clients take turns at loading a large value. Otherwise each of them would build a copy of its own.
 #[derive(Default)]
@@ -48,67 +62,76 @@ impl LoadTurns {
     }
 }
 
-/// Makes the keys of commands resident, and returns the pins of their large values. After a failure, a command reads its key
-/// again and reports the error.
-pub(crate) async fn fetch_ahead(store: &Store, engine: &StorageEngine, wanted: &[WantedKey<'_>]) -> Vec<ValuePin> {
-    let (large, _) = fetch_by(store, engine, wanted, Fetch::read_if_small, None).await;
-    let mut pins = Vec::new();
-    for (key, space, need) in large.iter().map(Fetch::wanted) {
-        let _turn = engine.load_turns.of(&key).lock().await;
-        let mut pin = |held: &mut ShardHold<'_>, index: usize| {
-            let shard = held.get(index);
-            pins.extend(shard.database_with(space).and_then(|number| shard.database(number).pin(key.bytes)));
-        };
-        let _ = fetch(store, engine, &[WantedKey { home: KeyHome::Space(space), key, need }], &mut pin).await;
-    }
-    pins
-}
-
-/// Makes the keys resident. Each of their shards is then passed to `then`, still held. Returns the first error.
-pub(crate) async fn fetch(
+/// Makes keys resident as far as that takes little memory. Each of their shards is then passed to `then`, still held.
+///
+/// Returns the ascending indexes of the keys that are left for [`fetch_one`], and the first error.
+pub(crate) async fn fetch_small(
     store: &Store,
     engine: &StorageEngine,
     wanted: &[WantedKey<'_>],
-    then: AfterFetch<'_>,
-) -> Result<(), LoadError> {
-    let (_, outcome) = fetch_by(store, engine, wanted, |fetch, view| Ok(fetch.read(view)), Some(then)).await;
-    outcome
+    then: Option<AfterFetch<'_>>,
+) -> (Vec<usize>, Result<(), LoadError>) {
+    fetch_by(store, engine, wanted, Fetch::read_if_small, then).await
 }
 
-/// Returns the fetches that `reader` has given back, and the first error.
+/// Makes a key of any size resident. Its shard is then passed to `then`, still held.
+pub(crate) async fn fetch_one(
+    store: &Store,
+    engine: &StorageEngine,
+    wanted: &WantedKey<'_>,
+    then: AfterFetch<'_>,
+) -> Result<(), LoadError> {
+    let _turn = engine.load_turns.of(&wanted.key).lock().await;
+    let read_whole: Reader = |fetch, view| Some(fetch.read(view));
+    fetch_by(store, engine, std::slice::from_ref(wanted), read_whole, Some(then)).await.1
+}
+
+/// As [`fetch_one`], for a command. Returns the pin of a large value. After a failure, the command reads its key again and
+/// reports the error.
+pub(crate) async fn fetch_pinned(store: &Store, engine: &StorageEngine, wanted: &WantedKey<'_>) -> Option<ValuePin> {
+    let mut pin = None;
+    let mut take_pin = |held: &mut ShardHold<'_>, index: usize| {
+        let shard = held.get(index);
+        pin = wanted.home.number_in(shard).and_then(|number| shard.database(number).pin(wanted.key.bytes));
+    };
+    let _ = fetch_one(store, engine, wanted, &mut take_pin).await;
+    pin
+}
+
+/// Returns the ascending indexes of the keys that were left unread, and the first error.
 async fn fetch_by(
     store: &Store,
     engine: &StorageEngine,
     wanted: &[WantedKey<'_>],
     reader: Reader,
     mut then: Option<AfterFetch<'_>>,
-) -> (Vec<Fetch>, Result<(), LoadError>) {
-    let mut by_shard: BTreeMap<usize, Vec<&WantedKey<'_>>> = BTreeMap::new();
-    wanted.iter().for_each(|it| by_shard.entry(store.layout.shard_of(&it.key)).or_default().push(it));
-    let mut fetches = Vec::new();
-    for (&index, keys) in &by_shard {
+) -> (Vec<usize>, Result<(), LoadError>) {
+    let mut by_shard: BTreeMap<usize, Vec<usize>> = BTreeMap::new();
+    for (place, it) in wanted.iter().enumerate() {
+        by_shard.entry(store.layout.shard_of(&it.key)).or_default().push(place);
+    }
+    let (mut fetches, mut places) = (Vec::new(), Vec::new());
+    for (&index, of_shard) in &by_shard {
         let mut held = hold_set(&store.shards, ShardSet::one(index)).await;
         let (_guard, shard) = (AbortOnUnwind::new(), held.get(index));
-        for WantedKey { home, key, need } in keys {
-            let number = match *home {
-                KeyHome::Number(number) => Some(number),
-                KeyHome::Space(space) => shard.database_with(space),
-            };
-            let Some(number) = number.filter(|number| !shard.database(*number).is_resident(key, *need)) else {
+        for &place in of_shard {
+            let WantedKey { home, key, need } = &wanted[place];
+            let Some(number) = home.number_in(shard).filter(|number| !shard.database(*number).is_resident(key, *need))
+            else {
                 continue;
             };
             shard.database_mut(number).trim_absent_keys();
-            fetches.extend(shard.database_mut(number).begin_fetch(key, *need));
+            if let Some(fetch) = shard.database_mut(number).begin_fetch(key, *need) {
+                fetches.push(fetch);
+                places.push(place);
+            }
         }
     }
-    let (mut fetched, mut unread) = (Vec::with_capacity(fetches.len()), Vec::new());
-    for result in read(engine, fetches, reader).await {
-        match result {
-            Ok(done) => fetched.push(done),
-            Err(fetch) => unread.push(*fetch),
-        }
-    }
-    let (mut fetched, mut outcome) = (fetched.into_iter().peekable(), Ok(()));
+    let results = read(engine, fetches, reader).await;
+    let mut unread: Vec<usize> =
+        places.into_iter().zip(&results).filter_map(|(place, result)| result.is_none().then_some(place)).collect();
+    unread.sort_unstable();
+    let (mut fetched, mut outcome) = (results.into_iter().flatten().peekable(), Ok(()));
     for &index in by_shard.keys() {
         let is_here = |next: &Fetched| store.layout.shard_of_hash(next.hash()) == index;
         if then.is_none() && !fetched.peek().is_some_and(is_here) {
@@ -126,13 +149,13 @@ async fn fetch_by(
 }
 
 /// The results are in the order of the fetches.
-async fn read(engine: &StorageEngine, mut fetches: Vec<Fetch>, reader: Reader) -> Vec<Result<Fetched, Box<Fetch>>> {
+async fn read(engine: &StorageEngine, mut fetches: Vec<Fetch>, reader: Reader) -> Vec<Option<Fetched>> {
     if fetches.is_empty() {
         return Vec::new();
     }
     let read_all = |fetches: Vec<Fetch>| {
         let view = engine.tier.view();
-        blocking::read(move || fetches.into_iter().map(|fetch| reader(fetch, &*view)).collect::<Vec<_>>())
+        blocking::read(move || read_share(fetches, &*view, reader))
     };
     let (share, mut others) = (fetches.len().div_ceil(THREADS_MAX).max(KEYS_PER_THREAD), Vec::new());
     while fetches.len() > share {
@@ -146,4 +169,15 @@ async fn read(engine: &StorageEngine, mut fetches: Vec<Fetch>, reader: Reader) -
         fetched.extend(other.await.unwrap_or_default());
     }
     fetched
+}
+
+/// The work of one thread. It always tries its first key.
+fn read_share(fetches: Vec<Fetch>, view: &dyn View, reader: Reader) -> Vec<Option<Fetched>> {
+    let mut bytes = 0;
+    let read_next = |fetch: Fetch| {
+        let fetched = (bytes < Knob::CheckpointBytes.or(BYTES_PER_THREAD)).then(|| reader(fetch, view))??;
+        bytes += fetched.head_bytes();
+        Some(fetched)
+    };
+    fetches.into_iter().map(read_next).collect()
 }

@@ -22,9 +22,10 @@ mod writer;
 
 pub(super) use checkpoint::Checkpoint;
 pub(crate) use checkpointer::Checkpointer;
-pub(crate) use fetch::{KeyHome, WantedKey, fetch, fetch_ahead};
+pub(crate) use fetch::{AfterFetch, KeyHome, WantedKey, fetch_one, fetch_pinned, fetch_small};
 pub use opening::{ENGINE_FOLDER, EngineOpener};
 pub(crate) use opening::{OpenedEngine, check_without_engine, open_engine};
+pub(crate) use pace::may_evict;
 pub(crate) use spill::{spill, spill_bytes};
 
 use checkpoint::PendingCheckpoint;
@@ -34,6 +35,7 @@ use simurgh_kernel::sync::Notify;
 use simurgh_protocol::config::Config;
 use simurgh_storage::cold::{Root, Tier, TierLimits};
 use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use writer::EngineWriter;
@@ -112,6 +114,16 @@ impl StorageEngine {
     /// Passes on what CONFIG SET may have changed.
     pub fn follow(&self, config: &Config) {
         self.tier.set_limits(limits_of(config));
+    }
+
+    /// Follows CONFIG SET. A new policy or limit gives eviction another chance before writes are refused.
+    pub fn follow_change(&self, before: &Config, config: &Config) {
+        self.follow(config);
+        let terms_of = |config: &Config| (config.engine_max_bytes, config.max_memory_policy, config.import_mode);
+        if terms_of(before) != terms_of(config) {
+            self.is_full.store(false, Relaxed);
+            self.review_size(config);
+        }
     }
 
     /// Asks for a checkpoint, whatever has changed.

@@ -49,6 +49,11 @@ fn reaches(backlog: Backlog, config: &Config, cache: Cache, times: u64) -> bool 
         || exceeds_share(bytes, config.engine_max_bytes, 16)
 }
 
+/// Whether the settings allow evicting keys for `engine-max-size`.
+pub(crate) fn may_evict(config: &Config) -> bool {
+    EvictionPolicy::parse(config.max_memory_policy.name()) != Some(EvictionPolicy::NoEviction) && !config.import_mode
+}
+
 impl StorageEngine {
     /// Whether the next checkpoint is overdue, so that writes wait for its cut.
     #[inline]
@@ -60,17 +65,28 @@ impl StorageEngine {
     /// Whether writes wait for a checkpoint or for eviction.
     #[inline]
     pub fn delays_writes(&self, config: &Config) -> bool {
-        (self.is_far_too_large.load(Relaxed) && self.is_evicting.load(Relaxed)) || self.is_behind(config)
+        let awaits_eviction =
+            self.is_far_too_large.load(Relaxed) && self.is_evicting.load(Relaxed) && !self.is_full.load(Relaxed);
+        awaits_eviction || self.is_behind(config)
+    }
+
+    /// Whether the data exceeds `engine-max-size`.
+    pub fn is_too_large(&self, config: &Config) -> bool {
+        config.engine_max_bytes > 0 && self.data_bytes() > config.engine_max_bytes
     }
 
     /// Follows the size that a checkpoint has measured. The timer decides whether eviction helps.
     pub fn review_size(&self, config: &Config) {
-        let (max, bytes) = (config.engine_max_bytes, self.data_bytes());
-        let is_over = max > 0 && bytes > max;
-        self.is_far_too_large.store(is_over && bytes - max > max / 4, Relaxed);
-        if !is_over || EvictionPolicy::parse(config.max_memory_policy.name()) == Some(EvictionPolicy::NoEviction) {
+        let (max, is_over) = (config.engine_max_bytes, self.is_too_large(config));
+        self.is_far_too_large.store(is_over && self.data_bytes().saturating_sub(max) > max / 4, Relaxed);
+        if !is_over || !may_evict(config) {
             self.is_full.store(is_over, Relaxed);
         }
+    }
+
+    /// Whether writes that add data are refused. A flush or a higher limit ends that at once.
+    pub fn refuses_growth(&self, config: &Config) -> bool {
+        self.is_full.load(Relaxed) && self.is_too_large(config)
     }
 
     /// Whether a write may have to wait or be refused.

@@ -1,0 +1,30 @@
+//! Fetches cold keys that the server removes by itself, by expiry or eviction.
+
+use crate::execution::eviction::make_room;
+use crate::node::Node;
+use crate::persistence::engine::{AfterFetch, KeyHome, StorageEngine, WantedKey, fetch_one, fetch_small};
+use simurgh_storage::cold::{LoadError, NamedKey, Need};
+
+/// Fetches the keys of a space, and passes their shards to `remove`. Large values come one by one, as long as `goes_on` holds.
+/// Returns whether all keys had their turn.
+pub(super) async fn fetch_for_removal(
+    node: &Node,
+    engine: &StorageEngine,
+    (space, names): (u64, &[NamedKey]),
+    remove: AfterFetch<'_>,
+    goes_on: impl Fn() -> bool,
+) -> Result<bool, LoadError> {
+    let wanted: Vec<WantedKey<'_>> =
+        names.iter().map(|name| WantedKey { home: KeyHome::Space(space), key: name.key(), need: Need::Head }).collect();
+    let (unread, outcome) = fetch_small(&node.store, engine, &wanted, Some(&mut *remove)).await;
+    outcome?;
+    make_room(node, &node.configuration.current());
+    for place in unread {
+        if !goes_on() {
+            return Ok(false);
+        }
+        fetch_one(&node.store, engine, &wanted[place], remove).await?;
+        make_room(node, &node.configuration.current());
+    }
+    Ok(true)
+}

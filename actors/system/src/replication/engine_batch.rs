@@ -1,0 +1,73 @@
+//! A batch of a primary's commands on a node with a storage engine.
+//!
+//! A few short commands can load or make any amount of data, and nothing leaves memory while a batch holds the shards. So such a
+//! batch ends early, and the next one begins with the rest.
+
+use crate::configuration::Live;
+use crate::execution::eviction::make_room;
+use crate::execution::primary::PrimarySession;
+use crate::execution::primary_keys::keys_of_batch;
+use crate::execution::primary_run::PrimaryCommand;
+use crate::node::Node;
+use crate::persistence::engine::{StorageEngine, fetch_pinned, fetch_small};
+use simurgh_cluster::replication::StreamCommands;
+use simurgh_protocol::knobs::Knob;
+use simurgh_storage::cold::ValuePin;
+use std::sync::Arc;
+
+/// A batch ends behind the command with which its large values reach this much memory.
+const LOADED_BYTES_MAX: u64 = 1 << 20;
+/// Or with which it has fetched this many keys one by one.
+const SINGLE_FETCHES_MAX: usize = 16;
+
+pub(super) struct EngineBatch<'a> {
+    engine: &'a StorageEngine,
+    live: Arc<Live>,
+    /// The commands that have not run yet, and whose keys are fetched.
+    ready_commands: usize,
+    is_in_transaction: bool,
+    _pins: Vec<ValuePin>,
+}
+
+impl<'a> EngineBatch<'a> {
+    /// Waits for an overdue checkpoint, and fetches the keys of the first commands. Returns `None` if the engine takes no more changes.
+    pub async fn prepare(
+        node: &Node,
+        engine: &'a StorageEngine,
+        session: &mut PrimarySession,
+        commands: StreamCommands<'_>,
+    ) -> Option<Self> {
+        let live = node.configuration.current();
+        let (wanted, command_of_key) = keys_of_batch(session, commands.iter().map(|(args, _)| args));
+        if engine.is_behind(&live.config) {
+            engine.catch_up(&node.store).await;
+            if engine.is_failing() {
+                return None;
+            }
+        }
+        make_room(node, &live);
+        let (unread, _) = fetch_small(&node.store, engine, &wanted, None).await;
+        let (mut pins, mut loaded_bytes, mut ready_commands) = (Vec::new(), 0, usize::MAX);
+        for (count, place) in (1..).zip(unread) {
+            if command_of_key[place] >= ready_commands {
+                break;
+            }
+            if let Some(pin) = fetch_pinned(&node.store, engine, &wanted[place]).await {
+                loaded_bytes += pin.memory_bytes;
+                pins.push(pin);
+            }
+            if loaded_bytes >= Knob::CheckpointBytes.or(LOADED_BYTES_MAX) || count >= SINGLE_FETCHES_MAX {
+                ready_commands = command_of_key[place] + 1;
+            }
+        }
+        Some(Self { engine, live, ready_commands, is_in_transaction: false, _pins: pins })
+    }
+
+    /// Notes a command that has run. Returns whether the batch ends behind it, which is never inside a transaction.
+    pub fn ends_after(&mut self, command: &PrimaryCommand<'_>) -> bool {
+        self.ready_commands = self.ready_commands.saturating_sub(1);
+        self.is_in_transaction =
+            if self.is_in_transaction { !command.args.is(0, "EXEC") } else { command.args.is(0, "MULTI") };
+        !self.is_in_transaction && (self.ready_commands == 0 || self.engine.is_behind(&self.live.config))
+    }
+}

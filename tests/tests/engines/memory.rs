@@ -1,0 +1,76 @@
+//! Many large values, which together take several times `maxmemory`.
+
+use crate::kit::{cool, follow, for_each, restart, start_engine};
+use simurgh_tests::client::TestClient;
+use simurgh_tests::kit::{ask, ask_ok, info_number, peak_megabytes, wait_for_reply, wait_until};
+use simurgh_tests::server::Server;
+
+/// Each value takes about a megabyte.
+const VALUES: usize = 160;
+const LIMIT: [&str; 2] = ["--maxmemory", "16mb"];
+
+/// The server's own peak misses what a background task holds for a moment, so this asks the system.
+#[track_caller]
+fn assert_stayed_small(client: &mut TestClient) {
+    let peak = peak_megabytes(client);
+    assert!(peak < 110, "{peak} MiB were resident");
+}
+
+/// A server that has just started on cold Bloom filters, for which no stub can stand.
+fn start_with_filters() -> (Server, TestClient) {
+    let (mut server, mut client) = start_engine(&LIMIT);
+    for_each(&mut client, VALUES, |number| format!("BF.RESERVE filter:{number} 0.01 800000"));
+    cool(&mut client);
+    client = restart(&mut server);
+    (server, client)
+}
+
+#[test]
+fn a_replica_takes_its_time_with_short_commands_that_make_or_load_large_values() {
+    let (primary, mut source) = start_engine(&[&LIMIT[..], &["--repl-diskless-sync-delay", "0"]].concat());
+    let (mut replica, mut client) = start_engine(&LIMIT);
+    follow(&mut client, &primary);
+    for (bit, count) in [(8_000_000, "1"), (7, "2")] {
+        // The pause lets the commands arrive as one batch.
+        ask_ok(&mut client, "CLIENT PAUSE 600000 WRITE");
+        for_each(&mut source, VALUES, |number| format!("SETBIT bits:{number} {bit} 1"));
+        ask_ok(&mut client, "CLIENT UNPAUSE");
+        wait_for_reply(&mut client, &format!("BITCOUNT bits:{}", VALUES - 1), count);
+        assert_stayed_small(&mut client);
+    }
+    client = restart(&mut replica);
+    assert_stayed_small(&mut client);
+    assert_eq!(ask(&mut client, "BITCOUNT bits:0"), "2");
+}
+
+#[test]
+fn a_pipeline_loads_large_values_one_by_one() {
+    let (_server, mut client) = start_with_filters();
+    assert_eq!(for_each(&mut client, VALUES, |number| format!("BF.EXISTS filter:{number} x")), ["0"; VALUES]);
+    assert_stayed_small(&mut client);
+}
+
+#[test]
+fn eviction_loads_only_its_victims() {
+    let (_server, mut client) = start_with_filters();
+    let limit = info_number(&mut client, "engine_data_bytes") - 1_000_000;
+    ask_ok(&mut client, &format!("CONFIG SET maxmemory-policy allkeys-lru engine-max-size {limit}"));
+    wait_until("the eviction", || info_number(&mut client, "engine_data_bytes") <= limit);
+    let (reads, evicted) = (info_number(&mut client, "engine_cold_reads"), info_number(&mut client, "evicted_keys"));
+    assert!(reads == evicted && evicted < 10, "{reads} read, {evicted} evicted");
+}
+
+#[test]
+fn large_hashes_whose_fields_expire_together_are_loaded_one_by_one() {
+    let (mut server, mut client) = start_engine(&LIMIT);
+    let large = "x".repeat(1 << 20);
+    ask_ok(&mut client, "DEBUG SET-ACTIVE-EXPIRE 0");
+    for key in (0..VALUES).map(|number| format!("hash:{number}")) {
+        ask_ok(&mut client, &["HSET", &key, "large", &large, "brief", "1"]);
+        ask_ok(&mut client, &format!("HPEXPIRE {key} 1000 FIELDS 1 brief"));
+    }
+    cool(&mut client);
+    client = restart(&mut server);
+    wait_until("the expiry", || info_number(&mut client, "expired_subkeys") == VALUES as u64);
+    assert_stayed_small(&mut client);
+}
