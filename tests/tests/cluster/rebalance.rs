@@ -1,7 +1,7 @@
 //! `simurgh cluster rebalance`.
 
 use crate::local::{LocalCluster, keys_below, signal};
-use simurgh_tests::kit::{ask, assert_has, failing_tool, info, tool, wait_until};
+use simurgh_tests::kit::{ask, assert_has, failing_tool, info, info_number, tool, wait_until};
 
 #[test]
 fn slots_follow_memory_then_their_number_and_leave_a_drained_group() {
@@ -24,6 +24,18 @@ fn slots_follow_memory_then_their_number_and_leave_a_drained_group() {
     cluster.wait_until_whole();
     assert_eq!(cluster.slot_counts(), [8192, 8192]);
     cluster.router().assert_filled(&keys);
+}
+
+#[test]
+fn with_an_engine_cold_keys_count_as_memory() {
+    let cluster = LocalCluster::start_with(3, 3, "storage-engine fjall\nmaxmemory 8mb");
+    cluster.router().fill(&keys_below(1500, 3000), 10_000);
+    let mut client = cluster.client(1);
+    wait_until("a checkpoint", || info_number(&mut client, "engine_data_bytes") > 25_000_000);
+    let plan = failing_tool(&["cluster", "rebalance", &cluster.address(1), "--by", "memory"]);
+    let words: Vec<&str> = plan.split_whitespace().collect();
+    let mebibytes = words.windows(2).filter(|pair| pair[1] == "MiB").filter_map(|pair| pair[0].parse::<f64>().ok());
+    assert!(mebibytes.fold(0.0, f64::max) > 23.0, "{plan}");
 }
 
 #[test]

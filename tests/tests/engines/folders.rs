@@ -90,6 +90,31 @@ fn a_start_refuses_a_folder_that_does_not_fit() {
 }
 
 #[test]
+fn a_lost_manifest_is_rebuilt_from_the_engine() {
+    let (mut server, mut client) = start_engine(&[]);
+    let folder = server.aof_folder();
+    checkpoint(&mut client);
+    ask_ok(&mut client, "INCR counter");
+    let files = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path());
+    let replaced: Vec<_> = files.filter_map(|path| Some((std::fs::read(&path).ok()?, path))).collect();
+    checkpoint(&mut client);
+    ask_ok(&mut client, "INCR counter");
+    server.kill();
+    // A crash can leave the files of the checkpoint before. Their INCR must not count twice.
+    for (bytes, path) in replaced.iter().filter(|(_, path)| !path.exists()) {
+        std::fs::write(path, bytes).unwrap();
+    }
+    std::fs::remove_file(folder.join("appendonly.aof.manifest")).unwrap();
+    assert!(server.launch().is_err());
+    assert_has(&server.log(), "rebuild-manifest");
+    assert_has(&tool(&["rebuild-manifest", &folder.display().to_string()]), "To start a server");
+    client = restart(&mut server);
+    assert_eq!(ask(&mut client, "INCR counter"), "3");
+    checkpoint(&mut client);
+    assert_eq!(ask(&mut restart(&mut server), "GET counter"), "3");
+}
+
+#[test]
 fn without_the_log_a_stop_and_a_flush_make_checkpoints() {
     let (mut server, mut client) = start_engine(&["--appendonly", "no", "--save", "3600 1"]);
     fill(&mut client, 1000, 100);

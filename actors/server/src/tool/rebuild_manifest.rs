@@ -4,9 +4,12 @@
 use super::folder::{AofFolder, cannot, free_path, inner, names_in};
 use crate::check_aof::{Condition, Repair, check_files};
 use anyhow::{Context as _, bail, ensure};
+use simurgh_engines::Options;
 use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::aof::seal::{self, Annotation};
+use simurgh_storage::cold::{EngineMarker, Root};
 use simurgh_storage::rdb::front::{FRONT_BYTES, RdbAuxFields};
+use simurgh_system::offline::ENGINE_FOLDER;
 use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{Read, Write};
@@ -16,7 +19,8 @@ use std::path::Path;
 pub fn rebuild_manifest(named: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
     let (folder, files) = files_in(&inner(named))?;
     let _lock = folder.lock()?;
-    let manifest = choose(&folder, files)?;
+    let has_engine = files.iter().any(ManifestFile::is_engine);
+    let manifest = if has_engine { choose_by_engine(&folder, files)? } else { choose(&folder, files)? };
     let is_good = check_files(&folder, &manifest, Repair::No, out)?.0 == Condition::Good;
     let path = folder.manifest_path();
     if path.exists() {
@@ -71,6 +75,34 @@ fn choose(folder: &AofFolder, files: Vec<ManifestFile>) -> anyhow::Result<Manife
     let mut manifest = Manifest::default();
     manifest.replace_base(base, 0)?;
     increments.into_iter().try_for_each(|file| manifest.push_increment(file))?;
+    Ok(manifest)
+}
+
+/// The base and the increments that the engine's last checkpoint names, and all later increments. The newest base may belong to a
+/// checkpoint that was never stored.
+fn choose_by_engine(folder: &AofFolder, mut files: Vec<ManifestFile>) -> anyhow::Result<Manifest> {
+    let path = folder.path.join(ENGINE_FOLDER);
+    ensure!(path.is_dir(), "{} is missing. Restore the folder from a backup", path.display());
+    let mut markers = Vec::new();
+    for base in files.iter().filter(|file| file.is_engine()) {
+        markers.extend(EngineMarker::parse(&front_of(folder, base)?).map(|marker| (base.name.clone(), marker)));
+    }
+    let lost = || format!("no base in {} names the engine's checkpoint. Restore a backup", folder.path.display());
+    let kind = markers.last().with_context(lost)?.1.engine.parse()?;
+    let engine = simurgh_engines::open(kind, &path, &Options::default()).with_context(|| cannot("open", &path))?;
+    let Some(root) = Root::read(&*engine.view()?)? else {
+        // The data was still moving into the engine.
+        files.retain(|file| !file.is_engine());
+        return choose(folder, files);
+    };
+    let is_marked =
+        |base: &&ManifestFile| markers.iter().any(|(name, marker)| *name == base.name && marker.token == root.token);
+    let mut manifest = Manifest::default();
+    manifest.replace_base(root.manifest.base().filter(is_marked).with_context(lost)?.clone(), 0)?;
+    if let Some(first) = root.manifest.increments().first() {
+        files.retain(|file| file.kind == FileKind::Increment && file.sequence > first.sequence);
+        [first.clone()].into_iter().chain(files).try_for_each(|file| manifest.push_increment(file))?;
+    }
     Ok(manifest)
 }
 

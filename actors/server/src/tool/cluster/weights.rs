@@ -114,7 +114,8 @@ async fn memory(server: &mut RemoteServer, group: &SurveyedGroup) -> Result<Slot
         }
     }
     let sampled: f64 = sizes.values().map(|&size| size as f64).sum();
-    let used = info.number("used_memory_dataset") as f64;
+    // With a storage engine, memory holds only a part of the data.
+    let used = info.number("used_memory_dataset").max(info.number("engine_data_bytes")) as f64;
     if sampled > 0.0 && used > 0.0 {
         let total = sampled.clamp(used - NOISE_BYTES, used);
         sizes.values_mut().for_each(|size| *size = (*size as f64 * total / sampled) as u64);

@@ -46,12 +46,13 @@ pub enum RecoveryError {
     )]
     EngineReplacesLog { folder: String },
     #[error(
-        "{folder} does not hold the checkpoint that the manifest beside it names. One of them is missing, or they were copied at \
-         different times. Restore both from one copy of a stopped server"
+        "{folder} does not hold the checkpoint that the manifest beside it names. If appendfilename has changed, set it back. If only \
+         the manifest is missing, run `simurgh rebuild-manifest`. Otherwise restore both from one copy of a stopped server"
     )]
     EngineMismatch { folder: String },
     #[error(
-        "the storage engine holds data of a node {} cluster-enabled. To change that, turn it into an RDB file with `simurgh convert`",
+        "the storage engine holds data of a node {} cluster-enabled. To change that, turn it into an RDB file with `simurgh \
+         convert`. A member of a group can instead start on an empty folder, while the other members are up",
         if *is_for_cluster { "with" } else { "without" }
     )]
     EngineMode { is_for_cluster: bool },
