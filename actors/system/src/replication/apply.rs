@@ -88,8 +88,8 @@ impl StreamApplier {
         })
     }
 
-    /// Returns how many bytes it has applied. Those are none during CLIENT PAUSE or while the disk takes no more, and with a storage
-    /// engine they may be only the first commands.
+    /// Applies the commands, and returns how many of their bytes it has applied. Returns 0 during CLIENT PAUSE or while the disk
+    /// takes no more. With a storage engine, it may apply only the first commands.
     pub async fn apply(&mut self, commands: StreamCommands<'_>) -> Result<usize, LinkError> {
         let (node, session) = (&self.node, &mut self.session);
         session.begin_batch();

@@ -15,15 +15,15 @@ use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::ValuePin;
 use std::sync::Arc;
 
-/// A batch ends behind the command with which its large values reach this much memory.
+/// A batch ends early once the large values that it has loaded take this much memory.
 const LOADED_BYTES_MAX: u64 = 1 << 20;
-/// Or with which it has fetched this many keys one by one.
+/// A batch also ends early once it has fetched this many keys one by one.
 const SINGLE_FETCHES_MAX: usize = 16;
 
 pub(super) struct EngineBatch<'a> {
     engine: &'a StorageEngine,
     live: Arc<Live>,
-    /// The commands that have not run yet, and whose keys are fetched.
+    /// How many more commands have their keys fetched. `usize::MAX` stands for all.
     ready_commands: usize,
     is_in_transaction: bool,
     _pins: Vec<ValuePin>,
