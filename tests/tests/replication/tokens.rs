@@ -18,9 +18,12 @@ fn crash(peer: &mut Peer) {
 
 #[test]
 fn a_replica_that_was_behind_at_a_restart_knows_the_tokens_from_before_it() {
-    let mut primary = Peer::ours("--appendonly yes");
+    let mut primary = Peer::ours("--appendonly yes --repl-ping-replica-period 1000");
     let mut middle = primary.replica("");
     let mut last = middle.replica("");
+    // The first write after a full sync brings a SELECT, which a crash can lose from the backlog.
+    write(&mut primary);
+    last.catch_up(&mut primary);
     middle.follow(middle.port());
     let token = write(&mut primary);
     crash(&mut primary);
