@@ -1,7 +1,7 @@
 //! Connections that end early, read slowly, or send much before they read.
 
 use crate::fixture::start_threaded;
-use simurgh_tests::kit::{ask, connect, connect_raw, connect_resp3, info, read, send_pipeline, wait_until};
+use simurgh_tests::kit::{ask, connect, connect_raw, connect_resp3, info, read, send_pipeline, start, wait_until};
 use simurgh_tests::server::Server;
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -48,6 +48,22 @@ fn a_client_in_wait_gets_its_earlier_replies_and_is_gone_when_it_disconnects() {
     assert_eq!(read(&mut client), "OK");
     drop(client);
     wait_until("the client is gone", || info(&mut connect(&server), "connected_clients") == "1");
+}
+
+#[test]
+fn a_client_that_uploads_large_values_takes_turns_with_others() {
+    const VALUE_BYTES: usize = 1 << 20;
+    let server = start(&["--threads", "1"]);
+    let (mut uploader, mut other) = (connect_resp3(&server), connect_resp3(&server));
+    send_pipeline(&mut other, &[&["BLPOP", "go", "0"], &["STRLEN", "large"]]);
+    wait_until("the other client waits", || info(&mut uploader, "blocked_clients") == "1");
+    // BITCOUNT makes the server slower than the uploader, so the socket is never empty.
+    let value = "v".repeat(VALUE_BYTES);
+    let piece: [&[&str]; 2] = [&["APPEND", "large", &value], &["BITCOUNT", "large"]];
+    send_pipeline(&mut uploader, &[piece.repeat(20), vec![&["RPUSH", "go", "now"]], piece.repeat(40)].concat());
+    assert_eq!(read(&mut other), "go now");
+    let pieces = read(&mut other).parse::<usize>().unwrap() / VALUE_BYTES;
+    assert!(pieces < 40, "the other client's turn came after {pieces} pieces");
 }
 
 #[test]

@@ -61,6 +61,7 @@ pub(crate) async fn serve_client(mut client: Box<Client>, stream: NetStream) {
         client: Some(client),
         at_end: false,
         has_read: false,
+        turn_bytes: 0,
         out_total: 0,
         is_killed: false,
         has_more,
@@ -109,6 +110,8 @@ struct Connection {
     at_end: bool,
     /// The latest attempt to read brought bytes.
     has_read: bool,
+    /// The bytes that it has read since it last gave up its turn for that reason.
+    turn_bytes: usize,
     out_total: u64,
     /// To be closed as soon as the client is here.
     is_killed: bool,

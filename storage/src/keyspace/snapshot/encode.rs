@@ -11,6 +11,8 @@ use simurgh_protocol::resp::encode_command;
 
 /// A string moves to another node in pieces of this size.
 const STRING_PIECE: usize = 1 << 20;
+/// What a SET or APPEND takes beside its key and value.
+const FRAMING_BYTES_MAX: usize = 96;
 
 /// Appends a key with its value.
 pub(crate) fn entry(out: &mut Vec<u8>, plan: &SnapshotPlan, entry: EntryRef<'_>) {
@@ -68,6 +70,8 @@ fn command(out: &mut Vec<u8>, entry: EntryRef<'_>, piece_bytes: usize) {
     match entry.string() {
         Ok(value) => value.with_text(|text| {
             let (first, rest) = text.split_at(text.len().min(piece_bytes));
+            // The shard is held, and each growth of the buffer would copy the earlier pieces again.
+            out.reserve(text.len() + (rest.chunks(piece_bytes).len() + 1) * (key.len() + FRAMING_BYTES_MAX));
             match entry.expires_at() {
                 None => encode_command(out, [&b"SET"[..], key, first].into_iter()),
                 Some(_) => encode_command(out, [&b"SET"[..], key, first, b"PXAT", at].into_iter()),

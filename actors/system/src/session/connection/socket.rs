@@ -25,6 +25,8 @@ const CONGESTED: Duration = Duration::from_millis(5);
 const DISCARDED_BYTES: usize = 16 * 1024;
 /// After a write of this size the core's other connections get their turn.
 const LARGE_WRITE: usize = 1 << 20;
+/// The same after this much input. The runtime counts only reads, and would let a client upload a hundred megabytes in one turn.
+const TURN_BYTES_MAX: usize = 1 << 20;
 /// Reply buffers above this are given back once they are empty.
 const REPLY_KEPT: usize = 64 * 1024;
 
@@ -115,6 +117,10 @@ impl Connection {
             }
             return Poll::Pending;
         }
+        if self.turn_bytes >= TURN_BYTES_MAX {
+            self.turn_bytes = 0;
+            return core::poll_later(cx);
+        }
         self.poll_receive(cx)
     }
 
@@ -175,7 +181,7 @@ impl Connection {
             }
             Poll::Ready(Ok(0)) | Poll::Ready(Err(_)) => Poll::Ready(ConnectionEvent::Broken),
             Poll::Ready(Ok(count)) => {
-                self.has_read = true;
+                (self.has_read, self.turn_bytes) = (true, self.turn_bytes + count);
                 self.node.stats.total_net_input_bytes.add(count as u64);
                 self.node.stats.total_reads_processed.add(1);
                 // Only this connection writes the counter.
