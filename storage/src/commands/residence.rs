@@ -128,7 +128,14 @@ impl Context<'_> {
     }
 }
 
-/// Runs a handler on resident keys. A read of one small value in memory needs neither a load nor a journal.
+/// Whether the command only reads the key in its first argument.
+#[must_use]
+#[inline]
+pub fn reads_one_key(command: DataCommand) -> bool {
+    command.spec().flags.contains(CommandFlags::READONLY) && command.spec().takes_one_key()
+}
+
+/// Runs a handler on resident keys.
 #[inline]
 pub(super) fn run_resident(
     command: DataCommand,
@@ -136,11 +143,10 @@ pub(super) fn run_resident(
     args: &Args<'_>,
     run: fn(DataCommand, &mut Context<'_>, &Args<'_>) -> Result<(), CommandError>,
 ) -> Result<(), CommandError> {
-    if command.spec().flags.contains(CommandFlags::READONLY) && command.spec().takes_one_key() {
+    if reads_one_key(command) {
         let (key, number) = (cx.first_key(args), cx.database);
         let shard = cx.shard_of(&key);
-        let database = shard.database(number);
-        if database.is_resident(&key, Need::Value) && !database.is_large(key.bytes) {
+        if shard.database(number).is_plainly_readable(&key) {
             shard.stats.engine_lookups += 1;
             return run(command, cx, args);
         }

@@ -42,7 +42,7 @@ impl CommandRules {
     #[must_use]
     #[inline]
     pub fn with_engine(self, has_engine: bool) -> Self {
-        Self(self.0 | (u8::from(has_engine) * Self::LOADS_KEYS))
+        Self((self.0 & !Self::LOADS_KEYS) | (u8::from(has_engine) * Self::LOADS_KEYS))
     }
 
     /// A command's keys may be cold.

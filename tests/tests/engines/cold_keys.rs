@@ -43,6 +43,27 @@ fn a_cold_key_costs_one_read_with_no_shard_held_and_a_repeat_none() {
 }
 
 #[test]
+fn a_pipeline_of_resident_and_cold_keys_finds_and_counts_each_once() {
+    let (_server, mut client) = start_engine(&[]);
+    ask_ok(&mut client, "DEBUG POPULATE 100");
+    cool(&mut client);
+    for_each(&mut client, 50, |number| format!("GET key:{number}"));
+    let before = info_number(&mut client, "engine_lookups");
+    let requests = [
+        ("GET key:1", "value:1"),
+        ("LLEN key:2", "WRONGTYPE"),
+        ("GET key:3", "value:3"),
+        ("GET key:70", "value:70"),
+        ("STRLEN key:4", "7"),
+        ("APPEND key:80 x", "9"),
+        ("GET key:80", "value:80x"),
+    ];
+    let replies = for_each(&mut client, requests.len(), |index| requests[index].0.to_owned());
+    replies.iter().zip(requests).for_each(|(reply, (_, expected))| assert_has(reply, expected));
+    assert_eq!(info_number(&mut client, "engine_lookups") - before, requests.len() as u64);
+}
+
+#[test]
 fn scan_returns_each_key_that_stays_while_others_change() {
     let (server, mut client) = start_engine(&[]);
     fill(&mut client, 3000, 10);

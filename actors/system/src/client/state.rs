@@ -99,6 +99,8 @@ pub(crate) struct BatchState {
     pub wide_since: Option<u64>,
     /// The hold's first run of plain commands may move from shard to shard.
     pub slides: bool,
+    /// The running plain commands are reads whose keys are known to be in memory.
+    pub skips_loads: bool,
     /// It outlasts the batch.
     pub contention: Contention,
     pub room: Room,

@@ -38,6 +38,7 @@ pub(crate) mod primary_run;
 mod redirect;
 mod refusal;
 pub(crate) mod residence;
+mod resident_reads;
 mod revocation;
 mod role_rules;
 pub(crate) mod route_wait;

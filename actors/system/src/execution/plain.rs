@@ -6,6 +6,7 @@
 
 use super::cases::SpecialCases;
 use super::residence::Residence;
+use super::resident_reads::ResidentReads;
 use super::routing::Router;
 use super::slide::Slide;
 use super::wide_hold::WIDE_NS_MAX;
@@ -77,6 +78,9 @@ impl Client {
             self.wait_for_position(slide.seen_position);
         }
         let count = run.done + usize::from(unusual.is_some());
+        if self.batch.skips_loads {
+            ResidentReads(self).end(&requests[..count], held);
+        }
         let Some(last @ Prepared { plain: Some(command), .. }) = requests[..count].last() else { return false };
         let command = Command::Data(*command);
         self.shared.last_command.store(command.index() as u32 + 1, Relaxed);
@@ -126,7 +130,10 @@ impl Client {
     ) -> &'a [Prepared] {
         let admitted =
             if cases.is_empty() { incoming.waiting() } else { self.admit_in_case(incoming, held.set(), cases) };
-        let ready = Residence(self).ready(admitted, incoming, held);
+        let ready = match ResidentReads(self).begin(admitted, incoming, held) {
+            [] => Residence(self).ready(admitted, incoming, held),
+            reads => reads,
+        };
         if !ready.is_empty() {
             self.pending.fetched = None;
         }

@@ -220,6 +220,13 @@ impl Database {
         }
     }
 
+    /// Whether a read of the key needs neither a load nor a journal: its value is small and in memory, or known to be absent.
+    #[must_use]
+    #[inline]
+    pub fn is_plainly_readable(&self, key: &Key<'_>) -> bool {
+        self.is_resident(key, Need::Value) && !self.is_large(key.bytes)
+    }
+
     /// Keeps the list of absent keys short. A command that runs must not lose those that it has looked up.
     pub fn trim_absent_keys(&mut self) {
         if let Some(cold) = self.cold.as_mut().filter(|cold| cold.absent.len() >= ABSENT_KEYS_MAX) {
