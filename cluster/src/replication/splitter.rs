@@ -18,6 +18,8 @@ const HEADER_BYTES_MAX: usize = 22;
 struct CommandEnd {
     byte: usize,
     range: usize,
+    /// A transaction is open behind it.
+    in_transaction: bool,
 }
 
 /// The parser's place in the input that is not consumed yet.
@@ -30,7 +32,6 @@ pub struct CommandSplitter {
     ends: Vec<CommandEnd>,
     /// How many commands precede the open transaction, or all of them.
     whole: usize,
-    in_transaction: bool,
 }
 
 /// Whole commands and transactions.
@@ -51,6 +52,12 @@ impl<'a> StreamCommands<'a> {
             Some((Args::new(bytes, &self.ranges[start.range..end.range]), bytes))
         })
     }
+
+    /// Whether a transaction is open behind the command at `index`.
+    #[must_use]
+    pub fn is_in_transaction_after(self, index: usize) -> bool {
+        self.ends[index].in_transaction
+    }
 }
 
 impl CommandSplitter {
@@ -60,7 +67,7 @@ impl CommandSplitter {
             self.ranges.clear();
             self.ranges.shrink_to(BATCH_COMMANDS * 16);
             self.ends.clear();
-            (self.scanned, self.arguments_left, self.whole, self.in_transaction) = (0, 0, 0, false);
+            (self.scanned, self.arguments_left, self.whole) = (0, 0, 0);
         }
         while self.whole < Knob::PrimaryBatch.or(BATCH_COMMANDS) && self.scan_command(input)? {}
         let ends = &self.ends[..self.whole];
@@ -90,10 +97,10 @@ impl CommandSplitter {
             }
             (self.arguments_left, self.scanned) = (self.arguments_left - 1, end + 2);
         }
-        self.ends.push(CommandEnd { byte: self.scanned, range: self.ranges.len() });
         let args = Args::new(&input[start.byte..], &self.ranges[start.range..]);
-        self.in_transaction = if self.in_transaction { !args.is(0, "EXEC") } else { args.is(0, "MULTI") };
-        if !self.in_transaction {
+        let in_transaction = if start.in_transaction { !args.is(0, "EXEC") } else { args.is(0, "MULTI") };
+        self.ends.push(CommandEnd { byte: self.scanned, range: self.ranges.len(), in_transaction });
+        if !in_transaction {
             self.whole = self.ends.len();
         }
         Ok(true)
@@ -152,7 +159,10 @@ mod tests {
             let (mut splitter, mut applied) = (CommandSplitter::default(), Vec::new());
             for end in (0..stream.len()).step_by(piece).chain([stream.len()]) {
                 while let Some(batch) = splitter.split(&stream[applied.len()..end]).unwrap() {
-                    batch.iter().for_each(|(args, _)| encode_command(&mut applied, args.from(0)));
+                    for (index, (args, _)) in batch.iter().enumerate() {
+                        encode_command(&mut applied, args.from(0));
+                        prop_assert_eq!(batch.is_in_transaction_after(index), !boundaries.contains(&applied.len()));
+                    }
                     prop_assert!(boundaries.contains(&applied.len()) && applied.ends_with(batch.bytes));
                 }
             }

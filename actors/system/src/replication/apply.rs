@@ -144,7 +144,7 @@ impl StreamApplier {
                     }
                 }
                 rest = &rest[count..];
-                if engine_batch.as_mut().is_some_and(|batch| batch.ends_after(first)) {
+                if engine_batch.as_mut().is_some_and(EngineBatch::ends_after_next) {
                     let left = rest.iter().map(|command| command.raw).chain(later.map(|(_, raw)| raw));
                     applied = &applied[..applied.len() - left.map(<[u8]>::len).sum::<usize>()];
                     break 'batch;

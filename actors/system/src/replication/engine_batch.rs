@@ -7,7 +7,6 @@ use crate::configuration::Live;
 use crate::execution::eviction::make_room;
 use crate::execution::primary::PrimarySession;
 use crate::execution::primary_keys::keys_of_batch;
-use crate::execution::primary_run::PrimaryCommand;
 use crate::node::Node;
 use crate::persistence::engine::{StorageEngine, fetch_pinned, fetch_small};
 use simurgh_cluster::replication::StreamCommands;
@@ -23,9 +22,10 @@ const SINGLE_FETCHES_MAX: usize = 16;
 pub(super) struct EngineBatch<'a> {
     engine: &'a StorageEngine,
     live: Arc<Live>,
-    /// How many more commands have their keys fetched. `usize::MAX` stands for all.
+    commands: StreamCommands<'a>,
+    /// How many commands have their keys fetched. `usize::MAX` stands for all.
     ready_commands: usize,
-    is_in_transaction: bool,
+    done_commands: usize,
     _pins: Vec<ValuePin>,
 }
 
@@ -35,7 +35,7 @@ impl<'a> EngineBatch<'a> {
         node: &Node,
         engine: &'a StorageEngine,
         session: &mut PrimarySession,
-        commands: StreamCommands<'_>,
+        commands: StreamCommands<'a>,
     ) -> Option<Self> {
         let live = node.configuration.current();
         let (wanted, command_of_key) = keys_of_batch(session, commands.iter().map(|(args, _)| args));
@@ -60,14 +60,13 @@ impl<'a> EngineBatch<'a> {
                 ready_commands = command_of_key[place] + 1;
             }
         }
-        Some(Self { engine, live, ready_commands, is_in_transaction: false, _pins: pins })
+        Some(Self { engine, live, commands, ready_commands, done_commands: 0, _pins: pins })
     }
 
-    /// Notes a command that has run. Returns whether the batch ends behind it, which is never inside a transaction.
-    pub fn ends_after(&mut self, command: &PrimaryCommand<'_>) -> bool {
-        self.ready_commands = self.ready_commands.saturating_sub(1);
-        self.is_in_transaction =
-            if self.is_in_transaction { !command.args.is(0, "EXEC") } else { command.args.is(0, "MULTI") };
-        !self.is_in_transaction && (self.ready_commands == 0 || self.engine.is_behind(&self.live.config))
+    /// Notes that the next command has run. Returns whether the batch ends behind it, which is never inside a transaction.
+    pub fn ends_after_next(&mut self) -> bool {
+        let is_in_transaction = self.commands.is_in_transaction_after(self.done_commands);
+        self.done_commands += 1;
+        !is_in_transaction && (self.done_commands >= self.ready_commands || self.engine.is_behind(&self.live.config))
     }
 }
