@@ -4,7 +4,7 @@ use super::cold_removal::fetch_for_removal;
 use crate::configuration::Live;
 use crate::execution::eviction::is_eviction_off;
 use crate::node::Node;
-use crate::persistence::engine::{StorageEngine, may_evict};
+use crate::persistence::engine::{StorageEngine, evicts_alike};
 use crate::shards::{ShardHold, hold_set};
 use simurgh_engines::KeyRange;
 use simurgh_kernel::{blocking, random, time};
@@ -24,8 +24,7 @@ const MARGIN_SHARE: u64 = 32;
 /// Makes a round of eviction if the data is too large, and notes whether writes must be refused.
 pub(super) async fn keep_size(node: &Node, engine: &StorageEngine) -> Result<(), LoadError> {
     let live = node.configuration.current();
-    engine.review_size(&live.config);
-    if !engine.is_too_large(&live.config) || !may_evict(&live.config) {
+    if !engine.review_size(&live.config) {
         return Ok(());
     }
     // Eviction may help as soon as a pause ends or a replica is promoted.
@@ -91,10 +90,9 @@ impl EvictionRound<'_> {
         false
     }
 
-    /// False once CONFIG SET has changed the limit or the policy, and during a pause or a stop.
+    /// False once CONFIG SET has changed the limit, the policy or `import-mode`, and during a pause or a stop.
     fn may_evict(&self) -> bool {
-        let terms_of = |live: &Live| (live.config.engine_max_bytes, live.config.max_memory_policy);
-        terms_of(&self.node.configuration.current()) == terms_of(self.live)
+        evicts_alike(&self.node.configuration.current().config, &self.live.config)
             && !self.node.store.shutdown.is_asked()
             && !is_eviction_off(self.node, self.live)
     }

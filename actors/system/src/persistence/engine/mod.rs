@@ -25,7 +25,7 @@ pub(crate) use checkpointer::Checkpointer;
 pub(crate) use fetch::{AfterFetch, KeyHome, WantedKey, fetch_one, fetch_pinned, fetch_small};
 pub use opening::{ENGINE_FOLDER, EngineOpener};
 pub(crate) use opening::{OpenedEngine, check_without_engine, open_engine};
-pub(crate) use pace::may_evict;
+pub(crate) use pace::evicts_alike;
 pub(crate) use spill::{spill, spill_bytes};
 
 use checkpoint::PendingCheckpoint;
@@ -119,8 +119,7 @@ impl StorageEngine {
     /// Follows CONFIG SET. A new policy or limit gives eviction another chance before writes are refused.
     pub fn follow_change(&self, before: &Config, config: &Config) {
         self.follow(config);
-        let terms_of = |config: &Config| (config.engine_max_bytes, config.max_memory_policy, config.import_mode);
-        if terms_of(before) != terms_of(config) {
+        if !evicts_alike(before, config) {
             self.is_full.store(false, Relaxed);
             self.review_size(config);
         }

@@ -50,8 +50,14 @@ fn reaches(backlog: Backlog, config: &Config, cache: Cache, times: u64) -> bool 
 }
 
 /// Whether the settings allow evicting keys for `engine-max-size`.
-pub(crate) fn may_evict(config: &Config) -> bool {
+fn may_evict(config: &Config) -> bool {
     EvictionPolicy::parse(config.max_memory_policy.name()) != Some(EvictionPolicy::NoEviction) && !config.import_mode
+}
+
+/// Whether two configurations evict for `engine-max-size` in the same way.
+pub(crate) fn evicts_alike(one: &Config, other: &Config) -> bool {
+    let terms_of = |config: &Config| (config.engine_max_bytes, config.max_memory_policy, config.import_mode);
+    terms_of(one) == terms_of(other)
 }
 
 impl StorageEngine {
@@ -72,16 +78,22 @@ impl StorageEngine {
 
     /// Whether the data exceeds `engine-max-size`.
     pub fn is_too_large(&self, config: &Config) -> bool {
-        config.engine_max_bytes > 0 && self.data_bytes() > config.engine_max_bytes
+        self.excess_bytes(config) > 0
     }
 
-    /// Follows the size that a checkpoint has measured. The timer decides whether eviction helps.
-    pub fn review_size(&self, config: &Config) {
-        let (max, is_over) = (config.engine_max_bytes, self.is_too_large(config));
-        self.is_far_too_large.store(is_over && self.data_bytes().saturating_sub(max) > max / 4, Relaxed);
-        if !is_over || !may_evict(config) {
-            self.is_full.store(is_over, Relaxed);
+    fn excess_bytes(&self, config: &Config) -> u64 {
+        if config.engine_max_bytes == 0 { 0 } else { self.data_bytes().saturating_sub(config.engine_max_bytes) }
+    }
+
+    /// Follows the size that a checkpoint has measured. Returns true if the timer should try to evict keys.
+    pub fn review_size(&self, config: &Config) -> bool {
+        let excess_bytes = self.excess_bytes(config);
+        self.is_far_too_large.store(excess_bytes > config.engine_max_bytes / 4, Relaxed);
+        let wants_eviction = excess_bytes > 0 && may_evict(config);
+        if !wants_eviction {
+            self.is_full.store(excess_bytes > 0, Relaxed);
         }
+        wants_eviction
     }
 
     /// Whether writes that add data are refused. A flush or a higher limit ends that at once.
