@@ -111,15 +111,18 @@ fn to_rdb(
     for warning in &held.warnings {
         writeln!(out, "warning: {warning}")?;
     }
-    create_rdb(target, mode, out, |file| write_rdb(held, file, is_version_9))
+    create_rdb(target, mode, out, |file| write_rdb(held, file, is_version_9).with_context(|| cannot("write", target)))
 }
 
 /// Writes the keys piece by piece, since they may not fit into memory.
 fn from_engine(folder: &AofFolder, engine: EngineKind, target: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
     create_rdb(target, file_mode_like(&folder.manifest_path()), out, |mut file| {
         let (disk, engine) = (Arc::new(PlainDisk::new(&folder.path)), (engine, opener(&folder.path)));
-        let keys = core::run(export_engine(disk, &folder.prefix, engine, |piece| file.write_all(piece)))??;
-        file.sync_all()?;
+        let mut has_write_failed = false;
+        let write = |piece: &[u8]| file.write_all(piece).inspect_err(|_| has_write_failed = true);
+        let keys = core::run(export_engine(disk, &folder.prefix, engine, write))?
+            .with_context(|| if has_write_failed { cannot("write", target) } else { cannot("load", &folder.path) })?;
+        file.sync_all().with_context(|| cannot("write", target))?;
         Ok(usize::try_from(keys)?)
     })
 }
@@ -137,8 +140,7 @@ fn create_rdb(
         .mode(mode)
         .open(target)
         .with_context(|| cannot("create", target))?;
-    let written = write(file).inspect_err(|_| drop(std::fs::remove_file(target)));
-    let keys = written.with_context(|| cannot("write", target))?;
+    let keys = write(file).inspect_err(|_| drop(std::fs::remove_file(target)))?;
     writeln!(out, "{keys} keys written to {}", target.display())?;
     let (dir, name) = (shell_word(&parent_of(target).to_string_lossy()), shell_word(&name_of(target)));
     writeln!(out, "To start a server on it: simurgh --dir {dir} --appendonly no --dbfilename {name}")?;

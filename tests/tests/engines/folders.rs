@@ -33,7 +33,8 @@ fn a_folder_moves_in_and_convert_leads_back() {
 
         let (folder, file) =
             (server.folder().display().to_string(), server.folder().join("out.rdb").display().to_string());
-        assert_has(&failing_tool(&["convert", &folder, &file]), "in use");
+        let refusal = failing_tool(&["convert", &folder, &file]);
+        assert!(refusal.contains("in use") && !refusal.contains("out.rdb"), "{refusal}");
         assert!(switch(&mut server, "--storage-engine", "none").is_err());
         assert_has(&server.log(), &format!("Set `storage-engine {}`", engine()));
         assert_has(&tool(&["check-aof", &folder]), "all good");
@@ -70,13 +71,16 @@ fn redis_loads_a_snapshot_of_cold_and_changed_keys() {
 #[test]
 fn a_start_refuses_a_folder_that_does_not_fit() {
     let (mut server, mut client) = start_engine(&[]);
-    ask_ok(&mut client, "SET key 1");
+    for command in ["SET key 1", "SELECT 9", "SET far 1"] {
+        ask_ok(&mut client, command);
+    }
     checkpoint(&mut client);
     let other = if engine() == "lmdb" { "fjall" } else { "lmdb" };
     let own = server.options.clone();
     for (option, value, message) in [
         ("--storage-engine", other, "is in the storage engine"),
         ("--cluster-enabled", "yes", "without cluster-enabled"),
+        ("--databases", "9", "uses database 9. Set `databases` to 10 or more"),
     ] {
         assert!(switch(&mut server, option, value).is_err());
         assert_has(&server.log(), message);

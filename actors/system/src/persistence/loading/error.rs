@@ -99,6 +99,8 @@ pub enum RecoveryError {
         "{path}: the key at byte {offset} is in a database beyond the {databases} that there are. Raise `databases`"
     )]
     Databases { path: String, offset: u64, databases: usize },
+    #[error("the storage engine in {folder} uses database {highest}. Set `databases` to {} or more", highest.saturating_add(1))]
+    EngineDatabases { folder: String, highest: usize },
     #[error("{path}: the key at byte {offset} appears twice in the file. Restore the file from a backup")]
     Repeated { path: String, offset: u64 },
     #[error(

@@ -192,9 +192,8 @@ impl<'a> Loader<'a> {
             return Err(RecoveryError::NeedsEngine { folder, engine: marker.engine });
         };
         let root = engine.root().filter(|root| root.token == marker.token).ok_or_else(mismatch)?;
-        let databases = store.layout.databases;
-        if root.spaces.keys().any(|database| *database >= databases) {
-            return Err(RecoveryError::Databases { path: path.to_owned(), offset: 0, databases });
+        if let Some(&highest) = root.spaces.keys().last().filter(|highest| **highest >= store.layout.databases) {
+            return Err(RecoveryError::EngineDatabases { folder, highest });
         }
         let mut shards = self.pool.gather().await?;
         attach(&mut shards, &store.layout, &engine.tier, &root)
