@@ -4,12 +4,26 @@ use crate::kit::{assert_filled, checkpoint, cool, engine, fill, restart, start_e
 use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, info_number, start, start_program, tool};
 use simurgh_tests::kit::{wait_for_info, wait_until};
 use simurgh_tests::server::Server;
+use std::path::{Path, PathBuf};
 
 /// Kills the server, and starts it with one more option.
 fn switch(server: &mut Server, option: &str, value: &str) -> anyhow::Result<()> {
     server.kill();
     server.options.extend([option.to_owned(), value.to_owned()]);
     server.launch()
+}
+
+fn files_in(folder: &Path) -> Vec<(PathBuf, Vec<u8>)> {
+    let paths = std::fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
+    paths.filter_map(|path| std::fs::read(&path).ok().map(|bytes| (path, bytes))).collect()
+}
+
+/// Also puts back the files that a checkpoint has replaced, as a crash can leave them. Their writes must not count twice.
+fn lose_manifest(server: &Server, replaced: &[(PathBuf, Vec<u8>)]) {
+    for (path, bytes) in replaced.iter().filter(|(path, _)| !path.exists()) {
+        std::fs::write(path, bytes).unwrap();
+    }
+    std::fs::remove_file(server.aof_folder().join("appendonly.aof.manifest")).unwrap();
 }
 
 #[test]
@@ -99,16 +113,11 @@ fn a_lost_manifest_is_rebuilt_from_the_engine() {
     let folder = server.aof_folder();
     checkpoint(&mut client);
     ask_ok(&mut client, "INCR counter");
-    let files = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().path());
-    let replaced: Vec<_> = files.filter_map(|path| Some((std::fs::read(&path).ok()?, path))).collect();
+    let replaced = files_in(&folder);
     checkpoint(&mut client);
     ask_ok(&mut client, "INCR counter");
     server.kill();
-    // A crash can leave the files of the checkpoint before. Their INCR must not count twice.
-    for (bytes, path) in replaced.iter().filter(|(_, path)| !path.exists()) {
-        std::fs::write(path, bytes).unwrap();
-    }
-    std::fs::remove_file(folder.join("appendonly.aof.manifest")).unwrap();
+    lose_manifest(&server, &replaced);
     assert!(server.launch().is_err());
     assert_has(&server.log(), "rebuild-manifest");
     assert_has(&tool(&["rebuild-manifest", &folder.display().to_string()]), "To start a server");
@@ -116,6 +125,26 @@ fn a_lost_manifest_is_rebuilt_from_the_engine() {
     assert_eq!(ask(&mut client, "INCR counter"), "3");
     checkpoint(&mut client);
     assert_eq!(ask(&mut restart(&mut server), "GET counter"), "3");
+}
+
+#[test]
+fn a_rebuilt_manifest_has_the_log_that_began_after_a_checkpoint_without_one() {
+    for earlier_modes in [&["no"][..], &["yes", "no"]] {
+        let (mut server, mut client) = start_engine(&["--appendonly", earlier_modes[0], "--save", "3600 1"]);
+        let mut replaced = Vec::new();
+        for next_mode in earlier_modes[1..].iter().chain(&["yes"]) {
+            ask_ok(&mut client, "INCR counter");
+            replaced = files_in(&server.aof_folder());
+            assert!(server.terminate().unwrap().success());
+            server.options.extend(["--appendonly", next_mode].map(str::to_owned));
+            client = restart(&mut server);
+        }
+        let count = ask_ok(&mut client, "INCR counter");
+        server.kill();
+        lose_manifest(&server, &replaced);
+        tool(&["rebuild-manifest", &server.aof_folder().display().to_string()]);
+        assert_eq!(ask(&mut restart(&mut server), "GET counter"), count, "after {earlier_modes:?}");
+    }
 }
 
 #[test]

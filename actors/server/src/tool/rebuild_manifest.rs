@@ -99,10 +99,10 @@ fn choose_by_engine(folder: &AofFolder, mut files: Vec<ManifestFile>) -> anyhow:
         |base: &&ManifestFile| markers.iter().any(|(name, marker)| *name == base.name && marker.token == root.token);
     let mut manifest = Manifest::default();
     manifest.replace_base(root.manifest.base().filter(is_marked).with_context(lost)?.clone(), 0)?;
-    if let Some(first) = root.manifest.increments().first() {
-        files.retain(|file| file.kind == FileKind::Increment && file.sequence > first.sequence);
-        [first.clone()].into_iter().chain(files).try_for_each(|file| manifest.push_increment(file))?;
-    }
+    // A checkpoint under `appendonly no` names no increment, but a later start may have begun one.
+    let first_later = root.manifest.next_increment(&folder.prefix, None).sequence;
+    files.retain(|file| file.kind == FileKind::Increment && file.sequence >= first_later);
+    root.manifest.increments().iter().cloned().chain(files).try_for_each(|file| manifest.push_increment(file))?;
     Ok(manifest)
 }
 

@@ -286,7 +286,7 @@ async fn open(
         manifest.replace_base(base, 1).map_err(|_| RecoveryError::Name { path })?;
     }
     let earlier_bytes = bytes_of(disk, manifest.data_files(), |name| place.path(name)).await?;
-    let increment = manifest.next_increment(prefix, Some(sealer.position()));
+    let increment = first_increment(store, &manifest, prefix, sealer.position());
     let path = place.path(&increment.name);
     let mut file = disk.create(&path).await.map_err(disk_error(&path))?;
     write_start(&mut file, &sealer, &path).await?;
@@ -296,6 +296,15 @@ async fn open(
         ManifestInstalled::Yes => Ok(RecoveredAof { file, sealer, earlier_bytes, manifest, stream }),
         ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) => Err(error),
     }
+}
+
+/// The increment for a manifest that has none. It never takes the number of one that an engine's checkpoint has replaced, because
+/// `rebuild-manifest` tells the two apart by their numbers.
+fn first_increment(store: &Store, manifest: &Manifest, prefix: &str, position: u64) -> ManifestFile {
+    let next = manifest.next_increment(prefix, Some(position));
+    let root = store.engine.as_ref().and_then(|engine| engine.root());
+    let after_root = root.map(|root| root.manifest.next_increment(prefix, Some(position)));
+    after_root.filter(|file| file.sequence > next.sequence).unwrap_or(next)
 }
 
 /// Stores the stream's id in the manifest and clears the record of an orderly stop. If the disk refuses, the stream gets an id
