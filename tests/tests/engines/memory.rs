@@ -2,7 +2,8 @@
 
 use crate::kit::{cool, follow, for_each, restart, start_engine};
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, info_number, peak_megabytes, wait_for_reply, wait_until};
+use simurgh_tests::kit::{ask, ask_ok, connect, info_number, peak_megabytes, read, send};
+use simurgh_tests::kit::{wait_for_info, wait_for_reply, wait_until};
 use simurgh_tests::server::Server;
 
 /// Each value takes about a megabyte.
@@ -41,6 +42,45 @@ fn a_replica_takes_its_time_with_short_commands_that_make_or_load_large_values()
     client = restart(&mut replica);
     assert_stayed_small(&mut client);
     assert_eq!(ask(&mut client, "BITCOUNT bits:0"), "2");
+}
+
+#[test]
+fn a_replica_reads_the_cold_values_of_a_transaction_with_no_shard_held() {
+    let (primary, mut source) = start_engine(&["--repl-diskless-sync-delay", "0"]);
+    let (_replica, mut client) = start_engine(&LIMIT);
+    follow(&mut client, &primary);
+    // The last value is larger than the replica's limit.
+    let last_bytes = [1 << 20, 1 << 20, 1 << 20, 20 << 20];
+    for_each(&mut source, last_bytes.len(), |number| format!("SETRANGE value:{number} {} x", last_bytes[number]));
+    wait_for_reply(&mut client, "DBSIZE", "4");
+    cool(&mut client);
+    let stalls = info_number(&mut client, "engine_stalling_reads");
+    ask_ok(&mut source, "MULTI");
+    for_each(&mut source, last_bytes.len(), |number| format!("SETBIT value:{number} 0 1"));
+    ask_ok(&mut source, "EXEC");
+    assert_eq!(ask(&mut source, "WAIT 1 0"), "1");
+    assert_eq!(info_number(&mut client, "engine_stalling_reads"), stalls);
+}
+
+#[test]
+fn a_replica_acknowledges_while_it_works_through_slow_commands() {
+    let (primary, mut source) = start_engine(&["--repl-diskless-sync-delay", "0"]);
+    let (_replica, mut client) = start_engine(&LIMIT);
+    follow(&mut client, &primary);
+    for_each(&mut source, 30, |number| format!("SETBIT bits:{number} 16000000 1"));
+    assert_eq!(ask(&mut source, "WAIT 1 0"), "1");
+    // The pause lets all later commands arrive in one read. Each SETBIT then loads its value anew.
+    ask_ok(&mut client, "CLIENT PAUSE 600000 WRITE");
+    let mut waiting = connect(&primary);
+    ask_ok(&mut waiting, "INCR early");
+    assert_eq!(ask(&mut waiting, "WAIT 1 100"), "0");
+    ask_ok(&mut waiting, "INCR early");
+    send(&mut waiting, "WAIT 1 0");
+    wait_for_info(&mut source, "blocked_clients", "1");
+    for_each(&mut source, 2000, |number| format!("SETBIT bits:{} {number} 1", number % 30));
+    ask_ok(&mut source, "SET late 1");
+    ask_ok(&mut client, "CLIENT UNPAUSE");
+    assert_eq!([read(&mut waiting), ask(&mut client, "EXISTS late")], ["1", "0"]);
 }
 
 #[test]

@@ -6,6 +6,7 @@ use super::residence::database_after;
 use crate::persistence::engine::{KeyHome, WantedKey};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::{Lookup, check_arity};
+use simurgh_storage::cold::Need;
 use simurgh_storage::residence::each_needed_key;
 
 /// The keys of `commands`, which `session` is about to run. Also returns for each key the index of its command.
@@ -26,6 +27,8 @@ pub(crate) fn keys_of_batch<'a>(
         database = database_after(command, &args, database, layout.databases);
         if command.spec().has_keys() {
             each_needed_key(command, &args, (database, layout.databases), |number, word, need| {
+                // The primary has run the command, so `maxmemory` refuses no value.
+                let need = if need == Need::Value { Need::ValueAtAnySize } else { need };
                 wanted.push(WantedKey { home: KeyHome::Number(number), key: layout.hasher.key(args.at(word)), need });
                 indexes.push(index);
             });

@@ -49,15 +49,19 @@ impl<'a> EngineBatch<'a> {
         let (unread, _) = fetch_small(&node.store, engine, &wanted, None).await;
         let (mut pins, mut loaded_bytes, mut ready_commands) = (Vec::new(), 0, usize::MAX);
         for (count, place) in (1..).zip(unread) {
-            if command_of_key[place] >= ready_commands {
+            let command = command_of_key[place];
+            if command >= ready_commands {
                 break;
             }
             if let Some(pin) = fetch_pinned(&node.store, engine, &wanted[place]).await {
                 loaded_bytes += pin.memory_bytes;
                 pins.push(pin);
             }
-            if loaded_bytes >= Knob::CheckpointBytes.or(LOADED_BYTES_MAX) || count >= SINGLE_FETCHES_MAX {
-                ready_commands = command_of_key[place] + 1;
+            let is_enough = loaded_bytes >= Knob::CheckpointBytes.or(LOADED_BYTES_MAX) || count >= SINGLE_FETCHES_MAX;
+            if is_enough && ready_commands == usize::MAX {
+                // A transaction runs whole, so all of its keys are fetched.
+                let last = (command..).find(|index| !commands.is_in_transaction_after(*index));
+                ready_commands = last.expect("a batch ends outside a transaction") + 1;
             }
         }
         Some(Self { engine, live, commands, ready_commands, done_commands: 0, _pins: pins })

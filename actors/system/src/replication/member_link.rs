@@ -4,7 +4,7 @@
 //! what they saw is committed.
 
 use super::apply::StreamApplier;
-use super::primary_link::PrimaryLink;
+use super::primary_link::{Applied, PrimaryLink};
 use super::{LinkError, unless};
 use crate::facts::GroupFact;
 use crate::shards::hold_all;
@@ -77,17 +77,19 @@ impl PrimaryLink<'_> {
             (CommandSplitter::default(), LinkReader::default(), MemberProgress::default());
         reader.strip(&mut self.input, 0);
         loop {
-            let is_stalled = !self.apply_input(&mut splitter, &mut applier).await?;
+            let applied = self.apply_input(&mut splitter, &mut applier).await?;
             let head = store.stream.marked_head(&store.log).ok_or_else(|| self.give_up_copy())?;
             // A round is answered only by a node that has promised no later epoch since it received the round.
             self.node.check_epoch(self.epoch)?;
             let has_file = self.note_head(&mut progress, &head);
             self.note_commit(&mut progress, reader.newest.committed_offset, head.offset);
-            self.note_health(&progress, has_file && !is_stalled);
+            self.note_health(&progress, has_file && applied != Applied::UntilStall);
             self.acknowledge(&mut progress, head.offset, reader.newest.round).await?;
-            if is_stalled {
+            if applied == Applied::UntilStall {
                 time::sleep(SHORT_TICK).await;
                 self.note_heard();
+            }
+            if applied != Applied::All {
                 continue;
             }
             let from = self.input.len();

@@ -36,11 +36,24 @@ const READ_BYTES: usize = 128 << 10;
 const TICK: Duration = Duration::from_millis(100);
 /// The same while the link also waits for the disk or the end of a pause.
 const SHORT_TICK: Duration = Duration::from_millis(5);
+/// One read can hold minutes of work, such as short commands on large cold values. The primary must hear of the replica meanwhile.
+const APPLY_NS_MAX: u64 = 100_000_000;
 
 /// The longest pause of a member, whose primary may merely not have heard of its election yet.
 const MEMBER_RETRY_MAX: Duration = Duration::from_millis(50);
 /// A primary that prepares a snapshot sends a byte each second.
 const MEMBER_PATIENCE_MIN: Duration = Duration::from_secs(3);
+
+/// How much of the input has been applied.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Applied {
+    /// Every whole command.
+    All,
+    /// The rest can follow at once, after an acknowledgement.
+    UntilReportIsDue,
+    /// The rest must wait for the disk or the end of a pause.
+    UntilStall,
+}
 
 /// The link that a role asks for.
 pub(super) struct LinkOrder {
@@ -309,7 +322,7 @@ impl<'a> PrimaryLink<'a> {
     async fn follow_stream(&mut self, mut applier: StreamApplier) -> Result<Infallible, LinkError> {
         let mut splitter = CommandSplitter::default();
         loop {
-            let is_stalled = !self.apply_input(&mut splitter, &mut applier).await?;
+            let applied = self.apply_input(&mut splitter, &mut applier).await?;
             // The link counts as up once no restart would bring back the data from before the sync.
             self.awaits_save = self.awaits_save && self.node.store.has_save_ahead();
             let (awaits_files, pending) = (self.awaits_save || self.node.store.awaits_base(), self.input.len() as u64);
@@ -325,40 +338,47 @@ impl<'a> PrimaryLink<'a> {
             {
                 self.send(&ack).await?;
             }
-            if is_stalled {
-                time::sleep(SHORT_TICK).await;
-                self.heard_ns = time::monotonic_ns();
-            } else {
-                self.receive(if awaits_files || applier.awaits_sync() { SHORT_TICK } else { TICK }).await?;
+            match applied {
+                Applied::All => {
+                    self.receive(if awaits_files || applier.awaits_sync() { SHORT_TICK } else { TICK }).await?
+                }
+                Applied::UntilReportIsDue => {}
+                Applied::UntilStall => {
+                    time::sleep(SHORT_TICK).await;
+                    self.heard_ns = time::monotonic_ns();
+                }
             }
         }
     }
 
-    /// Applies the whole commands in the input. Returns false if some must wait.
+    /// Applies the whole commands in the input.
     pub(super) async fn apply_input(
         &mut self,
         splitter: &mut CommandSplitter,
         applier: &mut StreamApplier,
-    ) -> Result<bool, LinkError> {
-        let mut applied = 0;
-        let is_done = loop {
+    ) -> Result<Applied, LinkError> {
+        let (mut applied, began_ns) = (0, time::monotonic_ns());
+        let outcome = loop {
             // The same bytes would come again, so only a full sync gets past them.
             let split = splitter.split(&self.input[applied..]).inspect_err(|_| match self.member {
                 Some(_) => self.node.store.commitment.set_needs_full_sync(true),
                 None => self.node.store.stream.forget_history(),
             });
-            let Some(commands) = split? else { break true };
+            let Some(commands) = split? else { break Applied::All };
             match applier.apply(commands).await? {
-                0 => break false,
+                0 => break Applied::UntilStall,
                 bytes => applied += bytes,
             }
             core::yield_now().await;
+            if time::monotonic_ns() - began_ns >= APPLY_NS_MAX {
+                break Applied::UntilReportIsDue;
+            }
         };
         self.input.drain(..applied);
         if applied > 0 {
             self.input.shrink_to(4 * Knob::PrimaryRead.or(READ_BYTES));
         }
-        Ok(is_done)
+        Ok(outcome)
     }
 
     pub fn set_stage(&self, stage: UpstreamStage) {
