@@ -5,6 +5,7 @@ use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, failing_tool, info_nu
 use simurgh_tests::kit::{wait_for_info, wait_until};
 use simurgh_tests::server::Server;
 use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
 
 /// Kills the server, and starts it with one more option.
 fn switch(server: &mut Server, option: &str, value: &str) -> anyhow::Result<()> {
@@ -145,6 +146,49 @@ fn a_rebuilt_manifest_has_the_log_that_began_after_a_checkpoint_without_one() {
         tool(&["rebuild-manifest", &server.aof_folder().display().to_string()]);
         assert_eq!(ask(&mut restart(&mut server), "GET counter"), count, "after {earlier_modes:?}");
     }
+}
+
+#[test]
+fn a_manifest_that_is_lost_behind_the_first_checkpoint_is_missed() {
+    let (mut server, _) = start_engine(&["--appendonly", "no"]);
+    wait_until("the first checkpoint", || server.aof_folder().join("appendonly.aof.manifest").exists());
+    server.options.extend(["--appendonly", "yes"].map(str::to_owned));
+    ask_ok(&mut restart(&mut server), "INCR counter");
+    server.kill();
+    lose_manifest(&server, &[]);
+    for append_only in ["no", "yes"] {
+        assert!(switch(&mut server, "--appendonly", append_only).is_err());
+    }
+    assert_has(&server.log(), "rebuild-manifest");
+    tool(&["rebuild-manifest", &server.aof_folder().display().to_string()]);
+    assert_eq!(ask(&mut restart(&mut server), "GET counter"), "1");
+}
+
+#[test]
+fn a_rebuilt_manifest_has_no_hole_after_a_crash_while_the_log_is_turned_on() {
+    let (mut server, mut client) = start_engine(&[]);
+    checkpoint(&mut client);
+    for command in ["RPUSH list a", "CONFIG SET appendonly no", "RPUSH list b"] {
+        ask_ok(&mut client, command);
+    }
+    // The checkpoint then takes long enough for the kill to come between its marker and its batch.
+    fill(&mut client, 400, 50_000);
+    let folder = server.aof_folder();
+    let newest_increment = || {
+        let names = std::fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap());
+        names.filter(|name| name.starts_with("appendonly") && name.ends_with(".incr.aof")).max()
+    };
+    let (before, deadline) = (newest_increment(), Instant::now() + Duration::from_secs(60));
+    for command in ["CONFIG SET appendonly yes", "RPUSH list c"] {
+        ask_ok(&mut client, command);
+    }
+    while newest_increment() <= before {
+        assert!(Instant::now() < deadline, "the log does not begin");
+    }
+    server.kill();
+    tool(&["rebuild-manifest", &folder.display().to_string()]);
+    let list = ask(&mut restart(&mut server), "LRANGE list 0 -1");
+    assert!(["a b", "a b c"].contains(&list.as_str()), "{list}");
 }
 
 #[test]

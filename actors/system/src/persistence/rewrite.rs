@@ -85,11 +85,7 @@ async fn rebase(
     };
     base.whole = Some(whole);
     announce_manifest(store.disk.as_ref(), place).await.map_err(|error| failed(&place.folder, error))?;
-    for name in [base.name.clone()].into_iter().chain(first_increment) {
-        let path = place.path(&name);
-        store.disk.rename(&temporary(&name), &path).await.map_err(|error| failed(&path, error))?;
-        created.push(path);
-    }
+    give_name(store, place, &base.name, created).await?;
     // With `appendonly no` later changes are not stored, so the manifest names no stream.
     manifest.lineage = begun.position.map(|_| store.stream.head().lineage);
     replace(&mut manifest, base, switched.as_ref())
@@ -99,6 +95,10 @@ async fn rebase(
             install_manifest(store.disk.as_ref(), place, &manifest).await;
         }
         checkpoint.store_batch(&manifest, begun).await?;
+    }
+    // Only now is its base stored. `rebuild-manifest` would otherwise take it for the sequel of an older checkpoint.
+    if let Some(name) = &first_increment {
+        give_name(store, place, name, created).await?;
     }
     match install_manifest(store.disk.as_ref(), place, &manifest).await {
         ManifestInstalled::Yes => {}
@@ -111,6 +111,14 @@ async fn rebase(
         .aof_base_size
         .store(whole.bytes + store.persistence.aof_size.load(Ordering::Relaxed), Ordering::Relaxed);
     store.persistence.state().manifest = Some(manifest);
+    Ok(())
+}
+
+/// Renames a file from its temporary name, and adds it to `created`.
+async fn give_name(store: &Store, place: &AofLocation, name: &str, created: &mut Vec<String>) -> SnapshotOutcome {
+    let path = place.path(name);
+    store.disk.rename(&place.path(&temporary_name(name)), &path).await.map_err(|error| failed(&path, error))?;
+    created.push(path);
     Ok(())
 }
 

@@ -10,7 +10,7 @@ use simurgh_kernel::disk::Disk;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::{blocking, random};
 use simurgh_protocol::config::Config;
-use simurgh_storage::aof::manifest::{Manifest, ManifestFile};
+use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
 use simurgh_storage::cold::{EngineMarker, Root, Tier};
 use simurgh_storage::{KeyHasher, replay_journal};
 use std::io;
@@ -118,7 +118,9 @@ pub(crate) async fn open_engine(
     let opened = opened.await.map_err(|error| RecoveryError::Engine { folder: folder.clone(), error })?;
     match &opened.root {
         Some(root) if root.manifest.base() == manifest.base() => {}
-        Some(root) if follows(&root.manifest, &manifest) => complete(disk, place, kind, root, manifest).await?,
+        Some(root) if follows(&root.manifest, &manifest) && !is_manifest_lost(disk, place, root, &manifest).await? => {
+            complete(disk, place, kind, root, manifest).await?;
+        }
         None if !manifest.base().is_some_and(ManifestFile::is_engine) => {}
         Some(_) | None => return Err(RecoveryError::EngineMismatch { folder }),
     }
@@ -131,6 +133,24 @@ fn follows(next: &Manifest, installed: &Manifest) -> bool {
     let sequence_of = |manifest: &Manifest| manifest.base().map_or(0, |base| base.sequence);
     sequence_of(next) == sequence_of(installed) + 1
         && installed.base().is_none_or(|base| next.history().iter().any(|replaced| is_same(replaced, base)))
+}
+
+/// Without a manifest, the first checkpoint looks unfinished. An increment that began after it shows that it had one.
+async fn is_manifest_lost(
+    disk: &dyn Disk,
+    place: &AofLocation,
+    root: &Root,
+    installed: &Manifest,
+) -> Result<bool, RecoveryError> {
+    if installed.data_files().next().is_some() {
+        return Ok(false);
+    }
+    let first_later = root.manifest.next_increment(&place.prefix, None).sequence;
+    let is_later = |(prefix, file): (&str, ManifestFile)| {
+        prefix == place.prefix && file.kind == FileKind::Increment && file.sequence >= first_later
+    };
+    let names = disk.list(&place.folder).await.map_err(disk_error(&place.folder))?;
+    Ok(names.iter().filter_map(|name| ManifestFile::from_name(name)).any(is_later))
 }
 
 /// The batch of a checkpoint was stored, and its manifest was not. The old increments must not be replayed on it.
