@@ -149,7 +149,7 @@ fn a_rebuilt_manifest_has_the_log_that_began_after_a_checkpoint_without_one() {
 }
 
 #[test]
-fn a_manifest_that_is_lost_behind_the_first_checkpoint_is_missed() {
+fn a_start_is_refused_if_the_manifest_of_the_first_checkpoint_is_lost() {
     let (mut server, _) = start_engine(&["--appendonly", "no"]);
     wait_until("the first checkpoint", || server.aof_folder().join("appendonly.aof.manifest").exists());
     server.options.extend(["--appendonly", "yes"].map(str::to_owned));
@@ -171,7 +171,7 @@ fn a_rebuilt_manifest_has_no_hole_after_a_crash_while_the_log_is_turned_on() {
     for command in ["RPUSH list a", "CONFIG SET appendonly no", "RPUSH list b"] {
         ask_ok(&mut client, command);
     }
-    // The checkpoint then takes long enough for the kill to come between its marker and its batch.
+    // The batch takes a while, so an increment that got its name too early would be found before its checkpoint is stored.
     fill(&mut client, 400, 50_000);
     let folder = server.aof_folder();
     let newest_increment = || {

@@ -13,7 +13,7 @@ use simurgh_storage::residence::reads_one_key;
 pub(super) struct ResidentReads<'a>(pub &'a mut Client);
 
 impl ResidentReads<'_> {
-    /// Returns the first of these admitted requests, as far as they are such reads. If there are any, [`Self::end`] must follow.
+    /// Returns the leading requests that read one small value in memory. If there are any, loading is off until [`Self::end`].
     #[inline(never)]
     pub fn begin<'r>(self, requests: &'r [Prepared], incoming: &Incoming, held: &mut ShardHold<'_>) -> &'r [Prepared] {
         let (client, set) = (self.0, held.set());

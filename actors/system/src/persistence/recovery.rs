@@ -298,8 +298,8 @@ async fn open(
     }
 }
 
-/// The increment that a start adds to a manifest without one. It never takes the number of one that an engine's checkpoint has replaced, because
-/// `rebuild-manifest` tells the two apart by their numbers.
+/// The increment that a start adds to a manifest without one. Its number is above those that an engine's checkpoint has replaced,
+/// because `rebuild-manifest` tells the two apart by their numbers.
 fn first_increment(store: &Store, manifest: &Manifest, prefix: &str, position: u64) -> ManifestFile {
     let next = manifest.next_increment(prefix, Some(position));
     let root = store.engine.as_ref().and_then(|engine| engine.root());

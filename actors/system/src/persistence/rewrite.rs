@@ -96,7 +96,8 @@ async fn rebase(
         }
         checkpoint.store_batch(&manifest, begun).await?;
     }
-    // Only now is its base stored. `rebuild-manifest` would otherwise take it for the sequel of an older checkpoint.
+    // The first increment keeps its temporary name until its base is stored. After a crash, `rebuild-manifest` would otherwise
+    // replay it on an older checkpoint.
     if let Some(name) = &first_increment {
         give_name(store, place, name, created).await?;
     }

@@ -36,7 +36,7 @@ const READ_BYTES: usize = 128 << 10;
 const TICK: Duration = Duration::from_millis(100);
 /// The same while the link also waits for the disk or the end of a pause.
 const SHORT_TICK: Duration = Duration::from_millis(5);
-/// One read can hold minutes of work, such as short commands on large cold values. The primary must hear of the replica meanwhile.
+/// The link stops applying after this time, to acknowledge. One read can hold minutes of work, such as commands on large cold values.
 const APPLY_NS_MAX: u64 = 100_000_000;
 
 /// The longest pause of a member, whose primary may merely not have heard of its election yet.

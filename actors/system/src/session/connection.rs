@@ -110,7 +110,7 @@ struct Connection {
     at_end: bool,
     /// The latest attempt to read brought bytes.
     has_read: bool,
-    /// The bytes that it has read since it last gave up its turn for that reason.
+    /// The bytes read since the connection last yielded because of its input.
     turn_bytes: usize,
     out_total: u64,
     /// To be closed as soon as the client is here.

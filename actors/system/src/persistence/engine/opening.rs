@@ -135,7 +135,8 @@ fn follows(next: &Manifest, installed: &Manifest) -> bool {
         && installed.base().is_none_or(|base| next.history().iter().any(|replaced| is_same(replaced, base)))
 }
 
-/// Without a manifest, the first checkpoint looks unfinished. An increment that began after it shows that it had one.
+/// Whether the manifest is missing although an increment began after the checkpoint. Only a later increment tells a lost manifest
+/// from a first checkpoint that has not installed one yet.
 async fn is_manifest_lost(
     disk: &dyn Disk,
     place: &AofLocation,

@@ -25,7 +25,7 @@ const CONGESTED: Duration = Duration::from_millis(5);
 const DISCARDED_BYTES: usize = 16 * 1024;
 /// After a write of this size the core's other connections get their turn.
 const LARGE_WRITE: usize = 1 << 20;
-/// The same after this much input. The runtime counts only reads, and would let a client upload a hundred megabytes in one turn.
+/// A connection also yields after this much input. The runtime counts reads and not bytes, so one turn could take a hundred megabytes.
 const TURN_BYTES_MAX: usize = 1 << 20;
 /// Reply buffers above this are given back once they are empty.
 const REPLY_KEPT: usize = 64 * 1024;
