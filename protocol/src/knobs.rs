@@ -38,6 +38,8 @@ knobs! {
     WholeBatch = 1..=4,
     /// The most shards that a hold adds for later requests.
     HoldWidth = 1..=3,
+    /// Shards from which a hold takes them as one set.
+    WideHold = 2..=4,
     /// Keys in one step of SCAN or KEYS.
     WalkStep = 1..=8,
     /// Keys up to which KEYS runs in one step.

@@ -1,6 +1,6 @@
 //! A set of shards. The kernel locks shards by such sets, and storage records them for waiting commands.
 
-use std::ops::{BitAnd, BitOr, BitOrAssign, Sub};
+use std::ops::{BitAnd, BitOr, BitOrAssign, Sub, SubAssign};
 
 /// The most shards of one node. Any multiple of 64 works; each further 64 add a word to every set.
 pub const SHARDS_MAX: usize = 256;
@@ -70,6 +70,20 @@ impl ShardSet {
         (other - self).is_empty()
     }
 
+    /// Whether the sets have a member in common.
+    #[must_use]
+    #[inline]
+    pub fn meets(self, other: Self) -> bool {
+        !(self & other).is_empty()
+    }
+
+    /// The number of members.
+    #[must_use]
+    #[inline]
+    pub fn count(&self) -> usize {
+        self.0.iter().filter(|word| **word != 0).map(|word| word.count_ones() as usize).sum()
+    }
+
     /// Whether the set has no member.
     #[must_use]
     #[inline]
@@ -127,6 +141,13 @@ impl BitOrAssign for ShardSet {
     }
 }
 
+impl SubAssign for ShardSet {
+    #[inline]
+    fn sub_assign(&mut self, other: Self) {
+        *self = *self - other;
+    }
+}
+
 impl FromIterator<usize> for ShardSet {
     fn from_iter<I: IntoIterator<Item = usize>>(indices: I) -> Self {
         let mut set = Self::EMPTY;
@@ -152,6 +173,7 @@ mod tests {
             let (x, y): (ShardSet, ShardSet) = (a.iter().copied().collect(), b.iter().copied().collect());
             assert!((x | y).iter().eq(&a | &b) && (x & y).iter().eq(&a & &b) && (x - y).iter().eq(&a - &b));
             assert_eq!((x.covers(y), y.is_empty()), (a.is_superset(&b), b.is_empty()));
+            assert_eq!((x.meets(y), x.count()), (!a.is_disjoint(&b), a.len()));
             assert!((0..2 * SHARDS_MAX).all(|index| x.has(index) == a.contains(&index)));
         }
     }

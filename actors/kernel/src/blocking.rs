@@ -75,6 +75,12 @@ pub fn mark_serving_thread() {
     IS_SERVING.set(true);
 }
 
+/// Whether the calling thread serves clients.
+#[must_use]
+pub fn is_serving_thread() -> bool {
+    IS_SERVING.get()
+}
+
 /// As [`run`] on a thread that serves clients. Any other thread makes the call itself.
 #[cfg(not(madsim))]
 pub(crate) async fn run_if_serving<T: Send + 'static>(call: impl FnOnce() -> T + Send + 'static) -> T {

@@ -170,10 +170,14 @@ pub enum Point {
     Refusal,
     /// A job queued at a busy actor.
     Queued,
-    /// A job queued at an actor while it held others.
-    QueuedHolding,
-    /// A job found an actor's queue full.
-    QueueFull,
+    /// A task waited in the queue for actors.
+    QueuedTask,
+    /// A waiter left its actors to others during a long hold.
+    GaveWay,
+    /// A queued client took its shards to its own core.
+    SentHome,
+    /// A request waited for a busy shard to evict from.
+    AwaitedEviction,
     /// A blocked command was asked to retry.
     RetryOfWaiter,
     /// A reader was so slow that its requests had to wait.
@@ -188,8 +192,8 @@ pub enum Point {
     ScriptAgain,
     /// A script that had changed data waited for a shard that it had not named.
     ScriptWait,
-    /// A script borrowed shards from a job queued behind it.
-    ScriptBorrows,
+    /// An actor was taken from the waiter that it was reserved for.
+    ReservedTaken,
     /// A long command ran on a worker thread.
     LongCommand,
     /// A hold took the shards of later requests too.
@@ -202,14 +206,16 @@ pub enum Point {
 
 impl Point {
     /// Every point with its description.
-    pub const ALL: [(Self, &'static str); 19] = [
+    pub const ALL: [(Self, &'static str); 21] = [
         (Self::TornTail, "recovery cut a torn tail"),
         (Self::Settled, "recovery wrote again what was not known to be synced"),
         (Self::SyncErrorInGroupCommit, "a sync failed while more had queued behind it"),
         (Self::Refusal, "the log refused writes and took them again"),
         (Self::Queued, "a job queued at a busy shard"),
-        (Self::QueuedHolding, "a job queued at a shard while it held others"),
-        (Self::QueueFull, "a shard's queue was full"),
+        (Self::QueuedTask, "background work queued at a busy shard"),
+        (Self::GaveWay, "a waiter gave way during a long hold"),
+        (Self::SentHome, "a queued client took its shards to its own core"),
+        (Self::AwaitedEviction, "a request waited for a shard to evict from"),
         (Self::RetryOfWaiter, "a waiting command was told to try again by itself"),
         (Self::OutputPause, "a slow reader's requests had to wait"),
         (Self::OutputLimit, "a client was cut by its output limit"),
@@ -217,7 +223,7 @@ impl Point {
         (Self::ScriptTurn, "a script let others have their turn"),
         (Self::ScriptAgain, "a script began again with all shards"),
         (Self::ScriptWait, "a script waited for a shard that it had not named"),
-        (Self::ScriptBorrows, "a script borrowed a shard"),
+        (Self::ReservedTaken, "a reserved shard was taken from its waiter"),
         (Self::LongCommand, "a long command ran on a worker thread"),
         (Self::WidenedHold, "a hold took the shards of later requests too"),
         (Self::SlidHold, "a hold moved on to another shard"),

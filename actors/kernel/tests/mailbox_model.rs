@@ -1,15 +1,18 @@
-//! Model check of the mailbox as the server uses it: commands, pipelines of scripts that borrow and turn others away,
-//! waiting commands that take more actors, and snapshots that take all of them.
+//! Model check of the mailbox as the server uses it: commands, pipelines of scripts that overtake and turn others away,
+//! waiting commands that take more actors, long commands, and tasks that wait in the queue or give up.
 //!
 //! `tests/model/run` runs it; `SIMURGH_SCHEDULES` sets the number of schedules of all tests together.
 #![cfg(feature = "model-check")]
 
+use shuttle::future::block_on;
 use shuttle::rand::{Rng, thread_rng};
 use shuttle::scheduler::PctScheduler;
 use shuttle::sync::{Arc, mpsc};
 use shuttle::thread;
-use simurgh_kernel::mailbox::{Detached, Entered, Held, Job, Mailboxes};
+use simurgh_kernel::mailbox::{Detached, Entered, Held, Job, Mailboxes, Tuning};
 use simurgh_protocol::ShardSet;
+use std::pin::pin;
+use std::task::{Context, Waker};
 
 const ACTORS: usize = 4;
 const ALL: ShardSet = ShardSet::of_bits((1 << ACTORS) - 1);
@@ -39,9 +42,13 @@ enum ThreadRole {
     Pipeline,
     /// Two scripts in one hold. Each wants more actors after its first change, and turns waiting jobs away between slices.
     Scripts,
-    /// Takes the gate and then every actor, without ever queueing.
+    /// Takes its hold to its own thread, and lets waiters give way.
+    Long,
+    /// A task that waits for all actors, or waits for some and borrows more.
     Snapshot,
-    /// Turns jobs away without holding anything, which the safe interface permits.
+    /// A task that joins the queue and gives up, as after a time-out.
+    Impatient,
+    /// Turns jobs away and calls holds long without holding anything, which the safe interface permits.
     Outsider,
 }
 
@@ -125,14 +132,18 @@ impl Work {
     fn scripts(&self, boxes: &Boxes, held: &mut ModelHold<'_>) -> ShardSet {
         let end_slice = |held: &mut ModelHold<'_>| {
             let (set, detached) = (held.set_with_gate(), held.detach());
+            boxes.note_long(set);
             turn_away(boxes, set);
             thread::yield_now();
             held.absorb(detached);
         };
         let mut changed = self.begin(self.named, held);
         for more in [some_actors(), some_actors()] {
-            while !held.try_extend(more) && !held.try_borrow(more) {
-                end_slice(held);
+            if !held.try_borrow(more) {
+                while !held.try_overtake(more) {
+                    end_slice(held);
+                    block_on(boxes.until_overtaken());
+                }
             }
             changed |= self.begin(more, held);
             end_slice(held);
@@ -140,20 +151,30 @@ impl Work {
         self.finish(changed, held)
     }
 
-    fn snapshot(&self, boxes: &Boxes) -> ShardSet {
-        let mut held = boxes.try_hold(ShardSet::EMPTY).expect("nothing is wanted");
-        while !held.try_extend(ShardSet::GATE | ALL) {
-            thread::yield_now();
+    fn at_home(&self, boxes: &Boxes, held: &mut ModelHold<'_>) -> ShardSet {
+        if self.role == ThreadRole::Scripts {
+            return self.scripts(boxes, held);
         }
-        self.begin(ALL, &mut held);
-        self.finish(ALL, &mut held)
+        if self.role == ThreadRole::Long {
+            boxes.note_long(held.set());
+        }
+        self.command(held)
+    }
+
+    fn snapshot(&self, boxes: &Boxes) -> ShardSet {
+        let wanted = if thread_rng().gen_bool(0.5) { ALL } else { self.named };
+        let mut held = block_on(boxes.claim(wanted));
+        self.begin(wanted, &mut held);
+        held.try_borrow(some_actors());
+        let changed = self.begin(held.set(), &mut held);
+        self.finish(changed, &mut held)
     }
 }
 
 impl Job<ModelShard> for Work {
     fn run(self: Box<Self>, held: &mut ModelHold<'_>) {
         let back = self.back.clone();
-        let outcome = if self.role == ThreadRole::Scripts {
+        let outcome = if matches!(self.role, ThreadRole::Scripts | ThreadRole::Long) {
             HoldOutcome::HandedOver(self, held.detach())
         } else {
             HoldOutcome::Done(self.command(held))
@@ -177,38 +198,40 @@ fn perform(boxes: &Boxes, id: JobId, role: ThreadRole) -> ShardSet {
     let (back, outcomes) = mpsc::channel();
     let named =
         if role == ThreadRole::Scripts { ShardSet::one(thread_rng().gen_range(0..ACTORS)) } else { some_actors() };
-    let mut work = Box::new(Work { id, role, named, back });
+    let work = Box::new(Work { id, role, named, back });
     let wanted = match role {
-        ThreadRole::Command | ThreadRole::Waker => named,
+        ThreadRole::Command | ThreadRole::Waker | ThreadRole::Long => named,
         ThreadRole::Pipeline => {
             prefetch(boxes);
             named
         }
         ThreadRole::Scripts => named | ShardSet::GATE,
         ThreadRole::Snapshot => return work.snapshot(boxes),
+        ThreadRole::Impatient => {
+            let mut claim = pin!(boxes.claim(named));
+            drop(claim.as_mut().poll(&mut Context::from_waker(Waker::noop())));
+            thread::yield_now();
+            return ShardSet::EMPTY;
+        }
         ThreadRole::Outsider => {
+            boxes.note_long(named);
             turn_away(boxes, ShardSet::GATE | ALL);
             return ShardSet::EMPTY;
         }
     };
-    loop {
-        match boxes.enter(wanted, work) {
-            Entered::Here(mut held, work) if role == ThreadRole::Scripts => return work.scripts(boxes, &mut held),
-            Entered::Here(mut held, work) => return work.command(&mut held),
-            Entered::Queued => break,
-            Entered::Full(refused) => work = refused,
-        }
-        thread::yield_now();
+    if let Entered::Here(mut held, work) = boxes.enter(wanted, work) {
+        return work.at_home(boxes, &mut held);
     }
     match outcomes.recv().expect("a queued job is never dropped") {
         HoldOutcome::Done(changed) => changed,
-        HoldOutcome::HandedOver(work, detached) => work.scripts(boxes, &mut boxes.attach(detached)),
+        HoldOutcome::HandedOver(work, detached) => work.at_home(boxes, &mut boxes.attach(detached)),
     }
 }
 
 /// One thread for each role. In the end each actor has seen exactly the jobs that report a change, in their order.
-fn scenario(roles: &[ThreadRole], capacity: usize, spins: u32) {
-    let boxes = Arc::new(Boxes::new((0..ACTORS).map(|_| ModelShard::default()).collect(), capacity, spins));
+fn scenario(roles: &[ThreadRole], spins: u32) {
+    let tuning = Tuning { spins, wide: thread_rng().gen_range(2..=ACTORS + 2) };
+    let boxes = Arc::new(Boxes::new((0..ACTORS).map(|_| ModelShard::default()).collect(), tuning));
     let start = |(sender, &role): (usize, &ThreadRole)| {
         let boxes = boxes.clone();
         thread::spawn(move || std::array::from_fn(|number| perform(&boxes, (sender, number), role)))
@@ -229,51 +252,57 @@ fn number_from(variable: &str, default: u64) -> u64 {
     std::env::var(variable).map_or(default, |text| text.parse().expect("a number"))
 }
 
-/// The tests below explore ten scenarios.
+/// The tests below explore twelve scenarios.
 fn schedules() -> usize {
-    number_from("SIMURGH_SCHEDULES", 100_000) as usize / 10
+    number_from("SIMURGH_SCHEDULES", 100_000) as usize / 12
 }
 
 fn seed() -> u64 {
     number_from("SIMURGH_SEED", 2_000_000_000)
 }
 
-fn explore(roles: &'static [ThreadRole], capacity: usize, spins: u32) {
-    shuttle::check_random_with_seed(move || scenario(roles, capacity, spins), seed(), schedules());
+fn explore(roles: &'static [ThreadRole], spins: u32) {
+    shuttle::check_random_with_seed(move || scenario(roles, spins), seed(), schedules());
 }
 
 #[test]
 fn every_job_runs_once_alone_and_in_order() {
-    explore(&[ThreadRole::Command; 3], 8, 1);
+    explore(&[ThreadRole::Command; 3], 1);
     let by_priority = PctScheduler::new_from_seed(seed(), 3, schedules());
     shuttle::Runner::new(by_priority, shuttle::Config::default())
-        .run(|| scenario(&[ThreadRole::Command, ThreadRole::Command, ThreadRole::Waker], 8, 0));
+        .run(|| scenario(&[ThreadRole::Command, ThreadRole::Command, ThreadRole::Waker], 0));
 }
 
 #[test]
 fn pipelines_visit_and_slide_beside_other_holders() {
-    explore(&[ThreadRole::Pipeline, ThreadRole::Pipeline, ThreadRole::Command], 8, 1);
-    explore(&[ThreadRole::Pipeline, ThreadRole::Scripts, ThreadRole::Snapshot], 8, 1);
+    explore(&[ThreadRole::Pipeline, ThreadRole::Pipeline, ThreadRole::Command], 1);
+    explore(&[ThreadRole::Pipeline, ThreadRole::Scripts, ThreadRole::Snapshot], 1);
 }
 
 #[test]
-fn a_full_queue_loses_nothing() {
-    explore(&[ThreadRole::Command, ThreadRole::Command, ThreadRole::Command, ThreadRole::Scripts], 1, 0);
+fn a_task_that_gives_up_loses_no_actor() {
+    explore(&[ThreadRole::Impatient, ThreadRole::Command, ThreadRole::Snapshot, ThreadRole::Scripts], 1);
+}
+
+#[test]
+fn waiters_that_give_way_are_served() {
+    explore(&[ThreadRole::Long, ThreadRole::Long, ThreadRole::Command, ThreadRole::Snapshot], 1);
+    explore(&[ThreadRole::Long, ThreadRole::Scripts, ThreadRole::Pipeline, ThreadRole::Impatient], 0);
 }
 
 #[test]
 fn scripts_keep_what_they_borrow_while_others_are_turned_away() {
-    explore(&[ThreadRole::Scripts, ThreadRole::Command, ThreadRole::Command], 8, 0);
-    explore(&[ThreadRole::Scripts, ThreadRole::Scripts, ThreadRole::Command, ThreadRole::Waker], 8, 0);
+    explore(&[ThreadRole::Scripts, ThreadRole::Command, ThreadRole::Command], 0);
+    explore(&[ThreadRole::Scripts, ThreadRole::Scripts, ThreadRole::Command, ThreadRole::Waker], 0);
 }
 
 #[test]
 fn snapshots_and_scripts_never_wait_for_each_other() {
-    explore(&[ThreadRole::Snapshot, ThreadRole::Scripts, ThreadRole::Waker], 8, 0);
+    explore(&[ThreadRole::Snapshot, ThreadRole::Scripts, ThreadRole::Waker], 0);
 }
 
 #[test]
 fn turning_away_is_safe_from_any_thread() {
-    explore(&[ThreadRole::Outsider, ThreadRole::Command, ThreadRole::Command], 8, 0);
-    explore(&[ThreadRole::Outsider, ThreadRole::Scripts, ThreadRole::Command, ThreadRole::Command], 8, 0);
+    explore(&[ThreadRole::Outsider, ThreadRole::Command, ThreadRole::Command], 0);
+    explore(&[ThreadRole::Outsider, ThreadRole::Scripts, ThreadRole::Command, ThreadRole::Command], 0);
 }

@@ -14,6 +14,7 @@ use crate::registry::Clients;
 use crate::registry::shared::ClientShared;
 use crate::scripting::Scripting;
 use crate::shards::census::LastVisits;
+use crate::shards::chores::QueuedChores;
 use crate::stats::Stats;
 use crate::stream::peers::UpstreamStage;
 use simurgh_kernel::core::Core;
@@ -36,6 +37,7 @@ pub struct Node {
     /// The threads that serve connections, once they are started.
     pub(crate) cores: OnceLock<Arc<Vec<Core>>>,
     pub(crate) last_visits: LastVisits,
+    pub(crate) chores: QueuedChores,
     pub(crate) debug: DebugSwitches,
     pub(crate) group: GroupHandle,
     pub(crate) slots: SlotTable,
@@ -78,6 +80,7 @@ impl Node {
             process,
             cores: OnceLock::new(),
             last_visits: LastVisits::new(store.layout.shards),
+            chores: QueuedChores::new(store.layout.shards),
             debug: DebugSwitches::default(),
             group: GroupHandle::default(),
             slots: SlotTable::new(store.layout.hasher.is_for_cluster()),
@@ -86,6 +89,11 @@ impl Node {
             acl_log: Mutex::default(),
             store: Arc::new(store),
         }
+    }
+
+    /// The thread with this number among those that serve connections.
+    pub(crate) fn core(&self, index: usize) -> &Core {
+        &self.cores.get().expect("clients exist only once the cores do")[index]
     }
 
     /// The entries of ACL LOG.

@@ -245,6 +245,12 @@ impl Databases {
         })
     }
 
+    /// Whether any key has an expiry.
+    #[inline]
+    pub fn has_expiring_keys(&self) -> bool {
+        self.open.expiries.len() > 0 || self.key_expiries.len() > usize::from(self.open_indexed.key.is_some())
+    }
+
     /// When the first key expires, and in which database.
     pub fn next_key_expiry(&self) -> Option<(i64, usize)> {
         self.first_of(&self.key_expiries, Expiries::of(&self.open).key)

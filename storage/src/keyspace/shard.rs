@@ -177,7 +177,21 @@ impl Shard {
         self.used_databases().map(|(_, database)| database.len()).sum()
     }
 
-    /// The same without cold keys.
+    /// Whether any database has a key.
+    #[must_use]
+    #[inline]
+    pub fn has_keys(&self) -> bool {
+        !self.databases.open().1.is_empty() || self.used_databases().next().is_some()
+    }
+
+    /// Whether any key in memory has an expiry.
+    #[must_use]
+    #[inline]
+    pub fn has_expiring_keys(&self) -> bool {
+        self.databases.has_expiring_keys()
+    }
+
+    /// The number of keys without the cold ones.
     #[must_use]
     pub fn resident_keys(&self) -> usize {
         self.used_databases().map(|(_, database)| database.len).sum()
@@ -287,19 +301,18 @@ pub trait Shards {
         ShardSet::below(SHARDS_MAX)
     }
 
-    /// The held shards that are borrowed from waiting jobs.
-    fn borrowed(&self) -> ShardSet {
-        ShardSet::EMPTY
-    }
-
     /// Takes shard `next` if that needs no queueing, and then gives up shard `done`, if any.
     fn step_to(&mut self, _next: usize, _done: Option<usize>) -> ShardStep {
         ShardStep::Busy
     }
 
-    /// Tries to take more shards without waiting, and returns whether they are held. `may_borrow` also allows shards of
-    /// jobs that are waiting for this hold.
-    fn try_take(&mut self, _wanted: ShardSet, _may_borrow: bool) -> bool {
+    /// Tries to take more shards without queueing, and returns whether they are held.
+    fn try_take(&mut self, _wanted: ShardSet) -> bool {
+        false
+    }
+
+    /// Asks for more shards ahead of all who wait, which needs the gate. After false, the caller must ask again.
+    fn try_overtake(&mut self, _wanted: ShardSet) -> bool {
         false
     }
 }

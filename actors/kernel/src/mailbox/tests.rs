@@ -1,58 +1,144 @@
-//! Loans and detached holds, step by step on one thread.
+//! The order of the queue, step by step on one thread.
 
 use super::*;
+use std::pin::Pin;
+use std::task::{Context, Poll, Waker};
 
-/// A job that keeps its actors, as a long script does.
-struct Keeper;
+/// A job that writes its name into each of its actors.
+struct Named(char);
 
-impl Job<u32> for Keeper {
-    fn run(self: Box<Self>, held: &mut Held<'_, u32, Self>) {
-        let _kept = held.detach();
+impl Job<String> for Named {
+    fn run(self: Box<Self>, held: &mut Held<'_, String, Self>) {
+        held.set().iter().for_each(|index| held.get(index).push(self.0));
     }
 }
 
-fn mailboxes() -> Mailboxes<u32, Keeper> {
-    Mailboxes::new(vec![0; 3], 8, 0)
+type Boxes = Mailboxes<String, Named>;
+
+fn mailboxes() -> Boxes {
+    Mailboxes::new(vec![String::new(); 3], Tuning { spins: 0, wide: 3 })
 }
 
-fn queue(boxes: &Mailboxes<u32, Keeper>, wanted: ShardSet) {
-    assert!(matches!(boxes.enter(wanted, Box::new(Keeper)), Entered::Queued));
+fn hold(boxes: &Boxes, bits: u64) -> Held<'_, String, Named> {
+    boxes.try_hold(ShardSet::of_bits(bits)).expect("they are idle")
+}
+
+fn hold_for_long(boxes: &Boxes, bits: u64) -> Held<'_, String, Named> {
+    let held = hold(boxes, bits);
+    boxes.note_long(held.set());
+    held
+}
+
+fn queue(boxes: &Boxes, bits: u64, name: char) {
+    assert!(matches!(boxes.enter(ShardSet::of_bits(bits), Box::new(Named(name))), Entered::Queued));
+}
+
+fn poll<F: Future + Unpin>(future: &mut F) -> Poll<F::Output> {
+    Pin::new(future).poll(&mut Context::from_waker(Waker::noop()))
+}
+
+fn histories(boxes: &Boxes) -> [String; 3] {
+    let mut held = hold(boxes, 0b111);
+    [0, 1, 2].map(|index| held.get(index).clone())
 }
 
 #[test]
-fn a_lender_is_not_turned_away_after_a_partial_loan() {
+fn jobs_and_tasks_are_served_in_the_order_of_their_arrival() {
     let boxes = mailboxes();
-    let mut script = boxes.try_hold(ShardSet::GATE | ShardSet::of_bits(0b010)).unwrap();
-    let reader = boxes.try_hold(ShardSet::of_bits(0b100)).unwrap();
-    queue(&boxes, ShardSet::of_bits(0b011));
-    queue(&boxes, ShardSet::of_bits(0b010));
-    assert!(!script.try_borrow(ShardSet::of_bits(0b101)), "the reader has actor 2");
-    assert_eq!(script.borrowed(), ShardSet::of_bits(0b001));
-    assert_eq!(
-        boxes.turn_away(ShardSet::GATE | ShardSet::of_bits(0b010), |_| true).len(),
-        1,
-        "only the job that holds nothing"
-    );
+    let first = hold(&boxes, 0b001);
+    queue(&boxes, 0b011, 'a');
+    let mut task = boxes.claim(boxes.all());
+    assert!(poll(&mut task).is_pending());
+    queue(&boxes, 0b100, 'b');
+    queue(&boxes, 0b111, 'c');
+    drop(first);
+    let Poll::Ready(mut held) = poll(&mut task) else { panic!("the task is next") };
+    Box::new(Named('t')).run(&mut held);
+    drop(held);
+    assert_eq!(histories(&boxes), ["atc", "atc", "tbc"]);
+}
+
+#[test]
+fn a_dropped_claim_passes_its_actors_on_whether_it_was_served_or_not() {
+    for is_served in [false, true] {
+        let boxes = mailboxes();
+        let mut first = hold(&boxes, 0b001);
+        let mut task = boxes.claim(boxes.all());
+        assert!(poll(&mut task).is_pending());
+        queue(&boxes, 0b110, 'a');
+        if is_served {
+            first.let_go();
+        }
+        drop((task, first));
+        assert_eq!(histories(&boxes), ["", "a", "a"]);
+    }
+}
+
+#[test]
+fn a_waiter_gives_way_to_a_long_hold_and_keeps_its_place() {
+    let boxes = mailboxes();
+    let long = hold(&boxes, 0b010);
+    queue(&boxes, 0b111, 'a');
+    queue(&boxes, 0b001, 'b');
+    queue(&boxes, 0b110, 'c');
+    boxes.note_long(long.set());
+    drop(hold(&boxes, 0b101));
+    drop(long);
+    assert_eq!(histories(&boxes), ["ba", "ac", "ac"]);
+    assert_eq!(boxes.held_for_long(), ShardSet::EMPTY);
+}
+
+#[test]
+fn long_holds_that_overlap_do_not_starve_a_waiter() {
+    let boxes = mailboxes();
+    let mut long = hold_for_long(&boxes, 0b001);
+    queue(&boxes, 0b111, 'a');
+    for bits in [0b010, 0b001, 0b010] {
+        drop(std::mem::replace(&mut long, hold_for_long(&boxes, bits)));
+    }
+    assert!(boxes.try_hold_one(0).is_none(), "the waiter has given way often enough");
+    drop(long);
+    assert_eq!(histories(&boxes), ["a", "a", "a"]);
+}
+
+#[test]
+fn the_holder_of_the_gate_overtakes_all_waiters() {
+    let boxes = mailboxes();
+    let mut script = boxes.try_hold(ShardSet::GATE | ShardSet::one(1)).unwrap();
+    let reader = hold(&boxes, 0b100);
+    queue(&boxes, 0b100, 'a');
+    queue(&boxes, 0b011, 'b');
+    assert!(!script.try_overtake(boxes.all()), "the reader has actor 2");
     drop(reader);
-    assert!(script.try_extend(ShardSet::of_bits(0b101)));
-    assert!(boxes.try_hold(ShardSet::of_bits(0b001)).is_none(), "a second holder of actor 0");
+    assert!(script.try_overtake(boxes.all()));
+    Box::new(Named('s')).run(&mut script);
+    drop(script);
+    assert_eq!(histories(&boxes), ["sb", "sb", "sa"]);
 }
 
 #[test]
-fn a_lender_can_be_turned_away_once_the_borrower_has_ended() {
+fn a_job_that_is_turned_away_releases_only_what_nobody_has_borrowed() {
     let boxes = mailboxes();
-    let mut script = boxes.try_hold(ShardSet::GATE | ShardSet::of_bits(0b100)).unwrap();
-    queue(&boxes, ShardSet::of_bits(0b100));
-    queue(&boxes, ShardSet::of_bits(0b101));
-    assert!(script.try_borrow(ShardSet::of_bits(0b001)));
-    drop(script);
-    assert_eq!(boxes.turn_away(ShardSet::of_bits(0b100), |_| true).len(), 1);
-    assert!(boxes.try_hold(ShardSet::of_bits(0b001)).is_some());
+    let mut script = hold(&boxes, 0b010);
+    queue(&boxes, 0b111, 'a');
+    assert!(script.try_borrow(ShardSet::one(0)));
+    assert_eq!(boxes.turn_away(ShardSet::one(1), |_| true).len(), 1);
+    assert!(boxes.try_hold_one(0).is_none(), "a second holder of actor 0");
+    assert!(boxes.try_hold_one(2).is_some());
+}
+
+#[test]
+fn wide_holds_leave_the_lanes_alone_until_a_narrow_one_comes() {
+    let boxes = mailboxes();
+    assert!(poll(&mut boxes.claim(boxes.all())).is_ready());
+    drop(hold(&boxes, 0b010));
+    assert_eq!([0, 1, 2].map(|index| boxes.lane(index).is_watched()), [true, false, true]);
+    assert!(poll(&mut boxes.claim(boxes.all())).is_ready());
 }
 
 #[test]
 #[should_panic(expected = "what is attached is of these mailboxes")]
 fn a_hold_of_dropped_mailboxes_does_not_fit_their_successor() {
-    let detached = mailboxes().try_hold(ShardSet::of_bits(0b001)).unwrap().detach();
+    let detached = hold(&mailboxes(), 0b001).detach();
     drop(mailboxes().attach(detached));
 }

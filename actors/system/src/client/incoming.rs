@@ -130,10 +130,10 @@ impl Incoming {
         self.ahead.clear();
     }
 
-    /// Gives the next request all shards.
-    pub fn widen_next(&mut self, layout: &Layout) {
+    /// Gives the next request more shards.
+    pub fn widen_next(&mut self, more: ShardSet) {
         if let Some(prepared) = self.requests.get_mut(self.next) {
-            prepared.placement = Placement::Shards(ShardSet::below(layout.shards));
+            prepared.placement = Placement::Shards(prepared.placement.shards() | more);
         }
     }
 
@@ -153,10 +153,10 @@ impl Incoming {
         self.buffer.is_empty() && self.large.is_none() && self.peek().is_none() && self.error.is_none()
     }
 
-    /// Whether a batch of several requests begins.
+    /// Whether a batch with several keys begins.
     #[inline]
     pub fn is_fresh(&self) -> bool {
-        self.next == 0 && self.requests.len() > 1
+        self.next == 0 && self.ahead.len() > 1
     }
 
     /// Advances past the next request.

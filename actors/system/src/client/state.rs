@@ -11,6 +11,7 @@ use crate::stream::log::Promise;
 use crate::stream::peers::ReplicaCandidate;
 use simurgh_cluster::SlotSet;
 use simurgh_cluster::group::GroupId;
+use simurgh_protocol::ShardSet;
 use simurgh_storage::Discarded;
 
 /// What commands have set for the connection.
@@ -95,7 +96,7 @@ pub(crate) struct BatchState {
     pub commands: u64,
     /// Within EXEC, the number of its commands; 0 within a script outside EXEC.
     pub executing: Option<usize>,
-    /// While a hold serves requests of several shards: the cycle counter when it began.
+    /// While a hold serves requests of several shards, or follows a wait in the queue: the cycle counter when it began.
     pub wide_since: Option<u64>,
     /// The hold's first run of plain commands may move from shard to shard.
     pub slides: bool,
@@ -147,6 +148,16 @@ pub(crate) enum Room {
     Enough,
     /// Memory is full, and no key can be evicted.
     None,
+    /// Memory is full, and only busy shards have keys to evict. The request waits for this one too.
+    Awaited(u16),
+}
+
+impl Room {
+    /// The shard that the request needs besides its own, if any.
+    #[inline]
+    pub fn awaited_shards(self) -> ShardSet {
+        if let Self::Awaited(index) = self { ShardSet::one(index.into()) } else { ShardSet::EMPTY }
+    }
 }
 
 /// Results of commands that wait for the commit, besides [`simurgh_storage::Effects`].
@@ -174,8 +185,10 @@ pub(crate) struct ScriptState {
     pub rules: ScriptRules,
     pub has_written: bool,
     pub errors: ScriptErrors,
-    /// The script ended early without any effect, and has to run again with all shards.
+    /// The script ended early without any effect, and has to run again with all shards, or with the gate.
     pub restarts: bool,
+    /// The gate is all that it lacks.
+    pub lacks_gate: bool,
     /// The next request is such a second run.
     pub wants_all: bool,
     /// The client runs in a fiber, so a script may begin.

@@ -150,7 +150,7 @@ impl Client {
     }
 
     /// Whether the command is refused while memory is full.
-    fn needs_memory(&self, origin: Origin, command: Command) -> bool {
+    pub(super) fn needs_memory(&self, origin: Origin, command: Command) -> bool {
         let grows = command.spec().flags.contains(CommandFlags::DENYOOM);
         match origin {
             Origin::Client => grows || self.transaction_run_by(command).is_some_and(Transaction::needs_memory),

@@ -3,17 +3,16 @@
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::{Room, Venue};
-use crate::execution::eviction::make_room;
+use crate::execution::eviction::{evict_awaited, make_room, make_room_for_growth};
 use crate::execution::long_command::run_on_worker;
 use crate::execution::script::turns::run_in_turns;
 use crate::node::Node;
-use crate::shards::{HeldShards, NoShards, ShardHold, ShardJob};
+use crate::shards::{HeldShards, NoShards, ShardHold};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::mailbox::Entered;
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
-use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup};
+use simurgh_protocol::command::{Command, CommandTraits, Lookup, Origin};
 use simurgh_protocol::knobs::Knob;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -29,7 +28,7 @@ pub(crate) enum Ran {
     Here(Box<Client>),
     /// In the queue of a busy shard, or in a long script or command. It will come back through its inbox.
     Away,
-    /// Here, because a queue was full or other connections are due. It should run again soon.
+    /// Here, because other connections are due. It should run again soon.
     Busy(Box<Client>),
 }
 
@@ -61,6 +60,7 @@ pub(crate) fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
             continue;
         }
         client.make_room();
+        let wanted = wanted | client.batch.room.awaited_shards();
         if wanted.is_empty() {
             client.run_without_shards();
             continue;
@@ -88,13 +88,18 @@ fn enter(node: &Node, wanted: ShardSet, client: Box<Client>) -> Ran {
             }
         }
         Entered::Queued => Ran::Away,
-        Entered::Full(job) => Ran::Busy(Client::from_job(job)),
     }
 }
 
 /// Runs a client whose shards are held. Returns `None` if a long script or command has taken client and shards with it.
 #[inline]
-fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
+pub(super) fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
+    if let Room::Awaited(index) = client.batch.room {
+        client.batch.room = evict_awaited(&client.node, held, index.into());
+        if client.node.observers.tracking.is_active() {
+            client.tell_before();
+        }
+    }
     if client.pending.blocked.is_none() && client.incoming.peek().is_some_and(|next| client.needs_fiber(next)) {
         return run_in_turns(client, held);
     }
@@ -107,26 +112,13 @@ fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Cli
     Some(client)
 }
 
-impl ShardJob for Client {
-    fn run_queued(mut self: Box<Self>, held: &mut ShardHold<'_>) {
-        self.node.stats.queued_at_shard.add(1);
-        if has(Mistake::LostWakeUp) && self.node.stats.queued_at_shard.get().is_multiple_of(16) {
-            return;
-        }
-        // The wait in the queue is not the next command's time.
-        self.batch.ticks = time::ticks();
-        let shared = self.shared.clone();
-        if let Some(client) = run_with(self, held) {
-            shared.inbox.give_back(client);
-        }
-    }
-
-    fn can_be_turned_away(&self) -> bool {
-        let Some(Lookup::Found(command)) = self.incoming.peek().map(|next| next.found) else { return false };
-        self.pending.blocked.is_none()
-            && self.pending.walking.is_none()
-            && !command.spec().flags.contains(CommandFlags::ALLOW_BUSY)
-    }
+/// Whether full memory could refuse the client's next request, or a command within it.
+fn may_grow_data(client: &Client) -> bool {
+    let Some(Lookup::Found(command)) = client.incoming.peek().map(|next| next.found) else { return false };
+    client.needs_memory(Origin::Client, command)
+        || command.has(CommandTraits::RUNS_SCRIPT)
+        || command == Command::EXEC
+        || client.session.import.is_some()
 }
 
 /// Blocks this thread for the rest of another client's DEBUG SLEEP. The simulator's threads do not block.
@@ -173,7 +165,12 @@ impl Client {
     #[inline]
     fn make_room(&mut self) {
         if self.live.config.max_memory_bytes > 0 && self.batch.room == Room::Unknown {
-            self.batch.room = make_room(&self.node, &self.live);
+            self.batch.room = if may_grow_data(self) {
+                make_room_for_growth(&self.node, &self.live)
+            } else {
+                make_room(&self.node, &self.live);
+                Room::Enough
+            };
             if self.node.observers.tracking.is_active() {
                 self.tell_before();
             }
@@ -216,8 +213,11 @@ impl Client {
                 break;
             }
             if !self.run_request(incoming, next, &mut HeldShards(held)) {
-                if self.script.wants_all {
-                    incoming.widen_next(&self.node.store.layout);
+                if std::mem::take(&mut self.script.lacks_gate) {
+                    incoming.widen_next(ShardSet::GATE);
+                } else if self.script.wants_all && self.pending.wait.is_none() {
+                    self.node.scripting.wide.learn(&incoming.args(next), &self.node.store.layout);
+                    incoming.widen_next(self.node.store.shards.all());
                 }
                 break;
             }

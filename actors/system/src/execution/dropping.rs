@@ -2,14 +2,17 @@
 //! on during a pause and on a replica.
 
 use crate::configuration::Live;
+use crate::execution::chore::Chore;
+use crate::node::Node;
 use crate::persistence::Store;
 use crate::persistence::engine::StorageEngine;
-use crate::shards::hold_set;
+use crate::shards::chores::ChoreKind;
+use crate::shards::{ShardHold, hold_set};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
-use simurgh_storage::Random;
-use simurgh_storage::eviction::{Eviction, EvictionPolicy};
+use simurgh_storage::Shard;
+use simurgh_storage::eviction::EvictionPolicy;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -27,34 +30,22 @@ const PASS_NS_MAX: u64 = 10_000_000;
 
 /// Drops entries until memory is below `max`, or for about a millisecond. Returns whether it dropped any.
 #[cold]
-pub(super) fn drop_keys(store: &Arc<Store>, engine: &StorageEngine, live: &Live, max: usize) -> bool {
-    let (gauge, config, begin_ns) = (&store.memory, &live.config, time::monotonic_ns());
+pub(super) fn drop_keys(node: &Arc<Node>, engine: &StorageEngine, live: &Live, max: usize) -> bool {
+    let store = &node.store;
+    let gauge = &store.memory;
+    let begin_ns = time::monotonic_ns();
     if begin_ns < engine.drops_rest_until_ns.load(Relaxed) {
         return false;
     }
-    let terms = Eviction {
-        policy: if config.max_memory_policy.is_lfu() { EvictionPolicy::AllkeysLfu } else { EvictionPolicy::AllkeysLru },
-        samples: config.max_memory_samples as usize,
-        access: live.storage.access,
-        now_ms: time::wall_ms(),
-        hasher: &store.layout.hasher,
-        events: live.storage.events,
-    };
-    let mut random = Random::new(store.seed ^ gauge.passes.fetch_add(1, Relaxed).wrapping_mul(0x9e37_79b9_7f4a_7c15));
-    let (target, mut discarded) = (max - (max / MARGIN_SHARE).min(MARGIN_BYTES_MAX), Vec::new());
     let (mut holds, mut in_vain) = (0, 0);
-    while gauge.used() > target && holds < HOLDS_MAX && in_vain < store.layout.shards.max(2) {
+    let mut busy = ShardSet::EMPTY;
+    while gauge.used() > target_bytes(max) && holds < HOLDS_MAX && in_vain < store.layout.shards.max(2) {
         let index = gauge.next_shard.fetch_add(1, Relaxed) % store.layout.shards;
-        let dropped = store.shards.try_hold_one(index).map_or(0, |mut held| {
-            let (_guard, shard) = (AbortOnUnwind::new(), held.get(index));
-            let step =
-                || shard.drop_some(terms.samples, |access| terms.rank_access(access), &mut random, &mut discarded);
-            let steps = if max < 1 << 20 { 1 } else { STEPS_PER_HOLD };
-            let dropped = std::iter::repeat_with(step).take(steps).take_while(|count| *count > 0).sum();
-            gauge.publish(shard);
-            dropped
-        });
-        (holds, in_vain) = if dropped > 0 { (holds + 1, 0) } else { (holds, in_vain + 1) };
+        let dropped = store.shards.try_hold_one(index).map(|mut held| drop_from(store, live, held.get(index)));
+        if dropped.is_none() {
+            busy.insert(index);
+        }
+        (holds, in_vain) = if dropped == Some(true) { (holds + 1, 0) } else { (holds, in_vain + 1) };
     }
     let is_starved = gauge.used() > max && holds < HOLDS_MAX;
     engine.is_starved.store(is_starved, Relaxed);
@@ -62,10 +53,38 @@ pub(super) fn drop_keys(store: &Arc<Store>, engine: &StorageEngine, live: &Live,
         let end_ns = time::monotonic_ns();
         engine.drops_rest_until_ns.store(end_ns + (end_ns - begin_ns).min(PASS_NS_MAX) * REST_FACTOR, Relaxed);
     }
+    if is_starved {
+        let chore = Chore { kind: ChoreKind::Dropping, steps: usize::MAX, step: dropping_step };
+        busy.iter().for_each(|index| chore.queue(node, index));
+    }
+    holds > 0
+}
+
+fn target_bytes(max: usize) -> usize {
+    max - (max / MARGIN_SHARE).min(MARGIN_BYTES_MAX)
+}
+
+fn dropping_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -> bool {
+    let live = node.configuration.current();
+    let max = live.config.max_memory_bytes as usize;
+    max > 0 && node.store.memory.used() > target_bytes(max) && drop_from(&node.store, &live, held.get(index))
+}
+
+/// Drops a few entries of a held shard. Returns whether it found any.
+fn drop_from(store: &Arc<Store>, live: &Live, shard: &mut Shard) -> bool {
+    let _guard = AbortOnUnwind::new();
+    let is_lfu = live.config.max_memory_policy.is_lfu();
+    let policy = if is_lfu { EvictionPolicy::AllkeysLfu } else { EvictionPolicy::AllkeysLru };
+    let (terms, mut random) = store.eviction_terms(live, policy);
+    let mut discarded = Vec::new();
+    let step = || shard.drop_some(terms.samples, |access| terms.rank_access(access), &mut random, &mut discarded);
+    let steps = if live.config.max_memory_bytes < 1 << 20 { 1 } else { STEPS_PER_HOLD };
+    let dropped: usize = std::iter::repeat_with(step).take(steps).take_while(|count| *count > 0).sum();
+    store.memory.publish(shard);
     if !discarded.is_empty() {
         store.discard(discarded);
     }
-    holds > 0
+    dropped > 0
 }
 
 /// For `engine-drop-keys`: makes a checkpoint if a key has changed, and drops all clean entries.

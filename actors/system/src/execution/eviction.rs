@@ -1,61 +1,88 @@
 //! Evicts keys to make room for the next command.
 //!
 //! Eviction runs before a command takes its shards. It visits the idle shards in turn and holds each for one key, or for one
-//! step of the gauge.
+//! step of the gauge. If only busy shards have keys to evict, a command that needs memory waits for one of them.
 //! `maxmemory-eviction-tenacity` limits the time of a pass; the next command or the timer continues it. As in Redis,
 //! commands are refused only when no key can be evicted.
 
 use crate::client::state::Room;
 use crate::configuration::Live;
+use crate::execution::chore::Chore;
 use crate::execution::dropping::drop_keys;
 use crate::node::Node;
 use crate::persistence::engine::StorageEngine;
+use crate::shards::ShardHold;
+use crate::shards::chores::ChoreKind;
+use crate::shards::gauge::Stock;
 use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::Random;
 use simurgh_storage::eviction::{Eviction, EvictionPolicy};
+use std::ops::ControlFlow::{self, Break, Continue};
+use std::sync::Arc;
 use std::sync::atomic::Ordering::{self, Relaxed};
 
-/// A pass ends after this many rounds in which every shard was busy or had no evictable key.
-const BUSY_ROUNDS: usize = 64;
+/// The most steps that a busy shard gets in one round of the timer.
+const QUEUED_STEPS: usize = 256;
 /// Keys evicted between two clock readings.
 const CLOCK_STEP: usize = 8;
 /// The simulator's clock stands still during a pass, so there each step counts as this long.
 const STEP_NS: u64 = if simurgh_kernel::rehearsal::is_on() { 20_000 } else { 0 };
 
-/// Checks the memory limit and evicts keys if needed. No shard may be held.
+/// Checks the memory limit and evicts keys from idle shards if needed. No shard may be held.
 #[inline]
-pub(crate) fn make_room(node: &Node, live: &Live) -> Room {
+pub(crate) fn make_room(node: &Arc<Node>, live: &Live) {
+    find_room(node, live, Search::ByPublishedStock);
+}
+
+/// As [`make_room`], for a request that is refused without room.
+#[inline]
+pub(super) fn make_room_for_growth(node: &Arc<Node>, live: &Live) -> Room {
+    find_room(node, live, Search::EveryIdleShard)
+}
+
+/// Where a pass looks for keys. What the shards have published may be outdated for a moment after `maxmemory` is set.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Search {
+    ByPublishedStock,
+    EveryIdleShard,
+}
+
+#[inline]
+fn find_room(node: &Arc<Node>, live: &Live, search: Search) -> Room {
     let max = live.config.max_memory_bytes as usize;
     match &node.store.engine {
         Some(engine) if max > 0 => {
             keep_cache(node, engine, live, max);
             Room::Enough
         }
-        None if max > 0 && must_evict(node, live, max) => evict(node, live, max),
+        None if must_evict(node, live) => evict(node, live, search),
         Some(_) | None => Room::Enough,
     }
 }
 
 /// With a storage engine no key is evicted for memory. Returns whether entries were dropped.
-fn keep_cache(node: &Node, engine: &StorageEngine, live: &Live, max: usize) -> bool {
+fn keep_cache(node: &Arc<Node>, engine: &StorageEngine, live: &Live, max: usize) -> bool {
     let is_over = node.store.exceeds_memory(max);
     if !is_over && engine.is_starved.load(Relaxed) {
         engine.is_starved.store(false, Relaxed);
     }
-    is_over && drop_keys(&node.store, engine, live, max)
+    is_over && drop_keys(node, engine, live, max)
 }
 
 #[inline]
-fn must_evict(node: &Node, live: &Live, max: usize) -> bool {
-    node.store.exceeds_memory(max)
+fn must_evict(node: &Node, live: &Live) -> bool {
+    let max = live.config.max_memory_bytes as usize;
+    max > 0
+        && node.store.exceeds_memory(max)
         && !is_eviction_off(node, live)
         && !node.store.loading.is_loading.load(Ordering::Acquire)
 }
 
 /// Continues eviction from the timer, in bounded steps.
-pub(crate) async fn keep_room(node: &Node) {
+pub(crate) async fn keep_room(node: &Arc<Node>) {
     while !node.store.shutdown.is_asked() {
         // The limit may be raised between two steps.
         let live = node.configuration.current();
@@ -71,16 +98,23 @@ pub(crate) async fn keep_room(node: &Node) {
             core::yield_now().await;
             continue;
         }
-        let evicted_before = node.store.eviction_figures().evicted_keys;
-        if !must_evict(node, &live, max) || evict(node, &live, max) == Room::None {
+        if !must_evict(node, &live) {
             return;
         }
-        // The shards may stay busy for long, as behind a script, so the next tick tries again.
-        if node.store.eviction_figures().evicted_keys == evicted_before {
-            return;
+        match evict(node, &live, Search::EveryIdleShard) {
+            Room::Enough | Room::Unknown => core::yield_now().await,
+            Room::None => return,
+            Room::Awaited(_) => {
+                let chore = Chore { kind: ChoreKind::Eviction, steps: QUEUED_STEPS, step: eviction_step };
+                return (0..node.store.layout.shards).for_each(|index| chore.queue(node, index));
+            }
         }
-        core::yield_now().await;
     }
+}
+
+fn eviction_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -> bool {
+    let live = node.configuration.current();
+    must_evict(node, &live) && Pass::begin(node, &live).is_some_and(|mut pass| pass.evict_from(held, index))
 }
 
 /// For how long a pass may last, in nanoseconds, by `maxmemory-eviction-tenacity`.
@@ -98,86 +132,141 @@ pub(crate) fn is_eviction_off(node: &Node, live: &Live) -> bool {
 }
 
 #[cold]
-fn evict(node: &Node, live: &Live, max: usize) -> Room {
+fn evict(node: &Node, live: &Live, search: Search) -> Room {
     // The source of a migration has settings of its own, which are meant for its commands only.
     if live.storage.is_migrating {
-        return evict(node, &node.configuration.current(), max);
+        let live = node.configuration.current();
+        return if must_evict(node, &live) { evict(node, &live, search) } else { Room::Enough };
     }
-    let policy = EvictionPolicy::parse(live.config.max_memory_policy.name()).unwrap_or_default();
+    run_pass(node, live, |pass| pass.evict_from_next(search))
+}
+
+/// Evicts from shard `index`, for which a request has waited. The result is unknown if the shard has run out of keys.
+#[cold]
+pub(super) fn evict_awaited(node: &Node, held: &mut ShardHold<'_>, index: usize) -> Room {
+    reached(Point::AwaitedEviction);
+    let live = node.configuration.current();
+    if !must_evict(node, &live) {
+        return Room::Enough;
+    }
+    run_pass(node, &live, |pass| {
+        if pass.evict_from(held, index) {
+            return Continue(());
+        }
+        // The keys of a slot that is arriving count as stock, but cannot be evicted.
+        Break(if Stock::of(held.get(index)) >= pass.least_stock { Room::None } else { Room::Unknown })
+    })
+}
+
+/// Repeats `step` for as long as it evicts, until there is room or the pass has had its time.
+fn run_pass(node: &Node, live: &Live, mut step: impl FnMut(&mut Pass<'_>) -> ControlFlow<Room>) -> Room {
     let gauge = &node.store.memory;
-    if policy == EvictionPolicy::NoEviction || live.config.import_mode {
+    let max = live.config.max_memory_bytes as usize;
+    let Some(mut pass) = Pass::begin(node, live) else {
         gauge.note_full(max);
         return Room::None;
-    }
-    let pass = gauge.passes.fetch_add(1, Relaxed);
-    let mut random = Random::new(node.store.seed ^ pass.wrapping_mul(0x9e37_79b9_7f4a_7c15));
-    let terms = Eviction {
-        policy,
-        samples: live.config.max_memory_samples as usize,
-        access: live.storage.access,
-        now_ms: time::wall_ms(),
-        hasher: &node.store.layout.hasher,
-        events: live.storage.events,
     };
     let began_ns = time::monotonic_ns();
-    let end = began_ns.saturating_add(patience_ns(live.config.max_memory_eviction_tenacity));
-    let (mut without, mut busy) = (0, 0);
+    let end_ns = began_ns.saturating_add(patience_ns(live.config.max_memory_eviction_tenacity));
     let clock_step = if gauge.step_bytes(max) > 0 { 1 } else { Knob::EvictionStep.or(CLOCK_STEP) };
-    for step in 1.. {
-        match evict_from_next(node, live, &terms, &mut random) {
-            Asked::Evicted => (without, busy) = (0, 0),
-            Asked::Nothing => without += 1,
-            Asked::Busy => busy += 1,
-        }
+    let mut steps = 0;
+    let room = loop {
+        let outcome = step(&mut pass);
+        steps += 1;
         if gauge.used() <= max {
-            break;
+            break Room::Enough;
         }
-        if without >= node.store.layout.shards && busy == 0 {
-            node.stats.note_latency(&node.configuration, "eviction-cycle", time::monotonic_ns() - began_ns);
-            gauge.note_full(max);
-            return Room::None;
+        if let Break(room) = outcome {
+            break room;
         }
-        let is_too_busy = busy > 0 && without + busy >= node.store.layout.shards * BUSY_ROUNDS;
-        if is_too_busy || (step % clock_step == 0 && time::monotonic_ns() + step as u64 * STEP_NS > end) {
-            break;
+        if steps % clock_step == 0 && time::monotonic_ns() + steps as u64 * STEP_NS > end_ns {
+            break Room::Enough;
         }
-    }
+    };
     node.stats.note_latency(&node.configuration, "eviction-cycle", time::monotonic_ns() - began_ns);
-    Room::Enough
-}
-
-/// The result of trying to evict from one shard.
-enum Asked {
-    Evicted,
-    /// The shard has no evictable key.
-    Nothing,
-    Busy,
-}
-
-fn evict_from_next(node: &Node, live: &Live, terms: &Eviction<'_>, random: &mut Random) -> Asked {
-    let gauge = &node.store.memory;
-    let index = gauge.next_shard.fetch_add(1, Relaxed) % node.store.layout.shards;
-    let Some(mut held) = node.store.shards.try_hold_one(index) else { return Asked::Busy };
-    if is_eviction_off(node, live) {
-        return Asked::Busy;
+    if room == Room::None {
+        gauge.note_full(max);
     }
-    let _guard = AbortOnUnwind::new();
-    let max = live.config.max_memory_bytes as usize;
-    let wanted = gauge.step_bytes(max).min(gauge.used().saturating_sub(max));
-    node.change_in_background(live, &mut held, index, |shard, effects| {
-        let (began_ns, mut keys, mut freed) = (time::monotonic_ns(), 0, 0);
-        while (keys == 0 || freed < wanted)
-            && let Some(bytes) = terms.evict_one(shard, random, effects)
-        {
-            (keys, freed) = (keys + 1, freed + bytes);
+    room
+}
+
+/// One pass of eviction.
+struct Pass<'a> {
+    node: &'a Node,
+    live: &'a Live,
+    terms: Eviction<'a>,
+    /// What a shard must have for the policy to find a key.
+    least_stock: Stock,
+    random: Random,
+}
+
+impl<'a> Pass<'a> {
+    /// Returns nothing if the settings allow no eviction.
+    fn begin(node: &'a Node, live: &'a Live) -> Option<Self> {
+        let policy = EvictionPolicy::parse(live.config.max_memory_policy.name()).unwrap_or_default();
+        if policy == EvictionPolicy::NoEviction || live.config.import_mode {
+            return None;
         }
-        node.stats.note_latency(&node.configuration, "eviction-del", time::monotonic_ns() - began_ns);
-        if keys == 0 {
-            return Asked::Nothing;
+        let (terms, random) = node.store.eviction_terms(live, policy);
+        let least_stock = if policy.is_volatile() { Stock::ExpiringKeys } else { Stock::Keys };
+        Some(Self { node, live, terms, least_stock, random })
+    }
+
+    /// Evicts from the next idle shard that has a key for it. Breaks if there is no such shard.
+    fn evict_from_next(&mut self, search: Search) -> ControlFlow<Room> {
+        let store = &self.node.store;
+        let first = store.memory.next_shard.fetch_add(1, Relaxed) % store.layout.shards;
+        let mut busy = Vec::new();
+        for index in (first..store.layout.shards).chain(0..first) {
+            let has_stock = store.memory.has_stock(index, self.least_stock);
+            if !has_stock && search == Search::ByPublishedStock {
+                continue;
+            }
+            let Some(mut held) = store.shards.try_hold_one(index) else {
+                busy.extend(has_stock.then_some(index));
+                continue;
+            };
+            if is_eviction_off(self.node, self.live) {
+                return Break(Room::Enough);
+            }
+            if self.evict_from(&mut held, index) {
+                if index != first {
+                    store.memory.next_shard.store(index + 1, Relaxed);
+                }
+                return Continue(());
+            }
         }
-        gauge.note_eviction(keys, max);
-        Asked::Evicted
-    })
+        let Some(first_busy) = busy.first() else { return Break(Room::None) };
+        let long = store.shards.held_for_long();
+        let awaited = busy.iter().find(|index| !long.has(**index)).unwrap_or(first_busy);
+        Break(Room::Awaited(*awaited as u16))
+    }
+
+    /// Evicts one key from the held shard `index`, or one step of the gauge. Returns false if it finds no key.
+    fn evict_from(&mut self, held: &mut ShardHold<'_>, index: usize) -> bool {
+        let node = self.node;
+        let gauge = &node.store.memory;
+        if Stock::of(held.get(index)) < self.least_stock {
+            gauge.publish(held.get(index));
+            return false;
+        }
+        let _guard = AbortOnUnwind::new();
+        let max = self.live.config.max_memory_bytes as usize;
+        let wanted = gauge.step_bytes(max).min(gauge.used().saturating_sub(max));
+        node.change_in_background(self.live, held, index, |shard, effects| {
+            let (began_ns, mut keys, mut freed) = (time::monotonic_ns(), 0, 0);
+            while (keys == 0 || freed < wanted)
+                && let Some(bytes) = self.terms.evict_one(shard, &mut self.random, effects)
+            {
+                (keys, freed) = (keys + 1, freed + bytes);
+            }
+            node.stats.note_latency(&node.configuration, "eviction-del", time::monotonic_ns() - began_ns);
+            if keys > 0 {
+                gauge.note_eviction(keys, max);
+            }
+            keys > 0
+        })
+    }
 }
 
 #[cfg(test)]

@@ -69,7 +69,6 @@ impl Client {
         }
         self.script.wants_all = std::mem::take(&mut self.script.restarts);
         if self.script.wants_all {
-            self.node.scripting.wide.learn(&args, &self.node.store.layout);
             return false;
         }
         !self.awaits_census() && (self.pending.walking.is_none() || self.walk_on(next.found, &args, shards))

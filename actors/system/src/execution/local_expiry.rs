@@ -2,7 +2,10 @@
 //!
 //! Each such key is noted with its expiry. If the key later has another expiry, the primary has written it and will delete it.
 
+use crate::execution::chore::Chore;
 use crate::node::Node;
+use crate::shards::ShardHold;
+use crate::shards::chores::ChoreKind;
 use crate::stream::peers::LocalKey;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::time;
@@ -14,7 +17,9 @@ use simurgh_storage::aof::record::{self, Parsed, RecordLimits};
 use simurgh_storage::cold::Need;
 use simurgh_storage::expiry::remove_expired;
 use simurgh_storage::{Effects, Shards};
+use std::collections::BTreeMap;
 use std::ops::Bound;
+use std::sync::Arc;
 
 /// Keys in one step. A round ends after `STEPS`, or once a step finds less than a quarter of its keys gone.
 const STEP_KEYS: usize = 256;
@@ -67,7 +72,7 @@ impl Node {
     }
 
     /// One round over the noted keys after `cursor`.
-    pub(crate) async fn expire_local_keys(&self, cursor: &mut Option<LocalKey>) {
+    pub(crate) async fn expire_local_keys(self: &Arc<Self>, cursor: &mut Option<LocalKey>) {
         for _ in 0..STEPS {
             let after = (cursor.take().map_or(Bound::Unbounded, Bound::Excluded), Bound::Unbounded);
             let keys: Vec<_> = self
@@ -79,20 +84,42 @@ impl Node {
                 .map(|(key, _)| key.clone())
                 .collect();
             *cursor = keys.get(Knob::LocalExpiryStep.or(STEP_KEYS) - 1).cloned();
-            if keys.iter().filter(|key| self.expire_local_key(key)).count() < Knob::LocalExpiryStep.or(STEP_KEYS) / 4 {
+            if self.expire_by_shard(keys) < Knob::LocalExpiryStep.or(STEP_KEYS) / 4 {
                 return;
             }
             core::yield_now().await;
         }
     }
 
+    /// Returns how many of the keys are no longer noted. The keys of a busy shard are left to a chore.
+    fn expire_by_shard(self: &Arc<Self>, keys: Vec<LocalKey>) -> usize {
+        let layout = &self.store.layout;
+        let mut by_shard: BTreeMap<usize, Vec<LocalKey>> = BTreeMap::new();
+        for key in keys {
+            by_shard.entry(layout.shard_of(&layout.hasher.key(&key.name))).or_default().push(key);
+        }
+        let mut gone = 0;
+        for (index, keys) in by_shard {
+            if let Some(mut held) = self.store.shards.try_hold_one(index) {
+                gone += keys.iter().filter(|key| self.expire_local_key(key, &mut held)).count();
+                continue;
+            }
+            let step = move |node: &Node, held: &mut ShardHold<'_>, _: usize| {
+                keys.iter().for_each(|key| _ = node.expire_local_key(key, held));
+                false
+            };
+            Chore { kind: ChoreKind::LocalExpiry, steps: 1, step }.queue(self, index);
+        }
+        gone
+    }
+
     /// Returns whether the key is no longer noted.
-    fn expire_local_key(&self, local: &LocalKey) -> bool {
+    fn expire_local_key(&self, local: &LocalKey, held: &mut ShardHold<'_>) -> bool {
         let (store, key) = (&self.store, self.store.layout.hasher.key(&local.name));
         let index = store.layout.shard_of(&key);
-        let Some(mut held) = store.shards.try_hold_one(index).filter(|_| !store.pause.is_active()) else {
+        if store.pause.is_active() {
             return false;
-        };
+        }
         let noted = store.replication.local_expiries().get(local).copied().filter(|_| store.replication.is_replica());
         if held.get(index).database_mut(local.database).load(&key, Need::Head).is_err() {
             return false;
@@ -103,7 +130,7 @@ impl Node {
                 return false;
             }
             let (_guard, live) = (AbortOnUnwind::new(), self.configuration.current());
-            self.change_in_background(&live, &mut held, index, |shard, effects| {
+            self.change_in_background(&live, held, index, |shard, effects| {
                 remove_expired(shard, effects, live.storage.events, local.database, &key);
             });
         }

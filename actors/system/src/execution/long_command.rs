@@ -46,19 +46,23 @@ impl Client {
 #[cold]
 pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
     reached(Point::LongCommand);
-    let (node, core, detached) = (client.node.clone(), client.shared.core(), held.detach());
-    let cores = node.cores.get().expect("clients exist only once the cores do").clone();
+    let node = client.node.clone();
+    let detached = held.detach();
+    let shards = detached.set();
     let work = move || {
         let _guard = AbortOnUnwind::new();
         let node = client.node.clone();
         let mut held = node.store.shards.attach(detached);
+        node.last_visits.publish(&mut held);
         (client.batch.venue, client.batch.ticks) = (Venue::Away, time::ticks());
+        client.batch.wide_since = None;
         client.run_held(&mut held);
         client.batch.venue = Venue::Here;
+        node.last_visits.withdraw(shards);
         (client, held.detach())
     };
-    // The calling thread may be one that waits for the disk.
-    cores[core].spawn(core::abort_on_panic(async move {
+    core::spawn(core::abort_on_panic(async move {
+        node.store.shards.note_long(shards);
         let (client, detached) = blocking::compute(work).await;
         // Releasing runs the queued clients. A script among them needs a thread that outlives it.
         drop(node.store.shards.attach(detached));

@@ -15,6 +15,7 @@
 pub mod admit;
 pub mod batch;
 pub mod cases;
+pub mod chore;
 pub mod eviction;
 pub mod plugin;
 pub mod script;
@@ -35,6 +36,7 @@ pub(crate) mod prefetch;
 pub(crate) mod primary;
 pub(crate) mod primary_keys;
 pub(crate) mod primary_run;
+mod queued;
 mod redirect;
 mod refusal;
 pub(crate) mod residence;

@@ -79,7 +79,8 @@ impl Client {
             return false;
         };
         let wanted = if self.queues(command) { next.placement.shards() } else { self.shards_wanted(&next) };
-        if ((wanted & busy).is_empty() && !busy.covers(self.node.store.shards.all()))
+        let wanted = wanted | self.batch.room.awaited_shards();
+        if (!wanted.meets(busy) && !busy.covers(self.node.store.shards.all()))
             || self.pending.walking.is_some()
             || command.spec().flags.contains(CommandFlags::ALLOW_BUSY)
         {

@@ -117,7 +117,7 @@ impl Client {
         }
     }
 
-    /// Whether the hold is wide and has lasted long enough.
+    /// Whether the hold may keep others waiting, and has lasted long enough.
     #[inline]
     pub(super) fn is_in_the_way(&self) -> bool {
         self.batch.wide_since.is_some_and(|since| time::ticks_to_ns(since, self.batch.ticks) > WIDE_NS_MAX)

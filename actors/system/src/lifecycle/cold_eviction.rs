@@ -5,10 +5,10 @@ use crate::configuration::Live;
 use crate::execution::eviction::is_eviction_off;
 use crate::node::Node;
 use crate::persistence::engine::{StorageEngine, evicts_alike};
-use crate::shards::{ShardHold, hold_set};
+use crate::shards::ShardHold;
+use crate::shards::stint::Stint;
 use simurgh_engines::KeyRange;
 use simurgh_kernel::{blocking, random, time};
-use simurgh_protocol::ShardSet;
 use simurgh_storage::cold::{LoadError, NamedKey, SampledKey, Space};
 use simurgh_storage::eviction::{Eviction, EvictionPolicy};
 use std::sync::Arc;
@@ -22,7 +22,7 @@ const EMPTY_SAMPLES_MAX: usize = 32;
 const MARGIN_SHARE: u64 = 32;
 
 /// Makes a round of eviction if the data is too large, and notes whether writes must be refused.
-pub(super) async fn keep_size(node: &Node, engine: &StorageEngine) -> Result<(), LoadError> {
+pub(super) async fn keep_size(node: &Arc<Node>, engine: &StorageEngine) -> Result<(), LoadError> {
     let live = node.configuration.current();
     if !engine.review_size(&live.config) {
         return Ok(());
@@ -43,7 +43,7 @@ pub(super) async fn keep_size(node: &Node, engine: &StorageEngine) -> Result<(),
 
 /// Evicts keys between two checkpoints.
 struct EvictionRound<'a> {
-    node: &'a Node,
+    node: &'a Arc<Node>,
     engine: &'a StorageEngine,
     live: &'a Live,
     policy: EvictionPolicy,
@@ -81,8 +81,9 @@ impl EvictionRound<'_> {
 
     /// The index of due keys cannot tell, because it also lists hashes with expiring fields.
     async fn has_expiring_keys(&self) -> bool {
+        let mut stint = Stint::new(&self.node.store.shards);
         for index in 0..self.node.store.layout.shards {
-            let mut held = hold_set(&self.node.store.shards, ShardSet::one(index)).await;
+            let held = stint.hold(index).await;
             if held.get(index).used_databases().any(|(_, database)| database.expiring() > 0) {
                 return true;
             }
@@ -179,13 +180,15 @@ impl EvictionRound<'_> {
         candidates_min: usize,
     ) -> Vec<NamedKey> {
         let (store, mut ranked) = (&self.node.store, Vec::new());
+        let mut stint = Stint::new(&store.shards);
         for sampled in sample {
             let index = store.layout.shard_of(&sampled.name.key());
-            let mut held = hold_set(&store.shards, ShardSet::one(index)).await;
+            let held = stint.hold(index).await;
             let shard = held.get(index);
             let verdict = shard.database_with(space).and_then(|database| terms.judge_sampled(shard, database, sampled));
             ranked.extend(verdict.map(|(rank, bytes)| (rank, bytes, &sampled.name)));
         }
+        stint.end();
         if ranked.len() < candidates_min {
             return Vec::new();
         }

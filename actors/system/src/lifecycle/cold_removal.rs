@@ -4,11 +4,12 @@ use crate::execution::eviction::make_room;
 use crate::node::Node;
 use crate::persistence::engine::{AfterFetch, KeyHome, StorageEngine, WantedKey, fetch_one, fetch_small};
 use simurgh_storage::cold::{LoadError, NamedKey, Need};
+use std::sync::Arc;
 
 /// Fetches the keys of a space, and passes their shards to `remove`. Large values come one by one, as long as `goes_on` holds.
 /// Returns whether all keys had their turn.
 pub(super) async fn fetch_for_removal(
-    node: &Node,
+    node: &Arc<Node>,
     engine: &StorageEngine,
     (space, names): (u64, &[NamedKey]),
     remove: AfterFetch<'_>,

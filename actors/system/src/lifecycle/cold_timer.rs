@@ -61,7 +61,7 @@ fn may_expire(node: &Node, engine: &StorageEngine) -> bool {
     is_serving && !is_paused && !store.replication.is_replica() && !engine.is_behind(&live.config)
 }
 
-async fn expire(node: &Node, engine: &StorageEngine) -> Result<(), LoadError> {
+async fn expire(node: &Arc<Node>, engine: &StorageEngine) -> Result<(), LoadError> {
     for space in engine.tier.used_spaces() {
         let (id, now_ms) = (space.id, time::wall_ms());
         let mut pass = DueKeys::begin(space, now_ms);

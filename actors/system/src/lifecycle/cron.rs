@@ -1,5 +1,6 @@
 //! The timer actor: expires keys in bounded steps, closes idle clients, enforces limits across clients, and balances the cores.
 
+use crate::execution::chore::Chore;
 use crate::execution::eviction::keep_room;
 use crate::lifecycle::balance::Balancer;
 use crate::lifecycle::page_size::PageSize;
@@ -7,6 +8,7 @@ use crate::lifecycle::prefix_count::PrefixCount;
 use crate::node::Node;
 use crate::observers::NO_CLIENT;
 use crate::shards::ShardHold;
+use crate::shards::chores::ChoreKind;
 use crate::stats::samples::Sample;
 use crate::stream::peers::LocalKey;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
@@ -87,7 +89,7 @@ impl Actor for Cron {
             sample_memory(node, state.rounds.is_multiple_of(hz), &mut state.sampled_memory);
             expire(node, &mut state.local_expiry_cursor).await;
             keep_room(node).await;
-            node.last_visits.renew_one(&node.store.shards, state.rounds);
+            renew_census(node, state.rounds);
             state.prefix_count.advance(node).await;
             node.clients.enforce_limits(&node.configuration.current());
             if node.observers.tracking.is_active() {
@@ -132,29 +134,31 @@ fn sample_memory(node: &Node, is_due: bool, last_estimate: &mut usize) {
     }
 }
 
+/// Counts one shard in each round.
+fn renew_census(node: &Arc<Node>, round: u64) {
+    let step = |node: &Node, held: &mut ShardHold<'_>, index: usize| {
+        node.last_visits.renew(held.get(index));
+        false
+    };
+    let index = (round % node.store.layout.shards as u64) as usize;
+    Chore { kind: ChoreKind::Census, steps: 1, step }.step_or_queue(node, index);
+}
+
+fn may_expire(node: &Node) -> bool {
+    !node.debug.expiry_paused.load(Relaxed)
+        && !node.store.pause.is_active()
+        && !node.configuration.current().config.import_mode
+}
+
 /// Removes expired keys from every shard.
 async fn expire(node: &Arc<Node>, local_cursor: &mut Option<LocalKey>) {
-    let live = node.configuration.current();
-    if node.debug.expiry_paused.load(Relaxed) || node.store.pause.is_active() || live.config.import_mode {
+    if !may_expire(node) {
         return;
     }
     node.expire_local_keys(local_cursor).await;
-    let effort = live.config.active_expire_effort as usize;
-    let mut nanos = 0;
-    for index in 0..node.store.layout.shards {
-        for _ in 0..EXPIRE_STEPS * effort {
-            let began_ns = time::monotonic_ns();
-            let is_more_due = match node.store.shards.try_hold_one(index) {
-                Some(mut held) => expire_step(node, &mut held, index),
-                None => true,
-            };
-            nanos += time::monotonic_ns() - began_ns;
-            if !is_more_due {
-                break;
-            }
-            simurgh_kernel::core::yield_now().await;
-        }
-    }
+    let steps = EXPIRE_STEPS * node.configuration.current().config.active_expire_effort as usize;
+    let step = |node: &Node, held: &mut ShardHold<'_>, index: usize| may_expire(node) && expire_step(node, held, index);
+    let nanos = Chore { kind: ChoreKind::Expiry, steps, step }.sweep(node).await;
     node.stats.note_latency(&node.configuration, "expire-cycle", nanos);
 }
 
@@ -190,23 +194,11 @@ pub(super) fn expire_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -
 }
 
 /// Removes the expired records of streams' producers. Nothing is logged for that, so a replica does it too.
-async fn expire_producers(node: &Node) {
-    if node.store.pause.is_active() {
-        return;
-    }
-    for index in 0..node.store.layout.shards {
-        for _ in 0..PRODUCER_STEPS {
-            let is_more_due = node
-                .store
-                .shards
-                .try_hold_one(index)
-                .is_none_or(|mut held| expire_producers_step(node, &mut held, index));
-            if !is_more_due {
-                break;
-            }
-            simurgh_kernel::core::yield_now().await;
-        }
-    }
+async fn expire_producers(node: &Arc<Node>) {
+    let step = |node: &Node, held: &mut ShardHold<'_>, index: usize| {
+        !node.store.pause.is_active() && expire_producers_step(node, held, index)
+    };
+    Chore { kind: ChoreKind::ProducerExpiry, steps: PRODUCER_STEPS, step }.sweep(node).await;
 }
 
 pub(super) fn expire_producers_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -> bool {

@@ -1,9 +1,14 @@
 //! The timer's part in the `maxmemory` of users: it hands new prefixes to the shards, and counts the keys that are already there.
 
+use crate::configuration::Live;
+use crate::execution::chore::Chore;
 use crate::node::Node;
-use simurgh_kernel::core::{self, AbortOnUnwind};
+use crate::shards::ShardHold;
+use crate::shards::chores::ChoreKind;
+use simurgh_protocol::ShardSet;
 use simurgh_protocol::knobs::Knob;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Keys that one hold of a shard counts: a fraction of a millisecond.
 const STEP_KEYS: usize = 4096;
@@ -14,31 +19,46 @@ const STEPS: usize = 32;
 pub(super) struct PrefixCount {
     /// A shard may have prefixes. Without any, the shards are left alone.
     is_active: bool,
+    progress: Arc<Mutex<Progress>>,
+}
+
+/// The shards whose last step has found all their keys counted, and the settings that this holds for.
+#[derive(Debug, Default)]
+struct Progress {
+    live: Option<Arc<Live>>,
+    counted: ShardSet,
+}
+
+/// Locks the progress, which begins anew if `live` has other prefixes.
+fn progress_under<'a>(progress: &'a Mutex<Progress>, live: &Arc<Live>) -> MutexGuard<'a, Progress> {
+    let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
+    if !progress.live.as_ref().is_some_and(|known| Arc::ptr_eq(&known.prefixes, &live.prefixes)) {
+        *progress = Progress { live: Some(live.clone()), counted: ShardSet::EMPTY };
+    }
+    progress
 }
 
 impl PrefixCount {
-    pub async fn advance(&mut self, node: &Node) {
-        let live = node.configuration.current();
-        if live.prefixes.is_empty() && !self.is_active {
+    pub async fn advance(&mut self, node: &Arc<Node>) {
+        if node.configuration.current().prefixes.is_empty() && !self.is_active {
             return;
         }
-        let step = |index| {
-            let _guard = AbortOnUnwind::new();
-            node.store.shards.try_hold_one(index).is_some_and(|mut held| {
-                held.get(index).count_prefixes(&live.prefixes, Knob::PrefixCountStep.or(STEP_KEYS))
-            })
-        };
-        let has_data = !node.store.loading.is_loading.load(Acquire);
-        let mut unfinished: Vec<usize> = (0..node.store.layout.shards).collect();
-        for _ in 0..STEPS {
-            for index in std::mem::take(&mut unfinished) {
-                if !step(index) {
-                    unfinished.push(index);
-                    core::give_way().await;
-                }
+        let progress = self.progress.clone();
+        let step = move |node: &Node, held: &mut ShardHold<'_>, index: usize| {
+            let live = node.configuration.current();
+            let is_done = held.get(index).count_prefixes(&live.prefixes, Knob::PrefixCountStep.or(STEP_KEYS));
+            let counted = &mut progress_under(&progress, &live).counted;
+            if is_done && !node.store.loading.is_loading.load(Acquire) {
+                counted.insert(index);
+            } else {
+                counted.remove(index);
             }
-        }
-        live.are_prefixes_counted.store(has_data && unfinished.is_empty(), Relaxed);
-        self.is_active = !live.prefixes.is_empty() || !unfinished.is_empty();
+            !is_done
+        };
+        Chore { kind: ChoreKind::PrefixCount, steps: STEPS, step }.sweep(node).await;
+        let live = node.configuration.current();
+        let is_counted = progress_under(&self.progress, &live).counted == node.store.shards.all();
+        live.are_prefixes_counted.store(is_counted, Relaxed);
+        self.is_active = !live.prefixes.is_empty() || !is_counted;
     }
 }

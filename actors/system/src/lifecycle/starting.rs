@@ -35,7 +35,8 @@ pub(super) struct StartingNode {
     http_core: Option<Core>,
     log_core: Core,
     snapshot_core: Core,
-    engine_core: Option<Core>,
+    /// With a storage engine, one for the checkpointer, which blocks on the disk, and one for the timer, which waits for shards.
+    engine_cores: Vec<Core>,
 }
 
 impl StartingNode {
@@ -84,8 +85,9 @@ impl StartingNode {
         listeners.spawn(async move { watched.tls.watch_files(&watched.configuration).await });
         crate::sampling::start(&node, &listeners)?;
         let (log_core, snapshot_core) = (start("log", 0)?, start("snapshot", 0)?);
-        let engine_core = node.store.engine.as_ref().map(|_| start("engine", 0)).transpose()?;
-        Ok(Self { node, config, cores, listeners, http_core: None, log_core, snapshot_core, engine_core })
+        let engine_cores =
+            if node.store.engine.is_some() { vec![start("engine", 0)?, start("engine", 1)?] } else { Vec::new() };
+        Ok(Self { node, config, cores, listeners, http_core: None, log_core, snapshot_core, engine_cores })
     }
 
     /// Serves HTTP, and starts the supervisor with the timer and the listeners of `sockets`.
@@ -108,7 +110,7 @@ impl StartingNode {
 
     /// The shards have their data: starts the log writer on `file`, and the snapshotter.
     pub fn run(self, supervisor: ActorCell, (file, sealer): (Option<LogFile>, Sealer), lock: DirectoryLock) -> Running {
-        let Self { node, config, cores, listeners, http_core, log_core, snapshot_core, engine_core } = self;
+        let Self { node, config, cores, listeners, http_core, log_core, snapshot_core, engine_cores } = self;
         node.store.log.begin_at(sealer.position());
         node.store.log.set_mode(mode_of(&config));
         node.store.log.set_timestamps(config.aof_tells_time);
@@ -117,14 +119,14 @@ impl StartingNode {
         for core in cores.iter() {
             core.spawn(abort_on_panic(write_for(writing.clone(), node.store.clone(), core.index())));
         }
-        if let Some(core) = &engine_core {
-            spawn_supervised(core, Checkpointer, node.store.clone(), supervisor.clone());
-            spawn_supervised(core, ColdTimer, node.clone(), supervisor.clone());
+        if let [checkpoint_core, timer_core] = &engine_cores[..] {
+            spawn_supervised(checkpoint_core, Checkpointer, node.store.clone(), supervisor.clone());
+            spawn_supervised(timer_core, ColdTimer, node.clone(), supervisor.clone());
         }
         spawn_supervised(&snapshot_core, Snapshotter, node.store.clone(), supervisor);
         node.store.loading.is_loading.store(false, Ordering::Release);
         node.listening.gate.open_after_loading();
-        Running { node, cores, listeners, http_core, log_core, snapshot_core, engine_core, writing, lock }
+        Running { node, cores, listeners, http_core, log_core, snapshot_core, engine_cores, writing, lock }
     }
 }
 

@@ -21,7 +21,7 @@ pub struct Running {
     pub(crate) http_core: Option<Core>,
     pub(crate) log_core: Core,
     pub(crate) snapshot_core: Core,
-    pub(crate) engine_core: Option<Core>,
+    pub(crate) engine_cores: Vec<Core>,
     pub(crate) writing: SharedAofWriter,
     pub(crate) lock: DirectoryLock,
 }
@@ -71,7 +71,7 @@ impl Running {
         }
         self.log_core.stop();
         self.snapshot_core.stop();
-        self.engine_core.iter().for_each(Core::stop);
+        self.engine_cores.iter().for_each(Core::stop);
         is_kept
     }
 

@@ -6,12 +6,12 @@
 use super::output::{PIECE, SnapshotOutput, failed};
 use super::{PendingSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, SnapshotTarget, schedule};
 use crate::persistence::Store;
-use crate::shards::{HeldShards, ShardHold, hold_all, hold_set};
+use crate::shards::stint::Stint;
+use crate::shards::{HeldShards, ShardHold, hold_all};
 use crate::stream::log::AofEvent;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::time;
-use simurgh_protocol::ShardSet;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::whole::FileChecksum;
@@ -25,6 +25,8 @@ use std::time::Duration;
 const TICK: Duration = Duration::from_millis(100);
 /// The limit of one step, which takes a fraction of a millisecond.
 const STEP: StepBudget = StepBudget { bytes: PIECE, entries: 512 };
+/// A piece of this size is written, whatever steps a wait has earned.
+const STINT_BYTES_MAX: usize = 4 << 20;
 /// The wait for a collection that is about to be freed.
 const PAUSE: Duration = Duration::from_millis(1);
 /// Values that writers have handed over are collected from all shards once they reach this size.
@@ -123,7 +125,7 @@ async fn perform(
         plan.cancel();
         let mut nothing = SnapshotPiece::default();
         let mut visitor = SnapshotVisitor::new(store, &plan, held);
-        while visitor.step(&mut nothing).await {
+        while visitor.advance(&mut nothing).await {
             core::yield_now().await;
         }
     }
@@ -224,7 +226,7 @@ pub(super) async fn write(
     let mut output = SnapshotOutput::create(store, target, begun).await?;
     let mut visitor = SnapshotVisitor::new(store, plan, held);
     let mut keys = 0;
-    while visitor.step(&mut output.piece).await {
+    while visitor.advance(&mut output.piece).await {
         if plan.is_cancelled() {
             return Err(SnapshotError::Cancelled);
         }
@@ -284,29 +286,40 @@ struct SnapshotVisitor<'a, 'h> {
     plan: &'a SnapshotPlan,
     /// The shards, if the caller holds them already.
     held: Option<&'a mut AllHeld<'h>>,
+    stint: Stint<'a>,
     tour: Tour,
 }
 
 impl<'a, 'h> SnapshotVisitor<'a, 'h> {
     fn new(store: &'a Arc<Store>, plan: &'a SnapshotPlan, held: Option<&'a mut AllHeld<'h>>) -> Self {
-        Self { store, plan, held, tour: Tour::new(store.layout.shards) }
+        Self { store, plan, held, stint: Stint::new(&store.shards), tour: Tour::new(store.layout.shards) }
     }
 
     async fn with_shard<R>(&mut self, index: usize, with: impl FnOnce(&mut Shard, &mut Tour) -> R) -> R {
         match &mut self.held {
             Some(held) => with(held.get(index), &mut self.tour),
             None => {
-                let mut held = hold_set(&self.store.shards, ShardSet::one(index)).await;
+                let held = self.stint.hold(index).await;
                 let _guard = AbortOnUnwind::new();
                 with(held.get(index), &mut self.tour)
             }
         }
     }
 
-    /// Takes a step. Returns whether there is more to do.
-    async fn step(&mut self, piece: &mut SnapshotPiece) -> bool {
+    /// Takes a step, and those that its wait has earned. Returns whether there is more to do.
+    async fn advance(&mut self, piece: &mut SnapshotPiece) -> bool {
         let budget =
             StepBudget { bytes: Knob::SnapshotBytes.or(STEP.bytes), entries: Knob::SnapshotEntries.or(STEP.entries) };
+        let mut has_more = self.step(budget, piece).await;
+        while has_more && piece.bytes.len() < STINT_BYTES_MAX && self.stint.goes_on() {
+            has_more = self.step(StepBudget { bytes: piece.bytes.len() + budget.bytes, ..budget }, piece).await;
+        }
+        self.stint.end();
+        has_more
+    }
+
+    /// Takes a step. Returns whether there is more to do.
+    async fn step(&mut self, budget: StepBudget, piece: &mut SnapshotPiece) -> bool {
         if self.plan.visit_orphans(budget, piece) {
             return true;
         }
@@ -324,6 +337,7 @@ impl<'a, 'h> SnapshotVisitor<'a, 'h> {
                 true
             }
             Stop::Wait => {
+                self.stint.end();
                 time::sleep(PAUSE).await;
                 true
             }

@@ -1,6 +1,6 @@
 //! The data of a node: its shards in memory, their stream of changes, and their files.
 
-use crate::configuration::Configuration;
+use crate::configuration::{Configuration, Live};
 use crate::control::pause::Pause;
 use crate::control::shutdown::Shutdown;
 use crate::persistence::Persistence;
@@ -17,12 +17,14 @@ use crate::stream::peers::Replication;
 use crate::stream::{BacklogLimits, ChangeStream};
 use simurgh_kernel::core::{self, Core};
 use simurgh_kernel::disk::Disk;
-use simurgh_kernel::mailbox::Mailboxes;
-use simurgh_kernel::random;
+use simurgh_kernel::mailbox::{Mailboxes, Tuning};
+use simurgh_kernel::{random, time};
 use simurgh_protocol::SHARDS_MAX;
 use simurgh_protocol::config::{Config, ConfigValues};
+use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::Tier;
-use simurgh_storage::{Discarded, KeyHasher, Layout, Shard};
+use simurgh_storage::eviction::{Eviction, EvictionPolicy};
+use simurgh_storage::{Discarded, KeyHasher, Layout, Random, Shard};
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -33,6 +35,9 @@ const SHARDS_PER_CORE: usize = 32;
 
 /// For how long a busy shard is tried before a client queues there, which costs it its caches and a wake-up. One thread never tries.
 const SPIN: Duration = Duration::from_micros(20);
+
+/// From this many shards on, a hold costs less through the queue than lock by lock.
+const WIDE_SHARDS: usize = 12;
 
 /// All that loading and saving need. A store knows no client, so the offline tools use one without a node.
 pub struct Store {
@@ -92,9 +97,9 @@ impl Store {
             hasher: KeyHasher::for_mode(hash_seed, config.cluster.is_some()),
             tier: None,
         };
-        let (capacity, spins) = (config.max_clients as usize + 64, if cores == 1 { 0 } else { core::spins_in(SPIN) });
+        let spins = if cores == 1 { 0 } else { core::spins_in(SPIN) };
         Ok(Self {
-            shards: Mailboxes::new(Shard::all(&layout), capacity, spins),
+            shards: Mailboxes::new(Shard::all(&layout), Tuning { spins, wide: Knob::WideHold.or(WIDE_SHARDS) }),
             layout,
             shards_per_core: shards / cores,
             hash_seed,
@@ -188,6 +193,20 @@ impl Store {
     #[must_use]
     pub fn eviction_figures(&self) -> EvictionFigures {
         self.memory.figures()
+    }
+
+    /// The terms of one pass that evicts or drops keys, and a generator of its own.
+    pub(crate) fn eviction_terms(&self, live: &Live, policy: EvictionPolicy) -> (Eviction<'_>, Random) {
+        let terms = Eviction {
+            policy,
+            samples: live.config.max_memory_samples as usize,
+            access: live.storage.access,
+            now_ms: time::wall_ms(),
+            hasher: &self.layout.hasher,
+            events: live.storage.events,
+        };
+        let pass = self.memory.passes.fetch_add(1, Ordering::Relaxed);
+        (terms, Random::new(self.seed ^ pass.wrapping_mul(0x9e37_79b9_7f4a_7c15)))
     }
 
     /// Tells the gauge the sizes of all shards, after their data was replaced.

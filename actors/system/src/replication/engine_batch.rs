@@ -32,7 +32,7 @@ pub(super) struct EngineBatch<'a> {
 impl<'a> EngineBatch<'a> {
     /// Waits for an overdue checkpoint, and fetches the keys of the first commands. Returns `None` if the engine takes no more changes.
     pub async fn prepare(
-        node: &Node,
+        node: &Arc<Node>,
         engine: &'a StorageEngine,
         session: &mut PrimarySession,
         commands: StreamCommands<'a>,

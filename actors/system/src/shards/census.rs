@@ -1,21 +1,21 @@
 //! The figures of all shards for INFO.
 //!
-//! A census visits one shard at a time and never queues, so a shard that MIGRATE or a script holds for long stalls no other
-//! shard's clients. For a shard that stays busy, the figures of its last visit stand in.
+//! A census visits idle shards one at a time, and queues for the others. A long command publishes the figures of its shards before
+//! it begins, so a census needs no hold of those. For a shard that a script or MIGRATE keeps, the figures of its last visit stand in.
 
-use super::{ShardMailboxes, wait};
-use simurgh_kernel::time;
+use super::{ShardHold, ShardMailboxes, read_each};
 use simurgh_protocol::ShardSet;
 use simurgh_storage::{KeySizes, Shard, ShardStats, Shards};
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 /// How long a census waits for busy shards.
-const PATIENCE_NS: u64 = 500_000_000;
+const PATIENCE: Duration = Duration::from_millis(500);
 /// Keys with an expiry that are sampled in a database for `avg_ttl`.
 const TTL_SAMPLES: usize = 32;
-/// The timer leaves the databases of a shard uncounted if more than these are in use.
-const TIMER_DATABASES_MAX: usize = 64;
+/// Only INFO counts the databases of a shard if more than these are in use.
+const FEW_DATABASES: usize = 64;
 
 /// How much a census counts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -47,7 +47,7 @@ pub(crate) struct KeyCounts {
     pub hashes_expiring: usize,
 }
 
-/// A database in a census. Busy shards are in `counts` only.
+/// A database in a census. Stale shards are in `counts` only.
 #[derive(Debug, Default)]
 pub(crate) struct DatabaseFigures {
     pub counts: KeyCounts,
@@ -63,6 +63,8 @@ pub(crate) struct DatabaseFigures {
 struct LastVisit {
     figures: ShardFigures,
     databases: Vec<(usize, KeyCounts)>,
+    /// While a long command holds the shard: the census of this shard alone, from just before the command.
+    published: Option<Census>,
 }
 
 impl LastVisit {
@@ -102,13 +104,32 @@ impl LastVisits {
     }
 
     /// The timer visits one shard in each round, so that a first census has figures to fall back on too.
-    pub fn renew_one(&self, shards: &ShardMailboxes, round: u64) {
-        let index = (round % shards.count() as u64) as usize;
-        let Some(mut held) = shards.try_hold_one(index) else { return };
-        let shard = held.get(index);
-        let has_many = shard.used_databases().nth(TIMER_DATABASES_MAX).is_some();
-        self.of(index).renew(shard, if has_many { CensusDetail::Sums } else { CensusDetail::Databases });
+    pub fn renew(&self, shard: &Shard) {
+        let detail = if has_many_databases(shard) { CensusDetail::Sums } else { CensusDetail::Databases };
+        self.of(shard.index()).renew(shard, detail);
     }
+
+    /// Lets a census count the held shards as they are now, until [`LastVisits::withdraw`]. With an engine the figures of cold keys
+    /// change meanwhile, so nothing is published.
+    pub fn publish(&self, held: &mut ShardHold<'_>) {
+        for index in held.set().iter() {
+            let shard = held.get(index);
+            if !has_many_databases(shard) && !shard.database(0).has_engine() {
+                let mut census = Census::default();
+                let mut last = self.of(index);
+                census.visit(shard, &mut last, CensusDetail::Databases);
+                last.published = Some(census);
+            }
+        }
+    }
+
+    pub fn withdraw(&self, shards: ShardSet) {
+        (shards - ShardSet::GATE).iter().for_each(|index| self.of(index).published = None);
+    }
+}
+
+fn has_many_databases(shard: &Shard) -> bool {
+    shard.used_databases().nth(FEW_DATABASES).is_some()
 }
 
 /// The figures of all shards. The default has none.
@@ -122,25 +143,19 @@ pub(crate) struct Census {
 }
 
 impl Census {
-    /// Visits each shard as soon as it is idle.
+    /// Counts each shard.
     pub async fn take(shards: &ShardMailboxes, last: &LastVisits, detail: CensusDetail) -> Self {
-        let (mut census, mut left, mut tries) = (Self::default(), shards.all(), 0);
-        let deadline_ns = time::monotonic_ns() + PATIENCE_NS;
-        loop {
-            for index in left.iter() {
-                if let Some(mut held) = shards.try_hold_one(index) {
-                    census.visit(held.get(index), &mut last.of(index), detail);
-                    left = left - ShardSet::one(index);
-                }
-            }
-            if left.is_empty() || time::monotonic_ns() >= deadline_ns {
-                break;
-            }
-            wait(&mut tries).await;
-        }
+        let mut census = Self::default();
+        let long = shards.held_for_long() & shards.all();
+        let published: ShardSet = long.iter().filter(|index| census.add_published(&last.of(*index), detail)).collect();
+        let visit = |shard: &Shard| census.visit(shard, &mut last.of(shard.index()), detail);
+        let left = read_each(shards, shards.all() - published, PATIENCE, visit).await;
         for index in left.iter() {
-            census.add(&last.of(index), detail);
-            census.stale_shards += 1;
+            let visit = last.of(index);
+            if !census.add_published(&visit, detail) {
+                census.add(&visit, detail);
+                census.stale_shards += 1;
+            }
         }
         census
     }
@@ -166,6 +181,21 @@ impl Census {
                 }
             }
         }
+    }
+
+    /// Returns false if the shard's figures are not published.
+    fn add_published(&mut self, visit: &LastVisit, detail: CensusDetail) -> bool {
+        let Some(published) = &visit.published else { return false };
+        self.add(visit, detail);
+        if detail == CensusDetail::Databases {
+            for (number, part) in &published.databases {
+                let figures = self.databases.entry(*number).or_default();
+                let room = TTL_SAMPLES.saturating_sub(figures.expiries.len());
+                figures.expiries.extend(part.expiries.iter().take(room));
+                figures.sizes.merge(&part.sizes);
+            }
+        }
+        true
     }
 
     fn add(&mut self, visit: &LastVisit, detail: CensusDetail) {

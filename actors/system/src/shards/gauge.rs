@@ -22,7 +22,7 @@ use crate::stats::allocator::Allocator;
 use simurgh_kernel::{rehearsal, time};
 use simurgh_storage::Shard;
 use std::sync::Mutex;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU8, AtomicU64, AtomicUsize, Ordering};
 
 /// For how long a reading of the allocator serves.
 const READING_KEPT_NS: u64 = 2_000_000;
@@ -32,6 +32,29 @@ const DISCARDED_BYTES_MAX: usize = 256 << 20;
 const STEP_BYTES_MAX: usize = 8 * 1024;
 /// There was no reading without transient memory since the limit was set.
 const NO_CEILING: i64 = i64::MIN;
+
+/// The keys of a shard as eviction sees them. Each value includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Stock {
+    Empty,
+    Keys,
+    ExpiringKeys,
+    /// The shard has not published since the limit was set.
+    Unknown,
+}
+
+impl Stock {
+    #[inline]
+    pub fn of(shard: &Shard) -> Self {
+        if shard.has_expiring_keys() {
+            Self::ExpiringKeys
+        } else if shard.has_keys() {
+            Self::Keys
+        } else {
+            Self::Empty
+        }
+    }
+}
 
 /// What a reading needs to know beside the allocator's figure.
 #[derive(Clone, Copy, Debug, Default)]
@@ -61,6 +84,8 @@ pub struct EvictionFigures {
 pub struct Gauge {
     /// Bytes of each shard as it last published them.
     published: Box<[AtomicUsize]>,
+    /// The [`Stock`] of each shard.
+    stocks: Box<[AtomicU8]>,
     /// A shard's step for each mebibyte of the limit. With one shard there is no other core to spare.
     step_per_mebibyte: usize,
     /// The sum of the published sizes.
@@ -102,6 +127,7 @@ impl Gauge {
     pub fn new(shards: usize, allocator: Option<Allocator>) -> Self {
         Self {
             published: (0..shards).map(|_| AtomicUsize::new(0)).collect(),
+            stocks: (0..shards).map(|_| AtomicU8::new(Stock::Unknown as u8)).collect(),
             step_per_mebibyte: if shards > 1 { 1024 / shards } else { 0 },
             keyspace: AtomicUsize::new(0),
             rest: AtomicI64::new(0),
@@ -143,6 +169,10 @@ impl Gauge {
     fn publish_beyond(&self, shard: &Shard, step: usize) {
         // The tables of one empty database exceed the small limits of the simulator.
         let bytes = if rehearsal::is_on() { shard.content_bytes() } else { shard.bytes() };
+        let stock = Stock::of(shard) as u8;
+        if self.stocks[shard.index()].load(Ordering::Relaxed) != stock {
+            self.stocks[shard.index()].store(stock, Ordering::Relaxed);
+        }
         // Only its holder writes here.
         let published = &self.published[shard.index()];
         let before = published.load(Ordering::Relaxed);
@@ -151,6 +181,11 @@ impl Gauge {
             // The addition wraps to subtract; the total itself never does.
             self.keyspace.fetch_add(bytes.wrapping_sub(before), Ordering::Relaxed);
         }
+    }
+
+    /// Whether shard `index` had at least this stock when it last published.
+    pub(crate) fn has_stock(&self, index: usize, least: Stock) -> bool {
+        self.stocks[index].load(Ordering::Relaxed) >= least as u8
     }
 
     /// The estimate.
@@ -191,6 +226,7 @@ impl Gauge {
     /// Stops the publishing of sizes, because the limit was removed.
     pub(crate) fn rest(&self) {
         self.is_primed.store(false, Ordering::Relaxed);
+        self.stocks.iter().for_each(|stock| stock.store(Stock::Unknown as u8, Ordering::Relaxed));
         self.ceiling.store(NO_CEILING, Ordering::Relaxed);
     }
 
@@ -210,7 +246,8 @@ impl Gauge {
         self.used() > max
     }
 
-    /// Takes a new reading from the allocator. The first reading also visits every shard.
+    /// Takes a new reading from the allocator. The first reading also visits the idle shards. A busy shard is published by its
+    /// holder.
     #[cold]
     fn read(&self, shards: &ShardMailboxes, exempt: &dyn Fn() -> ExemptMemory, max: usize, now: u64) {
         if !self.is_primed() {
@@ -218,7 +255,7 @@ impl Gauge {
             for index in 0..shards.count() {
                 match shards.try_hold_one(index) {
                     Some(mut held) => self.publish(held.get(index)),
-                    None => all = false,
+                    None => all &= !self.has_stock(index, Stock::Unknown),
                 }
             }
             self.is_primed.store(all, Ordering::Relaxed);

@@ -72,8 +72,7 @@ pub(crate) fn place(command: Command, args: &Args<'_>, layout: &Layout) -> Place
     place_by_row(command.spec(), args, layout, &mut |_| {})
 }
 
-/// Places a request that runs by itself, and passes the hash of each key to `note`. A walk begins with one shard. A script
-/// that may write and does not hold all shards comes through the gate, because it may want more.
+/// Places a request that runs by itself, and passes the hash of each key to `note`. A walk begins with one shard.
 pub(crate) fn place_request(
     command: Command,
     args: &Args<'_>,
@@ -89,13 +88,7 @@ pub(crate) fn place_request(
     if command.has(CommandTraits::TAKES_CENSUS) {
         return Placement::NOWHERE;
     }
-    let placement = place_by_row(command.spec(), args, layout, note);
-    if command.has(CommandTraits::RUNS_SCRIPT | CommandTraits::REPLICATED)
-        && placement.shards() != ShardSet::below(layout.shards)
-    {
-        return Placement::Shards(placement.shards() | ShardSet::GATE);
-    }
-    placement
+    place_by_row(command.spec(), args, layout, note)
 }
 
 #[inline(always)]

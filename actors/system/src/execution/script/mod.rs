@@ -8,11 +8,12 @@ mod watchdog;
 use crate::client::Client;
 use crate::client::state::ScriptRules;
 use crate::execution::script::host::ScriptHost;
+use crate::execution::script::reach::needs_gate;
 use crate::execution::script::watchdog::ScriptWatchdog;
 use crate::scripting::running::FunctionCall;
 use crate::scripting::{Engines, with_engine};
 use simurgh_kernel::rehearsal::{Mistake, has};
-use simurgh_protocol::CommandError;
+use simurgh_protocol::{CommandError, ShardSet};
 use simurgh_scripting::{Callable, Host, ScriptEngine, ScriptRun};
 use simurgh_storage::Shards;
 use std::rc::Rc;
@@ -29,6 +30,11 @@ pub(crate) fn run_script(
     (keys, args): (&[&[u8]], &[&[u8]]),
     rules: ScriptRules,
 ) -> Result<(), CommandError> {
+    if needs_gate(client, shards.held(), rules) && !shards.try_take(ShardSet::GATE) {
+        client.script.restarts = true;
+        client.script.lacks_gate = true;
+        return Ok(());
+    }
     let node = client.node.clone();
     let call = match callable {
         Callable::Script { .. } => None,

@@ -15,6 +15,7 @@ use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::fiber::{self, Fiber, Turn};
 use simurgh_kernel::mailbox::Detached;
 use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_protocol::ShardSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -28,6 +29,7 @@ type Ended = (Box<Client>, Detached);
 pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
     let (node, shared) = (client.node.clone(), client.shared.clone());
     let detached = held.detach();
+    let first_shards = detached.set();
     let turn = fiber::start(move || {
         let mut client = client;
         let node = client.node.clone();
@@ -46,18 +48,25 @@ pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>) -> Opt
             Some(client)
         }
         Turn::Suspended(fiber) => {
-            core::spawn(go_on(node, shared, fiber));
+            core::spawn(go_on(node, shared, fiber, first_shards));
             None
         }
     }
 }
 
 /// Resumes a script until it ends, then returns the client to its connection.
-async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ended>) {
+async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ended>, first_shards: ShardSet) {
+    let mut noted = ShardSet::EMPTY;
     loop {
+        let script = node.scripting.running.of(shared.id);
+        let held = script.as_ref().map_or(first_shards, |script| script.held());
+        if !noted.covers(held) {
+            noted |= held;
+            node.store.shards.note_long(held);
+        }
         fiber.ready().await;
         core::rest_after(SLICE).await;
-        if let Some(script) = node.scripting.running.of(shared.id) {
+        if let Some(script) = script {
             if node.scripting.running.look(&script) {
                 turn_away(&node, &script);
             }

@@ -10,6 +10,10 @@ use simurgh_scripting::Watchdog;
 use std::cell::{Cell, OnceCell};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+/// A script that waits for a shard still becomes slow, and notices a stop.
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Lets an engine yield the core and learn that its script is killed.
 #[derive(Debug)]
@@ -59,7 +63,23 @@ impl ScriptWatchdog {
 
     /// Ends a slice and yields the core. On return, the script's running time has been checked.
     pub fn take_turns(&self) -> &LongScript {
-        let long = self.long.get_or_init(|| {
+        let long = self.register();
+        reached(Point::ScriptTurn);
+        if !fiber::suspend() {
+            self.node.scripting.running.look(long);
+        }
+        long
+    }
+
+    /// Yields the core until the shards that the script has asked for have come, or its running time is to be checked.
+    pub fn wait_for_shards(&self) {
+        self.register();
+        let store = self.node.store.clone();
+        fiber::wait_for(async move { time::timeout(CHECK_INTERVAL, store.shards.until_overtaken()).await });
+    }
+
+    fn register(&self) -> &LongScript {
+        self.long.get_or_init(|| {
             let long = Arc::new(LongScript {
                 client: self.client,
                 call: self.call.clone(),
@@ -72,12 +92,7 @@ impl ScriptWatchdog {
             });
             self.node.scripting.running.begin(&long);
             long
-        });
-        reached(Point::ScriptTurn);
-        if !fiber::suspend() {
-            self.node.scripting.running.look(long);
-        }
-        long
+        })
     }
 }
 

@@ -1,15 +1,11 @@
-//! The metrics that are sums over all shards. Unlike INFO, a scrape holds one shard at a time.
+//! The metrics that are sums over all shards.
 
 use super::exposition::Exposition;
 use super::info_fields::InfoFields;
 use crate::node::Node;
-use crate::shards::hold_set;
-use simurgh_kernel::core::Core;
-use simurgh_kernel::sync::oneshot;
+use crate::shards::read_each;
 use simurgh_kernel::time;
-use simurgh_protocol::ShardSet;
 use simurgh_storage::{Database, Shard};
-use std::sync::Arc;
 use std::time::Duration;
 
 /// After this wait for busy shards, the scrape goes on without the keyspace.
@@ -68,28 +64,13 @@ pub(super) struct KeyspaceTotals {
 }
 
 impl KeyspaceTotals {
-    /// `None` if `core` or a shard stays busy. The count runs on that core, because releasing a shard runs the commands
-    /// that have queued at it, and those must not delay health checks.
-    pub async fn gather(node: Arc<Node>, core: &Core) -> Option<Self> {
-        let (answer, totals) = oneshot::channel();
-        core.spawn(async move {
-            if !answer.is_closed() {
-                let _ = answer.send(Self::count(&node).await);
-            }
-        });
-        time::timeout(PATIENCE, totals).await.ok()?.ok()?
-    }
-
-    async fn count(node: &Node) -> Option<Self> {
+    /// `None` if a shard stays busy.
+    pub async fn gather(node: &Node) -> Option<Self> {
         let databases = vec![DatabaseTotals::default(); node.store.layout.databases.min(DATABASES_MAX + 1)];
         let (mut totals, now_ms) = (Self { databases, ..Self::default() }, time::wall_ms());
-        let visit_shards = async move {
-            for index in 0..node.store.layout.shards {
-                totals.add(hold_set(&node.store.shards, ShardSet::one(index)).await.get(index), now_ms);
-            }
-            totals
-        };
-        time::timeout(PATIENCE, visit_shards).await.ok()
+        let shards = &node.store.shards;
+        let left = read_each(shards, shards.all(), PATIENCE, |shard| totals.add(shard, now_ms)).await;
+        left.is_empty().then_some(totals)
     }
 
     fn add(&mut self, shard: &Shard, now_ms: i64) {

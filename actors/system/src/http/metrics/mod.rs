@@ -22,7 +22,7 @@ use keyspace::KeyspaceTotals;
 
 pub(super) async fn scrape(server: &HttpServer) -> HttpResponse {
     let (node, mut page) = (&server.node, Exposition::default());
-    let keyspace = KeyspaceTotals::gather(node.clone(), &server.cores[0]).await;
+    let keyspace = KeyspaceTotals::gather(node).await;
     let text = info_without_shards(node);
     let info = InfoFields::parse(&text);
     info.write(&mut page);

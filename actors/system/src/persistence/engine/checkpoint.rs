@@ -14,13 +14,13 @@ use crate::persistence::output::{failed, keyless_header};
 use crate::persistence::{
     ActiveSnapshot, PendingSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, Store, write_new,
 };
-use crate::shards::hold_set;
+use crate::shards::stint::Stint;
 use crate::stream::log::{AofEvent, mode_of};
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::sync::{MutexGuard, oneshot};
 use simurgh_kernel::time;
-use simurgh_protocol::ShardSet;
 use simurgh_protocol::knobs::Knob;
+use simurgh_storage::Shard;
 use simurgh_storage::Shards;
 use simurgh_storage::aof::manifest::Manifest;
 use simurgh_storage::aof::whole::FileChecksum;
@@ -84,11 +84,15 @@ impl StorageEngine {
 impl<'a> Checkpoint<'a> {
     /// Collects the changed keys, and writes the marker to `path`. Returns its length and checksum.
     pub async fn write_marker(&mut self, path: &str, begun: &PendingSnapshot) -> Result<FileChecksum, SnapshotError> {
+        let mut stint = Stint::new(&self.store.shards);
         for index in 0..self.store.layout.shards {
-            while !self.collect_step(index).await {
-                core::give_way().await;
+            while !self.collect_step(stint.hold(index).await.get(index)) {
+                if !stint.goes_on() {
+                    core::give_way().await;
+                }
             }
         }
+        stint.end();
         if begun.active.plan.is_cancelled() {
             return Err(SnapshotError::Cancelled);
         }
@@ -98,11 +102,10 @@ impl<'a> Checkpoint<'a> {
         Ok(whole)
     }
 
-    async fn collect_step(&mut self, index: usize) -> bool {
-        let mut held = hold_set(&self.store.shards, ShardSet::one(index)).await;
+    fn collect_step(&mut self, shard: &mut Shard) -> bool {
         let _guard = AbortOnUnwind::new();
         let mut changes = Vec::new();
-        let is_done = held.get(index).collect_changes(Knob::CheckpointBytes.or(STEP_BYTES), &mut changes);
+        let is_done = shard.collect_changes(Knob::CheckpointBytes.or(STEP_BYTES), &mut changes);
         self.changes.push(changes);
         is_done
     }
@@ -131,12 +134,16 @@ impl<'a> Checkpoint<'a> {
             self.engine.state().root = Some(root);
             self.engine.review_size(&self.store.configuration.current().config);
         }
+        // The lists are freed while no shard is held.
+        let mut lists = Vec::new();
+        let mut stint = Stint::new(&self.store.shards);
         for index in 0..self.store.layout.shards {
-            let mut held = hold_set(&self.store.shards, ShardSet::one(index)).await;
-            let guard = AbortOnUnwind::new();
-            let lists = held.get(index).end_checkpoint(is_installed);
-            drop((guard, held));
-            drop(lists);
+            let held = stint.hold(index).await;
+            let _guard = AbortOnUnwind::new();
+            lists.push(held.get(index).end_checkpoint(is_installed));
+            if !stint.goes_on() {
+                lists.clear();
+            }
         }
     }
 }

@@ -4,12 +4,12 @@
 
 use super::StorageEngine;
 use crate::persistence::Store;
-use crate::shards::{ShardHold, hold_set};
+use crate::shards::ShardHold;
+use crate::shards::stint::Stint;
 use simurgh_engines::View;
 use simurgh_kernel::blocking;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::sync::{Mutex, oneshot};
-use simurgh_protocol::ShardSet;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::cold::{Fetch, Fetched, LoadError, Need, ValuePin};
 use simurgh_storage::{Key, Shard};
@@ -111,8 +111,9 @@ async fn fetch_by(
         by_shard.entry(store.layout.shard_of(&it.key)).or_default().push(place);
     }
     let (mut fetches, mut places) = (Vec::new(), Vec::new());
+    let mut stint = Stint::new(&store.shards);
     for (&index, of_shard) in &by_shard {
-        let mut held = hold_set(&store.shards, ShardSet::one(index)).await;
+        let held = stint.hold(index).await;
         let (_guard, shard) = (AbortOnUnwind::new(), held.get(index));
         for &place in of_shard {
             let WantedKey { home, key, need } = &wanted[place];
@@ -127,6 +128,7 @@ async fn fetch_by(
             }
         }
     }
+    stint.end();
     let results = read(engine, fetches, reader).await;
     let mut unread: Vec<usize> =
         places.into_iter().zip(&results).filter_map(|(place, result)| result.is_none().then_some(place)).collect();
@@ -137,13 +139,13 @@ async fn fetch_by(
         if then.is_none() && !fetched.peek().is_some_and(is_here) {
             continue;
         }
-        let mut held = hold_set(&store.shards, ShardSet::one(index)).await;
+        let held = stint.hold(index).await;
         let _guard = AbortOnUnwind::new();
         while let Some(next) = fetched.next_if(is_here) {
             outcome = outcome.and(held.get(index).install(next));
         }
         store.memory.publish(held.get(index));
-        then.iter_mut().for_each(|then| then(&mut held, index));
+        then.iter_mut().for_each(|then| then(held, index));
     }
     (unread, outcome)
 }

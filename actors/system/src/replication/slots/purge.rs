@@ -3,13 +3,12 @@
 //! The map lists such slots until their deletion is committed, so a new primary goes on where the last one stopped.
 
 use crate::node::Node;
-use crate::shards::hold_set;
+use crate::shards::stint::Stint;
 use crate::stream::log::Promise;
 use simurgh_cluster::group::{MapChange, Order};
 use simurgh_cluster::{HashSlot, SlotSet};
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::time;
-use simurgh_protocol::ShardSet;
 use simurgh_storage::slot_for;
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,24 +48,25 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
     for index in 0..store.layout.shards {
         let mut own: Vec<HashSlot> =
             slots.iter().filter(|slot| store.layout.shard_of_slot(slot_for(*slot)) == index).collect();
+        let mut stint = Stint::new(&store.shards);
         while !own.is_empty() {
-            let mut held = hold_set(&store.shards, ShardSet::one(index)).await;
+            let held = stint.hold(index).await;
             leads()?;
             let leftovers = due(node)?.0;
             while own.pop_if(|slot| !leftovers.contains(*slot) || held.get(index).keys_in_slot(*slot) == 0).is_some() {}
             let Some(&slot) = own.last() else { break };
             let is_behind = store.engine.as_ref().is_some_and(|it| it.is_behind(&node.configuration.current().config));
             if store.pause.is_active() || store.log.refuses() || store.is_congested() || is_behind {
-                drop(held);
+                stint.end();
                 time::sleep(LOOK).await;
                 continue;
             }
             let (guard, mut discarded) = (AbortOnUnwind::new(), Vec::new());
             let live = node.configuration.current();
-            let removed = node.change_in_background(&live, &mut held, index, |shard, effects| {
+            let removed = node.change_in_background(&live, held, index, |shard, effects| {
                 shard.remove_from_slot(slot, effects, &mut discarded)
             });
-            drop((guard, held));
+            drop(guard);
             if !discarded.is_empty() {
                 store.discard(discarded);
             }
@@ -74,7 +74,9 @@ async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
                 tracing::warn!("The keys of slot {slot} cannot be deleted yet: {error}");
                 return None;
             }
-            core::yield_now().await;
+            if !stint.goes_on() {
+                core::yield_now().await;
+            }
         }
     }
     let position = store.stream.head().file_position;

@@ -24,7 +24,7 @@ impl Connection {
         // Requests may have arrived, and the new task must leave its own waker wherever this one has.
         self.has_more = true;
         self.client.iter_mut().for_each(|client| client.forget_wakers());
-        node.cores.get().expect("a node with connections has cores")[core].spawn(self.arrive(registered));
+        node.core(core).spawn(self.arrive(registered));
     }
 
     /// Boxed, because the future may contain the next move.

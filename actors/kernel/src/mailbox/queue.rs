@@ -1,0 +1,336 @@
+//! The one queue of all who wait for actors, in the order of their arrival.
+//!
+//! A waiter asks for all its actors at once. A released actor is *reserved* for the first waiter that lacks it, so a
+//! waiter waits only for the holds and waiters that were there before it. Actors move as sets: handing over 256 of them
+//! costs the same as handing over one.
+//!
+//! Two rules soften the order:
+//!
+//! * A waiter *gives way* while an actor that it wants is held for long. It then reserves nothing, and keeps its place.
+//! * Nobody uses a reserved actor, so a holder can take it from its waiter. The waiter gets it back with the release.
+//!
+//! The actors of a wide hold that nobody waits for stay here as *spare*, so the next wide hold need not touch their lanes.
+
+use super::lane::Lanes;
+use crate::rehearsal::{Point, reached};
+use simurgh_protocol::ShardSet;
+use std::collections::VecDeque;
+use std::task::{Poll, Waker};
+
+/// How often a waiter gives way. After that it keeps its actors, so that a series of long holds cannot starve it.
+const GIVING_WAY_MAX: u8 = 3;
+/// In a longer queue, finding the actors that nobody else waits for costs more than it saves.
+const SHORT_QUEUE: usize = 16;
+
+/// A place in the queue. Lower tickets come first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Ticket(pub u64);
+
+impl Ticket {
+    /// Of the gate's holder.
+    pub const OVERTAKING: Self = Self(0);
+}
+
+/// Who gets a waiter's actors.
+enum Recipient<J: ?Sized> {
+    Job(Box<J>),
+    /// The owner of the ticket, who fetches them.
+    Task(Option<Waker>),
+}
+
+struct Waiter<J: ?Sized> {
+    ticket: Ticket,
+    wanted: ShardSet,
+    reserved: ShardSet,
+    /// The rest of `wanted`. While the waiter gives way, only one actor that is held for long.
+    missing: ShardSet,
+    /// How often it may still give way.
+    patience: u8,
+    recipient: Recipient<J>,
+}
+
+impl<J: ?Sized> Waiter<J> {
+    fn new(ticket: Ticket, wanted: ShardSet, patience: u8) -> Self {
+        Self { ticket, wanted, reserved: ShardSet::EMPTY, missing: wanted, patience, recipient: Recipient::Task(None) }
+    }
+
+    fn gives_way(&self) -> bool {
+        self.reserved | self.missing != self.wanted
+    }
+
+    /// Takes what it is missing out of `free`.
+    fn reserve(&mut self, free: &mut ShardSet) {
+        let taken = self.missing & *free;
+        self.reserved |= taken;
+        self.missing -= taken;
+        *free -= taken;
+    }
+}
+
+/// Waiters that have all their actors. The caller runs or wakes them after it has unlocked the queue.
+pub(super) struct Ready<J: ?Sized> {
+    pub jobs: VecDeque<(Box<J>, ShardSet)>,
+    pub tasks: Vec<Waker>,
+}
+
+impl<J: ?Sized> Default for Ready<J> {
+    fn default() -> Self {
+        Self { jobs: VecDeque::new(), tasks: Vec::new() }
+    }
+}
+
+pub(super) struct Queue<J: ?Sized> {
+    /// By ticket. No waiter is missing an actor that is spare, or reserved for a later waiter.
+    waiters: VecDeque<Waiter<J>>,
+    /// The actors of served tasks, until they are fetched.
+    granted: Vec<(Ticket, ShardSet)>,
+    next: Ticket,
+    /// The actors whose lanes are watched: at least those that are missing, reserved, spare or held for long.
+    watched: ShardSet,
+    spare: ShardSet,
+    long: ShardSet,
+    wide: usize,
+}
+
+impl<J: ?Sized> Queue<J> {
+    pub fn new(wide: usize) -> Self {
+        Self {
+            waiters: VecDeque::new(),
+            granted: Vec::new(),
+            next: Ticket(Ticket::OVERTAKING.0 + 1),
+            watched: ShardSet::EMPTY,
+            spare: ShardSet::EMPTY,
+            long: ShardSet::EMPTY,
+            wide,
+        }
+    }
+
+    pub fn has_spare(&self) -> bool {
+        !self.spare.is_empty()
+    }
+
+    pub fn long(&self) -> ShardSet {
+        self.long
+    }
+
+    /// The ticket of the first waiter, or the next ticket if nobody waits.
+    pub fn first(&self) -> Ticket {
+        self.waiters.front().map_or(self.next, |waiter| waiter.ticket)
+    }
+
+    /// Gives the caller all of `wanted`, or else returns its ticket.
+    pub fn join(&mut self, wanted: ShardSet, lanes: &impl Lanes) -> Option<Ticket> {
+        if self.spare.covers(wanted) {
+            self.spare -= wanted;
+            return None;
+        }
+        let ticket = self.next;
+        self.next.0 += 1;
+        self.insert(self.waiters.len(), Waiter::new(ticket, wanted, GIVING_WAY_MAX), lanes)
+    }
+
+    /// Asks for `wanted` ahead of all waiters, unless such a request is open. Returns the actors of the request once it
+    /// has all of them, and until then none.
+    pub fn overtake(&mut self, wanted: ShardSet, lanes: &impl Lanes) -> ShardSet {
+        if let Some(granted) = self.fetch(Ticket::OVERTAKING) {
+            return granted;
+        }
+        let waits = self.first() == Ticket::OVERTAKING
+            || self.insert(0, Waiter::new(Ticket::OVERTAKING, wanted, 0), lanes).is_some();
+        if waits { ShardSet::EMPTY } else { wanted }
+    }
+
+    /// Returns the waiter's ticket, or nothing if it has got its actors at once.
+    fn insert(&mut self, place: usize, waiter: Waiter<J>, lanes: &impl Lanes) -> Option<Ticket> {
+        let ticket = waiter.ticket;
+        self.waiters.insert(place, waiter);
+        let mut free = ShardSet::EMPTY;
+        self.aim(place, &mut free, lanes);
+        if self.waiters[place].missing.is_empty() {
+            self.remove_served(place, lanes);
+            return None;
+        }
+        Some(ticket)
+    }
+
+    /// Lets `job` wait in the place of `ticket`. Returns the job if the ticket is served: the caller holds the actors then.
+    pub fn leave_job(&mut self, ticket: Ticket, job: Box<J>) -> Option<Box<J>> {
+        let Some(place) = self.place_of(ticket) else {
+            self.fetch(ticket).expect("a ticket waits or is served");
+            return Some(job);
+        };
+        self.waiters[place].recipient = Recipient::Job(job);
+        None
+    }
+
+    /// Ready once `ticket` no longer waits.
+    pub fn poll(&mut self, ticket: Ticket, waker: &Waker) -> Poll<()> {
+        let Some(place) = self.place_of(ticket) else { return Poll::Ready(()) };
+        self.waiters[place].recipient = Recipient::Task(Some(waker.clone()));
+        Poll::Pending
+    }
+
+    /// Gives the caller the actors of a served ticket.
+    pub fn fetch(&mut self, ticket: Ticket) -> Option<ShardSet> {
+        let place = self.granted.iter().position(|(served, _)| *served == ticket)?;
+        Some(self.granted.swap_remove(place).1)
+    }
+
+    /// Ends a task's wait. Returns the actors that it has got so far, for the caller to release.
+    pub fn cancel(&mut self, ticket: Ticket) -> ShardSet {
+        match self.place_of(ticket).and_then(|place| self.waiters.remove(place)) {
+            Some(waiter) => waiter.reserved,
+            None => self.fetch(ticket).expect("a ticket waits or is served"),
+        }
+    }
+
+    /// Removes the picked jobs that want an actor of `set`. Returns them, and their actors for the caller to release.
+    pub fn remove_jobs(&mut self, set: ShardSet, mut pick: impl FnMut(&J) -> bool) -> (Vec<Box<J>>, ShardSet) {
+        let mut jobs = Vec::new();
+        let mut reserved = ShardSet::EMPTY;
+        for waiter in std::mem::take(&mut self.waiters) {
+            match waiter.recipient {
+                Recipient::Job(job) if waiter.wanted.meets(set) && pick(&job) => {
+                    jobs.push(job);
+                    reserved |= waiter.reserved;
+                }
+                Recipient::Job(_) | Recipient::Task(_) => self.waiters.push_back(waiter),
+            }
+        }
+        (jobs, reserved)
+    }
+
+    /// Gives the caller actor `index`, if it is spare.
+    pub fn take_spare(&mut self, index: usize, lanes: &impl Lanes) -> bool {
+        let is_spare = self.spare.has(index);
+        if is_spare {
+            self.spare.remove(index);
+            self.watched.remove(index);
+            lanes.lane(index).set_held();
+        }
+        is_spare
+    }
+
+    /// Gives the caller the actors of `set` that are reserved for the waiters from `place` on.
+    pub fn take_reserved(&mut self, place: usize, set: ShardSet) -> ShardSet {
+        let mut left = set;
+        for waiter in self.waiters.range_mut(place..) {
+            if left.is_empty() {
+                break;
+            }
+            let taken = waiter.reserved & left;
+            if !taken.is_empty() {
+                reached(Point::ReservedTaken);
+                waiter.reserved -= taken;
+                waiter.missing |= taken;
+                left -= taken;
+            }
+        }
+        set - left
+    }
+
+    /// Takes back `set`, which the caller has held.
+    pub fn pass_on(&mut self, set: ShardSet, lanes: &impl Lanes, ready: &mut Ready<J>) {
+        self.long -= set;
+        (set - self.watched).iter().for_each(|index| lanes.lane(index).set_idle());
+        self.distribute(set & self.watched, lanes, ready);
+    }
+
+    /// Lets the waiters for `set` give way, until its holder releases it.
+    pub fn note_long(&mut self, set: ShardSet, lanes: &impl Lanes, ready: &mut Ready<J>) {
+        // The caller is not trusted to hold `set`, so whatever nobody uses is dealt out again.
+        let mut free = self.take_idle(set, lanes) | self.take_reserved(0, set);
+        self.long |= set - free;
+        for waiter in &mut self.waiters {
+            if !waiter.gives_way() {
+                give_way(waiter, self.long, &mut free);
+            }
+        }
+        self.distribute(free, lanes, ready);
+    }
+
+    /// Reserves each actor of `free` for the first waiter that is missing it.
+    fn distribute(&mut self, mut free: ShardSet, lanes: &impl Lanes, ready: &mut Ready<J>) {
+        let is_wide = free.count() >= self.wide;
+        let mut place = 0;
+        while !free.is_empty()
+            && let Some(skipped) = self.waiters.range(place..).position(|waiter| waiter.missing.meets(free))
+        {
+            place += skipped;
+            self.waiters[place].reserve(&mut free);
+            if self.waiters[place].gives_way() {
+                self.aim(place, &mut free, lanes);
+            }
+            if self.waiters[place].missing.is_empty() {
+                self.serve(place, lanes, ready);
+            } else {
+                place += 1;
+            }
+        }
+        if is_wide {
+            self.spare |= free;
+        } else {
+            self.watched -= free;
+            free.iter().for_each(|index| lanes.lane(index).set_idle());
+        }
+    }
+
+    /// Decides what the waiter at `place` waits for, and reserves all of it that neither a hold nor an earlier waiter has.
+    fn aim(&mut self, place: usize, free: &mut ShardSet, lanes: &impl Lanes) {
+        let waiter = &mut self.waiters[place];
+        waiter.missing = waiter.wanted - waiter.reserved;
+        give_way(waiter, self.long, free);
+        let missing = waiter.missing - *free;
+        *free |= self.take_idle(missing, lanes);
+        *free |= self.take_reserved(place + 1, missing - *free);
+        self.waiters[place].reserve(free);
+    }
+
+    /// Watches `set`, and takes those of its actors that are idle or spare.
+    fn take_idle(&mut self, set: ShardSet, lanes: &impl Lanes) -> ShardSet {
+        let idle: ShardSet = (set - self.watched).iter().filter(|index| lanes.lane(*index).watch()).collect();
+        let spare = set & self.spare;
+        self.watched |= set;
+        self.spare -= set;
+        idle | spare
+    }
+
+    fn serve(&mut self, place: usize, lanes: &impl Lanes, ready: &mut Ready<J>) {
+        let waiter = self.remove_served(place, lanes);
+        match waiter.recipient {
+            Recipient::Job(job) => ready.jobs.push_back((job, waiter.wanted)),
+            Recipient::Task(waker) => {
+                self.granted.push((waiter.ticket, waiter.wanted));
+                ready.tasks.extend(waker);
+            }
+        }
+    }
+
+    /// Removes a waiter that has all its actors. Those that nobody else waits for are no longer watched, so that the next
+    /// job spins for them, and the queue can stay empty.
+    fn remove_served(&mut self, place: usize, lanes: &impl Lanes) -> Waiter<J> {
+        let waiter = self.waiters.remove(place).expect("the caller has found it");
+        assert_eq!(waiter.reserved, waiter.wanted, "a waiter is served with all its actors");
+        if waiter.wanted.count() < self.wide && self.waiters.len() - place <= SHORT_QUEUE {
+            let unwanted = self.waiters.range(place..).fold(waiter.wanted, |set, later| set - later.missing);
+            self.watched -= unwanted;
+            unwanted.iter().for_each(|index| lanes.lane(index).set_held());
+        }
+        waiter
+    }
+
+    fn place_of(&self, ticket: Ticket) -> Option<usize> {
+        self.waiters.binary_search_by_key(&ticket, |waiter| waiter.ticket).ok()
+    }
+}
+
+/// If the waiter is missing an actor that is held for `long`, lets it wait for that alone, and adds its actors to `free`.
+fn give_way<J: ?Sized>(waiter: &mut Waiter<J>, long: ShardSet, free: &mut ShardSet) {
+    let Some(awaited) = (waiter.missing & long).iter().last().map(ShardSet::one) else { return };
+    if waiter.patience > 0 && awaited != waiter.wanted {
+        reached(Point::GaveWay);
+        waiter.patience -= 1;
+        waiter.missing = awaited;
+        *free |= std::mem::take(&mut waiter.reserved);
+    }
+}
