@@ -2,6 +2,7 @@
 
 import functools
 import json
+import os
 import random
 import re
 import statistics
@@ -19,6 +20,7 @@ from pykit import REPOSITORY, Server, program
 OUT = REPOSITORY / "target/bench"
 # Debian's Valkey has jemalloc, as most installations do. `tests/oracles/install --with-bench` installs it.
 PEERS = ["redis-8.8.0", "valkey-sid"]
+ALL_PROCESSORS = ",".join(map(str, sorted(os.sched_getaffinity(0))))
 # For each row and server, the figure of each round.
 Results = dict[Hashable, dict[str, list[float]]]
 
