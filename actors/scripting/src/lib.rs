@@ -9,6 +9,7 @@ mod digest;
 mod library;
 mod lua;
 mod plugin;
+mod reach;
 mod script;
 #[cfg(feature = "wasm")]
 mod wasm;
@@ -19,6 +20,7 @@ pub use digest::{DIGEST_LENGTH, sha1, sha1_hex};
 pub use library::{Function, HeaderError, Language, Library, is_name};
 pub use lua::LuaEngine;
 pub use plugin::{OUT_OF_FUEL, PLUGIN_BYTES_MAX, PluginError, PluginHost, TypedKey};
+pub use reach::KeyReach;
 pub use script::{Script, ScriptFlags, ShebangError};
 #[cfg(feature = "wasm")]
 pub use wasm::WasmEngine;
@@ -128,6 +130,17 @@ pub enum Callable<'a> {
         /// The request's arguments, for FUNCTION STATS.
         request: &'a [&'a [u8]],
     },
+}
+
+impl Callable<'_> {
+    /// The shards that its commands can need, unless commands have been renamed.
+    #[must_use]
+    pub fn reach(&self) -> KeyReach {
+        match self {
+            Self::Script { script, .. } => script.reach(),
+            Self::Function { library, .. } => library.reach(),
+        }
+    }
 }
 
 /// The error that ended a script.

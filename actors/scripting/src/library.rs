@@ -2,6 +2,7 @@
 //! it is loaded (<https://redis.io/docs/latest/develop/programmability/functions-intro/>).
 
 use crate::ScriptFlags;
+use crate::reach::{KeyReach, SourceKind};
 use simurgh_protocol::command::PluginDeclaration;
 use simurgh_protocol::quoted::split_quoted;
 
@@ -86,6 +87,7 @@ pub struct Library {
     /// Its functions, by name.
     pub functions: Vec<Function>,
     body: usize,
+    reach: KeyReach,
 }
 
 /// Whether a library or function may be called so.
@@ -123,13 +125,23 @@ impl Library {
         let is_named = |language: &Language| engine.eq_ignore_ascii_case(language.name().as_bytes());
         let language = [Language::Lua, Language::Wasm].into_iter().find(is_named);
         let language = language.ok_or_else(|| HeaderError::Engine(text(engine)))?;
-        Ok(Self { id, name: text(name).into(), language, source: source.into(), functions: Vec::new(), body })
+        let reach = match language {
+            Language::Lua => KeyReach::of(&source[body..], SourceKind::Library),
+            Language::Wasm => KeyReach::Any,
+        };
+        Ok(Self { id, name: text(name).into(), language, source: source.into(), functions: Vec::new(), body, reach })
     }
 
     /// Whether it has declared a command.
     #[must_use]
     pub fn is_plugin(&self) -> bool {
         self.functions.iter().any(|function| function.command.is_some())
+    }
+
+    /// The shards that any of its functions can need, unless commands have been renamed.
+    #[must_use]
+    pub fn reach(&self) -> KeyReach {
+        self.reach
     }
 
     /// The source after the header. The header's newline stays, to keep line numbers.

@@ -1,5 +1,7 @@
 //! A script's source and its header line, such as `#!lua flags=no-writes,allow-oom`.
 
+use crate::reach::{KeyReach, SourceKind};
+
 /// The flags of a script's header line.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ScriptFlags {
@@ -75,16 +77,24 @@ pub struct Script {
     /// The flags of the header line.
     pub flags: ScriptFlags,
     body: usize,
+    reach: KeyReach,
 }
 
 impl Script {
-    /// Reads the first line of `source`.
+    /// Reads the first line of `source`, and proves the reach of the rest.
     ///
     /// # Errors
     /// [`ShebangError`].
     pub fn new(source: &[u8]) -> Result<Self, ShebangError> {
         let (flags, body) = read_first_line(source)?;
-        Ok(Self { source: source.into(), flags, body })
+        let reach = KeyReach::of(&source[body..], SourceKind::Script);
+        Ok(Self { source: source.into(), flags, body, reach })
+    }
+
+    /// The shards that its commands can need, unless commands have been renamed.
+    #[must_use]
+    pub fn reach(&self) -> KeyReach {
+        self.reach
     }
 
     /// The source after the header. The header's newline stays, to keep line numbers.
