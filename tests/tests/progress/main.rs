@@ -1,0 +1,15 @@
+//! Nobody starves: clients and the server's own work go on while a load saturates shards, on real threads.
+//!
+//! The tests count work and never compare rates. A load lasts until its test ends, so work that only runs on an idle
+//! shard meets the kit's time-out. `docs/stress.md` lists the variables.
+
+mod drawn;
+mod fixed;
+mod fixture;
+#[path = "../group/nodes.rs"]
+#[allow(dead_code, reason = "the tests of groups use the rest")]
+mod group_nodes;
+mod large_set;
+mod load;
+mod memory;
+mod round;
