@@ -1,7 +1,7 @@
 //! `cmsgpack`: MessagePack as lua-cmsgpack 0.4 reads and writes it (<https://github.com/msgpack/msgpack/blob/master/spec.md>).
 #![allow(unsafe_code)]
 
-use super::memory::{REFERENCES_MAX, RESULTS_MAX};
+use super::memory::{CODEC_BUFFER_BYTES, REFERENCES_MAX, RESULTS_MAX};
 use super::native::guard::count_arguments;
 use super::native::values::{self, Builder, TableRef, ValueRef};
 use super::raise::{CodecError, bad_argument, bad_type, fault};
@@ -31,7 +31,7 @@ pub(super) fn table(lua: &Lua) -> mlua::Result<Table> {
         if args.is_empty() {
             return Err(bad_argument(lua, 0, "pack", "MessagePack pack needs input."));
         }
-        let mut out = Vec::new();
+        let mut out = Vec::with_capacity(CODEC_BUFFER_BYTES);
         for some in args.into_vec().chunks(PUSHED_MAX) {
             let some: Variadic<_> = some.iter().collect();
             // SAFETY: the output is owned here, and `write` and `write_table` own nothing that needs dropping.

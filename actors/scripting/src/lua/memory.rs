@@ -26,6 +26,9 @@ pub(super) const REFERENCES_MAX: usize = 7500;
 /// How many results a function can have: Lua's stack has room for 8000, and `mlua` wants some of it.
 pub(super) const RESULTS_MAX: usize = 7990;
 
+/// The first size of a buffer of `cjson` or `cmsgpack`. Small documents then need no reallocation.
+pub(super) const CODEC_BUFFER_BYTES: usize = 512;
+
 /// The text for a run that wants more.
 pub(super) const NO_MEMORY: &str = "not enough memory";
 

@@ -4,6 +4,7 @@ use super::super::native::values::{self, Builder};
 use super::super::number::read_f64;
 use super::super::raise::{CodecError, fault};
 use super::{DEPTH_MAX, JsonSettings};
+use crate::lua::memory::CODEC_BUFFER_BYTES;
 use mlua::{Lua, Value};
 
 /// A JSON text as a value.
@@ -12,7 +13,7 @@ pub(super) fn decode(lua: &Lua, text: &[u8], settings: &JsonSettings) -> mlua::R
     if text.len() >= 2 && (text[0] == 0 || text[1] == 0) {
         return Err(fault(lua, "JSON parser does not support UTF-16 or UTF-32"));
     }
-    let mut reader = JsonReader { text, at: 0, settings, depth: 0, string: Vec::new() };
+    let mut reader = JsonReader { text, at: 0, settings, depth: 0, string: Vec::with_capacity(CODEC_BUFFER_BYTES) };
     // SAFETY: the reader's buffer is owned here. Its methods hold only tokens, which are `Copy`, and a refusal ends the parse.
     unsafe { values::build(lua, |out| reader.document(out)) }?.map_err(|refusal| refusal.into_error(lua))
 }

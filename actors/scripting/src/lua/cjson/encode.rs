@@ -4,12 +4,13 @@ use super::super::native::values::{self, TableRef, ValueRef};
 use super::super::number::push_g;
 use super::super::raise::CodecError;
 use super::{DEPTH_MAX, Invalid, JsonSettings};
+use crate::lua::memory::CODEC_BUFFER_BYTES;
 use mlua::{Lua, Value};
 
 /// A value as JSON text.
 #[allow(unsafe_code)]
 pub(super) fn encode(lua: &Lua, value: &Value, settings: &JsonSettings) -> mlua::Result<mlua::String> {
-    let mut writer = JsonWriter { settings, out: Vec::new() };
+    let mut writer = JsonWriter { settings, out: Vec::with_capacity(CODEC_BUFFER_BYTES) };
     // SAFETY: the output is owned here. The writer's methods own nothing across a call of a table, and a refusal ends the walk.
     unsafe { values::read(lua, value, |value| writer.value(value, 0)) }?.map_err(|refusal| refusal.into_error(lua))?;
     lua.create_string(writer.out)
