@@ -11,7 +11,7 @@ use simurgh_tests::server::Server;
 
 /// Enough to make a read a long command, which runs on a worker.
 const MEMBERS: usize = 40_000;
-const READERS: usize = 8;
+const READERS: usize = 16;
 const LONG_READ: &str = "SINTERCARD 2 large large";
 
 pub fn add_large_set(server: &Server) {
@@ -60,6 +60,10 @@ fn a_group_keeps_its_primary_while_the_other_members_serve_the_readers() {
         let mut client = connect(&primary.server);
         for count in 1..=5 {
             assert_eq!(ask(&mut client, "INCR {large}:count"), count.to_string());
+            // One member completes the quorum, so the reply alone says nothing about the other.
+            for member in [&second, &third] {
+                wait_for_reply(&mut connect(&member.server), "GET {large}:count", &count.to_string());
+            }
         }
         loads.iter().for_each(Load::assert_every_client_advances);
         assert_eq!(primary.field("group_epoch"), epoch);

@@ -72,11 +72,19 @@ fn connect_aside(server: &Server) -> TestClient {
 /// The replica acknowledges several writes, one after the other, and then has them.
 pub fn assert_follows(primary: &Server, replica: &Server) {
     let mut client = connect_aside(primary);
-    for _ in 0..3 {
-        ask_ok(&mut client, "INCR {large}:followed");
-        assert_eq!(ask(&mut client, "WAIT 1 0"), "1");
-    }
-    assert_eq!(ask(&mut connect_aside(replica), "GET {large}:followed"), "3");
+    let mut written = ask_ok(&mut client, "INCR {large}:followed");
+    // All writes share one time-out, because a starving replica finds its shard idle now and then.
+    wait_until("the replica acknowledges five writes", || {
+        if ask_ok(&mut client, "WAIT 1 1000") == "0" {
+            return false;
+        }
+        if written == "5" {
+            return true;
+        }
+        written = ask_ok(&mut client, "INCR {large}:followed");
+        false
+    });
+    assert_eq!(ask(&mut connect_aside(replica), "GET {large}:followed"), written);
 }
 
 fn assert_saves(server: &Server) {
