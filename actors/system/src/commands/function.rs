@@ -4,6 +4,7 @@
 //! A command that changes libraries holds every shard and is logged verbatim.
 
 use super::cluster::shared_libraries;
+use super::scripting::with_words;
 use crate::client::Client;
 use crate::execution::script::run_script;
 use crate::scripting::functions::{Libraries, LoadRules, LoadTimeLimit, register};
@@ -88,14 +89,14 @@ fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bo
         let command = if is_ro { ConnectionCommand::FcallRo } else { ConnectionCommand::Fcall };
         client.show_to_monitors(Command::Connection(command), args);
     }
-    let found = client.node.scripting.libraries().function(args.at(1));
-    let (library, index) = found.ok_or(CommandError::Text("ERR Function not found"))?;
-    let function = library.functions.get(index).ok_or(CommandError::Text("ERR Function not found"))?;
+    let found = client.node.scripting.function(args.at(1)).ok_or(CommandError::Text("ERR Function not found"))?;
+    let function = found.function();
     let keys = key_count(args)?;
     let rules = client.admit_script(function.flags, is_ro)?;
-    let request: Vec<&[u8]> = args.from(0).collect();
-    let callable = Callable::Function { library: &library, name: &function.name, request: &request };
-    run_script(client, shards, callable, request[3..].split_at(keys), rules)
+    with_words(args, |request| {
+        let callable = Callable::Function { library: &found.library, name: &function.name, request };
+        run_script(client, shards, callable, request[3..].split_at(keys), rules)
+    })
 }
 
 /// Notes a change of the libraries, which is logged as it was sent.

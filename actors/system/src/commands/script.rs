@@ -1,6 +1,6 @@
 //! SCRIPT: manages cached and running scripts (<https://redis.io/docs/latest/commands/script-load/>).
 
-use super::scripting::read;
+use super::scripting::{NO_SCRIPT, read};
 use crate::client::Client;
 use crate::scripting::cache::digest_of;
 use crate::scripting::running::{NotKilled, ScriptKind};
@@ -35,7 +35,7 @@ pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 /// SCRIPT LOAD script.
 pub fn load(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
     let digest = sha1_hex(args.at(2));
-    let known = client.node.scripting.cache().find(&digest);
+    let known = client.node.scripting.cache().get(&digest);
     let script = match known {
         Some(script) => script,
         None => read(client, &digest, args.at(2))?,
@@ -57,10 +57,9 @@ pub fn exists(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) ->
 
 /// SCRIPT SHOW sha1, as in Valkey: the script's text.
 pub fn show(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    let digest = digest_of(args.at(2));
-    let script = digest.and_then(|digest| client.node.scripting.cache().find(&digest));
-    let script = script.ok_or(CommandError::Text("NOSCRIPT No matching script. Please use EVAL."))?;
-    client.reply.bulk(&script.source);
+    let found = client.node.scripting.script_by_digest(args.at(2)).ok_or(NO_SCRIPT)?;
+    found.note_use();
+    client.reply.bulk(&found.script.source);
     Ok(())
 }
 

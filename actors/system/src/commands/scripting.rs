@@ -7,14 +7,14 @@ use crate::scripting::cache::digest_of;
 use crate::scripting::{Engines, with_engine};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
-use simurgh_scripting::{Callable, Script, ScriptEngine, sha1_hex};
+use simurgh_scripting::{Callable, Script, ScriptEngine, ScriptFlags, sha1_hex};
 use simurgh_storage::Shards;
 use std::sync::Arc;
 
-/// Up to this many keys and arguments need no allocation.
-const FEW_WORDS: usize = 8;
+/// Up to this many words of a request need no allocation. Job queues send about twenty.
+const FEW_WORDS: usize = 24;
 
-const NO_SCRIPT: CommandError = CommandError::Text("NOSCRIPT No matching script. Please use EVAL.");
+pub(super) const NO_SCRIPT: CommandError = CommandError::Text("NOSCRIPT No matching script. Please use EVAL.");
 
 /// EVAL script numkeys \[key ...\] \[arg ...\].
 pub fn eval(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
@@ -48,17 +48,15 @@ fn key_count(args: &Args<'_>) -> Result<usize, CommandError> {
 fn evaluate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bool) -> Result<(), CommandError> {
     show_monitors(client, args, is_ro, false);
     let keys = key_count(args)?;
+    if let Some(found) = client.node.scripting.script_by_source(args.at(1)) {
+        found.note_use();
+        return run(client, args, shards, (found.callable(), found.script.flags, keys), is_ro);
+    }
     let digest = sha1_hex(args.at(1));
-    let known = client.node.scripting.cache().find(&digest);
-    let script = match known {
-        Some(script) => script,
-        None => {
-            let script = read(client, &digest, args.at(1))?;
-            client.node.scripting.cache().keep_for_now(&digest, script.clone());
-            script
-        }
-    };
-    run(client, args, shards, (&digest, &script, keys), is_ro)
+    let script = read(client, &digest, args.at(1))?;
+    client.node.scripting.cache().keep_for_now(&digest, script.clone());
+    let callable = Callable::Script { digest: &digest, script: &script };
+    run(client, args, shards, (callable, script.flags, keys), is_ro)
 }
 
 fn evaluate_kept(
@@ -68,10 +66,15 @@ fn evaluate_kept(
     is_ro: bool,
 ) -> Result<(), CommandError> {
     show_monitors(client, args, is_ro, true);
-    let digest = digest_of(args.at(1)).ok_or(NO_SCRIPT)?;
+    let Some(found) = client.node.scripting.script_by_digest(args.at(1)) else {
+        // A wrong count of keys is reported after a malformed digest, but before an unknown one.
+        digest_of(args.at(1)).ok_or(NO_SCRIPT)?;
+        key_count(args)?;
+        return Err(NO_SCRIPT);
+    };
     let keys = key_count(args)?;
-    let script = client.node.scripting.cache().find(&digest).ok_or(NO_SCRIPT)?;
-    run(client, args, shards, (&digest, &script, keys), is_ro)
+    found.note_use();
+    run(client, args, shards, (found.callable(), found.script.flags, keys), is_ro)
 }
 
 /// Monitors are shown the script before its commands.
@@ -104,16 +107,17 @@ fn run(
     client: &mut Client,
     args: &Args<'_>,
     shards: &mut dyn Shards,
-    (digest, script, key_count): (&str, &Script, usize),
+    (callable, flags, key_count): (Callable<'_>, ScriptFlags, usize),
     is_ro: bool,
 ) -> Result<(), CommandError> {
-    let rules = client.admit_script(script.flags, is_ro)?;
-    let callable = Callable::Script { digest, script };
+    let rules = client.admit_script(flags, is_ro)?;
+    with_words(args, |request| run_script(client, shards, callable, request[3..].split_at(key_count), rules))
+}
+
+/// Passes the words of a request as a slice.
+pub(super) fn with_words<R>(args: &Args<'_>, with: impl FnOnce(&[&[u8]]) -> R) -> R {
     let mut few: [&[u8]; FEW_WORDS] = [&[]; FEW_WORDS];
-    if let Some(words) = few.get_mut(..args.len() - 3) {
-        words.iter_mut().zip(args.from(3)).for_each(|(to, word)| *to = word);
-        return run_script(client, shards, callable, words.split_at(key_count), rules);
-    }
-    let words: Vec<&[u8]> = args.from(3).collect();
-    run_script(client, shards, callable, words.split_at(key_count), rules)
+    let Some(words) = few.get_mut(..args.len()) else { return with(&args.from(0).collect::<Vec<_>>()) };
+    words.iter_mut().zip(args.from(0)).for_each(|(to, word)| *to = word);
+    with(words)
 }

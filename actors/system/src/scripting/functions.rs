@@ -6,7 +6,9 @@
 //!
 //! A change of libraries holds every shard, so changes are logged in order.
 
+use super::function_lookup::FunctionHandles;
 use super::plugins::PluginTable;
+use super::shortcuts::publish;
 use super::{Engines, Scripting, with_engine};
 use crate::scripting::write_script_log;
 use simurgh_kernel::time;
@@ -19,8 +21,7 @@ use simurgh_storage::rdb::functions::FunctionsError;
 use std::collections::BTreeMap;
 use std::ops::{Deref, DerefMut};
 use std::rc::Rc;
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::Ordering::{Relaxed, Release};
+use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, MutexGuard, PoisonError};
 
 /// How long a library may take to register its functions, in ns.
@@ -250,37 +251,51 @@ pub(crate) enum Policy {
 impl Scripting {
     /// The libraries of this node.
     pub(crate) fn libraries(&self) -> LockedLibraries<'_> {
-        let libraries = self.libraries.lock().unwrap_or_else(PoisonError::into_inner);
-        LockedLibraries { libraries, plugins_version: &self.plugins_version }
+        LockedLibraries { locked: self.libraries.lock().unwrap_or_else(PoisonError::into_inner), scripting: self }
     }
 }
 
-/// The node's libraries under their lock. A change of their plug-ins is published when the lock is released.
+/// The libraries in force, and the threads' handles to their functions.
+#[derive(Debug, Default)]
+pub(super) struct NodeLibraries {
+    libraries: Libraries,
+    handles: FunctionHandles,
+}
+
+/// The node's libraries under their lock. A change is published when the lock is released.
 pub(crate) struct LockedLibraries<'a> {
-    libraries: MutexGuard<'a, Libraries>,
-    plugins_version: &'a AtomicU64,
+    locked: MutexGuard<'a, NodeLibraries>,
+    scripting: &'a Scripting,
+}
+
+impl LockedLibraries<'_> {
+    pub(super) fn handles(&mut self) -> &mut FunctionHandles {
+        &mut self.locked.handles
+    }
 }
 
 impl Deref for LockedLibraries<'_> {
     type Target = Libraries;
 
     fn deref(&self) -> &Libraries {
-        &self.libraries
+        &self.locked.libraries
     }
 }
 
 impl DerefMut for LockedLibraries<'_> {
     fn deref_mut(&mut self) -> &mut Libraries {
-        &mut self.libraries
+        // Any change may give a name to another function.
+        self.locked.handles = FunctionHandles::default();
+        &mut self.locked.libraries
     }
 }
 
 impl Drop for LockedLibraries<'_> {
     fn drop(&mut self) {
-        // Every batch reads the version, so it is written only when it changes.
-        if self.plugins_version.load(Relaxed) != self.libraries.plugins.version() {
-            self.plugins_version.store(self.libraries.plugins.version(), Release);
-        }
+        let NodeLibraries { libraries, handles } = &*self.locked;
+        publish(&self.scripting.plugins_version, libraries.plugins.version());
+        publish(&self.scripting.published.generation, libraries.generation);
+        publish(&self.scripting.published.functions_id, handles.id.0);
     }
 }
 
@@ -385,6 +400,23 @@ mod tests {
         };
         library.functions = functions.iter().map(function).collect();
         library
+    }
+
+    #[test]
+    fn a_call_sees_each_change_of_the_libraries() {
+        let scripting = Scripting::new(1);
+        let mut running = Vec::new();
+        for id in 1..3 {
+            scripting.libraries().add(library(id, "a", &["One"]), Collision::Replace).expect("a library");
+            let found = scripting.function(b"One").expect("a function");
+            assert_eq!(found.library.id, id);
+            assert!(Arc::ptr_eq(&found, &scripting.function(b"ONE").expect("a function")));
+            running.push(found);
+        }
+        assert!(Scripting::new(1).function(b"One").is_none());
+        scripting.libraries().flush();
+        assert!(scripting.function(b"One").is_none());
+        assert!(running.iter().all(|found| Arc::strong_count(&found.library) == 1));
     }
 
     #[test]

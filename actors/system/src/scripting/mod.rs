@@ -3,15 +3,17 @@
 //! `execution/script` runs them for clients.
 
 pub mod cache;
+pub mod function_lookup;
 pub mod functions;
 pub mod intent;
 pub mod plugins;
 pub mod replay;
 pub mod running;
+pub mod shortcuts;
 pub mod wide;
 
 use crate::scripting::cache::Cache;
-use crate::scripting::functions::Libraries;
+use crate::scripting::functions::NodeLibraries;
 use crate::scripting::running::LongScripts;
 use simurgh_kernel::rehearsal;
 use simurgh_protocol::CommandError;
@@ -19,9 +21,9 @@ use simurgh_protocol::command::Command;
 use simurgh_scripting::{LogLevel, LuaEngine, ScriptEngine};
 use std::cell::RefCell;
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::Mutex;
+use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::sync::atomic::{AtomicBool, AtomicU64};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// A node's scripting state.
 #[derive(Debug, Default)]
@@ -39,10 +41,21 @@ pub struct Scripting {
     pub(crate) function_engine_bytes: AtomicU64,
     /// DEBUG SET-DISABLE-DENY-SCRIPTS: scripts may call commands about clients and the server.
     pub(crate) looks_at_server: AtomicBool,
-    libraries: Mutex<Libraries>,
+    libraries: Mutex<NodeLibraries>,
     /// The version of the libraries' plug-ins, for requests to read without the lock.
     plugins_version: AtomicU64,
     next_library: AtomicU64,
+    published: Published,
+}
+
+/// What each call reads of the cache and the libraries, without their locks and in a cache line that is rarely written.
+#[derive(Debug, Default)]
+#[repr(align(64))]
+struct Published {
+    cache_id: AtomicU64,
+    flushes: AtomicU64,
+    functions_id: AtomicU64,
+    generation: AtomicU64,
 }
 
 /// Memory of scripts and functions in bytes, and how many functions there are.
@@ -94,11 +107,6 @@ impl Scripting {
         let container = command.spec().name.split('|').next().unwrap_or_default();
         self.looks_at_server.load(Relaxed) && ALLOWED.contains(&container)
     }
-
-    /// The scripts that are kept.
-    pub(crate) fn cache(&self) -> MutexGuard<'_, Cache> {
-        self.cache.lock().unwrap_or_else(PoisonError::into_inner)
-    }
 }
 
 /// The engines of a core: scripts and functions do not share one, as in Redis.
@@ -118,6 +126,8 @@ struct Owned {
     seed: u64,
     /// The count of cache flushes for scripts, that of library removals for functions, or the version of the plug-ins.
     as_of: u64,
+    /// The engine's memory when it was last published.
+    published_bytes: u64,
 }
 
 thread_local! {
@@ -131,8 +141,24 @@ const IDLE_MAX: usize = 5;
 pub(crate) const PLUGIN_SLICE: u32 = 100;
 /// An engine may keep one deleted library for this many live ones.
 const LIBRARIES_PER_STALE: usize = 16;
+/// An engine publishes its memory when that has changed by this many bytes.
+const PUBLISHED_BYTES_STEP: u64 = 16 << 10;
 
 impl Owned {
+    /// Updates the figure of INFO. Every run changes the memory a little, and all cores write the same figure.
+    fn publish_memory(&mut self, scripting: &Scripting) {
+        let figure = match self.which {
+            Engines::Scripts => &scripting.engine_bytes,
+            Engines::Functions => &scripting.function_engine_bytes,
+            Engines::Plugins => return,
+        };
+        let bytes = self.engine.memory() as u64;
+        if bytes.abs_diff(self.published_bytes) >= PUBLISHED_BYTES_STEP {
+            self.published_bytes = bytes;
+            figure.store(bytes, Relaxed);
+        }
+    }
+
     /// Updates the engine, or returns false if it must be replaced. A script flush replaces the engine. Libraries are
     /// removed one by one, because the others may have state.
     fn catch_up(&mut self, scripting: &Scripting, which: Engines, as_of: u64) -> bool {
@@ -164,8 +190,8 @@ impl Owned {
 /// An up-to-date engine of this core.
 fn engine(scripting: &Scripting, which: Engines) -> Result<Owned, CommandError> {
     let as_of = match which {
-        Engines::Scripts => scripting.cache().flushes(),
-        Engines::Functions => scripting.libraries().generation,
+        Engines::Scripts => scripting.published.flushes.load(Acquire),
+        Engines::Functions => scripting.published.generation.load(Acquire),
         Engines::Plugins => scripting.plugins_version(),
     };
     let take = |idle: &mut Vec<Owned>| {
@@ -189,7 +215,7 @@ fn engine(scripting: &Scripting, which: Engines) -> Result<Owned, CommandError> 
         None => engine,
     };
     let engine = engine.map_err(|why| CommandError::Owned(format!("ERR no script engine: {why}")))?;
-    Ok(Owned { engine: Box::new(engine), which, seed: scripting.seed, as_of })
+    Ok(Owned { engine: Box::new(engine), which, seed: scripting.seed, as_of, published_bytes: 0 })
 }
 
 /// Runs with an engine of this core. A suspended script keeps its engine.
@@ -200,6 +226,7 @@ pub(crate) fn with_engine<R>(
 ) -> Result<R, CommandError> {
     let mut owned = engine(scripting, which)?;
     let result = with(&mut owned.engine);
+    owned.publish_memory(scripting);
     if owned.engine.is_spent() {
         tracing::warn!("function libraries keep too much memory between calls, so their Lua state is reset");
         return result;
