@@ -190,7 +190,7 @@ pub(crate) struct ScriptState {
     /// The gate is all that it lacks.
     pub lacks_gate: bool,
     /// The next request is such a second run.
-    pub wants_all: bool,
+    pub is_second_run: bool,
     /// The client runs in a fiber, so a script may begin.
     pub in_turns: bool,
 }

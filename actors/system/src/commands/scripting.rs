@@ -80,7 +80,7 @@ fn evaluate_kept(
 /// Monitors are shown the script before its commands.
 fn show_monitors(client: &mut Client, args: &Args<'_>, is_ro: bool, is_kept: bool) {
     use simurgh_protocol::command::{Command, ConnectionCommand};
-    if client.node.observers.monitors.has_any() && !client.script.wants_all {
+    if client.node.observers.monitors.has_any() && !client.script.is_second_run {
         let command = match (is_kept, is_ro) {
             (false, false) => ConnectionCommand::Eval,
             (false, true) => ConnectionCommand::EvalRo,

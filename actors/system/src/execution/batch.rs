@@ -215,7 +215,7 @@ impl Client {
             if !self.run_request(incoming, next, &mut HeldShards(held)) {
                 if std::mem::take(&mut self.script.lacks_gate) {
                     incoming.widen_next(ShardSet::GATE);
-                } else if self.script.wants_all && self.pending.wait.is_none() {
+                } else if self.script.is_second_run && self.pending.wait.is_none() {
                     self.node.scripting.wide.learn(&incoming.args(next), &self.node.store.layout);
                     incoming.widen_next(self.node.store.shards.all());
                 }

@@ -67,8 +67,8 @@ impl Client {
                 }
             }
         }
-        self.script.wants_all = std::mem::take(&mut self.script.restarts);
-        if self.script.wants_all {
+        self.script.is_second_run = std::mem::take(&mut self.script.restarts);
+        if self.script.is_second_run {
             return false;
         }
         !self.awaits_census() && (self.pending.walking.is_none() || self.walk_on(next.found, &args, shards))

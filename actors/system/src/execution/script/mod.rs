@@ -17,7 +17,6 @@ use simurgh_protocol::{CommandError, ShardSet};
 use simurgh_scripting::{Callable, Host, ScriptEngine, ScriptRun};
 use simurgh_storage::Shards;
 use std::rc::Rc;
-use std::sync::atomic::Ordering::Relaxed;
 
 /// Runs `callable` with these keys and other arguments for `client`, and writes its reply.
 ///
@@ -30,12 +29,11 @@ pub(crate) fn run_script(
     (keys, args): (&[&[u8]], &[&[u8]]),
     rules: ScriptRules,
 ) -> Result<(), CommandError> {
-    if needs_gate(client, shards.held(), rules) && !shards.try_take(ShardSet::GATE) {
+    if needs_gate(client, shards.held(), callable.reach(), rules) && !shards.try_take(ShardSet::GATE) {
         client.script.restarts = true;
         client.script.lacks_gate = true;
         return Ok(());
     }
-    let node = client.node.clone();
     let call = match callable {
         Callable::Script { .. } => None,
         Callable::Function { name, request, .. } => Some(FunctionCall::new(name, request)),
@@ -53,16 +51,15 @@ pub(crate) fn run_script(
     }
     client.batch.executing = Some(executing.unwrap_or(0));
     let in_script = std::mem::replace(&mut client.script.is_running, true);
-    let (which, engine_bytes) = match run.callable {
-        Callable::Script { .. } => (Engines::Scripts, &node.scripting.engine_bytes),
-        Callable::Function { .. } => (Engines::Functions, &node.scripting.function_engine_bytes),
+    let which = match run.callable {
+        Callable::Script { .. } => Engines::Scripts,
+        Callable::Function { .. } => Engines::Functions,
     };
     let mut restarts = false;
-    let outcome = with_engine(&node.scripting, which, |engine| {
-        let mut host = ScriptHost::new(client, shards, rules, keys, watcher);
+    let outcome = with_engine(&watcher.node.scripting, which, |engine| {
+        let mut host = ScriptHost::new(client, shards, rules, keys, watcher.clone());
         let ended = engine.run(&run, &mut host, reply);
         restarts = host.restarts;
-        engine_bytes.store(engine.memory() as u64, Relaxed);
         if let Err(fault) = ended
             && !restarts
         {

@@ -10,13 +10,22 @@ use crate::execution::script::host::ScriptHost;
 use simurgh_kernel::fiber;
 use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
 use simurgh_protocol::ShardSet;
-use simurgh_scripting::CallError;
+use simurgh_scripting::{CallError, KeyReach};
 
 const CANNOT_WAIT: &str = "ERR a key that the script has not declared is in use, and the script cannot wait for it";
 
 /// Whether a script that begins with the `held` shards may need another shard after its first effect.
-pub(super) fn needs_gate(client: &Client, held: ShardSet, rules: ScriptRules) -> bool {
-    !rules.reads_only && !held.covers(client.node.store.shards.all())
+pub(super) fn needs_gate(client: &Client, held: ShardSet, reach: KeyReach, rules: ScriptRules) -> bool {
+    let is_confined = match reach {
+        KeyReach::Declared => true,
+        KeyReach::Named => {
+            rules.has_one_slot && client.live().config.cluster.as_ref().is_some_and(|it| !it.allows_cross_slot)
+        }
+        KeyReach::Any => false,
+    };
+    // The proof knows commands by their original names.
+    let is_proven = is_confined && client.node.configuration.renames.is_empty();
+    !is_proven && !rules.reads_only && !held.covers(client.node.store.shards.all())
 }
 
 impl ScriptHost<'_> {

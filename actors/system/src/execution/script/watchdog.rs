@@ -18,7 +18,7 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(10);
 /// Lets an engine yield the core and learn that its script is killed.
 #[derive(Debug)]
 pub(crate) struct ScriptWatchdog {
-    node: Arc<Node>,
+    pub(super) node: Arc<Node>,
     client: u64,
     call: Option<FunctionCall>,
     held: Cell<ShardSet>,
