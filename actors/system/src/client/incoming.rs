@@ -58,6 +58,8 @@ pub(crate) struct Incoming {
     ahead: Vec<u64>,
     /// The next request to be executed.
     next: usize,
+    /// How often this batch has waited in the queue for shards.
+    pub waits: u8,
     /// The heads of the two latest plain commands with one key. A request with such a head needs no lookup.
     recent: [Option<(RequestHead, DataCommand)>; 2],
     /// The version of the plug-ins among which the batch was looked up.
@@ -93,6 +95,7 @@ impl Deref for LentIncoming {
             requests: Vec::new(),
             ahead: Vec::new(),
             next: 0,
+            waits: 0,
             recent: [None; 2],
             plugins_version: 0,
             error: None,
@@ -246,6 +249,7 @@ impl Incoming {
         self.ranges.clear();
         self.inline.clear();
         self.large = None;
+        self.waits = 0;
         self.next = 0;
         if self.start == self.buffer.len() {
             self.buffer.clear();

@@ -6,6 +6,7 @@ use crate::client::state::{Room, Venue};
 use crate::execution::eviction::{evict_awaited, make_room, make_room_for_growth};
 use crate::execution::long_command::run_on_worker;
 use crate::execution::script::turns::run_in_turns;
+use crate::execution::wide_hold::shards_to_ask_for;
 use crate::node::Node;
 use crate::shards::{HeldShards, NoShards, ShardHold};
 use simurgh_kernel::core::AbortOnUnwind;
@@ -65,6 +66,7 @@ pub(crate) fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
             client.run_without_shards();
             continue;
         }
+        let wanted = shards_to_ask_for(&mut client, node, wanted);
         client = match enter(node, wanted, client) {
             Ran::Here(client) => client,
             elsewhere @ (Ran::Away | Ran::Busy(_)) => return elsewhere,

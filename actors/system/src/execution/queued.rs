@@ -59,6 +59,9 @@ fn run_here(mut client: Box<Client>, held: &mut ShardHold<'_>) {
     // The wait in the queue is not the next command's time.
     client.batch.ticks = began;
     client.batch.wide_since = Some(began);
+    if client.incoming.is_lent() {
+        client.incoming.waits = client.incoming.waits.saturating_add(1);
+    }
     let shared = client.shared.clone();
     if let Some(client) = run_with(client, held) {
         shared.inbox.give_back(client);

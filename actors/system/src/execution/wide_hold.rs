@@ -8,8 +8,10 @@
 //! | whole | the client has not met another core lately | all shards of the batch |
 //! | sliding (`slide.rs`) | otherwise, for plain commands | one shard at a time; a few while there are records to commit |
 //! | widened | otherwise | the idle shards of the next few requests |
+//! | crowded | the batch has waited in the queue twice | all shards of the rest of the batch, after one more wait |
 
 use crate::client::Client;
+use crate::client::state::Venue;
 use crate::node::Node;
 use crate::shards::ShardHold;
 use crate::shards::placement::Placement;
@@ -22,6 +24,8 @@ use simurgh_protocol::knobs::Knob;
 
 /// Smaller batches take their shards request by request.
 const REQUESTS_LEAST: usize = 4;
+/// One wait may be chance. If that made a hold wide, it would make the next client wait too, and so on for ever.
+const CROWDED_WAITS: u8 = 2;
 /// A wide hold ends after the request that takes it beyond this time, because other cores may be waiting.
 pub(super) const WIDE_NS_MAX: u64 = 100_000;
 
@@ -30,6 +34,17 @@ pub(super) const WIDE_NS_MAX: u64 = 100_000;
 #[inline]
 pub(super) fn hold_width(node: &Node) -> usize {
     Knob::HoldWidth.or(node.store.shards_per_core * 3 / 4).max(1)
+}
+
+/// The shards to ask for, given those that the next request needs. A batch in a crowd asks for all its shards, so that it does not
+/// wait and change threads for each request.
+#[inline]
+pub(super) fn shards_to_ask_for(client: &mut Client, node: &Node, needed: ShardSet) -> ShardSet {
+    if client.incoming.waits < CROWDED_WAITS || client.batch.venue != Venue::Here || !client.may_hold_widely(node) {
+        return needed;
+    }
+    client.batch.wide_since = Some(client.batch.ticks);
+    needed | (client.shards_of_batch() - node.store.shards.held_for_long())
 }
 
 impl Client {

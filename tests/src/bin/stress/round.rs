@@ -19,7 +19,7 @@ pub fn run(options: &StressOptions, seed: u64, tally: &StressTally) -> Result<Op
         "--threads {} --shards {} --busy-reply-threshold {} --appendonly yes --appendfsync {} --enable-debug-command yes \
          --io-backend {}",
         random.between(4, 16),
-        random.pick(&[0, 150, 4, 9]),
+        random.pick(&[0, 150, 4, 9, 16]),
         random.pick(&[5, 10, 20]),
         random.pick(&["always", "write", "everysec", "no"]),
         random.pick(&["epoll", "uring"]),
