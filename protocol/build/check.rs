@@ -68,6 +68,7 @@ const ARGUMENT_TYPES: &[&str] =
 pub fn check(row: &CommandRow) -> Result<(), String> {
     name(&row.name)?;
     handler(row)?;
+    effort(row)?;
     if row.arity == 0 {
         return Err("arity 0 allows no request; it counts the name too".into());
     }
@@ -107,6 +108,16 @@ fn handler(row: &CommandRow) -> Result<(), String> {
     match path.split_once("::") {
         Some((module, function)) if plain(module) && function.split("::").all(plain) => Ok(()),
         _ => Err(format!("handler `{path}` is not of the form module::function")),
+    }
+}
+
+/// The compiler checks the name, in the generated table.
+fn effort(row: &CommandRow) -> Result<(), String> {
+    let is_data_command = row.place == Some(HandlerPlace::Data) && row.handler.is_some();
+    match (is_data_command, &row.effort) {
+        (true, None) => Err("a data command needs an `effort`; src/command/effort.rs lists them".into()),
+        (false, Some(_)) => Err("only a data command has an `effort`".into()),
+        (true, Some(_)) | (false, None) => Ok(()),
     }
 }
 

@@ -2,7 +2,7 @@
 
 use crate::lookup::lay_out;
 use crate::row::{ArgumentRow, CommandRow, HandlerPlace, KeyRow, ShardNeed};
-use crate::table::CommandTable;
+use crate::table::{CommandTable, camel_case};
 use std::fmt::Write;
 
 const PLACES: [(HandlerPlace, &str, &str); 3] = [
@@ -18,6 +18,7 @@ pub fn generate(table: &CommandTable<'_>) -> String {
         enumeration(&mut out, table, place, name);
         dispatch(&mut out, table, place, name, macro_name);
     }
+    efforts(&mut out, table);
     specs(&mut out, "SPECS", "Every command that can run, at its number.", table, &table.commands);
     specs(&mut out, "CONTAINERS", "Names that only hold subcommands.", table, &table.containers);
     let top: Vec<String> = table.top.iter().map(|name| format!("&{}", reference(table, name))).collect();
@@ -71,6 +72,16 @@ fn dispatch(out: &mut String, table: &CommandTable<'_>, place: HandlerPlace, nam
         .expect("String");
     }
     writeln!(out, "}}\n}};\n}}").expect("String");
+}
+
+fn efforts(out: &mut String, table: &CommandTable<'_>) {
+    out.push_str("impl DataCommand {\n/// What its time grows with.\n#[must_use]\n#[inline]\n");
+    out.push_str("pub const fn effort(self) -> Effort {\nmatch self {\n");
+    for row in table.at(HandlerPlace::Data) {
+        let effort = camel_case(row.effort.as_deref().expect("checked"));
+        writeln!(out, "Self::{} => Effort::{effort},", row.variant()).expect("String");
+    }
+    out.push_str("}\n}\n}\n");
 }
 
 fn specs(out: &mut String, name: &str, about: &str, table: &CommandTable<'_>, rows: &[&CommandRow]) {

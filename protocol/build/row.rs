@@ -8,6 +8,7 @@
 //! name = "STRLEN"                   # a subcommand has two words: "CLIENT LIST"
 //! handler = "string::strlen"        # module::function in the floor that runs it; a container has none
 //! arity = 2                         # words of the whole request; -2: two or more
+//! effort = "arguments"              # what its time grows with; only for data commands
 //! flags = ["readonly", "fast"]
 //! acl = ["string"]                  # what the flags imply (read, write, fast, slow, admin...) is added
 //! keys = [{ index = 1, flags = ["RO"] }]
@@ -79,6 +80,8 @@ pub struct CommandRow {
     pub shards: Option<ShardNeed>,
     /// Number of words of a request, negative: at least so many.
     pub arity: i16,
+    /// A variant of `Effort` in snake case, for example `first_value`. Every data command has one, and no other row.
+    pub effort: Option<String>,
     /// As `COMMAND INFO` names them; `movablekeys` follows from `keys`.
     #[serde(default)]
     pub flags: Vec<String>,

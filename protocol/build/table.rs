@@ -55,11 +55,7 @@ impl<'a> CommandTable<'a> {
 impl CommandRow {
     /// `ClientNoEvict` for `CLIENT NO-EVICT`: the variant in the enum of its place.
     pub fn variant(&self) -> String {
-        let capital = |word: &str| {
-            let (first, rest) = word.split_at(1);
-            format!("{first}{}", rest.to_lowercase())
-        };
-        self.name.split([' ', '-', '_', '.']).filter(|word| !word.is_empty()).map(capital).collect()
+        camel_case(&self.name)
     }
 
     /// `client|list` for `CLIENT LIST`: as replies and error texts write it.
@@ -119,4 +115,13 @@ impl KeyRow {
         let first = self.index.filter(|_| self.count.is_none() && self.limit == 0)?;
         Some((first, if self.last < 0 { self.last } else { first + self.last }))
     }
+}
+
+/// The name of a variant for these words.
+pub fn camel_case(words: &str) -> String {
+    let capital = |word: &str| {
+        let (first, rest) = word.split_at(1);
+        format!("{}{}", first.to_uppercase(), rest.to_lowercase())
+    };
+    words.split([' ', '-', '_', '.']).filter(|word| !word.is_empty()).map(capital).collect()
 }

@@ -23,6 +23,12 @@ impl SharedBytes {
         self.buffer.capacity()
     }
 
+    /// By how many bytes the range can grow within its buffer.
+    #[must_use]
+    pub fn spare(&self) -> usize {
+        self.buffer.capacity() - self.range.end
+    }
+
     /// Drops the first `count` bytes from the range.
     pub fn advance(&mut self, count: usize) {
         assert!(count <= self.range.len(), "only bytes of the range are dropped");

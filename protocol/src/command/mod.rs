@@ -6,6 +6,7 @@
 
 mod catalog;
 mod docs;
+mod effort;
 mod error;
 mod flags;
 mod fold;
@@ -21,6 +22,7 @@ mod spec;
 mod table;
 
 pub use catalog::Catalog;
+pub use effort::Effort;
 pub use error::{TableError, check_arity};
 pub use flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
 pub use keys::{InvalidKeys, KeyPosition, each_key, keys, migrate_keys, migrate_options};

@@ -1,5 +1,6 @@
 //! The generated command table, and the lookup from a request to a [`Command`].
 
+use super::effort::Effort;
 use super::error::{TableError, check_arity};
 use super::flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
 use super::fold::{Folded, WHOLE, fold, place};

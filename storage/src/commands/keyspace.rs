@@ -118,7 +118,7 @@ pub fn flushdb(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
 }
 
 /// Whether a flush frees in the background, by its option or else by the setting.
-fn is_lazy(cx: &Context<'_>, args: &Args<'_>) -> Result<bool, CommandError> {
+pub(super) fn is_lazy(cx: &Context<'_>, args: &Args<'_>) -> Result<bool, CommandError> {
     match args.len() {
         1 => Ok(cx.settings.lazy_flush),
         2 if args.is(1, "ASYNC") => Ok(true),

@@ -1,42 +1,79 @@
-//! Runs a command that visits a large collection on a worker thread, so that its core serves the clients of other shards meanwhile.
+//! Runs a long command or transaction on a worker thread, so that its core serves the clients of other shards meanwhile.
 //!
 //! ```text
 //! Here ──the next request is long──> Due ──its own shards are held──> Away ──the request ends──> Done ──the hold ends──> Here
 //! ```
 //!
-//! The hold that finds the request ends before it, because it may have other shards too. Within a transaction or a script a long
-//! command stays on its core.
+//! The hold that finds the request ends before it, because it may have other shards too. Within a script a long command stays
+//! on its core.
 
+use super::residence::database_after;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::Venue;
+use crate::client::transaction::Transaction;
 use crate::shards::{HeldShards, ShardHold};
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{blocking, time};
-use simurgh_protocol::command::{Command, DataCommand, Lookup};
-use simurgh_storage::Layout;
-use simurgh_storage::effort::Effort;
+use simurgh_protocol::command::{Command, CommandTraits, ConnectionCommand, Lookup};
+use simurgh_storage::{Context, effort};
 
-/// How to tell whether a command is long. With one shard nobody could be served meanwhile, so none is.
+/// Whether a request needs an estimate.
 #[inline]
-fn effort_of(command: DataCommand, layout: &Layout) -> Option<Effort> {
-    if layout.shards > 1 { Effort::of(command) } else { None }
+pub(super) fn may_be_long(incoming: &Incoming, next: &Prepared) -> bool {
+    let Lookup::Found(command) = next.found else { return false };
+    let Command::Data(data) = command else { return command == Command::EXEC };
+    // A walk takes turns by itself.
+    incoming.args(next).len() >= effort::words_least(data) && !command.has(CommandTraits::WALKS_KEYSPACE)
+}
+
+/// Whether the queued commands are long together, and can all run on a worker. Each is estimated on the data from before EXEC.
+fn is_long_transaction(transaction: &Transaction, cx: &mut Context<'_>) -> bool {
+    let mut steps = 0_usize;
+    for (command, args) in transaction.commands() {
+        if let Command::Data(command) = command {
+            if steps < effort::long_steps() {
+                steps = steps.saturating_add(effort::steps(command, cx, &args));
+            }
+        } else if command == Command::Connection(ConnectionCommand::Select) {
+            cx.database = database_after(command, &args, cx.database, cx.layout.databases);
+        } else {
+            // Other commands may need the event loop or the script engine of their thread, and a worker has neither.
+            return false;
+        }
+    }
+    steps >= effort::long_steps()
+}
+
+#[inline(never)]
+fn is_long_request(client: &mut Client, incoming: &Incoming, next: &Prepared, held: &mut ShardHold<'_>) -> bool {
+    let shards = &mut HeldShards(held);
+    if let Lookup::Found(Command::Data(command)) = next.found {
+        let args = incoming.args(next);
+        return client.session.transaction.is_none()
+            && client.with_context(shards, next.placement.first_hash(), |cx| effort::is_long(command, cx, &args));
+    }
+    let Some(transaction) = client.session.transaction.take() else { return false };
+    let is_long =
+        !transaction.is_aborted && client.with_context(shards, None, |cx| is_long_transaction(&transaction, cx));
+    client.session.transaction = Some(transaction);
+    is_long
 }
 
 impl Client {
     /// Whether the next request has to wait for a worker. If so, the caller must end the hold.
     #[inline]
     pub(super) fn needs_worker(&mut self, incoming: &Incoming, next: &Prepared, held: &mut ShardHold<'_>) -> bool {
-        let Lookup::Found(Command::Data(command)) = next.found else { return false };
-        let Some(effort) = effort_of(command, &self.node.store.layout) else { return false };
-        if self.batch.venue != Venue::Here || self.session.transaction.is_some() || !self.session.authenticated {
-            return false;
-        }
-        let (args, first_hash) = (incoming.args(next), next.placement.first_hash());
-        let is_long = self.with_context(&mut HeldShards(held), first_hash, |cx| effort.is_long(command, cx, &args));
+        // With one shard nobody could be served meanwhile.
+        let is_long = self.node.store.layout.shards > 1
+            && may_be_long(incoming, next)
+            && self.batch.venue == Venue::Here
+            && self.session.authenticated
+            && is_long_request(self, incoming, next, held);
         if is_long {
             self.batch.venue = Venue::Due;
+            self.node.stats.long_commands.add(1);
         }
         is_long
     }

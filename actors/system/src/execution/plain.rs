@@ -5,6 +5,7 @@
 //! ends the run, and the general path concludes it.
 
 use super::cases::SpecialCases;
+use super::long_command::may_be_long;
 use super::residence::Residence;
 use super::resident_reads::ResidentReads;
 use super::routing::Router;
@@ -21,7 +22,7 @@ use simurgh_protocol::ShardSet;
 use simurgh_protocol::command::{Command, Origin};
 use simurgh_protocol::config::Config;
 use simurgh_storage::Context;
-use simurgh_storage::effort::Effort;
+use simurgh_storage::effort;
 use std::slice;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -128,6 +129,10 @@ impl Client {
         held: &mut ShardHold<'_>,
         cases: SpecialCases,
     ) -> &'a [Prepared] {
+        // The general path keeps fetched keys pinned on the way to a worker. Unpinned, they could go cold before every attempt.
+        if self.pending.fetched.is_some() && incoming.peek().is_some_and(|next| may_be_long(incoming, next)) {
+            return &[];
+        }
         let admitted =
             if cases.is_empty() { incoming.waiting() } else { self.admit_in_case(incoming, held.set(), cases) };
         let ready = match ResidentReads(self).begin(admitted, incoming, held) {
@@ -200,12 +205,12 @@ impl PlainRun {
         let (mut next, mut rest) = requests.split_first()?;
         loop {
             let command = next.plain?;
-            let effort = if HAS_SEVERAL_SHARDS { Effort::of(command) } else { None };
+            let words_least = effort::words_least(command);
             let mut tally = node.stats.commands.tally(Command::Data(command), self.tracks_latency);
             while next.plain == Some(command) {
                 let (mark, (args, raw)) = (cx.reply.len(), incoming.plain_parts(next));
                 cx.first_hash = next.placement.first_hash();
-                if effort.is_some_and(|effort| effort.is_long(command, cx, &args)) {
+                if HAS_SEVERAL_SHARDS && args.len() >= words_least && effort::is_long(command, cx, &args) {
                     return None;
                 }
                 let succeeded = simurgh_storage::execute(command, cx, &args, Some(raw));

@@ -159,6 +159,8 @@ pub struct Stats {
     pub queued_at_shard: Counter,
     /// Connections that have moved to a less busy core.
     pub moved_connections: Counter,
+    /// Requests that were sent to a worker thread.
+    pub long_commands: Counter,
     /// The cores whose sockets use io_uring.
     pub rings: Counter,
 }

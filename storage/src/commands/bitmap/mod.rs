@@ -19,7 +19,7 @@ mod count;
 mod field;
 mod field_number;
 mod position;
-mod range;
+pub(super) mod range;
 #[cfg(test)]
 mod tests;
 

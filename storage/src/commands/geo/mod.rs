@@ -23,6 +23,7 @@ mod tests;
 
 pub use add::geoadd;
 pub use read::{geodist, geohash, geopos};
+pub(super) use search::members_searched;
 pub use search::{georadius, georadius_ro, georadiusbymember, georadiusbymember_ro, geosearch, geosearchstore};
 
 use hash::Coordinates;

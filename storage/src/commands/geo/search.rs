@@ -9,6 +9,7 @@ use crate::commands::sorted_set::{log_result, store};
 use crate::context::Context;
 use crate::values::packed::listpack::Item;
 use crate::values::sorted_set::SortedSet;
+use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::{Args, CommandError, Reply};
 
 /// A member that was found.
@@ -45,6 +46,25 @@ fn find<'a>(set: &'a SortedSet, query: &GeoQuery) -> Vec<GeoMatch<'a>> {
     }
     found.truncate(query.count.unwrap_or(usize::MAX));
     found
+}
+
+/// About how many members a valid search would look at.
+#[expect(clippy::wildcard_enum_match_arm, reason = "other commands name no area")]
+pub(crate) fn members_searched(command: DataCommand, args: &Args<'_>, set: &SortedSet) -> Option<usize> {
+    let grammar = match command {
+        DataCommand::Geosearch => GeoGrammar::Search,
+        DataCommand::Geosearchstore => GeoGrammar::SearchStore,
+        DataCommand::Georadius | DataCommand::GeoradiusRo => GeoGrammar::Radius,
+        DataCommand::Georadiusbymember | DataCommand::GeoradiusbymemberRo => GeoGrammar::RadiusByMember,
+        _ => return None,
+    };
+    let query = GeoQuery::parse(args, grammar, true, Some(set)).ok()?;
+    let mut members = 0;
+    for hash in query.shape.as_ref()?.boxes(query.middle?) {
+        let (from, to) = hash.range();
+        members += set.count_below(to as f64).saturating_sub(set.count_below(from as f64));
+    }
+    Some(query.count.filter(|_| query.any).map_or(members, |count| count.min(members)))
 }
 
 fn reply_found(reply: &mut Reply, found: &[GeoMatch<'_>], query: &GeoQuery) {

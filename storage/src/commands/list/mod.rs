@@ -6,7 +6,7 @@ mod edit;
 mod pop;
 mod push;
 pub(super) mod read;
-mod search;
+pub(super) mod search;
 #[cfg(test)]
 mod tests;
 mod transfer;

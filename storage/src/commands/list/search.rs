@@ -11,19 +11,19 @@ const RANK_ZERO: &str = "ERR RANK can't be zero: use 1 to start from the first m
      start from the end of the list";
 
 /// The options of LPOS.
-struct LposOptions {
+pub(crate) struct LposOptions {
     /// The match to begin with, 1 being the first.
-    rank: u64,
+    pub(crate) rank: u64,
     /// From which end.
-    end: ListEnd,
+    pub(crate) end: ListEnd,
     /// How many matches; 0 is all. Without it the answer is no array.
-    count: Option<u64>,
+    pub(crate) count: Option<u64>,
     /// How many elements to look at; 0 is all.
-    length_max: u64,
+    pub(crate) length_max: u64,
 }
 
 impl LposOptions {
-    fn parse(args: &Args<'_>) -> Result<Self, CommandError> {
+    pub(crate) fn parse(args: &Args<'_>) -> Result<Self, CommandError> {
         let mut options = Self { rank: 1, end: ListEnd::Front, count: None, length_max: 0 };
         for index in (3..args.len()).step_by(2) {
             let value = args.get(index + 1).ok_or(CommandError::Syntax)?;

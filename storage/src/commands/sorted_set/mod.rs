@@ -31,7 +31,7 @@ pub(crate) use combine::log_result;
 pub use combine::{zdiff, zdiffstore, zinter, zintercard, zinterstore, zunion, zunionstore};
 pub use pop::{bzmpop, bzpopmax, bzpopmin, zmpop, zpopmax, zpopmin};
 pub use random::zrandmember;
-pub(crate) use range::store;
+pub(crate) use range::{ZrangeQuery, store};
 pub use range::{zrange, zrangebylex, zrangebyscore, zrangestore, zrevrange, zrevrangebylex, zrevrangebyscore};
 pub use read::{zcard, zcount, zlexcount, zmscore, zrank, zrevrank, zscore};
 pub use remove::{zrem, zremrangebylex, zremrangebyrank, zremrangebyscore};

@@ -8,6 +8,7 @@ use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
 use crate::values::collection::Collection;
 use crate::values::sorted_set::SortedSet;
+use simurgh_protocol::command::DataCommand;
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use std::ops::Range;
@@ -25,12 +26,15 @@ struct ZrangeForm {
     is_stored: bool,
 }
 
+const ZRANGE: ZrangeForm = ZrangeForm { measure: None, reverse: None, source: 1, is_stored: false };
+const ZRANGESTORE: ZrangeForm = ZrangeForm { measure: None, reverse: None, source: 2, is_stored: true };
+
 const fn form(measure: Measure, reverse: bool) -> ZrangeForm {
     ZrangeForm { measure: Some(measure), reverse: Some(reverse), source: 1, is_stored: false }
 }
 
 /// A parsed range request.
-struct ZrangeQuery<'a> {
+pub(crate) struct ZrangeQuery<'a> {
     measure: Measure,
     interval: Interval<'a>,
     reverse: bool,
@@ -40,6 +44,27 @@ struct ZrangeQuery<'a> {
 }
 
 impl<'a> ZrangeQuery<'a> {
+    /// The range that a valid request reads, stores or removes.
+    #[expect(clippy::wildcard_enum_match_arm, reason = "other commands name no range")]
+    pub(crate) fn of_command(command: DataCommand, args: &Args<'a>) -> Option<Self> {
+        let implied = match command {
+            DataCommand::Zrange | DataCommand::Zremrangebyrank => ZRANGE,
+            DataCommand::Zrangestore => ZRANGESTORE,
+            DataCommand::Zrevrange => form(Measure::Rank, true),
+            DataCommand::Zrangebyscore | DataCommand::Zremrangebyscore => form(Measure::Score, false),
+            DataCommand::Zrevrangebyscore => form(Measure::Score, true),
+            DataCommand::Zrangebylex | DataCommand::Zremrangebylex => form(Measure::Member, false),
+            DataCommand::Zrevrangebylex => form(Measure::Member, true),
+            _ => return None,
+        };
+        Self::parse(args, implied).ok()
+    }
+
+    /// The most members that LIMIT lets through.
+    pub(crate) fn limit(&self) -> usize {
+        usize::try_from(self.count).unwrap_or(usize::MAX)
+    }
+
     fn parse(args: &Args<'a>, form: ZrangeForm) -> Result<Self, CommandError> {
         let (mut measure, mut reverse) = (form.measure, form.reverse);
         let (mut offset, mut count, mut with_scores) = (0, -1, false);
@@ -77,7 +102,7 @@ impl<'a> ZrangeQuery<'a> {
         Ok(Self { measure, interval, reverse, offset, count, with_scores })
     }
 
-    fn ranks(&self, set: &SortedSet) -> Range<usize> {
+    pub(crate) fn ranks(&self, set: &SortedSet) -> Range<usize> {
         limited(self.interval.ranks(set, self.reverse), self.offset, self.count, self.reverse)
     }
 }
@@ -101,7 +126,7 @@ fn answer(cx: &mut Context<'_>, args: &Args<'_>, form: ZrangeForm) -> Result<(),
 
 /// `ZRANGE key start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count] [WITHSCORES]`: the members between two ranks, scores or members.
 pub fn zrange(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    answer(cx, args, ZrangeForm { measure: None, reverse: None, source: 1, is_stored: false })
+    answer(cx, args, ZRANGE)
 }
 
 /// `ZREVRANGE key start stop [WITHSCORES]`: the members between two ranks, from the highest score.
@@ -131,7 +156,7 @@ pub fn zrevrangebylex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), Comma
 
 /// `ZRANGESTORE destination source min max [BYSCORE | BYLEX] [REV] [LIMIT offset count]`: stores what ZRANGE answers; how many there are.
 pub fn zrangestore(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let query = ZrangeQuery::parse(args, ZrangeForm { measure: None, reverse: None, source: 2, is_stored: true })?;
+    let query = ZrangeQuery::parse(args, ZRANGESTORE)?;
     let limits = limits_of(cx);
     let source = cx.key(args.at(2));
     let (set, _) = cx.look::<SortedSet>(&source)?;

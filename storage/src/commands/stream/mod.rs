@@ -29,10 +29,12 @@ pub use manage::{xgroup_create, xgroup_createconsumer, xgroup_delconsumer, xgrou
 pub use pending::xpending;
 pub use range::{xlen, xrange, xrevrange};
 pub use read::{Membership, ReadPosition, StreamRead, StreamSource, xread};
+pub(super) use read::{StreamReadCommand, XreadArguments};
 pub use read_group::{serve, xreadgroup};
 pub use read_limits::ReadLimits;
 pub use release::xnack;
 pub use trim::{References, Trim, TrimBound, xtrim};
+pub(super) use trim::{TrimCommand, TrimOptions};
 
 use crate::context::Context;
 use crate::primitives::key_hash::Key;

@@ -67,26 +67,26 @@ pub struct StreamRead<'a> {
 
 /// The words before the keys, as they were typed.
 #[derive(Debug, Default)]
-struct XreadArguments<'a> {
-    limits: ReadLimits,
-    min_idle: Option<i64>,
+pub(crate) struct XreadArguments<'a> {
+    pub(crate) limits: ReadLimits,
+    pub(crate) min_idle: Option<i64>,
     waits: bool,
     deadline_ms: Option<i64>,
-    group: Option<(&'a [u8], &'a [u8])>,
+    pub(crate) group: Option<(&'a [u8], &'a [u8])>,
     is_unacknowledged: bool,
     /// The arguments behind `STREAMS`: first keys, then as many ids.
-    streams: Option<Range<usize>>,
+    pub(crate) streams: Option<Range<usize>>,
 }
 
 /// Which of the two commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum StreamReadCommand {
+pub(crate) enum StreamReadCommand {
     Xread,
     Xreadgroup,
 }
 
 impl<'a> XreadArguments<'a> {
-    fn read(args: &Args<'a>, command: StreamReadCommand, now_ms: i64) -> Result<Self, CommandError> {
+    pub(crate) fn read(args: &Args<'a>, command: StreamReadCommand, now_ms: i64) -> Result<Self, CommandError> {
         let (mut typed, mut at) = (Self::default(), 1);
         while at < args.len() && typed.streams.is_none() {
             at += typed.read_one(args, at, command, now_ms)?;

@@ -65,7 +65,7 @@ pub struct Trim {
 
 /// The options of XADD and XTRIM.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct TrimOptions {
+pub(crate) struct TrimOptions {
     pub bound: Option<TrimBound>,
     pub is_approximate: bool,
     limit: Option<u64>,
@@ -73,7 +73,7 @@ pub(super) struct TrimOptions {
     /// `NOMKSTREAM`.
     pub only_existing: bool,
     /// `IDMP` or `IDMPAUTO`.
-    pub idempotent: Option<IdempotentOption>,
+    pub(super) idempotent: Option<IdempotentOption>,
     /// XADD's id.
     pub id: Option<NewId>,
     /// The first argument behind all that.
@@ -82,7 +82,7 @@ pub(super) struct TrimOptions {
 
 /// Which of the two commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum TrimCommand {
+pub(crate) enum TrimCommand {
     Xadd,
     /// XADD from a primary or a file, where `IDMP` comes with the id that the entry got.
     RepeatedXadd,
@@ -91,7 +91,7 @@ pub(super) enum TrimCommand {
 
 impl TrimOptions {
     /// Reads the options; XADD's end with its id.
-    pub(super) fn read(args: &Args<'_>, command: TrimCommand) -> Result<Self, CommandError> {
+    pub(crate) fn read(args: &Args<'_>, command: TrimCommand) -> Result<Self, CommandError> {
         let mut options = Self { end: 2, ..Self::default() };
         while options.end < args.len() && options.id.is_none() {
             options.read_one(args, command)?;
@@ -170,7 +170,7 @@ impl TrimOptions {
     }
 
     /// The trimming that the options ask for.
-    pub(super) fn trim(&self, cx: &Context<'_>) -> Result<Option<Trim>, CommandError> {
+    pub(crate) fn trim(&self, cx: &Context<'_>) -> Result<Option<Trim>, CommandError> {
         let limit = if cx.is_repeating() {
             // A replayed trim was within its limit when it first ran.
             0

@@ -19,14 +19,21 @@ impl Array {
         (0..count.min(self.count()) as usize).map(|steps| self.before(self.newest(), steps as u64))
     }
 
+    /// Whether the array is a ring of `size` positions without moving any element.
+    #[must_use]
+    pub fn fits_ring(&self, size: u64) -> bool {
+        let length = self.length();
+        let has_wrapped = (1..length).contains(&self.cursor);
+        size == length || size > length && !has_wrapped
+    }
+
     /// Prepares for insertions into a ring of `size` positions. If the array is longer, or has wrapped at a smaller size, its
     /// newest elements move to the front, oldest first. Those beyond `size` or behind a hole are dropped.
     pub fn fit_ring(&mut self, size: u64, limits: SparseLimits) {
-        let length = self.length();
-        let has_wrapped = (1..length).contains(&self.cursor);
-        if size == length || size > length && !has_wrapped {
+        if self.fits_ring(size) {
             return;
         }
+        let length = self.length();
         let newest = self.newest() % length;
         let element_before = |steps| self.get(self.before(newest, steps));
         let kept = (0..size.min(length)).map_while(element_before).count() as u64;

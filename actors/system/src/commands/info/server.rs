@@ -77,6 +77,7 @@ pub(super) fn threads(source: &mut InfoSource<'_>, lines: &mut Lines) {
         lines.field(&format!("io_thread_{core}"), format_args!("clients={served}"));
     }
     lines.field("moved_connections", source.node.stats.moved_connections.get());
+    lines.field("long_commands", source.node.stats.long_commands.get());
 }
 
 pub(super) fn cpu(source: &mut InfoSource<'_>, lines: &mut Lines) {
