@@ -12,6 +12,7 @@
 //! | [`net`] | listeners and streams, TCP, TLS and Unix |
 //! | [`process`] | what the operating system knows of this process; the configuration file |
 //! | [`huge_pages`] | small pages for memory that is soon freed |
+//! | `large_move` | moving a large buffer without holding it twice |
 //! | `service` | going to the background, the limit of open files, syslog |
 //! | `program`, `channel` | for an upgrade: verifying and running a binary, messages and descriptors between processes |
 //! | `secrecy` | hiding the command line, and memory from core dumps |
@@ -30,6 +31,8 @@ pub mod core;
 pub mod disk;
 pub mod fiber;
 pub mod huge_pages;
+#[cfg(not(madsim))]
+pub mod large_move;
 #[cfg(not(madsim))]
 pub mod log_queue;
 pub mod mailbox;

@@ -3,10 +3,15 @@
 //! arenas however many threads there are; most allocations come from a thread's own cache.
 #![allow(unsafe_code)]
 
+use simurgh_kernel::large_move::move_bytes;
 use simurgh_system::{Allocator, AllocatorFigures};
 use std::alloc::{GlobalAlloc, Layout};
+use std::slice;
 use tikv_jemalloc_ctl::{background_thread, epoch, stats};
 use tikv_jemallocator::Jemalloc;
+
+/// From this size on, an allocation that moves gives its old pages back while it is copied.
+const LARGE_MOVE_BYTES_MIN: usize = 32 << 20;
 
 #[global_allocator]
 static ALLOCATOR: FineJemalloc = FineJemalloc;
@@ -40,8 +45,32 @@ unsafe impl GlobalAlloc for FineJemalloc {
         // SAFETY: the caller passes the layout of the allocation, and a size that is valid when it is rounded up.
         unsafe {
             let size = Layout::from_size_align_unchecked(size, layout.align()).pad_to_align().size();
+            if layout.size() >= LARGE_MOVE_BYTES_MIN && size > layout.pad_to_align().size() {
+                return checked(grow_large(pointer, layout.pad_to_align(), size));
+            }
             checked(Jemalloc.realloc(pointer, layout.pad_to_align(), size))
         }
+    }
+}
+
+/// Grows a large allocation, such as a string under APPEND. jemalloc's own copy would hold it twice, and stall its thread for longer.
+///
+/// # Safety
+/// As for [`GlobalAlloc::realloc`] of `Jemalloc`, with a `size` above that of `layout`.
+#[cold]
+unsafe fn grow_large(pointer: *mut u8, layout: Layout, size: usize) -> *mut u8 {
+    // SAFETY: the caller owns the old allocation, which `xallocx` never moves. The new one is apart from it, and larger.
+    unsafe {
+        if tikv_jemalloc_sys::xallocx(pointer.cast(), size, 0, 0) >= size {
+            return pointer;
+        }
+        let grown = Jemalloc.alloc(Layout::from_size_align_unchecked(size, layout.align()));
+        if !grown.is_null() {
+            let source = slice::from_raw_parts_mut(pointer.cast(), layout.size());
+            move_bytes(source, slice::from_raw_parts_mut(grown.cast(), layout.size()));
+            Jemalloc.dealloc(pointer, layout);
+        }
+        grown
     }
 }
 
