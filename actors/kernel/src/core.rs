@@ -11,12 +11,14 @@ use std::task::{Context, Poll};
 
 #[cfg(not(madsim))]
 mod busy_poll;
+mod socket_yield;
 mod turns;
 
 #[cfg(not(madsim))]
 pub use real::{Core, run, spawn};
 #[cfg(madsim)]
 pub use simulated::{Core, spawn};
+pub use socket_yield::yield_to_sockets;
 pub use turns::{Turns, TurnsSoFar, note_work};
 
 /// Lets the core's other tasks run.

@@ -11,4 +11,5 @@ mod messages;
 mod pipelines;
 mod scripts;
 mod tracking;
+mod turns;
 mod waiting;

@@ -8,6 +8,7 @@ mod departure;
 mod relocation;
 mod sample;
 mod socket;
+mod turn;
 mod waits;
 
 use super::limits;
@@ -32,6 +33,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::task::{Context, Poll, ready};
 use std::time::Duration;
+use turn::ConnectionTurn;
 
 /// Input that is taken from a client while it waits for a key: enough to see the end of its connection.
 const BLOCKED_INPUT_MAX: usize = 64 * 1024;
@@ -62,6 +64,7 @@ pub(crate) async fn serve_client(mut client: Box<Client>, stream: NetStream) {
         at_end: false,
         has_read: false,
         turn_bytes: 0,
+        turn: ConnectionTurn::default(),
         out_total: 0,
         is_killed: false,
         has_more,
@@ -112,6 +115,7 @@ struct Connection {
     has_read: bool,
     /// The bytes read since the connection last yielded because of its input.
     turn_bytes: usize,
+    turn: ConnectionTurn,
     out_total: u64,
     /// To be closed as soon as the client is here.
     is_killed: bool,
@@ -150,6 +154,8 @@ enum LoopEnd {
 enum ConnectionEvent {
     /// Bytes were read.
     Read,
+    /// So much was read that the core's other tasks are due.
+    ReadEnough,
     /// Messages.
     Messages(Vec<ConnectionMessage>),
     /// The connection is broken.
@@ -214,7 +220,7 @@ impl Connection {
             let event = if SAMPLING && std::mem::take(&mut is_first) {
                 ConnectionEvent::Resume
             } else {
-                poll_fn(|cx| self.poll_event::<SAMPLING>(cx)).await
+                poll_fn(|cx| self.poll_in_turn::<SAMPLING>(cx)).await
             };
             match event {
                 ConnectionEvent::Broken | ConnectionEvent::Finished => return LoopEnd::Close,
@@ -225,6 +231,7 @@ impl Connection {
                     }
                 }
                 ConnectionEvent::Resume => {}
+                ConnectionEvent::ReadEnough => self.turn.pass().await,
                 ConnectionEvent::Timeout => {
                     self.ended_wait = self.client.as_mut().and_then(|client| client.end_or_retry_wait())
                 }
@@ -253,7 +260,7 @@ impl Connection {
                 match if SAMPLING { self.execute_sampled() } else { self.execute() } {
                     Executed::All => break,
                     Executed::UntilClose => return LoopEnd::Close,
-                    Executed::UntilOthersAreDue => core::yield_now().await,
+                    Executed::UntilOthersAreDue => self.turn.pass().await,
                     Executed::UntilWait => Box::pin(self.perform_wait()).await,
                 }
             }
@@ -310,6 +317,16 @@ impl Connection {
             }
             (ConnectionMessage::Unblocked(ending), Some(client)) => self.ended_wait = client.end_wait(ending),
         }
+    }
+
+    /// Polls for an event. Without one, the connection's turn is over.
+    #[inline(always)]
+    fn poll_in_turn<const SAMPLING: bool>(&mut self, cx: &mut Context<'_>) -> Poll<ConnectionEvent> {
+        let event = self.poll_event::<SAMPLING>(cx);
+        if event.is_pending() {
+            self.turn.end();
+        }
+        event
     }
 
     fn poll_event<const SAMPLING: bool>(&mut self, cx: &mut Context<'_>) -> Poll<ConnectionEvent> {
@@ -395,6 +412,9 @@ impl Connection {
             if client.incoming.peek().is_some_and(|next| client.is_held_back(&client.incoming, next)) {
                 self.wait_for_end_of_pause();
                 return Executed::All;
+            }
+            if !self.turn.admits_batch(time::ticks()) {
+                return Executed::UntilOthersAreDue;
             }
             match self.client.take().map(|client| run_batch(&self.node, client)) {
                 None | Some(Ran::Away) => return Executed::All,

@@ -119,7 +119,7 @@ impl Connection {
         }
         if self.turn_bytes >= TURN_BYTES_MAX {
             self.turn_bytes = 0;
-            return core::poll_later(cx);
+            return Poll::Ready(ConnectionEvent::ReadEnough);
         }
         self.poll_receive(cx)
     }
