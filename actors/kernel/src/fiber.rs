@@ -137,6 +137,36 @@ pub fn wait_for<T: Send + 'static>(future: impl Future<Output = T> + Send + 'sta
     result.try_recv().ok()
 }
 
+/// Runs `work` on a worker thread while the current fiber is suspended. Outside a fiber the caller runs it.
+pub fn compute<T: Send + 'static>(work: impl FnOnce() -> T + Send) -> T {
+    /// Blocks in its drop until the sender is gone.
+    struct Join(std::sync::mpsc::Receiver<()>);
+    impl Drop for Join {
+        fn drop(&mut self) {
+            let _ = self.0.recv();
+        }
+    }
+
+    if !is_inside() {
+        return work();
+    }
+    let work: Box<dyn FnOnce() -> T + Send + '_> = Box::new(work);
+    // SAFETY: what `work` borrows outlives it. This function returns only with the result, and a fiber that is never resumed
+    // keeps its frames. `Join` keeps a stopping core from ending its thread, and so its thread-locals, before the worker.
+    let work: Box<dyn FnOnce() -> T + Send + 'static> = unsafe { std::mem::transmute(work) };
+    let result = wait_for(async move {
+        let (running, ended) = std::sync::mpsc::channel();
+        let _join = Join(ended);
+        let on_worker = crate::blocking::compute(move || {
+            let _running = running;
+            let _guard = crate::core::AbortOnUnwind::new();
+            work()
+        });
+        on_worker.await
+    });
+    result.unwrap_or_else(|| std::process::abort())
+}
+
 /// Whether the caller runs in a fiber.
 #[must_use]
 pub fn is_inside() -> bool {
@@ -192,6 +222,18 @@ mod tests {
         assert_eq!(ended(two.resume()), 2);
         assert_eq!(*steps.borrow(), [10, 20, 11, 21, 99]);
         assert!(!suspend() && !is_inside());
+    }
+
+    #[test]
+    fn a_worker_uses_what_a_suspended_fiber_has() {
+        let mut fiber = suspended(start(|| {
+            let mut threads = vec![std::thread::current().id()];
+            compute(|| threads.push(std::thread::current().id()));
+            threads
+        }));
+        crate::core::run(fiber.ready()).unwrap();
+        let threads = ended(fiber.resume());
+        assert_ne!(threads[0], threads[1]);
     }
 
     #[test]

@@ -292,7 +292,7 @@ pub enum ShardStep {
 }
 
 /// The shards that a command may use: those whose keys it names, or all.
-pub trait Shards {
+pub trait Shards: Send {
     /// Shard `index`, which must be among those held.
     fn shard(&mut self, index: usize) -> &mut Shard;
 

@@ -1,13 +1,13 @@
-//! A script keeps every shard that it uses until it ends.
+//! A script keeps every shard that it uses until it ends, and delays nobody else.
 
 use crate::fixture::{PAUSE, key_apart_from, resume, start_threaded, wait_for_pause};
-use simurgh_tests::kit::{ask, connect_resp3, is_silent, read, send_pipeline};
+use simurgh_tests::kit::{ask, assert_has, connect_resp3, info_field, is_silent, read, send_pipeline};
 
 #[test]
 fn a_slow_second_script_keeps_the_shard_that_the_first_has_borrowed() {
     let server = start_threaded(&["--busy-reply-threshold", "1000"]);
     let other = key_apart_from(&server, "key");
-    // MSET lends the lower of the two shards, and which one that is differs from start to start.
+    // The order of the two shards must not matter, and it differs from start to start.
     for (named, reached) in [("key", &*other), (&*other, "key")] {
         let [mut scripts, mut lender, mut writer, mut probe] = [(); 4].map(|()| connect_resp3(&server));
         ask(&mut writer, &["SET", reached, "1"]);
@@ -30,4 +30,52 @@ fn a_slow_second_script_keeps_the_shard_that_the_first_has_borrowed() {
         assert_eq!(read(&mut watcher), "OK");
         read(&mut lender);
     }
+}
+
+#[test]
+fn only_scripts_that_may_reach_other_keys_wait_for_each_other() {
+    let server = start_threaded(&["--busy-reply-threshold", "600000"]);
+    let other = key_apart_from(&server, "key");
+    let [mut slow, mut client] = [(); 2].map(|()| connect_resp3(&server));
+    let library =
+        "#!lua name=l\nredis.register_function('roam', function(_, args) return redis.call('INCR', args[1]) end)";
+    assert_eq!(ask(&mut client, &["FUNCTION", "LOAD", library]), "l");
+    let roaming = format!("{PAUSE} redis.call('SET', ARGV[1], 1) pause('slow') return 1");
+    send_pipeline(&mut slow, &[&["EVAL", &roaming, "1", "key", "key"]]);
+    wait_for_pause(&server, "slow");
+
+    assert_eq!(ask(&mut client, &["EVAL", "return redis.call('INCR', KEYS[1])", "1", &other]), "1");
+    send_pipeline(&mut client, &[&["FCALL", "roam", "1", &other, &other]]);
+    assert!(is_silent(&mut client), "two scripts that may want more shards run side by side");
+    assert_eq!(ask(&mut connect_resp3(&server), &["GET", &other]), "1", "the waiting script keeps no shard");
+    let _resumed = resume(&server, "slow");
+    assert_eq!([read(&mut slow), read(&mut client)], ["1", "2"]);
+    assert_has(&ask(&mut client, &["INFO", "commandstats"]), "cmdstat_fcall:calls=1,");
+}
+
+#[test]
+fn a_request_for_all_shards_delays_nobody_while_it_waits_for_a_script() {
+    let server = start_threaded(&["--busy-reply-threshold", "600000"]);
+    let other = key_apart_from(&server, "key");
+    for (held, free) in [("key", &*other), (&*other, "key")] {
+        let [mut slow, mut counter, mut writer] = [(); 3].map(|()| connect_resp3(&server));
+        send_pipeline(&mut slow, &[&["EVAL", &format!("{PAUSE} pause('{held}') return 1"), "1", held]]);
+        wait_for_pause(&server, held);
+        send_pipeline(&mut counter, &[&["DBSIZE"]]);
+        assert!(is_silent(&mut counter));
+        assert_eq!(ask(&mut writer, &["SET", free, "1"]), "OK");
+        let _resumed = resume(&server, held);
+        assert_eq!([read(&mut slow), read(&mut counter)], ["1", "1"]);
+        assert_eq!(ask(&mut writer, &["DEL", free]), "1");
+    }
+}
+
+#[test]
+fn the_long_command_of_a_script_runs_on_a_worker() {
+    let server = start_threaded(&[]);
+    let mut client = connect_resp3(&server);
+    let script =
+        "for n = 1, 50000 do redis.call('SADD', KEYS[1], n) end return redis.call('SUNIONSTORE', KEYS[2], KEYS[1])";
+    assert_eq!(ask(&mut client, &["EVAL", script, "2", "set", "copy"]), "50000");
+    assert_eq!(info_field(&ask(&mut client, &["INFO", "threads"]), "long_commands"), "1");
 }

@@ -85,7 +85,7 @@ fn key_count(args: &Args<'_>) -> Result<usize, CommandError> {
 
 fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bool) -> Result<(), CommandError> {
     // Monitors are shown the call before the commands that it causes.
-    if client.node.observers.monitors.has_any() {
+    if client.node.observers.monitors.has_any() && !client.script.is_second_run {
         let command = if is_ro { ConnectionCommand::FcallRo } else { ConnectionCommand::Fcall };
         client.show_to_monitors(Command::Connection(command), args);
     }

@@ -5,6 +5,7 @@ use crate::client::incoming::{Incoming, Prepared};
 use crate::client::transaction::end_watch;
 use crate::client::wait::Wait;
 use crate::execution::accounting::Sizes;
+use crate::execution::long_command::execute_in_fiber;
 use crate::execution::refusal::Refusal;
 use crate::execution::residence::Residence;
 use crate::execution::route_wait::RouteWait;
@@ -140,7 +141,13 @@ impl Client {
         let mark = self.reply.len();
         let succeeded = if let Command::Data(command) = command {
             self.batch.commands += 1;
-            self.with_context(shards, first_hash, |cx| simurgh_storage::execute(command, cx, args, raw))
+            if self.script.in_turns {
+                self.with_context_and_node(shards, first_hash, |cx, node| {
+                    execute_in_fiber(node, command, cx, args, raw)
+                })
+            } else {
+                self.with_context(shards, first_hash, |cx| simurgh_storage::execute(command, cx, args, raw))
+            }
         } else {
             self.dispatch(command, args, shards)
         };

@@ -4,19 +4,21 @@
 //! Here ──the next request is long──> Due ──its own shards are held──> Away ──the request ends──> Done ──the hold ends──> Here
 //! ```
 //!
-//! The hold that finds the request ends before it, because it may have other shards too. Within a script a long command stays
-//! on its core.
+//! The hold that finds the request ends before it, because it may have other shards too. A script stays on its core, and waits
+//! in its fiber while a worker runs its long command.
 
 use super::residence::database_after;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::Venue;
 use crate::client::transaction::Transaction;
+use crate::node::Node;
 use crate::shards::{HeldShards, ShardHold};
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::rehearsal::{Point, reached};
-use simurgh_kernel::{blocking, time};
-use simurgh_protocol::command::{Command, CommandTraits, ConnectionCommand, Lookup};
+use simurgh_kernel::{blocking, fiber, time};
+use simurgh_protocol::Args;
+use simurgh_protocol::command::{Command, CommandTraits, ConnectionCommand, DataCommand, Lookup};
 use simurgh_storage::{Context, effort};
 
 /// Whether a request needs an estimate.
@@ -77,6 +79,22 @@ impl Client {
         }
         is_long
     }
+}
+
+/// Runs a data command of a script, or of a transaction with a script. Returns whether it succeeded.
+#[inline]
+pub(super) fn execute_in_fiber(
+    node: &Node,
+    command: DataCommand,
+    cx: &mut Context<'_>,
+    args: &Args<'_>,
+    raw: Option<&[u8]>,
+) -> bool {
+    if cx.layout.shards > 1 && args.len() >= effort::words_least(command) && effort::is_long(command, cx, args) {
+        node.stats.long_commands.add(1);
+        return fiber::compute(|| simurgh_storage::execute(command, cx, args, raw));
+    }
+    simurgh_storage::execute(command, cx, args, raw)
 }
 
 /// Takes the client and its shards to a worker. The client returns through its inbox.

@@ -9,6 +9,7 @@ use crate::execution::script::watchdog::ScriptWatchdog;
 use crate::scripting::write_script_log;
 use crate::shards::placement::place;
 use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
 use simurgh_protocol::command::{
     Command, CommandFlags, CommandTraits, Lookup, Naming, Origin, check_arity, lookup, with_name,
 };
@@ -26,6 +27,8 @@ const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
 
 /// Commands that take about a slice.
 const CALLS_PER_LOOK: u32 = 2000;
+/// Fewer commands end a slice if they have taken this long.
+const LOOK_NS_MAX: u64 = 5_000_000;
 
 /// The server, as a script sees it.
 pub(crate) struct ScriptHost<'a> {
@@ -35,6 +38,8 @@ pub(crate) struct ScriptHost<'a> {
     slot: ScriptSlots,
     /// Commands since the watchdog was last checked.
     calls: u32,
+    /// The cycle counter at that check.
+    looked_ticks: u64,
     /// The script has had an effect that other clients can see.
     pub(super) has_acted: bool,
     /// The script lacks a shard, and ends in order to restart with all shards.
@@ -52,7 +57,8 @@ impl<'a> ScriptHost<'a> {
     ) -> Self {
         (client.script.rules, client.script.has_written) = (rules, false);
         let slot = ScriptSlots::new(client, rules, keys);
-        Self { client, shards, watcher, slot, calls: 0, has_acted: false, restarts: false }
+        let looked_ticks = client.batch.ticks;
+        Self { client, shards, watcher, slot, calls: 0, looked_ticks, has_acted: false, restarts: false }
     }
 
     /// Resolves and admits a script's command. A refusal is counted.
@@ -102,10 +108,12 @@ impl<'a> ScriptHost<'a> {
     fn call_original(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
         let command = self.admit(args)?;
         self.calls += 1;
-        if self.calls == Knob::ScriptCalls.or(CALLS_PER_LOOK) {
+        let is_late = time::ticks_to_ns(self.looked_ticks, self.client.batch.ticks) > LOOK_NS_MAX;
+        if is_late || self.calls == Knob::ScriptCalls.or(CALLS_PER_LOOK) {
             self.calls = 0;
             // A killed script ends at its next instructions, so the result is not needed.
             let _ = self.watcher.is_killed();
+            self.looked_ticks = time::ticks();
         }
         if has(Mistake::EarlyRelease) && self.has_acted {
             self.let_others_in();

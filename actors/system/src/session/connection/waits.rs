@@ -192,7 +192,7 @@ impl Connection {
             return Poll::Ready(());
         }
         while self.client.as_ref().is_some_and(|client| client.incoming.pending_bytes() < BLOCKED_INPUT_MAX) {
-            if !matches!(ready!(self.poll_read(cx)), ConnectionEvent::Read) {
+            if !matches!(ready!(self.poll_read(cx)), ConnectionEvent::Read | ConnectionEvent::ReadEnough) {
                 return Poll::Ready(());
             }
         }
