@@ -38,8 +38,21 @@ pub fn poll_later<T>(cx: &mut Context<'_>) -> Poll<T> {
 /// first, which is some milliseconds: too long for a request that has come meanwhile.
 pub async fn give_way() {
     #[cfg(not(madsim))]
-    std::thread::yield_now();
+    yield_thread();
     yield_now().await;
+}
+
+/// On busy processors each yield costs a whole time slice. So a thread works for a quarter of the time that it has lost before it
+/// yields again, or else it would hardly advance.
+#[cfg(not(madsim))]
+fn yield_thread() {
+    thread_local!(static NEXT_NS: std::cell::Cell<u64> = const { std::cell::Cell::new(0) });
+    let began_ns = crate::time::monotonic_ns();
+    if began_ns >= NEXT_NS.get() {
+        std::thread::yield_now();
+        let ended_ns = crate::time::monotonic_ns();
+        NEXT_NS.set(ended_ns + (ended_ns - began_ns) / 4);
+    }
 }
 
 /// Lets the core's other tasks run after work that has taken about so long. In the simulator work takes no time by itself: there

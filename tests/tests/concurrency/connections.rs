@@ -95,3 +95,16 @@ fn a_long_pipeline_that_is_sent_before_any_reply_is_read_is_answered_in_order() 
     let requests: String = words().map(|word| format!("*2\r\n$4\r\nECHO\r\n$100\r\n{word}\r\n")).collect();
     assert!(exchange(&server, &requests) == words().map(|word| format!("$100\r\n{word}\r\n")).collect::<String>());
 }
+
+#[test]
+fn a_wait_that_follows_a_large_upload_keeps_its_connection() {
+    let server = start_threaded(&[]);
+    // Some of these sizes end the connection's turn with the last read.
+    for bytes in [(1 << 20) - 40, 1 << 20, 3 << 19] {
+        let mut client = connect(&server);
+        send_pipeline(&mut client, &[&["SET", "large", &"v".repeat(bytes)], &["WAIT", "1", "100"]]);
+        assert_eq!(read(&mut client), "OK");
+        send_pipeline(&mut client, &[&["PING"]]);
+        assert_eq!([read(&mut client), read(&mut client)], ["0", "PONG"]);
+    }
+}
