@@ -217,7 +217,7 @@ fn leave_other_shards_running(threads: &str) {
         served.iter().for_each(|key| assert_eq!(ask(&mut reader, &["GET", key]), "1"));
         assert_eq!(ask(&mut reader, &["GET", "own"]), BUSY);
     }
-    // Scripts that may write run one at a time. Read-only scripts still run, but no request gets all shards.
+    // Writing scripts that may use undeclared keys run one at a time. Read-only scripts still run, but no request gets all shards.
     assert_eq!(ask(&mut other, &["EVAL", "return 1", "1", "key0"]), BUSY);
     assert_eq!(ask(&mut client, &["DBSIZE"]), BUSY);
     let reads =
