@@ -6,7 +6,8 @@
 //!
 //! Two rules soften the order:
 //!
-//! * A waiter *gives way* while an actor that it wants is held for long. It then reserves nothing, and keeps its place.
+//! * A waiter *gives way* while an actor that it wants is held for long. It leaves its other actors to later
+//!   waiters, and keeps its place.
 //! * Nobody uses a reserved actor, so a holder can take it from its waiter. The waiter gets it back with the release.
 //!
 //! The actors of a wide hold that nobody waits for stay here as *spare*, so the next wide hold need not touch their lanes.
@@ -17,7 +18,8 @@ use simurgh_protocol::ShardSet;
 use std::collections::VecDeque;
 use std::task::{Poll, Waker};
 
-/// How often a waiter gives way. After that it keeps its actors, so that a series of long holds cannot starve it.
+/// How often a waiter gives up all its actors. After that it keeps each actor for whose long hold it has waited, so that a
+/// series of long holds cannot starve it.
 const GIVING_WAY_MAX: u8 = 3;
 /// In a longer queue, finding the actors that nobody else waits for costs more than it saves.
 const SHORT_QUEUE: usize = 16;
@@ -42,20 +44,52 @@ struct Waiter<J: ?Sized> {
     ticket: Ticket,
     wanted: ShardSet,
     reserved: ShardSet,
-    /// The rest of `wanted`. While the waiter gives way, only one actor that is held for long.
+    /// The rest of `wanted`. While the waiter gives way, only the actors that it waits for meanwhile.
     missing: ShardSet,
-    /// How often it may still give way.
+    /// The actors that it does not give up.
+    kept: ShardSet,
+    /// How often it may still give way without keeping any.
     patience: u8,
     recipient: Recipient<J>,
 }
 
 impl<J: ?Sized> Waiter<J> {
-    fn new(ticket: Ticket, wanted: ShardSet, patience: u8) -> Self {
-        Self { ticket, wanted, reserved: ShardSet::EMPTY, missing: wanted, patience, recipient: Recipient::Task(None) }
+    fn new(ticket: Ticket, wanted: ShardSet, kept: ShardSet) -> Self {
+        Self {
+            ticket,
+            wanted,
+            reserved: ShardSet::EMPTY,
+            missing: wanted,
+            kept,
+            patience: GIVING_WAY_MAX,
+            recipient: Recipient::Task(None),
+        }
     }
 
     fn gives_way(&self) -> bool {
         self.reserved | self.missing != self.wanted
+    }
+
+    /// If it is missing an actor that is held for `long`, waits for that first, and adds its other actors to `free`.
+    fn give_way(&mut self, long: ShardSet, free: &mut ShardSet) {
+        let stalled = self.missing & long;
+        let Some(last) = stalled.iter().last() else { return };
+        if self.patience > 0 {
+            self.patience -= 1;
+        } else {
+            self.kept |= stalled;
+        }
+        self.missing = (self.missing & self.kept) | ShardSet::one(last);
+        *free |= self.reserved - self.kept;
+        self.reserved = self.reserved & self.kept;
+        if self.gives_way() {
+            reached(Point::GaveWay);
+        }
+    }
+
+    /// The actors that it keeps while it gives way. To other waiters they are like actors that are held for long.
+    fn unused_for_long(&self) -> ShardSet {
+        if self.gives_way() { self.reserved } else { ShardSet::EMPTY }
     }
 
     /// Takes what it is missing out of `free`.
@@ -126,7 +160,7 @@ impl<J: ?Sized> Queue<J> {
         }
         let ticket = self.next;
         self.next.0 += 1;
-        self.insert(self.waiters.len(), Waiter::new(ticket, wanted, GIVING_WAY_MAX), lanes)
+        self.insert(self.waiters.len(), Waiter::new(ticket, wanted, ShardSet::EMPTY), lanes)
     }
 
     /// Asks for `wanted` ahead of all waiters, unless such a request is open. Returns the actors of the request once it
@@ -136,7 +170,7 @@ impl<J: ?Sized> Queue<J> {
             return granted;
         }
         let waits = self.first() == Ticket::OVERTAKING
-            || self.insert(0, Waiter::new(Ticket::OVERTAKING, wanted, 0), lanes).is_some();
+            || self.insert(0, Waiter::new(Ticket::OVERTAKING, wanted, wanted), lanes).is_some();
         if waits { ShardSet::EMPTY } else { wanted }
     }
 
@@ -243,7 +277,8 @@ impl<J: ?Sized> Queue<J> {
         self.long |= set - free;
         for waiter in &mut self.waiters {
             if !waiter.gives_way() {
-                give_way(waiter, self.long, &mut free);
+                waiter.give_way(self.long, &mut free);
+                self.long |= waiter.unused_for_long();
             }
         }
         self.distribute(free, lanes, ready);
@@ -258,15 +293,17 @@ impl<J: ?Sized> Queue<J> {
         {
             place += skipped;
             self.waiters[place].reserve(&mut free);
-            if self.waiters[place].gives_way() {
+            while self.waiters[place].missing.is_empty() && self.waiters[place].gives_way() {
                 self.aim(place, &mut free, lanes);
             }
             if self.waiters[place].missing.is_empty() {
                 self.serve(place, lanes, ready);
             } else {
+                self.long |= self.waiters[place].unused_for_long();
                 place += 1;
             }
         }
+        self.long -= free;
         if is_wide {
             self.spare |= free;
         } else {
@@ -279,7 +316,7 @@ impl<J: ?Sized> Queue<J> {
     fn aim(&mut self, place: usize, free: &mut ShardSet, lanes: &impl Lanes) {
         let waiter = &mut self.waiters[place];
         waiter.missing = waiter.wanted - waiter.reserved;
-        give_way(waiter, self.long, free);
+        waiter.give_way(self.long, free);
         let missing = waiter.missing - *free;
         *free |= self.take_idle(missing, lanes);
         *free |= self.take_reserved(place + 1, missing - *free);
@@ -311,6 +348,7 @@ impl<J: ?Sized> Queue<J> {
     fn remove_served(&mut self, place: usize, lanes: &impl Lanes) -> Waiter<J> {
         let waiter = self.waiters.remove(place).expect("the caller has found it");
         assert_eq!(waiter.reserved, waiter.wanted, "a waiter is served with all its actors");
+        self.long -= waiter.wanted;
         if waiter.wanted.count() < self.wide && self.waiters.len() - place <= SHORT_QUEUE {
             let unwanted = self.waiters.range(place..).fold(waiter.wanted, |set, later| set - later.missing);
             self.watched -= unwanted;
@@ -321,16 +359,5 @@ impl<J: ?Sized> Queue<J> {
 
     fn place_of(&self, ticket: Ticket) -> Option<usize> {
         self.waiters.binary_search_by_key(&ticket, |waiter| waiter.ticket).ok()
-    }
-}
-
-/// If the waiter is missing an actor that is held for `long`, lets it wait for that alone, and adds its actors to `free`.
-fn give_way<J: ?Sized>(waiter: &mut Waiter<J>, long: ShardSet, free: &mut ShardSet) {
-    let Some(awaited) = (waiter.missing & long).iter().last().map(ShardSet::one) else { return };
-    if waiter.patience > 0 && awaited != waiter.wanted {
-        reached(Point::GaveWay);
-        waiter.patience -= 1;
-        waiter.missing = awaited;
-        *free |= std::mem::take(&mut waiter.reserved);
     }
 }

@@ -93,12 +93,14 @@ fn long_holds_that_overlap_do_not_starve_a_waiter() {
     let boxes = mailboxes();
     let mut long = hold_for_long(&boxes, 0b001);
     queue(&boxes, 0b111, 'a');
-    for bits in [0b010, 0b001, 0b010] {
+    for bits in [0b010, 0b001, 0b010, 0b001] {
         drop(std::mem::replace(&mut long, hold_for_long(&boxes, bits)));
     }
-    assert!(boxes.try_hold_one(0).is_none(), "the waiter has given way often enough");
+    assert!(boxes.try_hold_one(1).is_none(), "the waiter has given way often enough");
+    queue(&boxes, 0b110, 'b');
+    assert!(boxes.try_hold_one(2).is_some(), "an actor without long holds stays in service");
     drop(long);
-    assert_eq!(histories(&boxes), ["a", "a", "a"]);
+    assert_eq!(histories(&boxes), ["a", "ab", "ab"]);
 }
 
 #[test]
@@ -141,4 +143,47 @@ fn wide_holds_leave_the_lanes_alone_until_a_narrow_one_comes() {
 fn a_hold_of_dropped_mailboxes_does_not_fit_their_successor() {
     let detached = hold(&mailboxes(), 0b001).detach();
     drop(mailboxes().attach(detached));
+}
+
+/// The model check's schedules are too short for a waiter to lose its patience.
+#[test]
+fn every_claim_is_served_in_long_random_histories() {
+    for seed in 1..=300_u64 {
+        let mut state = seed;
+        let mut draw = |below: usize| {
+            state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+            (state >> 33) as usize % below
+        };
+        let boxes = Boxes::new(vec![String::new(); 6], Tuning { spins: 0, wide: 2 + draw(6) });
+        let mut claims = Vec::new();
+        let mut holds: Vec<Held<'_, String, Named>> = Vec::new();
+        for step in 0..700 {
+            let some = ShardSet::of_bits(draw(64) as u64);
+            let place = draw(holds.len().max(1));
+            match if step < 600 { draw(20) } else { 19 } {
+                0..2 if claims.len() < 12 => claims.push(boxes.claim(some)),
+                2..11 if claims.len() < 12 => claims.push(boxes.claim(ShardSet::one(draw(6)))),
+                11 if !claims.is_empty() && draw(4) == 0 => drop(claims.remove(draw(claims.len()))),
+                12 if !holds.is_empty() => _ = holds[place].try_borrow(some),
+                13.. if !holds.is_empty() => drop(holds.remove(place)),
+                _ => {}
+            }
+            let mut index = 0;
+            while index < claims.len() {
+                let Poll::Ready(held) = poll(&mut claims[index]) else {
+                    index += 1;
+                    continue;
+                };
+                assert!(holds.iter().all(|other| !other.set().meets(held.set())), "seed {seed}: two holders");
+                if draw(4) > 0 {
+                    boxes.note_long(held.set());
+                }
+                holds.push(held);
+                drop(claims.remove(index));
+                index = 0;
+            }
+            assert!(claims.is_empty() || !holds.is_empty(), "seed {seed}: a claim waits for nobody");
+        }
+        assert!(boxes.held_for_long().is_empty() && boxes.try_hold(boxes.all()).is_some(), "seed {seed}");
+    }
 }
