@@ -197,7 +197,7 @@ fn a_long_script_does_not_block_other_shards() {
 fn leave_other_shards_running(threads: &str) {
     let server = start(&["--busy-reply-threshold", "50", "--shards", "8", "--threads", threads]);
     let (mut script, mut other, mut client) = (connect(&server), connect(&server), connect(&server));
-    let source = "redis.call('set', KEYS[1], 1) while redis.call('get', KEYS[1]) do end";
+    let source = "redis.call('set', 'own', 1) while redis.call('get', KEYS[1]) do end";
     send(&mut script, ["EVAL", source, "1", "own"]);
     wait_for_reply(&mut client, &["GET", "own"], "BUSY");
     assert_eq!(ask(&mut client, &["PING"]), "PONG");
@@ -218,7 +218,7 @@ fn leave_other_shards_running(threads: &str) {
         assert_eq!(ask(&mut reader, &["GET", "own"]), BUSY);
     }
     // Writing scripts that may use undeclared keys run one at a time. Read-only scripts still run, but no request gets all shards.
-    assert_eq!(ask(&mut other, &["EVAL", "return 1", "1", "key0"]), BUSY);
+    assert_eq!(ask(&mut other, &["EVAL", "return redis.call('del', 'key0')", "1", "key0"]), BUSY);
     assert_eq!(ask(&mut client, &["DBSIZE"]), BUSY);
     let reads =
         (0..50).filter(|number| ask(&mut other, &["EVAL_RO", "return 1", "1", &format!("key{number}")]) != BUSY);

@@ -79,3 +79,44 @@ fn the_long_command_of_a_script_runs_on_a_worker() {
     assert_eq!(ask(&mut client, &["EVAL", script, "2", "set", "copy"]), "50000");
     assert_eq!(info_field(&ask(&mut client, &["INFO", "threads"]), "long_commands"), "1");
 }
+
+#[test]
+fn a_slow_script_in_a_crowded_pipeline_keeps_only_its_own_shard() {
+    let server = start_threaded(&["--busy-reply-threshold", "600000"]);
+    let other = key_apart_from(&server, "key");
+    let [mut first, mut second, mut crowded, mut reader] = [(); 4].map(|()| connect_resp3(&server));
+    let pausing = |name: &str| format!("{PAUSE} pause('{name}') return 1");
+    // The pipeline waits for each of these two scripts.
+    for (holder, name, key) in [(&mut first, "one", "key"), (&mut second, "two", &other)] {
+        send_pipeline(holder, &[&["EVAL_RO", &pausing(name), "1", key]]);
+        wait_for_pause(&server, name);
+    }
+    let slow = ["EVAL", &pausing("slow"), "1", "key"];
+    send_pipeline(&mut crowded, &[&["INCR", "key"], &["INCR", &other], &slow, &["INCR", &other]]);
+    let _resumed = ["one", "two"].map(|name| {
+        assert!(is_silent(&mut crowded));
+        resume(&server, name)
+    });
+    wait_for_pause(&server, "slow");
+    assert_eq!(ask(&mut reader, &["GET", &other]), "1");
+    let _resumed = resume(&server, "slow");
+    assert_eq!([(); 4].map(|()| read(&mut crowded)), ["1", "1", "1", "2"]);
+}
+
+#[test]
+fn a_script_that_waits_for_the_gate_of_a_hanging_migrate_keeps_no_shard() {
+    let server = start_threaded(&[]);
+    let other = key_apart_from(&server, "key");
+    let [mut mover, mut waiter, mut reader] = [(); 3].map(|()| connect_resp3(&server));
+    let target = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let port = target.local_addr().unwrap().port().to_string();
+    let roaming = "return redis.call('INCR', ARGV[1])";
+    let migrate = ["MIGRATE", "127.0.0.1", &port, "key", "0", "600000"];
+    send_pipeline(&mut mover, &[&["EVAL", roaming, "1", "key", "key"], &migrate]);
+    let silent_target = target.accept().unwrap();
+    send_pipeline(&mut waiter, &[&["EVAL", roaming, "1", &other, &other]]);
+    is_silent(&mut waiter);
+    assert_eq!(ask(&mut reader, &["PERSIST", &other]), "0");
+    drop((silent_target, target));
+    assert_eq!(read(&mut waiter), "1");
+}

@@ -140,6 +140,14 @@ impl<'a, S: Send, J: Job<S> + ?Sized> Held<'a, S, J> {
         Detached { owner: self.owner.id, set: std::mem::take(&mut self.set), visits: std::mem::take(&mut self.visits) }
     }
 
+    /// As [`Held::detach`], for those of its actors that are in `part`.
+    pub fn detach_part(&mut self, part: ShardSet) -> Detached {
+        self.owner.occupancy.leave(&mut self.visits);
+        let set = self.set & part;
+        self.set -= part;
+        Detached { owner: self.owner.id, set, visits: Visits::default() }
+    }
+
     /// Adds a detached hold to this one.
     ///
     /// # Panics

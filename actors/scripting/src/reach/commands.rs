@@ -3,7 +3,7 @@
 use super::KeyReach;
 use super::flow::Value;
 use simurgh_protocol::command::{
-    BeginSearch, CommandFlags, CommandSpec, FindKeys, KeySpec, Lookup, ShardNeed, each_key, lookup,
+    BeginSearch, CommandFlags, CommandSpec, CommandTraits, FindKeys, KeySpec, Lookup, ShardNeed, each_key, lookup,
 };
 use simurgh_protocol::resp::{Args, Range};
 
@@ -11,6 +11,8 @@ use simurgh_protocol::resp::{Args, Range};
 pub(super) fn reach(words: &[Value<'_>]) -> KeyReach {
     let Some(spec) = row(words) else { return KeyReach::Any };
     match spec.shards {
+        // No shard keeps the messages of two scripts apart, so the gate must.
+        ShardNeed::None if spec.traits.contains(CommandTraits::REPLICATED) => KeyReach::Any,
         ShardNeed::None => KeyReach::Declared,
         ShardNeed::Keys if spec.has_key_range() => reach_of_range(spec, words),
         ShardNeed::Keys if spec.keys.iter().all(ignores_later_words) => reach_of_counted(spec, words),

@@ -4,6 +4,7 @@
 //! confirmed keys are deleted, and the change stream gets a DEL for them.
 
 use crate::client::Client;
+use crate::execution::script::turns::note_wait;
 use crate::replication::Migration;
 use crate::stream::idle_sockets::MigrationTarget;
 use simurgh_kernel::fiber;
@@ -63,6 +64,7 @@ pub fn migrate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) ->
         client.reply.simple("NOKEY");
         return Ok(());
     }
+    note_wait(shards.held());
     let (confirmed, result) = fiber::wait_for(migration.run(client.node.clone(), client.shared.clone()))
         .ok_or(CommandError::Text("ERR there is no memory to wait for the target"))?;
     if !options.copies && !confirmed.is_empty() {

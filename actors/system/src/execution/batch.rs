@@ -103,7 +103,7 @@ pub(super) fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Opt
         }
     }
     if client.pending.blocked.is_none() && client.incoming.peek().is_some_and(|next| client.needs_fiber(next)) {
-        return run_in_turns(client, held);
+        return run_in_fibers(client, held);
     }
     if client.batch.venue == Venue::Due {
         run_on_worker(client, held);
@@ -111,6 +111,24 @@ pub(super) fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Opt
     }
     let _guard = AbortOnUnwind::new();
     client.run_held(held);
+    Some(client)
+}
+
+/// Runs scripts for as long as the hold has their shards. Each gets only its own, so a long one leaves the rest to the caller.
+fn run_in_fibers(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
+    let wide_since = client.batch.wide_since;
+    while let Some(next) = client.incoming.peek().filter(|next| client.needs_fiber(next)) {
+        let needed = client.shards_wanted(next);
+        if !held.set_with_gate().covers(needed) {
+            break;
+        }
+        let requests_left = client.incoming.waiting().len();
+        client.batch.wide_since = wide_since;
+        client = run_in_turns(client, held, needed)?;
+        if wide_since.is_none() || !client.may_continue() || client.incoming.waiting().len() == requests_left {
+            break;
+        }
+    }
     Some(client)
 }
 

@@ -8,6 +8,7 @@
 //! in its fiber while a worker runs its long command.
 
 use super::residence::database_after;
+use super::script::turns::note_wait;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::Venue;
@@ -92,6 +93,7 @@ pub(super) fn execute_in_fiber(
 ) -> bool {
     if cx.layout.shards > 1 && args.len() >= effort::words_least(command) && effort::is_long(command, cx, args) {
         node.stats.long_commands.add(1);
+        note_wait(cx.shards.held());
         return fiber::compute(|| simurgh_storage::execute(command, cx, args, raw));
     }
     simurgh_storage::execute(command, cx, args, raw)

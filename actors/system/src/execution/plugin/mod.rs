@@ -125,6 +125,7 @@ fn run_guest(
 struct Nesting {
     executing: Option<usize>,
     is_in_script: bool,
+    in_turns: bool,
     rules: ScriptRules,
     has_written: bool,
     has_begun_transaction: bool,
@@ -136,6 +137,8 @@ impl Nesting {
         let nesting = Self {
             executing: client.batch.executing,
             is_in_script: script.is_running,
+            // A guest has its core's engine to itself, so no long command may suspend it.
+            in_turns: std::mem::take(&mut script.in_turns),
             rules: script.rules,
             has_written: script.has_written,
             has_begun_transaction: !client.effects.is_in_transaction(),
@@ -155,6 +158,7 @@ impl Nesting {
     fn end(self, client: &mut Client) {
         let script = &mut client.script;
         (script.is_running, script.rules, script.has_written) = (self.is_in_script, self.rules, self.has_written);
+        script.in_turns = self.in_turns;
         client.batch.executing = self.executing;
         if self.has_begun_transaction {
             client.effects.end_transaction();

@@ -16,6 +16,7 @@ use simurgh_kernel::fiber::{self, Fiber, Turn};
 use simurgh_kernel::mailbox::Detached;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_protocol::ShardSet;
+use std::cell::Cell;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -25,11 +26,20 @@ const SLICE: Duration = Duration::from_millis(1);
 
 type Ended = (Box<Client>, Detached);
 
-/// Runs a client with its shards held. Returns `None` if the client is suspended and keeps the shards.
-pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
+thread_local! {
+    /// On its way from [`note_wait`] to the task that resumes the fiber.
+    static WAITING_HOLD: Cell<ShardSet> = const { Cell::new(ShardSet::EMPTY) };
+}
+
+/// Names the shards that the running fiber keeps while it is suspended, so that their waiters give way.
+pub(crate) fn note_wait(held: ShardSet) {
+    WAITING_HOLD.set(held);
+}
+
+/// Runs a client with the `needed` shards of a hold, and with its gate. Returns `None` if the client is suspended and keeps those.
+pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>, needed: ShardSet) -> Option<Box<Client>> {
     let (node, shared) = (client.node.clone(), client.shared.clone());
-    let detached = held.detach();
-    let first_shards = detached.set();
+    let detached = held.detach_part(needed | ShardSet::GATE);
     let turn = fiber::start(move || {
         let mut client = client;
         let node = client.node.clone();
@@ -48,25 +58,23 @@ pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>) -> Opt
             Some(client)
         }
         Turn::Suspended(fiber) => {
-            core::spawn(go_on(node, shared, fiber, first_shards));
+            core::spawn(go_on(node, shared, fiber, WAITING_HOLD.take()));
             None
         }
     }
 }
 
 /// Resumes a script until it ends, then returns the client to its connection.
-async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ended>, first_shards: ShardSet) {
+async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ended>, mut held: ShardSet) {
     let mut noted = ShardSet::EMPTY;
     loop {
-        let script = node.scripting.running.of(shared.id);
-        let held = script.as_ref().map_or(first_shards, |script| script.held());
         if !noted.covers(held) {
             noted |= held;
             node.store.shards.note_long(held);
         }
         fiber.ready().await;
         core::rest_after(SLICE).await;
-        if let Some(script) = script {
+        if let Some(script) = node.scripting.running.of(shared.id) {
             if node.scripting.running.look(&script) {
                 turn_away(&node, &script);
             }
@@ -78,7 +86,10 @@ async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ende
             }
         }
         match fiber.resume() {
-            Turn::Suspended(next) => fiber = next,
+            Turn::Suspended(next) => {
+                fiber = next;
+                held = WAITING_HOLD.take();
+            }
             Turn::Ended((client, detached)) => {
                 drop(node.store.shards.attach(detached));
                 return shared.inbox.give_back(client);

@@ -1,6 +1,7 @@
 //! Watches a running script: ends its slices, and ends the script on SCRIPT KILL or a shutdown.
 
 use crate::client::Client;
+use crate::execution::script::turns::note_wait;
 use crate::node::Node;
 use crate::scripting::running::{FunctionCall, LongScript, ScriptFate};
 use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
@@ -65,6 +66,7 @@ impl ScriptWatchdog {
     pub fn take_turns(&self) -> &LongScript {
         let long = self.register();
         reached(Point::ScriptTurn);
+        note_wait(self.held.get());
         if !fiber::suspend() {
             self.node.scripting.running.look(long);
         }
@@ -74,6 +76,7 @@ impl ScriptWatchdog {
     /// Yields the core until the shards that the script has asked for have come, or its running time is to be checked.
     pub fn wait_for_shards(&self) {
         self.register();
+        note_wait(self.held.get());
         let store = self.node.store.clone();
         fiber::wait_for(async move { time::timeout(CHECK_INTERVAL, store.shards.until_overtaken()).await });
     }
