@@ -207,8 +207,9 @@ fn essential_code_panicked() {}
 mod real {
     use super::Turns;
     use super::busy_poll::BusyPoll;
+    use crate::processors::{ThreadClock, ThreadTimes};
     use std::io;
-    use std::sync::{Arc, Mutex};
+    use std::sync::{Arc, Mutex, OnceLock};
     use std::thread::JoinHandle;
 
     use tokio::runtime::{Builder, Handle, Runtime};
@@ -226,6 +227,7 @@ mod real {
         thread: Mutex<Option<JoinHandle<()>>>,
         turns: Arc<Turns>,
         busy_poll: Arc<BusyPoll>,
+        clock: Arc<OnceLock<ThreadClock>>,
     }
 
     impl Core {
@@ -238,14 +240,17 @@ mod real {
             handle.spawn(async move { poller.run(&polled_turns).await });
             let runtime = EventLoop(Some(runtime));
             let (stop, mut stopped) = watch::channel(false);
+            let clock = Arc::new(OnceLock::new());
+            let own_clock = clock.clone();
             let thread = std::thread::Builder::new().name(format!("{name}-{index}")).stack_size(STACK_BYTES).spawn(
                 move || {
+                    own_clock.get_or_init(ThreadClock::of_this_thread);
                     runtime.block_on(async move {
                         let _ = stopped.wait_for(|stop| *stop).await;
                     });
                 },
             )?;
-            Ok(Self { index, handle, stop, thread: Mutex::new(Some(thread)), turns, busy_poll })
+            Ok(Self { index, handle, stop, thread: Mutex::new(Some(thread)), turns, busy_poll, clock })
         }
 
         /// Makes the core poll for this long after its last command, before it sleeps.
@@ -261,6 +266,11 @@ mod real {
         /// The statistics of the core's event loop.
         pub fn turns(&self) -> Arc<Turns> {
             self.turns.clone()
+        }
+
+        /// How long the core's thread has run, and waited for a processor.
+        pub fn times(&self) -> Option<ThreadTimes> {
+            self.clock.get()?.read()
         }
 
         /// Runs `task` on this core, from any thread.
@@ -354,6 +364,11 @@ mod simulated {
         /// Always zero, because a simulated core has no event loop.
         pub fn turns(&self) -> Arc<Turns> {
             Arc::default()
+        }
+
+        /// Nothing, because a simulated core has no thread.
+        pub fn times(&self) -> Option<crate::processors::ThreadTimes> {
+            None
         }
 
         /// Runs `task` in this group. The caller is on the same node.

@@ -11,6 +11,7 @@
 //! | [`random`] | entropy |
 //! | [`net`] | listeners and streams, TCP, TLS and Unix |
 //! | [`process`] | what the operating system knows of this process; the configuration file |
+//! | [`processors`] | how long threads wait for a processor, and whether one is idle |
 //! | [`huge_pages`] | small pages for memory that is soon freed |
 //! | `large_move` | moving a large buffer without holding it twice |
 //! | `service` | going to the background, the limit of open files, syslog |
@@ -40,6 +41,7 @@ pub mod net;
 #[cfg_attr(madsim, path = "probe/simulated.rs")]
 pub mod probe;
 pub mod process;
+pub mod processors;
 #[cfg(not(madsim))]
 pub mod program;
 pub mod random;

@@ -2,7 +2,9 @@
 //!
 //! New connections go to the cores in turn. If one core is then much busier than another, the balancer watches the connections for one
 //! more round, and moves some of them. A node whose cores are even, or have time to spare, pays only for comparing their loads.
+//! While `gathering.rs` wants fewer cores in use, the active connections leave the others.
 
+use super::gathering::Gathering;
 use crate::node::Node;
 use crate::registry::inbox::ConnectionMessage;
 use crate::registry::shared::ClientShared;
@@ -17,6 +19,8 @@ const ROUND_NS: u64 = 200_000_000;
 const BUSY_LOAD: f64 = 0.6;
 /// A smaller difference between two loads may be noise.
 const GAP_MIN: f64 = 0.3;
+/// A core that is out of use may keep this load, which is not worth a search through all connections.
+const STRAY_LOAD: f64 = 0.02;
 /// The most connections that leave one core in a round.
 const MOVES_MAX: usize = 256;
 /// About this many bytes cost as much as a command.
@@ -64,6 +68,7 @@ pub(super) struct Balancer {
     awake_ns: Vec<u64>,
     /// The work of each client by its id, if the last round found the cores uneven.
     watched: Option<BTreeMap<u64, u64>>,
+    gathering: Gathering,
 }
 
 impl Balancer {
@@ -74,9 +79,18 @@ impl Balancer {
         if cores.len() < 2 || !are_alike || time::monotonic_ns() - self.at_ns < ROUND_NS {
             return;
         }
-        let loads = self.measure(cores);
+        let round_ns = time::monotonic_ns() - self.at_ns;
+        let mut loads = self.measure(cores);
         if rehearsal::is_on() {
             return move_any(node, cores.len());
+        }
+        // An operator who has chosen a number of threads gets all of them.
+        if node.configuration.current().config.threads == 0 {
+            let in_use = self.gathering.cores_in_use(cores, round_ns);
+            if loads.iter().skip(in_use).any(|load| *load >= STRAY_LOAD) {
+                gather(node, in_use, cores.len());
+            }
+            loads.truncate(in_use);
         }
         let (pairs, watched) = (uneven_pairs(&loads), self.watched.take());
         if pairs.is_empty() {
@@ -104,6 +118,17 @@ impl Balancer {
         let round_ns = now_ns - std::mem::replace(&mut self.at_ns, now_ns);
         let before = std::mem::replace(&mut self.awake_ns, cores.iter().map(|core| core.turns().awake_ns()).collect());
         self.awake_ns.iter().zip(before).map(|(now, before)| (now - before) as f64 / round_ns as f64).collect()
+    }
+}
+
+/// Moves the connections that were active in the last round to the first `in_use` cores.
+fn gather(node: &Node, in_use: usize, cores: usize) {
+    let since_ms = time::wall_ms() - (ROUND_NS / 1_000_000) as i64;
+    let mut clients = node.clients.all();
+    clients.retain(|it| it.core() >= in_use && !it.is_link() && it.last_interaction_ms.load(Relaxed) >= since_ms);
+    clients.truncate(MOVES_MAX * (cores - in_use));
+    for (client, core) in clients.iter().zip((0..in_use).cycle()) {
+        client.inbox.send(ConnectionMessage::Move(core));
     }
 }
 
