@@ -1,7 +1,9 @@
 //! A plug-in's commands are real ones for pipelines, transactions, scripts, users and reports.
 
 use crate::fixture::{LANGUAGES, example, load, load_examples, load_lua, server_with};
-use simurgh_tests::kit::{ToRequest, ask, ask_ok, assert_has, connect, connect_raw, connect_resp3, read, start};
+use simurgh_tests::kit::{
+    ToRequest, ask, ask_ok, assert_has, connect, connect_raw, connect_resp3, info_field, read, start,
+};
 use std::io::{Read, Write};
 
 #[test]
@@ -109,4 +111,15 @@ fn reports_caches_and_events_know_them() {
     ] {
         assert_has(&ask(&mut client, request), part);
     }
+}
+
+/// A suspended guest would keep its core's engine from the next command.
+#[test]
+fn a_long_command_of_a_plugin_stays_on_its_core_inside_a_script_too() {
+    let (_server, mut client) = server_with("");
+    load_lua(&mut client, "return redis.call('BITCOUNT', k)");
+    ask(&mut client, "SETBIT k 160000000 1");
+    let before = info_field(&ask(&mut client, "INFO threads"), "long_commands").to_owned();
+    assert_eq!(ask(&mut client, &["EVAL", "return redis.call('t.run', KEYS[1])", "1", "k"]), "1");
+    assert_eq!(info_field(&ask(&mut client, "INFO threads"), "long_commands"), before);
 }

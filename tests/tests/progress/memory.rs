@@ -83,3 +83,23 @@ fn eviction_keeps_up_with_wide_writes_from_many_clients() {
         assert!(used > LIMIT - MARGIN, "eviction has left only {used} bytes");
     });
 }
+
+#[test]
+fn a_write_that_waits_for_room_evicts_by_the_policy_from_all_shards() {
+    const FILL: &str = "for n = 1, ARGV[2] do redis.call('SET', ARGV[1] .. n, ('x'):rep(1000), 'EX', ARGV[3]) end";
+    let batches = [Batch::of([["EVAL", "for n = 1, 9999 do end", "0"]])];
+    with_each_thread_count(|threads| {
+        let server = start_on(threads, "--appendonly no --maxmemory-policy volatile-ttl");
+        let mut client = connect(&server);
+        ask_ok(&mut client, &["EVAL", FILL, "0", "lasting:", "2000", "900000"]);
+        ask_ok(&mut client, &["EVAL", FILL, "0", "brief:", "40000", "9000"]);
+        let _load = Load::start(&server, 50, &batches);
+        let limit = info_number(&mut client, "used_memory");
+        ask_ok(&mut client, &format!("CONFIG SET maxmemory {limit}"));
+        for number in 0..20 {
+            ask_ok(&mut client, &format!("SETRANGE new:{number} 400000 x"));
+        }
+        assert!(info_number(&mut client, "evicted_keys") > 0);
+        assert_eq!(ask(&mut client, "KEYS lasting:*").split(' ').count(), 2000);
+    });
+}

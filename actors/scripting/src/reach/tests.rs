@@ -30,7 +30,7 @@ fn locks_and_rate_limiters_keep_to_their_keys() {
          if redis.call('ZCARD', key) >= limit then return redis.error_reply('full: ' .. key) end
          return { redis.call('ZADD', key, now, ('%f'):format(now)); left = limit, [2] = -0x1 }",
             "local rcall = redis.call for i = 1, #KEYS do rcall('hset', KEYS[i], unpack(ARGV)); end",
-            "redis.call('del', unpack(KEYS)) redis.call('publish', ARGV[1], 'unlocked') return;",
+            "redis.call('del', unpack(KEYS)) redis.call('echo', ARGV[1]) return;",
             "local a, b = unpack(KEYS) local function move() return server.pcall('rpoplpush', a, b) end move()",
             "local all, name = KEYS, 'get' return pcall(redis['call'], name, (all[#all]))",
             "redis.call('mset', KEYS[1], 'a', KEYS[2], ARGV[1])",
@@ -81,6 +81,7 @@ fn a_doubtful_command_may_need_any_shard() {
         &[
             "redis.call(ARGV[1], KEYS[1])",
             "redis.call(unpack(ARGV))",
+            "redis.call('del', KEYS[1]) redis.call('publish', ARGV[1], 'unlocked')",
             "redis.call('get' and 'keys', KEYS[1])",
             "redis.call('\\107eys', KEYS[1])",
             "redis.call'flushall'",

@@ -148,7 +148,7 @@ pub(crate) enum Room {
     Enough,
     /// Memory is full, and no key can be evicted.
     None,
-    /// Memory is full, and only busy shards have keys to evict. The request waits for this one too.
+    /// Memory is full, and the shards with keys to evict are busy. The request waits at least for this one too.
     Awaited(u16),
 }
 

@@ -3,9 +3,10 @@
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::{Room, Venue};
-use crate::execution::eviction::{evict_awaited, make_room, make_room_for_growth};
+use crate::execution::eviction::{evict_awaited, make_room, make_room_for_growth, shards_to_evict_from};
 use crate::execution::long_command::run_on_worker;
 use crate::execution::script::turns::run_in_turns;
+use crate::execution::walk::walk_through_hold;
 use crate::execution::wide_hold::shards_to_ask_for;
 use crate::node::Node;
 use crate::shards::{HeldShards, NoShards, ShardHold};
@@ -56,12 +57,15 @@ pub(crate) fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
             client.incoming.find_plugins(&node.scripting, &node.store.layout);
             continue;
         }
-        let (wanted, scripts) = (client.shards_wanted(next), &node.scripting.running);
+        let mut wanted = client.shards_wanted(next);
+        let scripts = &node.scripting.running;
         if scripts.is_busy() && client.refuse_as_busy(scripts.busy()) {
             continue;
         }
         client.make_room();
-        let wanted = wanted | client.batch.room.awaited_shards();
+        if let Room::Awaited(_) = client.batch.room {
+            wanted |= client.batch.room.awaited_shards() | shards_to_evict_from(node, &client.live);
+        }
         if wanted.is_empty() {
             client.run_without_shards();
             continue;
@@ -111,6 +115,9 @@ pub(super) fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Opt
     }
     let _guard = AbortOnUnwind::new();
     client.run_held(held);
+    if client.pending.walking.is_some() {
+        walk_through_hold(&mut client, held);
+    }
     Some(client)
 }
 
@@ -136,8 +143,8 @@ fn run_in_fibers(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Bo
 fn may_grow_data(client: &Client) -> bool {
     let Some(Lookup::Found(command)) = client.incoming.peek().map(|next| next.found) else { return false };
     client.needs_memory(Origin::Client, command)
-        || command.has(CommandTraits::RUNS_SCRIPT)
-        || command == Command::EXEC
+        || command.has(CommandTraits::RUNS_SCRIPT | CommandTraits::REPLICATED)
+        || client.transaction_run_by(command).is_some_and(|queued| queued.needs_fiber() && queued.may_write())
         || client.session.import.is_some()
 }
 

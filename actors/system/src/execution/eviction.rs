@@ -1,7 +1,7 @@
 //! Evicts keys to make room for the next command.
 //!
 //! Eviction runs before a command takes its shards. It visits the idle shards in turn and holds each for one key, or for one
-//! step of the gauge. If only busy shards have keys to evict, a command that needs memory waits for one of them.
+//! step of the gauge. If most shards with keys to evict are busy, a command that needs memory waits for them.
 //! `maxmemory-eviction-tenacity` limits the time of a pass; the next command or the timer continues it. As in Redis,
 //! commands are refused only when no key can be evicted.
 
@@ -17,6 +17,7 @@ use crate::shards::gauge::Stock;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
 use simurgh_protocol::knobs::Knob;
 use simurgh_storage::Random;
 use simurgh_storage::eviction::{Eviction, EvictionPolicy};
@@ -24,8 +25,8 @@ use std::ops::ControlFlow::{self, Break, Continue};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{self, Relaxed};
 
-/// The most steps that a busy shard gets in one round of the timer.
-const QUEUED_STEPS: usize = 256;
+/// The most steps that a busy shard gets in one round of the timer. They are few, so that all shards give up about as much.
+const QUEUED_STEPS: usize = 4;
 /// Keys evicted between two clock readings.
 const CLOCK_STEP: usize = 8;
 /// The simulator's clock stands still during a pass, so there each step counts as this long.
@@ -141,21 +142,44 @@ fn evict(node: &Node, live: &Live, search: Search) -> Room {
     run_pass(node, live, |pass| pass.evict_from_next(search))
 }
 
-/// Evicts from shard `index`, for which a request has waited. The result is unknown if the shard has run out of keys.
+/// The further shards that a request asks for with [`Room::Awaited`]. If one shard made all the room, it would lose its best keys too.
 #[cold]
-pub(super) fn evict_awaited(node: &Node, held: &mut ShardHold<'_>, index: usize) -> Room {
+pub(super) fn shards_to_evict_from(node: &Node, live: &Live) -> ShardSet {
+    let store = &node.store;
+    let least = least_stock(policy_of(live));
+    let quick = store.shards.all() - store.shards.held_for_long();
+    quick.iter().filter(|index| store.memory.has_stock(*index, least)).collect()
+}
+
+/// Evicts from the held shards in turn, from `first` on. The result is unknown if they have run out of keys.
+#[cold]
+pub(super) fn evict_awaited(node: &Node, held: &mut ShardHold<'_>, first: usize) -> Room {
     reached(Point::AwaitedEviction);
     let live = node.configuration.current();
     if !must_evict(node, &live) {
         return Room::Enough;
     }
+    let mut next = first;
     run_pass(node, &live, |pass| {
-        if pass.evict_from(held, index) {
-            return Continue(());
+        for index in (next..node.store.layout.shards).chain(0..next) {
+            if held.has(index) && pass.evict_from(held, index) {
+                next = index + 1;
+                node.store.memory.next_shard.store(next, Relaxed);
+                return Continue(());
+            }
         }
         // The keys of a slot that is arriving count as stock, but cannot be evicted.
-        Break(if Stock::of(held.get(index)) >= pass.least_stock { Room::None } else { Room::Unknown })
+        Break(if Stock::of(held.get(first)) >= pass.least_stock { Room::None } else { Room::Unknown })
     })
+}
+
+fn policy_of(live: &Live) -> EvictionPolicy {
+    EvictionPolicy::parse(live.config.max_memory_policy.name()).unwrap_or_default()
+}
+
+/// What a shard must have for the policy to find a key.
+fn least_stock(policy: EvictionPolicy) -> Stock {
+    if policy.is_volatile() { Stock::ExpiringKeys } else { Stock::Keys }
 }
 
 /// Repeats `step` for as long as it evicts, until there is room or the pass has had its time.
@@ -195,21 +219,21 @@ struct Pass<'a> {
     node: &'a Node,
     live: &'a Live,
     terms: Eviction<'a>,
-    /// What a shard must have for the policy to find a key.
     least_stock: Stock,
     random: Random,
+    /// By how many the busy shards that it has passed over exceed those that it has evicted from.
+    skipped: usize,
 }
 
 impl<'a> Pass<'a> {
     /// Returns nothing if the settings allow no eviction.
     fn begin(node: &'a Node, live: &'a Live) -> Option<Self> {
-        let policy = EvictionPolicy::parse(live.config.max_memory_policy.name()).unwrap_or_default();
+        let policy = policy_of(live);
         if policy == EvictionPolicy::NoEviction || live.config.import_mode {
             return None;
         }
         let (terms, random) = node.store.eviction_terms(live, policy);
-        let least_stock = if policy.is_volatile() { Stock::ExpiringKeys } else { Stock::Keys };
-        Some(Self { node, live, terms, least_stock, random })
+        Some(Self { node, live, terms, least_stock: least_stock(policy), random, skipped: 0 })
     }
 
     /// Evicts from the next idle shard that has a key for it. Breaks if there is no such shard.
@@ -223,13 +247,21 @@ impl<'a> Pass<'a> {
                 continue;
             }
             let Some(mut held) = store.shards.try_hold_one(index) else {
-                busy.extend(has_stock.then_some(index));
+                if has_stock {
+                    busy.push(index);
+                    self.skipped += 1;
+                    // The few idle shards must not make all the room.
+                    if self.skipped > store.layout.shards / 2 && !store.shards.held_for_long().has(index) {
+                        break;
+                    }
+                }
                 continue;
             };
             if is_eviction_off(self.node, self.live) {
                 return Break(Room::Enough);
             }
             if self.evict_from(&mut held, index) {
+                self.skipped = self.skipped.saturating_sub(1);
                 if index != first {
                     store.memory.next_shard.store(index + 1, Relaxed);
                 }

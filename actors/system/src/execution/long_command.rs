@@ -104,7 +104,8 @@ pub(super) fn execute_in_fiber(
 pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
     reached(Point::LongCommand);
     let node = client.node.clone();
-    let detached = held.detach();
+    let needed = client.incoming.peek().map(|next| client.shards_wanted(next));
+    let detached = held.detach_part(needed.unwrap_or_default());
     let shards = detached.set();
     let work = move || {
         let _guard = AbortOnUnwind::new();

@@ -36,15 +36,21 @@ pub(super) fn hold_width(node: &Node) -> usize {
     Knob::HoldWidth.or(node.store.shards_per_core * 3 / 4).max(1)
 }
 
+#[inline]
+pub(super) fn is_crowded(client: &Client) -> bool {
+    client.incoming.waits >= CROWDED_WAITS
+}
+
 /// The shards to ask for, given those that the next request needs. A batch in a crowd asks for all its shards, so that it does not
 /// wait and change threads for each request.
 #[inline]
 pub(super) fn shards_to_ask_for(client: &mut Client, node: &Node, needed: ShardSet) -> ShardSet {
-    if client.incoming.waits < CROWDED_WAITS || client.batch.venue != Venue::Here || !client.may_hold_widely(node) {
+    if !is_crowded(client) || client.batch.venue != Venue::Here || node.scripting.running.is_busy() {
         return needed;
     }
     client.batch.wide_since = Some(client.batch.ticks);
-    needed | (client.shards_of_batch() - node.store.shards.held_for_long())
+    let later = if client.pending.walking.is_some() { node.store.shards.all() } else { client.shards_of_batch() };
+    needed | (later - node.store.shards.held_for_long())
 }
 
 impl Client {
