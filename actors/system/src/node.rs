@@ -15,6 +15,7 @@ use crate::registry::shared::ClientShared;
 use crate::scripting::Scripting;
 use crate::shards::census::LastVisits;
 use crate::shards::chores::QueuedChores;
+use crate::shards::crowd::Crowd;
 use crate::stats::Stats;
 use crate::stream::peers::UpstreamStage;
 use simurgh_kernel::core::Core;
@@ -38,6 +39,7 @@ pub struct Node {
     pub(crate) cores: OnceLock<Arc<Vec<Core>>>,
     pub(crate) last_visits: LastVisits,
     pub(crate) chores: QueuedChores,
+    pub(crate) crowd: Crowd,
     pub(crate) debug: DebugSwitches,
     pub(crate) group: GroupHandle,
     pub(crate) slots: SlotTable,
@@ -81,6 +83,7 @@ impl Node {
             cores: OnceLock::new(),
             last_visits: LastVisits::new(store.layout.shards),
             chores: QueuedChores::new(store.layout.shards),
+            crowd: Crowd::default(),
             debug: DebugSwitches::default(),
             group: GroupHandle::default(),
             slots: SlotTable::new(store.layout.hasher.is_for_cluster()),

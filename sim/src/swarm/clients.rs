@@ -233,7 +233,7 @@ impl SwarmClient {
     fn administration(&mut self) -> Vec<Request> {
         let name = *self.random.pick(&self.habits.families);
         match administration::family(name).map(|family| family.templates) {
-            None | Some([]) => (0..3).map(|_| rows::draw(&self.vocabulary.keys, &mut self.random)).collect(),
+            None | Some([]) => (0..8).map(|_| rows::draw(&self.vocabulary.keys, &mut self.random)).collect(),
             Some(templates) => {
                 let template = *self.random.pick(templates);
                 self.vocabulary.expand(template, &mut self.random)

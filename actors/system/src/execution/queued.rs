@@ -63,7 +63,10 @@ fn run_here(mut client: Box<Client>, held: &mut ShardHold<'_>) {
         client.incoming.waits = client.incoming.waits.saturating_add(1);
     }
     let shared = client.shared.clone();
+    let shards = held.set_with_gate();
+    let needed = client.incoming.peek().map_or(shards, |next| client.shards_wanted(next));
     if let Some(client) = run_with(client, held) {
+        client.node.crowd.note_hold(needed, shards, time::ticks_to_ns(began, time::ticks()));
         shared.inbox.give_back(client);
     }
     spend(time::ticks_to_ns(began, time::ticks()));

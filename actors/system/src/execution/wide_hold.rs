@@ -8,7 +8,7 @@
 //! | whole | the client has not met another core lately | all shards of the batch |
 //! | sliding (`slide.rs`) | otherwise, for plain commands | one shard at a time; a few while there are records to commit |
 //! | widened | otherwise | the idle shards of the next few requests |
-//! | crowded | the batch has waited in the queue twice | all shards of the rest of the batch, after one more wait |
+//! | crowded | the batch has waited in the queue twice, among wide requests | all shards of the rest of the batch, after one more wait |
 
 use crate::client::Client;
 use crate::client::state::Venue;
@@ -24,7 +24,7 @@ use simurgh_protocol::knobs::Knob;
 
 /// Smaller batches take their shards request by request.
 const REQUESTS_LEAST: usize = 4;
-/// One wait may be chance. If that made a hold wide, it would make the next client wait too, and so on for ever.
+/// One wait may be chance.
 const CROWDED_WAITS: u8 = 2;
 /// A wide hold ends after the request that takes it beyond this time, because other cores may be waiting.
 pub(super) const WIDE_NS_MAX: u64 = 100_000;
@@ -45,7 +45,11 @@ pub(super) fn is_crowded(client: &Client) -> bool {
 /// wait and change threads for each request.
 #[inline]
 pub(super) fn shards_to_ask_for(client: &mut Client, node: &Node, needed: ShardSet) -> ShardSet {
-    if !is_crowded(client) || client.batch.venue != Venue::Here || node.scripting.running.is_busy() {
+    if !is_crowded(client)
+        || !node.crowd.allows_whole_batch()
+        || client.batch.venue != Venue::Here
+        || node.scripting.running.is_busy()
+    {
         return needed;
     }
     client.batch.wide_since = Some(client.batch.ticks);

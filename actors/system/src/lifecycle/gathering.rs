@@ -16,7 +16,7 @@ const DISPLACED: f64 = 0.35;
 /// The processors that gathering is expected to save.
 const SAVING: f64 = 0.3;
 /// With this many idle processors, a further core can run.
-const IDLE_MIN: f64 = 0.65;
+const IDLE_MIN: f64 = 0.5;
 /// The connections of a round's move are still on their way in the next round.
 const SETTLING_ROUNDS: u32 = 1;
 /// Rounds without gathering, after it has turned out wrong. The pause doubles each time.
@@ -28,7 +28,6 @@ const PAUSE_ROUNDS_MAX: u32 = 320;
 struct Usage {
     running: f64,
     waiting: f64,
-    /// Measured only while connections are gathered.
     idle: f64,
 }
 
@@ -60,14 +59,16 @@ impl Gathering {
             times.waiting_ns += of_core.waiting_ns;
         }
         self.last_times = Some(times);
-        if self.gathered_on.is_some() {
+        let average = |now: u64, before: u64| now.saturating_sub(before) as f64 / round_ns as f64;
+        let running = average(times.running_ns, times_before?.running_ns);
+        // This reading is slow on a large machine, so a server at rest does without it.
+        if running >= LOAD_MIN / 8.0 {
             self.last_idle_ns = processors::idle_ns();
         }
-        let average = |now: u64, before: u64| now.saturating_sub(before) as f64 / round_ns as f64;
         Some(Usage {
-            running: average(times.running_ns, times_before?.running_ns),
+            running,
             waiting: average(times.waiting_ns, times_before?.waiting_ns),
-            // Without the figure, the cores must not stay gathered.
+            // Without the figure, the cores must not gather.
             idle: self.last_idle_ns.zip(idle_before).map_or(f64::INFINITY, |(now, before)| average(now, before)),
         })
     }
@@ -81,7 +82,7 @@ impl Gathering {
             self.rounds_to_wait -= 1;
         } else if self.gathered_on.is_none() {
             let needed = (usage.running - SAVING).ceil() as usize;
-            if needed < cores && usage.waiting >= usage.running * COMPETING {
+            if needed < cores && usage.idle < IDLE_MIN && usage.waiting >= usage.running * COMPETING {
                 self.gathered_on = Some(needed);
                 self.rounds_to_wait = SETTLING_ROUNDS;
             }
@@ -106,6 +107,7 @@ mod tests {
         assert_eq!(first_decision(2, CROWDED), 1);
         assert_eq!(first_decision(2, Usage { waiting: 0.02, ..CROWDED }), 2);
         assert_eq!(first_decision(2, Usage { running: 1.5, ..CROWDED }), 2);
+        assert_eq!(first_decision(2, Usage { idle: 0.8, ..CROWDED }), 2);
         assert_eq!(first_decision(16, Usage { running: 5.6, waiting: 4.0, idle: 0.0 }), 6);
     }
 
@@ -121,7 +123,7 @@ mod tests {
     #[test]
     fn attempts_that_fail_become_rare() {
         let mut gathering = Gathering::default();
-        let gathered = (0..1000).filter(|_| gathering.decide(2, Usage { idle: 1.0, ..CROWDED }) == 1);
+        let gathered = (0..1000).filter(|_| gathering.decide(2, Usage { waiting: 0.5, ..CROWDED }) == 1);
         assert!(gathered.count() < 20);
     }
 }

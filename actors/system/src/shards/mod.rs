@@ -6,6 +6,7 @@
 pub mod census;
 pub mod chores;
 pub mod contention;
+pub mod crowd;
 pub mod gauge;
 pub mod placement;
 pub mod reading;
