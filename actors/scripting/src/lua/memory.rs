@@ -14,7 +14,7 @@ use std::ffi::c_int;
 const GARBAGE_MAX: usize = MEMORY_MAX / 4;
 /// A state that keeps more than this is not used again.
 const KEPT_MAX: usize = MEMORY_MAX;
-/// Loads of libraries cause a collection once they have added this many bytes, and one part in [`LOADED_SHARE`] of the state.
+/// Loads of scripts and libraries cause a collection once they have added this many bytes, and one part in [`LOADED_SHARE`] of the state.
 const LOADED_MIN: usize = 512 << 10;
 const LOADED_SHARE: usize = 12;
 /// How long the collector waits in a run that has taken much: until memory has grown by a tenth.
@@ -40,7 +40,7 @@ pub(super) struct Budget {
     collect_at: Cell<usize>,
     /// Between runs the state is.
     settle_at: usize,
-    /// The growth by loads of libraries since the last collection for them.
+    /// The growth by loads of scripts and libraries since the last collection for them.
     loaded_bytes: usize,
     is_spent: bool,
 }

@@ -190,6 +190,7 @@ impl LuaEngine {
             self.compiled.clear();
             self.lua.expire_registry_values();
         }
+        let before = self.lua.used_memory();
         let chunk = self.parse(script.body(), "@user_script", None);
         Budget::lift(&self.lua);
         if chunk.is_err() {
@@ -199,6 +200,7 @@ impl LuaEngine {
         let key = self.lua.create_registry_value(chunk).map_err(|error| error.to_string().into_bytes())?;
         let place = key.id();
         self.compiled.insert(digest.to_owned(), key);
+        self.shared.budget.borrow_mut().note_load(&self.lua, before);
         Ok(place)
     }
 
