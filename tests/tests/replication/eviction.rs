@@ -43,6 +43,7 @@ fn old_values_that_wait_for_a_slow_snapshot_do_not_count() {
         let mut peer = filled("--rdb-key-save-delay 10000000");
         limit(&mut peer, policy);
         peer.ask(command);
+        wait_until("the snapshot lingers", || info_number(&mut peer.client, "current_save_keys_processed") > 0);
         change_every_key(&mut peer);
         assert!(info_number(&mut peer.client, "mem_not_counted_for_evict") > 15_000_000);
         assert_takes_writes_and_keeps_keys(&mut peer);

@@ -306,12 +306,14 @@ impl<'a, 'h> SnapshotVisitor<'a, 'h> {
         }
     }
 
-    /// Takes a step, and those that its wait has earned. Returns whether there is more to do.
+    /// Takes a step, and those that its wait has earned unless `rdb-key-save-delay` is set. Returns whether there is more to do.
     async fn advance(&mut self, piece: &mut SnapshotPiece) -> bool {
         let budget =
             StepBudget { bytes: Knob::SnapshotBytes.or(STEP.bytes), entries: Knob::SnapshotEntries.or(STEP.entries) };
         let mut has_more = self.step(budget, piece).await;
-        while has_more && piece.bytes.len() < STINT_BYTES_MAX && self.stint.goes_on() {
+        let store = self.store;
+        let is_delayed = || store.configuration.current().config.rdb_key_save_delay != 0;
+        while has_more && piece.bytes.len() < STINT_BYTES_MAX && self.stint.goes_on() && !is_delayed() {
             has_more = self.step(StepBudget { bytes: piece.bytes.len() + budget.bytes, ..budget }, piece).await;
         }
         self.stint.end();

@@ -4,9 +4,9 @@ use super::{StorageEngine, checkpoint};
 use crate::persistence::{SnapshotJob, Store};
 use crate::shards::{HeldShards, hold_all};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
-use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::sync::oneshot;
 use simurgh_kernel::{blocking, time};
-use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::time::Duration;
@@ -55,10 +55,9 @@ impl Actor for Checkpointer {
         let Some(engine) = &store.engine else { return Ok(()) };
         let begun = engine.state().begun.take();
         if let Some(begun) = begun {
-            let mut performing = pin!(checkpoint::perform(&store, engine, begun));
-            while time::timeout(TRIM_TICK, &mut performing).await.is_err() {
-                trim_memory(&store);
-            }
+            let (_running, ended) = oneshot::channel();
+            core::spawn(trim_memory_until(store.clone(), ended));
+            checkpoint::perform(&store, engine, begun).await;
         } else if may_begin(&store) && engine.is_checkpoint_due(&store) {
             let mut held = hold_all(&store.shards).await;
             let _guard = AbortOnUnwind::new();
@@ -90,6 +89,14 @@ fn trim_memory(store: &Store) {
     let max = store.configuration.current().config.max_memory_bytes;
     if max > 0 {
         store.memory.purge_beyond(usize::try_from(KEPT_BYTES + max / 32).unwrap_or(usize::MAX));
+    }
+}
+
+/// Trims on another thread, because the checkpoint may be given a shard meanwhile.
+async fn trim_memory_until(store: Arc<Store>, mut ended: oneshot::Receiver<()>) {
+    while time::timeout(TRIM_TICK, &mut ended).await.is_err() {
+        let store = store.clone();
+        blocking::run(move || trim_memory(&store)).await;
     }
 }
 
