@@ -43,6 +43,7 @@ fn long_requests_go_to_a_worker_and_quick_ones_do_not() {
         ("SETBIT bits 80000000 1; BITCOUNT bits", "1", 2),
         ("MULTI; ZCARD z; EXEC", "40000", 0),
         ("MULTI; ZRANGESTORE copy z 0 -1; PING; EXEC", "40000 PONG", 0),
+        ("MULTI; ZRANGESTORE copy z 0 -1; PUBLISH news done; EXEC", "40000 0", 1),
         ("SELECT 1; MULTI; SELECT 0; ZRANGESTORE copy z 0 -1; EXEC", "OK 40000", 1),
         ("WATCH w; SET w 1; MULTI; ZRANGESTORE never z 0 -1; EXEC; EXISTS never", "0", 1),
     ] {

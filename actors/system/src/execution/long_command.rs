@@ -41,7 +41,7 @@ fn is_long_transaction(transaction: &Transaction, cx: &mut Context<'_>) -> bool 
             }
         } else if command == Command::Connection(ConnectionCommand::Select) {
             cx.database = database_after(command, &args, cx.database, cx.layout.databases);
-        } else {
+        } else if !matches!(command, Command::Connection(ConnectionCommand::Publish | ConnectionCommand::Spublish)) {
             // Other commands may need the event loop or the script engine of their thread, and a worker has neither.
             return false;
         }

@@ -6,6 +6,7 @@ use crate::commands::stream::{References, StreamReadCommand, TrimBound, TrimComm
 use crate::values::stream::{ConsumerGroup, Stream, StreamId, node};
 use simurgh_protocol::Args;
 use simurgh_protocol::command::DataCommand;
+use simurgh_protocol::number::parse_i64;
 use std::ops::RangeInclusive;
 
 /// XAUTOCLAIM looks at up to this many pending entries for each that it may claim.
@@ -54,7 +55,9 @@ fn read_one(stream: &Stream, options: &XreadArguments<'_>, id: &[u8]) -> Option<
     let Some((group, consumer)) = options.group else { return after(StreamId::parse(id, 0).ok()?) };
     let group = stream.groups.get(group)?;
     if id != b">" {
-        return Some(size_of_entries(stream).part(held_by(group, consumer)?.min(limit)));
+        let held = group.consumer(group.consumer_named(consumer)?).pending();
+        let later = held.range(StreamId::parse(id, 0).ok()?.next()?..);
+        return Some(size_of_entries(stream).part(later.take(limit.min(long_steps())).count()));
     }
     let claimable = options.min_idle.map(|_| group.pending().len().min(limit));
     after(group.last_id).max(claimable)
@@ -94,10 +97,24 @@ pub(super) fn info(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
 pub(super) fn pending(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
     let EstimatedRequest { command, args, .. } = *request;
     let key = if matches!(command, DataCommand::Xpending | DataCommand::Xautoclaim) { 1 } else { 2 };
+    let now_ms = request.cx.now_ms;
     request.in_large(key, |stream: &Stream, _| {
         let group = stream.groups.get(args.get(key + 1)?)?;
+        if command == DataCommand::Xpending && args.is(3, "IDLE") && finds_idle_entries_soon(&args, group, now_ms)? {
+            return None;
+        }
         Some(pending_visited_max(command, &args, group)?.min(group.pending().len()))
     })
+}
+
+/// Whether XPENDING with IDLE ends within its first entries. It usually does, because the oldest are the idlest.
+fn finds_idle_entries_soon(args: &Args<'_>, group: &ConsumerGroup, now_ms: i64) -> Option<bool> {
+    let count = count_at(args, 7)?;
+    let min_idle = parse_i64(args.at(4))?;
+    let ids = StreamId::parse_start(args.at(5)).ok()?..=StreamId::parse_end(args.at(6)).ok()?;
+    Some(
+        count < long_steps() && group.pending_in(ids).take(count).all(|(_, entry)| entry.is_idle_for(min_idle, now_ms)),
+    )
 }
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "any other command visits all pending entries")]
