@@ -1,12 +1,11 @@
 //! A keyspace to run handlers against in unit tests: several shards, a clock that the test sets, replies and records as text.
 
-pub(crate) mod blob;
-
 use crate::context::{Context, HandlerSettings};
 use crate::formats::rdb::value::LoadOptions;
 use crate::keyspace::blocking::BlockRequest;
 use crate::keyspace::discarded::Discarded;
 use crate::keyspace::effects::Effects;
+use crate::keyspace::fixture::{record_words, records};
 use crate::keyspace::notify::Class;
 use crate::keyspace::shard::{Layout, Shard};
 use crate::primitives::key_hash::KeyHasher;
@@ -161,29 +160,6 @@ impl Fixture {
             shards: &mut self.shards,
         })
     }
-}
-
-/// The records as text, words separated by blanks.
-pub(crate) fn records(effects: &Effects) -> Vec<String> {
-    record_words(effects).iter().map(|words| String::from_utf8_lossy(&words.join(&b' ')).into_owned()).collect()
-}
-
-/// The records, each as its words, without the MULTI and EXEC around those that belong together (tested in `effects.rs`).
-fn record_words(effects: &Effects) -> Vec<Vec<Vec<u8>>> {
-    use simurgh_protocol::resp::decode::{Value, decode};
-    let mut records = Vec::new();
-    for (_, mut bytes) in effects.runs() {
-        while let Ok(Some((Value::Array(words), length))) = decode(bytes) {
-            let words = words.into_iter().map(|word| {
-                let Value::Bulk(bytes) = word else { panic!("a record is made of strings, not {word:?}") };
-                bytes.to_vec()
-            });
-            records.push(words.collect());
-            bytes = &bytes[length..];
-        }
-    }
-    records.retain(|words: &Vec<Vec<u8>>| !(words.len() == 1 && (words[0] == b"MULTI" || words[0] == b"EXEC")));
-    records
 }
 
 #[cfg(test)]

@@ -32,6 +32,7 @@ pub mod core;
 pub mod disk;
 pub mod fiber;
 pub mod huge_pages;
+pub mod interruption;
 #[cfg(not(madsim))]
 pub mod large_move;
 #[cfg(not(madsim))]

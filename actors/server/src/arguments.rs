@@ -11,10 +11,10 @@
 //! may begin with dashes. Only `--save` may lack a value, as in redis-server.
 
 use std::ffi::OsString;
-use std::os::unix::ffi::{OsStrExt, OsStringExt};
-use std::path::PathBuf;
+use std::os::unix::ffi::OsStringExt;
 
 use crate::help;
+use crate::sources::{Sources, path_of};
 use crate::subcommands::{self, Subcommand};
 use crate::tool::Tool;
 
@@ -39,19 +39,6 @@ pub enum Start {
     Help(String),
     /// Print the version.
     Version,
-}
-
-/// Where the configuration comes from; later ones win: the file, standard input, variables, options.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Sources {
-    /// redis.conf.
-    pub file: Option<PathBuf>,
-    /// Whether standard input has more lines.
-    pub stdin: bool,
-    /// The environment variables that begin with `SIMURGH_`.
-    pub variables: Vec<(String, Vec<u8>)>,
-    /// One line for each option.
-    pub options: Vec<ConfigLine>,
 }
 
 /// A command line that has no meaning.
@@ -242,16 +229,6 @@ impl OpenOption {
     fn close(self) -> ConfigLine {
         ConfigLine { origin: ConfigSource::CommandLine, text: self.text, words: self.words }
     }
-}
-
-/// A path from the configuration, byte for byte.
-pub fn path_of(bytes: &[u8]) -> &std::path::Path {
-    std::ffi::OsStr::from_bytes(bytes).as_ref()
-}
-
-/// The name of a file as it is shown in messages.
-pub fn shown(path: &std::path::Path) -> String {
-    String::from_utf8_lossy(path.as_os_str().as_bytes()).into_owned()
 }
 
 #[cfg(test)]

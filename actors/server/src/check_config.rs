@@ -11,9 +11,9 @@ use std::io::{self, Write};
 use simurgh_protocol::config::LineError;
 use simurgh_system::Preflight;
 
-use crate::arguments::{Sources, shown};
 use crate::load::{WithoutMeaning, load_all};
 use crate::preflight;
+use crate::sources::{Sources, shown};
 
 /// Writes the findings; whether a server would start with this configuration.
 pub fn check_config(sources: &Sources, out: &mut impl Write) -> io::Result<bool> {

@@ -4,7 +4,6 @@
 //! the increments behind that checkpoint are then copied as without an engine.
 #![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
 
-use crate::engine_export::{PROTOCOL, SOCKET_NAME};
 use crate::meeting::{CONTACT_MIN, ToolSocket};
 use crate::tool::folder::{AofFolder, cannot};
 use anyhow::{Context as _, Result, bail, ensure};
@@ -19,6 +18,11 @@ use std::fs::{self, File};
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
+
+/// The socket on which the tool waits in the data folder.
+pub const SOCKET_NAME: &str = "temp-backup.sock";
+/// The version of the messages.
+pub const PROTOCOL: &str = "1";
 
 /// How often a copy is begun while checkpoints replace the files.
 const TRIES: usize = 20;

@@ -1,6 +1,6 @@
 //! Finds the data folder. A folder is never created: a mistyped or unmounted `dir` would start an empty server.
 
-use crate::arguments::path_of;
+use crate::sources::path_of;
 use simurgh_protocol::config::{Config, ConfigKey, ConfigSource, ConfigValues, LineError};
 use std::path::{Path, PathBuf};
 

@@ -6,6 +6,7 @@
 //! end | failed TEXT
 //! ```
 
+use crate::copy_engine::{PROTOCOL, SOCKET_NAME};
 use crate::meeting::next_tool;
 use anyhow::{Context as _, ensure};
 use simurgh_engines::{KeyRange, View};
@@ -16,10 +17,6 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// The socket on which the tool waits in the data folder.
-pub const SOCKET_NAME: &str = "temp-backup.sock";
-/// The version of the messages.
-pub const PROTOCOL: &str = "1";
 const FRAME_BYTES: usize = 1 << 20;
 /// A tool that stands still would keep the view's files on the disk, and every later backup waiting.
 const FRAME_TIME_MAX: Duration = Duration::from_secs(300);

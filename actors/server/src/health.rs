@@ -1,6 +1,6 @@
 //! `simurgh health`: pings the server that a configuration describes. A container image needs no other client for that.
 
-use crate::arguments::path_of;
+use crate::sources::path_of;
 use anyhow::{Context, Result, bail, ensure};
 use simurgh_protocol::config::{Config, ConfigKey, ConfigValues};
 use simurgh_protocol::resp::encode_command;

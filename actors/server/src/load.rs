@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use simurgh_protocol::config::{Applied, ConfigKey, ConfigLine, ConfigReader, ConfigSource, ConfigValues, LineError};
 use simurgh_protocol::glob;
 
-use crate::arguments::{Sources, path_of, shown};
+use crate::sources::{Sources, path_of, shown};
 
 /// How large a configuration file may be.
 const FILE_BYTES_MAX: u64 = 64 << 20;

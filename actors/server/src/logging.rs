@@ -1,6 +1,6 @@
 //! The text log: plain or JSON lines, to standard output, a file or syslog.
 
-use crate::arguments::path_of;
+use crate::sources::path_of;
 use anyhow::anyhow;
 use simurgh_kernel::log_queue::LogQueue;
 use simurgh_kernel::service;

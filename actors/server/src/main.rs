@@ -24,6 +24,7 @@ mod print_config;
 mod secrets;
 mod serve;
 mod server_process;
+mod sources;
 mod stop_requests;
 mod subcommands;
 mod supervision;

@@ -1,7 +1,7 @@
 //! Every check of the settings before a start. The start and `check-config` both call [`enter_and_check`], so they agree.
 
-use crate::arguments::path_of;
 use crate::data_folder;
+use crate::sources::path_of;
 use simurgh_kernel::probe;
 use simurgh_protocol::config::{Config, ConfigValues, LineError, Supervised};
 use simurgh_system::Preflight;

@@ -1,10 +1,10 @@
 //! Runs the server: opens the data folder, starts logging and the node, and serves until a stop or an upgrade.
 
-use crate::arguments::Sources;
 use crate::engine_export::serve_backups;
 use crate::load::load;
 use crate::server_process::ServerProcess;
-use crate::stop_requests::{StopRequests, unless};
+use crate::sources::Sources;
+use crate::stop_requests::StopRequests;
 use crate::supervision::{self, RuntimeFiles};
 use crate::upgrade::preparation::next_upgrade;
 use crate::upgrade::probation::{UpgradeOutcome, hand_over};
@@ -13,11 +13,12 @@ use crate::upgrade::successor::PredecessorLink;
 use crate::{allocator, logging, other_server, preflight};
 use anyhow::{Context as _, anyhow};
 use simurgh_kernel::huge_pages::SmallPages;
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::net::inherited;
 use simurgh_kernel::{core, service};
 use simurgh_protocol::config::{AppendFsync, Config};
 use simurgh_system::offline::RecoveryError;
-use simurgh_system::{Node, NodeOptions, Running, StartError};
+use simurgh_system::{NodeOptions, Running, StartError, start_node_with};
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 use std::path::Path;
@@ -91,7 +92,7 @@ async fn run(
         drop(small_pages);
         files.claim(&process.config);
     };
-    let running = match unless(stops.next(), Node::start_with(options, on_listening)).await {
+    let running = match unless(stops.next(), start_node_with(options, on_listening)).await {
         None => {
             tracing::warn!("Received shutdown signal during loading, exiting now.");
             return Ok(ExitCode::SUCCESS);

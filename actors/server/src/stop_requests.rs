@@ -2,9 +2,10 @@
 
 use crate::supervision;
 use simurgh_kernel::channel::ProcessChannel;
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::signal::{Signal, Signals};
 use simurgh_protocol::config::Config;
-use simurgh_system::Node;
+use simurgh_system::{Node, pause_accepting};
 use std::future::poll_fn;
 use std::os::unix::net::UnixStream;
 use std::pin::pin;
@@ -54,7 +55,7 @@ impl StopRequests {
             }
             let name = if signal == Signal::Interrupt { "SIGINT" } else { "SIGTERM" };
             // The last snapshot may take long, and its end would close the connections that were accepted meanwhile.
-            let _pause = node.pause_accepting();
+            let _pause = pause_accepting(&node);
             supervision::notify(config, supervision::STOPPING);
             tracing::warn!("Received {name} scheduling shutdown...");
             let mut interrupt = pin!(async { while self.next().await != Signal::Interrupt {} });
@@ -67,14 +68,4 @@ impl StopRequests {
             }
         }
     }
-}
-
-/// The result of `work`, or `None` if `interruption` comes first.
-pub async fn unless<F: Future>(interruption: impl Future, work: F) -> Option<F::Output> {
-    let (mut interruption, mut work) = (pin!(interruption), pin!(work));
-    poll_fn(|cx| match interruption.as_mut().poll(cx) {
-        Poll::Ready(_) => Poll::Ready(None),
-        Poll::Pending => work.as_mut().poll(cx).map(Some),
-    })
-    .await
 }

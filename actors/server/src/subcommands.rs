@@ -1,6 +1,6 @@
 //! The subcommands with their arguments and help. `clap` parses them; the server's own arguments are Redis's.
 
-use crate::arguments::path_of;
+use crate::sources::path_of;
 use clap::builder::PossibleValuesParser;
 use clap::error::ContextKind;
 use clap::{Arg, ArgAction, ArgMatches, Command, value_parser};

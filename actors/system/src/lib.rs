@@ -49,11 +49,12 @@ mod stream;
 
 pub use lifecycle::handover;
 pub use lifecycle::preflight::Preflight;
-pub use lifecycle::{NodeOptions, Running, StartError, core_count};
+pub use lifecycle::{NodeOptions, Running, StartError, core_count, start_node, start_node_with};
 pub use listening::AcceptPause;
 pub use node::Node;
 pub use persistence::engine::EngineOpener;
 pub use persistence::offline;
+pub use session::listener::pause_accepting;
 pub use shards::gauge::EvictionFigures;
 pub use stats::allocator::{Allocator, AllocatorFigures};
 pub use status::NodeStatus;

@@ -81,7 +81,7 @@ impl SimWorld {
         let open_engine = engine::disk::opener(place.platter.clone(), faults.clone());
         let options =
             NodeOptions { settings, config_file: None, disk, allocator: None, set_log_level: None, open_engine };
-        let running = Node::start(options).await.map_err(|error| io::Error::other(error.to_string()))?;
+        let running = simurgh_system::start_node(options).await.map_err(|error| io::Error::other(error.to_string()))?;
         let node = running.node.clone();
         place.state().serving = Some(Arc::downgrade(&node));
         if place.index < self.nodes.len() {

@@ -13,6 +13,8 @@ pub mod hash;
 pub mod hyperloglog;
 pub(crate) mod journal;
 pub mod keyspace;
+#[cfg(test)]
+mod keyspace_tests;
 pub mod list;
 pub mod object;
 pub(crate) mod pick;

@@ -2,4 +2,6 @@
 
 pub mod aof;
 pub(crate) mod engine;
+#[cfg(test)]
+mod fixture;
 pub mod rdb;

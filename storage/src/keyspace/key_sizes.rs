@@ -102,42 +102,10 @@ fn label(bin: usize) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::{generic, hash, keyspace, list, set, sorted_set, string};
-    use crate::fixture::Fixture;
-
-    fn shown(fixture: &Fixture) -> String {
-        let mut sum = KeySizes::default();
-        fixture.shards.iter().filter_map(|shard| shard.database(0).sizes()).for_each(|sizes| sum.merge(sizes));
-        sum.lines().map(|(name, text)| format!("{name}:{text}")).collect::<Vec<_>>().join(" ")
-    }
 
     #[test]
     fn bins_are_named_as_redis_names_them() {
         let names: Vec<String> = [0, 1, 2, 10, 11, 20, 21, 31, 41].map(label).into();
         assert_eq!(names, ["0", "1", "2", "512", "1K", "512K", "1M", "1G", "1T"]);
-    }
-
-    #[test]
-    fn counts_follow_every_change() {
-        let mut fixture = Fixture::new();
-        fixture.reply(string::set, &["SET", "a", "12345"]);
-        fixture.reply(string::set, &["SET", "e", ""]);
-        assert_eq!(shown(&fixture), "strings_sizes:0=1,4=1");
-        fixture.reply(string::append, &["APPEND", "a", "678"]);
-        fixture.reply(list::rpush, &["RPUSH", "l", "1", "2", "3"]);
-        fixture.reply(set::sadd, &["SADD", "s", "1", "2"]);
-        fixture.reply(sorted_set::zadd, &["ZADD", "z", "1", "m"]);
-        fixture.reply(hash::hset, &["HSET", "h", "f", "v"]);
-        let all = "strings_sizes:0=1,8=1 lists_items:2=1 sets_items:2=1 zsets_items:1=1 hashes_items:1=1";
-        assert_eq!(shown(&fixture), all);
-        fixture.reply(list::lpop, &["LPOP", "l", "3"]);
-        fixture.reply(generic::rename, &["RENAME", "s", "z"]);
-        assert_eq!(shown(&fixture), "strings_sizes:0=1,8=1 sets_items:2=1 hashes_items:1=1");
-        fixture.reply(string::set, &["SET", "h", "x"]);
-        fixture.reply(string::incr, &["INCR", "n"]);
-        fixture.reply(generic::del, &["DEL", "z", "e"]);
-        assert_eq!(shown(&fixture), "strings_sizes:1=2,8=1");
-        fixture.reply(keyspace::flushall, &["FLUSHALL"]);
-        assert_eq!(shown(&fixture), "");
     }
 }

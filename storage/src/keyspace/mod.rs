@@ -11,6 +11,8 @@ pub(crate) mod effects;
 pub mod eviction;
 pub mod expiry;
 pub(crate) mod expiry_index;
+#[cfg(test)]
+pub(crate) mod fixture;
 pub(crate) mod hidden;
 mod key_map;
 pub(crate) mod key_sizes;

@@ -145,9 +145,11 @@ impl Shard {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::keyspace::shard::Layout;
+    use crate::primitives::key_hash::KeyHasher;
+    use crate::primitives::random::Random;
     use crate::values::entry::Encoding;
     use crate::values::string::StringValue;
-    use crate::{KeyHasher, Layout, Random};
 
     fn change(shard: &mut Shard, layout: &Layout, random: &mut Random) {
         let name: Vec<u8> = (0..random.below(5)).map(|_| b"abc"[random.below(3)]).collect();

@@ -134,7 +134,7 @@ impl Deref for CollectionRef<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::blob::Blob;
+    use crate::values::blob::Blob;
     use crate::values::collection::EmptyCollection;
 
     #[test]

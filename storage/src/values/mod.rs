@@ -1,6 +1,8 @@
 //! Values in memory: entries, and the representations of each data type.
 
 pub mod access;
+#[cfg(test)]
+pub(crate) mod blob;
 pub(crate) mod collection;
 pub(crate) mod collection_word;
 pub(crate) mod entry;

@@ -4,12 +4,12 @@ mod layout;
 mod node;
 
 use super::group_view::GroupView;
-use crate::stop_requests::unless;
 use crate::subcommands::path;
 use anyhow::{Context as _, Result};
 use clap::ArgMatches;
 use layout::ClusterLayout;
 use node::LocalNode;
+use simurgh_kernel::interruption::unless;
 use simurgh_kernel::signal::Signals;
 use simurgh_kernel::{core, time};
 use std::io::Write;

@@ -20,13 +20,9 @@ pub mod stand_in;
 pub mod successor;
 pub mod tool;
 
+use crate::upgrade::tool::{PROTOCOL, SOCKET_NAME};
 use simurgh_kernel::time;
 use std::time::Duration;
-
-/// The version of the messages. It changes when an older server would misread them.
-const PROTOCOL: &str = "1";
-/// The socket on which the tool waits in the data folder until the server has connected.
-const SOCKET_NAME: &str = "temp-upgrade.sock";
 
 fn elapsed_since(then_ns: u64) -> Duration {
     Duration::from_nanos(time::monotonic_ns().saturating_sub(then_ns))

@@ -1,8 +1,8 @@
 //! The new process of an upgrade. Its settings, data and sockets all come from the old process, on its standard input.
 
 use super::{PROTOCOL, restore_process_name};
-use crate::arguments::path_of;
 use crate::server_process::ServerProcess;
+use crate::sources::path_of;
 use crate::stop_requests::StopRequests;
 use crate::{allocator, logging, secrets};
 use anyhow::Context as _;

@@ -1,7 +1,6 @@
 //! The command `simurgh upgrade`. It reads the binary once, and the server runs a sealed copy of exactly the verified bytes.
 #![expect(clippy::disallowed_methods, reason = "a tool works on the real disk")]
 
-use super::{PROTOCOL, SOCKET_NAME};
 use crate::meeting::{CONTACT_MIN, ToolSocket};
 use crate::subcommands::path;
 use anyhow::{Context as _, bail, ensure};
@@ -13,6 +12,11 @@ use std::io::{Read, Write};
 use std::os::fd::AsFd;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+
+/// The version of the messages. It changes when an older server would misread them.
+pub const PROTOCOL: &str = "1";
+/// The socket on which the tool waits in the data folder until the server has connected.
+pub const SOCKET_NAME: &str = "temp-upgrade.sock";
 
 const FILE_BYTES_MAX: u64 = 2 << 30;
 

@@ -69,27 +69,25 @@ fn choose(client: &mut Client, chosen: Durability) -> Result<(), CommandError> {
     Ok(())
 }
 
-impl AofWait {
-    /// Waits and replies, or sets the client's next wait.
-    pub(crate) async fn perform(self, client: &mut Client) {
-        let (node, shared) = (client.node.clone(), client.shared.clone());
-        match self {
-            Self::Position(wanted) => {
-                let position = client.session.durability.last_change;
-                wait_for(client, Acknowledged { position, ..wanted });
+/// Waits and replies, or sets the client's next wait.
+pub(crate) async fn wait_for_aof(wait: AofWait, client: &mut Client) {
+    let (node, shared) = (client.node.clone(), client.shared.clone());
+    match wait {
+        AofWait::Position(wanted) => {
+            let position = client.session.durability.last_change;
+            wait_for(client, Acknowledged { position, ..wanted });
+        }
+        AofWait::Opened => {
+            wait_while(&node, &shared, &[AofStage::Opening]).await;
+            match super::config::confirm_aof(&node).await {
+                Ok(()) => client.reply.ok(),
+                Err(error) => client.reply.error(error),
             }
-            Self::Opened => {
-                wait_while(&node, &shared, &[AofStage::Opening]).await;
-                match super::config::confirm_aof(&node).await {
-                    Ok(()) => client.reply.ok(),
-                    Err(error) => client.reply.error(error),
-                }
-            }
-            Self::Choice(chosen) => {
-                wait_while(&node, &shared, &[AofStage::Scheduled, AofStage::Opening, AofStage::Starting]).await;
-                if let Err(error) = choose(client, chosen) {
-                    error.reply(&mut client.reply);
-                }
+        }
+        AofWait::Choice(chosen) => {
+            wait_while(&node, &shared, &[AofStage::Scheduled, AofStage::Opening, AofStage::Starting]).await;
+            if let Err(error) = choose(client, chosen) {
+                error.reply(&mut client.reply);
             }
         }
     }

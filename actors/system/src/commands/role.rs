@@ -1,6 +1,7 @@
 //! ROLE, REPLICAOF and FAILOVER.
 
 use crate::client::Client;
+use crate::replication::role;
 use crate::shards::AllShards;
 use crate::stream::peers::{ReplicaStage, ReplicationPeers, UpstreamStage};
 use simurgh_cluster::role::{FailoverOrder, RoleEvent};
@@ -71,7 +72,7 @@ pub fn replicaof(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) 
 }
 
 fn change_role(client: &Client, shards: &dyn Shards, event: RoleEvent) {
-    client.node.change_role(AllShards::of_command(shards, &client.node.store.shards), event);
+    role::change_role(&client.node, AllShards::of_command(shards, &client.node.store.shards), event);
 }
 
 /// Promotes the node in the middle of a hold of all shards.

@@ -37,8 +37,8 @@ pub fn await_token(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shard
     let (id, offset) =
         parse_token(args.at(2)).ok_or(CommandError::Text("ERR this is not a token from CLIENT TOKEN"))?;
     let wanted = TokenWait { id, offset, deadline_ns: deadline(args, 3)?, is_silent: client.output.mode.is_silent() };
-    if wanted.is_decided(&client.node) {
-        return wanted.reply(client);
+    if is_decided(&wanted, &client.node) {
+        return reply(&wanted, client);
     }
     client.pending.token = Some(Box::new(wanted));
     client.pending.wait = Some(Wait::Applied);
@@ -49,41 +49,36 @@ fn parse_token(token: &[u8]) -> Option<(ReplicationId, u64)> {
     parse_place(std::str::from_utf8(token).ok()?)
 }
 
-impl TokenWait {
-    fn is_met(&self, node: &Node) -> bool {
-        node.store.stream.has_token(&self.id, self.offset)
-    }
+fn is_met(wanted: &TokenWait, node: &Node) -> bool {
+    node.store.stream.has_token(&wanted.id, wanted.offset)
+}
 
-    /// A primary receives no writes from other servers, so it has nothing to wait for.
-    fn is_decided(&self, node: &Node) -> bool {
-        !node.store.replication.is_replica() || self.is_met(node)
-    }
+/// A primary receives no writes from other servers, so it has nothing to wait for.
+fn is_decided(wanted: &TokenWait, node: &Node) -> bool {
+    !node.store.replication.is_replica() || is_met(wanted, node)
+}
 
-    /// Waits until the outcome is known, the timeout passes, or the client is gone.
-    pub(crate) async fn decided(&self, node: &Node, client: &ClientShared) {
-        loop {
-            let applied = node.store.replication.applied.notified();
-            let left_ns = self.deadline_ns.unwrap_or(u64::MAX).saturating_sub(time::monotonic_ns());
-            if self.is_decided(node)
-                || left_ns == 0
-                || client.close_asap.load(Relaxed)
-                || node.store.shutdown.is_asked()
-            {
-                return;
-            }
-            let _ = time::timeout(Duration::from_nanos(left_ns.min(TICK_NS)), applied).await;
+/// Waits until the outcome is known, the timeout passes, or the client is gone.
+pub(crate) async fn decided(wanted: &TokenWait, node: &Node, client: &ClientShared) {
+    loop {
+        let applied = node.store.replication.applied.notified();
+        let left_ns = wanted.deadline_ns.unwrap_or(u64::MAX).saturating_sub(time::monotonic_ns());
+        if is_decided(wanted, node) || left_ns == 0 || client.close_asap.load(Relaxed) || node.store.shutdown.is_asked()
+        {
+            return;
         }
+        let _ = time::timeout(Duration::from_nanos(left_ns.min(TICK_NS)), applied).await;
     }
+}
 
-    pub(crate) fn reply(&self, client: &mut Client) -> Result<(), CommandError> {
-        let is_replica = client.node.store.replication.is_replica();
-        if self.is_met(&client.node) {
-            client.reply.ok();
-            Ok(())
-        } else if is_replica {
-            Err(client.redirect().unwrap_or(CommandError::Text("TRYAGAIN This replica has not reached the token.")))
-        } else {
-            Err(CommandError::Text("ERR the token is not in this primary's history; its writes may be lost"))
-        }
+pub(crate) fn reply(wanted: &TokenWait, client: &mut Client) -> Result<(), CommandError> {
+    let is_replica = client.node.store.replication.is_replica();
+    if is_met(wanted, &client.node) {
+        client.reply.ok();
+        Ok(())
+    } else if is_replica {
+        Err(client.redirect().unwrap_or(CommandError::Text("TRYAGAIN This replica has not reached the token.")))
+    } else {
+        Err(CommandError::Text("ERR the token is not in this primary's history; its writes may be lost"))
     }
 }

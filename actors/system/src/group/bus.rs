@@ -6,6 +6,7 @@
 
 use crate::control::group::GroupMessage;
 use crate::node::Node;
+use crate::replication::outgoing::connect_to;
 use crate::replication::{password_of, unless};
 use crate::stream::peers::monotonic_ms;
 use bytes::{Bytes, BytesMut};
@@ -191,7 +192,7 @@ impl Bus {
     /// The dialer's side. Returns the run of the process that has answered.
     pub async fn introduce(&self, address: &NodeAddress) -> Result<(NetStream, u64), BusError> {
         let peer = HostPort { host: address.host.clone(), port: address.group_port };
-        let mut stream = self.node.connect_to(&peer, ConfigKey::TlsReplication).await?;
+        let mut stream = connect_to(&self.node, &peer, ConfigKey::TlsReplication).await?;
         let closed =
             |_| BusError::Refused("it closed the connection. Its log says why; group-secret may be missing or differ");
         let acceptor = Greeting::parse(read_array(&mut stream).await.map_err(closed)?)?;

@@ -5,6 +5,7 @@ use super::{sentinel_port, settings, users};
 use crate::control::group::OrderOutcome;
 use crate::listening::{BindError, bind_port};
 use crate::node::Node;
+use crate::replication::role::change_role;
 use crate::shards::{AllShards, hold_all};
 use simurgh_cluster::group::{GroupEvent, GroupSettings, GroupView, Order, STATE_FILE, SavedState};
 use simurgh_cluster::role::RoleEvent;
@@ -66,7 +67,7 @@ impl PreparedGroup {
         }
         let prepared = Self { saved, ..Self::new(node)? };
         let held = hold_all(&node.store.shards).await;
-        node.change_role(AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits);
+        change_role(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits);
         let live = node.configuration.current();
         node.store.log.set_group_durability(&live.config);
         if live.config.waits_for_quorum {

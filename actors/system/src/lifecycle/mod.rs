@@ -1,6 +1,6 @@
 //! Starts a node: store, cores, listeners, log writer, snapshotter and timer.
 //!
-//! The binary and the simulator both call [`Node::start`]. They differ only in the disk and in the kernel's runtime.
+//! The binary and the simulator both call [`start_node`]. They differ only in the disk and in the kernel's runtime.
 
 mod balance;
 mod cold_eviction;
@@ -84,89 +84,86 @@ pub enum StartError {
     Recovery(#[from] RecoveryError),
 }
 
-impl Node {
-    /// Starts a node: clients wait while little data loads, and get LOADING while much does.
-    ///
-    /// # Errors
-    /// [`StartError`].
-    pub async fn start(options: NodeOptions) -> Result<Running, StartError> {
-        Self::start_with(options, || ()).await
-    }
+/// Starts a node: clients wait while little data loads, and get LOADING while much does.
+///
+/// # Errors
+/// [`StartError`].
+pub async fn start_node(options: NodeOptions) -> Result<Running, StartError> {
+    start_node_with(options, || ()).await
+}
 
-    /// As [`Node::start`]; `on_listening` runs when the folder is locked and the sockets are bound, before data is loaded.
-    pub async fn start_with(options: NodeOptions, on_listening: impl FnOnce()) -> Result<Running, StartError> {
-        let lock = lock_folder(options.disk.as_ref()).await?;
-        let engine = open_configured_engine(&options).await?;
-        let mut starting = StartingNode::new(options, None, engine)?;
-        let mut group = PreparedGroup::at_start(&starting.node).await?;
-        let supervisor = starting.listen(bind(&starting.config)?).await?;
-        on_listening();
-        let aof = Self::load(&starting.node, &starting.config).await.inspect_err(|_| {
-            if starting.node.store.loading.is_member.load(Ordering::Relaxed) {
-                tracing::warn!(
-                    "This node is in a group. If its files are damaged and the other nodes have the data, start it with an \
-                     empty folder. Do not put a backup into this one"
-                );
-            }
-        })?;
-        if let Some(group) = &mut group {
-            group.note_loaded(&starting.node).await;
+/// As [`start_node`]; `on_listening` runs when the folder is locked and the sockets are bound, before data is loaded.
+pub async fn start_node_with(options: NodeOptions, on_listening: impl FnOnce()) -> Result<Running, StartError> {
+    let lock = lock_folder(options.disk.as_ref()).await?;
+    let engine = open_configured_engine(&options).await?;
+    let mut starting = StartingNode::new(options, None, engine)?;
+    let mut group = PreparedGroup::at_start(&starting.node).await?;
+    let supervisor = starting.listen(bind(&starting.config)?).await?;
+    on_listening();
+    let aof = load_data(&starting.node, &starting.config).await.inspect_err(|_| {
+        if starting.node.store.loading.is_member.load(Ordering::Relaxed) {
+            tracing::warn!(
+                "This node is in a group. If its files are damaged and the other nodes have the data, start it with an \
+                 empty folder. Do not put a backup into this one"
+            );
         }
-        let running = starting.run(supervisor, aof, lock);
-        running.start_replication();
-        if let Some(group) = group {
-            group.start(&running.node, None);
-        }
-        Ok(running)
+    })?;
+    if let Some(group) = &mut group {
+        group.note_loaded(&starting.node).await;
     }
+    let running = starting.run(supervisor, aof, lock);
+    running.start_replication();
+    if let Some(group) = group {
+        group.start(&running.node, None);
+    }
+    Ok(running)
+}
 
-    /// Loads the data, from the append-only file if there is one, else from the last snapshot. Returns where records go on.
-    async fn load(node: &Arc<Self>, config: &Config) -> Result<(Option<LogFile>, Sealer), StartError> {
-        node.store.persistence.state().last_save_s = node.process.started_ms / 1000;
-        node.store.persistence.state().last_checkpoint_s = node.process.started_ms / 1000;
-        let started = time::monotonic_ns();
-        let mut loaded = Shard::all(&node.store.layout);
-        node.store.loading.started_ms.store(u64::try_from(time::wall_ms()).unwrap_or(0), Ordering::Relaxed);
-        let (file, sealer, source) = if config.append_only {
-            let RecoveredAof { file, sealer, earlier_bytes, manifest, stream } =
-                recover(&node.store, &mut loaded).await?;
-            node.store.stream.resume(stream);
-            node.store.persistence.aof_earlier_size.store(earlier_bytes, Ordering::Relaxed);
-            node.store.persistence.aof_base_size.store(earlier_bytes + file.length(), Ordering::Relaxed);
-            node.store.persistence.state().manifest = Some(manifest);
-            crate::persistence::discard_leftovers(&node.store).await?;
-            (Some(file), sealer, "append only file")
+/// Loads the data, from the append-only file if there is one, else from the last snapshot. Returns where records go on.
+async fn load_data(node: &Arc<Node>, config: &Config) -> Result<(Option<LogFile>, Sealer), StartError> {
+    node.store.persistence.state().last_save_s = node.process.started_ms / 1000;
+    node.store.persistence.state().last_checkpoint_s = node.process.started_ms / 1000;
+    let started = time::monotonic_ns();
+    let mut loaded = Shard::all(&node.store.layout);
+    node.store.loading.started_ms.store(u64::try_from(time::wall_ms()).unwrap_or(0), Ordering::Relaxed);
+    let (file, sealer, source) = if config.append_only {
+        let RecoveredAof { file, sealer, earlier_bytes, manifest, stream } = recover(&node.store, &mut loaded).await?;
+        node.store.stream.resume(stream);
+        node.store.persistence.aof_earlier_size.store(earlier_bytes, Ordering::Relaxed);
+        node.store.persistence.aof_base_size.store(earlier_bytes + file.length(), Ordering::Relaxed);
+        node.store.persistence.state().manifest = Some(manifest);
+        crate::persistence::discard_leftovers(&node.store).await?;
+        (Some(file), sealer, "append only file")
+    } else {
+        let found = if node.store.engine.as_ref().is_some_and(|engine| engine.root().is_some()) {
+            Some(load_checkpoint(&node.store, &AofLocation::of(&node.store), &mut loaded).await?)
         } else {
-            let found = if node.store.engine.as_ref().is_some_and(|engine| engine.root().is_some()) {
-                Some(load_checkpoint(&node.store, &AofLocation::of(&node.store), &mut loaded).await?)
-            } else {
-                load_snapshot(&node.store, &mut loaded, PendingLibraries::of(&node.store)).await?
-            };
-            let origin = found.map(|beside| {
-                beside.functions.install();
-                beside.origin
-            });
-            node.store.stream.resume(origin.unwrap_or_default().after_snapshot());
-            (None, Sealer::new(node.store.stream.head().offset, random::entropy_u64()), "disk")
+            load_snapshot(&node.store, &mut loaded, PendingLibraries::of(&node.store)).await?
         };
-        // Removes the temporary file of an interrupted snapshot, if there is one.
-        let _ = node.store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
-        let _ = node.store.disk.unlink(&crate::persistence::flush_file_name(&config.names.db_file_name)).await;
-        crate::persistence::discard_sync_files(&node.store).await;
-        let keys: usize = loaded.iter().map(|shard| shard.keys()).sum();
-        let mut held = hold_all(&node.store.shards).await;
-        for (index, shard) in loaded.into_iter().enumerate() {
-            *held.get(index) = shard;
-        }
-        node.store.publish_sizes(&mut held);
-        if file.is_none() {
-            cron::expire_after_snapshot(node, &mut held);
-        }
-        drop(held);
-        let seconds = (time::monotonic_ns() - started) as f64 / 1e9;
-        tracing::info!("DB loaded from {source}: {keys} keys in {seconds:.3} seconds");
-        Ok((file, sealer))
+        let origin = found.map(|beside| {
+            beside.functions.install();
+            beside.origin
+        });
+        node.store.stream.resume(origin.unwrap_or_default().after_snapshot());
+        (None, Sealer::new(node.store.stream.head().offset, random::entropy_u64()), "disk")
+    };
+    // Removes the temporary file of an interrupted snapshot, if there is one.
+    let _ = node.store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
+    let _ = node.store.disk.unlink(&crate::persistence::flush_file_name(&config.names.db_file_name)).await;
+    crate::persistence::discard_sync_files(&node.store).await;
+    let keys: usize = loaded.iter().map(|shard| shard.keys()).sum();
+    let mut held = hold_all(&node.store.shards).await;
+    for (index, shard) in loaded.into_iter().enumerate() {
+        *held.get(index) = shard;
     }
+    node.store.publish_sizes(&mut held);
+    if file.is_none() {
+        cron::expire_after_snapshot(node, &mut held);
+    }
+    drop(held);
+    let seconds = (time::monotonic_ns() - started) as f64 / 1e9;
+    tracing::info!("DB loaded from {source}: {keys} keys in {seconds:.3} seconds");
+    Ok((file, sealer))
 }
 
 /// The number of threads that serve clients: `threads`, or one for each processor.

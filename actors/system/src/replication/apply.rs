@@ -10,6 +10,8 @@ use crate::execution::primary::PrimarySession;
 use crate::execution::primary_run::PrimaryCommand;
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
+use crate::replication::primary_link::check_epoch;
+use crate::replication::role::close_clients;
 use crate::shards::{ShardHold, hold_all};
 use crate::stream::StreamHead;
 use crate::stream::commitment::CopyState;
@@ -64,7 +66,7 @@ fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut ShardHold
     let store = &node.store;
     store.commitment.set_copy(CopyState::Unknown);
     store.commitment.set_needs_full_sync(true);
-    node.close_clients();
+    close_clients(node);
     session.discard_batch(held);
     store.replication.role_actor.tell(RoleMessage::BatchAbandoned);
 }
@@ -104,7 +106,7 @@ impl StreamApplier {
             }
         }
         let mut held = hold_all(&node.store.shards).await;
-        node.check_epoch(self.epoch)?;
+        check_epoch(node, self.epoch)?;
         if node.store.pause.is_active() || node.store.log.refuses() || node.store.is_congested() {
             return Ok(0);
         }

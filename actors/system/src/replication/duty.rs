@@ -6,6 +6,8 @@ use crate::node::Node;
 use crate::persistence::Store;
 use crate::persistence::loading::Loader;
 use crate::persistence::reload::{Reload, reload};
+use crate::replication::role::change_role;
+use crate::replication::role::redirect_waits;
 use crate::shards::{AllShards, ShardHold, hold_all};
 use crate::stream::StreamHead;
 use crate::stream::commitment::CopyState;
@@ -58,7 +60,7 @@ impl DutyKeeper {
                     RoleEvent::GroupFollows(primary),
                     Some(claim),
                 );
-                node.redirect_waits();
+                redirect_waits(node);
             }
             (_, Duty::Promise { epoch }) => {
                 if !(GroupMistake::PromiseKeepsLink.is_planted() && node.store.replication.is_replica()) {
@@ -68,7 +70,7 @@ impl DutyKeeper {
             }
             (None, _) | (_, Duty::Idle) => {
                 stop_writing(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits, None);
-                node.redirect_waits();
+                redirect_waits(node);
                 // It may have been removed, and then its copy would grow older for ever.
                 node.store.commitment.set_copy(node.store.commitment.copy().min(CopyState::Doubtful));
             }
@@ -124,7 +126,7 @@ fn lead(node: &Node, held: AllShards<'_>, group: GroupId, epoch: u64, id: NodeId
     let store = &node.store;
     store.replication.peers().member = None;
     store.commitment.set_needs_full_sync(false);
-    node.change_role(held, RoleEvent::GroupLeads);
+    change_role(node, held, RoleEvent::GroupLeads);
     let after = store.stream.head().place();
     let (start, first) = store.stream.begin_epoch(&store.log, group, epoch);
     rehearsal::testify(|| GroupFact::EpochBegun { node: id, members: members.clone(), start, after });
@@ -143,7 +145,7 @@ fn stop_writing(node: &Node, held: AllShards<'_>, event: RoleEvent, claim: Optio
     }
     store.commitment.resign();
     store.replication.peers().member = claim;
-    node.change_role(held, event);
+    change_role(node, held, event);
     store.stream.begin_relay();
     doubt_open_writes(store);
     store.pause.lift_fence(WriteFence::Switchover);

@@ -7,6 +7,7 @@ use super::outgoing::PeerExchange;
 use super::{LinkError, unless};
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
+use crate::replication::outgoing::connect_to;
 use crate::stream::idle_sockets::MigrationTarget;
 use simurgh_kernel::net::NetStream;
 use simurgh_kernel::time;
@@ -74,7 +75,7 @@ impl Migration {
                 result => return result,
             }
         }
-        match time::timeout(self.timeout, node.connect_to(&self.target.address, ConfigKey::TlsCluster)).await {
+        match time::timeout(self.timeout, connect_to(node, &self.target.address, ConfigKey::TlsCluster)).await {
             Ok(Ok(socket)) => self.greet(socket).await,
             Ok(Err(error)) => {
                 tracing::debug!(

@@ -17,24 +17,22 @@ use std::time::Duration;
 const READ_BYTES: usize = 4096;
 const UNKNOWN_COMMAND: &[u8] = b"-ERR unknown command";
 
-impl Node {
-    /// The name that `rename-command` gives a command here. The servers of one group mostly share their renames.
-    pub(super) fn new_name_of(&self, original: &str) -> Option<&[u8]> {
-        let found = self.configuration.renames.pairs().find(|(name, _)| name.eq_ignore_ascii_case(original));
-        found.map(|(_, name)| name).filter(|name| !name.is_empty())
-    }
+/// The name that `rename-command` gives a command here. The servers of one group mostly share their renames.
+pub(super) fn new_name_of<'a>(node: &'a Node, original: &str) -> Option<&'a [u8]> {
+    let found = node.configuration.renames.pairs().find(|(name, _)| name.eq_ignore_ascii_case(original));
+    found.map(|(_, name)| name).filter(|name| !name.is_empty())
+}
 
-    /// Connects to another server, with TLS if the directive `tls` is on.
-    pub(crate) async fn connect_to(&self, peer: &HostPort, tls: ConfigKey) -> std::io::Result<NetStream> {
-        let source = self.configuration.current().settings.text(ConfigKey::BindSourceAddr);
-        let source = Some(String::from_utf8_lossy(&source)).filter(|source| !source.is_empty());
-        let socket = connect_host(&peer.host, peer.port, source.as_deref()).await?;
-        let _ = socket.set_nodelay(true);
-        if self.configuration.current().settings.on(tls) {
-            self.tls.secure_link(socket, &peer.host).await
-        } else {
-            Ok(socket)
-        }
+/// Connects to another server, with TLS if the directive `tls` is on.
+pub(crate) async fn connect_to(node: &Node, peer: &HostPort, tls: ConfigKey) -> std::io::Result<NetStream> {
+    let source = node.configuration.current().settings.text(ConfigKey::BindSourceAddr);
+    let source = Some(String::from_utf8_lossy(&source)).filter(|source| !source.is_empty());
+    let socket = connect_host(&peer.host, peer.port, source.as_deref()).await?;
+    let _ = socket.set_nodelay(true);
+    if node.configuration.current().settings.on(tls) {
+        node.tls.secure_link(socket, &peer.host).await
+    } else {
+        Ok(socket)
     }
 }
 
@@ -47,7 +45,7 @@ pub(super) async fn request<'a>(
 ) -> Result<(Vec<u8>, PeerExchange<'a>), LinkError> {
     let mut exchange = PeerExchange::new(socket, &[], timeout_of(node));
     let line = exchange.ask(words[0].as_bytes(), &words[1..]).await?;
-    if let Some(name) = node.new_name_of(words[0]).filter(|_| line.starts_with(UNKNOWN_COMMAND)) {
+    if let Some(name) = new_name_of(node, words[0]).filter(|_| line.starts_with(UNKNOWN_COMMAND)) {
         let second = exchange.ask(name, &words[1..]).await?;
         // A second such error would put the secret name into the log.
         if !second.starts_with(UNKNOWN_COMMAND) {
@@ -85,7 +83,7 @@ pub(crate) fn admits_members(node: &Node, users: &AclUsers) -> bool {
 
 /// A further connection to a primary, with the credentials of the link.
 pub(super) async fn sign_in(node: &Node, primary: &HostPort) -> Result<NetStream, LinkError> {
-    let (user, connected) = (user_of(node), node.connect_to(primary, ConfigKey::TlsReplication));
+    let (user, connected) = (user_of(node), connect_to(node, primary, ConfigKey::TlsReplication));
     let mut socket = time::timeout(timeout_of(node), connected).await.map_err(|_| LinkError::Timeout)??;
     if let Some(password) = password_of(node).as_deref() {
         let words = [Some(&b"AUTH"[..]), user.as_deref(), Some(password)];

@@ -8,6 +8,8 @@ use super::{LinkError, unless};
 use crate::client::Dispatch;
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
+use crate::replication::outgoing::connect_to;
+use crate::replication::role::change_role;
 use crate::shards::{AllShards, hold_all};
 use crate::stream::ancestry::Ancestry;
 use crate::stream::peers::{UpstreamStage, seconds_since};
@@ -179,14 +181,12 @@ fn parse_id(text: &str) -> Result<ReplicationId, PeerError> {
     ReplicationId::parse(text.as_bytes()).ok_or(PeerError::Malformed("an invalid replication id"))
 }
 
-impl Node {
-    /// Fails if a link of `epoch` may no longer change anything. All shards are held.
-    pub(super) fn check_epoch(&self, epoch: u64) -> Result<(), LinkError> {
-        if self.store.replication.epoch() == epoch && !self.store.shutdown.is_asked() {
-            Ok(())
-        } else {
-            Err(LinkError::Killed)
-        }
+/// Fails if a link of `epoch` may no longer change anything. All shards are held.
+pub(super) fn check_epoch(node: &Node, epoch: u64) -> Result<(), LinkError> {
+    if node.store.replication.epoch() == epoch && !node.store.shutdown.is_asked() {
+        Ok(())
+    } else {
+        Err(LinkError::Killed)
     }
 }
 
@@ -195,7 +195,7 @@ impl<'a> PrimaryLink<'a> {
         let &LinkOrder { ref node, dispatch, epoch, ref primary, member } = order;
         // Not in REPLICAOF itself: the writes of its own transaction still belong in the stream.
         let held = hold_all(&node.store.shards).await;
-        node.check_epoch(epoch)?;
+        check_epoch(node, epoch)?;
         let history = node.store.stream.begin_relay().filter(|_| !node.store.commitment.needs_full_sync());
         drop(held);
         let mut link = Self::connect(order).await?;
@@ -220,7 +220,7 @@ impl<'a> PrimaryLink<'a> {
             upstream.stage = UpstreamStage::Connecting;
             upstream.attempts = (upstream.attempts.0 + 1, upstream.attempts.1 + 1);
         });
-        let socket = time::timeout(patience_of(node, member), node.connect_to(primary, ConfigKey::TlsReplication))
+        let socket = time::timeout(patience_of(node, member), connect_to(node, primary, ConfigKey::TlsReplication))
             .await
             .map_err(|_| LinkError::Timeout)??;
         let now_ns = time::monotonic_ns();
@@ -260,8 +260,8 @@ impl<'a> PrimaryLink<'a> {
             Err(_) => return step,
         };
         let held = hold_all(&self.node.store.shards).await;
-        self.node.check_epoch(self.epoch)?;
-        self.node.change_role(AllShards::of_hold(&held, &self.node.store.shards), event);
+        check_epoch(&self.node, self.epoch)?;
+        change_role(&self.node, AllShards::of_hold(&held, &self.node.store.shards), event);
         step
     }
 
@@ -311,7 +311,7 @@ impl<'a> PrimaryLink<'a> {
         }
         if let HandshakeStep::Continue(Some(id)) = step {
             let _held = hold_all(&self.node.store.shards).await;
-            self.node.check_epoch(self.epoch)?;
+            check_epoch(&self.node, self.epoch)?;
             self.node.store.stream.continue_as(parse_id(&id)?);
             self.node.store.stream.learn_ancestry(&self.ancestry);
         }

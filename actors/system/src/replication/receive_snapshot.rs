@@ -5,6 +5,9 @@
 use super::LinkError;
 use super::primary_link::PrimaryLink;
 use crate::persistence::loading::{LoadedData, Loader};
+use crate::replication::primary_link::check_epoch;
+use crate::replication::role::close_clients;
+use crate::replication::role::retry_waits;
 use crate::shards::hold_all;
 use crate::stream::commitment::CopyState;
 use crate::stream::fresh_id;
@@ -83,12 +86,12 @@ impl PrimaryLink<'_> {
         let (node, store) = (self.node, &self.node.store);
         let (id, offset) = history.unwrap_or_else(|| (fresh_id(), 0));
         let mut held = hold_all(&store.shards).await;
-        node.check_epoch(self.epoch)?;
+        check_epoch(node, self.epoch)?;
         let _guard = AbortOnUnwind::new();
         if self.member.is_some() {
             // Replies that wait have seen writes that the group has not kept.
             if store.stream.head().file_position > store.log.kept(Promise::Quorum) {
-                node.close_clients();
+                close_clients(node);
             }
             store.commitment.set_copy(CopyState::Doubtful);
             store.commitment.set_needs_full_sync(false);
@@ -104,7 +107,7 @@ impl PrimaryLink<'_> {
         node.change_in_background(&node.configuration.current(), &mut held, 0, |_, effects| {
             effects.touched.extend(effects.watching.then_some(Touched::All));
         });
-        node.retry_waits();
+        retry_waits(node);
         Ok(())
     }
 

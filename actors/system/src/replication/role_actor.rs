@@ -10,6 +10,7 @@ use super::replica_actor::is_replica_link;
 use super::slots::SlotKeeper;
 use crate::client::Dispatch;
 use crate::node::Node;
+use crate::replication::role::change_role;
 use crate::shards::{AllShards, hold_all};
 use crate::stream::role_messages::RoleMessage;
 use simurgh_cluster::role::{FailoverOrder, Role, RoleEvent};
@@ -152,7 +153,7 @@ async fn advance_failover(node: &Node) {
     drop(peers);
     let is_late = deadline_ns.is_some_and(|deadline_ns| time::monotonic_ns() >= deadline_ns);
     match caught_up.map(RoleEvent::TargetReady).or(is_late.then_some(RoleEvent::FailoverTimedOut)) {
-        Some(event) => node.change_role(AllShards::of_hold(&held, &node.store.shards), event),
+        Some(event) => change_role(node, AllShards::of_hold(&held, &node.store.shards), event),
         None => node.store.request_acks(head.last_write),
     }
 }

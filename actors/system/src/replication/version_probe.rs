@@ -6,6 +6,7 @@
 use super::LinkError;
 use super::outgoing::PeerExchange;
 use crate::node::Node;
+use crate::replication::outgoing::connect_to;
 use simurgh_kernel::net::Address;
 use simurgh_kernel::time;
 use simurgh_protocol::config::{ConfigKey, HostPort};
@@ -23,7 +24,7 @@ pub(super) async fn knows_command(node: &Node, remote: &Address, port: u16, comm
 }
 
 async fn ask(node: &Node, replica: &HostPort, command: &str) -> Result<Vec<u8>, LinkError> {
-    let mut socket = node.connect_to(replica, ConfigKey::TlsReplication).await?;
+    let mut socket = connect_to(node, replica, ConfigKey::TlsReplication).await?;
     let request = format!("*1\r\n${}\r\n{command}\r\n", command.len());
     PeerExchange::new(&mut socket, request.as_bytes(), TIMEOUT).line().await
 }

@@ -123,11 +123,9 @@ impl ListenerState {
     }
 }
 
-impl Node {
-    /// Leaves new connections to the next start, if a service manager owns the sockets.
-    pub fn pause_accepting(&self) -> AcceptPause {
-        self.listening.gate.pause()
-    }
+/// Leaves new connections to the next start, if a service manager owns the sockets.
+pub fn pause_accepting(node: &Node) -> AcceptPause {
+    node.listening.gate.pause()
 }
 
 /// Serves a connection whose bytes the caller relays from `address`. The caller has applied TLS and protected mode.

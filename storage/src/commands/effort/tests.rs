@@ -18,7 +18,10 @@ fn holds(fixture: &mut Fixture, line: &str, check: fn(DataCommand, &mut Context<
 
 fn run(fixture: &mut Fixture, lines: &str) {
     for line in lines.split_terminator(';') {
-        assert!(holds(fixture, line, |command, cx, args| crate::execute(command, cx, args, None)), "{line:.80}");
+        assert!(
+            holds(fixture, line, |command, cx, args| crate::commands::execute::execute(command, cx, args, None)),
+            "{line:.80}"
+        );
     }
 }
 

@@ -174,7 +174,7 @@ fn cycle(fixture: &mut Fixture, limit: usize) -> (bool, Vec<String>, Vec<&'stati
         more |= expire_fields(shard, &fixture.layout.hasher, fixture.now_ms, limit, events, &mut effects);
     }
     let events = effects.events.iter().map(|event| event.name).collect();
-    (more, crate::fixture::records(&effects), events)
+    (more, crate::keyspace::fixture::records(&effects), events)
 }
 
 #[test]

@@ -25,29 +25,27 @@ pub use wait::{blmove, blmovem, blmpop, blpop, brpop, brpoplpush};
 use crate::values::list::ListEnd;
 use simurgh_protocol::{Args, CommandError};
 
-impl ListEnd {
-    /// The end that argument `index` names.
-    pub fn parse(args: &Args<'_>, index: usize) -> Result<Self, CommandError> {
-        match () {
-            () if args.is(index, "LEFT") => Ok(Self::Front),
-            () if args.is(index, "RIGHT") => Ok(Self::Back),
-            () => Err(CommandError::Syntax),
-        }
+/// The end that argument `index` names.
+fn parse_end(args: &Args<'_>, index: usize) -> Result<ListEnd, CommandError> {
+    match () {
+        () if args.is(index, "LEFT") => Ok(ListEnd::Front),
+        () if args.is(index, "RIGHT") => Ok(ListEnd::Back),
+        () => Err(CommandError::Syntax),
     }
+}
 
-    /// The event when an element comes there.
-    fn push_event(self) -> &'static str {
-        match self {
-            Self::Front => "lpush",
-            Self::Back => "rpush",
-        }
+/// The event when an element comes to `end`.
+fn push_event(end: ListEnd) -> &'static str {
+    match end {
+        ListEnd::Front => "lpush",
+        ListEnd::Back => "rpush",
     }
+}
 
-    /// The event when an element goes from there.
-    fn pop_event(self) -> &'static str {
-        match self {
-            Self::Front => "lpop",
-            Self::Back => "rpop",
-        }
+/// The event when an element leaves at `end`.
+fn pop_event(end: ListEnd) -> &'static str {
+    match end {
+        ListEnd::Front => "lpop",
+        ListEnd::Back => "rpop",
     }
 }

@@ -2,6 +2,8 @@
 //!
 //! [`pop_one`] and [`pop_several`] remove, reply and emit events. The blocking commands use them too.
 
+use super::parse_end;
+use super::pop_event;
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
@@ -81,7 +83,7 @@ pub fn pop_several(
 
 fn tell(cx: &mut Context<'_>, key: &Key<'_>, end: ListEnd) {
     cx.changed(key);
-    cx.notify(Class::LIST, end.pop_event(), key);
+    cx.notify(Class::LIST, pop_event(end), key);
     cx.notify_if_gone(key);
 }
 
@@ -109,7 +111,7 @@ impl LmpopArguments {
     pub fn parse(args: &Args<'_>, index: usize) -> Result<Self, CommandError> {
         let keys = positive(args.at(index), "ERR numkeys should be greater than 0")?;
         let end_of_keys = keys.checked_add(index + 1).filter(|end| *end < args.len()).ok_or(CommandError::Syntax)?;
-        let end = ListEnd::parse(args, end_of_keys)?;
+        let end = parse_end(args, end_of_keys)?;
         let count = match args.len() - end_of_keys {
             1 => 1,
             3 if args.is(end_of_keys + 1, "COUNT") => {

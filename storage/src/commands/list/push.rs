@@ -1,5 +1,6 @@
 //! LPUSH, RPUSH, LPUSHX, RPUSHX: add elements at an end of a list.
 
+use super::push_event;
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::values::list::{List, ListEnd, ListLimit};
@@ -36,7 +37,7 @@ fn push(cx: &mut Context<'_>, args: &Args<'_>, end: ListEnd, creates: bool) -> R
     if length > 0 {
         cx.effects.change_many(args.len() as u64 - 3);
         cx.changed(&key);
-        cx.notify(Class::LIST, end.push_event(), &key);
+        cx.notify(Class::LIST, push_event(end), &key);
     }
     cx.reply.count(length);
     Ok(())

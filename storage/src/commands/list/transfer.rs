@@ -1,5 +1,8 @@
 //! LMOVE, RPOPLPUSH: move an element from an end of one list to an end of another, or of the same.
 
+use super::parse_end;
+use super::pop_event;
+use super::push_event;
 use crate::context::Context;
 use crate::keyspace::notify::Class;
 use crate::primitives::key_hash::Key;
@@ -10,7 +13,7 @@ use simurgh_protocol::{Args, CommandError};
 
 /// `LMOVE source destination LEFT | RIGHT LEFT | RIGHT`: the element, or null without one.
 pub fn lmove(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (from, to) = (ListEnd::parse(args, 3)?, ListEnd::parse(args, 4)?);
+    let (from, to) = (parse_end(args, 3)?, parse_end(args, 4)?);
     let (source, destination) = (cx.first_key(args), cx.key(args.at(2)));
     if !move_one(cx, &source, &destination, from, to)? {
         cx.reply.null();
@@ -95,8 +98,8 @@ pub fn move_one(
         cx.invalidate_watches(source);
     }
     cx.changed(destination);
-    cx.notify(Class::LIST, to.push_event(), destination);
-    cx.notify(Class::LIST, from.pop_event(), source);
+    cx.notify(Class::LIST, push_event(to), destination);
+    cx.notify(Class::LIST, pop_event(from), source);
     cx.notify_if_gone(source);
     Ok(true)
 }

@@ -3,7 +3,10 @@
 //! `OBO` moves them one by one, like repeated LMOVEs; `BULK` keeps their order. The reply lists them in their order in
 //! the destination.
 
+use super::parse_end;
 use super::pop::positive;
+use super::pop_event;
+use super::push_event;
 use super::transfer::{MovedElement, length};
 use crate::context::Context;
 use crate::keyspace::notify::Class;
@@ -43,7 +46,7 @@ impl HowMany {
 
 /// `LMOVEM source destination LEFT | RIGHT LEFT | RIGHT [COUNT | EXACTLY number OBO | BULK]`: the elements, or null without any.
 pub fn lmovem(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (from, to) = (ListEnd::parse(args, 3)?, ListEnd::parse(args, 4)?);
+    let (from, to) = (parse_end(args, 3)?, parse_end(args, 4)?);
     let how_many = HowMany::parse(args, 5)?;
     let (source, destination) = (cx.first_key(args), cx.key(args.at(2)));
     if !move_several(cx, [&source, &destination], [from, to], how_many)? {
@@ -106,12 +109,12 @@ fn put(cx: &mut Context<'_>, key: &Key<'_>, end: ListEnd, elements: &[MovedEleme
 /// Of one list it tells that elements went and came, of two that they came and went, as Redis.
 fn tell(cx: &mut Context<'_>, [source, destination]: [&Key<'_>; 2], [from, to]: [ListEnd; 2]) {
     if source.bytes == destination.bytes {
-        cx.notify(Class::LIST, from.pop_event(), source);
-        cx.notify(Class::LIST, to.push_event(), destination);
+        cx.notify(Class::LIST, pop_event(from), source);
+        cx.notify(Class::LIST, push_event(to), destination);
         return;
     }
-    cx.notify(Class::LIST, to.push_event(), destination);
-    cx.notify(Class::LIST, from.pop_event(), source);
+    cx.notify(Class::LIST, push_event(to), destination);
+    cx.notify(Class::LIST, pop_event(from), source);
     cx.notify_if_gone(source);
 }
 

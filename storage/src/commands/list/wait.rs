@@ -3,6 +3,7 @@
 //! A command that finds no element blocks, and runs again from the start when one of its keys is ready. It is recorded
 //! in its non-blocking form, so a replay never waits.
 
+use super::parse_end;
 use super::{HowMany, LmpopArguments, log_pop, move_one, move_several, pop_first_of, pop_one};
 use crate::context::Context;
 use crate::keyspace::blocking::{Awaits, BlockRequest, Null, deadline_of_seconds};
@@ -57,7 +58,7 @@ pub fn blmpop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 
 /// `BLMOVE source destination LEFT | RIGHT LEFT | RIGHT timeout`: the element, or null when the time is over.
 pub fn blmove(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (from, to) = (ListEnd::parse(args, 3)?, ListEnd::parse(args, 4)?);
+    let (from, to) = (parse_end(args, 3)?, parse_end(args, 4)?);
     let deadline_ms = deadline_of_seconds(args.at(5), cx.now_ms)?;
     if transfer(cx, args, from, to)? {
         let [source, destination] = [1, 2].map(|index| args.at(index));
@@ -71,7 +72,7 @@ pub fn blmove(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
 /// `BLMOVEM source destination LEFT | RIGHT LEFT | RIGHT timeout [COUNT | EXACTLY number OBO | BULK]`: the elements, or null when the time
 /// is over. With EXACTLY it waits until there are as many.
 pub fn blmovem(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
-    let (from, to) = (ListEnd::parse(args, 3)?, ListEnd::parse(args, 4)?);
+    let (from, to) = (parse_end(args, 3)?, parse_end(args, 4)?);
     let deadline_ms = deadline_of_seconds(args.at(5), cx.now_ms)?;
     let how_many = HowMany::parse(args, 6)?;
     let (source, destination) = (cx.key(args.at(1)), cx.key(args.at(2)));

@@ -109,7 +109,7 @@ pub fn spop(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
 
 fn pop_one(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let (key, mut random) = (cx.first_key(args), cx.random.clone());
-    let member = cx.edit::<Set>(&key)?.and_then(|mut set| set.take_random(&mut random));
+    let member = cx.edit::<Set>(&key)?.and_then(|mut set| take_random(&mut set, &mut random));
     *cx.random = random;
     let Some(member) = member else {
         cx.reply.null();
@@ -134,7 +134,7 @@ fn pop_several(cx: &mut Context<'_>, args: &Args<'_>, count: usize) -> Result<()
         None => Set::default(),
         Some(_) if count == 0 => Set::default(),
         Some(mut set) if count >= set.len() => std::mem::take(&mut *set),
-        Some(mut set) => set.take_several(count, &limits, &mut random),
+        Some(mut set) => take_several(&mut set, count, &limits, &mut random),
     };
     *cx.random = random;
     write_all(&taken, cx.reply);
@@ -162,42 +162,40 @@ fn log_removed(cx: &mut Context<'_>, key: &Key<'_>, taken: &Set) {
     }
 }
 
-impl Set {
-    /// Removes a member picked at random.
-    fn take_random(&mut self, random: &mut Random) -> Option<Vec<u8>> {
-        let member = self.random(random)?.to_vec();
-        self.remove(&Item::from(&member[..]));
-        Some(member)
-    }
+/// Removes a member picked at random.
+fn take_random(set: &mut Set, random: &mut Random) -> Option<Vec<u8>> {
+    let member = set.random(random)?.to_vec();
+    set.remove(&Item::from(&member[..]));
+    Some(member)
+}
 
-    /// Removes `count` members picked at random, less than all, and returns them as a set. What stays of a table may be a packed set
-    /// afterwards, as in Redis: where few stay, they are the ones that are taken out.
-    fn take_several(&mut self, count: usize, limits: &SetLimits<'_>, random: &mut Random) -> Self {
-        let left = self.len() - count;
-        if let SetShapeMut::Packed(list) = self.shape_mut() {
-            return Self::of_listpack(take_of_list(list, count, random));
-        }
-        let few_stay = left.saturating_mul(LEFT_SHARE) <= count;
-        if let SetShapeMut::Table(table) = self.shape_mut()
-            && !few_stay
-            && count > table.len() / POPPED_SHARE
-            && limits.force_table(count)
-        {
-            let mut chosen = Choice { left: table.len(), wanted: count };
-            let taken = table.copy_where(|_| chosen.takes(random));
-            taken.iter().for_each(|member| drop(table.remove(member)));
-            return Self::of_table(taken);
-        }
-        let mut out = match self.shape() {
-            SetShape::Ints(_) => Self::default(),
-            SetShape::Packed(_) | SetShape::Table(_) => Self::of_listpack(Listpack::new()),
-        };
-        for _ in 0..if few_stay { left } else { count } {
-            let Some(member) = self.take_random(random) else { break };
-            out.insert(Item::from(&member[..]), limits);
-        }
-        if few_stay { std::mem::replace(self, out) } else { out }
+/// Removes `count` members picked at random, less than all, and returns them as a set. What stays of a table may be a packed set
+/// afterwards, as in Redis: where few stay, they are the ones that are taken out.
+fn take_several(set: &mut Set, count: usize, limits: &SetLimits<'_>, random: &mut Random) -> Set {
+    let left = set.len() - count;
+    if let SetShapeMut::Packed(list) = set.shape_mut() {
+        return Set::of_listpack(take_of_list(list, count, random));
     }
+    let few_stay = left.saturating_mul(LEFT_SHARE) <= count;
+    if let SetShapeMut::Table(table) = set.shape_mut()
+        && !few_stay
+        && count > table.len() / POPPED_SHARE
+        && limits.force_table(count)
+    {
+        let mut chosen = Choice { left: table.len(), wanted: count };
+        let taken = table.copy_where(|_| chosen.takes(random));
+        taken.iter().for_each(|member| drop(table.remove(member)));
+        return Set::of_table(taken);
+    }
+    let mut out = match set.shape() {
+        SetShape::Ints(_) => Set::default(),
+        SetShape::Packed(_) | SetShape::Table(_) => Set::of_listpack(Listpack::new()),
+    };
+    for _ in 0..if few_stay { left } else { count } {
+        let Some(member) = take_random(set, random) else { break };
+        out.insert(Item::from(&member[..]), limits);
+    }
+    if few_stay { std::mem::replace(set, out) } else { out }
 }
 
 /// Takes `count` elements out of a list, in one pass.

@@ -70,38 +70,36 @@ enum ZaddOutcome {
     Same(f64),
 }
 
-impl SortedSet {
-    fn add(
-        &mut self,
-        member: &[u8],
-        score: f64,
-        options: ZaddOptions,
-        limits: &SortedSetLimits<'_>,
-    ) -> Result<ZaddOutcome, CommandError> {
-        let ZaddOptions { absent, present, greater, lower, count_changed: _, increment } = options;
-        let mut new = score;
-        if absent || present || greater || lower || increment {
-            match self.score_of(member) {
-                Some(_) if absent => return Ok(ZaddOutcome::Untouched),
-                Some(old) => {
-                    new = if increment { old + score } else { score };
-                    if new.is_nan() {
-                        return Err(NOT_A_NUMBER);
-                    }
-                    if (lower && new >= old) || (greater && new <= old) {
-                        return Ok(ZaddOutcome::Untouched);
-                    }
+fn add_member(
+    set: &mut SortedSet,
+    member: &[u8],
+    score: f64,
+    options: ZaddOptions,
+    limits: &SortedSetLimits<'_>,
+) -> Result<ZaddOutcome, CommandError> {
+    let ZaddOptions { absent, present, greater, lower, count_changed: _, increment } = options;
+    let mut new = score;
+    if absent || present || greater || lower || increment {
+        match set.score_of(member) {
+            Some(_) if absent => return Ok(ZaddOutcome::Untouched),
+            Some(old) => {
+                new = if increment { old + score } else { score };
+                if new.is_nan() {
+                    return Err(NOT_A_NUMBER);
                 }
-                None if present => return Ok(ZaddOutcome::Untouched),
-                None => {}
+                if (lower && new >= old) || (greater && new <= old) {
+                    return Ok(ZaddOutcome::Untouched);
+                }
             }
+            None if present => return Ok(ZaddOutcome::Untouched),
+            None => {}
         }
-        Ok(match self.insert(member, new, limits) {
-            None => ZaddOutcome::Added(new),
-            Some(old) if old == new => ZaddOutcome::Same(new),
-            Some(_) => ZaddOutcome::Changed(new),
-        })
     }
+    Ok(match set.insert(member, new, limits) {
+        None => ZaddOutcome::Added(new),
+        Some(old) if old == new => ZaddOutcome::Same(new),
+        Some(_) => ZaddOutcome::Changed(new),
+    })
 }
 
 /// `ZADD key [NX | XX] [GT | LT] [CH] [INCR] score member [score member ...]`: how many were added (with CH: or changed), or with INCR
@@ -151,7 +149,7 @@ pub(crate) fn add_all(
     set.make_room(pairs.len(), first, &limits);
     let (mut added, mut changed, mut last) = (0, 0, None);
     for (score, member) in pairs {
-        last = match set.add(member, *score, options, &limits)? {
+        last = match add_member(&mut set, member, *score, options, &limits)? {
             ZaddOutcome::Untouched => None,
             ZaddOutcome::Same(score) => Some(score),
             ZaddOutcome::Added(score) => {

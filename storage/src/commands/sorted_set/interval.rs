@@ -145,7 +145,7 @@ impl<'a> Interval<'a> {
                 start..if high.is_open { set.count_below(high.score) } else { set.count_up_to(high.score) }
             }
             Self::Members(low, high) if is_void(low, high) => 0..0,
-            Self::Members(low, high) => set.ranks_of_members(low, high, reverse),
+            Self::Members(low, high) => ranks_of_members(set, low, high, reverse),
         };
         if range.start < range.end { range } else { 0..0 }
     }
@@ -178,33 +178,27 @@ pub(super) fn limited(ranks: Range<usize>, offset: i64, count: i64, reverse: boo
     }
 }
 
-impl SortedSet {
-    /// The ranks of the members between two ends. Where scores differ the question has no meaning, but Redis's answer for a
-    /// listpack is that of its walk, from the front or from the back, and ours is too.
-    fn ranks_of_members(&self, low: MemberBound<'_>, high: MemberBound<'_>, reverse: bool) -> Range<usize> {
-        let Some(list) = self.as_listpack() else { return self.ranks_in_tree(low, high) };
-        let len = list.len() / 2;
-        let mut ends = (self.members(0..1), self.members(len.saturating_sub(1)..len));
-        let admits_from = |(member, _): (Item<'_>, f64)| member.with_text(|member| low.admits_from(member));
-        let admits_to = |(member, _): (Item<'_>, f64)| member.with_text(|member| high.admits_to(member));
-        if !ends.0.next().is_some_and(admits_to) || !ends.1.next().is_some_and(admits_from) {
-            return 0..0;
-        }
-        if reverse {
-            let end = len - self.members(0..len).rev().take_while(|found| !admits_to(*found)).count();
-            let count = self.members(0..end).rev().take_while(|found| admits_from(*found)).count();
-            return end - count..end;
-        }
-        let start = self.members(0..len).take_while(|found| !admits_from(*found)).count();
-        start..start + self.members(start..len).take_while(|found| admits_to(*found)).count()
+/// The ranks of the members between two ends. Where scores differ the question has no meaning, but Redis's answer for a
+/// listpack is that of its walk, from the front or from the back, and ours is too.
+fn ranks_of_members(set: &SortedSet, low: MemberBound<'_>, high: MemberBound<'_>, reverse: bool) -> Range<usize> {
+    let Some(list) = set.as_listpack() else { return ranks_in_tree(set, low, high) };
+    let len = list.len() / 2;
+    let mut ends = (set.members(0..1), set.members(len.saturating_sub(1)..len));
+    let admits_from = |(member, _): (Item<'_>, f64)| member.with_text(|member| low.admits_from(member));
+    let admits_to = |(member, _): (Item<'_>, f64)| member.with_text(|member| high.admits_to(member));
+    if !ends.0.next().is_some_and(admits_to) || !ends.1.next().is_some_and(admits_from) {
+        return 0..0;
     }
+    if reverse {
+        let end = len - set.members(0..len).rev().take_while(|found| !admits_to(*found)).count();
+        let count = set.members(0..end).rev().take_while(|found| admits_from(*found)).count();
+        return end - count..end;
+    }
+    let start = set.members(0..len).take_while(|found| !admits_from(*found)).count();
+    start..start + set.members(start..len).take_while(|found| admits_to(*found)).count()
+}
 
-    fn ranks_in_tree(&self, low: MemberBound<'_>, high: MemberBound<'_>) -> Range<usize> {
-        let start = if low == MemberBound::First { 0 } else { self.partition_point(|member| !low.admits_from(member)) };
-        start..if high == MemberBound::Last {
-            self.len()
-        } else {
-            self.partition_point(|member| high.admits_to(member))
-        }
-    }
+fn ranks_in_tree(set: &SortedSet, low: MemberBound<'_>, high: MemberBound<'_>) -> Range<usize> {
+    let start = if low == MemberBound::First { 0 } else { set.partition_point(|member| !low.admits_from(member)) };
+    start..if high == MemberBound::Last { set.len() } else { set.partition_point(|member| high.admits_to(member)) }
 }

@@ -16,7 +16,7 @@ pub fn zrandmember(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandE
     let mut random = Random::new(cx.random.next_u64());
     if args.len() == 2 {
         let (set, reply) = cx.look::<SortedSet>(&key)?;
-        match set.as_deref().and_then(|set| set.member_at(random.below(set.len()))) {
+        match set.as_deref().and_then(|set| member_at(set, random.below(set.len()))) {
             Some((member, _)) => member.write_to(reply),
             None => reply.null(),
         }
@@ -34,13 +34,13 @@ pub fn zrandmember(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandE
         if wanted > REPEATED_MAX && !reply.has_end() {
             return Err(CommandError::Text("ERR value is out of range"));
         }
-        let pick = |_| set.member_at(random.below(len)).expect("a rank below the length");
+        let pick = |_| member_at(&set, random.below(len)).expect("a rank below the length");
         reply_members(reply, (0..wanted).map(pick), with_scores);
     } else if wanted >= len {
         reply_members(reply, set.members(0..len), with_scores);
     } else {
         let ranks = different_ranks(wanted, len, &mut random);
-        reply_members(reply, set.members_at(&ranks).into_iter(), with_scores);
+        reply_members(reply, members_at(&set, &ranks).into_iter(), with_scores);
     }
     Ok(())
 }
@@ -61,21 +61,19 @@ fn different_ranks(count: usize, len: usize, random: &mut Random) -> Vec<usize> 
     ranks
 }
 
-impl SortedSet {
-    /// The members of ranks below the length, with their scores.
-    fn members_at(&self, ranks: &[usize]) -> Vec<(Item<'_>, f64)> {
-        match self.0.get() {
-            PackedForm::Packed(_) => ranks.iter().filter_map(|rank| self.member_at(*rank)).collect(),
-            PackedForm::Large(set) => {
-                set.at_ranks(ranks).map(|found| (Item::Bytes(found.member()), found.score())).collect()
-            }
+/// The members of ranks below the length, with their scores.
+fn members_at<'a>(set: &'a SortedSet, ranks: &[usize]) -> Vec<(Item<'a>, f64)> {
+    match set.0.get() {
+        PackedForm::Packed(_) => ranks.iter().filter_map(|rank| member_at(set, *rank)).collect(),
+        PackedForm::Large(set) => {
+            set.at_ranks(ranks).map(|found| (Item::Bytes(found.member()), found.score())).collect()
         }
     }
+}
 
-    /// The member of a rank, with its score.
-    fn member_at(&self, rank: usize) -> Option<(Item<'_>, f64)> {
-        self.members(rank..rank.saturating_add(1)).next()
-    }
+/// The member of a rank, with its score.
+fn member_at(set: &SortedSet, rank: usize) -> Option<(Item<'_>, f64)> {
+    set.members(rank..rank.saturating_add(1)).next()
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! XACK, XACKDEL: acknowledge pending entries. Commands: <https://redis.io/docs/latest/commands/xack/>.
 
+use super::delete::delete_entries;
 use super::delete::{DeleteOutcome, Selection, read_ids};
 use crate::context::Context;
 use crate::keyspace::notify::Class;
@@ -40,7 +41,7 @@ pub fn xackdel(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     let were_pending: Vec<bool> = were_pending.unwrap_or_default();
     let mut flags = were_pending.iter();
     ids.retain(|_| flags.next() == Some(&true));
-    let outcomes = stream.delete_entries(&ids, selection.references);
+    let outcomes = delete_entries(&mut stream, &ids, selection.references);
     drop(stream);
     if outcomes.contains(&DeleteOutcome::Deleted) {
         cx.notify(Class::STREAM, "xdel", &key);

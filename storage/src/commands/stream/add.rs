@@ -3,6 +3,7 @@
 //! Its record has the id that the entry got and the exact place up to which the stream was trimmed, so a replay neither reads a
 //! clock nor depends on how entries are spread over nodes.
 
+use super::trim::trim_stream;
 use super::trim::{TrimCommand, TrimOptions, exact_words, log_trim};
 use crate::context::Context;
 use crate::keyspace::notify::Class;
@@ -43,7 +44,7 @@ pub fn xadd(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
     let limits = NodeLimits::of(&cx.settings.packing);
     let mut stream = cx.edit_or_create::<Stream>(&key)?;
     stream.entries.append(id, pairs.clone(), limits);
-    let removed = trim.as_ref().map_or(0, |trim| stream.trim(trim));
+    let removed = trim.as_ref().map_or(0, |trim| trim_stream(&mut stream, trim));
     let exact = trim.filter(|_| removed > 0).map(|trim| exact_words(&stream.entries, &trim));
     drop(stream);
     id.write_to(cx.reply);

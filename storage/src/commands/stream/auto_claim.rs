@@ -1,6 +1,8 @@
 //! XAUTOCLAIM: transfers idle pending entries to a consumer. Commands:
 //! <https://redis.io/docs/latest/commands/xautoclaim/>.
 
+use super::claim::position_of;
+use super::claim::see_consumer;
 use super::claim::{
     ClaimRecords, FoundConsumer, Position, no_key_or_group, read_min_idle, report_new_consumer, write_claimed,
 };
@@ -82,7 +84,7 @@ fn claim(
     now_ms: i64,
     reply: &mut Reply,
 ) -> XautoclaimResult {
-    let (member, mut claims) = (group.member(name, now_ms), ClaimRecords::default());
+    let (member, mut claims) = (see_consumer(group, name, now_ms), ClaimRecords::default());
     let (mut looks, mut left) = (options.count.saturating_mul(LOOKS), options.count);
     let (mut claimed, mut gone, mut next) = (Vec::new(), Vec::new(), Some(options.start));
     while let Some(from) = next {
@@ -120,5 +122,5 @@ fn claim(
     }
     reply.array(gone.len());
     gone.iter().for_each(|id| id.write_to(reply));
-    XautoclaimResult { member, claims, position: group.position() }
+    XautoclaimResult { member, claims, position: position_of(group) }
 }

@@ -143,16 +143,14 @@ pub(super) struct FoundConsumer {
     pub is_new: bool,
 }
 
-impl ConsumerGroup {
-    /// The consumer of this name, made if it is not there; it has been seen now.
-    pub(super) fn member(&mut self, name: &[u8], now_ms: i64) -> FoundConsumer {
-        let (id, is_new) = match self.consumer_named(name) {
-            Some(id) => (id, false),
-            None => (self.create_consumer(name, now_ms).expect("there is none of this name"), true),
-        };
-        self.consumer_mut(id).seen_ms = now_ms;
-        FoundConsumer { id, is_new }
-    }
+/// The consumer of this name, made if it is not there; it has been seen now.
+pub(super) fn see_consumer(group: &mut ConsumerGroup, name: &[u8], now_ms: i64) -> FoundConsumer {
+    let (id, is_new) = match group.consumer_named(name) {
+        Some(id) => (id, false),
+        None => (group.create_consumer(name, now_ms).expect("there is none of this name"), true),
+    };
+    group.consumer_mut(id).seen_ms = now_ms;
+    FoundConsumer { id, is_new }
 }
 
 /// Tells and records that a consumer was made; the record is needed only where nothing else makes it in a replay.
@@ -178,10 +176,8 @@ pub(super) struct Position {
     pub entries_read: Option<u64>,
 }
 
-impl ConsumerGroup {
-    pub(super) fn position(&self) -> Position {
-        Position { last_id: self.last_id, entries_read: self.entries_read }
-    }
+pub(super) fn position_of(group: &ConsumerGroup) -> Position {
+    Position { last_id: group.last_id, entries_read: group.entries_read }
 }
 
 /// The outcome of XCLAIM.
@@ -236,7 +232,7 @@ fn claim(
 ) -> XclaimResult {
     let has_moved = options.last_id > group.last_id;
     group.last_id = group.last_id.max(options.last_id);
-    let (member, mut claims) = (group.member(name, now_ms), ClaimRecords::default());
+    let (member, mut claims) = (see_consumer(group, name, now_ms), ClaimRecords::default());
     let (mark, mut count) = (reply.open_array(), 0);
     for id in &options.ids {
         let entry = entries.get(*id);
@@ -266,7 +262,7 @@ fn claim(
         count += 1;
     }
     reply.close_array(mark, count);
-    XclaimResult { member, has_moved, claims, position: group.position() }
+    XclaimResult { member, has_moved, claims, position: position_of(group) }
 }
 
 /// Writes a claimed entry, or only its id.

@@ -103,24 +103,22 @@ impl DeleteOutcome {
     }
 }
 
-impl Stream {
-    /// Deletes entries, with regard to what groups hold of them. The groups are asked once for all ids.
-    pub(super) fn delete_entries(&mut self, ids: &[StreamId], references: References) -> Vec<DeleteOutcome> {
-        let mut deletable = ids.to_vec();
-        deletable.sort_unstable();
-        deletable.dedup();
-        match references {
-            References::Keep => {}
-            References::Delete => self.groups.forget(&deletable),
-            References::Spare => self.groups.retain_unreferenced(&mut deletable),
-        }
-        let delete = |id: &StreamId| match deletable.binary_search(id) {
-            Ok(_) if self.entries.delete(*id) => DeleteOutcome::Deleted,
-            Ok(_) => DeleteOutcome::Absent,
-            Err(_) => DeleteOutcome::Spared,
-        };
-        ids.iter().map(delete).collect()
+/// Deletes entries, with regard to what groups hold of them. The groups are asked once for all ids.
+pub(super) fn delete_entries(stream: &mut Stream, ids: &[StreamId], references: References) -> Vec<DeleteOutcome> {
+    let mut deletable = ids.to_vec();
+    deletable.sort_unstable();
+    deletable.dedup();
+    match references {
+        References::Keep => {}
+        References::Delete => stream.groups.forget(&deletable),
+        References::Spare => stream.groups.retain_unreferenced(&mut deletable),
     }
+    let delete = |id: &StreamId| match deletable.binary_search(id) {
+        Ok(_) if stream.entries.delete(*id) => DeleteOutcome::Deleted,
+        Ok(_) => DeleteOutcome::Absent,
+        Err(_) => DeleteOutcome::Spared,
+    };
+    ids.iter().map(delete).collect()
 }
 
 /// `XDELEX key [KEEPREF|DELREF|ACKED] IDS numids id [id ...]`.
@@ -135,7 +133,7 @@ pub fn xdelex(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError>
     let ids = selection.ids(args)?;
     let Some(mut stream) = cx.edit::<Stream>(&key)? else { return Ok(()) };
     let pending = stream.groups.pending();
-    let outcomes = stream.delete_entries(&ids, selection.references);
+    let outcomes = delete_entries(&mut stream, &ids, selection.references);
     let forgot = stream.groups.pending() < pending;
     drop(stream);
     let deleted = outcomes.contains(&DeleteOutcome::Deleted);

@@ -3,6 +3,8 @@
 //!
 //! The outcome is recorded: XCLAIM for the delivered entries, and XGROUP SETID for the group's position.
 
+use super::claim::position_of;
+use super::claim::see_consumer;
 use super::claim::{ClaimRecords, FoundConsumer, Position, log_position, report_new_consumer};
 use super::edit_replying;
 use super::manage::no_group;
@@ -97,7 +99,7 @@ fn serve_source(
     let done = edit_replying(cx, key, |stream, reply| {
         let Stream { entries, groups, .. } = stream;
         groups.edit(membership.group, |group| {
-            let member = group.member(membership.consumer, now_ms);
+            let member = see_consumer(group, membership.consumer, now_ms);
             let mut delivery = ConsumerDelivery {
                 entries,
                 group,
@@ -107,10 +109,10 @@ fn serve_source(
                 claims: ClaimRecords::default(),
                 has_claimed: false,
             };
-            let before = delivery.group.position();
+            let before = position_of(delivery.group);
             let is_answered = delivery.serve(key.bytes, from, membership, reply);
             let (claims, has_claimed) = (delivery.claims, delivery.has_claimed);
-            let after = group.position();
+            let after = position_of(group);
             GroupReadResult {
                 is_answered,
                 member,

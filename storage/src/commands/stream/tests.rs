@@ -1,5 +1,6 @@
 //! Tests of the stream commands against the replies of Redis 8.2.3, and of the entries against a model.
 
+use super::trim::trim_stream;
 use super::*;
 use crate::fixture::{Fixture, Handler};
 use crate::primitives::random::Random;
@@ -340,7 +341,7 @@ proptest! {
                         references: References::Keep,
                         is_replayed: false,
                     };
-                    let removed = stream.trim(&trim);
+                    let removed = trim_stream(&mut stream, &trim);
                     (0..removed).for_each(|_| drop(model.pop_first()));
                     prop_assert!(!exact || model.len() as u64 <= length);
                     prop_assert!(removed == 0 || model.len() as u64 >= length);

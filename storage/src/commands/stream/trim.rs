@@ -227,81 +227,79 @@ pub(super) fn log_trim(cx: &mut Context<'_>, key: &Key<'_>, exact: &[Vec<u8>]) {
     cx.log_instead(&words);
 }
 
-impl Stream {
-    /// Trims. How many entries were removed.
-    pub fn trim(&mut self, trim: &Trim) -> u64 {
-        match (trim.references, trim.is_approximate) {
-            (References::Keep, _) => self.trim_nodes(trim),
-            // Entries must be looked at one by one, and so no node is ever removed whole; Redis does the same.
-            (References::Delete | References::Spare, true) => 0,
-            (References::Delete | References::Spare, false) => self.trim_entries(trim),
-        }
+/// Trims. How many entries were removed.
+pub fn trim_stream(stream: &mut Stream, trim: &Trim) -> u64 {
+    match (trim.references, trim.is_approximate) {
+        (References::Keep, _) => trim_nodes(stream, trim),
+        // Entries must be looked at one by one, and so no node is ever removed whole; Redis does the same.
+        (References::Delete | References::Spare, true) => 0,
+        (References::Delete | References::Spare, false) => trim_entries(stream, trim),
     }
+}
 
-    /// Removes nodes while all their entries go; then, if it is to be exact, entries of the next one.
-    fn trim_nodes(&mut self, trim: &Trim) -> u64 {
-        let entries = &mut self.entries;
-        let mut removed = 0;
-        while let Some((valid, last_ever)) = entries.first_node() {
-            if trim.limit > 0 && removed + valid > trim.limit {
-                return removed;
-            }
-            let goes = match trim.bound {
-                TrimBound::Length(length) => entries.len().checked_sub(valid).is_some_and(|left| left >= length),
-                TrimBound::Id(id) => last_ever < id,
-            };
-            let is_done = match trim.bound {
-                TrimBound::Length(length) => entries.len() <= length,
-                TrimBound::Id(_) => false,
-            };
-            if is_done || !goes {
-                break;
-            }
-            removed += entries.remove_first_node();
+/// Removes nodes while all their entries go; then, if it is to be exact, entries of the next one.
+fn trim_nodes(stream: &mut Stream, trim: &Trim) -> u64 {
+    let entries = &mut stream.entries;
+    let mut removed = 0;
+    while let Some((valid, last_ever)) = entries.first_node() {
+        if trim.limit > 0 && removed + valid > trim.limit {
+            return removed;
         }
-        if !trim.is_approximate {
-            let mut surplus = excess(entries, trim.bound);
-            removed += entries.remove_from_first_node(|id| is_surplus(trim.bound, &mut surplus, id));
-        }
-        removed
-    }
-
-    /// Removes entries with what groups hold of them, or only those that no group refers to.
-    fn trim_entries(&mut self, trim: &Trim) -> u64 {
-        let ids = if trim.references == References::Spare {
-            self.unreferenced_surplus(trim)
-        } else {
-            let mut surplus = excess(&self.entries, trim.bound);
-            let ids = self.entries.iter().map(|entry| entry.id);
-            let ids: Vec<_> = ids.take_while(|id| is_surplus(trim.bound, &mut surplus, *id)).collect();
-            self.groups.forget(&ids);
-            ids
+        let goes = match trim.bound {
+            TrimBound::Length(length) => entries.len().checked_sub(valid).is_some_and(|left| left >= length),
+            TrimBound::Id(id) => last_ever < id,
         };
-        self.entries.remove_all(&ids);
-        ids.len() as u64
-    }
-
-    /// The entries that no group refers to, from the front on until the bound is met.
-    fn unreferenced_surplus(&self, trim: &Trim) -> Vec<StreamId> {
-        let (mut surplus, mut ids) = (excess(&self.entries, trim.bound), Vec::new());
-        for (master, node) in self.entries.nodes().range(..=self.groups.delivered_up_to()) {
-            let (is_met, is_last) = match trim.bound {
-                // Redis looks no further than the node that would be the last to lose entries if no group referred to any.
-                TrimBound::Length(_) => (surplus == 0, !trim.is_replayed && surplus < node::counts(node).valid),
-                TrimBound::Id(least) => (*master >= least, false),
-            };
-            if is_met {
-                break;
-            }
-            let mut free: Vec<_> = NodeEntries::new(*master, node).map(|entry| entry.id).collect();
-            self.groups.retain_unreferenced(&mut free);
-            ids.extend(free.into_iter().take_while(|id| is_surplus(trim.bound, &mut surplus, *id)));
-            if is_last {
-                break;
-            }
+        let is_done = match trim.bound {
+            TrimBound::Length(length) => entries.len() <= length,
+            TrimBound::Id(_) => false,
+        };
+        if is_done || !goes {
+            break;
         }
-        ids
+        removed += entries.remove_first_node();
     }
+    if !trim.is_approximate {
+        let mut surplus = excess(entries, trim.bound);
+        removed += entries.remove_from_first_node(|id| is_surplus(trim.bound, &mut surplus, id));
+    }
+    removed
+}
+
+/// Removes entries with what groups hold of them, or only those that no group refers to.
+fn trim_entries(stream: &mut Stream, trim: &Trim) -> u64 {
+    let ids = if trim.references == References::Spare {
+        unreferenced_surplus(stream, trim)
+    } else {
+        let mut surplus = excess(&stream.entries, trim.bound);
+        let ids = stream.entries.iter().map(|entry| entry.id);
+        let ids: Vec<_> = ids.take_while(|id| is_surplus(trim.bound, &mut surplus, *id)).collect();
+        stream.groups.forget(&ids);
+        ids
+    };
+    stream.entries.remove_all(&ids);
+    ids.len() as u64
+}
+
+/// The entries that no group refers to, from the front on until the bound is met.
+fn unreferenced_surplus(stream: &Stream, trim: &Trim) -> Vec<StreamId> {
+    let (mut surplus, mut ids) = (excess(&stream.entries, trim.bound), Vec::new());
+    for (master, node) in stream.entries.nodes().range(..=stream.groups.delivered_up_to()) {
+        let (is_met, is_last) = match trim.bound {
+            // Redis looks no further than the node that would be the last to lose entries if no group referred to any.
+            TrimBound::Length(_) => (surplus == 0, !trim.is_replayed && surplus < node::counts(node).valid),
+            TrimBound::Id(least) => (*master >= least, false),
+        };
+        if is_met {
+            break;
+        }
+        let mut free: Vec<_> = NodeEntries::new(*master, node).map(|entry| entry.id).collect();
+        stream.groups.retain_unreferenced(&mut free);
+        ids.extend(free.into_iter().take_while(|id| is_surplus(trim.bound, &mut surplus, *id)));
+        if is_last {
+            break;
+        }
+    }
+    ids
 }
 
 /// How many entries there are beyond `MAXLEN`.
@@ -333,7 +331,7 @@ pub fn xtrim(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> 
         cx.reply.integer(0);
         return Ok(());
     };
-    let removed = stream.trim(&trim);
+    let removed = trim_stream(&mut stream, &trim);
     let exact = exact_words(&stream.entries, &trim);
     drop(stream);
     cx.reply.count(usize::try_from(removed).unwrap_or(usize::MAX));

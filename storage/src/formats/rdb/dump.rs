@@ -103,7 +103,7 @@ pub fn restore_trusting<'a>(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::fixture::Fixture;
+    use crate::formats::fixture::Fixture;
     use crate::values::entry::Entry;
     use proptest::prelude::*;
 

@@ -1,27 +1,47 @@
-//! The audit finds each kind of damage, and none in a shard that only commands have changed.
+//! The audit finds each kind of damage, and none in a sound shard.
 
 use super::*;
-use crate::commands::{hash, list, string};
-use crate::fixture::Fixture;
+use crate::keyspace::shard::Layout;
 use crate::keyspace::snapshot::{SnapshotFormat, SnapshotPlan};
 use crate::values::collection::EmptyCollection;
-use crate::values::entry::{Encoding, Entry};
-use crate::values::list::List;
+use crate::values::entry::{Encoding, Entry, Expiry};
+use crate::values::hash::{Hash, HashLimits};
+use crate::values::list::{List, ListEnd, ListLimit};
 use crate::values::string::StringValue;
 use simurgh_protocol::acl::{PrefixCounter, PrefixCounters};
+use simurgh_protocol::config::ConfigValues;
 use std::sync::Arc;
+
+const EXPIRES_AT: i64 = 1_700_000_000_000;
+
+fn first_shard_of(shards: usize) -> Shard {
+    Shard::new(0, &Layout { shards, databases: 16, hasher: KeyHasher::new(42), tier: None })
+}
 
 /// A shard with a string, an expiring string, a list and a hash with an expiring field in databases 3 and 0.
 fn sound_shard() -> Shard {
-    let mut fixture = Fixture::with_shards(1);
-    for database in [3, 0] {
-        fixture.database = database;
-        fixture.reply(string::set, &["SET", "plain", "value"]);
-        fixture.reply(string::set, &["SET", "expiring", "value", "EX", "100"]);
-        fixture.reply(list::rpush, &["RPUSH", "list", "a"]);
-        fixture.reply(hash::hsetex, &["HSETEX", "hash", "EX", "100", "FIELDS", "1", "f", "v"]);
+    let mut shard = first_shard_of(1);
+    let hasher = shard.hasher.clone();
+    let packing = ConfigValues::default().config().packing;
+    for number in [3, 0] {
+        let database = shard.database_mut(number);
+        for (name, expires_at) in [("plain", None), ("expiring", Some(EXPIRES_AT))] {
+            database.insert(
+                &hasher.key(name.as_bytes()),
+                StringValue::Bytes(b"value"),
+                Encoding::Embstr,
+                expires_at,
+                0,
+            );
+        }
+        let mut list = List::default();
+        list.push(ListEnd::Back, b"a"[..].into(), ListLimit::default());
+        database.insert_entry(&hasher.key(b"list"), Entry::of_collection(b"list", Collection::List(list), None, 0));
+        let mut hash = Hash::default();
+        hash.make_expiring();
+        hash.set(b"f", b"v", Expiry::At(EXPIRES_AT), &HashLimits::new(&packing, &hasher));
+        database.insert_entry(&hasher.key(b"hash"), Entry::of_collection(b"hash", Collection::Hash(hash), None, 0));
     }
-    let mut shard = fixture.shards.remove(0);
     let counters: PrefixCounters = [Arc::new(PrefixCounter::new(b"pl"))].into_iter().collect();
     assert!(shard.count_prefixes(&counters, usize::MAX));
     assert_eq!(shard.audit(), Ok(()));
@@ -121,7 +141,7 @@ fn the_paced_audit_skips_an_unused_shard_and_soon_finds_damage_in_a_used_one() {
 
 #[test]
 fn reserved_tables_pass_the_paced_audit() {
-    let mut shard = Shard::new(0, &Fixture::with_shards(64).layout);
+    let mut shard = first_shard_of(64);
     shard.database_mut(0).reserve(1000);
     assert_eq!(shard.audit_when_due(), Ok(()));
 }

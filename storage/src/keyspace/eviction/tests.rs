@@ -43,7 +43,7 @@ impl EvictionFixture {
             assert_eq!(self.shard.bytes() + freed, before);
             assert!(freed > 0);
         }
-        let records = crate::fixture::records(&self.effects);
+        let records = crate::keyspace::fixture::records(&self.effects);
         self.effects.clear();
         records.iter().map(|record| record.strip_prefix("DEL ").unwrap().to_owned()).collect()
     }
@@ -180,7 +180,7 @@ fn a_candidate_that_was_used_since_is_spared_and_watchers_are_told() {
         events: Class::EVICTED,
     };
     eviction.evict_one(&mut world.shard, &mut world.random, &mut world.effects).unwrap();
-    assert_eq!(crate::fixture::records(&world.effects), [format!("DEL {last}")]);
+    assert_eq!(crate::keyspace::fixture::records(&world.effects), [format!("DEL {last}")]);
     let told: Vec<&str> = world.effects.events.iter().map(|event| event.name).collect();
     assert_eq!(told, ["evicted"]);
     assert!(flag.is_set());

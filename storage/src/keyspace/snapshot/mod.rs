@@ -19,14 +19,8 @@
 mod cursor;
 mod cut;
 mod encode;
-#[cfg(test)]
-mod extension_tests;
 mod file;
 mod large;
-#[cfg(test)]
-mod large_tests;
-#[cfg(test)]
-mod tests;
 
 pub use crate::values::handover::{RdbDialect, SnapshotFormat, SnapshotPiece, SnapshotPlan, StepBudget};
 pub use cursor::{Stop, Tour};

@@ -2,8 +2,8 @@
 
 use super::NODE_FLAG;
 use super::layout::NodePlace;
-use crate::arguments::Sources;
 use crate::load::load;
+use crate::sources::Sources;
 use crate::tool::group_view::GroupView;
 use crate::tool::remote::{RemoteInfo, RemoteServer, text_of};
 use crate::tool::url::{Login, ServerUrl};

@@ -3,9 +3,9 @@
 use super::mirror::RecordMirror;
 use super::{NodeImage, RecordSink};
 use crate::control::pause::WriteFence;
+use crate::lifecycle::load_data;
 use crate::lifecycle::stop::Running;
 use crate::lifecycle::{NodeOptions, StartError, StartingNode, open_configured_engine};
-use crate::node::Node;
 use crate::persistence::engine::OpenedEngine;
 use crate::persistence::loading::RecoveryError;
 use simurgh_engines::Error;
@@ -40,7 +40,7 @@ impl NodeImage {
         let mut starting = StartingNode::new(options, Some(&self.store), engine)?;
         let node = starting.node.clone();
         node.store.pause.raise_fence(WriteFence::Upgrade);
-        let started = async { Ok((Node::load(&node, &starting.config).await?, starting.listen(Vec::new()).await?)) };
+        let started = async { Ok((load_data(&node, &starting.config).await?, starting.listen(Vec::new()).await?)) };
         let (aof, supervisor) = match started.await {
             Ok(started) => started,
             Err(error) => {

@@ -1,6 +1,7 @@
 //! The connection on which a migration's source is a client of the target's primary.
 
 use crate::node::Node;
+use crate::replication::outgoing::new_name_of;
 use crate::replication::outgoing::{request, sign_in, timeout_of};
 use simurgh_cluster::group::GroupId;
 use simurgh_cluster::migration::TargetReplies;
@@ -44,7 +45,7 @@ impl TargetLink {
             }
             time::sleep(RETRY).await;
         }
-        let command = node.new_name_of("CLUSTER").unwrap_or(b"CLUSTER").to_vec();
+        let command = new_name_of(node, "CLUSTER").unwrap_or(b"CLUSTER").to_vec();
         Ok(Self { socket, replies: TargetReplies::default(), command, timeout })
     }
 

@@ -6,6 +6,8 @@ use crate::client::blocking::BlockingCall;
 use crate::client::durability::{Acknowledged, UNBLOCKED};
 use crate::client::wait::{Close, OrderReply, Wait};
 use crate::commands::cluster::migrations::newest_name;
+use crate::commands::durability::wait_for_aof;
+use crate::commands::token;
 use crate::commands::token::reply_token;
 use crate::execution::residence::Residence;
 use crate::execution::route_wait::RouteWait;
@@ -58,7 +60,9 @@ impl Connection {
             Wait::Acknowledged(wanted) => self.wait_until_acknowledged(wanted).await,
             Wait::Token => reply_token(self.client.as_mut().expect("a client waits at its connection")),
             Wait::Applied => self.wait_until_applied().await,
-            Wait::Aof(wait) => wait.perform(self.client.as_mut().expect("a client waits at its connection")).await,
+            Wait::Aof(wait) => {
+                wait_for_aof(wait, self.client.as_mut().expect("a client waits at its connection")).await
+            }
             Wait::Census(detail) => {
                 let census = Census::take(&self.node.store.shards, &self.node.last_visits, detail).await;
                 if let Some(client) = &mut self.client {
@@ -152,7 +156,10 @@ impl Connection {
     async fn wait_until_applied(&mut self) {
         let (node, shared) = (self.node.clone(), self.shared.clone());
         if let Some(wanted) = self.client.as_mut().and_then(|client| client.pending.token.take()) {
-            self.block_until(wanted.decided(&node, &shared), wanted.is_silent, |client| wanted.reply(client)).await;
+            self.block_until(token::decided(&wanted, &node, &shared), wanted.is_silent, |client| {
+                token::reply(&wanted, client)
+            })
+            .await;
         }
     }
 

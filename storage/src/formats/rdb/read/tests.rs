@@ -2,7 +2,7 @@
 
 use super::super::write::{RdbOrigin, RdbWriter};
 use super::*;
-use crate::fixture::Fixture;
+use crate::formats::fixture::Fixture;
 use proptest::prelude::*;
 
 type LoadedKeys = Vec<(u32, Vec<u8>, Vec<u8>, Option<i64>, Access)>;

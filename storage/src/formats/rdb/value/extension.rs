@@ -4,10 +4,10 @@ use super::{ValueRefusal, kind};
 use crate::codec::cursor::{Cursor, RdbFault};
 use crate::codec::length::{read_length, write_length};
 use crate::codec::string::{Sink, read_string};
-#[cfg(test)]
-use crate::fixture::blob;
 use crate::formats::rdb::module::ModuleType;
 use crate::formats::rdb::skip::skip_string;
+#[cfg(test)]
+use crate::values::blob;
 use crate::values::extension::ExtensionValue;
 use simurgh_extension::{ExtensionType, LoadError, StoredForm, ValueInput, tag};
 use std::borrow::Cow;

@@ -3,7 +3,7 @@
 use super::payloads::PAYLOADS;
 use super::*;
 use crate::codec::crc64::crc64;
-use crate::fixture::Fixture;
+use crate::formats::fixture::Fixture;
 use crate::formats::rdb::dump::{DumpError, dump, restore};
 use proptest::prelude::*;
 

@@ -1,11 +1,11 @@
 //! Tests that a snapshot holds the data of its cut, whatever commands run before it ends.
 
-use super::{DatabaseSizeHint, SnapshotFile, SnapshotHeader, Stop, Tour};
 use crate::commands::execute::execute;
 use crate::fixture::Fixture;
 use crate::formats::rdb::read::{RdbItem, RdbReader};
 use crate::formats::rdb::value::write_value;
 use crate::formats::rdb::write::RdbOrigin;
+use crate::keyspace::snapshot::{DatabaseSizeHint, SnapshotFile, SnapshotHeader, Stop, Tour};
 use crate::values::collection::Collection;
 use crate::values::entry::EntryRef;
 use crate::values::handover::{SnapshotFormat, SnapshotPiece, SnapshotPlan, StepBudget};

@@ -1,9 +1,9 @@
 //! Tests that an extension's value gets from the keyspace what every other value has.
 
-use super::tests::{RunningSnapshot, content, load, pass, run};
+use super::snapshot::{RunningSnapshot, content, load, pass, run};
 use crate::commands::{dump, generic, keyspace};
 use crate::fixture::Fixture;
-use crate::fixture::blob::Blob;
+use crate::values::blob::Blob;
 use crate::values::handover::SnapshotFormat;
 use proptest::prelude::*;
 

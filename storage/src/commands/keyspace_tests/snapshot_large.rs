@@ -1,7 +1,7 @@
 //! Tests that a snapshot holds large collections as they were at the cut, and that a command hands over only the
 //! elements near those it changes.
 
-use super::tests::{KeyspaceContent, RunningSnapshot, content, load, pass, run};
+use super::snapshot::{KeyspaceContent, RunningSnapshot, content, load, pass, run};
 use crate::fixture::Fixture;
 use crate::values::handover::{SnapshotFormat, StepBudget};
 use proptest::prelude::*;

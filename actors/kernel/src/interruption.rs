@@ -1,0 +1,15 @@
+//! Abandons a future when another one ends first.
+
+use std::future::poll_fn;
+use std::pin::pin;
+use std::task::Poll;
+
+/// The result of `work`, or `None` if `interruption` comes first.
+pub async fn unless<F: Future>(interruption: impl Future, work: F) -> Option<F::Output> {
+    let (mut interruption, mut work) = (pin!(interruption), pin!(work));
+    poll_fn(|cx| match interruption.as_mut().poll(cx) {
+        Poll::Ready(_) => Poll::Ready(None),
+        Poll::Pending => work.as_mut().poll(cx).map(Some),
+    })
+    .await
+}
