@@ -15,44 +15,37 @@
 //! | `codec` | RDB's lengths, strings, compression and checksum |
 //! | `primitives` | key hashing, random numbers |
 
-mod codec;
-pub mod commands;
-mod context;
-#[cfg(test)]
-mod fixture;
-mod formats;
-mod keyspace;
-mod primitives;
-pub mod values;
+pub use simurgh_commands as commands;
+pub use simurgh_values as values;
 
-pub use commands::stream::expire_producers;
-pub use commands::{effort, hash, residence, walk};
-pub use formats::{aof, rdb};
-pub use keyspace::{audit, blocking, cold, eviction, expiry, snapshot};
-pub use values::{access, list};
+pub use simurgh_commands::stream::expire_producers;
+pub use simurgh_commands::{effort, hash, residence, walk};
+pub use simurgh_formats::{aof, rdb};
+pub use simurgh_keyspace::{audit, blocking, cold, eviction, expiry, snapshot};
+pub use simurgh_values::{access, list};
 
-pub use commands::execute::execute;
-pub use commands::journal::replay_journal;
-pub use context::{Context, HandlerSettings};
-pub use keyspace::database::Database;
-pub use keyspace::discarded::Discarded;
-pub use keyspace::edit::Edit;
-pub use keyspace::effects::{CommandRules, Effects, RecordRun, Touched};
-pub use keyspace::hidden::HiddenSlots;
-pub use keyspace::key_sizes::KeySizes;
-pub use keyspace::notify::{Class, KeyspaceEvent};
-pub use keyspace::occupied::Occupied;
-pub use keyspace::shard::{Layout, Shard, ShardStats, ShardStep, Shards};
-pub use keyspace::wait_queues::WaitCursor;
-pub use keyspace::watch::WatchFlag;
-pub use primitives::key_hash::{Key, KeyHasher, SLOTS, cluster_slot_at, slot_for};
-pub use primitives::random::Random;
+pub use simurgh_commands::context::{Context, HandlerSettings};
+pub use simurgh_commands::execute::execute;
+pub use simurgh_commands::journal::replay_journal;
 pub use simurgh_extension::size_class;
-pub use values::collection::{Collection, CollectionKind, CollectionRef, EmptyCollection, View};
-pub use values::entry::{Encoding, EntryRef, Expiry, LENGTH_MAX};
-pub use values::packed::block::Malformed;
-pub use values::string::StringValue;
-pub use values::tables::slot_table::BucketHint;
+pub use simurgh_keyspace::database::Database;
+pub use simurgh_keyspace::discarded::Discarded;
+pub use simurgh_keyspace::edit::Edit;
+pub use simurgh_keyspace::effects::{CommandRules, Effects, RecordRun, Touched};
+pub use simurgh_keyspace::hidden::HiddenSlots;
+pub use simurgh_keyspace::key_sizes::KeySizes;
+pub use simurgh_keyspace::notify::{Class, KeyspaceEvent};
+pub use simurgh_keyspace::occupied::Occupied;
+pub use simurgh_keyspace::shard::{Layout, Shard, ShardStats, ShardStep, Shards};
+pub use simurgh_keyspace::wait_queues::WaitCursor;
+pub use simurgh_keyspace::watch::WatchFlag;
+pub use simurgh_values::collection::{Collection, CollectionKind, CollectionRef, EmptyCollection, View};
+pub use simurgh_values::entry::{Encoding, EntryRef, Expiry, LENGTH_MAX};
+pub use simurgh_values::packed::block::Malformed;
+pub use simurgh_values::primitives::key_hash::{Key, KeyHasher, SLOTS, cluster_slot_at, slot_for};
+pub use simurgh_values::primitives::random::Random;
+pub use simurgh_values::string::StringValue;
+pub use simurgh_values::tables::slot_table::BucketHint;
 
 /// Compiles the handler that the guide for contributors shows.
 #[cfg(doctest)]

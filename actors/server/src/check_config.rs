@@ -11,9 +11,9 @@ use std::io::{self, Write};
 use simurgh_protocol::config::LineError;
 use simurgh_system::Preflight;
 
-use crate::load::{WithoutMeaning, load_all};
 use crate::preflight;
-use crate::sources::{Sources, shown};
+use simurgh_tools::load::{WithoutMeaning, load_all};
+use simurgh_tools::sources::{Sources, shown};
 
 /// Writes the findings; whether a server would start with this configuration.
 pub fn check_config(sources: &Sources, out: &mut impl Write) -> io::Result<bool> {
@@ -47,7 +47,7 @@ pub fn check_config(sources: &Sources, out: &mut impl Write) -> io::Result<bool>
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::arguments::{Start, parse};
+    use simurgh_tools::arguments::{Start, parse};
     use std::ffi::OsString;
 
     fn check(words: &[&str]) -> (bool, String) {

@@ -1,7 +1,7 @@
 //! Finds the data folder. A folder is never created: a mistyped or unmounted `dir` would start an empty server.
 
-use crate::sources::path_of;
 use simurgh_protocol::config::{Config, ConfigKey, ConfigSource, ConfigValues, LineError};
+use simurgh_tools::sources::path_of;
 use std::path::{Path, PathBuf};
 
 /// The default `dir` of version 0.1.0.

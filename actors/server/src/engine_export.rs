@@ -6,13 +6,13 @@
 //! end | failed TEXT
 //! ```
 
-use crate::copy_engine::{PROTOCOL, SOCKET_NAME};
-use crate::meeting::next_tool;
 use anyhow::{Context as _, ensure};
 use simurgh_engines::{KeyRange, View};
 use simurgh_kernel::channel::ProcessChannel;
 use simurgh_kernel::{blocking, program, time};
 use simurgh_system::Node;
+use simurgh_tools::copy_engine::{PROTOCOL, SOCKET_NAME};
+use simurgh_tools::meeting::next_tool;
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,10 +1,10 @@
 //! The text log: plain or JSON lines, to standard output, a file or syslog.
 
-use crate::sources::path_of;
 use anyhow::anyhow;
 use simurgh_kernel::log_queue::LogQueue;
 use simurgh_kernel::service;
 use simurgh_protocol::config::{Config, LogFormat, LogLevel};
+use simurgh_tools::sources::path_of;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};

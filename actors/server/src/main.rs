@@ -2,41 +2,26 @@
 
 mod address_space;
 mod allocator;
-mod arguments;
-mod check_aof;
 mod check_config;
-mod check_rdb;
-mod convert;
-mod copy_engine;
-mod copy_log;
 mod data_folder;
 mod engine_export;
-mod engines;
-mod health;
-mod help;
-mod load;
 mod logging;
-mod meeting;
 mod open_files;
-mod other_server;
 mod preflight;
-mod print_config;
 mod secrets;
 mod serve;
 mod server_process;
-mod sources;
 mod stop_requests;
-mod subcommands;
 mod supervision;
-mod tool;
 mod upgrade;
 mod watchdog;
 
 use std::io::{self, Write};
 use std::process::ExitCode;
 
-use arguments::Start;
 use simurgh_kernel::huge_pages::SmallPages;
+use simurgh_tools::arguments::{self, Start};
+use simurgh_tools::{health, load, local_cluster, print_config};
 
 /// Scripts take the third word, or the first number, for the version of Redis.
 const VERSION: &str = concat!(
@@ -77,7 +62,7 @@ fn upgrade_role() -> Option<fn() -> anyhow::Result<ExitCode>> {
 }
 
 fn run(small_pages: SmallPages) -> anyhow::Result<ExitCode> {
-    if std::env::args_os().nth(1).is_some_and(|word| word == tool::local_cluster::NODE_FLAG) {
+    if std::env::args_os().nth(1).is_some_and(|word| word == local_cluster::NODE_FLAG) {
         return serve::serve_in_local_cluster(small_pages);
     }
     let start = arguments::parse(std::env::args_os(), std::env::vars_os())?;

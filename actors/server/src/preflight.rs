@@ -1,10 +1,10 @@
 //! Every check of the settings before a start. The start and `check-config` both call [`enter_and_check`], so they agree.
 
 use crate::data_folder;
-use crate::sources::path_of;
 use simurgh_kernel::probe;
 use simurgh_protocol::config::{Config, ConfigValues, LineError, Supervised};
 use simurgh_system::Preflight;
+use simurgh_tools::sources::path_of;
 use std::path::{Path, PathBuf};
 
 /// Makes the data folder the working folder, as Redis does, and checks the settings from there. No file is changed.

@@ -1,16 +1,14 @@
 //! Runs the server: opens the data folder, starts logging and the node, and serves until a stop or an upgrade.
 
 use crate::engine_export::serve_backups;
-use crate::load::load;
 use crate::server_process::ServerProcess;
-use crate::sources::Sources;
 use crate::stop_requests::StopRequests;
 use crate::supervision::{self, RuntimeFiles};
 use crate::upgrade::preparation::next_upgrade;
 use crate::upgrade::probation::{UpgradeOutcome, hand_over};
 use crate::upgrade::stand_in;
 use crate::upgrade::successor::PredecessorLink;
-use crate::{allocator, logging, other_server, preflight};
+use crate::{allocator, logging, preflight};
 use anyhow::{Context as _, anyhow};
 use simurgh_kernel::huge_pages::SmallPages;
 use simurgh_kernel::interruption::unless;
@@ -19,6 +17,9 @@ use simurgh_kernel::{core, service};
 use simurgh_protocol::config::{AppendFsync, Config};
 use simurgh_system::offline::RecoveryError;
 use simurgh_system::{NodeOptions, Running, StartError, start_node_with};
+use simurgh_tools::load::load;
+use simurgh_tools::other_server;
+use simurgh_tools::sources::Sources;
 use std::os::fd::AsFd;
 use std::os::unix::net::UnixStream;
 use std::path::Path;

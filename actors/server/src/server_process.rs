@@ -45,7 +45,7 @@ impl ServerProcess {
             disk: Arc::new(if config.log_io_uring { PlainDisk::with_ring(folder) } else { PlainDisk::new(folder) }),
             set_log_level: Some(logging::set_level),
             allocator: Some(allocator::HOOKS),
-            open_engine: crate::engines::opener(folder),
+            open_engine: simurgh_tools::engines::opener(folder),
         })
     }
 }

@@ -1,9 +1,9 @@
 //! What start scripts and service managers watch: the pid file, the socket file, and systemd's notifications.
 #![expect(clippy::disallowed_methods, reason = "these files belong to the process, not to the simulated disk")]
 
-use crate::sources::path_of;
 use simurgh_kernel::net::inherited;
 use simurgh_protocol::config::{Config, Supervised};
+use simurgh_tools::sources::path_of;
 use std::os::linux::net::SocketAddrExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::PathBuf;

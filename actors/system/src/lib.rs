@@ -21,40 +21,20 @@
 //! | `shards`, `stream` | placing keys and holding shards; the stream of changes |
 //! | `stats`, `control`, `configuration` | counters; pause and shutdown switches; the settings in force |
 
-mod access;
-mod client;
-mod commands;
-mod configuration;
-mod control;
-mod execution;
-pub mod facts;
-#[cfg(test)]
-mod fixture;
-mod group;
 mod http;
 mod lifecycle;
-mod listening;
-mod node;
-mod observers;
-mod persistence;
-mod registry;
-mod replication;
 mod sampling;
-mod scripting;
 mod session;
-mod shards;
-mod stats;
-mod status;
-mod stream;
 
 pub use lifecycle::handover;
 pub use lifecycle::preflight::Preflight;
 pub use lifecycle::{NodeOptions, Running, StartError, core_count, start_node, start_node_with};
-pub use listening::AcceptPause;
-pub use node::Node;
-pub use persistence::engine::EngineOpener;
-pub use persistence::offline;
 pub use session::listener::pause_accepting;
-pub use shards::gauge::EvictionFigures;
-pub use stats::allocator::{Allocator, AllocatorFigures};
-pub use status::NodeStatus;
+pub use simurgh_node::Node;
+pub use simurgh_node::listening::AcceptPause;
+pub use simurgh_node::status::NodeStatus;
+pub use simurgh_store::facts;
+pub use simurgh_store::persistence::engine::EngineOpener;
+pub use simurgh_store::persistence::offline;
+pub use simurgh_store::shards::gauge::EvictionFigures;
+pub use simurgh_store::stats::allocator::{Allocator, AllocatorFigures};

@@ -2,7 +2,7 @@
 //!
 //! | file | runs in | subject |
 //! | --- | --- | --- |
-//! | `tool` | the tool | verifies the binary, offers it, prints the progress |
+//! | `simurgh_tools::upgrade_order` | the tool | verifies the binary, offers it, prints the progress |
 //! | `request` | the old process | takes the offer from a local socket |
 //! | `memory` | the old process | whether a second copy of the data fits |
 //! | `candidate` | the old process | the new process as a child |
@@ -18,10 +18,9 @@ pub mod probation;
 mod request;
 pub mod stand_in;
 pub mod successor;
-pub mod tool;
 
-use crate::upgrade::tool::{PROTOCOL, SOCKET_NAME};
 use simurgh_kernel::time;
+use simurgh_tools::upgrade_order::{PROTOCOL, SOCKET_NAME};
 use std::time::Duration;
 
 fn elapsed_since(then_ns: u64) -> Duration {

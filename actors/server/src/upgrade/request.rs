@@ -1,10 +1,10 @@
-//! The server's end of a request for an upgrade. It arrives through a [socket in the data folder](crate::meeting).
+//! The server's end of a request for an upgrade. It arrives through a [socket in the data folder](simurgh_tools::meeting).
 
 use super::{PROTOCOL, SOCKET_NAME};
-use crate::meeting::next_tool;
 use anyhow::{Context as _, ensure};
 use simurgh_kernel::channel::ProcessChannel;
 use simurgh_kernel::{program, time};
+use simurgh_tools::meeting::next_tool;
 use std::fs::File;
 use std::path::Path;
 use std::time::Duration;

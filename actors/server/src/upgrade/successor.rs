@@ -2,7 +2,6 @@
 
 use super::{PROTOCOL, restore_process_name};
 use crate::server_process::ServerProcess;
-use crate::sources::path_of;
 use crate::stop_requests::StopRequests;
 use crate::{allocator, logging, secrets};
 use anyhow::Context as _;
@@ -13,6 +12,7 @@ use simurgh_kernel::{core, service, time};
 use simurgh_protocol::config::ConfigValues;
 use simurgh_system::Running;
 use simurgh_system::handover::{HandoverRecord, NodeImage, RecordSink, Standby, settings_of_record};
+use simurgh_tools::sources::path_of;
 use std::fs::File;
 use std::io::{self, ErrorKind};
 use std::os::fd::AsFd;

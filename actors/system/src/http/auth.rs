@@ -2,12 +2,12 @@
 
 use super::request::HttpRequest;
 use super::response::HttpResponse;
-use crate::access::audit_line::AuditLine;
-use crate::access::log::Attempt;
-use crate::access::tls::certified_user;
-use crate::node::Node;
 use base64ct::{Base64, Encoding};
 use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_node::access::audit_line::AuditLine;
+use simurgh_node::access::log::Attempt;
+use simurgh_node::access::tls::certified_user;
 use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
 use simurgh_protocol::command::Command;
 use std::sync::Arc;

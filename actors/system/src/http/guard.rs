@@ -2,9 +2,9 @@
 
 use super::request::HttpRequest;
 use super::response::HttpResponse;
-use crate::access::audit_line::AuditLine;
-use crate::node::Node;
 use simurgh_kernel::net::Address;
+use simurgh_node::Node;
+use simurgh_node::access::audit_line::AuditLine;
 use simurgh_protocol::config::ConfigKey;
 use std::net::IpAddr;
 

@@ -2,12 +2,12 @@
 
 use super::HttpServer;
 use super::response::HttpResponse;
-use crate::node::Node;
-use crate::stream::log::Promise;
 use simurgh_cluster::group::{GroupView, NodeHealth, NodeRole};
 use simurgh_kernel::core::Core;
 use simurgh_kernel::time;
+use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
+use simurgh_store::stream::log::Promise;
 use std::sync::Arc;
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};

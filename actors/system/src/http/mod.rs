@@ -22,12 +22,12 @@ mod request;
 mod response;
 mod routes;
 
-use crate::node::Node;
 use health::ListenerHeartbeat;
 use idle::IdleConnections;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::Semaphore;
+use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
 use std::io;
 use std::sync::Arc;

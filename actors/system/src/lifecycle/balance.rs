@@ -5,11 +5,11 @@
 //! While `gathering.rs` wants fewer cores in use, the active connections leave the others.
 
 use super::gathering::Gathering;
-use crate::node::Node;
-use crate::registry::inbox::ConnectionMessage;
-use crate::registry::shared::ClientShared;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::{random, rehearsal, time};
+use simurgh_node::Node;
+use simurgh_node::registry::inbox::ConnectionMessage;
+use simurgh_node::registry::shared::ClientShared;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::Relaxed;
 

@@ -1,16 +1,16 @@
 //! Keeps the data of a storage engine within `engine-max-size`. Keys are ranked by their heads, and only the victims are fetched.
 
 use super::cold_removal::fetch_for_removal;
-use crate::configuration::Live;
-use crate::execution::eviction::is_eviction_off;
-use crate::node::Node;
-use crate::persistence::engine::{StorageEngine, evicts_alike};
-use crate::shards::ShardHold;
-use crate::shards::stint::Stint;
 use simurgh_engines::KeyRange;
 use simurgh_kernel::{blocking, random, time};
+use simurgh_node::Node;
+use simurgh_node::execution::eviction::is_eviction_off;
 use simurgh_storage::cold::{LoadError, NamedKey, SampledKey, Space};
 use simurgh_storage::eviction::{Eviction, EvictionPolicy};
+use simurgh_store::configuration::Live;
+use simurgh_store::persistence::engine::{StorageEngine, evicts_alike};
+use simurgh_store::shards::ShardHold;
+use simurgh_store::shards::stint::Stint;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 

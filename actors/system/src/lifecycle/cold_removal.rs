@@ -1,9 +1,9 @@
 //! Fetches cold keys that the server removes by itself, by expiry or eviction.
 
-use crate::execution::eviction::make_room;
-use crate::node::Node;
-use crate::persistence::engine::{AfterFetch, KeyHome, StorageEngine, WantedKey, fetch_one, fetch_small};
+use simurgh_node::Node;
+use simurgh_node::execution::eviction::make_room;
 use simurgh_storage::cold::{LoadError, NamedKey, Need};
+use simurgh_store::persistence::engine::{AfterFetch, KeyHome, StorageEngine, WantedKey, fetch_one, fetch_small};
 use std::sync::Arc;
 
 /// Fetches the keys of a space, and passes their shards to `remove`. Large values come one by one, as long as `goes_on` holds.

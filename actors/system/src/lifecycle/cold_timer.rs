@@ -5,12 +5,12 @@
 use super::cold_eviction::keep_size;
 use super::cold_removal::fetch_for_removal;
 use super::cron::{expire_producers_step, expire_step};
-use crate::node::Node;
-use crate::persistence::engine::StorageEngine;
-use crate::shards::ShardHold;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::{blocking, time};
+use simurgh_node::Node;
 use simurgh_storage::cold::{DueKeys, LoadError};
+use simurgh_store::persistence::engine::StorageEngine;
+use simurgh_store::shards::ShardHold;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::time::Duration;

@@ -1,20 +1,20 @@
 //! The timer actor: expires keys in bounded steps, closes idle clients, enforces limits across clients, and balances the cores.
 
-use crate::execution::chore::Chore;
-use crate::execution::eviction::keep_room;
 use crate::lifecycle::balance::Balancer;
 use crate::lifecycle::page_size::PageSize;
 use crate::lifecycle::prefix_count::PrefixCount;
-use crate::node::Node;
-use crate::observers::NO_CLIENT;
-use crate::shards::ShardHold;
-use crate::shards::chores::ChoreKind;
-use crate::stats::samples::Sample;
-use crate::stream::peers::LocalKey;
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_node::execution::chore::Chore;
+use simurgh_node::execution::eviction::keep_room;
+use simurgh_node::observers::NO_CLIENT;
 use simurgh_protocol::knobs::Knob;
+use simurgh_store::shards::ShardHold;
+use simurgh_store::shards::chores::ChoreKind;
+use simurgh_store::stats::samples::Sample;
+use simurgh_store::stream::peers::LocalKey;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;

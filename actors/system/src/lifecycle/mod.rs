@@ -17,25 +17,25 @@ mod starting;
 mod stop;
 mod supervisor;
 
-use crate::group::{GroupError, PreparedGroup};
 use crate::lifecycle::starting::StartingNode;
 pub use crate::lifecycle::stop::Running;
-use crate::listening::{BindError, bind};
-use crate::node::Node;
-use crate::persistence::AofLocation;
-use crate::persistence::engine::{EngineOpener, OpenedEngine, check_without_engine, open_engine};
-use crate::persistence::loading::{PendingLibraries, RecoveryError};
-use crate::persistence::recovery::{RecoveredAof, load_checkpoint, load_snapshot, recover};
 use crate::sampling::CollectorError;
-use crate::shards::hold_all;
-use crate::stats::allocator::Allocator;
+use simurgh_group::{GroupError, PreparedGroup};
 use simurgh_kernel::disk::{DirectoryLock, Disk, LogFile};
 use simurgh_kernel::net::tls::TlsError;
 use simurgh_kernel::{core, random, time};
+use simurgh_node::Node;
+use simurgh_node::listening::{BindError, bind};
 use simurgh_protocol::config::{Config, ConfigValues, LogLevel};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::seal::Sealer;
+use simurgh_store::persistence::AofLocation;
+use simurgh_store::persistence::engine::{EngineOpener, OpenedEngine, check_without_engine, open_engine};
+use simurgh_store::persistence::loading::{PendingLibraries, RecoveryError};
+use simurgh_store::persistence::recovery::{RecoveredAof, load_checkpoint, load_snapshot, recover};
+use simurgh_store::shards::hold_all;
+use simurgh_store::stats::allocator::Allocator;
 use std::io;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -132,7 +132,7 @@ async fn load_data(node: &Arc<Node>, config: &Config) -> Result<(Option<LogFile>
         node.store.persistence.aof_earlier_size.store(earlier_bytes, Ordering::Relaxed);
         node.store.persistence.aof_base_size.store(earlier_bytes + file.length(), Ordering::Relaxed);
         node.store.persistence.state().manifest = Some(manifest);
-        crate::persistence::discard_leftovers(&node.store).await?;
+        simurgh_store::persistence::discard_leftovers(&node.store).await?;
         (Some(file), sealer, "append only file")
     } else {
         let found = if node.store.engine.as_ref().is_some_and(|engine| engine.root().is_some()) {
@@ -149,8 +149,8 @@ async fn load_data(node: &Arc<Node>, config: &Config) -> Result<(Option<LogFile>
     };
     // Removes the temporary file of an interrupted snapshot, if there is one.
     let _ = node.store.disk.unlink(&temporary_name(&config.names.db_file_name)).await;
-    let _ = node.store.disk.unlink(&crate::persistence::flush_file_name(&config.names.db_file_name)).await;
-    crate::persistence::discard_sync_files(&node.store).await;
+    let _ = node.store.disk.unlink(&simurgh_store::persistence::flush_file_name(&config.names.db_file_name)).await;
+    simurgh_store::persistence::discard_sync_files(&node.store).await;
     let keys: usize = loaded.iter().map(|shard| shard.keys()).sum();
     let mut held = hold_all(&node.store.shards).await;
     for (index, shard) in loaded.into_iter().enumerate() {

@@ -3,8 +3,8 @@
 //! Memory on huge pages becomes resident two megabytes at a time, in each arena of the allocator. That is nothing beside a large
 //! keyspace, which is read much faster from them, but it can double a small one.
 
-use crate::node::Node;
 use simurgh_kernel::huge_pages::SmallPages;
+use simurgh_node::Node;
 
 /// Huge pages begin once this much memory is in use.
 const HUGE_FROM_BYTES: usize = 16 << 20;

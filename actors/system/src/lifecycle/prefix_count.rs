@@ -1,12 +1,12 @@
 //! The timer's part in the `maxmemory` of users: it hands new prefixes to the shards, and counts the keys that are already there.
 
-use crate::configuration::Live;
-use crate::execution::chore::Chore;
-use crate::node::Node;
-use crate::shards::ShardHold;
-use crate::shards::chores::ChoreKind;
+use simurgh_node::Node;
+use simurgh_node::execution::chore::Chore;
 use simurgh_protocol::ShardSet;
 use simurgh_protocol::knobs::Knob;
+use simurgh_store::configuration::Live;
+use simurgh_store::shards::ShardHold;
+use simurgh_store::shards::chores::ChoreKind;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 

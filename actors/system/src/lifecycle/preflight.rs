@@ -1,10 +1,10 @@
 //! The checks of a node's settings that change nothing. The start and `simurgh check-config` both run them.
 
 use super::StartError;
-use crate::access::tls::LoadedTls;
-use crate::listening::BindError;
-use crate::listening::probe::AddressFindings;
 use simurgh_kernel::probe;
+use simurgh_node::access::tls::LoadedTls;
+use simurgh_node::listening::BindError;
+use simurgh_node::listening::probe::AddressFindings;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
 use std::ffi::OsStr;
 use std::io;
@@ -32,7 +32,7 @@ impl Preflight {
         if let Err(error) = crate::sampling::check(settings) {
             self.errors.push(error.to_string());
         }
-        if let Err(error) = crate::group::check_directives(settings) {
+        if let Err(error) = simurgh_group::check_directives(settings) {
             self.errors.push(error.to_string());
         }
         let addresses = AddressFindings::of(settings, is_activated);

@@ -4,24 +4,24 @@ use super::cold_timer::ColdTimer;
 use super::stop::Running;
 use super::supervisor::supervise;
 use super::{NodeOptions, StartError, core_count};
-use crate::access::audit::AuditTrail;
-use crate::access::tls::LoadedTls;
-use crate::listening::{bind_http, close_unused};
-use crate::node::{Node, NodeProcess};
-use crate::persistence::Store;
-use crate::persistence::engine::{Checkpointer, OpenedEngine};
-use crate::persistence::log_writer::{AofWriter, LogWriter, write_for};
-use crate::persistence::snapshotter::Snapshotter;
-use crate::replication::RoleActor;
-use crate::stream::fresh_id;
-use crate::stream::log::mode_of;
 use simurgh_kernel::actor::{Actor, ActorCell};
 use simurgh_kernel::core::{Core, abort_on_panic};
 use simurgh_kernel::disk::{DirectoryLock, LogFile};
 use simurgh_kernel::net::{Address, Listener};
 use simurgh_kernel::{blocking, time};
+use simurgh_node::access::audit::AuditTrail;
+use simurgh_node::access::tls::LoadedTls;
+use simurgh_node::listening::{bind_http, close_unused};
+use simurgh_node::{Node, NodeProcess};
 use simurgh_protocol::config::{Config, IoBackend};
+use simurgh_replication::RoleActor;
 use simurgh_storage::aof::seal::Sealer;
+use simurgh_store::persistence::Store;
+use simurgh_store::persistence::engine::{Checkpointer, OpenedEngine};
+use simurgh_store::persistence::log_writer::{AofWriter, LogWriter, write_for};
+use simurgh_store::persistence::snapshotter::Snapshotter;
+use simurgh_store::stream::fresh_id;
+use simurgh_store::stream::log::mode_of;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -68,7 +68,7 @@ impl StartingNode {
             core.spawn(async {
                 blocking::mark_serving_thread();
                 // The first threads to ask get counters of their own, so the cores ask before any worker can.
-                crate::stats::commands::thread_number();
+                simurgh_store::stats::commands::thread_number();
             });
             if config.io_backend == IoBackend::Uring {
                 core.spawn(start_ring(node.clone(), index));
@@ -152,6 +152,6 @@ impl Running {
     /// The last step of a start.
     pub(super) fn start_replication(&self) {
         let supervisor = self.node.listening.supervisor().expect("the supervisor runs before the data is loaded");
-        spawn_supervised(&self.cores[0], RoleActor, (self.node.clone(), crate::commands::dispatch), supervisor);
+        spawn_supervised(&self.cores[0], RoleActor, (self.node.clone(), simurgh_admin::dispatch), supervisor);
     }
 }

@@ -1,12 +1,12 @@
 //! A running node and its stop: requests end first, then the append-only file is closed, then the cores stop.
 
-use crate::node::Node;
-use crate::persistence::log_writer::SharedAofWriter;
-use crate::stream::log::AofStage;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::disk::DirectoryLock;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_store::persistence::log_writer::SharedAofWriter;
+use simurgh_store::stream::log::AofStage;
 use std::pin::pin;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -48,7 +48,7 @@ impl Running {
         for client in self.node.clients.all() {
             client.kill();
         }
-        crate::group::announce_stop(&self.node).await;
+        simurgh_group::announce_stop(&self.node).await;
         let patience = time::monotonic_ns() + 5_000_000_000;
         while !self.node.clients.is_empty() && time::monotonic_ns() < patience {
             time::sleep(Duration::from_millis(1)).await;

@@ -12,13 +12,13 @@
 
 use crate::lifecycle::StartError;
 use crate::lifecycle::cron::Cron;
-use crate::listening::SupervisorMessage;
-use crate::node::Node;
 use crate::session::listener::ListenerActor;
 use simurgh_kernel::actor::{Actor, ActorCell, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
 use simurgh_kernel::core::{self, Core};
 use simurgh_kernel::net::Listener;
 use simurgh_kernel::sync::oneshot;
+use simurgh_node::Node;
+use simurgh_node::listening::SupervisorMessage;
 use std::sync::Arc;
 
 /// The children that are not started again, for the log.

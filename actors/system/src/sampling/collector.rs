@@ -1,11 +1,11 @@
 //! Posts traces to an OpenTelemetry collector once a second. Traces that it does not take are dropped and counted.
 
 use super::otlp;
-use crate::node::Node;
-use crate::stats::traces::{BatchTrace, QUEUED_TRACES_MAX};
 use simurgh_kernel::net::{NetStream, WriteExt, connect_host};
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_store::stats::traces::{BatchTrace, QUEUED_TRACES_MAX};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;

@@ -7,14 +7,14 @@ mod otlp;
 
 pub use collector::CollectorError;
 
-use crate::node::Node;
-use crate::registry::inbox::ConnectionMessage;
-use crate::stats::traces::QUEUED_TRACES_MAX;
 use collector::Collector;
 use simurgh_kernel::core::Core;
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::{random, time};
+use simurgh_node::Node;
+use simurgh_node::registry::inbox::ConnectionMessage;
 use simurgh_protocol::config::{ConfigKey, ConfigValues};
+use simurgh_store::stats::traces::QUEUED_TRACES_MAX;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Traces in OTLP's JSON encoding. Every text is a number or a name from our own tables, so none needs escaping.
 
-use crate::stats::traces::{BatchTrace, RequestStage};
 use simurgh_kernel::random::entropy_u64;
+use simurgh_store::stats::traces::{BatchTrace, RequestStage};
 use std::fmt::Display;
 
 const KIND_INTERNAL: u8 = 1;

@@ -1,9 +1,9 @@
 //! Each core's pool of connection buffers. A connection borrows them only while it has requests or replies, so idle
 //! connections hold none.
 
-use crate::client::Client;
-use crate::client::incoming::LentIncoming;
 use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_node::client::Client;
+use simurgh_node::client::incoming::LentIncoming;
 use simurgh_protocol::knobs::Knob;
 use std::cell::RefCell;
 use std::sync::atomic::Ordering::Relaxed;

@@ -12,21 +12,21 @@ mod turn;
 mod waits;
 
 use super::limits;
-use crate::client::Client;
-use crate::client::wait::Close;
-use crate::execution::batch::{Ran, run_batch};
-use crate::node::{Node, Registered};
-use crate::registry::detached::DetachedSender;
-use crate::registry::inbox::ConnectionMessage;
-use crate::registry::shared::ClientShared;
-use crate::replication::{ReplicaConnection, adopt_replica};
 use crate::session::buffers::take_buffers_back;
-use crate::shards::{HeldShards, hold_set};
 use simurgh_kernel::net::NetStream;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{core, time};
+use simurgh_node::client::Client;
+use simurgh_node::client::wait::Close;
+use simurgh_node::execution::batch::{Ran, run_batch};
+use simurgh_node::registry::detached::DetachedSender;
+use simurgh_node::registry::inbox::ConnectionMessage;
+use simurgh_node::registry::shared::ClientShared;
+use simurgh_node::{Node, Registered};
+use simurgh_replication::{ReplicaConnection, adopt_replica};
 use simurgh_storage::blocking::Waiter;
+use simurgh_store::shards::{HeldShards, hold_set};
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -47,7 +47,7 @@ pub(crate) async fn serve(
     stream: NetStream,
     certificate: Option<CertificateFacts>,
 ) {
-    let mut client = Box::new(Client::new(node, shared, crate::commands::dispatch));
+    let mut client = Box::new(Client::new(node, shared, simurgh_admin::dispatch));
     client.identify(certificate);
     serve_client(client, stream).await;
 }

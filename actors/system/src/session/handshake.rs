@@ -1,10 +1,10 @@
 //! The TLS handshake of an accepted connection. It counts towards `maxclients` meanwhile, so it has a deadline.
 
-use crate::node::Node;
-use crate::registry::shared::ClientShared;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::net::{Address, NetStream};
 use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_node::registry::shared::ClientShared;
 use simurgh_protocol::config::Config;
 use std::io;
 use std::pin::pin;

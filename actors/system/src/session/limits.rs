@@ -12,14 +12,14 @@
 //! until that limit disconnects the client. Pushes cannot be paused, so subscribers have their own limit. Monitors use
 //! it too if normal clients have none.
 
-use crate::client::Client;
-use crate::client::output::OUTPUT_UNCOUNTED;
-use crate::node::Node;
-use crate::registry::limits::{clients_max, output_limit};
-use crate::registry::line::line;
-use crate::registry::shared::ClientShared;
-use crate::stream::log::Promise;
 use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_node::client::Client;
+use simurgh_node::client::output::OUTPUT_UNCOUNTED;
+use simurgh_node::registry::limits::{clients_max, output_limit};
+use simurgh_node::registry::line::line;
+use simurgh_node::registry::shared::ClientShared;
+use simurgh_store::stream::log::Promise;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;

@@ -3,10 +3,6 @@
 //! An `accept` error never stops the listener (CVE-2025-48367). An aborted connection is skipped, and without
 //! descriptors the listener retries after a pause.
 
-use crate::access::audit_line::AuditLine;
-use crate::listening::AcceptPause;
-use crate::node::Node;
-use crate::registry::shared::ClientShared;
 use crate::session::connection::serve;
 use crate::session::handshake::{handshake, needs_tls};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
@@ -14,6 +10,10 @@ use simurgh_kernel::core::Core;
 use simurgh_kernel::net::tls::CertificateFacts;
 use simurgh_kernel::net::{AcceptedSocket, Address, Listener, NetStream, PeerAddress, WriteExt};
 use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_node::access::audit_line::AuditLine;
+use simurgh_node::listening::AcceptPause;
+use simurgh_node::registry::shared::ClientShared;
 use std::future::poll_fn;
 use std::io;
 use std::ops::ControlFlow;

@@ -3,8 +3,8 @@
 //! The HTTP thread reads counters that requests keep anyway, and holds no shard. The figures are those of `page/client/rates.js`.
 
 use crate::http::HttpServer;
-use crate::node::Node;
 use simurgh_kernel::{process, time};
+use simurgh_node::Node;
 use simurgh_protocol::command::CommandSpec;
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};

@@ -11,8 +11,8 @@
 
 use crate::http::request::HttpRequest;
 use crate::http::response::HttpResponse;
-use crate::node::Node;
 use base64ct::{Base64, Encoding};
+use simurgh_node::Node;
 use simurgh_protocol::Args;
 use simurgh_protocol::acl::{AclRequest, AclUser};
 use simurgh_protocol::command::{Categories, Command, Lookup};

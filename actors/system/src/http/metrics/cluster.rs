@@ -2,8 +2,8 @@
 
 use super::exposition::Exposition;
 use super::info_fields::InfoFields;
-use crate::node::Node;
 use simurgh_cluster::group::{ClientRoute, GroupView, SlotMap};
+use simurgh_node::Node;
 
 /// Field of CLUSTER INFO, and redis_exporter's name for it.
 const NUMBERS: [(&str, &str); 8] = [

@@ -1,11 +1,11 @@
 //! The metrics of commands: calls, latencies, errors, the command logs and the latency monitor.
 
 use super::exposition::{Exposition, seconds};
-use crate::node::Node;
-use crate::stats::Stats;
-use crate::stats::command_log::CommandLogKind;
-use crate::stats::commands::CommandCount;
+use simurgh_node::Node;
 use simurgh_protocol::command::CommandSpec;
+use simurgh_store::stats::Stats;
+use simurgh_store::stats::command_log::CommandLogKind;
+use simurgh_store::stats::commands::CommandCount;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 

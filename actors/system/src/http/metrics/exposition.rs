@@ -1,6 +1,6 @@
 //! Prometheus's text format.
 
-use crate::stats::durations::DurationHistogram;
+use simurgh_store::stats::durations::DurationHistogram;
 use std::fmt::{Display, Write as _};
 
 type Labels<'a> = &'a [(&'a str, &'a str)];

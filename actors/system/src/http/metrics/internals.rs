@@ -3,9 +3,9 @@
 use super::exposition::{Exposition, seconds};
 use crate::http::HttpServer;
 use crate::http::health::{Traffic, readiness_checks};
-use crate::node::Node;
-use crate::stats::traces::RequestStage;
 use simurgh_kernel::core::Core;
+use simurgh_node::Node;
+use simurgh_store::stats::traces::RequestStage;
 
 pub(super) fn write(server: &HttpServer, page: &mut Exposition) {
     let (node, stats) = (&server.node, &server.node.stats);

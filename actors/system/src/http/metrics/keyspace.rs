@@ -2,10 +2,10 @@
 
 use super::exposition::Exposition;
 use super::info_fields::InfoFields;
-use crate::node::Node;
-use crate::shards::read_each;
 use simurgh_kernel::time;
+use simurgh_node::Node;
 use simurgh_storage::{Database, Shard};
+use simurgh_store::shards::read_each;
 use std::time::Duration;
 
 /// After this wait for busy shards, the scrape goes on without the keyspace.

@@ -15,10 +15,10 @@ mod server;
 
 use super::HttpServer;
 use super::response::HttpResponse;
-use crate::commands::info::info_without_shards;
 use exposition::Exposition;
 use info_fields::InfoFields;
 use keyspace::KeyspaceTotals;
+use simurgh_admin::info::info_without_shards;
 
 pub(super) async fn scrape(server: &HttpServer) -> HttpResponse {
     let (node, mut page) = (&server.node, Exposition::default());

@@ -2,7 +2,7 @@
 
 use super::exposition::Exposition;
 use super::info_fields::InfoFields;
-use crate::node::Node;
+use simurgh_node::Node;
 use std::collections::BTreeMap;
 
 /// Further replicas count only in `redis_connected_slaves`.

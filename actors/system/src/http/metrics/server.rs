@@ -2,7 +2,7 @@
 
 use super::exposition::Exposition;
 use super::info_fields::InfoFields;
-use crate::node::Node;
+use simurgh_node::Node;
 use simurgh_protocol::config::ConfigKey;
 
 const INSTANCE_LABELS: [&str; 8] =

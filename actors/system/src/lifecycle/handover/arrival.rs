@@ -2,25 +2,25 @@
 
 use super::mirror::RecordMirror;
 use super::{NodeImage, RecordSink};
-use crate::client::Client;
-use crate::control::pause::WriteFence;
 use crate::lifecycle::stop::Running;
 use crate::lifecycle::{NodeOptions, StartError, StartingNode};
-use crate::listening::bind;
-use crate::node::Node;
-use crate::persistence::{Store, discard_sync_files};
-use crate::registry::detached::DetachedConnection;
 use crate::session::connection::serve_client;
-use crate::shards::{HeldShards, hold_all};
-use crate::stream::StreamStart;
-use crate::stream::log::AofStage;
 use simurgh_kernel::disk::{DirectoryLock, LogFile};
 use simurgh_kernel::net::{AcceptedSocket, Listener};
 use simurgh_kernel::{random, time};
+use simurgh_node::Node;
+use simurgh_node::client::Client;
+use simurgh_node::listening::bind;
+use simurgh_node::registry::detached::DetachedConnection;
 use simurgh_storage::Shards;
 use simurgh_storage::aof::manifest::temporary_name;
 use simurgh_storage::aof::mark::StreamMark;
 use simurgh_storage::aof::seal::Sealer;
+use simurgh_store::control::pause::WriteFence;
+use simurgh_store::persistence::{Store, discard_sync_files};
+use simurgh_store::shards::{HeldShards, hold_all};
+use simurgh_store::stream::StreamStart;
+use simurgh_store::stream::log::AofStage;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::{Relaxed, Release};
 use std::time::Duration;
@@ -146,7 +146,7 @@ fn reattach(
     node.clients.skip_ids(connection.id.saturating_sub(1));
     let shared = node.clients.add(address, core, connection.connected_ms, usize::MAX)?;
     shared.last_interaction_ms.store(time::wall_ms(), Relaxed);
-    let mut client = Box::new(Client::new(node.clone(), shared, crate::commands::dispatch));
+    let mut client = Box::new(Client::new(node.clone(), shared, simurgh_admin::dispatch));
     if client.reattach(connection.session, shards).is_none() {
         client.session.watch.end(&node.store.layout, shards);
         node.forget_client(&client.shared);

@@ -3,19 +3,19 @@
 use super::mirror::{RecordMirror, RecordQueue};
 use super::record::{number, record, settings_record};
 use super::{HandoverError, HandoverRecord, NodeImage};
-use crate::control::pause::WriteFence;
 use crate::lifecycle::stop::Running;
-use crate::persistence::{SnapshotJob, SnapshotOutcome, SnapshotTarget, Store, SyncTransfer};
-use crate::registry::detached::DetachedConnection;
-use crate::registry::inbox::ConnectionMessage;
-use crate::shards::{HeldShards, ShardHold, hold_all};
-use crate::stream::log::AofStage;
-use crate::stream::mirror::StreamTail;
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::disk::DirectoryLock;
 use simurgh_kernel::sync::{mpsc, oneshot};
 use simurgh_kernel::time;
+use simurgh_node::registry::detached::DetachedConnection;
+use simurgh_node::registry::inbox::ConnectionMessage;
 use simurgh_storage::snapshot::{RdbDialect, SnapshotPlan};
+use simurgh_store::control::pause::WriteFence;
+use simurgh_store::persistence::{SnapshotJob, SnapshotOutcome, SnapshotTarget, Store, SyncTransfer};
+use simurgh_store::shards::{HeldShards, ShardHold, hold_all};
+use simurgh_store::stream::log::AofStage;
+use simurgh_store::stream::mirror::StreamTail;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -2,17 +2,17 @@
 
 use super::record::{RecordReader, identity_record, number, record, settings_record};
 use super::{HandoverError, HandoverRecord};
-use crate::access::tls::LoadedTls;
 use crate::lifecycle::{NodeOptions, StartError, core_count};
-use crate::persistence::Store;
-use crate::persistence::recovery::ClosedAof;
-use crate::registry::detached::{DetachedConnection, DetachedSession};
-use crate::stream::ancestry::Ancestry;
-use crate::stream::mirror::StreamTail;
+use simurgh_node::access::tls::LoadedTls;
+use simurgh_node::registry::detached::{DetachedConnection, DetachedSession};
 use simurgh_protocol::config::ConfigValues;
 use simurgh_scripting::{Script, sha1_hex};
 use simurgh_storage::Shard;
 use simurgh_storage::aof::seal::Sealer;
+use simurgh_store::persistence::Store;
+use simurgh_store::persistence::recovery::ClosedAof;
+use simurgh_store::stream::ancestry::Ancestry;
+use simurgh_store::stream::mirror::StreamTail;
 use std::os::fd::{AsFd, BorrowedFd, OwnedFd};
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;

@@ -30,7 +30,7 @@ pub use mirror::RecordSink;
 pub use record::{HandoverRecord, settings_of_record};
 pub use standby::Standby;
 
-use crate::persistence::loading::RecoveryError;
+use simurgh_store::persistence::loading::RecoveryError;
 
 /// Why a hand-over cannot go on.
 #[derive(Debug, thiserror::Error)]

@@ -2,15 +2,15 @@
 
 use super::mirror::RecordMirror;
 use super::{NodeImage, RecordSink};
-use crate::control::pause::WriteFence;
 use crate::lifecycle::load_data;
 use crate::lifecycle::stop::Running;
 use crate::lifecycle::{NodeOptions, StartError, StartingNode, open_configured_engine};
-use crate::persistence::engine::OpenedEngine;
-use crate::persistence::loading::RecoveryError;
 use simurgh_engines::Error;
 use simurgh_kernel::disk::DirectoryLock;
 use simurgh_kernel::time;
+use simurgh_store::control::pause::WriteFence;
+use simurgh_store::persistence::engine::OpenedEngine;
+use simurgh_store::persistence::loading::RecoveryError;
 use std::sync::Arc;
 use std::time::Duration;
 

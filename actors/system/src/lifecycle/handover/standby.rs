@@ -2,16 +2,16 @@
 
 use super::record::RecordReader;
 use super::{HandoverError, HandoverRecord, NodeImage};
-use crate::persistence::Store;
-use crate::persistence::loading::{Loader, PendingLibraries};
-use crate::scripting::functions::Collision;
-use crate::stream::mirror::StreamTail;
 use simurgh_cluster::replication::CommandSplitter;
 use simurgh_kernel::{blocking, core};
 use simurgh_protocol::number::parse_i64;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::replay::AofRecord;
 use simurgh_storage::rdb::read::RdbReader;
+use simurgh_store::persistence::Store;
+use simurgh_store::persistence::loading::{Loader, PendingLibraries};
+use simurgh_store::scripting::functions::Collision;
+use simurgh_store::stream::mirror::StreamTail;
 use std::os::fd::OwnedFd;
 use std::sync::Arc;
 

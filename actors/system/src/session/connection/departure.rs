@@ -1,8 +1,8 @@
 //! A connection's part in an upgrade: it gives its socket away between two requests, or sends its last replies and closes.
 
 use super::Connection;
-use crate::client::wait::Close;
-use crate::registry::detached::DetachedConnection;
+use simurgh_node::client::wait::Close;
+use simurgh_node::registry::detached::DetachedConnection;
 use simurgh_storage::blocking::Waiter;
 use std::future::poll_fn;
 use std::sync::Arc;

@@ -1,10 +1,10 @@
 //! Times the stages of one batch. Only the sampling copy of the connection's loop calls these wrappers.
 
 use super::{Connection, ConnectionEvent, Executed};
-use crate::client::Client;
-use crate::stats::traces::{BatchTrace, RequestStage};
 use simurgh_kernel::time;
+use simurgh_node::client::Client;
 use simurgh_protocol::command::Lookup;
+use simurgh_store::stats::traces::{BatchTrace, RequestStage};
 use std::task::{Context, Poll};
 
 /// The stopwatch of a connection that was chosen for a sample.

@@ -1,22 +1,22 @@
 //! What a command leaves to its connection because it takes waiting: SAVE, WAIT, DEBUG RELOAD, SHUTDOWN.
 
 use super::{BLOCKED_INPUT_MAX, Connection, ConnectionEvent};
-use crate::client::Client;
-use crate::client::blocking::BlockingCall;
-use crate::client::durability::{Acknowledged, UNBLOCKED};
-use crate::client::wait::{Close, OrderReply, Wait};
-use crate::commands::cluster::migrations::newest_name;
-use crate::commands::durability::wait_for_aof;
-use crate::commands::token;
-use crate::commands::token::reply_token;
-use crate::execution::residence::Residence;
-use crate::execution::route_wait::RouteWait;
-use crate::persistence::Reload;
-use crate::registry::inbox::WaitEnd;
-use crate::replication::switch_over;
-use crate::shards::census::Census;
+use simurgh_admin::cluster::migrations::newest_name;
+use simurgh_admin::durability::wait_for_aof;
+use simurgh_admin::token;
+use simurgh_admin::token::reply_token;
 use simurgh_kernel::time;
+use simurgh_node::client::Client;
+use simurgh_node::client::blocking::BlockingCall;
+use simurgh_node::client::durability::{Acknowledged, UNBLOCKED};
+use simurgh_node::client::wait::{Close, OrderReply, Wait};
+use simurgh_node::execution::residence::Residence;
+use simurgh_node::execution::route_wait::RouteWait;
+use simurgh_node::registry::inbox::WaitEnd;
 use simurgh_protocol::CommandError;
+use simurgh_replication::switch_over;
+use simurgh_store::persistence::Reload;
+use simurgh_store::shards::census::Census;
 use std::future::poll_fn;
 use std::pin::{Pin, pin};
 use std::task::{Context, Poll, ready};
@@ -27,7 +27,7 @@ impl Connection {
         match wait {
             Wait::Sleep(duration) => time::sleep(duration).await,
             Wait::Reload(source) => {
-                let reloaded = crate::persistence::reload::reload(&self.node.store, source).await;
+                let reloaded = simurgh_store::persistence::reload::reload(&self.node.store, source).await;
                 if let Some(client) = &mut self.client {
                     match reloaded {
                         Ok(()) => client.reply.ok(),

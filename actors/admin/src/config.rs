@@ -1,0 +1,291 @@
+//! CONFIG: reads and changes the configuration.
+//!
+//! CONFIG SET is atomic. It computes and validates all changes first, then applies their effects and replaces the
+//! configuration.
+
+use super::durability::may_wait;
+use super::persistence::begin;
+use simurgh_group::{check_directives, conflict_with_group};
+use simurgh_kernel::process;
+use simurgh_node::Node;
+use simurgh_node::access::tls::LoadedTls;
+use simurgh_node::client::Client;
+use simurgh_node::client::blocking::BlockingCall;
+use simurgh_node::client::durability::AofWait;
+use simurgh_node::client::wait::Wait;
+use simurgh_node::listening::{BindError, ListenAddresses};
+use simurgh_protocol::command::replies::help as write_help;
+use simurgh_protocol::command::{Command, ServerCommand};
+use simurgh_protocol::config::{
+    Config, ConfigChange, ConfigEffect, ConfigKey, ConfigValues, SetError, rewrite as rewritten,
+};
+use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::Shards;
+use simurgh_store::persistence::SnapshotJob;
+use simurgh_store::shards::hold_all;
+use simurgh_store::stream::BacklogLimits;
+use simurgh_store::stream::log::{AofStage, FsyncMode, mode_of};
+use std::path::Path;
+use std::sync::{Arc, PoisonError};
+
+/// CONFIG GET pattern \[pattern ...\].
+pub fn get(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let patterns: Vec<&[u8]> = args.from(2).collect();
+    let found = client.node.configuration.current().settings.get(&patterns);
+    client.reply.map(found.len());
+    for (name, value) in found {
+        client.reply.bulk(&name);
+        client.reply.bulk(&value);
+    }
+    Ok(())
+}
+
+/// CONFIG SET parameter value \[parameter value ...\]. All shards are held: the log begins between two commands.
+pub fn set(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let words: Vec<&[u8]> = args.from(2).collect();
+    let node = client.node.clone();
+    let alone = node.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+    let is_local = client.shared.address.remote.is_local();
+    let change = node.configuration.current().settings.change(&words, is_local).map_err(refusal)?;
+    if BlockingCall::can_defer(client) && change.named.iter().all(|key| is_about_sockets(*key)) {
+        drop(alone);
+        return set_sockets(client, words.iter().map(|word| word.to_vec()).collect());
+    }
+    let (changed, effects) = (change.changed.clone(), effects_of(&change));
+    PreparedChange::of(change).and_then(|prepared| prepared.apply(&node)).map_err(refusal)?;
+    for (effect, _) in effects {
+        perform(client, effect, &node.configuration.current().config, shards);
+    }
+    client.refresh();
+    // Other changes could not be taken back with it; with those, a failed start is retried in the background.
+    if changed == [ConfigKey::AppendOnly] && client.live().config.append_only && may_wait(client) {
+        client.pending.wait = Some(Wait::Aof(AofWait::Opened));
+    } else {
+        client.reply.ok();
+    }
+    Ok(())
+}
+
+fn refusal(error: SetError) -> CommandError {
+    match &error {
+        SetError::Unknown { name } => {
+            CommandError::repeats("ERR Unknown option or number of arguments for CONFIG SET - '", name, "'")
+        }
+        SetError::Syntax | SetError::Failed { .. } => CommandError::Owned(error.to_string()),
+    }
+}
+
+/// These keys make the server read certificates or look up names, and concern no shard.
+fn is_about_sockets(key: ConfigKey) -> bool {
+    key.row().name.starts_with("tls-") || key.row().effect == Some(ConfigEffect::Listen)
+}
+
+/// CONFIG SET of keys about sockets, while other clients go on. It begins again if one of them changes the configuration.
+fn set_sockets(client: &mut Client, words: Vec<Vec<u8>>) -> Result<(), CommandError> {
+    let before = client.node.configuration.current();
+    let borrowed: Vec<&[u8]> = words.iter().map(Vec::as_slice).collect();
+    let change = before.settings.change(&borrowed, client.shared.address.remote.is_local()).map_err(refusal)?;
+    let prepare = move || PreparedChange::of(change);
+    BlockingCall::start(client, Command::Server(ServerCommand::ConfigSet), prepare, move |client, prepared| {
+        let node = client.node.clone();
+        let alone = node.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        if !Arc::ptr_eq(&before, &node.configuration.current()) {
+            drop(alone);
+            return set_sockets(client, words);
+        }
+        prepared.and_then(|prepared| prepared.apply(&node)).map_err(refusal)?;
+        client.refresh();
+        client.reply.ok();
+        Ok(())
+    })
+}
+
+/// Each effect of a change once, with a key that has it.
+fn effects_of(change: &ConfigChange) -> Vec<(ConfigEffect, ConfigKey)> {
+    let mut effects: Vec<_> = change.changed.iter().filter_map(|key| Some((key.row().effect?, *key))).collect();
+    effects.sort_by_key(|(effect, _)| *effect);
+    effects.dedup_by_key(|(effect, _)| *effect);
+    effects
+}
+
+/// A change whose files are read and whose names are looked up.
+struct PreparedChange {
+    change: ConfigChange,
+    tls: Option<Option<LoadedTls>>,
+    /// The addresses to listen on from now on, and a key that has changed them.
+    addresses: Option<(ListenAddresses, ConfigKey)>,
+}
+
+impl PreparedChange {
+    /// May block.
+    fn of(change: ConfigChange) -> Result<Self, SetError> {
+        let tls = reload_tls(&change.named, &change.settings)?;
+        let mut addresses = None;
+        for (effect, key) in effects_of(&change) {
+            if effect == ConfigEffect::MoveData {
+                return Err(SetError::failed(key, "the data folder cannot change while the server runs; restart it"));
+            }
+            if effect == ConfigEffect::Listen {
+                let found = ListenAddresses::of(&change.settings.config());
+                addresses = Some((found.map_err(|error| cannot_listen(key, &error))?, key));
+            }
+        }
+        Ok(Self { change, tls, addresses })
+    }
+
+    /// Binds the addresses, which may still fail, and puts the change in force. The caller holds `Configuration::changing`.
+    fn apply(self, node: &Node) -> Result<(), SetError> {
+        if node.store.commitment.is_in_group() && !self.change.changed.is_empty() {
+            let moves = self.addresses.as_ref().map(|(_, key)| *key);
+            let secret = Some(ConfigKey::GroupSecret).filter(|key| self.change.changed.contains(key));
+            conflict_with_group(&self.change.settings.config())
+                .or(moves.map(|key| (key, "the addresses of a node of a group change only with a restart")))
+                .or(secret.map(|key| (key, "the group-secret of a node of a group changes only with a restart")))
+                .map_or(Ok(()), |(key, why)| Err(SetError::failed(key, why)))?;
+            check_directives(&self.change.settings)
+                .map_err(|error| SetError::failed(self.change.changed[0], error.to_string()))?;
+        }
+        if let Some((addresses, key)) = &self.addresses {
+            node.listening.listen_at(addresses).map_err(|error| cannot_listen(*key, &error))?;
+        }
+        if let Some(tls) = self.tls {
+            node.tls.replace(tls);
+        }
+        if !self.change.is_empty {
+            let before = node.configuration.current();
+            node.configuration.replace(self.change.settings);
+            if let Some(engine) = &node.store.engine {
+                engine.follow_change(&before.config, &node.configuration.current().config);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// The next TLS context, if a `tls-` key is named. Unlike an effect, this also happens when a path keeps its value.
+fn reload_tls(named: &[ConfigKey], settings: &ConfigValues) -> Result<Option<Option<LoadedTls>>, SetError> {
+    let Some(&key) = named.iter().find(|key| key.row().name.starts_with("tls-")) else { return Ok(None) };
+    LoadedTls::load_while_serving(settings)
+        .map(Some)
+        .map_err(|error| SetError::failed(key, format!("Unable to update TLS configuration: {error}")))
+}
+
+/// Logs the cause, and returns what the client is told.
+fn cannot_listen(key: ConfigKey, error: &BindError) -> SetError {
+    tracing::warn!("{error}");
+    if key == ConfigKey::Bind {
+        SetError::failed(key, "Failed to bind to specified addresses.")
+    } else {
+        SetError::failed(key, "Unable to listen on this port. Check server logs.")
+    }
+}
+
+/// The part of an effect that follows once the new configuration is in force.
+fn perform(client: &mut Client, effect: ConfigEffect, config: &Config, shards: &mut dyn Shards) {
+    let (node, log) = (&client.node, &client.node.store.log);
+    match effect {
+        ConfigEffect::SwitchAof if config.append_only => start_aof(client, shards),
+        ConfigEffect::SwitchAof => stop_aof(client, shards),
+        ConfigEffect::SetFsync if node.store.commitment.is_in_group() => log.set_group_durability(config),
+        ConfigEffect::SetFsync if log.mode() != FsyncMode::Off => log.set_mode(mode_of(config)),
+        ConfigEffect::SetTimestamps => log.set_timestamps(config.aof_tells_time),
+        ConfigEffect::LimitClients => {
+            node.clients.enforce_limits(&node.configuration.current());
+            node.store.stream.set_limits(BacklogLimits::of(config));
+        }
+        ConfigEffect::SetLogLevel => node.process.set_log_level.into_iter().for_each(|set| set(config.log_level)),
+        ConfigEffect::MoveData | ConfigEffect::Listen | ConfigEffect::SetFsync => {}
+    }
+}
+
+/// The append-only file begins with a base of the current data, and records every change from then on.
+fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
+    client.node.store.enable_aof();
+    // Half of a transaction must not be part of the base.
+    let may_begin = client.batch.executing.is_none() && client.node.store.log.stage() == AofStage::Scheduled;
+    if !may_begin || begin(client, shards, SnapshotJob::Rewrite).is_none() {
+        tracing::info!("The append-only file starts when the running snapshot, transaction or load has ended");
+    }
+}
+
+/// The append-only file ends behind the commands that preceded this one.
+fn stop_aof(client: &mut Client, shards: &mut dyn Shards) {
+    if client.batch.executing.is_none() {
+        client.commit_so_far(shards);
+    }
+    client.node.store.disable_aof();
+}
+
+/// Takes `CONFIG SET appendonly yes` back if the file could not be created.
+pub(super) async fn confirm_aof(node: &Node) -> Result<(), SetError> {
+    let has_failed = || node.store.log.stage() == AofStage::Failed && !node.store.log.is_stalled();
+    if !has_failed() {
+        return Ok(());
+    }
+    let _held = hold_all(&node.store.shards).await;
+    let _alone = node.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+    if !has_failed() {
+        return Ok(());
+    }
+    let words: [&[u8]; 2] = [b"appendonly", b"no"];
+    node.configuration.replace(node.configuration.current().settings.change(&words, true)?.settings);
+    node.store.disable_aof();
+    Err(SetError::failed(ConfigKey::AppendOnly, "Unable to turn on AOF. Check server logs."))
+}
+
+/// CONFIG REWRITE: the file brought up to date, in one step.
+pub fn rewrite(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let Some(path) = client.node.process.config_file.clone() else {
+        return Err(CommandError::Text("ERR The server is running without a config file"));
+    };
+    let node = client.node.clone();
+    let write = move || rewrite_file(&node, Path::new(&path));
+    BlockingCall::start(client, Command::Server(ServerCommand::ConfigRewrite), write, |client, written| {
+        written.map(|()| client.reply.ok())
+    })
+}
+
+fn rewrite_file(node: &Node, path: &Path) -> Result<(), CommandError> {
+    let _alone = node.configuration.saving.lock().unwrap_or_else(PoisonError::into_inner);
+    let old = match process::read_file(path) {
+        Ok(old) => old,
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => Vec::new(),
+        Err(error) => return Err(CommandError::Owned(format!("ERR Rewriting config file: {error}"))),
+    };
+    let new = rewritten(&old, &node.configuration.current().settings);
+    process::replace_file(path, &new).map_err(|error| {
+        tracing::warn!("CONFIG REWRITE failed: {}: {error}. The file and its folder must be writable", path.display());
+        CommandError::Owned(format!("ERR Rewriting config file: {error}"))
+    })?;
+    tracing::info!(file = %path.display(), "CONFIG REWRITE executed with success");
+    Ok(())
+}
+
+/// CONFIG RESETSTAT.
+pub fn resetstat(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let node = &client.node;
+    node.stats.reset();
+    node.stats.commands.reset();
+    node.stats.samples.reset();
+    for index in 0..node.store.layout.shards {
+        shards.shard(index).stats = simurgh_storage::ShardStats::default();
+    }
+    client.reply.ok();
+    Ok(())
+}
+
+/// CONFIG HELP.
+pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let lines = [
+        "GET <pattern>",
+        "    List the parameters whose names match the glob-like <pattern>, with their values.",
+        "SET <directive> <value>",
+        "    Change parameters: all of those that are named, or none.",
+        "RESETSTAT",
+        "    Set the statistics of INFO back to zero.",
+        "REWRITE",
+        "    Write the configuration to its file.",
+    ];
+    write_help("CONFIG", &lines, &mut client.reply);
+    Ok(())
+}

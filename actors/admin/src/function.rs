@@ -1,0 +1,289 @@
+//! FUNCTION: the node's libraries, and FCALL, which runs their functions as EVAL runs a script
+//! (<https://redis.io/docs/latest/develop/programmability/functions-intro/>).
+//!
+//! A command that changes libraries holds every shard and is logged verbatim.
+
+use super::cluster::shared_libraries;
+use super::scripting::with_words;
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_node::client::Client;
+use simurgh_node::execution::script::run_script;
+use simurgh_protocol::command::replies::help as write_help;
+use simurgh_protocol::command::{Command, ConnectionCommand};
+use simurgh_protocol::number::parse_i64;
+use simurgh_protocol::{Args, CommandError, Reply};
+use simurgh_scripting::{Callable, Function, Library};
+use simurgh_storage::Shards;
+use simurgh_store::scripting::functions::{Libraries, LoadRules, LoadTimeLimit, register};
+use simurgh_store::scripting::replay::{collision, policy};
+use simurgh_store::scripting::running::{NotKilled, ScriptKind};
+use std::sync::atomic::Ordering::Relaxed;
+
+const HELP: [&str; 36] = [
+    "LOAD [REPLACE] <FUNCTION CODE>",
+    "    Create a new library with the given library name and code.",
+    "DELETE <LIBRARY NAME>",
+    "    Delete the given library.",
+    "LIST [LIBRARYNAME PATTERN] [WITHCODE]",
+    "    Return general information on all the libraries:",
+    "    * Library name",
+    "    * The engine used to run the Library",
+    "    * Functions list",
+    "    * Library code (if WITHCODE is given)",
+    "    It also possible to get only function that matches a pattern using LIBRARYNAME argument.",
+    "STATS",
+    "    Return information about the current function running:",
+    "    * Function name",
+    "    * Command used to run the function",
+    "    * Duration in MS that the function is running",
+    "    If no function is running, return nil",
+    "    In addition, returns a list of available engines.",
+    "KILL",
+    "    Kill the current running function.",
+    "FLUSH [ASYNC|SYNC]",
+    "    Delete all the libraries.",
+    "    When called without the optional mode argument, the behavior is determined by the",
+    "    lazyfree-lazy-user-flush configuration directive. Valid modes are:",
+    "    * ASYNC: Asynchronously flush the libraries.",
+    "    * SYNC: Synchronously flush the libraries.",
+    "DUMP",
+    "    Return a serialized payload representing the current libraries, can be restored using FUNCTION RESTORE command",
+    "RESTORE <PAYLOAD> [FLUSH|APPEND|REPLACE]",
+    "    Restore the libraries represented by the given payload, it is possible to give a restore policy to",
+    "    control how to handle existing libraries (default APPEND):",
+    "    * FLUSH: delete all existing libraries.",
+    "    * APPEND: appends the restored libraries to the existing libraries. On collision, abort.",
+    "    * REPLACE: appends the restored libraries to the existing libraries, On collision, replace the old",
+    "      libraries with the new libraries (notice that even on this option there is a chance of failure",
+    "      in case of functions name collision with another library).",
+];
+
+/// FUNCTION HELP.
+pub fn help(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    write_help("FUNCTION", &HELP, &mut client.reply);
+    Ok(())
+}
+
+/// FCALL function numkeys \[key ...\] \[arg ...\].
+pub fn fcall(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    call(client, args, shards, false)
+}
+
+/// FCALL_RO function numkeys \[key ...\] \[arg ...\].
+pub fn fcall_ro(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    call(client, args, shards, true)
+}
+
+/// How many of the words are keys.
+fn key_count(args: &Args<'_>) -> Result<usize, CommandError> {
+    let count = parse_i64(args.at(2)).ok_or(CommandError::Text("ERR Bad number of keys provided"))?;
+    if count > i64::try_from(args.len() - 3).unwrap_or(i64::MAX) {
+        return Err(CommandError::Text("ERR Number of keys can't be greater than number of args"));
+    }
+    usize::try_from(count).map_err(|_| CommandError::Text("ERR Number of keys can't be negative"))
+}
+
+fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bool) -> Result<(), CommandError> {
+    // Monitors are shown the call before the commands that it causes.
+    if client.node.observers.monitors.has_any() && !client.script.is_second_run {
+        let command = if is_ro { ConnectionCommand::FcallRo } else { ConnectionCommand::Fcall };
+        client.show_to_monitors(Command::Connection(command), args);
+    }
+    let found = client.node.scripting.function(args.at(1)).ok_or(CommandError::Text("ERR Function not found"))?;
+    let function = found.function();
+    let keys = key_count(args)?;
+    let rules = client.admit_script(function.flags, is_ro)?;
+    with_words(args, |request| {
+        let callable = Callable::Function { library: &found.library, name: &function.name, request };
+        run_script(client, shards, callable, request[3..].split_at(keys), rules)
+    })
+}
+
+/// Notes a change of the libraries, which is logged as it was sent.
+fn changed(client: &mut Client, args: &Args<'_>) {
+    if has(Mistake::UnloggedLibrary) {
+        return;
+    }
+    let database = client.session.database;
+    let effects = &mut client.effects;
+    effects.begin();
+    effects.change();
+    effects.finish(database, None, args.from(0));
+}
+
+/// A library that the primary has loaded must load here too, however slow this machine is.
+fn load_rules(client: &Client) -> LoadRules {
+    if client.session.is_primary {
+        return LoadRules::TRUSTED;
+    }
+    let is_local = client.shared.address.remote.is_local();
+    LoadRules {
+        patience: LoadTimeLimit::Usual,
+        may_declare: client.live().config.enable_module_command.allows(is_local),
+    }
+}
+
+/// FUNCTION LOAD \[REPLACE\] code.
+pub fn load(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let collision = collision(args)?;
+    let node = client.node.clone();
+    if shared_libraries::is_on(client) {
+        return shared_libraries::load(client, args.at(args.len() - 1), collision, load_rules(client));
+    }
+    let library = node.scripting.libraries().read(&node.scripting, args.at(args.len() - 1), collision);
+    let mut library = library.map_err(|error| error.reply())?;
+    library.functions = register(&node.scripting, &library, load_rules(client)).map_err(|error| error.reply())?;
+    let name = library.name.clone();
+    node.scripting.libraries().add(library, collision).map_err(|error| error.reply())?;
+    changed(client, args);
+    client.reply.bulk(name.as_bytes());
+    Ok(())
+}
+
+/// FUNCTION DELETE library.
+pub fn delete(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if shared_libraries::is_on(client) {
+        return shared_libraries::delete(client, args.at(2));
+    }
+    client.node.scripting.libraries().delete(args.at(2)).map_err(|error| error.reply())?;
+    changed(client, args);
+    client.reply.ok();
+    Ok(())
+}
+
+/// FUNCTION FLUSH \[ASYNC | SYNC\]: removes the libraries. Each engine drops its copies at its next use.
+pub fn flush(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if args.len() > 3 {
+        return Err(super::wrong_subcommand(args, "FUNCTION"));
+    }
+    if args.len() == 3 && !args.is(2, "ASYNC") && !args.is(2, "SYNC") {
+        return Err(CommandError::Text("ERR FUNCTION FLUSH only supports SYNC|ASYNC option"));
+    }
+    if shared_libraries::is_on(client) {
+        return shared_libraries::replace(client, &Libraries::default());
+    }
+    client.node.scripting.libraries().flush();
+    client.node.scripting.function_engine_bytes.store(0, Relaxed);
+    changed(client, args);
+    client.reply.ok();
+    Ok(())
+}
+
+/// FUNCTION DUMP.
+pub fn dump(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let libraries = client.node.scripting.libraries().clone();
+    let payload = simurgh_storage::rdb::functions::dump(libraries.all().map(|library| &*library.source));
+    client.reply.bulk(&payload);
+    Ok(())
+}
+
+/// FUNCTION RESTORE payload \[FLUSH | APPEND | REPLACE\].
+pub fn restore(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if args.len() > 4 {
+        return Err(super::wrong_subcommand(args, "FUNCTION"));
+    }
+    let policy = policy(args)?;
+    let node = client.node.clone();
+    let libraries = node.scripting.libraries().clone();
+    let restored = libraries.restored(&node.scripting, args.at(2), policy, load_rules(client));
+    if shared_libraries::is_on(client) {
+        return shared_libraries::replace(client, &restored.map_err(|error| error.reply())?);
+    }
+    *node.scripting.libraries() = restored.map_err(|error| error.reply())?;
+    changed(client, args);
+    client.reply.ok();
+    Ok(())
+}
+
+/// FUNCTION LIST \[LIBRARYNAME pattern\] \[WITHCODE\].
+pub fn list(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let (mut pattern, mut with_code) = (None, false);
+    let mut index = 2;
+    while index < args.len() {
+        if !with_code && args.is(index, "WITHCODE") {
+            with_code = true;
+        } else if pattern.is_none() && args.is(index, "LIBRARYNAME") {
+            index += 1;
+            pattern = Some(args.get(index).ok_or(CommandError::Text("ERR library name argument was not given"))?);
+        } else {
+            return Err(CommandError::repeats("ERR Unknown argument ", args.at(index), ""));
+        }
+        index += 1;
+    }
+    let libraries = client.node.scripting.libraries().clone();
+    let is_wanted = |library: &&std::sync::Arc<Library>| {
+        pattern.is_none_or(|pattern| simurgh_protocol::glob::matches_ignoring_case(pattern, library.name.as_bytes()))
+    };
+    client.reply.array(libraries.all().filter(is_wanted).count());
+    for library in libraries.all().filter(is_wanted) {
+        write_library(library, with_code, &mut client.reply);
+    }
+    Ok(())
+}
+
+fn write_library(library: &Library, with_code: bool, reply: &mut Reply) {
+    reply.map(3 + usize::from(with_code));
+    reply.bulk(b"library_name");
+    reply.bulk(library.name.as_bytes());
+    reply.bulk(b"engine");
+    reply.bulk(library.language.name().as_bytes());
+    reply.bulk(b"functions");
+    reply.array(library.functions.len());
+    library.functions.iter().for_each(|function| write_function(function, reply));
+    if with_code {
+        reply.bulk(b"library_code");
+        reply.bulk(&library.source);
+    }
+}
+
+fn write_function(function: &Function, reply: &mut Reply) {
+    reply.map(3);
+    reply.bulk(b"name");
+    reply.bulk(function.name.as_bytes());
+    reply.bulk(b"description");
+    match &function.description {
+        Some(text) => reply.bulk(text),
+        None => reply.null(),
+    }
+    reply.bulk(b"flags");
+    reply.set(function.flags.names().count());
+    function.flags.names().for_each(|name| reply.simple(name));
+}
+
+/// FUNCTION STATS.
+pub fn stats(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let figures = client.node.scripting.figures();
+    let call = client.node.scripting.running.function_call()?;
+    let reply = &mut client.reply;
+    reply.map(2);
+    reply.bulk(b"running_script");
+    match call {
+        None => reply.null(),
+        Some((call, duration_ms)) => {
+            reply.map(3);
+            reply.bulk(b"name");
+            reply.bulk(call.name.as_bytes());
+            reply.bulk(b"command");
+            reply.array(call.words.len());
+            call.words.iter().for_each(|word| reply.bulk(word));
+            reply.bulk(b"duration_ms");
+            reply.integer(i64::try_from(duration_ms).unwrap_or(i64::MAX));
+        }
+    }
+    reply.bulk(b"engines");
+    reply.map(1);
+    reply.bulk(b"LUA");
+    reply.map(2);
+    reply.bulk(b"libraries_count");
+    reply.count(figures.library_count);
+    reply.bulk(b"functions_count");
+    reply.count(figures.function_count);
+    Ok(())
+}
+
+/// FUNCTION KILL.
+pub fn kill(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    client.node.scripting.running.kill(ScriptKind::Function).map_err(NotKilled::error)?;
+    client.reply.ok();
+    Ok(())
+}

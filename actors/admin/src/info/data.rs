@@ -1,0 +1,104 @@
+//! INFO persistence, keyspace, keysizes.
+
+use super::memory::percent;
+use super::{InfoSource, Lines};
+use simurgh_store::persistence::SnapshotJob;
+use simurgh_store::shards::census::KeyCounts;
+use std::sync::atomic::Ordering::{Acquire, Relaxed};
+
+/// The remaining load time at the speed so far; 1 until there is a speed.
+fn eta_seconds(elapsed_s: u64, read: u64, total: u64) -> u64 {
+    let left = total.saturating_sub(read);
+    if elapsed_s == 0 || read == 0 { 1 } else { left.saturating_mul(elapsed_s) / read }
+}
+
+pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
+    let (node, live) = (source.node, source.node.configuration.current());
+    let is_loading = node.store.loading.is_loading.load(Acquire) || node.store.replication.hides_data.load(Acquire);
+    lines.field("loading", u8::from(is_loading));
+    lines.field("async_loading", u8::from(!is_loading && node.store.replication.peers().is_receiving_snapshot()));
+    let state = node.store.persistence.state();
+    let active = state.active.clone();
+    let (held, peak) = active.as_ref().map_or((0, 0), |active| (active.plan.held_bytes(), active.plan.peak_bytes()));
+    lines.field("current_cow_peak", peak);
+    lines.field("current_cow_size", held);
+    lines.field("current_cow_size_age", 0);
+    let (keys, total) = active.as_ref().map_or((0, 0), |active| (active.plan.keys(), active.keys_total));
+    lines.field("current_fork_perc", percent(keys, total).trim_end_matches('%'));
+    lines.field("current_save_keys_processed", keys);
+    lines.field("current_save_keys_total", total);
+    let now_s = source.now_ms / 1000;
+    let seconds_of = |job| state.running(job).map_or(-1, |active| (now_s - active.began_ms / 1000).max(0));
+    let status = |is_ok| if is_ok { "ok" } else { "err" };
+    lines.field("rdb_changes_since_last_save", node.stats.changes.get().saturating_sub(state.changes_saved));
+    lines.field("rdb_bgsave_in_progress", u8::from(state.is_saving()));
+    lines.field("rdb_last_save_time", state.last_save_s);
+    lines.field("rdb_last_bgsave_status", status(state.saves.is_ok));
+    lines.field("rdb_last_bgsave_time_sec", state.saves.seconds);
+    lines.field("rdb_current_bgsave_time_sec", seconds_of(SnapshotJob::Save));
+    lines.field("rdb_saves", state.saves.count);
+    lines.field("rdb_last_cow_size", state.saves.held_bytes);
+    lines.field("rdb_last_load_keys_expired", node.store.loading.keys_expired.load(Relaxed));
+    lines.field("rdb_last_load_keys_loaded", node.store.loading.keys_loaded.load(Relaxed));
+    lines.field("aof_enabled", u8::from(live.config.append_only));
+    lines.field(
+        "aof_rewrite_in_progress",
+        u8::from(state.is_active(SnapshotJob::Rewrite) || node.store.log.stage().lacks_base()),
+    );
+    let is_base_postponed = state.is_saving() && node.store.log.stage().lacks_base();
+    lines.field("aof_rewrite_scheduled", u8::from(state.rewrite_scheduled || is_base_postponed));
+    lines.field("aof_last_rewrite_time_sec", state.rewrites.seconds);
+    lines.field("aof_current_rewrite_time_sec", seconds_of(SnapshotJob::Rewrite));
+    lines.field("aof_last_bgrewrite_status", status(state.rewrites.is_ok));
+    lines.field("aof_rewrites", state.rewrites.count);
+    lines.field("aof_rewrites_consecutive_failures", state.rewrites.failures);
+    lines.field("aof_last_write_status", status(!node.store.log.refuses()));
+    lines.field("aof_last_cow_size", state.rewrites.held_bytes);
+    lines.zeros(&["module_fork_in_progress", "module_fork_last_cow_size"]);
+    if live.config.append_only {
+        let (size, backlog) = (
+            node.store.persistence.aof_earlier_size.load(Relaxed) + node.store.persistence.aof_size.load(Relaxed),
+            node.store.log.queued_bytes(),
+        );
+        lines.field("aof_current_size", size);
+        lines.field("aof_base_size", node.store.persistence.aof_base_size.load(Relaxed));
+        lines.field("aof_pending_rewrite", u8::from(state.rewrite_scheduled));
+        lines.field("aof_buffer_length", backlog);
+        lines.field("aof_pending_bio_fsync", 0);
+        lines.field("aof_delayed_fsync", 0);
+        lines.field("aof_position", node.store.log.end());
+        lines.field("aof_safe_position", node.store.log.safe());
+        lines.field("aof_synced_position", node.store.log.synced());
+        lines.field("aof_fsync", live.config.append_fsync.name());
+        lines.field("aof_base_missing", u8::from(node.store.log.stage().lacks_base()));
+    }
+    if is_loading {
+        let (read, total) = (node.store.loading.read_bytes.load(Relaxed), node.store.loading.total_bytes.load(Relaxed));
+        lines.field("loading_start_time", node.store.loading.started_ms.load(Relaxed) / 1000);
+        lines.field("loading_total_bytes", total);
+        lines.field("loading_loaded_bytes", read);
+        lines.field("loading_loaded_perc", percent(read, total));
+        let elapsed_s = (source.now_ms - node.store.loading.started_ms.load(Relaxed) as i64).max(0) as u64 / 1000;
+        lines.field("loading_eta_seconds", eta_seconds(elapsed_s, read, total));
+    }
+}
+
+pub(super) fn keyspace(source: &mut InfoSource<'_>, lines: &mut Lines) {
+    for (number, database) in &source.census.databases {
+        let (KeyCounts { keys, expiring, hashes_expiring }, times) = (database.counts, &database.expiries);
+        let total_ms = times.iter().map(|at_ms| (at_ms - source.now_ms).max(0)).fold(0, i64::saturating_add);
+        let average = total_ms.checked_div(times.len() as i64).unwrap_or(0);
+        lines.field(
+            &format!("db{number}"),
+            format_args!("keys={keys},expires={expiring},avg_ttl={average},subexpiry={hashes_expiring}"),
+        );
+    }
+}
+
+pub(super) fn keysizes(source: &mut InfoSource<'_>, lines: &mut Lines) {
+    for (number, database) in &source.census.databases {
+        for (name, text) in database.sizes.lines() {
+            lines.field(&format!("db{number}_distrib_{name}"), text);
+        }
+    }
+}

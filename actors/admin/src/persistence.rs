@@ -1,0 +1,99 @@
+//! BGSAVE, SAVE, LASTSAVE and BGREWRITEAOF. The handler makes the cut with all shards held, so the snapshot includes
+//! the client's earlier writes. The snapshotter does the rest.
+
+use simurgh_kernel::sync::oneshot;
+use simurgh_node::client::Client;
+use simurgh_node::client::wait::Wait;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::Shards;
+use simurgh_store::persistence::{SnapshotJob, SnapshotOutcome};
+
+const SAVING: CommandError = CommandError::Text("ERR Background save already in progress");
+const REWRITING: CommandError = CommandError::Text(
+    "ERR Another child process is active (AOF?): can't BGSAVE right now. Use BGSAVE SCHEDULE in order to schedule a BGSAVE \
+     whenever possible.",
+);
+const NOTHING_TO_CANCEL: CommandError =
+    CommandError::Text("ERR Background saving is currently not in progress or scheduled");
+
+/// Makes the cut. The client's changes under this hold are appended first, because the snapshot includes them.
+pub(super) fn begin(
+    client: &mut Client,
+    shards: &mut dyn Shards,
+    job: SnapshotJob,
+) -> Option<oneshot::Receiver<SnapshotOutcome>> {
+    client.commit_so_far(shards);
+    let ended = client.node.store.begin_snapshot(shards, job);
+    // If this cut starts the append-only file, the rest of the hold belongs in it.
+    client.effects.recording |= client.node.store.records_changes();
+    ended
+}
+
+/// BGSAVE \[SCHEDULE | CANCEL\].
+pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let (mut schedules, node) = (false, client.node.clone());
+    match args.len() {
+        1 => {}
+        2 if args.is(1, "SCHEDULE") => schedules = true,
+        2 if args.is(1, "CANCEL") => {
+            let was_active = node.store.persistence.state().is_active(SnapshotJob::Save);
+            if !node.store.cancel_snapshot(SnapshotJob::Save) {
+                return Err(NOTHING_TO_CANCEL);
+            }
+            client.reply.simple(if was_active {
+                "Background saving cancelled"
+            } else {
+                "Scheduled background saving cancelled"
+            });
+            return Ok(());
+        }
+        _ => return Err(CommandError::Syntax),
+    }
+    if node.store.persistence.state().is_saving() {
+        return Err(SAVING);
+    }
+    // Half of a transaction must not be part of a snapshot.
+    if client.batch.executing.is_none() && begin(client, shards, SnapshotJob::Save).is_some() {
+        client.reply.simple("Background saving started");
+    } else if schedules || client.batch.executing.is_some() {
+        node.store.persistence.state().save_scheduled = true;
+        client.reply.simple("Background saving scheduled");
+    } else {
+        return Err(REWRITING);
+    }
+    Ok(())
+}
+
+/// SAVE: a BGSAVE that answers when the file is on the disk. Other clients are served meanwhile.
+pub fn save(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let node = client.node.clone();
+    if node.store.persistence.state().is_saving() {
+        return Err(SAVING);
+    }
+    client.pending.snapshot = Some(begin(client, shards, SnapshotJob::Save).ok_or(REWRITING)?);
+    client.pending.wait = Some(Wait::Snapshot);
+    Ok(())
+}
+
+/// LASTSAVE: when the last snapshot was finished.
+pub fn lastsave(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let last_save_s = client.node.store.persistence.state().last_save_s;
+    client.reply.integer(last_save_s);
+    Ok(())
+}
+
+/// BGREWRITEAOF.
+pub fn bgrewriteaof(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let node = client.node.clone();
+    // Checkpoints begin by themselves at any time, so one that is running is no reason to refuse.
+    if node.store.engine.is_none() && node.store.persistence.state().is_active(SnapshotJob::Rewrite) {
+        return Err(CommandError::Text("ERR Background append only file rewriting already in progress"));
+    }
+    if client.batch.executing.is_none() && begin(client, shards, SnapshotJob::Rewrite).is_some() {
+        client.reply.simple("Background append only file rewriting started");
+    } else {
+        node.store.persistence.state().rewrite_scheduled = true;
+        client.reply.simple("Background append only file rewriting scheduled");
+    }
+    Ok(())
+}

@@ -1,0 +1,123 @@
+//! EVAL and its variants (<https://redis.io/docs/latest/commands/eval/>). A script is atomic, and its changes are
+//! logged between MULTI and EXEC.
+
+use simurgh_node::client::Client;
+use simurgh_node::execution::script::run_script;
+use simurgh_protocol::number::parse_i64;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_scripting::{Callable, Script, ScriptEngine, ScriptFlags, sha1_hex};
+use simurgh_storage::Shards;
+use simurgh_store::scripting::cache::digest_of;
+use simurgh_store::scripting::{Engines, with_engine};
+use std::sync::Arc;
+
+/// Up to this many words of a request need no allocation. Job queues send about twenty.
+const FEW_WORDS: usize = 24;
+
+pub(super) const NO_SCRIPT: CommandError = CommandError::Text("NOSCRIPT No matching script. Please use EVAL.");
+
+/// EVAL script numkeys \[key ...\] \[arg ...\].
+pub fn eval(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    evaluate(client, args, shards, false)
+}
+
+/// EVAL_RO script numkeys \[key ...\] \[arg ...\].
+pub fn eval_ro(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    evaluate(client, args, shards, true)
+}
+
+/// EVALSHA sha1 numkeys \[key ...\] \[arg ...\].
+pub fn evalsha(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    evaluate_kept(client, args, shards, false)
+}
+
+/// EVALSHA_RO sha1 numkeys \[key ...\] \[arg ...\].
+pub fn evalsha_ro(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    evaluate_kept(client, args, shards, true)
+}
+
+/// How many of the words are keys.
+fn key_count(args: &Args<'_>) -> Result<usize, CommandError> {
+    let count = parse_i64(args.at(2)).ok_or(CommandError::NotAnInteger)?;
+    if count > i64::try_from(args.len() - 3).unwrap_or(i64::MAX) {
+        return Err(CommandError::Text("ERR Number of keys can't be greater than number of args"));
+    }
+    usize::try_from(count).map_err(|_| CommandError::Text("ERR Number of keys can't be negative"))
+}
+
+fn evaluate(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bool) -> Result<(), CommandError> {
+    show_monitors(client, args, is_ro, false);
+    let keys = key_count(args)?;
+    if let Some(found) = client.node.scripting.script_by_source(args.at(1)) {
+        found.note_use();
+        return run(client, args, shards, (found.callable(), found.script.flags, keys), is_ro);
+    }
+    let digest = sha1_hex(args.at(1));
+    let script = read(client, &digest, args.at(1))?;
+    client.node.scripting.cache().keep_for_now(&digest, script.clone());
+    let callable = Callable::Script { digest: &digest, script: &script };
+    run(client, args, shards, (callable, script.flags, keys), is_ro)
+}
+
+fn evaluate_kept(
+    client: &mut Client,
+    args: &Args<'_>,
+    shards: &mut dyn Shards,
+    is_ro: bool,
+) -> Result<(), CommandError> {
+    show_monitors(client, args, is_ro, true);
+    let Some(found) = client.node.scripting.script_by_digest(args.at(1)) else {
+        // A wrong count of keys is reported after a malformed digest, but before an unknown one.
+        digest_of(args.at(1)).ok_or(NO_SCRIPT)?;
+        key_count(args)?;
+        return Err(NO_SCRIPT);
+    };
+    let keys = key_count(args)?;
+    found.note_use();
+    run(client, args, shards, (found.callable(), found.script.flags, keys), is_ro)
+}
+
+/// Monitors are shown the script before its commands.
+fn show_monitors(client: &mut Client, args: &Args<'_>, is_ro: bool, is_kept: bool) {
+    use simurgh_protocol::command::{Command, ConnectionCommand};
+    if client.node.observers.monitors.has_any() && !client.script.is_second_run {
+        let command = match (is_kept, is_ro) {
+            (false, false) => ConnectionCommand::Eval,
+            (false, true) => ConnectionCommand::EvalRo,
+            (true, false) => ConnectionCommand::Evalsha,
+            (true, true) => ConnectionCommand::EvalshaRo,
+        };
+        client.show_to_monitors(Command::Connection(command), args);
+    }
+}
+
+/// Parses a script that is not cached yet.
+pub(crate) fn read(client: &Client, digest: &str, source: &[u8]) -> Result<Arc<Script>, CommandError> {
+    let script = Script::new(source).map_err(|error| CommandError::Owned(error.to_string()))?;
+    with_engine(&client.node.scripting, Engines::Scripts, |engine| {
+        engine.compile(digest, &script).map_err(|fault| {
+            let text = [b"ERR Error compiling script (new function): ".as_slice(), &fault].concat();
+            CommandError::Repeats(text.into())
+        })
+    })?;
+    Ok(Arc::new(script))
+}
+
+fn run(
+    client: &mut Client,
+    args: &Args<'_>,
+    shards: &mut dyn Shards,
+    (callable, flags, key_count): (Callable<'_>, ScriptFlags, usize),
+    is_ro: bool,
+) -> Result<(), CommandError> {
+    let rules = client.admit_script(flags, is_ro)?;
+    with_words(args, |request| run_script(client, shards, callable, request[3..].split_at(key_count), rules))
+}
+
+/// Passes the words of a request as a slice.
+pub(super) fn with_words<R>(args: &Args<'_>, with: impl FnOnce(&[&[u8]]) -> R) -> R {
+    let mut few: [&[u8]; FEW_WORDS] = [&[]; FEW_WORDS];
+    let Some(words) = few.get_mut(..args.len()) else { return with(&args.from(0).collect::<Vec<_>>()) };
+    words.iter_mut().zip(args.from(0)).for_each(|(to, word)| *to = word);
+    with(words)
+}

@@ -1,0 +1,50 @@
+//! SHUTDOWN: stops the node after syncing all acknowledged writes and, if required, saving a snapshot.
+
+use simurgh_node::client::Client;
+use simurgh_node::client::wait::Wait;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::Shards;
+
+/// SHUTDOWN \[NOSAVE | SAVE\] \[NOW\] \[FORCE\] \[ABORT\], with Valkey's \[SAFE\].
+///
+/// The log is always written and synced. A snapshot is made by SAVE, or without NOSAVE where save points are configured; if it
+/// fails, the server goes on unless FORCE says otherwise. NOW skips the wait for replicas, and ABORT ends it. With SAFE and
+/// without FORCE, a primary that serves slots of a cluster goes on.
+pub fn shutdown(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let (mut save, mut nosave, mut abort, mut now, mut force) = (false, false, false, false, false);
+    let mut safe = false;
+    for index in 1..args.len() {
+        match () {
+            () if args.is(index, "NOSAVE") => nosave = true,
+            () if args.is(index, "SAVE") => save = true,
+            () if args.is(index, "ABORT") => abort = true,
+            () if args.is(index, "NOW") => now = true,
+            () if args.is(index, "FORCE") => force = true,
+            () if args.is(index, "SAFE") => safe = true,
+            () => return Err(CommandError::Syntax),
+        }
+    }
+    if (abort && (save || nosave || now || force || safe)) || (save && nosave) {
+        return Err(CommandError::Syntax);
+    }
+    if abort {
+        if !client.node.store.replication.drain.abort() {
+            return Err(CommandError::Text("ERR No shutdown in progress."));
+        }
+        tracing::info!("The shutdown was aborted");
+        client.reply.ok();
+        return Ok(());
+    }
+    if client.session.transaction.is_some() {
+        return Err(CommandError::Text("ERR SHUTDOWN is not allowed between MULTI and EXEC"));
+    }
+    let has_slots =
+        client.node.slots.routes().is_some_and(|it| it.group().is_some_and(|group| !group.slots.is_empty()));
+    if safe && !force && has_slots && !client.node.store.replication.is_replica() {
+        tracing::warn!("SHUTDOWN SAFE is refused, because this node is a primary with slots. Make a failover first");
+        return Err(CommandError::Text("ERR Errors trying to SHUTDOWN. Check logs."));
+    }
+    let saves = save || (!nosave && !client.live().config.save_points.is_empty());
+    client.pending.wait = Some(Wait::Shutdown { saves, forced: force, is_now: now });
+    Ok(())
+}

@@ -1,0 +1,94 @@
+//! REPLCONF, PSYNC and SYNC: a connection becomes a replica. `replication/replica_link.rs` serves it from then on.
+
+use simurgh_cluster::replication::{MemberClaim, SnapshotFilter};
+use simurgh_node::client::Client;
+use simurgh_node::client::wait::Wait;
+use simurgh_protocol::number::parse_i64;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::Shards;
+use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_store::persistence::Store;
+use simurgh_store::stream::commitment::CopyState;
+use simurgh_store::stream::peers::SyncRequest;
+
+/// REPLCONF \[option value ...\].
+pub fn replconf(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if args.len().is_multiple_of(2) {
+        return Err(CommandError::Syntax);
+    }
+    for at in (1..args.len()).step_by(2) {
+        // These get no reply, except that the array of EXEC must be complete.
+        if (args.is(at, "ACK") || args.is(at, "GETACK")) && client.batch.executing.is_none() {
+            return Ok(());
+        }
+        client.session.replica.get_or_insert_default().profile.announce(args.at(at), args.at(at + 1))?;
+    }
+    client.reply.ok();
+    Ok(())
+}
+
+/// SYNC.
+pub fn sync(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    become_replica(client, SyncRequest::Legacy)
+}
+
+/// PSYNC id offset \[FAILOVER\].
+pub fn psync(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let id = ReplicationId::parse(&args.at(1).to_ascii_lowercase());
+    let Some(first_missing) = parse_i64(args.at(2)) else {
+        tracing::warn!("Replica {} asks for synchronization but with a wrong offset", client.shared.address.remote);
+        return Err(CommandError::NotAnInteger);
+    };
+    if args.len() > 3 && args.is(3, "FAILOVER") {
+        if client.node.store.commitment.is_in_group() {
+            return Err(CommandError::Text(
+                "ERR PSYNC FAILOVER not allowed in a group, which chooses its own primary.",
+            ));
+        }
+        if !client.node.store.replication.is_replica() {
+            return Err(CommandError::Text("ERR PSYNC FAILOVER can't be sent to a master."));
+        }
+        if id != Some(client.node.store.stream.head().lineage.id) {
+            return Err(CommandError::Text("ERR PSYNC FAILOVER replid must match my replid."));
+        }
+        check_no_failover(client)?;
+        super::role::promote(client, shards);
+    }
+    let history = id.zip(first_missing.checked_sub(1).and_then(|offset| offset.try_into().ok()));
+    become_replica(client, if args.at(1) == b"?" { SyncRequest::Full } else { SyncRequest::Continue(history) })
+}
+
+fn check_no_failover(client: &Client) -> Result<(), CommandError> {
+    if client.node.store.replication.peers().role().is_failing_over() {
+        return Err(CommandError::Text("NOMASTERLINK Can't SYNC while failing over"));
+    }
+    Ok(())
+}
+
+/// In a group, a member is served by the primary of its epoch, and any other replica by a node whose data is committed.
+fn check_group(store: &Store, member: Option<MemberClaim>) -> Result<(), CommandError> {
+    let commitment = &store.commitment;
+    let may_serve = match member {
+        Some(claim) => commitment.leads(claim),
+        None => {
+            !commitment.is_in_group() || commitment.committed().is_some() || commitment.copy() == CopyState::Current
+        }
+    };
+    if may_serve { Ok(()) } else { Err(CommandError::Text("NOMASTERLINK Can't SYNC until the group has a primary")) }
+}
+
+fn become_replica(client: &mut Client, request: SyncRequest) -> Result<(), CommandError> {
+    // A failover that waits for its target must let that target reconnect.
+    if client.node.store.replication.peers().is_link_down() {
+        check_no_failover(client)?;
+        return Err(CommandError::Text("NOMASTERLINK Can't SYNC while not connected with my master"));
+    }
+    let replica = client.session.replica.get_or_insert_default();
+    check_group(&client.node.store, replica.profile.member)?;
+    if replica.profile.filter != SnapshotFilter::Everything && !replica.profile.reads_eof {
+        return Err(CommandError::Text("ERR Filtered replica requires EOF capability"));
+    }
+    replica.request = request;
+    client.pending.wait = Some(Wait::Replicate);
+    Ok(())
+}

@@ -1,0 +1,84 @@
+//! CLIENT TOKEN and CLIENT AWAIT: a client reads its own writes on another server. A token is `replication-id:offset`.
+
+use super::durability::deadline;
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_node::client::Client;
+use simurgh_node::client::wait::{TokenWait, Wait};
+use simurgh_node::registry::shared::ClientShared;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::Shards;
+use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_store::stream::ancestry::parse_place;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// How often a wait checks for a full sync, a promotion, and the end of its connection.
+const TICK_NS: u64 = 20_000_000;
+
+/// CLIENT TOKEN.
+pub fn token(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if client.effects.has_records() && !client.output.mode.is_silent() {
+        client.pending.wait = Some(Wait::Token);
+    } else {
+        reply_token(client);
+    }
+    Ok(())
+}
+
+/// The client's writes must be committed.
+pub fn reply_token(client: &mut Client) {
+    let (id, offset) = client.node.store.stream.token(&client.node.store.log);
+    client.reply.bulk(format!("{id}:{offset}").as_bytes());
+}
+
+/// CLIENT AWAIT token timeout.
+pub fn await_token(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let (id, offset) =
+        parse_token(args.at(2)).ok_or(CommandError::Text("ERR this is not a token from CLIENT TOKEN"))?;
+    let wanted = TokenWait { id, offset, deadline_ns: deadline(args, 3)?, is_silent: client.output.mode.is_silent() };
+    if is_decided(&wanted, &client.node) {
+        return reply(&wanted, client);
+    }
+    client.pending.token = Some(Box::new(wanted));
+    client.pending.wait = Some(Wait::Applied);
+    Ok(())
+}
+
+fn parse_token(token: &[u8]) -> Option<(ReplicationId, u64)> {
+    parse_place(std::str::from_utf8(token).ok()?)
+}
+
+fn is_met(wanted: &TokenWait, node: &Node) -> bool {
+    node.store.stream.has_token(&wanted.id, wanted.offset)
+}
+
+/// A primary receives no writes from other servers, so it has nothing to wait for.
+fn is_decided(wanted: &TokenWait, node: &Node) -> bool {
+    !node.store.replication.is_replica() || is_met(wanted, node)
+}
+
+/// Waits until the outcome is known, the timeout passes, or the client is gone.
+pub async fn decided(wanted: &TokenWait, node: &Node, client: &ClientShared) {
+    loop {
+        let applied = node.store.replication.applied.notified();
+        let left_ns = wanted.deadline_ns.unwrap_or(u64::MAX).saturating_sub(time::monotonic_ns());
+        if is_decided(wanted, node) || left_ns == 0 || client.close_asap.load(Relaxed) || node.store.shutdown.is_asked()
+        {
+            return;
+        }
+        let _ = time::timeout(Duration::from_nanos(left_ns.min(TICK_NS)), applied).await;
+    }
+}
+
+pub fn reply(wanted: &TokenWait, client: &mut Client) -> Result<(), CommandError> {
+    let is_replica = client.node.store.replication.is_replica();
+    if is_met(wanted, &client.node) {
+        client.reply.ok();
+        Ok(())
+    } else if is_replica {
+        Err(client.redirect().unwrap_or(CommandError::Text("TRYAGAIN This replica has not reached the token.")))
+    } else {
+        Err(CommandError::Text("ERR the token is not in this primary's history; its writes may be lost"))
+    }
+}

@@ -1,0 +1,123 @@
+//! MULTI, EXEC, DISCARD, WATCH, UNWATCH (<https://redis.io/docs/latest/develop/using-commands/transactions/>).
+//!
+//! Queued commands are kept as bytes and ranges, like a batch. EXEC holds every shard that any of them needs, so the
+//! transaction is atomic over any keys, and its records are logged between MULTI and EXEC.
+
+use super::group::order_with_reply;
+use simurgh_cluster::group::Order;
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_node::client::Client;
+use simurgh_node::client::transaction::{Transaction, end_watch};
+use simurgh_node::client::wait::OrderReply;
+use simurgh_protocol::command::{Lookup, Origin};
+use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::Shards;
+use simurgh_storage::cold::Need;
+
+/// MULTI.
+pub fn multi(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if client.session.transaction.is_some() {
+        return Err(CommandError::Text("ERR MULTI calls can not be nested"));
+    }
+    client.session.transaction = Some(Transaction::default());
+    client.reply.ok();
+    Ok(())
+}
+
+/// DISCARD.
+pub fn discard(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if client.session.transaction.take().is_none() {
+        return Err(CommandError::Text("ERR DISCARD without MULTI"));
+    }
+    end_watch(client, shards);
+    client.reply.ok();
+    Ok(())
+}
+
+/// WATCH key [key ...].
+pub fn watch(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    if client.session.transaction.is_some() {
+        return Err(CommandError::Text("ERR WATCH inside MULTI is not allowed"));
+    }
+    let database = client.session.database;
+    for bytes in args.from(1) {
+        if !client.session.watch.keys.insert((database, bytes.to_vec())) {
+            continue;
+        }
+        let key = client.node.store.layout.hasher.key(bytes);
+        let index = client.node.store.layout.shard_of(&key);
+        // Remove an expired key before watching it, so that its removal does not count as a change.
+        client.with_context(shards, None, |cx| cx.peek(&key).is_some());
+        shards.shard(index).watch(database, &key, &client.session.watch.flag);
+        client.session.watch.names += bytes.len();
+        client.session.watch.shards.insert(index);
+    }
+    client.shared.note_watched(Some(client.session.watch.flag.clone()));
+    client.reply.ok();
+    Ok(())
+}
+
+/// UNWATCH.
+pub fn unwatch(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    end_watch(client, shards);
+    client.reply.ok();
+    Ok(())
+}
+
+/// Whether a watched key has changed, or has expired since.
+fn watch_failed(client: &mut Client, shards: &mut dyn Shards) -> bool {
+    let (selected, mut is_unknown) = (client.session.database, false);
+    let keys = std::mem::take(&mut client.session.watch.keys);
+    for (database, bytes) in &keys {
+        client.session.database = *database;
+        let key = client.node.store.layout.hasher.key(bytes);
+        // A key that cannot be read may have expired.
+        is_unknown |= client
+            .with_context(shards, None, |cx| cx.load(&key, Need::Head).map(|()| cx.peek(&key).is_some()).is_err());
+    }
+    client.session.watch.keys = keys;
+    client.session.database = selected;
+    is_unknown || (client.session.watch.flag.is_set() && !has(Mistake::MissedWatch))
+}
+
+/// EXEC.
+pub fn exec(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> Result<(), CommandError> {
+    let Some(transaction) = client.session.transaction.take() else {
+        return Err(CommandError::Text("ERR EXEC without MULTI"));
+    };
+    let failed = watch_failed(client, shards);
+    end_watch(client, shards);
+    if transaction.is_aborted {
+        return Err(CommandError::Text("EXECABORT Transaction discarded because of previous errors."));
+    }
+    if failed {
+        client.reply.null_array();
+        return Ok(());
+    }
+    let mark = client.reply.len();
+    client.reply.array(transaction.len());
+    client.batch.executing = Some(transaction.len());
+    client.effects.begin_transaction();
+    let request = std::mem::take(&mut client.effects.request);
+    for (index, (command, args)) in transaction.commands().enumerate() {
+        client.effects.request = transaction.request_buffer(index);
+        match client.admit(Origin::Transaction, command, &args) {
+            Ok(()) => client.execute(command, &args, None, None, shards),
+            Err(error) => {
+                client.note_refusal(Lookup::Found(command), &args, &error);
+                client.refuse(Lookup::Found(command), &error.into());
+            }
+        }
+    }
+    client.effects.request = request;
+    // The size of the whole reply includes the strings that its commands have attached.
+    client.effects.has_unusual_reply = client.reply.attached_bytes() > 0;
+    client.effects.end_transaction();
+    client.batch.executing = None;
+    match client.pending.map_changes.take() {
+        Some(gathered) => {
+            order_with_reply(client, Order::Change(gathered.0), OrderReply::Written(client.reply.len() - mark))
+        }
+        None => Ok(()),
+    }
+}

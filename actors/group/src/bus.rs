@@ -1,0 +1,280 @@
+//! The connections between the nodes of a group. Each carries messages one way, from the node that has dialled.
+//! `simurgh_cluster::group::wire` has the bytes.
+//!
+//! A peer must know `group-secret`. Without one, it must be on this machine or have a TLS certificate. In cluster mode it may
+//! instead know the password of the members, because the files of a Redis Cluster have no other secret.
+
+use bytes::{Bytes, BytesMut};
+use simurgh_cluster::group::wire::{self, GREETING_BYTES, Greeting, Handshake, PROOF_BYTES, Side, WireError};
+use simurgh_cluster::group::{GroupEvent, NODES_MAX, NodeAddress, relay};
+use simurgh_kernel::net::{Address, Listener, NetStream, ReadExt, WriteExt, split};
+use simurgh_kernel::sync::{Semaphore, mpsc, oneshot};
+use simurgh_kernel::{core, random, time};
+use simurgh_node::Node;
+use simurgh_protocol::config::{ConfigKey, HostPort};
+use simurgh_replication::outgoing::connect_to;
+use simurgh_replication::{password_of, unless};
+use simurgh_store::control::group::GroupMessage;
+use simurgh_store::stream::peers::monotonic_ms;
+use std::collections::BTreeMap;
+use std::convert::Infallible;
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+const INCOMING_MAX: usize = 2 * NODES_MAX;
+/// Frames that wait for one peer. Later ones are dropped, as the network might do.
+const QUEUED_FRAMES: usize = 128;
+const DIALERS_MAX: usize = 2 * NODES_MAX;
+const READ_BYTES: usize = 4096;
+const PATIENCE_MIN: Duration = Duration::from_secs(1);
+/// A line about a connection is logged once in this time.
+const COMPLAINT_MS: i64 = 60_000;
+const COMPLAINTS_MAX: usize = 64;
+
+#[derive(Debug, thiserror::Error)]
+pub(super) enum BusError {
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+    #[error(transparent)]
+    Wire(#[from] WireError),
+    #[error("{0}")]
+    Refused(&'static str),
+    #[error("it does not answer")]
+    Silent,
+}
+
+/// What the connections of a node share.
+pub(super) struct Bus {
+    node: Arc<Node>,
+    run: u64,
+    secret: Vec<u8>,
+    pub timeout: Duration,
+    incoming: Arc<Semaphore>,
+    /// The lines that were logged, with the time.
+    complaints: Mutex<BTreeMap<String, i64>>,
+}
+
+fn greeting() -> Greeting {
+    let mut challenge = [0; 24];
+    random::fill(&mut challenge);
+    Greeting::new(challenge)
+}
+
+async fn read_array<const N: usize>(stream: &mut NetStream) -> std::io::Result<[u8; N]> {
+    let mut bytes = [0; N];
+    stream.read_exact(&mut bytes).await.map(|_| bytes)
+}
+
+pub(super) async fn send(stream: &mut (impl WriteExt + Unpin), bytes: &[u8]) -> std::io::Result<()> {
+    stream.write_all(bytes).await?;
+    stream.flush().await
+}
+
+fn host_of(address: &Address) -> String {
+    match address {
+        Address::Tcp(address) => address.ip().to_canonical().to_string(),
+        Address::Unix(path) => path.clone(),
+    }
+}
+
+impl Bus {
+    pub fn new(node: Arc<Node>, run: u64) -> Arc<Self> {
+        let live = node.configuration.current();
+        Arc::new(Self {
+            node,
+            run,
+            secret: live.settings.text(ConfigKey::GroupSecret),
+            timeout: Duration::from_millis(live.config.group_timeout_ms),
+            incoming: Arc::new(Semaphore::new(INCOMING_MAX)),
+            complaints: Mutex::default(),
+        })
+    }
+
+    pub async fn within<T, E: Into<BusError>>(&self, work: impl Future<Output = Result<T, E>>) -> Result<T, BusError> {
+        let outcome = time::timeout(self.timeout.max(PATIENCE_MIN), work).await;
+        outcome.map_err(|_| BusError::Silent)?.map_err(Into::into)
+    }
+
+    pub fn complain(&self, line: String) {
+        let (mut complaints, now_ms) = (self.complaints.lock().unwrap_or_else(PoisonError::into_inner), monotonic_ms());
+        complaints.retain(|_, logged_ms| now_ms - *logged_ms < COMPLAINT_MS);
+        if complaints.len() < COMPLAINTS_MAX && !complaints.contains_key(&line) && !self.node.store.shutdown.is_asked()
+        {
+            tracing::warn!("{line}");
+            complaints.insert(line, now_ms);
+        }
+    }
+
+    /// Serves a socket of the group's port for as long as the node runs.
+    pub async fn accept(self: Arc<Self>, listener: Listener) {
+        loop {
+            let Ok((socket, address)) = listener.accept().await else {
+                time::sleep(self.timeout / 10).await;
+                continue;
+            };
+            let (Ok(permit), Ok(stream)) = (self.incoming.clone().try_acquire_owned(), socket.open()) else { continue };
+            let bus = self.clone();
+            core::spawn(async move {
+                let Err(error) = bus.listen(stream, &address.remote).await;
+                // A peer that has gone is reported by the view.
+                if !matches!(error, BusError::Io(_) | BusError::Silent) {
+                    bus.complain(format!(
+                        "A connection from {} to the group's port is closed: {error}",
+                        host_of(&address.remote)
+                    ));
+                }
+                drop(permit);
+            });
+        }
+    }
+
+    async fn listen(&self, stream: NetStream, remote: &Address) -> Result<Infallible, BusError> {
+        let (mut stream, mut input) = (self.within(self.admit(stream, remote)).await?, BytesMut::new());
+        loop {
+            input.reserve(READ_BYTES.max(input.len() / 2));
+            if self.within(stream.read_buf(&mut input)).await? == 0 {
+                return Err(BusError::Silent);
+            }
+            self.within(send(&mut stream, &[0])).await?;
+            while relay::is_next(&input)
+                && let Some(message) = relay::decode(&mut input)?
+            {
+                super::relay::deliver(&self.node, &message);
+            }
+            while !relay::is_next(&input)
+                && let Some(envelope) = wire::decode(&mut input)?
+            {
+                let (answer, verdict) = oneshot::channel();
+                self.node.group.send(GroupMessage::Received(envelope, answer));
+                verdict.await.map_err(|_| BusError::Silent)?.map_err(BusError::Refused)?;
+            }
+        }
+    }
+
+    /// What stands in for `group-secret` in cluster mode.
+    fn password(&self) -> Option<Vec<u8>> {
+        password_of(&self.node).filter(|_| self.secret.is_empty() && self.node.store.layout.hasher.is_for_cluster())
+    }
+
+    /// A node that lets anyone run any command has nothing that a secret could protect.
+    fn accepted_secrets(&self, is_trusted: bool) -> Vec<Vec<u8>> {
+        let live = self.node.configuration.current();
+        let is_open = live.config.cluster.is_some()
+            && !live.settings.on(ConfigKey::ProtectedMode)
+            && live.settings.users.is_open()
+            && live.settings.users.default_user().is_unrestricted();
+        let own = (!self.secret.is_empty() || is_trusted || is_open).then(|| self.secret.clone());
+        own.into_iter().chain(self.password()).collect()
+    }
+
+    /// The acceptor's side of the handshake.
+    async fn admit(&self, stream: NetStream, remote: &Address) -> Result<NetStream, BusError> {
+        let _ = stream.set_nodelay(true);
+        let (mut stream, certificate) = if self.node.configuration.current().settings.on(ConfigKey::TlsReplication) {
+            self.node.tls.current()?.accept(stream, remote).await?
+        } else {
+            (stream, None)
+        };
+        let secrets = self.accepted_secrets(certificate.is_some() || remote.is_local());
+        if secrets.is_empty() {
+            return Err(BusError::Refused("it is not on this machine. Set the same group-secret on all nodes"));
+        }
+        let acceptor = greeting();
+        send(&mut stream, acceptor.bytes()).await?;
+        let dialer = Greeting::parse(read_array::<GREETING_BYTES>(&mut stream).await?)?;
+        let proof = read_array::<PROOF_BYTES>(&mut stream).await?;
+        let mut handshakes = secrets.iter().map(|secret| Handshake { secret, dialer, acceptor });
+        let handshake = handshakes.find(|it| it.check(Side::Dialer, &proof).is_ok()).ok_or(WireError::Secret)?;
+        send(&mut stream, &[&handshake.proof(Side::Acceptor)[..], &self.run.to_le_bytes()].concat()).await?;
+        Ok(stream)
+    }
+
+    /// The dialer's side. Returns the run of the process that has answered.
+    pub async fn introduce(&self, address: &NodeAddress) -> Result<(NetStream, u64), BusError> {
+        let peer = HostPort { host: address.host.clone(), port: address.group_port };
+        let mut stream = connect_to(&self.node, &peer, ConfigKey::TlsReplication).await?;
+        let closed =
+            |_| BusError::Refused("it closed the connection. Its log says why; group-secret may be missing or differ");
+        let acceptor = Greeting::parse(read_array(&mut stream).await.map_err(closed)?)?;
+        let is_local = stream.local_address()?.is_local();
+        let secret = self.password().filter(|_| !is_local).unwrap_or_else(|| self.secret.clone());
+        let handshake = Handshake { secret: &secret, dialer: greeting(), acceptor };
+        send(&mut stream, &[handshake.dialer.bytes(), &handshake.proof(Side::Dialer)].concat()).await?;
+        handshake.check(Side::Acceptor, &read_array(&mut stream).await.map_err(closed)?)?;
+        let run = u64::from_le_bytes(read_array(&mut stream).await?);
+        Ok((stream, run))
+    }
+
+    /// Sends frames to one address until their channel is closed.
+    async fn dial(self: Arc<Self>, address: NodeAddress, mut frames: mpsc::Receiver<Bytes>) {
+        let began_ms = monotonic_ms();
+        while !frames.is_closed() {
+            match self.within(self.introduce(&address)).await {
+                Ok((stream, run)) => _ = self.talk(stream, run, &address, &mut frames).await,
+                // At first the peer may merely be starting too.
+                Err(BusError::Io(_)) if monotonic_ms() - began_ms < self.timeout.as_millis() as i64 => {}
+                Err(error) => self.complain(format!(
+                    "Cannot reach the node {address} on its group port {}: {error}",
+                    address.group_port
+                )),
+            }
+            time::sleep(self.timeout / 20).await;
+        }
+    }
+
+    async fn talk(
+        &self,
+        stream: NetStream,
+        run: u64,
+        address: &NodeAddress,
+        frames: &mut mpsc::Receiver<Bytes>,
+    ) -> std::io::Result<()> {
+        // An old beacon would pass for a sign of life.
+        while frames.try_recv().is_ok() {}
+        let local_host = host_of(&stream.local_address()?);
+        self.node.group.tell(GroupEvent::Connected { address: address.clone(), run, local_host });
+        let (mut reader, mut writer) = split(stream);
+        // TCP alone would take minutes to notice that nothing arrives.
+        let unanswered = async { while matches!(self.within(reader.read(&mut [0; 64])).await, Ok(1..)) {} };
+        let sending = async {
+            while let Some(frame) = frames.recv().await {
+                send(&mut writer, &frame).await?;
+            }
+            Ok(())
+        };
+        unless(unanswered, sending).await.unwrap_or(Ok(()))
+    }
+}
+
+/// A task for each address that messages go to.
+pub(super) struct Dialers {
+    bus: Arc<Bus>,
+    /// Each with the time of its last use.
+    channels: BTreeMap<NodeAddress, (mpsc::Sender<Bytes>, i64)>,
+}
+
+impl Dialers {
+    pub fn new(bus: Arc<Bus>) -> Self {
+        Self { bus, channels: BTreeMap::new() }
+    }
+
+    pub fn to(&mut self, address: NodeAddress) -> &mpsc::Sender<Bytes> {
+        let has_room = self.channels.len() < DIALERS_MAX;
+        if !has_room && !self.channels.contains_key(&address) {
+            let oldest = self.channels.iter().min_by_key(|(_, (_, used_ms))| *used_ms).map(|(old, _)| old.clone());
+            self.channels.retain(|known, _| Some(known) != oldest.as_ref());
+        }
+        let (channel, used_ms) = self.channels.entry(address).or_insert_with_key(|address| {
+            let (channel, frames) = mpsc::channel(QUEUED_FRAMES);
+            core::spawn(self.bus.clone().dial(address.clone(), frames));
+            (channel, 0)
+        });
+        *used_ms = monotonic_ms();
+        channel
+    }
+
+    pub fn close_unused(&mut self) {
+        let since_ms = monotonic_ms() - self.bus.timeout.max(PATIENCE_MIN).as_millis() as i64;
+        self.channels.retain(|_, (_, used_ms)| *used_ms >= since_ms);
+    }
+}

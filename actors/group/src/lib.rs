@@ -1,0 +1,33 @@
+//! A node in a group: the actor around `simurgh_cluster::group`, and its sockets. `docs/groups.md` has the promises.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `settings` | the directives of a group, and those that it forbids |
+//! | `start` | reads the state, binds the ports and starts the thread, before the actor runs |
+//! | `state_file` | writes the state |
+//! | `actor` | performs the controller's actions |
+//! | `data_status` | what the controller is told about the node's data |
+//! | `bus` | connections between nodes |
+//! | `relay` | Pub/Sub messages for other nodes of a cluster |
+//! | `sentinel_port` | a port that speaks only Sentinel's commands |
+//! | `users` | the users that all nodes share |
+//!
+//! The group has a thread of its own, so a slow command does not make a node look dead. What concerns the data is in
+//! `replication`: `duty`, `member_feed` and `member_link`.
+
+#![allow(missing_docs)]
+
+mod actor;
+mod bus;
+mod data_status;
+mod relay;
+mod sentinel_port;
+mod settings;
+mod start;
+mod state_file;
+mod users;
+
+pub use settings::{announced_ports, check_directives, conflict_with_group};
+pub use start::GroupError;
+pub use start::{PreparedGroup, announce_stop};
+pub use users::{changed_users, own_users};

@@ -1,0 +1,135 @@
+//! Carries Pub/Sub messages to the other nodes of a cluster. They have connections of their own, so that they delay no election.
+
+use super::bus::{Bus, send};
+use bytes::Bytes;
+use simurgh_cluster::group::NodeAddress;
+use simurgh_cluster::group::relay::{KEEP_ALIVE, RelayedMessage};
+use simurgh_kernel::net::{NetStream, ReadExt, split};
+use simurgh_kernel::{core, time};
+use simurgh_node::Node;
+use simurgh_node::observers::NO_CLIENT;
+use simurgh_node::observers::pubsub::Publisher;
+use simurgh_protocol::config::ConfigKey;
+use simurgh_replication::unless;
+use simurgh_store::control::relay::{OutgoingMessage, RelayQueue};
+use simurgh_store::stream::embargo::Embargo;
+use simurgh_store::stream::log::Promise;
+use std::collections::BTreeMap;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::task::Poll;
+use std::time::Duration;
+
+/// How often a message looks whether the writes before it are committed.
+const LOOK: Duration = Duration::from_millis(1);
+/// Small frames are joined into writes of this size.
+const WRITE_BYTES: usize = 64 << 10;
+
+/// Gives another node's message to the subscribers here.
+pub(super) fn deliver(node: &Node, message: &RelayedMessage) {
+    if node.slots.routes().is_none_or(|routes| routes.assignment.map.id != message.cluster) {
+        return;
+    }
+    let (live, sender) = (node.configuration.current(), Publisher { client: NO_CLIENT, embargo: None });
+    if message.is_sharded {
+        node.observers.shard_publish(&live.config, &message.channel, &message.text, &sender);
+    } else {
+        node.observers.publish(&live.config, &message.channel, &message.text, &sender);
+    }
+}
+
+/// Deals this node's messages out to a task for each receiver, for as long as the node runs.
+pub(super) async fn send_messages(node: Arc<Node>, bus: Arc<Bus>) {
+    let mut queues: BTreeMap<NodeAddress, Arc<RelayQueue<Bytes>>> = BTreeMap::new();
+    loop {
+        let messages = node.group.messages.take().await;
+        let Some((view, map)) = node.group.view().and_then(|view| Some((view.clone(), view.map.clone()?))) else {
+            continue;
+        };
+        let bytes_max: usize = node.configuration.current().settings.number(ConfigKey::ClusterLinkSendbufLimit);
+        let peers = map.nodes.iter().filter(|(id, entry)| **id != view.own_id && !entry.is_arbiter);
+        let mut former = std::mem::take(&mut queues);
+        let mut receivers = Vec::new();
+        for (id, entry) in peers {
+            let queue = queues
+                .entry(entry.address.clone())
+                .or_insert_with_key(|address| former.remove(address).unwrap_or_else(|| start_link(&bus, address)));
+            receivers.push((&entry.address, view.others.contains_key(id), queue.clone()));
+        }
+        for OutgoingMessage { frame, is_for_others, is_for_own, embargo } in messages {
+            if let Some((embargo, epoch)) = embargo
+                && !is_released(&node, &embargo, epoch).await
+            {
+                continue;
+            }
+            for (address, _, queue) in
+                receivers.iter().filter(|(_, is_other, _)| if *is_other { is_for_others } else { is_for_own })
+            {
+                if !queue.push(frame.clone(), frame.len(), bytes_max) {
+                    bus.complain(format!(
+                        "Pub/Sub messages for {address} are dropped, beyond cluster-link-sendbuf-limit"
+                    ));
+                }
+            }
+        }
+    }
+}
+
+/// Waits until the writes before a message are committed. Returns false if the node's role changes first.
+async fn is_released(node: &Node, embargo: &Embargo, epoch: u64) -> bool {
+    let position = poll_fn(|cx| embargo.position_or_wake(cx.waker()).map_or(Poll::Pending, Poll::Ready)).await;
+    loop {
+        let is_kept = node.store.log.kept(Promise::Quorum) >= position;
+        let is_same_role = node.store.replication.epoch() == epoch;
+        if is_kept || !is_same_role {
+            return is_same_role;
+        }
+        time::sleep(LOOK).await;
+    }
+}
+
+fn start_link(bus: &Arc<Bus>, address: &NodeAddress) -> Arc<RelayQueue<Bytes>> {
+    let (queue, bus, address) = (Arc::new(RelayQueue::default()), bus.clone(), address.clone());
+    let frames = queue.clone();
+    core::spawn(async move {
+        // The queue has no other owner once the node has left the map.
+        while Arc::strong_count(&frames) > 1 {
+            let Ok(first) = time::timeout(bus.timeout, frames.take()).await else { continue };
+            // As in Redis, messages for a node that cannot be reached are lost.
+            if let Ok((stream, _)) = bus.within(bus.introduce(&address)).await {
+                let _ = carry(&bus, stream, first, &frames).await;
+            }
+        }
+    });
+    queue
+}
+
+async fn carry(
+    bus: &Bus,
+    stream: NetStream,
+    mut next: Vec<Bytes>,
+    frames: &Arc<RelayQueue<Bytes>>,
+) -> std::io::Result<()> {
+    let (mut reader, mut writer) = split(stream);
+    let unanswered = async { while matches!(bus.within(reader.read(&mut [0; 4096])).await, Ok(1..)) {} };
+    let sending = async {
+        while Arc::strong_count(frames) > 1 {
+            let mut joined = Vec::new();
+            for frame in next {
+                if joined.len() + frame.len() > WRITE_BYTES {
+                    send(&mut writer, &std::mem::take(&mut joined)).await?;
+                }
+                if frame.len() > WRITE_BYTES {
+                    send(&mut writer, &frame).await?
+                } else {
+                    joined.extend_from_slice(&frame)
+                }
+            }
+            send(&mut writer, &joined).await?;
+            let waited = time::timeout(bus.timeout / 4, frames.take()).await;
+            next = waited.unwrap_or_else(|_| vec![Bytes::from_static(&KEEP_ALIVE)]);
+        }
+        Ok(())
+    };
+    unless(unanswered, sending).await.unwrap_or(Ok(()))
+}

@@ -1,0 +1,134 @@
+//! Starts a node's part in a group: at its start, or by GROUP CREATE.
+
+use super::actor::{GroupActor, GroupArguments};
+use super::{sentinel_port, settings, users};
+use simurgh_cluster::group::{GroupEvent, GroupSettings, GroupView, Order, STATE_FILE, SavedState};
+use simurgh_cluster::role::RoleEvent;
+use simurgh_kernel::actor::Actor;
+use simurgh_kernel::core::{Core, abort_on_panic};
+use simurgh_kernel::net::Listener;
+use simurgh_kernel::sync::{broadcast, oneshot};
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_node::listening::{BindError, bind_port};
+use simurgh_replication::role::change_role;
+use simurgh_storage::Shard;
+use simurgh_store::control::group::OrderOutcome;
+use simurgh_store::shards::{AllShards, hold_all};
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// Events that a slow subscriber of the Sentinel port may be behind.
+const EVENTS_MAX: usize = 256;
+/// For how long a stop lets the last beacon travel.
+const FAREWELL: Duration = Duration::from_millis(20);
+
+/// Why a node cannot take part in a group.
+#[derive(Debug, thiserror::Error)]
+pub enum GroupError {
+    #[error("{0}")]
+    Setting(String),
+    #[error("cannot read {STATE_FILE} in the data folder: {0}")]
+    Unreadable(io::Error),
+    #[error("{STATE_FILE} in the data folder {0}. Delete it and set group-peers, and the node joins its group again")]
+    State(&'static str),
+    #[error("{directive}: {error}")]
+    Bind { directive: &'static str, error: BindError },
+    #[error("cannot start the group's thread: {0}")]
+    Thread(io::Error),
+}
+
+/// All that can fail in the start of a group's actor, done.
+pub struct PreparedGroup {
+    settings: GroupSettings,
+    saved: Option<SavedState>,
+    listeners: Vec<Listener>,
+    core: Core,
+    sentinel: Option<(Core, Vec<Listener>)>,
+    has_keys: bool,
+}
+
+impl PreparedGroup {
+    /// `None` if the node has no `group-peers`, no `cluster-enabled` and no state file. Otherwise the node takes no writes from here on.
+    pub async fn at_start(node: &Node) -> Result<Option<Self>, GroupError> {
+        let saved = match node.store.disk.read(STATE_FILE).await {
+            Ok(bytes) => Some(SavedState::decode(&bytes).map_err(GroupError::State)?),
+            Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => None,
+            Err(error) => return Err(GroupError::Unreadable(error)),
+        };
+        if saved.is_none() && !settings::asks_for_group(&node.configuration.current().settings) {
+            return Ok(None);
+        }
+        if let Some(saved) = &saved {
+            users::put_in_force(node, saved.users());
+            node.store.loading.is_member.store(saved.is_in_group(), Relaxed);
+        }
+        let prepared = Self { saved, ..Self::new(node)? };
+        let held = hold_all(&node.store.shards).await;
+        change_role(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits);
+        let live = node.configuration.current();
+        node.store.log.set_group_durability(&live.config);
+        if live.config.waits_for_quorum {
+            tracing::info!("group-durability quorum: every write is synced, whatever appendfsync says");
+        }
+        Ok(Some(prepared))
+    }
+
+    /// Binds the ports and starts the threads. From then on the node counts as part of a group.
+    pub fn new(node: &Node) -> Result<Self, GroupError> {
+        let live = node.configuration.current();
+        let settings = settings::read(&live.settings)?;
+        let bind =
+            |directive, port| bind_port(&live.config, port).map_err(|error| GroupError::Bind { directive, error });
+        let listeners = bind("group-port", settings::bus_port(&live.settings)?)?;
+        let sentinel_listeners = bind("group-sentinel-port", settings.sentinel_port)?;
+        let start = |name| Core::start(name, 0).map_err(GroupError::Thread);
+        let sentinel = if settings.sentinel_port == 0 { None } else { Some((start("sentinel")?, sentinel_listeners)) };
+        let core = start("group")?;
+        node.group.publish(Arc::new(GroupView { service: settings.service.clone(), ..GroupView::empty() }));
+        node.store.commitment.enter_group();
+        Ok(Self { settings, saved: None, listeners, core, sentinel, has_keys: true })
+    }
+
+    /// The data is loaded. Takes back the id that a start draws, before a rewrite can store it.
+    pub async fn note_loaded(&mut self, node: &Node) {
+        let mut held = hold_all(&node.store.shards).await;
+        node.store.stream.begin_relay();
+        self.has_keys = (0..node.store.layout.shards).any(|index| held.get(index).keys() > 0)
+            || node.scripting.libraries().all().next().is_some();
+        let Some(cluster) = node.configuration.current().config.cluster.clone() else { return };
+        let highest_of = |shard: &Shard| shard.used_databases().map(|(number, _)| number).max();
+        let highest = (0..node.store.layout.shards).filter_map(|index| highest_of(held.get(index))).max();
+        if let Some(highest) = highest.filter(|highest| *highest >= cluster.databases as usize) {
+            tracing::warn!("Database {highest} has keys that no client can reach. Raise cluster-databases");
+        }
+    }
+
+    /// Starts the actor, whose first event is `first` if there is one.
+    pub fn start(self, node: &Arc<Node>, first: Option<(Order, oneshot::Sender<OrderOutcome>)>) {
+        let Self { settings, saved, listeners, core, sentinel, has_keys } = self;
+        let (events, _) = broadcast::channel(EVENTS_MAX);
+        if let Some((core, listeners)) = sentinel {
+            for listener in listeners {
+                core.spawn(sentinel_port::accept(node.clone(), listener, events.clone()));
+            }
+            node.group.keep_core(core);
+        }
+        let arguments = GroupArguments { node: node.clone(), settings, saved, listeners, has_keys, events, first };
+        let supervisor = node.listening.supervisor().expect("the supervisor runs before any group");
+        core.spawn(abort_on_panic(async move {
+            Actor::spawn_linked(None, GroupActor, arguments, supervisor).await.expect("an actor without a name starts");
+        }));
+        node.group.keep_core(core);
+    }
+}
+
+/// Tells the group that this node stops, so that nobody waits for its timeout.
+pub async fn announce_stop(node: &Node) {
+    if node.store.commitment.is_in_group() {
+        node.group.tell(GroupEvent::Stopping);
+        time::sleep(FAREWELL).await;
+    }
+}

@@ -1,0 +1,176 @@
+//! What a client is promised beyond `appendfsync`, and what WAIT and WAITAOF wait for.
+
+use crate::node::Node;
+use crate::registry::shared::ClientShared;
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use simurgh_protocol::{CommandError, Reply};
+use simurgh_store::stream::log::{AofStage, DurabilityLevel, FsyncMode};
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+pub(crate) const ROLE_CHANGED: &str =
+    "UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)";
+
+pub const UNBLOCKED: &str = "UNBLOCKED client unblocked via CLIENT UNBLOCK";
+
+pub const WAITAOF_OFF: CommandError =
+    CommandError::Text("ERR WAITAOF cannot be used when numlocal is set but appendonly is disabled.");
+
+/// A client's CLIENT DURABILITY settings.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Durability {
+    /// The mode for all of the client's commands.
+    pub lasting: Option<DurabilityLevel>,
+    /// The mode for its next command or transaction that writes.
+    pub next: Option<DurabilityLevel>,
+    /// The running request has written, so `next` ends with it.
+    pub is_next_used: bool,
+    /// The log position after its last write.
+    pub last_change: u64,
+}
+
+impl Durability {
+    /// The chosen mode that applies now.
+    #[must_use]
+    pub fn in_force(self) -> Option<DurabilityLevel> {
+        self.next.or(self.lasting)
+    }
+
+    /// Whether the choice promises something that only a working append-only file keeps.
+    pub fn needs_aof(self) -> bool {
+        matches!(self.in_force(), Some(DurabilityLevel::Local(FsyncMode::Write | FsyncMode::Always)))
+    }
+
+    /// Clears both choices.
+    pub fn reset(&mut self) {
+        self.lasting = None;
+        self.end_next();
+    }
+
+    /// Records the position after one of the client's writes, for WAITAOF.
+    pub fn logged(&mut self, position: u64) {
+        self.last_change = self.last_change.max(position);
+    }
+
+    /// A write command has changed something. A key that merely expires under a read does not count.
+    pub(crate) fn note_write(&mut self) {
+        self.is_next_used = self.next.is_some() && !has(Mistake::LatePromise);
+    }
+
+    /// Ends the choice for the next write.
+    pub fn end_next(&mut self) {
+        (self.next, self.is_next_used) = (None, false);
+    }
+}
+
+/// A reply that depends on the append-only file, and is finished once the client holds no shard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum AofWait {
+    /// WAITAOF waits for the position of the writes in its own hold.
+    Position(Acknowledged),
+    /// `CONFIG SET appendonly yes` waits until the increment is created.
+    Opened,
+    /// CLIENT DURABILITY waits for the first base.
+    Choice(Durability),
+}
+
+/// How often a wait looks again: for the disk, and for the end of its connection or role.
+const LOOK_OFTEN_MS: i64 = 1;
+
+const LOOK_RARELY_MS: i64 = 20;
+
+/// The condition of WAIT or WAITAOF.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Acknowledged {
+    /// WAITAOF rather than WAIT.
+    pub is_aof: bool,
+    /// Whether the local disk must have the writes.
+    pub local: bool,
+    /// The number of replicas required.
+    pub replicas: i64,
+    /// The position that must be acknowledged.
+    pub position: u64,
+    /// The offset of the change stream that replicas must reach.
+    pub offset: u64,
+    /// The role in which the wait began. In a later one the offset may count another history.
+    pub epoch: u64,
+    /// `None` waits for ever.
+    pub deadline_ns: Option<u64>,
+    /// CLIENT REPLY suppresses the reply.
+    pub is_silent: bool,
+}
+
+impl Acknowledged {
+    /// Whether the local part of the condition holds.
+    #[must_use]
+    pub fn is_local_met(&self, node: &Node) -> bool {
+        !self.local || self.is_on_disk(node)
+    }
+
+    /// The position is read first: it also moves while there is no file, but a base that is installed later covers it.
+    fn is_on_disk(&self, node: &Node) -> bool {
+        node.store.log.synced() >= self.position
+            && (node.store.log.stage() == AofStage::On
+                || has(Mistake::EarlyWaitAof) && node.store.log.mode() != FsyncMode::Off)
+    }
+
+    /// Whether it asks for an append-only file that is switched off.
+    fn is_futile(&self, node: &Node) -> bool {
+        self.local && node.store.log.stage() == AofStage::Off
+    }
+
+    /// Whether nothing more is waited for.
+    #[must_use]
+    pub fn is_met(&self, node: &Node) -> bool {
+        self.replicas <= self.replicas_reached(node) && self.is_local_met(node)
+            || self.is_futile(node)
+            || self.is_outdated(node)
+    }
+
+    fn replicas_reached(&self, node: &Node) -> i64 {
+        node.store.replication.peers().holding(self.offset, self.is_aof)
+    }
+
+    /// Whether the server's role has changed since the command was sent.
+    pub fn is_outdated(&self, node: &Node) -> bool {
+        node.store.replication.epoch() != self.epoch
+    }
+
+    /// Waits until the condition holds, the timeout passes, or the client is gone.
+    pub async fn reached(&self, node: &Node, client: &ClientShared) {
+        if self.replicas > 0 {
+            node.store.request_acks(self.offset);
+        }
+        loop {
+            let acknowledged = node.store.replication.acknowledged.notified();
+            let left =
+                self.deadline_ns.unwrap_or(u64::MAX).saturating_sub(time::monotonic_ns()).div_ceil(1_000_000) as i64;
+            let is_gone = client.close_asap.load(Relaxed) || node.store.shutdown.is_asked();
+            if self.is_met(node) || left <= 0 || is_gone {
+                return;
+            }
+            if self.local {
+                node.store.log.want_synced(client.core(), self.position);
+            }
+            let pause = if self.is_local_met(node) { LOOK_RARELY_MS } else { LOOK_OFTEN_MS };
+            let _ = time::timeout(Duration::from_millis(left.clamp(1, pause) as u64), acknowledged).await;
+        }
+    }
+
+    /// Replies with the current acknowledgement counts.
+    pub fn reply(&self, node: &Node, reply: &mut Reply) {
+        let replicas = self.replicas_reached(node);
+        if self.is_outdated(node) {
+            return reply.error(ROLE_CHANGED);
+        }
+        if self.is_futile(node) {
+            return WAITAOF_OFF.reply(reply);
+        }
+        if self.is_aof {
+            reply.array(2);
+            reply.integer(i64::from(self.is_on_disk(node)));
+        }
+        reply.integer(replicas);
+    }
+}

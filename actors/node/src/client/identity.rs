@@ -1,0 +1,174 @@
+//! The user of a connection: signing in, following changes of the user, and recording what it is refused.
+
+use crate::access::audit_line::AuditLine;
+use crate::access::log::Attempt;
+use crate::access::tls::{certified_names, certified_user};
+use crate::client::Client;
+use crate::client::wait::Close;
+use crate::registry::line::line;
+use simurgh_kernel::net::tls::CertificateFacts;
+use simurgh_kernel::time;
+use simurgh_protocol::CommandError;
+use simurgh_protocol::acl::{AclUser, DEFAULT_USER, UserSeat};
+use simurgh_protocol::command::Origin;
+use simurgh_store::stats::hot_keys::HotKeySession;
+use simurgh_store::stats::slot_loads::RequestLoad;
+use std::sync::Arc;
+
+/// ACL LOG keeps this much of a name. A refused client must not be able to fill the memory with them.
+const LOGGED_BYTES_MAX: usize = 4096;
+
+/// The user of a connection. A client that the node runs for itself has none, and is not checked.
+#[derive(Debug, Default)]
+pub struct ClientIdentity {
+    pub user: Option<Arc<AclUser>>,
+    /// Held while the connection is signed in.
+    pub seat: Option<UserSeat>,
+    /// The connection was signed in until a RESET.
+    has_signed_out: bool,
+    /// Its requests need a check.
+    pub is_restricted: bool,
+    /// Its commands count towards limits, hot keys or the loads of slots, or may enter the audit trail.
+    pub is_metered: bool,
+    pub hot_keys: Option<Arc<HotKeySession>>,
+    /// `None` without `cluster-slot-stats-enabled`.
+    pub request_load: Option<RequestLoad>,
+}
+
+impl Client {
+    pub fn user_name(&self) -> &[u8] {
+        self.session.identity.user.as_deref().map_or(DEFAULT_USER, AclUser::name)
+    }
+
+    /// Whether the connection is or was signed in. Replies from before a RESET may still wait, so RESET keeps the output limit.
+    pub fn has_ever_authenticated(&self) -> bool {
+        self.session.authenticated || self.session.identity.has_signed_out
+    }
+
+    /// Gives a new connection its user: the one that its certificate names, or else `default`.
+    pub fn identify(&mut self, certificate: Option<CertificateFacts>) {
+        self.sign_out();
+        self.audit("connect", |line| line.literal("authenticated", self.session.authenticated));
+        let Some(certificate) = certificate else { return };
+        let Some(names) = certified_names(&self.live.settings, &certificate) else { return };
+        let Some(user) = certified_user(&self.live.settings, &certificate).cloned() else {
+            self.node.stats.acl_access_denied_tls_cert.add(1);
+            return self.record_refusal("tls-cert", b"", names.first().map_or(&[], Vec::as_slice));
+        };
+        if let Err(error) = self.sign_in(user, "certificate") {
+            error.reply(&mut self.reply);
+            self.pending.close = Some(Close::AfterReply);
+        }
+    }
+
+    /// Gives a connection the user that it had before an upgrade. `None` if that user is gone.
+    pub(crate) fn resume_identity(&mut self, name: Option<&[u8]>) -> Option<()> {
+        self.sign_out();
+        let Some(name) = name else { return Some(()) };
+        let user = self.live.settings.users.get(name)?.clone();
+        self.session.identity.seat = Some(user.limits.resume_seat());
+        self.switch_to(user);
+        self.audit("auth", |line| line.text("method", "upgrade"));
+        Some(())
+    }
+
+    /// Signs in with a password, which came with `command`.
+    pub fn authenticate(&mut self, command: &[u8], name: &[u8], password: &[u8]) -> Result<(), CommandError> {
+        if let Some(user) = self.live.settings.users.authenticate(name, password) {
+            return self.sign_in(user.clone(), "password");
+        }
+        self.node.stats.acl_access_denied_auth.add(1);
+        self.record_refusal("auth", command, name);
+        Err(CommandError::Text("WRONGPASS invalid username-password pair or user is disabled."))
+    }
+
+    fn sign_in(&mut self, user: Arc<AclUser>, method: &str) -> Result<(), CommandError> {
+        let identity = &self.session.identity;
+        if identity.seat.is_none() || !identity.user.as_ref().is_some_and(|before| before.is_same_as(&user)) {
+            let seat = user
+                .limits
+                .take_seat()
+                .inspect_err(|_| self.record_refusal("limit", b"maxconnections", user.name()))?;
+            self.session.identity.seat = Some(seat);
+        }
+        self.switch_to(user);
+        self.audit("auth", |line| line.text("method", method));
+        Ok(())
+    }
+
+    /// Returns to the default user. That signs in too if the user needs no password and has room for a connection.
+    pub fn sign_out(&mut self) {
+        let user = self.live.settings.users.default_user().clone();
+        self.session.identity.has_signed_out |= self.session.identity.seat.take().is_some();
+        if self.live.settings.users.is_open() {
+            self.session.identity.seat = user.limits.take_seat().ok();
+        }
+        self.switch_to(user);
+    }
+
+    fn switch_to(&mut self, user: Arc<AclUser>) {
+        self.session.authenticated = self.session.identity.seat.is_some();
+        *self.shared.user() = Some(user.clone());
+        self.adopt(user);
+        // A concurrent change of this user either finds the connection under its name, or is seen here.
+        self.refresh();
+    }
+
+    fn adopt(&mut self, user: Arc<AclUser>) {
+        let identity = &mut self.session.identity;
+        identity.is_restricted = !user.is_unrestricted();
+        identity.hot_keys = self.node.stats.hot_keys.running(&self.node.configuration);
+        identity.is_metered = user.limits.is_set() || self.node.audit.is_some() || identity.hot_keys.is_some();
+        identity.user = Some(user);
+        self.follow_slot_stats();
+    }
+
+    /// Meters the client if the node keeps the loads of slots.
+    pub(crate) fn follow_slot_stats(&mut self) {
+        let identity = &mut self.session.identity;
+        let is_on = self.live.config.cluster.as_ref().is_some_and(|cluster| cluster.keeps_slot_stats);
+        identity.request_load = is_on.then(|| identity.request_load.take().unwrap_or_default());
+        identity.is_metered = is_on || (identity.is_metered && identity.user.is_some());
+    }
+
+    /// Takes the user's present version from a new configuration. If it is gone, the rest of a transaction is refused.
+    #[cold]
+    pub(super) fn follow_user(&mut self) {
+        let Some(before) = &self.session.identity.user else { return };
+        let present = self.live.settings.users.successor_of(before).cloned().unwrap_or_else(|| {
+            self.pending.close.get_or_insert(Close::AfterReply);
+            Arc::new(before.without_permissions())
+        });
+        self.adopt(present);
+    }
+
+    /// Enters a refusal into ACL LOG and the audit trail.
+    #[cold]
+    pub(crate) fn record_refusal(&self, reason: &'static str, object: &[u8], user: &[u8]) {
+        let in_multi = self.origin() == Origin::Transaction || self.session.transaction.is_some();
+        let context = if self.origin() == Origin::Script {
+            "lua"
+        } else if in_multi {
+            "multi"
+        } else {
+            "toplevel"
+        };
+        let cut = |name: &[u8]| name[..name.len().min(LOGGED_BYTES_MAX)].to_vec();
+        let attempt = Attempt { reason, context, object: cut(object), username: cut(user) };
+        self.publish();
+        let client = line(&self.shared);
+        self.node.acl_log().add(attempt, client, time::wall_ms(), self.live.config.acl_log_len_max);
+        self.audit_as(user, "denied", |line| line.text("reason", reason).text("object", object));
+    }
+
+    /// Adds an event of this connection to the audit trail, if there is one.
+    pub fn audit(&self, event: &str, details: impl FnOnce(AuditLine) -> AuditLine) {
+        self.audit_as(self.user_name(), event, details);
+    }
+
+    fn audit_as(&self, user: &[u8], event: &str, details: impl FnOnce(AuditLine) -> AuditLine) {
+        let Some(trail) = &self.node.audit else { return };
+        let line = details(AuditLine::new(event).text("user", user));
+        trail.record(line.literal("client", self.shared.id).text("address", self.shared.address.remote.to_string()));
+    }
+}

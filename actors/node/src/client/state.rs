@@ -1,0 +1,216 @@
+//! The parts of a client's state, by how long they live: a connection, a batch, a hold, a script.
+
+use crate::client::caching::CachingState;
+use crate::client::durability::Durability;
+use crate::client::identity::ClientIdentity;
+use crate::client::transaction::{Transaction, WatchedKeys};
+use crate::observers::tracking::Changed;
+use crate::registry::inbox::ServedCommand;
+use simurgh_cluster::SlotSet;
+use simurgh_cluster::group::GroupId;
+use simurgh_protocol::ShardSet;
+use simurgh_storage::Discarded;
+use simurgh_store::shards::contention::Contention;
+use simurgh_store::stream::log::Promise;
+use simurgh_store::stream::peers::ReplicaCandidate;
+
+/// What commands have set for the connection.
+#[derive(Debug, Default)]
+pub struct SessionState {
+    /// SELECT.
+    pub database: usize,
+    /// The client may do more than authenticate.
+    pub authenticated: bool,
+    pub identity: ClientIdentity,
+    /// CLIENT NO-TOUCH.
+    pub no_touch: bool,
+    pub is_monitor: bool,
+    pub is_subscriber: bool,
+    /// The commands come from this replica's primary.
+    pub is_primary: bool,
+    /// Set from the first REPLCONF on.
+    pub replica: Option<Box<ReplicaCandidate>>,
+    /// Between MULTI and EXEC.
+    pub transaction: Option<Transaction>,
+    pub watch: WatchedKeys,
+    pub durability: Durability,
+    pub caching: CachingState,
+    pub asking: Asking,
+    /// The running request's keys have been looked up for its route.
+    pub is_routed: bool,
+    /// In cluster mode, the state in which a request has last waited for a route until its time was up.
+    pub awaited_in_vain: Option<RouteState>,
+    /// The client is the source of a migration to this node.
+    pub import: Option<Box<ImportSession>>,
+}
+
+/// ASKING, which holds for the next request, or for the next transaction.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Asking {
+    #[default]
+    No,
+    /// The running request is ASKING itself.
+    Sent,
+    InForce,
+}
+
+impl Asking {
+    pub fn after_request(self, is_in_transaction: bool) -> Self {
+        if self == Self::Sent || (self == Self::InForce && is_in_transaction) { Self::InForce } else { Self::No }
+    }
+}
+
+/// What decides where a request in cluster mode is served.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct RouteState {
+    /// The version of the node's routes.
+    pub version: u64,
+    /// The number of groups that a redirect can name.
+    pub targets: Option<usize>,
+    pub is_primary: bool,
+    pub hears_majority: bool,
+}
+
+/// A migration that a client brings (`execution/slot_import.rs`).
+#[derive(Debug)]
+pub struct ImportSession {
+    pub cluster: GroupId,
+    pub number: u64,
+    pub slots: SlotSet,
+    /// How often the shards had been flushed when it began.
+    pub flushes: u64,
+}
+
+/// The batch of requests that is running.
+#[derive(Debug, Default)]
+pub struct BatchState {
+    /// The time of the running request, in milliseconds of Unix time. Quick requests share one reading of the clock.
+    pub now_ms: i64,
+    /// The same time in microseconds.
+    pub now_us: i64,
+    /// The cycle counter at that reading.
+    pub clock_ticks: u64,
+    /// The cycle counter when the running command began.
+    pub ticks: u64,
+    /// Executed commands that the shared counters still lack.
+    pub commands: u64,
+    /// Within EXEC, the number of its commands; 0 within a script outside EXEC.
+    pub executing: Option<usize>,
+    /// While a hold serves requests of several shards, or follows a wait in the queue: the cycle counter when it began.
+    pub wide_since: Option<u64>,
+    /// The hold's first run of plain commands may move from shard to shard.
+    pub slides: bool,
+    /// The running plain commands are reads whose keys are known to be in memory.
+    pub skips_loads: bool,
+    /// It outlasts the batch.
+    pub contention: Contention,
+    pub room: Room,
+    pub venue: Venue,
+}
+
+/// Where the next request runs (`execution/long_command.rs`).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Venue {
+    /// On the thread that holds its shards.
+    #[default]
+    Here,
+    /// The request is long, and waits for a hold of its own.
+    Due,
+    /// This is the worker.
+    Away,
+    /// This is the worker, and its one request has ended.
+    Done,
+}
+
+/// What the replies of one hold wait for. Each hold begins with a new one.
+#[derive(Debug, Default)]
+pub struct HoldState {
+    /// Where the hold's replies begin.
+    pub reply_start: usize,
+    /// The strongest promise that was in force earlier in the hold.
+    pub promise: Option<Promise>,
+    /// Where the reply of the last write under CLIENT DURABILITY NEXT ends.
+    pub chosen_until: Option<usize>,
+    /// A position that the replies wait for, besides those of the shards.
+    pub waits_for: u64,
+    /// The range of the latest replies that reveal no key, such as INFO and refusals. A hold with only such replies waits
+    /// for no position, so an operator can still see that the disk is full.
+    pub keyless: Option<(usize, usize)>,
+}
+
+/// Whether there is room for the next command.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Room {
+    /// Not checked yet.
+    #[default]
+    Unknown,
+    /// There is room, or eviction is making progress.
+    Enough,
+    /// Memory is full, and no key can be evicted.
+    None,
+    /// Memory is full, and the shards with keys to evict are busy. The request waits at least for this one too.
+    Awaited(u16),
+}
+
+impl Room {
+    /// The shard that the request needs besides its own, if any.
+    #[inline]
+    pub fn awaited_shards(self) -> ShardSet {
+        if let Self::Awaited(index) = self { ShardSet::one(index.into()) } else { ShardSet::EMPTY }
+    }
+}
+
+/// Results of commands that wait for the commit, besides [`simurgh_storage::Effects`].
+#[derive(Debug, Default)]
+pub struct Outbox {
+    /// Replies for waiting commands of other clients.
+    pub served: Vec<Served>,
+    /// Changed keys for clients that track by prefix.
+    pub changed_keys: Vec<Changed>,
+    /// Values to be freed on another thread; empty between commands.
+    pub discarded: Vec<Discarded>,
+}
+
+/// A reply for a blocked client, held until its log position is known.
+#[derive(Debug)]
+pub struct Served {
+    pub client: u64,
+    pub command: ServedCommand,
+}
+
+/// The script that a client runs.
+#[derive(Debug, Default)]
+pub struct ScriptState {
+    pub is_running: bool,
+    pub rules: ScriptRules,
+    pub has_written: bool,
+    pub errors: ScriptErrors,
+    /// The script ended early without any effect, and has to run again with all shards, or with the gate.
+    pub restarts: bool,
+    /// The gate is all that it lacks.
+    pub lacks_gate: bool,
+    /// The next request is such a second run.
+    pub is_second_run: bool,
+    /// The client runs in a fiber, so a script may begin.
+    pub in_turns: bool,
+}
+
+/// The restrictions on a running script.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ScriptRules {
+    /// The script may not write.
+    pub reads_only: bool,
+    /// Memory is full, and the script may not use more.
+    pub has_no_room: bool,
+    /// In cluster mode, all its keys must lie in one slot.
+    pub has_one_slot: bool,
+}
+
+/// The errors that the reply of a script holds.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct ScriptErrors {
+    /// Errors that came from the script's commands.
+    pub of_commands: u32,
+    /// The script raised an error itself.
+    pub has_own: bool,
+}

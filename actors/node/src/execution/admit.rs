@@ -1,0 +1,232 @@
+//! Admission: every check that may refuse a command, in the order in which Redis makes them.
+//!
+//! Clients, EXEC and scripts share these checks. A new rule is one flag in [`SpecialCases`] and one line in [`Client::admit`].
+//! Checks change no state, so a request may be checked twice. `refusal.rs` counts and answers refusals.
+
+use crate::client::Client;
+use crate::client::incoming::{Incoming, Prepared};
+use crate::client::state::{Room, ScriptRules};
+use crate::client::transaction::Transaction;
+use crate::execution::cases::SpecialCases;
+use crate::execution::refusal::Refusal;
+use crate::execution::residence::Residence;
+use crate::execution::role_rules::check_from_primary;
+use crate::execution::routing::Router;
+use simurgh_kernel::time;
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Origin, TableError, check_arity};
+use simurgh_protocol::resp::Protocol;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_scripting::ScriptFlags;
+use simurgh_store::control::pause::Paused;
+use simurgh_store::scripting::intent::may_write;
+
+const SAVE_FAILED: CommandError = CommandError::Text(
+    "MISCONF Redis is configured to save RDB snapshots, but it's currently unable to persist to disk. Commands that may modify the \
+     data set are disabled, because this instance is configured to report errors during writes if RDB snapshotting fails \
+     (stop-writes-on-bgsave-error option). Please check the Redis logs for details about the RDB error.",
+);
+
+const OUT_OF_MEMORY: &str = "OOM command not allowed when used memory > 'maxmemory'.";
+
+/// A script's records join the stream together, so they stay in memory until the script ends.
+const SCRIPT_CHANGES_MAX: usize = 512 << 20;
+
+type Admission = Result<(), CommandError>;
+
+#[inline]
+fn refuse_if(condition: bool, text: &'static str) -> Admission {
+    if condition { Err(CommandError::Text(text)) } else { Ok(()) }
+}
+
+impl Client {
+    /// The command that a request names, if it exists, has the right number of arguments and is admitted.
+    #[inline]
+    pub(super) fn admit_request(&self, found: Lookup, args: &Args<'_>) -> Result<Command, Refusal> {
+        let command = match found {
+            Lookup::Found(command) => check_arity(command.spec(), args.len()).map(|()| command)?,
+            Lookup::UnknownCommand if args.is(0, "POST") || args.is(0, "Host:") => return Err(Refusal::Http),
+            // Not looked up again: the table still has the commands that `rename-command` has removed.
+            Lookup::UnknownCommand => return Err(TableError::unknown_command(args).into()),
+            Lookup::UnknownSubcommand(_) | Lookup::MissingSubcommand(_) => simurgh_protocol::command::resolve(args)?,
+        };
+        self.admit(Origin::Client, command, args)?;
+        Ok(command)
+    }
+
+    /// Whether a command with the right number of arguments may run now, or be queued by MULTI.
+    pub fn admit(&self, origin: Origin, command: Command, args: &Args<'_>) -> Admission {
+        let (cases, flags) = (self.special_cases(), command.spec().flags);
+        if origin == Origin::Script {
+            self.check_script_call(command)?;
+        }
+        if origin == Origin::Primary {
+            return check_from_primary(command);
+        }
+        if cases.is_empty() {
+            return Ok(());
+        }
+        if let Some(import) = &self.session.import {
+            return import.admit(self, command, args);
+        }
+        let for_request = |case| origin == Origin::Client && cases.contains(case);
+        refuse_if(
+            for_request(SpecialCases::UNAUTHENTICATED) && !flags.contains(CommandFlags::NO_AUTH),
+            "NOAUTH Authentication required.",
+        )?;
+        refuse_if(
+            for_request(SpecialCases::QUEUING) && flags.contains(CommandFlags::NO_MULTI),
+            "ERR Command not allowed inside a transaction",
+        )?;
+        if cases.contains(SpecialCases::RESTRICTED) {
+            self.check_permission(origin, command, args)?;
+        }
+        if cases.contains(SpecialCases::METERED) {
+            self.check_limits(origin, command)?;
+        }
+        if cases.contains(SpecialCases::ROLE)
+            && let Some(router) = Router::of(self)
+        {
+            router.check(origin, command, args)?;
+        }
+        if for_request(SpecialCases::ROLE) {
+            self.check_redirect(command, args)?;
+        }
+        refuse_if(cases.contains(SpecialCases::OUT_OF_MEMORY) && self.needs_memory(origin, command), OUT_OF_MEMORY)?;
+        if cases.contains(SpecialCases::DISK_FAILING) && self.begins_to_write(origin, command) {
+            self.check_disk()?;
+        }
+        if cases.contains(SpecialCases::ENGINE) && self.begins_to_write(origin, command) {
+            Residence(self).check_write(self.needs_memory(origin, command))?;
+        }
+        if cases.contains(SpecialCases::ROLE) && self.begins_to_write(origin, command) {
+            self.check_role()?;
+        }
+        if for_request(SpecialCases::SUBSCRIBED) {
+            self.check_subscriber(command)?;
+        }
+        if cases.contains(SpecialCases::ROLE) {
+            self.check_freshness(origin, command)?;
+        }
+        refuse_if(
+            for_request(SpecialCases::LOADING) && !flags.contains(CommandFlags::LOADING)
+                || for_request(SpecialCases::ROLE) && self.must_await_snapshot(command),
+            "LOADING Redis is loading the dataset in memory",
+        )?;
+        let uses_keys = flags.contains(CommandFlags::READONLY) || command.has(CommandTraits::REPLICATED);
+        refuse_if(
+            for_request(SpecialCases::MONITORED) && self.session.is_monitor && uses_keys,
+            "ERR Replica can't interact with the keyspace",
+        )
+    }
+
+    /// Whether a script with these flags may begin, and what its commands may do. `is_ro` is true for EVAL_RO and FCALL_RO.
+    pub fn admit_script(&self, flags: ScriptFlags, is_ro: bool) -> Result<ScriptRules, CommandError> {
+        if self.has_role_rules() {
+            self.check_script_role(flags)?;
+        }
+        let is_full = self.batch.room == Room::None || Residence(self).is_full();
+        let has_no_room = is_full && !(flags.are_given && flags.allow_oom);
+        if flags.are_given && !flags.no_writes {
+            refuse_if(is_ro, "ERR Can not execute a script with write flag using *_ro command.")?;
+            self.check_disk()?;
+            if !self.effects.is_halfway() {
+                Residence(self).check_write(has_no_room)?;
+            }
+            refuse_if(has_no_room, OUT_OF_MEMORY)?;
+        }
+        let has_one_slot = flags.are_given && !flags.allow_cross_slot_keys;
+        Ok(ScriptRules { reads_only: is_ro || (flags.are_given && flags.no_writes), has_no_room, has_one_slot })
+    }
+
+    /// Whether the command would be the first write of its request. A transaction or a script that has begun to write must
+    /// be able to finish.
+    fn begins_to_write(&self, origin: Origin, command: Command) -> bool {
+        let writes = command.spec().flags.contains(CommandFlags::WRITE);
+        match origin {
+            Origin::Client => writes || self.transaction_run_by(command).is_some_and(Transaction::writes),
+            Origin::Script => writes && !self.script.has_written,
+            Origin::Transaction | Origin::Primary | Origin::Replay | Origin::Timer => false,
+        }
+    }
+
+    /// Whether the command is refused while memory is full.
+    pub(super) fn needs_memory(&self, origin: Origin, command: Command) -> bool {
+        let grows = command.spec().flags.contains(CommandFlags::DENYOOM);
+        match origin {
+            Origin::Client => grows || self.transaction_run_by(command).is_some_and(Transaction::needs_memory),
+            Origin::Script => grows && self.script.rules.has_no_room && !self.script.has_written,
+            Origin::Transaction | Origin::Primary | Origin::Replay | Origin::Timer => false,
+        }
+    }
+
+    /// The client's transaction, if the command is EXEC.
+    pub(super) fn transaction_run_by(&self, command: Command) -> Option<&Transaction> {
+        self.session.transaction.as_ref().filter(|_| command == Command::EXEC)
+    }
+
+    fn check_script_call(&self, command: Command) -> Admission {
+        let flags = command.spec().flags;
+        refuse_if(
+            flags.contains(CommandFlags::NOSCRIPT) && !self.node.scripting.may_call(command),
+            "ERR This Redis command is not allowed from script",
+        )?;
+        refuse_if(
+            self.script.rules.reads_only && command.has(CommandTraits::REPLICATED),
+            "ERR Write commands are not allowed from read-only scripts.",
+        )?;
+        refuse_if(
+            command.has(CommandTraits::REPLICATED) && self.effects.memory() > SCRIPT_CHANGES_MAX,
+            "ERR the script has changed too much: its changes must fit into 512 MiB",
+        )
+    }
+
+    /// Refuses a write while the append-only file or snapshots fail.
+    pub(super) fn check_disk(&self) -> Admission {
+        if self.effects.is_halfway() {
+            return Ok(());
+        }
+        if let Some(why) = self.node.store.log.refusal() {
+            return Err(CommandError::Owned(format!("MISCONF Errors writing to the AOF file: {why}")));
+        }
+        let config = &self.live().config;
+        let counts_on_snapshots = config.stop_writes_on_save_error && self.node.store.counts_on_snapshots(config);
+        if counts_on_snapshots && self.node.store.persistence.save_failed() { Err(SAVE_FAILED) } else { Ok(()) }
+    }
+
+    /// In RESP2 a subscriber could not tell the replies of most commands from messages.
+    fn check_subscriber(&self, command: Command) -> Admission {
+        if self.reply.protocol() == Protocol::Resp3
+            || command.has(CommandTraits::RUNS_SUBSCRIBED)
+            || !self.shared.subscriptions.any()
+        {
+            return Ok(());
+        }
+        Err(CommandError::Owned(format!(
+            "ERR Can't execute '{}': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are allowed in this context",
+            command.spec().name
+        )))
+    }
+
+    /// Whether CLIENT PAUSE holds a request back. What would be refused anyway is refused at once.
+    #[inline]
+    pub fn is_held_back(&self, incoming: &Incoming, next: &Prepared) -> bool {
+        self.node.store.pause.at(time::wall_ms).is_some_and(|paused| self.waits_for_end_of(paused, incoming, next))
+    }
+
+    #[cold]
+    fn waits_for_end_of(&self, paused: Paused, incoming: &Incoming, next: &Prepared) -> bool {
+        let Lookup::Found(command) = next.found else { return false };
+        let spec = command.spec();
+        let is_refused = check_arity(spec, next.request.args_count).is_err()
+            || (!self.session.authenticated && !spec.flags.contains(CommandFlags::NO_AUTH));
+        if is_refused || self.session.is_monitor {
+            return false;
+        }
+        match (paused, &self.session.transaction) {
+            (Paused::All, _) => true,
+            (Paused::Writes, _) if self.awaits_failover(command, &incoming.args(next)) => true,
+            (Paused::Writes, Some(transaction)) if command == Command::EXEC => transaction.may_write(),
+            (Paused::Writes, _) => may_write(&self.node.scripting, command, &incoming.args(next)),
+        }
+    }
+}

@@ -1,0 +1,328 @@
+//! Runs a client's batch of requests: takes the shards that they need, executes them, and commits before each release.
+
+use crate::client::Client;
+use crate::client::incoming::{Incoming, Prepared};
+use crate::client::state::{Room, Venue};
+use crate::execution::eviction::{evict_awaited, make_room, make_room_for_growth, shards_to_evict_from};
+use crate::execution::long_command::run_on_worker;
+use crate::execution::script::turns::run_in_turns;
+use crate::execution::walk::walk_through_hold;
+use crate::execution::wide_hold::shards_to_ask_for;
+use crate::node::Node;
+use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::mailbox::Entered;
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_protocol::command::{Command, CommandTraits, Lookup, Origin};
+use simurgh_protocol::knobs::Knob;
+use simurgh_store::shards::{HeldShards, NoShards, ShardHold};
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// Bytes of replies to build before trying to send.
+const OUTPUT_STEP: usize = 256 * 1024;
+
+const OUTPUT_STEP_UNAUTHENTICATED: usize = 1024;
+
+/// Where a client is after [`run_batch`].
+pub enum Ran {
+    /// Here, with nothing left to execute, or something to wait for first.
+    Here(Box<Client>),
+    /// In the queue of a busy shard, or in a long script or command. It will come back through its inbox.
+    Away,
+    /// Here, because other connections are due. It should run again soon.
+    Busy(Box<Client>),
+}
+
+/// Executes the client's parsed requests.
+pub fn run_batch(node: &Node, mut client: Box<Client>) -> Ran {
+    client.begin_batch();
+    if let Some(wanted) = client.shards_to_retry() {
+        client = match enter(node, wanted, client) {
+            Ran::Here(client) => client,
+            elsewhere @ (Ran::Away | Ran::Busy(_)) => return elsewhere,
+        };
+    }
+    if client.pending.walking.is_none() {
+        client.run_ahead(node);
+        if client.is_walk_paused() {
+            return Ran::Busy(client);
+        }
+    }
+    while client.may_continue() {
+        let Some(next) = client.incoming.peek().filter(|next| !client.is_held_back(&client.incoming, next)) else {
+            break;
+        };
+        if client.incoming.is_outdated(next, &node.scripting) {
+            client.incoming.find_plugins(&node.scripting, &node.store.layout);
+            continue;
+        }
+        let mut wanted = client.shards_wanted(next);
+        let scripts = &node.scripting.running;
+        if scripts.is_busy() && client.refuse_as_busy(scripts.busy()) {
+            continue;
+        }
+        client.make_room();
+        if let Room::Awaited(_) = client.batch.room {
+            wanted |= client.batch.room.awaited_shards() | shards_to_evict_from(node, &client.live);
+        }
+        if wanted.is_empty() {
+            client.run_without_shards();
+            continue;
+        }
+        let wanted = shards_to_ask_for(&mut client, node, wanted);
+        client = match enter(node, wanted, client) {
+            Ran::Here(client) => client,
+            elsewhere @ (Ran::Away | Ran::Busy(_)) => return elsewhere,
+        };
+    }
+    client.end_batch();
+    Ran::Here(client)
+}
+
+/// Runs the client with the `wanted` shards, here or in the queue of a busy one.
+#[inline]
+fn enter(node: &Node, wanted: ShardSet, client: Box<Client>) -> Ran {
+    match node.store.shards.enter(wanted, client) {
+        Entered::Here(mut held, job) => {
+            let mut client = Client::from_job(job);
+            client.widen(node, &mut held);
+            match run_with(client, &mut held) {
+                Some(client) if client.is_walk_paused() => Ran::Busy(client),
+                Some(client) => Ran::Here(client),
+                None => Ran::Away,
+            }
+        }
+        Entered::Queued => Ran::Away,
+    }
+}
+
+/// Runs a client whose shards are held. Returns `None` if a long script or command has taken client and shards with it.
+#[inline]
+pub(super) fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
+    if let Room::Awaited(index) = client.batch.room {
+        client.batch.room = evict_awaited(&client.node, held, index.into());
+        if client.node.observers.tracking.is_active() {
+            client.tell_before();
+        }
+    }
+    if client.pending.blocked.is_none() && client.incoming.peek().is_some_and(|next| client.needs_fiber(next)) {
+        return run_in_fibers(client, held);
+    }
+    if client.batch.venue == Venue::Due {
+        run_on_worker(client, held);
+        return None;
+    }
+    let _guard = AbortOnUnwind::new();
+    client.run_held(held);
+    if client.pending.walking.is_some() {
+        walk_through_hold(&mut client, held);
+    }
+    Some(client)
+}
+
+/// Runs scripts for as long as the hold has their shards. Each gets only its own, so a long one leaves the rest to the caller.
+fn run_in_fibers(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
+    let wide_since = client.batch.wide_since;
+    while let Some(next) = client.incoming.peek().filter(|next| client.needs_fiber(next)) {
+        let needed = client.shards_wanted(next);
+        if !held.set_with_gate().covers(needed) {
+            break;
+        }
+        let requests_left = client.incoming.waiting().len();
+        client.batch.wide_since = wide_since;
+        client = run_in_turns(client, held, needed)?;
+        if wide_since.is_none() || !client.may_continue() || client.incoming.waiting().len() == requests_left {
+            break;
+        }
+    }
+    Some(client)
+}
+
+/// Whether full memory could refuse the client's next request, or a command within it.
+fn may_grow_data(client: &Client) -> bool {
+    let Some(Lookup::Found(command)) = client.incoming.peek().map(|next| next.found) else { return false };
+    client.needs_memory(Origin::Client, command)
+        || command.has(CommandTraits::RUNS_SCRIPT | CommandTraits::REPLICATED)
+        || client.transaction_run_by(command).is_some_and(|queued| queued.needs_fiber() && queued.may_write())
+        || client.session.import.is_some()
+}
+
+/// Blocks this thread for the rest of another client's DEBUG SLEEP. The simulator's threads do not block.
+#[cold]
+fn stand_still(node: &Node, until_ns: u64) {
+    let left = Duration::from_nanos(until_ns.saturating_sub(time::monotonic_ns()));
+    let _ = !left.is_zero() && time::stand_still(left);
+    let _ = node.debug.sleeps_until_ns.compare_exchange(until_ns, 0, Relaxed, Relaxed);
+}
+
+impl Client {
+    /// Begins a batch. All its requests see the same configuration.
+    pub fn begin_batch(&mut self) {
+        let still_until_ns = self.node.debug.sleeps_until_ns.load(Relaxed);
+        if still_until_ns > 0 {
+            stand_still(&self.node, still_until_ns);
+        }
+        self.refresh();
+        self.batch.now_us = time::wall_us();
+        self.batch.now_ms = self.batch.now_us.div_euclid(1000);
+        self.shared.last_interaction_ms.store(self.batch.now_ms, Relaxed);
+        self.publish_input();
+        if self.node.observers.tracking.is_active() {
+            self.tell_before();
+        }
+        self.batch.ticks = time::ticks();
+        self.batch.clock_ticks = self.batch.ticks;
+        self.limit_replies();
+        self.output.end = self.reply.len()
+            + if self.session.authenticated { Knob::OutputStep.or(OUTPUT_STEP) } else { OUTPUT_STEP_UNAUTHENTICATED };
+    }
+
+    /// A batch has ended, or stops for a while: its next request may wait for ever, or never run.
+    #[inline(always)]
+    pub fn end_batch(&mut self) {
+        if !self.outbox.changed_keys.is_empty() {
+            self.broadcast_changes();
+        }
+        self.publish_commands();
+        self.publish();
+    }
+
+    /// Evicts keys for the next request, if memory is full. No shard may be held.
+    #[inline]
+    fn make_room(&mut self) {
+        if self.live.config.max_memory_bytes > 0 && self.batch.room == Room::Unknown {
+            self.batch.room = if may_grow_data(self) {
+                make_room_for_growth(&self.node, &self.live)
+            } else {
+                make_room(&self.node, &self.live);
+                Room::Enough
+            };
+            if self.node.observers.tracking.is_active() {
+                self.tell_before();
+            }
+        }
+    }
+
+    fn run_without_shards(&mut self) {
+        let mut incoming = std::mem::take(&mut self.incoming);
+        if let Some(next) = incoming.peek()
+            && self.run_request(&incoming, next, &mut NoShards)
+        {
+            self.end_request(next.found, None);
+            incoming.advance();
+        }
+        self.incoming = incoming;
+        self.end_without_hold();
+    }
+
+    /// Executes requests for as long as they need no other shards, then commits.
+    pub(super) fn run_held(&mut self, held: &mut ShardHold<'_>) {
+        self.begin_hold();
+        if self.pending.blocked.is_some() {
+            self.retry(held);
+        }
+        let mut lent = std::mem::take(&mut self.incoming);
+        let incoming = &mut *lent;
+        if incoming.is_fresh() {
+            self.prefetch(incoming.ahead(), held);
+        }
+        while let Some(next) = incoming.peek().filter(|next| self.may_run_held(incoming, next, held.set_with_gate())) {
+            if next.plain.is_some() && self.batch.venue == Venue::Here && self.run_plain(incoming, held) {
+                continue;
+            }
+            let next = &incoming.waiting()[0];
+            if incoming.is_outdated(next, &self.node.scripting) {
+                incoming.find_plugins(&self.node.scripting, &self.node.store.layout);
+                continue;
+            }
+            if self.needs_worker(incoming, next, held) {
+                break;
+            }
+            if !self.run_request(incoming, next, &mut HeldShards(held)) {
+                if std::mem::take(&mut self.script.lacks_gate) {
+                    incoming.widen_next(ShardSet::GATE);
+                } else if self.script.is_second_run && self.pending.wait.is_none() {
+                    self.node.scripting.wide.learn(&incoming.args(next), &self.node.store.layout);
+                    incoming.widen_next(self.node.store.shards.all());
+                }
+                break;
+            }
+            self.end_request(next.found, Some((held, next.placement.shards())));
+            incoming.advance();
+        }
+        self.incoming = lent;
+        self.end_hold(held);
+    }
+
+    /// Whether the next request can run within a hold of `set`. A pause begins with all shards held, so a check at this
+    /// point never misses one. Eviction needs the shards released.
+    #[inline]
+    fn may_run_held(&self, incoming: &Incoming, next: &Prepared, set: ShardSet) -> bool {
+        let max = self.live.config.max_memory_bytes as usize;
+        self.may_continue()
+            && if self.is_ordinary() {
+                next.placement.is_within(&set)
+            } else {
+                set.covers(self.shards_wanted_by_state(next))
+            }
+            && !self.is_in_the_way()
+            && matches!(self.batch.venue, Venue::Here | Venue::Away)
+            && (self.script.in_turns || !self.needs_fiber(next))
+            && !self.is_held_back(incoming, next)
+            && (max == 0 || self.batch.room != Room::Unknown || !self.node.store.exceeds_memory(max))
+    }
+
+    /// Whether the hold ends only because the batch needs another one.
+    pub(super) fn continues_with_other_shards(&self, held: &ShardHold<'_>) -> bool {
+        self.incoming
+            .peek()
+            .is_some_and(|next| !held.set_with_gate().covers(self.shards_wanted(next)) || self.is_in_the_way())
+    }
+
+    /// Whether the next request runs to its end on this thread, in one hold.
+    #[inline]
+    pub(super) fn runs_in_place(&self) -> bool {
+        self.batch.venue == Venue::Here
+            && self.pending.blocked.is_none()
+            && self.is_ordinary()
+            && self.incoming.peek().is_some_and(|next| !next.needs_fiber)
+    }
+
+    /// Whether a request runs a script or MIGRATE, directly or by EXEC.
+    #[inline]
+    fn needs_fiber(&self, next: &Prepared) -> bool {
+        match &self.session.transaction {
+            None => next.needs_fiber,
+            Some(transaction) => transaction.needs_fiber() && matches!(next.found, Lookup::Found(Command::EXEC)),
+        }
+    }
+
+    /// The shards that the next request needs.
+    #[inline]
+    pub(super) fn shards_wanted(&self, next: &Prepared) -> ShardSet {
+        if self.is_ordinary() { next.placement.shards() } else { self.shards_wanted_by_state(next) }
+    }
+
+    /// Whether a request needs only the shards of its own keys.
+    #[inline]
+    fn is_ordinary(&self) -> bool {
+        self.pending.walking.is_none() && self.session.transaction.is_none() && self.session.watch.is_empty()
+    }
+
+    /// The shards of a request in the middle of a walk or a transaction, or with watched keys.
+    fn shards_wanted_by_state(&self, next: &Prepared) -> ShardSet {
+        let Lookup::Found(command) = next.found else { return ShardSet::EMPTY };
+        if let Some(walking) = &self.pending.walking {
+            return ShardSet::one(walking.walk.shard(&self.node.store.layout));
+        }
+        let watched =
+            if command.has(CommandTraits::ENDS_WATCH) { self.session.watch.shards() } else { ShardSet::EMPTY };
+        match &self.session.transaction {
+            Some(transaction) if command == Command::EXEC => transaction.shards() | watched,
+            // A command that is only queued needs no shard.
+            Some(_) => watched,
+            None => next.placement.shards() | watched,
+        }
+    }
+}

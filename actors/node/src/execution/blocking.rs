@@ -1,0 +1,372 @@
+//! Blocking commands: how a wait begins, is served, or is cancelled.
+//!
+//! A blocked command is queued in the shards of its keys, while its connection keeps reading and sending. A writer runs
+//! the blocked commands before it releases the shards, so no other command comes between. Their effects follow the
+//! write in the log, and their replies carry that position. A blocked command gets further shards only if they are
+//! idle. Otherwise its own client retries, and another client may come first.
+//!
+//! A wait ends exactly once: the first change from `Waiting` decides how. The steps that follow a command and need its shards
+//! are in `run_waiting`. Those that need its client are in `answer_wait`.
+
+use crate::client::Client;
+use crate::client::durability::{ROLE_CHANGED, UNBLOCKED};
+use crate::client::state::Served;
+use crate::client::wait::{Close, KeyWait};
+use crate::execution::accounting::{Sizes, encoded_bytes};
+use crate::execution::routing::Router;
+use crate::node::Node;
+use crate::registry::inbox::{ConnectionMessage, ServedCommand, WaitEnd};
+use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
+use simurgh_kernel::time;
+use simurgh_protocol::command::{Command, CommandFlags, DataCommand, Lookup};
+use simurgh_protocol::{Args, Reply, ShardSet};
+use simurgh_storage::blocking::{BlockRequest, ReadyKey, Waiter, WaiterSession, WaiterState};
+use simurgh_storage::{Shard, Shards, WaitCursor, execute};
+use simurgh_store::control::pause::Paused;
+use simurgh_store::shards::placement::place;
+use simurgh_store::shards::{HeldShards, ShardHold, hold_set};
+use simurgh_store::stream::log::Promise;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// A timed retry that could not run, as in a pause, is due again after this many milliseconds.
+const HELD_BACK_RETRY_MS: i64 = 100;
+
+/// The shards of the keys that are waited for.
+fn shards_of_keys(node: &Node, waiter: &Waiter) -> ShardSet {
+    waiter.keys.iter().map(|key| node.store.layout.shard_of(&node.store.layout.hasher.key(key))).collect()
+}
+
+/// Removes a waiter from its keys' queues, whose shards are held.
+fn leave_queues(node: &Node, waiter: &Waiter, shards: &mut dyn Shards) {
+    for key in &waiter.keys {
+        let index = node.store.layout.shard_of(&node.store.layout.hasher.key(key));
+        shards.shard(index).stop_waiting(key, waiter);
+    }
+}
+
+fn writes(waiter: &Waiter) -> bool {
+    Command::Data(waiter.command).spec().flags.contains(CommandFlags::WRITE)
+}
+
+impl Client {
+    /// The deadline of the client's blocking command, if any.
+    pub fn wait_deadline(&self) -> Option<u64> {
+        self.pending.blocked.as_ref().and_then(|wait| wait.deadline_ns)
+    }
+
+    /// When the blocking command times out or runs again, whichever comes first.
+    pub fn wait_alarm(&self) -> Option<u64> {
+        let wait = self.pending.blocked.as_ref()?;
+        wait.deadline_ns.into_iter().chain(wait.waiter.retry_ns()).min()
+    }
+
+    /// Handles [`Client::wait_alarm`]. Returns the waiter to dequeue if the wait has timed out.
+    pub fn end_or_retry_wait(&mut self) -> Option<Arc<Waiter>> {
+        // A connection whose retry waits for a pause reads nothing, so it would not notice that its client has left.
+        let may_retry = !self.is_retry_held_back();
+        let wait = self.pending.blocked.as_mut()?;
+        // Another client may have moved the retry since the alarm was set, so only the clock tells a timeout.
+        let is_timeout =
+            wait.deadline_ns.is_some_and(|at| wait.waiter.retry_ns().is_none() || at <= time::monotonic_ns());
+        if is_timeout {
+            return self.give_up_wait();
+        }
+        wait.waiter.set_retry_ns(Some(time::monotonic_in(HELD_BACK_RETRY_MS)));
+        wait.retries |= may_retry;
+        None
+    }
+
+    /// Blocks the client in the command that just ran, whose shards are held.
+    pub(crate) fn begin_wait(
+        &mut self,
+        command: DataCommand,
+        args: &Args<'_>,
+        block: BlockRequest,
+        shards: &mut dyn Shards,
+    ) {
+        let terms = WaiterSession {
+            client: self.shared.id,
+            database: self.session.database,
+            protocol: self.reply.protocol(),
+            no_touch: self.session.no_touch,
+            is_tracked: self.tracks(Command::Data(command)),
+            shards: place(Command::Data(command), args, &self.node.store.layout).shards(),
+        };
+        let retry_ns = block.retry_in_ms.map(time::monotonic_in);
+        let waiter = Arc::new(Waiter::new(terms, command, args, block));
+        waiter.set_retry_ns(retry_ns);
+        for key in &waiter.keys {
+            let key = self.node.store.layout.hasher.key(key);
+            shards.shard(self.node.store.layout.shard_of(&key)).wait(&key, &waiter);
+        }
+        self.shared.set_waiter(Some(waiter.clone()));
+        if self.shared.close_asap.load(Relaxed) {
+            // The client was killed before its wait was registered.
+            self.shared.stop_wait();
+        }
+        let deadline_ns = waiter.deadline_ms.map(|at| time::monotonic_in(at.saturating_sub(self.batch.now_ms)));
+        self.pending.blocked =
+            Some(KeyWait { waiter, deadline_ns, is_silent: self.output.mode.is_silent(), retries: false });
+        // The command is counted when it is answered.
+        self.batch.commands = self.batch.commands.saturating_sub(1);
+    }
+
+    /// The shards that the client wants for another try.
+    pub(crate) fn shards_to_retry(&self) -> Option<ShardSet> {
+        self.pending.blocked.as_ref().filter(|wait| wait.retries).map(|wait| wait.waiter.terms.shards)
+    }
+
+    /// Whether a pause holds back the client's next try of its blocked command.
+    #[cold]
+    pub fn is_retry_held_back(&self) -> bool {
+        let (Some(wait), Some(paused)) = (&self.pending.blocked, self.node.store.pause.at(time::wall_ms)) else {
+            return false;
+        };
+        paused == Paused::All || writes(&wait.waiter)
+    }
+
+    /// Retries the blocked command with its shards held, then serves the waiters behind it.
+    #[cold]
+    pub(super) fn retry(&mut self, held: &mut ShardHold<'_>) {
+        let is_held_back = self.is_retry_held_back();
+        let Some(wait) = self.pending.blocked.as_mut().filter(|_| !is_held_back) else { return };
+        wait.retries = false;
+        let waiter = wait.waiter.clone();
+        // No admitted write stands behind a timed retry, so it needs its own admission.
+        if waiter.retry_ns().is_some() && writes(&waiter) && self.check_disk().and(self.check_role()).is_err() {
+            return waiter.set_retry_ns(Some(time::monotonic_in(HELD_BACK_RETRY_MS)));
+        }
+        waiter.take_asked_back();
+        if let Some(served) = self.run_waiting(&waiter, held) {
+            self.answer_served(served);
+        }
+        // The waiters behind this one were held back for its retry, so serve them whatever its result.
+        let database = waiter.terms.database;
+        self.effects.ready.extend(waiter.keys.iter().map(|key| ReadyKey { database, key: key.clone() }));
+        self.commit_request(held, None);
+    }
+
+    /// Runs the commands that wait for keys which have changed, until no such key is left.
+    #[cold]
+    pub(crate) fn serve_ready(&mut self, held: &mut ShardHold<'_>) {
+        // The waking command may have been slow, and its keys may have expired since.
+        self.read_clock();
+        while let Some(ready) = self.effects.ready.pop_front() {
+            let key = self.node.store.layout.hasher.key(&ready.key);
+            let index = self.node.store.layout.shard_of(&key);
+            let mut cursor = WaitCursor::default();
+            let mut overtaking = has(Mistake::Overtaking).then(|| held.get(index).waiters(ready.database, &key));
+            while let Some(waiter) = match &mut overtaking {
+                None => held.get(index).next_waiter(ready.database, &key, &mut cursor),
+                Some(waiters) => waiters.pop_back(),
+            } {
+                let has_shards = held.try_extend(waiter.terms.shards);
+                self.notice_trackers();
+                if !has_shards {
+                    reached(Point::RetryOfWaiter);
+                    if !has(Mistake::ForgottenRetry) {
+                        waiter.ask_back();
+                        self.tell(&waiter, ConnectionMessage::Retry);
+                    }
+                    // Later waiters must not overtake this one.
+                    break;
+                }
+                if let Some(command) = self.run_waiting(&waiter, held) {
+                    self.outbox.served.push(Served { client: waiter.terms.client, command });
+                }
+            }
+        }
+    }
+
+    fn tell(&self, waiter: &Waiter, message: ConnectionMessage) {
+        if let Some(shared) = self.node.clients.get(waiter.terms.client) {
+            shared.inbox.send(message);
+        }
+    }
+
+    /// Runs a blocked command. Returns its reply, or `None` if it stays blocked or its wait has ended.
+    fn run_waiting(&mut self, waiter: &Arc<Waiter>, held: &mut ShardHold<'_>) -> Option<ServedCommand> {
+        // During a failover's last step, a pop would no longer reach the new primary.
+        let replication = &self.node.store.replication;
+        let is_demoted = replication.is_replica() && replication.peers().role().is_failing_over();
+        let is_frozen = Router::of(self).is_some_and(|router| !router.may_run(waiter));
+        if is_demoted || is_frozen || !waiter.turn(WaiterState::Waiting, WaiterState::Served) {
+            return None;
+        }
+        let own = std::mem::replace(&mut self.reply, Reply::new(waiter.terms.protocol));
+        let database = std::mem::replace(&mut self.session.database, waiter.terms.database);
+        let no_touch = std::mem::replace(&mut self.session.no_touch, waiter.terms.no_touch);
+        // The source of an import sees expired keys, but the clients that it serves do not.
+        let shows_expired = self.effects.shows_expired;
+        self.effects.shows_expired &= waiter.terms.client == self.shared.id;
+        let mut shards = HeldShards(held);
+        let started = time::ticks();
+        let succeeded = self.with_context(&mut shards, None, |cx| execute(waiter.command, cx, &waiter.args(), None));
+        let nanos = time::ticks_to_ns(started, time::ticks());
+        let mut reply = std::mem::replace(&mut self.reply, own);
+        (self.session.database, self.session.no_touch) = (database, no_touch);
+        (self.effects.shows_expired, self.effects.has_unusual_reply) = (shows_expired, false);
+        if let Some(block) = self.effects.block.take() {
+            waiter.set_retry_ns(block.retry_in_ms.map(time::monotonic_in));
+            waiter.turn(WaiterState::Served, WaiterState::Waiting);
+            // The waiter's timeout may have passed meanwhile.
+            self.tell(waiter, ConnectionMessage::Look);
+            return None;
+        }
+        waiter.turn(WaiterState::Served, WaiterState::Ended);
+        leave_queues(&self.node, waiter, &mut shards);
+        self.announce(self.reply.len(), waiter.terms.client);
+        if waiter.terms.is_tracked {
+            waiter.keys.iter().for_each(|key| self.node.observers.track_read(key, waiter.terms.client));
+        }
+        self.count_waiter(waiter, nanos, reply.len() as u64);
+        if !succeeded {
+            self.node.stats.failed_after_wait(waiter.command, reply.bytes());
+        }
+        Some(ServedCommand { reply: std::mem::take(reply.buffer()), nanos, succeeded })
+    }
+
+    /// Counts a command whose wait has ended, like one that did not wait.
+    fn count_waiter(&self, waiter: &Waiter, nanos: u64, reply: u64) {
+        let sender = self.node.clients.get(waiter.terms.client).unwrap_or_else(|| self.shared.clone());
+        let (command, args) = (Command::Data(waiter.command), waiter.args());
+        let sizes = Sizes { request: encoded_bytes(&args) as u64, reply };
+        self.count_command(&sender, (command, &args), sizes, nanos, true);
+    }
+
+    /// Sends the served waiters their replies, which wait for log `position`.
+    pub(crate) fn deliver_served(&mut self, position: u64) {
+        for Served { client, command } in self.outbox.served.drain(..) {
+            if let Some(shared) = self.node.clients.get(client) {
+                shared.inbox.send(ConnectionMessage::Served { command, position });
+            }
+        }
+    }
+
+    /// Takes the reply of the command that another client has run. Its changes have joined the stream up to `position`.
+    pub fn accept_served(&mut self, served: ServedCommand, position: u64) {
+        let Some(wait) = &self.pending.blocked else { return };
+        if writes(&wait.waiter) && !has(Mistake::UnfinishedWaiter) {
+            self.session.durability.logged(position);
+        }
+        if let Some(promise) = self.promise().filter(|_| !wait.is_silent) {
+            self.hold_from(self.reply.len(), position, promise);
+        }
+        self.answer_served(served);
+    }
+
+    fn answer_served(&mut self, served: ServedCommand) {
+        self.answer_wait(served.nanos, |client, waiter| {
+            client.reply.buffer().extend_from_slice(&served.reply);
+            if served.succeeded && writes(waiter) && !has(Mistake::UnfinishedWaiter) {
+                client.session.durability.note_write();
+            }
+        });
+    }
+
+    /// Ends the blocked request with the reply that `answer` writes. `nanos` is the time of the command's last run.
+    fn answer_wait(&mut self, nanos: u64, answer: impl FnOnce(&mut Self, &Waiter)) -> Option<Arc<Waiter>> {
+        let KeyWait { waiter, is_silent, .. } = self.pending.blocked.take()?;
+        // The wait was no idleness, so `timeout` counts from here.
+        self.shared.last_interaction_ms.store(time::wall_ms(), Relaxed);
+        self.shared.set_waiter(None);
+        self.batch.commands += 1;
+        self.publish_commands();
+        let (command, mark) = (Command::Data(waiter.command), self.reply.len());
+        answer(self, &waiter);
+        if self.session.identity.is_metered {
+            if !self.meter_late_reply(command, mark) {
+                self.node.stats.failed_after_wait(waiter.command, &self.reply.bytes()[mark..]);
+            }
+            let args = waiter.args();
+            let sizes = Sizes { request: encoded_bytes(&args) as u64, reply: self.reply.size_from(mark) as u64 };
+            self.note_hot_keys(command, &args, sizes.reply, nanos);
+            // In whole microseconds, so that its sum with the waking command is that of INFO commandstats.
+            self.note_slot_load(command, &args, sizes, nanos - nanos % 1000);
+        }
+        if is_silent {
+            self.reply.truncate(mark);
+        }
+        self.end_request(Lookup::Found(command), None);
+        Some(waiter)
+    }
+
+    /// Ends the wait at its timeout. Returns the waiter to dequeue, unless it is being served right now.
+    fn give_up_wait(&mut self) -> Option<Arc<Waiter>> {
+        let is_over = self.pending.blocked.as_ref()?.waiter.turn(WaiterState::Waiting, WaiterState::Ended);
+        if is_over { self.end_wait(WaitEnd::Timeout) } else { None }
+    }
+
+    /// A client that cannot follow a redirect is closed, so that it looks for the primary again.
+    fn report_role_change(&mut self, waiter: &Waiter) {
+        if let Some(redirect) = Router::of(self).map(|router| router.redirect(waiter)).or_else(|| self.redirect()) {
+            redirect.reply(&mut self.reply);
+        } else {
+            self.reply.error(ROLE_CHANGED);
+            self.pending.close.get_or_insert(Close::AfterReply);
+        }
+    }
+
+    /// The wait has ended without a reply of its own.
+    pub fn end_wait(&mut self, ending: WaitEnd) -> Option<Arc<Waiter>> {
+        self.answer_wait(0, |client, waiter| {
+            let mark = client.reply.len();
+            match ending {
+                WaitEnd::Denied(denial) => return client.refuse_waiter(waiter, denial),
+                WaitEnd::Timeout => {
+                    // A deposed primary does not know what has been pushed meanwhile.
+                    if client.promise() == Some(Promise::Quorum) {
+                        client.hold_until_confirmed(mark);
+                    }
+                    client.reply.null_array();
+                }
+                WaitEnd::Error => client.reply.error(UNBLOCKED),
+                WaitEnd::RoleChange => client.report_role_change(waiter),
+            }
+            if matches!(ending, WaitEnd::Error | WaitEnd::RoleChange) {
+                client.node.stats.failed_after_wait(waiter.command, &client.reply.bytes()[mark..]);
+            }
+            client.count_waiter(waiter, 0, (client.reply.len() - mark) as u64);
+        })
+    }
+
+    /// Ends the wait of a closing connection. Returns the waiter to dequeue.
+    pub fn abandon_wait(&mut self) -> Option<Arc<Waiter>> {
+        let wait = self.pending.blocked.take()?;
+        self.shared.set_waiter(None);
+        wait.waiter.turn(WaiterState::Waiting, WaiterState::Ended);
+        Some(wait.waiter)
+    }
+}
+
+impl Node {
+    /// Removes an ended waiter from its keys' queues. A pending retry passes to the next waiter, which would otherwise
+    /// be stuck.
+    pub async fn forget_waiter(&self, waiter: &Waiter) {
+        let mut held = hold_set(&self.store.shards, shards_of_keys(self, waiter)).await;
+        leave_queues(self, waiter, &mut HeldShards(&mut held));
+        if waiter.take_asked_back() {
+            self.tell_next(waiter, &mut HeldShards(&mut held));
+        }
+    }
+
+    /// Gives the turn to the next waiting command of each of this waiter's keys.
+    fn tell_next(&self, waiter: &Waiter, shards: &mut dyn Shards) {
+        for key in &waiter.keys {
+            let shard = shards.shard(self.store.layout.shard_of(&self.store.layout.hasher.key(key)));
+            self.retry_first_waiter(shard, waiter.terms.database, key);
+        }
+    }
+
+    /// Asks the client of the first command that this key could serve to run it again. That client serves the rest.
+    pub(crate) fn retry_first_waiter(&self, shard: &mut Shard, database: usize, key: &[u8]) {
+        let key = self.store.layout.hasher.key(key);
+        if let Some(first) = shard.next_waiter(database, &key, &mut WaitCursor::default()) {
+            first.ask_back();
+            if let Some(shared) = self.clients.get(first.terms.client) {
+                shared.inbox.send(ConnectionMessage::Retry);
+            }
+        }
+    }
+}

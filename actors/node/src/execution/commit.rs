@@ -1,0 +1,243 @@
+//! Commit: the only place that passes changes on. It runs while the changed shards are still held.
+//!
+//! | receiver | when | function |
+//! | --- | --- | --- |
+//! | client-side caches, keyspace events | after each command, because pushes stand between replies | `announce` |
+//! | waiting commands, the memory gauge | after each request, so the next request sees the result | `commit_request` |
+//! | change stream, snapshots, counters | once for a hold | `Node::commit` |
+//!
+//! A shard sets the flags of WATCH itself, as part of the change (`Shard::key_changed`).
+
+use crate::client::Client;
+use crate::client::wait::Wait;
+use crate::execution::cases::SpecialCases;
+use crate::execution::hold::assert_committed;
+use crate::node::Node;
+use crate::observers::pubsub::Publisher;
+use crate::observers::{Author, Heard, NO_CLIENT};
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_protocol::command::Origin;
+use simurgh_storage::{Effects, Shard, Shards};
+use simurgh_store::configuration::Live;
+use simurgh_store::shards::{HeldShards, ShardHold};
+use simurgh_store::stream::embargo::Embargo;
+use simurgh_store::stream::log::Promise;
+
+impl Node {
+    /// Appends the records to the stream, and marks the held shards with their position. Returns that position, if there
+    /// were records. `core` is the core that will wait for it.
+    #[inline(always)]
+    fn commit(
+        &self,
+        effects: &mut Effects,
+        shards: &mut (impl Shards + ?Sized),
+        core: usize,
+        now_ms: i64,
+    ) -> Option<u64> {
+        let changes = effects.take_changes();
+        if changes > 0 {
+            self.stats.changes.add(changes);
+        }
+        if !effects.has_records() {
+            return None;
+        }
+        let position = self.store.stream.append(&self.store.log, core, effects, now_ms);
+        if self.store.replication.is_replica() {
+            self.note_local_writes(effects, shards);
+        }
+        effects.clear();
+        for index in (shards.held() - ShardSet::GATE).iter() {
+            shards.shard(index).log_position = position;
+        }
+        Some(position)
+    }
+
+    /// Updates the memory gauge with the sizes of the `changed` shards. `max` is `maxmemory`.
+    #[inline(never)]
+    pub(super) fn commit_memory(&self, shards: &mut dyn Shards, changed: ShardSet, max: usize) {
+        changed.iter().for_each(|index| self.store.memory.publish_in_steps(shards.shard(index), max));
+    }
+
+    /// Makes and commits a change of [`Origin::Timer`] to the held shard `index`.
+    pub fn change_in_background<R>(
+        &self,
+        live: &Live,
+        held: &mut ShardHold<'_>,
+        index: usize,
+        change: impl FnOnce(&mut Shard, &mut Effects) -> R,
+    ) -> R {
+        let mut effects = Effects::default();
+        self.prepare_effects(&mut effects);
+        effects.lazy_free = live.config.replication.lazy_free;
+        let result = change(held.get(index), &mut effects);
+        self.commit(&mut effects, &mut HeldShards(held), 0, time::wall_ms());
+        let shard = held.get(index);
+        if effects.has_news() {
+            let (embargo, mut for_prefixes) = (Embargo::new(self.store.log.promise(None)), Vec::new());
+            embargo.settle(shard.log_position);
+            let runner = Publisher { client: NO_CLIENT, embargo: Some(embargo) };
+            let author = Author { origin: Origin::Timer, client: NO_CLIENT, runner };
+            self.observers.announce(live, &mut effects, &author, &mut for_prefixes);
+            self.observers.broadcast(&live.config, &mut for_prefixes, NO_CLIENT);
+        }
+        for ready in effects.ready.drain(..) {
+            self.retry_first_waiter(shard, ready.database, &ready.key);
+        }
+        self.store.memory.publish(shard);
+        assert_committed(&effects);
+        result
+    }
+
+    /// Tells storage which effects have a receiver. A shard must be held: recording is switched on with all shards held.
+    #[inline]
+    pub(crate) fn prepare_effects(&self, effects: &mut Effects) {
+        effects.recording = self.store.records_changes();
+        effects.watching = self.observers.tracking.is_active();
+    }
+}
+
+impl Client {
+    /// Sends the invalidations and keyspace events of a command that `sender` sent and whose reply begins at `mark`.
+    #[inline]
+    pub(super) fn announce(&mut self, mark: usize, sender: u64) {
+        if self.effects.has_news() {
+            self.announce_news(mark, sender);
+        }
+    }
+
+    #[cold]
+    fn announce_news(&mut self, mark: usize, sender: u64) {
+        let author = Author { origin: self.origin(), client: sender, runner: self.publisher() };
+        match self.node.observers.announce(&self.live, &mut self.effects, &author, &mut self.outbox.changed_keys) {
+            Heard::Nothing => {}
+            Heard::Flush if author.origin == Origin::Client && !self.output.mode.is_silent() => {
+                self.take_pushes_at(mark)
+            }
+            Heard::Flush | Heard::Change => self.expect_pushes(),
+        }
+    }
+
+    /// Sends the keys that the batch has changed so far to the clients that track by prefix.
+    #[cold]
+    pub(super) fn broadcast_changes(&mut self) {
+        if self.node.observers.broadcast(&self.live.config, &mut self.outbox.changed_keys, self.shared.id) {
+            self.take_pushes();
+        }
+    }
+
+    /// Serves the commands that a request has made ready, and updates the memory gauge. `confined_to` names the only shards
+    /// that the request may have changed, if those are known.
+    #[inline]
+    pub(super) fn commit_request(&mut self, held: &mut ShardHold<'_>, mut confined_to: Option<ShardSet>) {
+        if !self.effects.ready.is_empty() {
+            self.serve_ready(held);
+            confined_to = None;
+        }
+        if self.live.config.max_memory_bytes > 0 {
+            let changed = confined_to.map_or(held.set(), |own| own & held.set());
+            self.node.commit_memory(&mut HeldShards(held), changed, self.live.config.max_memory_bytes as usize);
+        }
+    }
+
+    /// Commits in the middle of a hold, for example before the cut of a snapshot.
+    pub fn commit_so_far(&mut self, shards: &mut dyn Shards) {
+        self.commit_flush();
+        if let Some(position) = self.node.commit(&mut self.effects, shards, self.shared.core(), self.batch.now_ms) {
+            self.session.durability.logged(position);
+        }
+    }
+
+    /// Tells the snapshots of a FLUSHALL. Nothing waits for a reply to the primary's stream.
+    #[inline]
+    fn commit_flush(&mut self) {
+        if self.effects.take_flushed_all() {
+            self.pending.has_flushed |= self.node.store.flushed_all() && !self.session.is_primary;
+        }
+    }
+
+    /// Commits a batch from the primary, with all shards held. The stream gets `raw`, and the append-only file the effects.
+    pub(super) fn commit_relayed(&mut self, held: &mut ShardHold<'_>, raw: &[u8]) {
+        let (store, relayed) = (&self.node.store, (raw, self.session.database));
+        let position =
+            store.stream.append_raw(&store.log, self.shared.core(), &self.effects, self.batch.now_ms, relayed);
+        self.effects.clear();
+        for index in held.set().iter() {
+            held.get(index).log_position = position;
+            store.memory.publish(held.get(index));
+        }
+        self.end_hold(held);
+    }
+
+    /// Passes PUBLISH or SPUBLISH on to replicas. Sentinel publishes its hello at every server itself; in the stream of a demoted
+    /// primary it would force a full sync.
+    pub fn commit_message(&mut self, words: &[&[u8]; 3], shards: &dyn Shards) {
+        let store = &self.node.store;
+        if !store.stream.has_backlog() || store.replication.is_replica() || words[1] == b"__sentinel__:hello" {
+            return;
+        }
+        // A message keeps its place among uncommitted writes. As a first record it must not let writes pass a failing disk.
+        let may_write = !shards.held().is_empty() && !self.special_cases().contains(SpecialCases::DISK_FAILING);
+        if self.effects.has_records() || (self.effects.is_in_transaction() && may_write) {
+            self.effects.record(self.session.database, words);
+        } else {
+            store.stream.append_transient(&store.log, Some(self.session.database), words);
+        }
+    }
+
+    /// The commit of [`Client::end_hold`]. The hold's replies wait for the position that they depend on.
+    pub(super) fn commit(&mut self, held: &mut ShardHold<'_>) {
+        let reply_start = self.hold.reply_start;
+        self.announce(self.reply.len(), self.shared.id);
+        if !self.outbox.changed_keys.is_empty() && !self.continues_with_other_shards(held) {
+            self.broadcast_changes();
+        }
+        self.follow_up();
+        self.commit_flush();
+        if std::mem::take(&mut self.pending.has_flushed) {
+            self.pending.after_flush = self.pending.wait.replace(Wait::Flush);
+        }
+        // A write that has chosen less than a quorum gets it, unless another reply follows in this hold.
+        let is_waived =
+            |promise: &Promise| *promise == Promise::Quorum && self.hold.chosen_until == Some(self.reply.len());
+        let promise = self
+            .promise()
+            .filter(|promise| !is_waived(promise))
+            .max(self.hold.promise)
+            .filter(|_| !has(Mistake::EarlyReply));
+        let is_keyless = self.hold.keyless == Some((reply_start, self.reply.len()));
+        let change = self.node.commit(&mut self.effects, &mut HeldShards(held), self.shared.core(), self.batch.now_ms);
+        let mut needed = 0;
+        if change.is_some() || (promise.is_some() && !is_keyless) {
+            needed = change.unwrap_or_else(|| last_change(held)).max(self.hold.waits_for);
+            if let Some(walking) = &mut self.pending.walking {
+                walking.seen_position = walking.seen_position.max(needed);
+            }
+            if let Some(promise) = promise.filter(|_| self.reply.len() > reply_start) {
+                self.hold_from(reply_start, needed, promise);
+                // The acknowledgements of a write confirm the primary too.
+                if promise == Promise::Quorum && change.is_none() {
+                    self.hold_until_confirmed(reply_start);
+                }
+            }
+        }
+        if let Some(position) = change {
+            self.session.durability.logged(position);
+            if has(Mistake::LatePromise) && self.session.transaction.is_none() {
+                self.session.durability.end_next();
+            }
+        }
+        if !self.outbox.served.is_empty() {
+            self.deliver_served(if has(Mistake::HastyServing) { 0 } else { needed });
+        }
+        self.settle_messages(Some(held));
+    }
+}
+
+/// The position of the latest change that a read of these shards may have seen.
+fn last_change(held: &mut ShardHold<'_>) -> u64 {
+    let mut positions = held.set().iter().map(|index| held.get(index).log_position);
+    let latest = if has(Mistake::FirstShardOnly) { positions.next() } else { positions.max() };
+    latest.filter(|_| !has(Mistake::UnheldRead)).unwrap_or(0)
+}

@@ -1,0 +1,102 @@
+//! With a storage engine, `maxmemory` bounds a cache: clean entries are dropped, and no key is lost. That is no change, so it goes
+//! on during a pause and on a replica.
+
+use crate::execution::chore::Chore;
+use crate::node::Node;
+use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_storage::Shard;
+use simurgh_storage::eviction::EvictionPolicy;
+use simurgh_store::configuration::Live;
+use simurgh_store::persistence::Store;
+use simurgh_store::persistence::engine::StorageEngine;
+use simurgh_store::shards::chores::ChoreKind;
+use simurgh_store::shards::{ShardHold, hold_set};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// A pass frees this share of the limit beyond what it must, so that not every request begins one.
+const MARGIN_SHARE: usize = 256;
+const MARGIN_BYTES_MAX: usize = 64 << 10;
+/// The steps in one hold of a shard.
+const STEPS_PER_HOLD: usize = 4;
+/// The most holds in one pass: about a millisecond.
+const HOLDS_MAX: usize = 64;
+/// After a pass that found no clean entry, the next waits this many times as long as it took.
+const REST_FACTOR: u64 = 10;
+/// A longer pass was interrupted.
+const PASS_NS_MAX: u64 = 10_000_000;
+
+/// Drops entries until memory is below `max`, or for about a millisecond. Returns whether it dropped any.
+#[cold]
+pub(super) fn drop_keys(node: &Arc<Node>, engine: &StorageEngine, live: &Live, max: usize) -> bool {
+    let store = &node.store;
+    let gauge = &store.memory;
+    let begin_ns = time::monotonic_ns();
+    if begin_ns < engine.drops_rest_until_ns.load(Relaxed) {
+        return false;
+    }
+    let (mut holds, mut in_vain) = (0, 0);
+    let mut busy = ShardSet::EMPTY;
+    while gauge.used() > target_bytes(max) && holds < HOLDS_MAX && in_vain < store.layout.shards.max(2) {
+        let index = gauge.next_shard.fetch_add(1, Relaxed) % store.layout.shards;
+        let dropped = store.shards.try_hold_one(index).map(|mut held| drop_from(store, live, held.get(index)));
+        if dropped.is_none() {
+            busy.insert(index);
+        }
+        (holds, in_vain) = if dropped == Some(true) { (holds + 1, 0) } else { (holds, in_vain + 1) };
+    }
+    let is_starved = gauge.used() > max && holds < HOLDS_MAX;
+    engine.is_starved.store(is_starved, Relaxed);
+    if is_starved && holds == 0 {
+        let end_ns = time::monotonic_ns();
+        engine.drops_rest_until_ns.store(end_ns + (end_ns - begin_ns).min(PASS_NS_MAX) * REST_FACTOR, Relaxed);
+    }
+    if is_starved {
+        let chore = Chore { kind: ChoreKind::Dropping, steps: usize::MAX, step: dropping_step };
+        busy.iter().for_each(|index| chore.queue(node, index));
+    }
+    holds > 0
+}
+
+fn target_bytes(max: usize) -> usize {
+    max - (max / MARGIN_SHARE).min(MARGIN_BYTES_MAX)
+}
+
+fn dropping_step(node: &Node, held: &mut ShardHold<'_>, index: usize) -> bool {
+    let live = node.configuration.current();
+    let max = live.config.max_memory_bytes as usize;
+    max > 0 && node.store.memory.used() > target_bytes(max) && drop_from(&node.store, &live, held.get(index))
+}
+
+/// Drops a few entries of a held shard. Returns whether it found any.
+fn drop_from(store: &Arc<Store>, live: &Live, shard: &mut Shard) -> bool {
+    let _guard = AbortOnUnwind::new();
+    let is_lfu = live.config.max_memory_policy.is_lfu();
+    let policy = if is_lfu { EvictionPolicy::AllkeysLfu } else { EvictionPolicy::AllkeysLru };
+    let (terms, mut random) = store.eviction_terms(live, policy);
+    let mut discarded = Vec::new();
+    let step = || shard.drop_some(terms.samples, |access| terms.rank_access(access), &mut random, &mut discarded);
+    let steps = if live.config.max_memory_bytes < 1 << 20 { 1 } else { STEPS_PER_HOLD };
+    let dropped: usize = std::iter::repeat_with(step).take(steps).take_while(|count| *count > 0).sum();
+    store.memory.publish(shard);
+    if !discarded.is_empty() {
+        store.discard(discarded);
+    }
+    dropped > 0
+}
+
+/// For `engine-drop-keys`: makes a checkpoint if a key has changed, and drops all clean entries.
+pub(super) async fn drop_everything(store: &Arc<Store>) {
+    let Some(engine) = &store.engine else { return };
+    if engine.tier.backlog().keys > 0 || store.persistence.state().checkpoint.is_some() {
+        store.checkpoint().await;
+    }
+    for index in 0..store.layout.shards {
+        let mut held = hold_set(&store.shards, ShardSet::one(index)).await;
+        let _guard = AbortOnUnwind::new();
+        held.get(index).drop_all(&mut Vec::new());
+        store.memory.publish(held.get(index));
+    }
+}

@@ -1,0 +1,291 @@
+//! Execution of one request or command whose shards are held.
+
+use crate::client::Client;
+use crate::client::incoming::{Incoming, Prepared};
+use crate::client::transaction::end_watch;
+use crate::client::wait::Wait;
+use crate::execution::accounting::Sizes;
+use crate::execution::long_command::execute_in_fiber;
+use crate::execution::refusal::Refusal;
+use crate::execution::residence::Residence;
+use crate::execution::route_wait::RouteWait;
+use crate::execution::routing::Router;
+use crate::node::Node;
+use simurgh_kernel::rehearsal::{Mistake, ReplicationMistake, has};
+use simurgh_kernel::time;
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataCommand, Lookup};
+use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::{CommandRules, Context, Shards};
+use simurgh_store::scripting::intent::{declares_writes, may_write};
+use simurgh_store::shards::placement::Placement;
+use std::sync::atomic::Ordering::Relaxed;
+
+impl Client {
+    /// Admits and executes the next request. Returns false if it is not done: a walk takes several steps, a script may
+    /// have to run again, EXEC may wait for a switchover, INFO for its census, and any request for an election or for its cold keys. Otherwise
+    /// the caller ends the request.
+    #[inline(never)]
+    pub(super) fn run_request(&mut self, incoming: &Incoming, next: &Prepared, shards: &mut dyn Shards) -> bool {
+        let args = incoming.args(next);
+        // Each step begins anew, because earlier replies may have been sent since the last one.
+        self.output.mode.begin(&self.reply);
+        if self.pending.walking.is_none() {
+            let last = if let Lookup::Found(command) = next.found { command.index() as u32 + 1 } else { 0 };
+            self.shared.last_command.store(last, Relaxed);
+            let mut admission = self.admit_request(next.found, &args);
+            if matches!(
+                admission,
+                Err(Refusal::Command(
+                    CommandError::ClusterDown | CommandError::SlotInTransit | CommandError::SlotIsMoving
+                ))
+            ) {
+                let Some(routed) = self.route_again(next.found, &args, shards) else { return false };
+                admission = routed;
+            }
+            match admission {
+                Ok(command) if self.queues(command) => self.queue(command, &args, &next.placement),
+                Ok(Command::EXEC) if self.begins_switchover() => return false,
+                Ok(command)
+                    if self.node.store.layout.tier.is_some()
+                        && Residence::begins_wait(self, command, &args, shards) =>
+                {
+                    return false;
+                }
+                Ok(command)
+                    if command.has(CommandTraits::WALKS_KEYSPACE) && self.begins_walk(command, &args, shards) => {}
+                Ok(command) => self.execute(command, &args, incoming.raw(next), next.placement.first_hash(), shards),
+                Err(refusal) => {
+                    self.pending.fetched = None;
+                    self.note_refusal(next.found, &args, &refusal);
+                    self.refuse(next.found, &refusal);
+                    // The reply tells that a key is missing, so it waits as that of a read does.
+                    if matches!(&refusal, Refusal::Command(CommandError::Routing(text)) if text.starts_with("ASK")) {
+                        self.hold.keyless = None;
+                    }
+                    if matches!(next.found, Lookup::Found(Command::EXEC)) {
+                        end_watch(self, shards);
+                    }
+                }
+            }
+        }
+        self.script.is_second_run = std::mem::take(&mut self.script.restarts);
+        if self.script.is_second_run {
+            return false;
+        }
+        !self.awaits_census() && (self.pending.walking.is_none() || self.walk_on(next.found, &args, shards))
+    }
+
+    /// Admits a request whose slot is moving, or has no primary for now. Returns `None` if the client waits first.
+    #[cold]
+    fn route_again(
+        &mut self,
+        found: Lookup,
+        args: &Args<'_>,
+        shards: &mut dyn Shards,
+    ) -> Option<Result<Command, Refusal>> {
+        let seen = RouteWait::observe(self);
+        let mut admission = self.admit_request(found, args);
+        if let (Err(Refusal::Command(CommandError::SlotIsMoving)), Lookup::Found(command)) = (&admission, found) {
+            let routed = Router::of(self).map_or(Ok(()), |router| router.check_with_keys(command, args, shards));
+            self.session.is_routed = true;
+            admission = routed.map_err(Refusal::from).and_then(|()| self.admit_request(found, args));
+            self.session.is_routed = false;
+        }
+        if let Err(Refusal::Command(error @ (CommandError::ClusterDown | CommandError::SlotInTransit))) = &admission
+            && RouteWait::is_due(self, error)
+        {
+            self.pending.wait = Some(Wait::Route(seen));
+            return None;
+        }
+        Some(admission)
+    }
+
+    /// Whether the command has done nothing yet, and runs again once the shards have been visited.
+    #[inline]
+    fn awaits_census(&self) -> bool {
+        matches!(self.pending.wait, Some(Wait::Census(_)))
+    }
+
+    /// Whether MULTI queues the command.
+    #[inline]
+    pub(super) fn queues(&self, command: Command) -> bool {
+        self.session.transaction.is_some() && !command.has(CommandTraits::RUNS_IN_MULTI)
+    }
+
+    #[inline(never)]
+    pub(super) fn queue(&mut self, command: Command, args: &Args<'_>, placement: &Placement) {
+        let selected = self.acl_request(command, args).selected_database();
+        let (Some(transaction), node) = (&mut self.session.transaction, &self.node) else { return };
+        transaction.database = selected.or(transaction.database);
+        // Within a transaction, these could neither wait for more shards nor begin again.
+        let roaming = CommandTraits::RUNS_SCRIPT | CommandTraits::WALKS_KEYSPACE | CommandTraits::TAKES_CENSUS;
+        let needs_all = command.spec().traits.intersects(roaming);
+        let shards = if needs_all { node.store.shards.all() } else { placement.shards() };
+        let may_write = transaction.may_write() || may_write(&node.scripting, command, args);
+        transaction.push(command, args, &self.effects.request, shards, may_write);
+        if !transaction.writes() && declares_writes(&node.scripting, command, args) {
+            transaction.note_write();
+        }
+        self.reply.simple("QUEUED");
+    }
+
+    /// Runs an admitted command. `raw` is the request as received, if it may join the stream unchanged.
+    pub fn execute(
+        &mut self,
+        command: Command,
+        args: &Args<'_>,
+        raw: Option<&[u8]>,
+        first_hash: Option<u64>,
+        shards: &mut dyn Shards,
+    ) {
+        let mark = self.reply.len();
+        let succeeded = if let Command::Data(command) = command {
+            self.batch.commands += 1;
+            if self.script.in_turns {
+                self.with_context_and_node(shards, first_hash, |cx, node| {
+                    execute_in_fiber(node, command, cx, args, raw)
+                })
+            } else {
+                self.with_context(shards, first_hash, |cx| simurgh_storage::execute(command, cx, args, raw))
+            }
+        } else {
+            self.dispatch(command, args, shards)
+        };
+        if ReplicationMistake::ReadExpires.is_planted()
+            && command == Command::Data(DataCommand::Pfcount)
+            && !self.session.is_primary
+        {
+            self.node.note_local_read(self.session.database, args.at(1), shards);
+        }
+        if self.script.restarts || self.awaits_census() {
+            self.batch.commands -= 1;
+        } else {
+            let succeeded =
+                if self.session.identity.is_metered { self.meter(command, args, mark, succeeded) } else { succeeded };
+            self.conclude(command, args, raw, (mark, succeeded), shards);
+        }
+    }
+
+    /// Runs the handler of a command about clients or the server, and returns whether it succeeded.
+    fn dispatch(&mut self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
+        let mark = self.reply.len();
+        self.shared.measured_buffers.store(u64::MAX, Relaxed);
+        self.publish_commands();
+        self.batch.commands += 1;
+        // Only such a command can weaken the promise.
+        self.keep_promise();
+        let started = self.batch.ticks;
+        let loaded =
+            if self.node.store.layout.tier.is_some() { Residence::load(self, command, args, shards) } else { Ok(()) };
+        let result = loaded.and_then(|()| (self.dispatch)(self, command, args, shards));
+        // The time of EXEC or a script includes that of its commands.
+        self.batch.ticks = started;
+        self.settle_script_errors(command);
+        if let Err(error) = &result {
+            self.reply.truncate(mark);
+            error.reply(&mut self.reply);
+        }
+        // Operators need these most when the group has no quorum, and a member needs the refusal of its PSYNC to try again.
+        if self.node.store.commitment.is_in_group() && command.spec().flags.contains(CommandFlags::ADMIN) {
+            self.note_keyless(mark);
+        }
+        result.is_ok()
+    }
+
+    /// The work that follows a handler whose reply begins at `mark`: waiting, announcing, counting.
+    #[inline]
+    pub(super) fn conclude(
+        &mut self,
+        command: Command,
+        args: &Args<'_>,
+        raw: Option<&[u8]>,
+        (mark, succeeded): (usize, bool),
+        shards: &mut dyn Shards,
+    ) {
+        let mut attached = 0;
+        if std::mem::take(&mut self.effects.has_unusual_reply) {
+            attached = self.reply.attached_after(mark);
+            self.output.end = self.output.end.saturating_sub(attached);
+            if let Command::Data(command) = command
+                && let Some(block) = self.effects.block.take()
+            {
+                self.begin_wait(command, args, block, shards);
+            }
+        }
+        if !succeeded {
+            self.node.stats.count_error(&self.reply.bytes()[mark.min(self.reply.len())..]);
+        }
+        if self.session.durability.next.is_some() && succeeded && self.has_written(command) {
+            self.session.durability.note_write();
+        }
+        self.announce(mark, self.shared.id);
+        if self.session.caching.tracks_reads {
+            self.remember_keys(command, args);
+        }
+        // A command begins where the one before it ended, so each reads the cycle counter once.
+        let started = std::mem::replace(&mut self.batch.ticks, time::ticks());
+        let request = raw.map_or_else(|| self.request_bytes(args), |raw| raw.len() as u64);
+        let sizes = Sizes { request, reply: (self.reply.len().saturating_sub(mark) + attached) as u64 };
+        self.called(command, args, sizes, time::ticks_to_ns(started, self.batch.ticks), succeeded);
+    }
+
+    /// Whether the command that has just succeeded is a write that has changed something, and has its reply.
+    fn has_written(&self, command: Command) -> bool {
+        command.spec().flags.contains(CommandFlags::WRITE) && self.effects.changed() && !self.is_waiting()
+    }
+
+    /// Sets how the next commands treat expired keys and access fields.
+    #[inline]
+    pub fn choose_expiry(&mut self) {
+        // A replica leaves expiry to its primary, as an import does to its source.
+        let is_importing = self.live().config.import_mode | self.node.store.replication.is_replica();
+        let keeps_expired = is_importing || self.node.store.pause.is_active();
+        let shows_expired = is_importing && self.shared.is_import_source.load(Relaxed);
+        let stamps_changes = self.live().config.max_memory_policy.is_lrm();
+        let effects = &mut self.effects;
+        (effects.keeps_expired, effects.is_importing, effects.shows_expired) =
+            (keeps_expired, is_importing, shows_expired);
+        let writes_expire = is_importing || (keeps_expired && !has(Mistake::StalePause));
+        effects.rules =
+            CommandRules::new(writes_expire, stamps_changes).with_engine(self.node.store.layout.tier.is_some());
+    }
+
+    /// Builds the context for a data command.
+    pub fn with_context<R>(
+        &mut self,
+        shards: &mut dyn Shards,
+        first_hash: Option<u64>,
+        with: impl FnOnce(&mut Context<'_>) -> R,
+    ) -> R {
+        self.with_context_and_node(shards, first_hash, |cx, _| with(cx))
+    }
+
+    /// The same, with the node at hand.
+    #[inline(always)]
+    pub(super) fn with_context_and_node<R>(
+        &mut self,
+        shards: &mut dyn Shards,
+        first_hash: Option<u64>,
+        with: impl FnOnce(&mut Context<'_>, &Node) -> R,
+    ) -> R {
+        let mut cx = Context {
+            origin: self.origin(),
+            reply: &mut self.reply,
+            effects: &mut self.effects,
+            database: self.session.database,
+            now_ms: self.batch.now_ms,
+            settings: &self.live.storage,
+            layout: &self.node.store.layout,
+            random: &mut self.random,
+            first_hash,
+            no_touch: self.session.no_touch,
+            discarded: &mut self.outbox.discarded,
+            shards,
+        };
+        let result = with(&mut cx, &self.node);
+        if !self.outbox.discarded.is_empty() {
+            self.node.store.discard(std::mem::take(&mut self.outbox.discarded));
+        }
+        result
+    }
+}

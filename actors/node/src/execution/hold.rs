@@ -1,0 +1,127 @@
+//! Where a hold begins, and where a request and a hold end, whichever way their commands ran.
+//!
+//! ```text
+//! begin_hold ─> command ─> end_request ─> command ─> end_request ─> ... ─> end_hold
+//! ```
+//!
+//! State that a request may change belongs in [`Client::end_request`]. State that lasts for a hold belongs in [`HoldState`], which
+//! each hold begins anew, or else in the check of [`Client::end_hold`] that nothing is left over.
+//!
+//! A run of plain commands skips `end_request`. It may, because `SpecialCases` and `Effects::concern_others` end the run whenever
+//! that function has work.
+
+use crate::client::Client;
+use crate::client::state::{Asking, HoldState, Room, Venue};
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_protocol::command::{Command, Lookup};
+use simurgh_storage::Effects;
+use simurgh_store::shards::ShardHold;
+
+/// A request sees a reading of the wall clock that is at most about this old.
+const CLOCK_AGE_NS_MAX: u64 = 1_000_000;
+
+impl Client {
+    /// The client has got its shards, perhaps after a long time in a queue.
+    #[inline]
+    pub(super) fn begin_hold(&mut self) {
+        self.hold = HoldState { reply_start: self.reply.len(), ..HoldState::default() };
+        self.node.prepare_effects(&mut self.effects);
+        self.choose_expiry();
+        self.keep_time(time::ticks());
+    }
+
+    /// Ends a request that has been answered or refused, or that has begun to wait for a key. A request that waits ends once more
+    /// with its reply. `held` is the hold that it ran in, with the shards of its own keys.
+    #[inline(never)]
+    pub(super) fn end_request(&mut self, found: Lookup, held: Option<(&mut ShardHold<'_>, ShardSet)>) {
+        self.output.mode.end(&mut self.reply);
+        self.follow_up();
+        self.forget_caching(found);
+        if self.session.durability.is_next_used {
+            self.keep_promise();
+            self.hold.chosen_until = Some(self.reply.len());
+            self.session.durability.end_next();
+        }
+        if self.session.asking != Asking::No {
+            self.session.asking = self.session.asking.after_request(self.session.transaction.is_some());
+        }
+        self.pending.census = None;
+        self.batch.room = Room::Unknown;
+        self.batch.venue = if self.batch.venue == Venue::Away { Venue::Done } else { Venue::Here };
+        self.keep_time(self.batch.ticks);
+        let Some((held, own)) = held else { return };
+        // Only a data command is known to change nothing but the shards of its own keys.
+        let is_data = matches!(found, Lookup::Found(Command::Data(_)));
+        if !is_data && !has(Mistake::StalePause) {
+            self.choose_expiry();
+        }
+        self.commit_request(held, is_data.then_some(own));
+    }
+
+    /// Commits what the hold has done. The shards may be released afterwards.
+    #[inline]
+    pub(super) fn end_hold(&mut self, held: &mut ShardHold<'_>) {
+        // A request that goes on in another hold, such as a walk, may have expired a key that a command waits for.
+        if !self.effects.ready.is_empty() && !has(Mistake::ReadyKeysLeft) {
+            self.commit_request(held, None);
+        }
+        self.commit(held);
+        (self.batch.wide_since, self.batch.slides) = (None, false);
+        self.assert_nothing_left();
+    }
+
+    /// As [`Client::end_hold`], behind a request that needed no shard.
+    pub(super) fn end_without_hold(&mut self) {
+        self.settle_messages(None);
+        self.assert_nothing_left();
+    }
+
+    /// The replies so far keep the promise that they were made under, whatever a later command of the hold chooses.
+    #[inline]
+    pub(super) fn keep_promise(&mut self) {
+        let has_promised = self.reply.len() > self.hold.reply_start || self.effects.has_records();
+        if has_promised && !has(Mistake::LatePromise) {
+            self.hold.promise = self.hold.promise.max(self.promise());
+        }
+    }
+
+    /// Reads the wall clock again if its last reading is old at `ticks`.
+    #[inline]
+    fn keep_time(&mut self, ticks: u64) {
+        if time::ticks_to_ns(self.batch.clock_ticks, ticks) >= CLOCK_AGE_NS_MAX {
+            self.read_clock();
+        }
+    }
+
+    /// Within a batch the time never goes back.
+    #[cold]
+    pub(super) fn read_clock(&mut self) {
+        self.batch.now_us = self.batch.now_us.max(time::wall_us());
+        self.batch.now_ms = self.batch.now_us.div_euclid(1000);
+        self.batch.clock_ticks = time::ticks();
+    }
+
+    #[inline(always)]
+    fn assert_nothing_left(&self) {
+        assert_committed(&self.effects);
+        debug_assert!(self.outbox.served.is_empty(), "a served command's reply is left over");
+        debug_assert!(self.outbox.discarded.is_empty(), "a value to be freed is left over");
+        debug_assert!(self.output.pushes.are_settled(), "a push or an embargo is left over");
+        debug_assert!(!self.output.is_lent, "the replies are still lent to a script");
+        debug_assert!(self.batch.executing.is_none(), "a transaction outlasts its hold");
+        debug_assert!(!self.script.is_running && !self.script.restarts, "a script outlasts its hold");
+        debug_assert!(!self.session.durability.is_next_used, "CLIENT DURABILITY NEXT outlasts its write");
+    }
+}
+
+/// With debug assertions, stops the node if an effect has not reached its receiver.
+#[inline(always)]
+pub(super) fn assert_committed(effects: &Effects) {
+    debug_assert!(!effects.has_records(), "records are left over");
+    debug_assert!(!effects.is_in_transaction(), "the records' transaction is still open");
+    debug_assert!(!effects.has_news(), "events or invalidations are left over");
+    debug_assert!(effects.ready.is_empty() || has(Mistake::ReadyKeysLeft), "ready keys are left over");
+    debug_assert!(effects.block.is_none() && !effects.has_unusual_reply, "a command's outcome is left over");
+}

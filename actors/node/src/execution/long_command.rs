@@ -1,0 +1,129 @@
+//! Runs a long command or transaction on a worker thread, so that its core serves the clients of other shards meanwhile.
+//!
+//! ```text
+//! Here ──the next request is long──> Due ──its own shards are held──> Away ──the request ends──> Done ──the hold ends──> Here
+//! ```
+//!
+//! The hold that finds the request ends before it, because it may have other shards too. A script stays on its core, and waits
+//! in its fiber while a worker runs its long command.
+
+use super::residence::database_after;
+use super::script::turns::note_wait;
+use crate::client::Client;
+use crate::client::incoming::{Incoming, Prepared};
+use crate::client::state::Venue;
+use crate::client::transaction::Transaction;
+use crate::node::Node;
+use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::rehearsal::{Point, reached};
+use simurgh_kernel::{blocking, fiber, time};
+use simurgh_protocol::Args;
+use simurgh_protocol::command::{Command, CommandTraits, ConnectionCommand, DataCommand, Lookup};
+use simurgh_storage::{Context, effort};
+use simurgh_store::shards::{HeldShards, ShardHold};
+
+/// Whether a request needs an estimate.
+#[inline]
+pub(super) fn may_be_long(incoming: &Incoming, next: &Prepared) -> bool {
+    let Lookup::Found(command) = next.found else { return false };
+    let Command::Data(data) = command else { return command == Command::EXEC };
+    // A walk takes turns by itself.
+    incoming.args(next).len() >= effort::words_least(data) && !command.has(CommandTraits::WALKS_KEYSPACE)
+}
+
+/// Whether the queued commands are long together, and can all run on a worker. Each is estimated on the data from before EXEC.
+fn is_long_transaction(transaction: &Transaction, cx: &mut Context<'_>) -> bool {
+    let mut steps = 0_usize;
+    for (command, args) in transaction.commands() {
+        if let Command::Data(command) = command {
+            if steps < effort::long_steps() {
+                steps = steps.saturating_add(effort::steps(command, cx, &args));
+            }
+        } else if command == Command::Connection(ConnectionCommand::Select) {
+            cx.database = database_after(command, &args, cx.database, cx.layout.databases);
+        } else if !matches!(command, Command::Connection(ConnectionCommand::Publish | ConnectionCommand::Spublish)) {
+            // Other commands may need the event loop or the script engine of their thread, and a worker has neither.
+            return false;
+        }
+    }
+    steps >= effort::long_steps()
+}
+
+#[inline(never)]
+fn is_long_request(client: &mut Client, incoming: &Incoming, next: &Prepared, held: &mut ShardHold<'_>) -> bool {
+    let shards = &mut HeldShards(held);
+    if let Lookup::Found(Command::Data(command)) = next.found {
+        let args = incoming.args(next);
+        return client.session.transaction.is_none()
+            && client.with_context(shards, next.placement.first_hash(), |cx| effort::is_long(command, cx, &args));
+    }
+    let Some(transaction) = client.session.transaction.take() else { return false };
+    let is_long =
+        !transaction.is_aborted && client.with_context(shards, None, |cx| is_long_transaction(&transaction, cx));
+    client.session.transaction = Some(transaction);
+    is_long
+}
+
+impl Client {
+    /// Whether the next request has to wait for a worker. If so, the caller must end the hold.
+    #[inline]
+    pub(super) fn needs_worker(&mut self, incoming: &Incoming, next: &Prepared, held: &mut ShardHold<'_>) -> bool {
+        // With one shard nobody could be served meanwhile.
+        let is_long = self.node.store.layout.shards > 1
+            && may_be_long(incoming, next)
+            && self.batch.venue == Venue::Here
+            && self.session.authenticated
+            && is_long_request(self, incoming, next, held);
+        if is_long {
+            self.batch.venue = Venue::Due;
+            self.node.stats.long_commands.add(1);
+        }
+        is_long
+    }
+}
+
+/// Runs a data command of a script, or of a transaction with a script. Returns whether it succeeded.
+#[inline]
+pub(super) fn execute_in_fiber(
+    node: &Node,
+    command: DataCommand,
+    cx: &mut Context<'_>,
+    args: &Args<'_>,
+    raw: Option<&[u8]>,
+) -> bool {
+    if cx.layout.shards > 1 && args.len() >= effort::words_least(command) && effort::is_long(command, cx, args) {
+        node.stats.long_commands.add(1);
+        note_wait(cx.shards.held());
+        return fiber::compute(|| simurgh_storage::execute(command, cx, args, raw));
+    }
+    simurgh_storage::execute(command, cx, args, raw)
+}
+
+/// Takes the client and its shards to a worker. The client returns through its inbox.
+#[cold]
+pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
+    reached(Point::LongCommand);
+    let node = client.node.clone();
+    let needed = client.incoming.peek().map(|next| client.shards_wanted(next));
+    let detached = held.detach_part(needed.unwrap_or_default());
+    let shards = detached.set();
+    let work = move || {
+        let _guard = AbortOnUnwind::new();
+        let node = client.node.clone();
+        let mut held = node.store.shards.attach(detached);
+        node.last_visits.publish(&mut held);
+        (client.batch.venue, client.batch.ticks) = (Venue::Away, time::ticks());
+        client.batch.wide_since = None;
+        client.run_held(&mut held);
+        client.batch.venue = Venue::Here;
+        node.last_visits.withdraw(shards);
+        (client, held.detach())
+    };
+    core::spawn(core::abort_on_panic(async move {
+        node.store.shards.note_long(shards);
+        let (client, detached) = blocking::compute(work).await;
+        // Releasing runs the queued clients. A script among them needs a thread that outlives it.
+        drop(node.store.shards.attach(detached));
+        client.shared.clone().inbox.give_back(client);
+    }));
+}

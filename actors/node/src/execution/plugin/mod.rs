@@ -1,0 +1,211 @@
+//! Runs a plug-in's command with the shards of its keys held.
+//!
+//! The guest runs to its end without yielding, which its fuel keeps short. Its changes of values are collected as patches, and are
+//! applied and logged only if it succeeds. The commands that it calls take effect at once, as in a script.
+
+mod host;
+mod patch;
+
+use crate::client::Client;
+use crate::client::state::ScriptRules;
+use host::CommandHost;
+use simurgh_kernel::time;
+use simurgh_protocol::command::{Command, CommandFlags, PluginCommand};
+use simurgh_protocol::resp::WordBuffer;
+use simurgh_protocol::{Args, CommandError, Reply};
+use simurgh_scripting::{Callable, Language, OUT_OF_FUEL, PLUGIN_BYTES_MAX, ScriptEngine, ScriptRun, Watchdog};
+use simurgh_storage::Shards;
+use simurgh_store::scripting::plugins::CorePlugins;
+use simurgh_store::scripting::{Engines, PLUGIN_SLICE, with_engine};
+use std::cell::Cell;
+use std::rc::Rc;
+
+/// Each use of a value compares its key, and fuel does not pay for the length.
+const KEY_BYTES_MAX: usize = 16 << 10;
+/// Up to this many keys and arguments need no allocation.
+const FEW_WORDS: usize = 8;
+/// An instruction of Lua takes about as long as this many of WebAssembly.
+const FUEL_PER_LUA_INSTRUCTION: u64 = 4;
+/// Lua's library functions cost no fuel, so time ends a command that calls slow ones again and again.
+/// It is long, because a busy machine may take the core away from a good command for a while.
+const LUA_NS_MAX: u64 = 500_000_000;
+/// A core loads a library at its first command. The library has loaded before, so only one that behaves differently each time gets here.
+const LOAD_NS_MAX: u64 = 10 * LUA_NS_MAX;
+/// A larger reply buffer is freed after its command.
+const KEPT_BYTES_MAX: usize = 64 << 10;
+
+/// Buffers that the commands of a core use in turn.
+#[derive(Default)]
+struct Scratch {
+    reply: Reply,
+    record: WordBuffer,
+}
+
+thread_local! {
+    static SCRATCH: Cell<Option<Box<Scratch>>> = const { Cell::new(None) };
+}
+
+/// Runs the command, and writes its reply unless it fails.
+pub fn run_plugin(
+    client: &mut Client,
+    command: PluginCommand,
+    args: &Args<'_>,
+    shards: &mut dyn Shards,
+) -> Result<(), CommandError> {
+    if client.node.observers.monitors.has_any() {
+        client.show_to_monitors(Command::Plugin(command), args);
+    }
+    let spec = Command::Plugin(command).spec();
+    let mut few: [&[u8]; FEW_WORDS] = [&[]; FEW_WORDS];
+    let many: Vec<&[u8]>;
+    let words = if let Some(words) = few.get_mut(..args.len() - 1) {
+        words.iter_mut().zip(args.from(1)).for_each(|(to, word)| *to = word);
+        &*words
+    } else {
+        many = args.from(1).collect();
+        &many
+    };
+    let (keys, others) = words.split_at(spec.key_range.last.unsigned_abs().into());
+    if keys.iter().any(|key| key.len() > KEY_BYTES_MAX)
+        || words.iter().map(|word| word.len() + 1).sum::<usize>() > PLUGIN_BYTES_MAX
+    {
+        return Err(CommandError::Text("ERR a plug-in's command takes keys of 16 KiB and arguments of 16 MiB at most"));
+    }
+
+    let mut scratch = SCRATCH.take().unwrap_or_default();
+    scratch.reply.set_protocol(client.reply.protocol());
+    let nesting = Nesting::begin(client, spec.flags.contains(CommandFlags::WRITE));
+    let plugins = client.node.scripting.plugins();
+    let mut host = CommandHost::new(client, shards, keys);
+    let outcome = run_guest(&mut host, &plugins, command, (keys, others), &mut scratch.reply);
+    if outcome.is_ok() {
+        host.apply_patches(&mut scratch.record);
+        client.reply.buffer().extend_from_slice(scratch.reply.bytes());
+    }
+    nesting.end(client);
+    scratch.reply.truncate(0);
+    SCRATCH.set(Some(scratch).filter(|scratch| scratch.reply.capacity() <= KEPT_BYTES_MAX));
+    outcome
+}
+
+/// Runs the guest. A reply that is an error counts as a failure.
+fn run_guest(
+    host: &mut CommandHost<'_>,
+    plugins: &CorePlugins,
+    command: PluginCommand,
+    (keys, args): (&[&[u8]], &[&[u8]]),
+    reply: &mut Reply,
+) -> Result<(), CommandError> {
+    let unloaded =
+        CommandError::Text("ERR the command's plug-in was deleted or has changed since the command was queued");
+    let (library, function) = plugins.table.get(command).ok_or(unloaded)?;
+    let watch = Rc::new(LuaFuel::new(host.client.live().config.plugin_fuel));
+    let callable = Callable::Function { library, name: &function.name, request: &[] };
+    let run = ScriptRun { callable, keys, args, seed: host.client.random.next_u64() as u32, watch: watch.clone() };
+    let ended = match library.language {
+        Language::Wasm => plugins.guests.borrow_mut().run(&run, host, reply),
+        Language::Lua => {
+            let node = host.client.node.clone();
+            with_engine(&node.scripting, Engines::Plugins, |engine| Ok(engine.run(&run, host, reply)))?
+        }
+    };
+    let text = match &ended {
+        Err(_) if watch.is_spent.get() => return Err(CommandError::Text(OUT_OF_FUEL)),
+        Err(fault) => &fault.text[..],
+        Ok(()) => match reply.bytes().strip_prefix(b"-") {
+            Some(line) => line,
+            None if reply.len() > PLUGIN_BYTES_MAX => b"ERR the plug-in's reply is too long",
+            None => return Ok(()),
+        },
+    };
+    Err(CommandError::Repeats(text.into()))
+}
+
+/// The state of a transaction or a script around the command, which the commands that the guest calls must not change.
+struct Nesting {
+    executing: Option<usize>,
+    is_in_script: bool,
+    in_turns: bool,
+    rules: ScriptRules,
+    has_written: bool,
+    has_begun_transaction: bool,
+}
+
+impl Nesting {
+    fn begin(client: &mut Client, writes: bool) -> Self {
+        let script = &mut client.script;
+        let nesting = Self {
+            executing: client.batch.executing,
+            is_in_script: script.is_running,
+            // A guest has its core's engine to itself, so no long command may suspend it.
+            in_turns: std::mem::take(&mut script.in_turns),
+            rules: script.rules,
+            has_written: script.has_written,
+            has_begun_transaction: !client.effects.is_in_transaction(),
+        };
+        // The command was admitted as a whole, so memory, disk and role refuse none of its parts.
+        (script.is_running, script.has_written) = (true, true);
+        script.rules = ScriptRules { reads_only: !writes, ..ScriptRules::default() };
+        client.batch.executing.get_or_insert(0);
+        if nesting.has_begun_transaction {
+            client.effects.begin_transaction();
+        }
+        // Otherwise a command without changes would seem to have those of the one before it.
+        client.effects.begin();
+        nesting
+    }
+
+    fn end(self, client: &mut Client) {
+        let script = &mut client.script;
+        (script.is_running, script.rules, script.has_written) = (self.is_in_script, self.rules, self.has_written);
+        script.in_turns = self.in_turns;
+        client.batch.executing = self.executing;
+        if self.has_begun_transaction {
+            client.effects.end_transaction();
+        }
+    }
+}
+
+/// Ends a command in Lua whose fuel is spent.
+struct LuaFuel {
+    left: Cell<u64>,
+    /// Set at the first look, which most commands never reach.
+    deadline_ns: Cell<Option<u64>>,
+    is_loading: Cell<bool>,
+    is_spent: Cell<bool>,
+}
+
+impl LuaFuel {
+    fn new(fuel: u64) -> Self {
+        Self {
+            left: Cell::new(fuel),
+            deadline_ns: Cell::new(None),
+            is_loading: Cell::new(false),
+            is_spent: Cell::new(false),
+        }
+    }
+}
+
+impl Watchdog for LuaFuel {
+    fn is_killed(&self) -> bool {
+        let now_ns = time::monotonic_ns();
+        let (ns_max, fuel) = match self.is_loading.get() {
+            true => (LOAD_NS_MAX, 0),
+            false => (LUA_NS_MAX, u64::from(PLUGIN_SLICE) * FUEL_PER_LUA_INSTRUCTION),
+        };
+        let deadline_ns = self.deadline_ns.get().unwrap_or(now_ns + ns_max);
+        self.deadline_ns.set(Some(deadline_ns));
+        self.left.set(self.left.get().saturating_sub(fuel));
+        self.is_spent.set(self.left.get() == 0 || now_ns > deadline_ns);
+        self.is_spent.get()
+    }
+
+    fn note_loading(&self, is_loading: bool) {
+        self.is_loading.set(is_loading);
+        self.deadline_ns.set(None);
+    }
+
+    fn clock_seconds(&self) -> f64 {
+        time::monotonic_ns() as f64 / 1e9
+    }
+}

@@ -1,0 +1,38 @@
+//! With a storage engine: the keys that a batch of a primary's commands will use. They are fetched before the batch holds all
+//! shards, so that the replica's readers do not wait for the disk.
+
+use super::primary::PrimarySession;
+use super::residence::database_after;
+use simurgh_protocol::Args;
+use simurgh_protocol::command::{Lookup, check_arity};
+use simurgh_storage::cold::Need;
+use simurgh_storage::residence::each_needed_key;
+use simurgh_store::persistence::engine::{KeyHome, WantedKey};
+
+/// The keys of `commands`, which `session` is about to run. Also returns for each key the index of its command.
+pub fn keys_of_batch<'a>(
+    session: &PrimarySession,
+    commands: impl Iterator<Item = Args<'a>>,
+) -> (Vec<WantedKey<'a>>, Vec<usize>) {
+    let (node, mut database, mut wanted) = (&session.client.node, session.client.session.database, Vec::new());
+    let layout = &node.store.layout;
+    let mut indexes = Vec::new();
+    for (index, args) in commands.enumerate() {
+        let Lookup::Found(command) = node.configuration.renames.lookup_recorded(args.at(0), args.get(1)) else {
+            continue;
+        };
+        if check_arity(command.spec(), args.len()).is_err() {
+            continue;
+        }
+        database = database_after(command, &args, database, layout.databases);
+        if command.spec().has_keys() {
+            each_needed_key(command, &args, (database, layout.databases), |number, word, need| {
+                // The primary has run the command, so `maxmemory` refuses no value.
+                let need = if need == Need::Value { Need::ValueAtAnySize } else { need };
+                wanted.push(WantedKey { home: KeyHome::Number(number), key: layout.hasher.key(args.at(word)), need });
+                indexes.push(index);
+            });
+        }
+    }
+    (wanted, indexes)
+}

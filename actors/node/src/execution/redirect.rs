@@ -1,0 +1,48 @@
+//! `-REDIRECT host:port`: a replica sends a client to its primary, if the client has announced CLIENT CAPA REDIRECT.
+//!
+//! The rules are Valkey's. Writes are always redirected, and reads unless the client has sent READONLY.
+
+use crate::client::Client;
+use simurgh_cluster::role::Role;
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_protocol::command::{Command, CommandFlags};
+use simurgh_protocol::{Args, CommandError};
+use simurgh_store::scripting::intent::declares_writes;
+use std::sync::atomic::Ordering::Relaxed;
+
+const NO_PRIMARY: CommandError = CommandError::Text("MASTERDOWN This node knows of no primary in its group.");
+
+impl Client {
+    /// The error that names the primary, if there is one and the client follows redirects.
+    #[cold]
+    pub fn redirect(&self) -> Option<CommandError> {
+        let peers = self.node.store.replication.peers();
+        let upstream = peers.upstream.as_ref().filter(|_| self.shared.may_redirect.load(Relaxed))?;
+        if *peers.role() == Role::Idle {
+            return Some(NO_PRIMARY);
+        }
+        Some(CommandError::Redirect(upstream.address.to_string()))
+    }
+
+    /// Refuses a request that belongs on the primary.
+    pub(super) fn check_redirect(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
+        self.belongs_on_primary(command, args).then(|| self.redirect()).flatten().map_or(Ok(()), Err)
+    }
+
+    /// Whether a redirect must wait, because the target of a FAILOVER may not be the primary yet.
+    pub(super) fn awaits_failover(&self, command: Command, args: &Args<'_>) -> bool {
+        self.belongs_on_primary(command, args)
+            && self.node.store.replication.peers().role().is_failing_over()
+            && !ReplicationMistake::EarlyRedirect.is_planted()
+    }
+
+    fn belongs_on_primary(&self, command: Command, args: &Args<'_>) -> bool {
+        if !self.shared.may_redirect.load(Relaxed) || !self.node.store.replication.is_replica() {
+            return false;
+        }
+        let is_read = |command: Command| command.spec().flags.contains(CommandFlags::READONLY);
+        declares_writes(&self.node.scripting, command, args)
+            || self.transaction_run_by(command).is_some_and(|transaction| transaction.writes())
+            || (!self.shared.reads_on_replica() && self.commands_run_by(command).any(is_read))
+    }
+}

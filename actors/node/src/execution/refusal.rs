@@ -1,0 +1,100 @@
+//! The reply to a request that was not admitted.
+
+use crate::client::Client;
+use crate::client::incoming::Prepared;
+use crate::client::wait::Close;
+use simurgh_protocol::command::{Command, CommandFlags, Lookup, TableError};
+use simurgh_protocol::{CommandError, ShardSet};
+
+/// Why a request may not run.
+#[derive(Debug, thiserror::Error)]
+pub enum Refusal {
+    /// The command table rejects the request. The error text quotes its raw bytes.
+    #[error(transparent)]
+    Table(#[from] TableError),
+    /// The command may not run now.
+    #[error(transparent)]
+    Command(#[from] CommandError),
+    /// An HTTP request, perhaps from a tricked browser. The connection is closed.
+    #[error("ERR HTTP is not spoken here")]
+    Http,
+}
+
+impl Client {
+    /// Replies with the error, and aborts an open transaction.
+    #[cold]
+    pub fn refuse(&mut self, found: Lookup, refusal: &Refusal) {
+        if let Lookup::Found(command) = found {
+            self.node.stats.commands.rejected(command);
+        }
+        let mark = self.reply.len();
+        self.answer_refusal(found, refusal);
+        if self.reply.len() > mark {
+            self.node.stats.count_error(&self.reply.bytes()[mark..]);
+        }
+        self.note_keyless(mark);
+    }
+
+    fn answer_refusal(&mut self, found: Lookup, refusal: &Refusal) {
+        let is_exec = matches!(found, Lookup::Found(command) if command == Command::EXEC);
+        if is_exec {
+            let text = refusal.to_string();
+            let reason = text.strip_prefix("ERR ").unwrap_or(&text);
+            self.session.transaction = None;
+            // Clients follow a redirect only if the error begins with it.
+            let is_redirect = matches!(
+                refusal,
+                Refusal::Command(
+                    CommandError::Redirect(_)
+                        | CommandError::Routing(_)
+                        | CommandError::ClusterDown
+                        | CommandError::SlotInTransit
+                )
+            );
+            let front = if is_redirect { "" } else { "EXECABORT Transaction discarded because of: " };
+            self.reply.error(format_args!("{front}{reason}"));
+            return;
+        }
+        if let Some(transaction) = &mut self.session.transaction {
+            transaction.abort();
+        }
+        match refusal {
+            Refusal::Table(error) => error.reply(&mut self.reply),
+            Refusal::Command(error) => error.reply(&mut self.reply),
+            Refusal::Http => {
+                tracing::warn!(
+                    client = self.shared.id,
+                    "closed: a browser may have been tricked into sending HTTP here"
+                );
+                self.pending.close = Some(Close::Now);
+            }
+        }
+    }
+
+    /// Refuses the next request if it needs one of the `busy` shards of slow scripts. If all shards are busy, requests
+    /// without keys are refused too. This check cannot wait for `admit`, which runs with the shards held.
+    #[cold]
+    pub(super) fn refuse_as_busy(&mut self, busy: ShardSet) -> bool {
+        let Some(next @ Prepared { found: Lookup::Found(command), .. }) = self.incoming.peek().copied() else {
+            return false;
+        };
+        let wanted = if self.queues(command) { next.placement.shards() } else { self.shards_wanted(&next) };
+        let wanted = wanted | self.batch.room.awaited_shards();
+        if (!wanted.meets(busy) && !busy.covers(self.node.store.shards.all()))
+            || self.pending.walking.is_some()
+            || command.spec().flags.contains(CommandFlags::ALLOW_BUSY)
+        {
+            return false;
+        }
+        let refusal = match self.admit_request(next.found, &self.incoming.args(&next)) {
+            Err(refusal) => refusal,
+            Ok(_) => self.node.scripting.running.busy_error(wanted).into(),
+        };
+        self.output.mode.begin(&self.reply);
+        self.note_refusal(next.found, &self.incoming.args(&next), &refusal);
+        self.refuse(next.found, &refusal);
+        self.end_request(next.found, None);
+        self.incoming.advance();
+        true
+    }
+}

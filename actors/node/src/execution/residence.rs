@@ -1,0 +1,199 @@
+//! With a storage engine: lets a request wait, with no shard held, for its cold keys or for an overdue checkpoint.
+//!
+//! This only spares other clients a stall. A command that still finds a key cold reads it itself (`storage::residence`).
+
+use super::cases::SpecialCases;
+use crate::client::Client;
+use crate::client::incoming::{Incoming, Prepared};
+use crate::client::wait::Wait;
+use crate::execution::dropping::drop_everything;
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, ConnectionCommand, DataCommand, Lookup};
+use simurgh_protocol::number::parse_i64;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::cold::Need;
+use simurgh_storage::residence::{each_needed_key, need_of};
+use simurgh_storage::{Key, Shards};
+use simurgh_store::persistence::engine::{KeyHome, WantedKey, fetch_pinned, fetch_small};
+use simurgh_store::scripting::intent::may_write;
+use simurgh_store::shards::placement::Placement;
+use simurgh_store::shards::{HeldShards, ShardHold};
+
+const FULL: &str = "OOM command not allowed when the data exceeds 'engine-max-size'.";
+
+/// The database that is selected once a command has run in `database`.
+pub(super) fn database_after(command: Command, args: &Args<'_>, database: usize, databases: usize) -> usize {
+    if command != Command::Connection(ConnectionCommand::Select) {
+        return database;
+    }
+    let number = parse_i64(args.at(1)).and_then(|number| usize::try_from(number).ok());
+    number.filter(|number| *number < databases).unwrap_or(database)
+}
+
+/// The keys of one client's requests, as far as a storage engine cares.
+pub struct Residence<'a>(pub &'a Client);
+
+impl<'a> Residence<'a> {
+    /// Calls `with` for the database, the key and the need of each key that a command will use. EXEC uses those of its transaction.
+    fn each_key<'k>(&self, command: Command, args: &Args<'k>, with: &mut dyn FnMut(usize, Key<'k>, Need))
+    where
+        'a: 'k,
+    {
+        let (layout, mut database) = (&self.0.node.store.layout, self.0.session.database);
+        let mut of_command = |command: Command, args: &Args<'k>| {
+            database = database_after(command, args, database, layout.databases);
+            if command.spec().has_keys() {
+                each_needed_key(command, args, (database, layout.databases), |database, word, need| {
+                    with(database, layout.hasher.key(args.at(word)), need);
+                });
+            }
+        };
+        match self.0.transaction_run_by(command) {
+            Some(transaction) => transaction.commands().for_each(|(command, args)| of_command(command, &args)),
+            None => of_command(command, args),
+        }
+    }
+
+    fn is_resident(&self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
+        let mut is_resident = true;
+        self.each_key(command, args, &mut |database, key, need| {
+            let index = self.0.node.store.layout.shard_of(&key);
+            is_resident &= !shards.held().has(index) || shards.shard(index).database(database).is_resident(&key, need);
+        });
+        is_resident
+    }
+
+    /// The first of these admitted requests, as far as they can run now.
+    #[inline(never)]
+    pub(super) fn ready<'r>(
+        &self,
+        requests: &'r [Prepared],
+        incoming: &Incoming,
+        held: &mut ShardHold<'_>,
+    ) -> &'r [Prepared] {
+        let (client, set) = (self.0, held.set());
+        let Some(engine) = client.node.store.engine.as_ref().filter(|_| !client.live.config.engine_drops_keys) else {
+            return &[];
+        };
+        let hinders_writes = engine.hinders_writes(&client.live.config);
+        let mut is_ready = |next: &Prepared, data: DataCommand| {
+            let (command, args) = (Command::Data(data), incoming.args(next));
+            if hinders_writes && data.spec().flags.contains(CommandFlags::WRITE) {
+                return false;
+            }
+            match next.placement {
+                Placement::Key(place) if data != DataCommand::Move => {
+                    let (key, shard) = (Key { bytes: args.at(1), hash: place.hash }, held.get(place.shard()));
+                    let database = shard.database(client.session.database);
+                    database.is_resident(&key, Need::Value) || database.is_resident(&key, need_of(command, &args))
+                }
+                Placement::Key(_) | Placement::Shards(_) => self.is_resident(command, &args, &mut HeldShards(held)),
+            }
+        };
+        let is_due =
+            |next: &&Prepared| next.placement.is_within(&set) && next.plain.is_some_and(|data| is_ready(next, data));
+        &requests[..requests.iter().take_while(is_due).count()]
+    }
+
+    fn may_write(&self, command: Command, args: &Args<'_>) -> bool {
+        let of_command = || may_write(&self.0.node.scripting, command, args);
+        self.0.transaction_run_by(command).map_or_else(of_command, |transaction| transaction.may_write())
+    }
+
+    /// Whether an admitted request must wait first.
+    pub(super) fn must_wait(&self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
+        let (client, config) = (self.0, &self.0.live.config);
+        let Some(engine) = &client.node.store.engine else { return false };
+        let uses_keys = matches!(command, Command::Data(_) | Command::EXEC) || command.spec().has_keys();
+        (config.engine_drops_keys && uses_keys)
+            || (engine.delays_writes(config) && !engine.is_failing() && self.may_write(command, args))
+            || !self.is_resident(command, args, shards)
+    }
+
+    /// Whether the data exceeds `engine-max-size`, and eviction does not help.
+    pub(super) fn is_full(&self) -> bool {
+        self.0.node.store.engine.as_ref().is_some_and(|engine| engine.refuses_growth(&self.0.live.config))
+    }
+
+    /// Refuses a write that the disk cannot take. `grows` says whether it may add data.
+    pub(super) fn check_write(&self, grows: bool) -> Result<(), CommandError> {
+        let Some(engine) = &self.0.node.store.engine else { return Ok(()) };
+        if let Some(why) = engine.refusal(&self.0.live.config) {
+            return Err(CommandError::Owned(format!("MISCONF Errors writing a checkpoint: {why}")));
+        }
+        if grows && self.is_full() { Err(CommandError::Text(FULL)) } else { Ok(()) }
+    }
+
+    /// The keys of the next request, and then those of the data commands behind it. Also returns the number of the former.
+    ///
+    /// The later commands are not admitted yet, so their large values stay on the disk, and a restricted user gets none of their keys.
+    fn wanted_keys(&self, command: Command) -> (Vec<WantedKey<'a>>, usize) {
+        let (incoming, mut wanted) = (&self.0.incoming, Vec::new());
+        let Some((first, later)) = incoming.waiting().split_first() else { return (wanted, 0) };
+        self.each_key(command, &incoming.args(first), &mut |database, key, need| {
+            wanted.push(WantedKey { home: KeyHome::Number(database), key, need });
+        });
+        let own_keys = wanted.len();
+        let looks_ahead = matches!(command, Command::Data(_))
+            && !self.0.special_cases().contains(SpecialCases::RESTRICTED)
+            && !self.0.live.config.engine_drops_keys;
+        for (next, data) in later.iter().map_while(|next| Some((next, next.plain.filter(|_| looks_ahead)?))) {
+            self.each_key(Command::Data(data), &incoming.args(next), &mut |database, key, _| {
+                wanted.push(WantedKey { home: KeyHome::Number(database), key, need: Need::Head });
+            });
+        }
+        (wanted, own_keys)
+    }
+
+    /// Performs [`Wait::Residence`]. The request then runs, and reports a failed read itself.
+    pub async fn wait(client: &mut Client) {
+        let node = client.node.clone();
+        let next = client.incoming.peek().map(|next| (next.found, client.incoming.args(next)));
+        let (Some(engine), Some((Lookup::Found(command), args))) = (&node.store.engine, next) else { return };
+        let is_delayed = engine.delays_writes(&client.live.config) && Residence(client).may_write(command, &args);
+        let (wanted, own_keys) = Residence(client).wanted_keys(command);
+        if is_delayed {
+            engine.catch_up(&node.store).await;
+        }
+        if client.live.config.engine_drops_keys {
+            drop_everything(&node.store).await;
+        }
+        let (unread, _) = fetch_small(&node.store, engine, &wanted, None).await;
+        let mut pins = Vec::new();
+        for place in unread.into_iter().take_while(|place| *place < own_keys) {
+            pins.extend(fetch_pinned(&node.store, engine, &wanted[place]).await);
+        }
+        client.pending.fetched = Some(pins);
+    }
+
+    /// Begins that wait if the request needs it, and has not just had it. Returns whether it did.
+    #[inline(never)]
+    pub(super) fn begins_wait(client: &mut Client, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
+        let must_wait = client.pending.fetched.take().is_none() && Residence(client).must_wait(command, args, shards);
+        if must_wait {
+            client.pending.wait = Some(Wait::Residence);
+        }
+        must_wait
+    }
+
+    /// Loads the keys of a command about clients or the server. A script loads those of each of its calls.
+    #[inline(never)]
+    pub(super) fn load(
+        client: &mut Client,
+        command: Command,
+        args: &Args<'_>,
+        shards: &mut dyn Shards,
+    ) -> Result<(), CommandError> {
+        if !command.spec().has_keys()
+            || (command.has(CommandTraits::RUNS_SCRIPT) && !matches!(command, Command::Plugin(_)))
+        {
+            return Ok(());
+        }
+        // A command that is about to be refused, such as WATCH in a transaction, does not hold its keys.
+        let (layout, held, mut are_held) = (&client.node.store.layout, shards.held(), true);
+        Residence(client).each_key(command, args, &mut |_, key, _| are_held &= held.has(layout.shard_of(&key)));
+        if !are_held {
+            return Ok(());
+        }
+        client.with_context(shards, None, |cx| cx.load_named(command, args).map(drop))
+    }
+}

@@ -1,0 +1,167 @@
+//! Runs a script's commands on its client and its held shards.
+//!
+//! Commands go through `Client::execute`, as in EXEC, but write to the engine's reply buffer.
+
+use crate::client::Client;
+use crate::client::state::ScriptRules;
+use crate::execution::routing::{Router, ScriptSlots};
+use crate::execution::script::watchdog::ScriptWatchdog;
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use simurgh_protocol::command::{
+    Command, CommandFlags, CommandTraits, Lookup, Naming, Origin, check_arity, lookup, with_name,
+};
+use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::shared_bytes::RequestBuffer;
+use simurgh_protocol::{Args, Reply};
+use simurgh_scripting::{CallError, Host, LogLevel, Watchdog};
+use simurgh_storage::Shards;
+use simurgh_store::scripting::write_script_log;
+use simurgh_store::shards::placement::place;
+use std::borrow::Cow;
+use std::rc::Rc;
+
+const UNKNOWN: &str = "ERR Unknown Redis command called from script";
+const WRONG_ARITY: &str = "ERR Wrong number of args calling Redis command from script";
+const KILLED: &str = "ERR Script killed by user with SCRIPT KILL...";
+
+/// Commands that take about a slice.
+const CALLS_PER_LOOK: u32 = 2000;
+/// Fewer commands end a slice if they have taken this long.
+const LOOK_NS_MAX: u64 = 5_000_000;
+
+/// The server, as a script sees it.
+pub(crate) struct ScriptHost<'a> {
+    pub(super) client: &'a mut Client,
+    pub(super) shards: &'a mut dyn Shards,
+    pub(super) watcher: Rc<ScriptWatchdog>,
+    slot: ScriptSlots,
+    /// Commands since the watchdog was last checked.
+    calls: u32,
+    /// The cycle counter at that check.
+    looked_ticks: u64,
+    /// The script has had an effect that other clients can see.
+    pub(super) has_acted: bool,
+    /// The script lacks a shard, and ends in order to restart with all shards.
+    pub(super) restarts: bool,
+}
+
+impl<'a> ScriptHost<'a> {
+    /// For the script that `client` runs with these declared keys.
+    pub fn new(
+        client: &'a mut Client,
+        shards: &'a mut dyn Shards,
+        rules: ScriptRules,
+        keys: &[&[u8]],
+        watcher: Rc<ScriptWatchdog>,
+    ) -> Self {
+        (client.script.rules, client.script.has_written) = (rules, false);
+        let slot = ScriptSlots::new(client, rules, keys);
+        let looked_ticks = client.batch.ticks;
+        Self { client, shards, watcher, slot, calls: 0, looked_ticks, has_acted: false, restarts: false }
+    }
+
+    /// Resolves and admits a script's command. A refusal is counted.
+    fn admit(&mut self, args: &Args<'_>) -> Result<Command, CallError> {
+        let command = match lookup(args.at(0), args.get(1)) {
+            Lookup::Found(command) => command,
+            Lookup::MissingSubcommand(_) => return Err(self.refuse(None, WRONG_ARITY.into())),
+            Lookup::UnknownCommand | Lookup::UnknownSubcommand(_) => {
+                let plugin = self.client.node.scripting.plugins().table.named(args.at(0));
+                Command::Plugin(plugin.ok_or_else(|| self.refuse(None, UNKNOWN.into()))?)
+            }
+        };
+        check_arity(command.spec(), args.len()).map_err(|_| self.refuse(Some(command), WRONG_ARITY.into()))?;
+        let admitted = self.client.admit(Origin::Script, command, args).and_then(|()| {
+            Router::of(self.client).map_or(Ok(()), |router| router.check_script_call(command, args, &mut self.slot))
+        });
+        match admitted {
+            Ok(()) => Ok(command),
+            Err(error) => {
+                self.client.note_refusal(Lookup::Found(command), args, &error);
+                Err(self.refuse(Some(command), error.to_string().into()))
+            }
+        }
+    }
+
+    #[cold]
+    fn refuse(&self, command: Option<Command>, text: Cow<'static, str>) -> CallError {
+        if let Some(command) = command {
+            self.client.node.stats.commands.rejected(command);
+        }
+        self.client.node.stats.count_error(format!("-{text}").as_bytes());
+        CallError::Refused(text.into_owned())
+    }
+
+    #[cold]
+    fn call_renamed(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
+        let restored = match self.client.node.configuration.renames.naming(args.at(0)) {
+            Naming::Unchanged => return self.call_original(args, reply),
+            Naming::Removed => None,
+            Naming::Renamed(original) => with_name(original, args, 0),
+        };
+        let (bytes, ranges) = restored.ok_or_else(|| self.refuse(None, UNKNOWN.into()))?;
+        self.call_original(&Args::new(&bytes, &ranges), reply)
+    }
+
+    /// Runs a request that names its command as the command table does.
+    fn call_original(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
+        let command = self.admit(args)?;
+        self.calls += 1;
+        let is_late = time::ticks_to_ns(self.looked_ticks, self.client.batch.ticks) > LOOK_NS_MAX;
+        if is_late || self.calls == Knob::ScriptCalls.or(CALLS_PER_LOOK) {
+            self.calls = 0;
+            // A killed script ends at its next instructions, so the result is not needed.
+            let _ = self.watcher.is_killed();
+            self.looked_ticks = time::ticks();
+        }
+        if has(Mistake::EarlyRelease) && self.has_acted {
+            self.let_others_in();
+        }
+        let placement = place(command, args, &self.client.node.store.layout);
+        let lacking = placement.shards() - self.shards.held();
+        if !lacking.is_empty() {
+            self.reach(lacking)?;
+        }
+        if command.spec().flags.contains(CommandFlags::WRITE) && !self.watcher.note_write() {
+            return Err(KILLED.into());
+        }
+        self.client.script.has_written |= command.spec().flags.contains(CommandFlags::WRITE);
+        self.has_acted |= command.has(CommandTraits::REPLICATED);
+        std::mem::swap(&mut self.client.reply, reply);
+        self.client.execute(command, args, None, placement.first_hash(), self.shards);
+        std::mem::swap(&mut self.client.reply, reply);
+        Ok(())
+    }
+}
+
+impl Host for ScriptHost<'_> {
+    fn call(&mut self, args: &Args<'_>, reply: &mut Reply) -> Result<(), CallError> {
+        if self.client.node.configuration.renames.is_empty() {
+            self.call_original(args, reply)
+        } else {
+            self.call_renamed(args, reply)
+        }
+    }
+
+    fn offer_buffer(&mut self, buffer: RequestBuffer) {
+        self.client.effects.request = buffer;
+    }
+
+    fn memory_max(&self) -> usize {
+        self.client.live().config.script_memory_max
+    }
+
+    fn is_permitted(&self, command: Command, args: &Args<'_>) -> bool {
+        let request = self.client.acl_request(command, args);
+        self.client.session.identity.user.as_ref().is_none_or(|user| user.check(&request).is_ok())
+    }
+
+    fn note_error(&mut self, line: &[u8], of_command: bool) {
+        self.client.note_script_error(line, of_command);
+    }
+
+    fn log(&mut self, level: LogLevel, text: &[u8]) {
+        write_script_log(level, text);
+    }
+}

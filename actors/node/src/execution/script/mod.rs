@@ -1,0 +1,83 @@
+//! Runs a script or function with its shards held. Its changes are logged between MULTI and EXEC.
+
+mod host;
+mod reach;
+pub mod turns;
+mod watchdog;
+
+use crate::client::Client;
+use crate::client::state::ScriptRules;
+use crate::execution::script::host::ScriptHost;
+use crate::execution::script::reach::needs_gate;
+use crate::execution::script::watchdog::ScriptWatchdog;
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_protocol::{CommandError, ShardSet};
+use simurgh_scripting::{Callable, Host, ScriptEngine, ScriptRun};
+use simurgh_storage::Shards;
+use simurgh_store::scripting::running::FunctionCall;
+use simurgh_store::scripting::{Engines, with_engine};
+use std::rc::Rc;
+
+/// Runs `callable` with these keys and other arguments for `client`, and writes its reply.
+///
+/// # Errors
+/// If no engine can be created. A script's own error becomes its reply instead.
+pub fn run_script(
+    client: &mut Client,
+    shards: &mut dyn Shards,
+    callable: Callable<'_>,
+    (keys, args): (&[&[u8]], &[&[u8]]),
+    rules: ScriptRules,
+) -> Result<(), CommandError> {
+    if needs_gate(client, shards.held(), callable.reach(), rules) && !shards.try_take(ShardSet::GATE) {
+        client.script.restarts = true;
+        client.script.lacks_gate = true;
+        return Ok(());
+    }
+    let call = match callable {
+        Callable::Script { .. } => None,
+        Callable::Function { name, request, .. } => Some(FunctionCall::new(name, request)),
+    };
+    let watcher = Rc::new(ScriptWatchdog::new(client, call, shards.held()));
+    let seed = client.with_context(shards, None, |cx| cx.random.next_u64()) as u32;
+    let run = ScriptRun { callable, keys, args, seed, watch: watcher.clone() };
+    // The script's result goes to the client's buffer. Its commands use the engine's buffer.
+    let mut lent = client.lend_replies();
+    let reply = &mut lent.reply;
+    let (executing, database) = (client.batch.executing, client.session.database);
+    let is_one = executing.is_none() && !has(Mistake::SplitScript);
+    if is_one {
+        client.effects.begin_transaction();
+    }
+    client.batch.executing = Some(executing.unwrap_or(0));
+    let in_script = std::mem::replace(&mut client.script.is_running, true);
+    let which = match run.callable {
+        Callable::Script { .. } => Engines::Scripts,
+        Callable::Function { .. } => Engines::Functions,
+    };
+    let mut restarts = false;
+    let outcome = with_engine(&watcher.node.scripting, which, |engine| {
+        let mut host = ScriptHost::new(client, shards, rules, keys, watcher.clone());
+        let ended = engine.run(&run, &mut host, reply);
+        restarts = host.restarts;
+        if let Err(fault) = ended
+            && !restarts
+        {
+            let written = reply.len();
+            reply.error_bytes(&fault.text);
+            host.note_error(&reply.bytes()[written..], fault.of_command);
+        }
+        Ok(())
+    });
+    client.take_replies_back(lent);
+    client.script.is_running = in_script;
+    (client.batch.executing, client.session.database) = (executing, database);
+    if is_one {
+        client.effects.end_transaction();
+    }
+    client.script.restarts = restarts;
+    if restarts {
+        return Ok(());
+    }
+    outcome
+}

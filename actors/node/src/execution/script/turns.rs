@@ -1,0 +1,110 @@
+//! Time slicing between a script and the other tasks of its core.
+//!
+//! A script, or a transaction with one, runs in a fiber. If it outlasts its first slice, the client and its shards stay
+//! in the fiber, and a task on the same core resumes it slice by slice. The client then returns through its
+//! connection's inbox. Other connections wait at most one slice, unless they need the script's shards.
+//!
+//! MIGRATE runs in a fiber too, so that it keeps its shards while it waits for its target.
+
+use crate::client::Client;
+use crate::node::Node;
+use crate::registry::shared::ClientShared;
+use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::fiber::{self, Fiber, Turn};
+use simurgh_kernel::mailbox::Detached;
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_protocol::ShardSet;
+use simurgh_store::scripting::running::LongScript;
+use simurgh_store::shards::{ShardHold, ShardJob};
+use std::cell::Cell;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// About how long a slice takes.
+const SLICE: Duration = Duration::from_millis(1);
+
+type Ended = (Box<Client>, Detached);
+
+thread_local! {
+    /// On its way from [`note_wait`] to the task that resumes the fiber.
+    static WAITING_HOLD: Cell<ShardSet> = const { Cell::new(ShardSet::EMPTY) };
+}
+
+/// Names the shards that the running fiber keeps while it is suspended, so that their waiters give way.
+pub fn note_wait(held: ShardSet) {
+    WAITING_HOLD.set(held);
+}
+
+/// Runs a client with the `needed` shards of a hold, and with its gate. Returns `None` if the client is suspended and keeps those.
+pub(crate) fn run_in_turns(client: Box<Client>, held: &mut ShardHold<'_>, needed: ShardSet) -> Option<Box<Client>> {
+    let (node, shared) = (client.node.clone(), client.shared.clone());
+    let detached = held.detach_part(needed | ShardSet::GATE);
+    let turn = fiber::start(move || {
+        let mut client = client;
+        let node = client.node.clone();
+        let mut held = node.store.shards.attach(detached);
+        let _guard = AbortOnUnwind::new();
+        client.script.in_turns = true;
+        client.run_held(&mut held);
+        client.script.in_turns = false;
+        let detached = held.detach();
+        drop(held);
+        (client, detached)
+    });
+    match turn {
+        Turn::Ended((client, detached)) => {
+            held.absorb(detached);
+            Some(client)
+        }
+        Turn::Suspended(fiber) => {
+            core::spawn(go_on(node, shared, fiber, WAITING_HOLD.take()));
+            None
+        }
+    }
+}
+
+/// Resumes a script until it ends, then returns the client to its connection.
+async fn go_on(node: Arc<Node>, shared: Arc<ClientShared>, mut fiber: Fiber<Ended>, mut held: ShardSet) {
+    let mut noted = ShardSet::EMPTY;
+    loop {
+        if !noted.covers(held) {
+            noted |= held;
+            node.store.shards.note_long(held);
+        }
+        fiber.ready().await;
+        core::rest_after(SLICE).await;
+        if let Some(script) = node.scripting.running.of(shared.id) {
+            if node.scripting.running.look(&script) {
+                turn_away(&node, &script);
+            }
+            if node.store.shutdown.is_asked() && script.has_written() && !has(Mistake::HalfAtShutdown) {
+                // Half a script must not be seen or logged, so it stays suspended until the node exits.
+                node.store.shutdown.has_suspended_script.store(true, Ordering::Release);
+                turn_away(&node, &script);
+                return node.forget_client(&shared);
+            }
+        }
+        match fiber.resume() {
+            Turn::Suspended(next) => {
+                fiber = next;
+                held = WAITING_HOLD.take();
+            }
+            Turn::Ended((client, detached)) => {
+                drop(node.store.shards.attach(detached));
+                return shared.inbox.give_back(client);
+            }
+        }
+    }
+}
+
+/// Answers BUSY to the clients that are already queued for a slow script's shards.
+fn turn_away(node: &Node, script: &LongScript) {
+    let held = script.held();
+    let refused = node.store.shards.turn_away(held, ShardJob::can_be_turned_away);
+    for mut client in refused.into_iter().map(Client::from_job) {
+        client.refuse_as_busy(held);
+        let shared = client.shared.clone();
+        shared.inbox.give_back(client);
+    }
+}

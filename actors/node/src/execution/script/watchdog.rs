@@ -1,0 +1,122 @@
+//! Watches a running script: ends its slices, and ends the script on SCRIPT KILL or a shutdown.
+
+use crate::client::Client;
+use crate::execution::script::turns::note_wait;
+use crate::node::Node;
+use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
+use simurgh_kernel::{fiber, time};
+use simurgh_protocol::ShardSet;
+use simurgh_scripting::Watchdog;
+use simurgh_store::scripting::running::{FunctionCall, LongScript, ScriptFate};
+use std::cell::{Cell, OnceCell};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::time::Duration;
+
+/// A script that waits for a shard still becomes slow, and notices a stop.
+const CHECK_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Lets an engine yield the core and learn that its script is killed.
+#[derive(Debug)]
+pub(crate) struct ScriptWatchdog {
+    pub(super) node: Arc<Node>,
+    client: u64,
+    call: Option<FunctionCall>,
+    held: Cell<ShardSet>,
+    started_ns: u64,
+    slow_after_ns: u64,
+    has_written: Cell<bool>,
+    /// Set once the first slice is over.
+    long: OnceCell<Arc<LongScript>>,
+}
+
+impl ScriptWatchdog {
+    /// Starts timing a script of `client` that holds these shards.
+    pub fn new(client: &Client, call: Option<FunctionCall>, held: ShardSet) -> Self {
+        let slow_after_ms = client.live().config.busy_reply_threshold_ms;
+        Self {
+            node: client.node.clone(),
+            client: client.shared.id,
+            call,
+            held: Cell::new(held),
+            started_ns: time::monotonic_ns(),
+            slow_after_ns: if slow_after_ms == 0 { u64::MAX } else { slow_after_ms.saturating_mul(1_000_000) },
+            has_written: Cell::new(false),
+            long: OnceCell::new(),
+        }
+    }
+
+    /// The script is about to change data. Returns false if it must not, because it has been killed.
+    #[must_use]
+    pub fn note_write(&self) -> bool {
+        let may_write = self.long.get().is_none_or(|long| long.decide(ScriptFate::Writes));
+        self.has_written.set(may_write);
+        may_write
+    }
+
+    /// Records that the script has taken more shards.
+    pub fn note_held(&self, held: ShardSet) {
+        self.held.set(held);
+        if let Some(long) = self.long.get() {
+            *long.held.lock().unwrap_or_else(PoisonError::into_inner) = held;
+        }
+    }
+
+    /// Ends a slice and yields the core. On return, the script's running time has been checked.
+    pub fn take_turns(&self) -> &LongScript {
+        let long = self.register();
+        reached(Point::ScriptTurn);
+        note_wait(self.held.get());
+        if !fiber::suspend() {
+            self.node.scripting.running.look(long);
+        }
+        long
+    }
+
+    /// Yields the core until the shards that the script has asked for have come, or its running time is to be checked.
+    pub fn wait_for_shards(&self) {
+        self.register();
+        note_wait(self.held.get());
+        let store = self.node.store.clone();
+        fiber::wait_for(async move { time::timeout(CHECK_INTERVAL, store.shards.until_overtaken()).await });
+    }
+
+    fn register(&self) -> &LongScript {
+        self.long.get_or_init(|| {
+            let long = Arc::new(LongScript {
+                client: self.client,
+                call: self.call.clone(),
+                started_ns: self.started_ns,
+                slow_after_ns: self.slow_after_ns,
+                held: Mutex::new(self.held.get()),
+                fate: if self.has_written.get() { ScriptFate::Writes.into() } else { OnceLock::new() },
+                is_killed: AtomicBool::new(false),
+                is_slow: AtomicBool::new(false),
+            });
+            self.node.scripting.running.begin(&long);
+            long
+        })
+    }
+}
+
+impl Drop for ScriptWatchdog {
+    fn drop(&mut self) {
+        if let Some(long) = self.long.get() {
+            self.node.scripting.running.end(long);
+        }
+    }
+}
+
+impl Watchdog for ScriptWatchdog {
+    fn is_killed(&self) -> bool {
+        let script = self.take_turns();
+        // A node that stops waits for no script. One that has changed data is left suspended instead (`turns.rs`).
+        script.is_killed.load(Ordering::Acquire)
+            || (self.node.store.shutdown.is_asked()
+                && (script.decide(ScriptFate::Killed) || has(Mistake::HalfAtShutdown)))
+    }
+
+    fn clock_seconds(&self) -> f64 {
+        time::monotonic_ns() as f64 / 1e9
+    }
+}

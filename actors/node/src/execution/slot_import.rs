@@ -1,0 +1,57 @@
+//! The target's side of a migration. The source is a client that may write the arriving slots, and nothing else.
+
+use crate::client::Client;
+use crate::client::state::{ImportSession, Room};
+use crate::execution::residence::Residence;
+use crate::execution::routing::add_keys;
+use simurgh_cluster::HashSlot;
+use simurgh_cluster::migration::may_change_keys;
+use simurgh_protocol::command::{Command, ConnectionCommand};
+use simurgh_protocol::number::parse_i64;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_storage::cluster_slot_at;
+use simurgh_store::shards::placement::Placement;
+
+impl ImportSession {
+    /// Whether this node still takes the migration's commands. The caller holds a shard, so the answer lasts.
+    pub(crate) fn check_running(&self, client: &Client) -> Result<(), CommandError> {
+        let routes = client.node.slots.routes().filter(|routes| routes.assignment.map.id == self.cluster);
+        if routes.is_none_or(|routes| routes.running(self.number).is_none()) {
+            return Err(CommandError::Text("ERR the migration has ended"));
+        }
+        if client.batch.room == Room::None {
+            return Err(CommandError::Text("OOM the slots do not fit into maxmemory"));
+        }
+        Residence(client).check_write(true)?;
+        client.check_disk().and(client.check_role())
+    }
+
+    /// Whether the only key of a command lies in the arriving slots.
+    #[inline]
+    pub(super) fn covers(&self, placement: &Placement) -> bool {
+        matches!(placement, Placement::Key(key) if self.slots.contains(cluster_slot_at(key.slot.into())))
+    }
+
+    /// Takes the place of all other rules. The source has applied them, and CLUSTER SYNCSLOTS has needed a permission.
+    #[cold]
+    pub(super) fn admit(&self, client: &Client, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
+        self.check_running(client)?;
+        if command == Command::Connection(ConnectionCommand::Select) {
+            let databases = client.live().config.cluster.as_ref().map_or(0, |cluster| i64::from(cluster.databases));
+            let is_there = parse_i64(args.at(1)).is_some_and(|number| number < databases);
+            return if is_there {
+                Ok(())
+            } else {
+                Err(CommandError::Text("ERR cluster-databases is lower than at the source"))
+            };
+        }
+        let mut keys = Vec::new();
+        add_keys(command, args, &mut keys);
+        let is_arriving = !keys.is_empty() && keys.iter().all(|key| self.slots.contains(HashSlot::of_key(key)));
+        let is_change = matches!(command, Command::Data(_)) && may_change_keys(command);
+        if (is_arriving && is_change) || command.spec().name == "cluster|syncslots" {
+            return Ok(());
+        }
+        Err(CommandError::Owned(format!("ERR '{}' is no change of the arriving slots", command.spec().name)))
+    }
+}

@@ -1,0 +1,94 @@
+//! Runs SCAN, and KEYS on a large database, in steps. A step holds one shard for a bounded number of keys. Between
+//! steps, the core and the shard are free for other clients.
+//!
+//! The walk's state is part of the client, so a step can run on any thread.
+
+use crate::client::Client;
+use crate::client::wait::Walking;
+use crate::execution::accounting::Sizes;
+use crate::execution::wide_hold::is_crowded;
+use simurgh_kernel::time;
+use simurgh_protocol::command::{Command, Lookup};
+use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::{Args, SHARDS_MAX};
+use simurgh_storage::Shards;
+use simurgh_storage::walk::{Walk, WalkProgress};
+use simurgh_store::shards::ShardHold;
+
+/// Keys that one step sees: a fraction of a millisecond.
+const STEP_KEYS: u64 = 4096;
+/// The bounds of the further steps in one hold.
+const CROWDED_NS_MAX: u64 = 1_000_000;
+const CROWDED_STEPS_MAX: usize = SHARDS_MAX;
+
+/// In a crowd, takes further steps in the same hold. A wait for each of 256 shards would take seconds.
+#[cold]
+pub(super) fn walk_through_hold(client: &mut Client, held: &mut ShardHold<'_>) {
+    let began = time::ticks();
+    for _ in 0..CROWDED_STEPS_MAX {
+        let Some(walking) = client.pending.walking.as_ref().filter(|_| is_crowded(client)) else { return };
+        let has_next = held.has(walking.walk.shard(&client.node.store.layout));
+        if !has_next || time::ticks_to_ns(began, time::ticks()) > CROWDED_NS_MAX {
+            return;
+        }
+        client.run_held(held);
+    }
+}
+
+impl Client {
+    /// Whether a walk must yield the core before its next step.
+    #[inline]
+    pub(crate) fn is_walk_paused(&self) -> bool {
+        self.pending.walking.as_ref().is_some_and(|walking| walking.is_paused)
+    }
+
+    /// Begins a walk, if the request asks for one.
+    pub(crate) fn begins_walk(&mut self, command: Command, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
+        let (place, protocol) = ((self.session.database, &self.node.store.layout), self.reply.protocol());
+        let Command::Data(command) = command else { return false };
+        let walk = Walk::begin(command, args, place, protocol, shards);
+        self.pending.walking =
+            walk.map(|walk| Box::new(Walking { walk, nanos: 0, seen_position: 0, is_paused: false }));
+        self.pending.walking.is_some()
+    }
+
+    /// Runs one step. Returns true once the walk has replied.
+    pub(crate) fn walk_on(&mut self, found: Lookup, args: &Args<'_>, shards: &mut dyn Shards) -> bool {
+        let Some(mut walking) = self.pending.walking.take() else { return true };
+        let started = time::ticks();
+        let step = self.with_context(shards, None, |cx| {
+            cx.effects.begin();
+            let step = walking.walk.step(cx, Knob::WalkStep.or(STEP_KEYS));
+            // The walk may have removed expired keys; it writes nothing else.
+            cx.effects.finish(cx.database, None, std::iter::empty());
+            step
+        });
+        let ended = time::ticks();
+        walking.nanos += time::ticks_to_ns(started, ended);
+        walking.is_paused = step == WalkProgress::Paused;
+        if step != WalkProgress::Done {
+            self.pending.walking = Some(walking);
+            return false;
+        }
+        let mark = self.reply.len();
+        walking.walk.finish(&mut self.reply);
+        self.wait_for_position(walking.seen_position);
+        if let Lookup::Found(command) = found {
+            self.walked(command, args, mark, walking.nanos);
+        }
+        true
+    }
+
+    /// A walk has ended, which took so long in all and whose reply begins at `mark`.
+    fn walked(&mut self, command: Command, args: &Args<'_>, mark: usize, nanos: u64) {
+        let succeeded = !self.session.identity.is_metered || self.meter(command, args, mark, true);
+        if !succeeded {
+            self.node.stats.count_error(&self.reply.bytes()[mark..]);
+        }
+        let reply = (self.reply.len() - mark) as u64;
+        self.batch.commands += 1;
+        self.batch.ticks = time::ticks();
+        let sizes = Sizes { request: self.request_bytes(args), reply };
+        self.called(command, args, sizes, nanos, succeeded);
+    }
+}

@@ -1,0 +1,150 @@
+//! Holds that serve several requests of a pipeline.
+//!
+//! With several shards nearly every request needs another shard than the one before it, and a hold costs as much as finding a key.
+//! Requests always run in their order, each with its shard held. What differs is when shards are taken and released:
+//!
+//! | form | when | holds |
+//! | --- | --- | --- |
+//! | whole | the client has not met another core lately | all shards of the batch |
+//! | sliding (`slide.rs`) | otherwise, for plain commands | one shard at a time; a few while there are records to commit |
+//! | widened | otherwise | the idle shards of the next few requests |
+//! | crowded | the batch has waited in the queue twice, among wide requests | all shards of the rest of the batch, after one more wait |
+
+use crate::client::Client;
+use crate::client::state::Venue;
+use crate::node::Node;
+use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::rehearsal::{Point, reached};
+use simurgh_kernel::time;
+use simurgh_protocol::ShardSet;
+use simurgh_protocol::knobs::Knob;
+use simurgh_store::shards::ShardHold;
+use simurgh_store::shards::placement::Placement;
+use simurgh_store::stream::log::Promise;
+
+/// Smaller batches take their shards request by request.
+const REQUESTS_LEAST: usize = 4;
+/// One wait may be chance.
+const CROWDED_WAITS: u8 = 2;
+/// A wide hold ends after the request that takes it beyond this time, because other cores may be waiting.
+pub(super) const WIDE_NS_MAX: u64 = 100_000;
+
+/// The most shards that a hold adds to those of its first request: three quarters of a core's share, so that all cores can hold that
+/// many at once.
+#[inline]
+pub(super) fn hold_width(node: &Node) -> usize {
+    Knob::HoldWidth.or(node.store.shards_per_core * 3 / 4).max(1)
+}
+
+#[inline]
+pub(super) fn is_crowded(client: &Client) -> bool {
+    client.incoming.waits >= CROWDED_WAITS
+}
+
+/// The shards to ask for, given those that the next request needs. A batch in a crowd asks for all its shards, so that it does not
+/// wait and change threads for each request.
+#[inline]
+pub(super) fn shards_to_ask_for(client: &mut Client, node: &Node, needed: ShardSet) -> ShardSet {
+    if !is_crowded(client)
+        || !node.crowd.allows_whole_batch()
+        || client.batch.venue != Venue::Here
+        || node.scripting.running.is_busy()
+    {
+        return needed;
+    }
+    client.batch.wide_since = Some(client.batch.ticks);
+    let later = if client.pending.walking.is_some() { node.store.shards.all() } else { client.shards_of_batch() };
+    needed | (later - node.store.shards.held_for_long())
+}
+
+impl Client {
+    /// Runs as much of the batch as possible in one hold of idle shards, or else prefetches for it. Leaves scripts for later.
+    #[inline]
+    pub(super) fn run_ahead(&mut self, node: &Node) {
+        let (waiting, shards) = (self.incoming.waiting(), &node.store.shards);
+        if !self.may_continue() {
+            return;
+        }
+        if waiting.len() >= REQUESTS_LEAST && shards.count() > 1 {
+            self.run_with_all_its_shards(node);
+        } else if let Some(Placement::Key(key)) = waiting.first().map(|next| &next.placement)
+            && self.session.transaction.is_none()
+            && !node.scripting.running.is_busy()
+            && let Some(held) = &mut shards.try_hold_one(key.shard())
+        {
+            let _guard = AbortOnUnwind::new();
+            self.run_held(held);
+        }
+    }
+
+    fn run_with_all_its_shards(&mut self, node: &Node) {
+        if !self.incoming.is_fresh() || self.incoming.ahead().is_empty() {
+            return;
+        }
+        let waiting_count = self.incoming.waiting().len();
+        let is_calm = self.batch.contention.begin_batch() && waiting_count <= Knob::WholeBatch.or(usize::MAX);
+        if is_calm && self.may_hold_widely(node) {
+            if let Some(held) = &mut node.store.shards.try_hold(self.shards_of_batch()) {
+                let _guard = AbortOnUnwind::new();
+                self.batch.wide_since = Some(self.batch.ticks);
+                return self.run_held(held);
+            }
+            self.batch.contention.note_collision();
+        }
+        self.prefetch_shard_by_shard(node);
+    }
+
+    fn shards_of_batch(&self) -> ShardSet {
+        let mut wanted = ShardSet::EMPTY;
+        for next in self.incoming.waiting() {
+            match &next.placement {
+                Placement::Key(key) => wanted.insert(key.shard()),
+                Placement::Shards(set) => wanted |= *set - ShardSet::GATE,
+            }
+        }
+        wanted
+    }
+
+    /// Where replies wait long for the disk, a read must not wait for the changes of other shards than its own.
+    fn may_hold_widely(&self, node: &Node) -> bool {
+        self.promise().is_none_or(|promise| promise == Promise::Attempted) && !node.scripting.running.is_busy()
+    }
+
+    /// Lets the hold of the next request serve later ones too.
+    #[inline]
+    pub(super) fn widen(&mut self, node: &Node, held: &mut ShardHold<'_>) {
+        if self.incoming.waiting().len() > 1 && node.store.shards.count() > 1 && self.runs_in_place() {
+            self.take_later_shards(node, held);
+        }
+    }
+
+    #[inline(never)]
+    fn take_later_shards(&mut self, node: &Node, held: &mut ShardHold<'_>) {
+        if !self.may_hold_widely(node) {
+            return;
+        }
+        self.batch.wide_since = Some(time::ticks());
+        let waiting = self.incoming.waiting();
+        if waiting[0].plain.is_some() && self.special_cases().is_empty() {
+            self.batch.slides = true;
+            return;
+        }
+        let mut spare = hold_width(node);
+        for next in &waiting[1..] {
+            let Placement::Key(key) = &next.placement else { break };
+            if !held.has(key.shard()) {
+                if spare == 0 || !held.try_take(key.shard()) {
+                    break;
+                }
+                spare -= 1;
+                reached(Point::WidenedHold);
+            }
+        }
+    }
+
+    /// Whether the hold may keep others waiting, and has lasted long enough.
+    #[inline]
+    pub(super) fn is_in_the_way(&self) -> bool {
+        self.batch.wide_since.is_some_and(|since| time::ticks_to_ns(since, self.batch.ticks) > WIDE_NS_MAX)
+    }
+}

@@ -1,0 +1,141 @@
+//! The state that all connections of a node share. `lifecycle` builds and starts it.
+
+use crate::access::audit::AuditTrail;
+use crate::access::log::AclLog;
+use crate::access::tls::NodeTls;
+use crate::listening::Listening;
+use crate::observers::Observers;
+use crate::registry::Clients;
+use crate::registry::shared::ClientShared;
+use simurgh_kernel::core::Core;
+use simurgh_protocol::config::LogLevel;
+use simurgh_store::configuration::Configuration;
+use simurgh_store::control::debug::DebugSwitches;
+use simurgh_store::control::group::GroupHandle;
+use simurgh_store::control::slots::SlotTable;
+use simurgh_store::persistence::Store;
+use simurgh_store::scripting::Scripting;
+use simurgh_store::shards::census::LastVisits;
+use simurgh_store::shards::chores::QueuedChores;
+use simurgh_store::shards::crowd::Crowd;
+use simurgh_store::stats::Stats;
+use simurgh_store::stream::peers::UpstreamStage;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+/// A node.
+pub struct Node {
+    /// Shards, stream and files.
+    pub store: Arc<Store>,
+    pub clients: Arc<Clients>,
+    pub observers: Observers,
+    pub listening: Listening,
+    pub configuration: Arc<Configuration>,
+    pub scripting: Arc<Scripting>,
+    /// The figures of INFO.
+    pub stats: Arc<Stats>,
+    pub process: NodeProcess,
+    /// The threads that serve connections, once they are started.
+    pub cores: OnceLock<Arc<Vec<Core>>>,
+    pub last_visits: LastVisits,
+    pub(crate) chores: QueuedChores,
+    pub(crate) crowd: Crowd,
+    pub debug: DebugSwitches,
+    pub group: GroupHandle,
+    pub slots: SlotTable,
+    pub tls: NodeTls,
+    pub audit: Option<Arc<AuditTrail>>,
+    acl_log: Mutex<AclLog>,
+}
+
+/// How a node was started.
+pub struct NodeProcess {
+    /// Forty hexadecimal digits, new at each start.
+    pub run_id: String,
+    /// In milliseconds of Unix time.
+    pub started_ms: i64,
+    /// The number of threads that serve connections.
+    pub cores: usize,
+    /// The file that CONFIG REWRITE writes.
+    pub config_file: Option<String>,
+    /// Applies `loglevel` to the process.
+    pub set_log_level: Option<fn(LogLevel)>,
+}
+
+impl std::fmt::Debug for Node {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "Node({})", self.process.run_id)
+    }
+}
+
+impl Node {
+    /// A node without clients or sockets.
+    pub fn new(store: Store, process: NodeProcess, audit: Option<Arc<AuditTrail>>) -> Self {
+        let clients = Arc::new(Clients::new(store.stats.clone()));
+        Self {
+            observers: Observers::new(clients.clone(), store.layout.hasher.clone()),
+            clients,
+            listening: Listening::default(),
+            configuration: store.configuration.clone(),
+            scripting: store.scripting.clone(),
+            stats: store.stats.clone(),
+            process,
+            cores: OnceLock::new(),
+            last_visits: LastVisits::new(store.layout.shards),
+            chores: QueuedChores::new(store.layout.shards),
+            crowd: Crowd::default(),
+            debug: DebugSwitches::default(),
+            group: GroupHandle::default(),
+            slots: SlotTable::new(store.layout.hasher.is_for_cluster()),
+            tls: NodeTls::default(),
+            audit,
+            acl_log: Mutex::default(),
+            store: Arc::new(store),
+        }
+    }
+
+    /// The thread with this number among those that serve connections.
+    pub fn core(&self, index: usize) -> &Core {
+        &self.cores.get().expect("clients exist only once the cores do")[index]
+    }
+
+    /// The entries of ACL LOG.
+    pub fn acl_log(&self) -> MutexGuard<'_, AclLog> {
+        self.acl_log.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Closes a client's connection. The client is unlisted and gets no more output at once, before its socket closes.
+    pub fn kill_client(&self, shared: &Arc<ClientShared>) {
+        let (replication, epoch) = (&self.store.replication, self.store.replication.epoch());
+        shared.kill();
+        if shared.is_primary.load(Relaxed) {
+            // The link's own task may notice only after the next INFO.
+            replication.update_upstream(epoch, |upstream| {
+                if upstream.stage == UpstreamStage::Connected {
+                    upstream.lose_link();
+                }
+            });
+        }
+        self.clients.remove(shared.id);
+        self.observers.pubsub.unsubscribe_all(&self.store.layout.hasher, shared);
+    }
+
+    /// Removes a client from the registry and from all that it observes.
+    pub fn forget_client(&self, shared: &ClientShared) {
+        self.clients.remove(shared.id);
+        self.clients.uncount_memory(shared);
+        self.observers.forget(shared);
+    }
+}
+
+/// Removes the client from the node's registry however its connection ends.
+pub struct Registered {
+    pub node: Arc<Node>,
+    pub shared: Arc<ClientShared>,
+}
+
+impl Drop for Registered {
+    fn drop(&mut self) {
+        self.node.forget_client(&self.shared);
+    }
+}

@@ -1,0 +1,305 @@
+//! Pub/Sub: the registry of subscribers, and message delivery (<https://redis.io/docs/latest/develop/pubsub/>).
+//!
+//! ```text
+//! PUBLISH ──> part of the channels ──┬──> inbox of each subscriber
+//!             (locked meanwhile)     └──> patterns that fit ──> inbox of each subscriber
+//! ```
+//!
+//! Channels and shard channels are each spread over [`PARTS`] locked maps. Patterns share one lock, because every
+//! message is matched against all of them. PUBLISH holds the lock while it puts a pointer into each inbox, so all
+//! subscribers get a channel's messages in the same order. Without subscribers, a message costs two relaxed loads.
+//!
+//! A message is encoded once for all receivers, and is never stored.
+
+mod events;
+
+use crate::observers::Observers;
+use crate::registry::push::Push;
+use crate::registry::shared::ClientShared;
+use crate::registry::subscriptions::{ChannelName, SubscriptionKind};
+use simurgh_protocol::Reply;
+use simurgh_protocol::config::Config;
+use simurgh_protocol::glob::Glob;
+use simurgh_protocol::resp::Protocol;
+use simurgh_storage::KeyHasher;
+use simurgh_store::stream::embargo::Embargo;
+use std::collections::btree_map::{BTreeMap, Entry};
+use std::sync::atomic::AtomicUsize;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// In how many parts the channels are kept.
+const PARTS: usize = 64;
+
+/// Subscribers by client id, which is the order of delivery.
+type ChannelSubscribers = BTreeMap<u64, Arc<ClientShared>>;
+
+/// A name that sorts as its bytes do. Most comparisons end at `head`, without following the pointer.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+struct SortedName {
+    /// The first eight bytes, padded with zeros.
+    head: u64,
+    name: ChannelName,
+}
+
+impl SortedName {
+    fn new(name: ChannelName) -> Self {
+        let head = (0..8).fold(0, |head, index| head << 8 | u64::from(name.get(index).copied().unwrap_or(0)));
+        Self { head, name }
+    }
+}
+
+/// Channels and their subscribers.
+#[derive(Debug)]
+struct Channels {
+    parts: Box<[Mutex<BTreeMap<ChannelName, ChannelSubscribers>>]>,
+    /// The number of channels.
+    count: AtomicUsize,
+}
+
+impl Default for Channels {
+    fn default() -> Self {
+        Self { parts: (0..PARTS).map(|_| Mutex::default()).collect(), count: AtomicUsize::new(0) }
+    }
+}
+
+impl Channels {
+    fn part(&self, hasher: &KeyHasher, name: &[u8]) -> MutexGuard<'_, BTreeMap<ChannelName, ChannelSubscribers>> {
+        let part = hasher.key(name).hash as usize % PARTS;
+        self.parts[part].lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn add(&self, hasher: &KeyHasher, name: &[u8], client: &Arc<ClientShared>) -> ChannelName {
+        let mut part = self.part(hasher, name);
+        if let Some((name, _)) = part.get_key_value(name) {
+            let name = name.clone();
+            part.entry(name.clone()).or_default().insert(client.id, client.clone());
+            return name;
+        }
+        let name: ChannelName = name.into();
+        part.insert(name.clone(), ChannelSubscribers::from([(client.id, client.clone())]));
+        self.count.fetch_add(1, Relaxed);
+        name
+    }
+
+    fn remove(&self, hasher: &KeyHasher, name: &[u8], id: u64) {
+        let mut part = self.part(hasher, name);
+        let Some(subscribers) = part.get_mut(name) else { return };
+        subscribers.remove(&id);
+        if subscribers.is_empty() {
+            part.remove(name);
+            self.count.fetch_sub(1, Relaxed);
+        }
+    }
+
+    /// Names that match, in order.
+    fn names(&self, pattern: Option<&Glob>) -> Vec<ChannelName> {
+        let mut names = Vec::new();
+        for part in &self.parts {
+            let part = part.lock().unwrap_or_else(PoisonError::into_inner);
+            let is_wanted = |name: &&ChannelName| pattern.is_none_or(|pattern| pattern.matches(name));
+            names.extend(part.keys().filter(is_wanted).cloned().map(SortedName::new));
+        }
+        names.sort_unstable();
+        names.into_iter().map(|sorted| sorted.name).collect()
+    }
+}
+
+#[derive(Debug)]
+struct Pattern {
+    glob: Glob,
+    subscribers: ChannelSubscribers,
+}
+
+/// The subscribers of all channels and patterns.
+#[derive(Debug, Default)]
+pub struct PubSub {
+    channels: Channels,
+    shard_channels: Channels,
+    patterns: Mutex<BTreeMap<SortedName, Pattern>>,
+    pattern_count: AtomicUsize,
+}
+
+impl PubSub {
+    fn patterns(&self) -> MutexGuard<'_, BTreeMap<SortedName, Pattern>> {
+        self.patterns.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn of(&self, kind: SubscriptionKind) -> Option<&Channels> {
+        match kind {
+            SubscriptionKind::Channel => Some(&self.channels),
+            SubscriptionKind::ShardChannel => Some(&self.shard_channels),
+            SubscriptionKind::Pattern => None,
+        }
+    }
+
+    /// Whether no channel or pattern has a subscriber.
+    #[inline]
+    pub fn is_silent(&self) -> bool {
+        self.channels.count.load(Relaxed) == 0 && self.pattern_count.load(Relaxed) == 0
+    }
+
+    /// How many channels (of this kind) or different patterns there are.
+    pub fn count(&self, kind: SubscriptionKind) -> usize {
+        self.of(kind).map_or(&self.pattern_count, |channels| &channels.count).load(Relaxed)
+    }
+
+    /// The names in use that match, in order.
+    pub fn names(&self, kind: SubscriptionKind, pattern: Option<&Glob>) -> Vec<ChannelName> {
+        match self.of(kind) {
+            Some(channels) => channels.names(pattern),
+            None => self.patterns().keys().map(|sorted| sorted.name.clone()).collect(),
+        }
+    }
+
+    /// The number of a channel's subscribers.
+    pub fn subscribers(&self, hasher: &KeyHasher, kind: SubscriptionKind, name: &[u8]) -> usize {
+        match self.of(kind) {
+            Some(channels) => channels.part(hasher, name).get(name).map_or(0, BTreeMap::len),
+            None => self.patterns().get(&SortedName::new(name.into())).map_or(0, |pattern| pattern.subscribers.len()),
+        }
+    }
+
+    /// Subscribes a client. Returns false if it was already subscribed.
+    pub fn subscribe(
+        &self,
+        hasher: &KeyHasher,
+        kind: SubscriptionKind,
+        name: &[u8],
+        client: &Arc<ClientShared>,
+    ) -> bool {
+        if client.subscriptions.contains(kind, name) {
+            return false;
+        }
+        let name = match self.of(kind) {
+            Some(channels) => channels.add(hasher, name, client),
+            None => self.add_pattern(name, client),
+        };
+        client.subscriptions.insert(kind, name);
+        client.recount();
+        true
+    }
+
+    fn add_pattern(&self, name: &[u8], client: &Arc<ClientShared>) -> ChannelName {
+        let mut patterns = self.patterns();
+        let entry = patterns.entry(SortedName::new(name.into()));
+        let name = entry.key().name.clone();
+        let new = || Pattern { glob: Glob::new(&name), subscribers: ChannelSubscribers::new() };
+        entry.or_insert_with(new).subscribers.insert(client.id, client.clone());
+        self.pattern_count.store(patterns.len(), Relaxed);
+        name
+    }
+
+    /// Ends a subscription. Returns whether it existed.
+    pub fn unsubscribe(&self, hasher: &KeyHasher, kind: SubscriptionKind, name: &[u8], client: &ClientShared) -> bool {
+        if !client.subscriptions.remove(kind, name) {
+            return false;
+        }
+        self.forget(hasher, kind, name, client.id);
+        client.recount();
+        true
+    }
+
+    fn forget(&self, hasher: &KeyHasher, kind: SubscriptionKind, name: &[u8], id: u64) {
+        if let Some(channels) = self.of(kind) {
+            return channels.remove(hasher, name, id);
+        }
+        let mut patterns = self.patterns();
+        if let Entry::Occupied(mut pattern) = patterns.entry(SortedName::new(name.into())) {
+            pattern.get_mut().subscribers.remove(&id);
+            if pattern.get().subscribers.is_empty() {
+                pattern.remove();
+            }
+        }
+        self.pattern_count.store(patterns.len(), Relaxed);
+    }
+
+    /// Ends all subscriptions of a client.
+    pub fn unsubscribe_all(&self, hasher: &KeyHasher, client: &ClientShared) {
+        for kind in [SubscriptionKind::Channel, SubscriptionKind::Pattern, SubscriptionKind::ShardChannel] {
+            for name in client.subscriptions.take(kind) {
+                self.forget(hasher, kind, &name, client.id);
+            }
+        }
+        client.recount();
+    }
+}
+
+/// Where a message comes from.
+pub struct Publisher {
+    /// The client's id; 0 for the node itself.
+    pub client: u64,
+    /// What the message waits for; none without an append-only file.
+    pub embargo: Option<Arc<Embargo>>,
+}
+
+/// The result of publishing a message.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Published {
+    /// The number of deliveries.
+    pub receivers: usize,
+    /// The publisher is one of the receivers.
+    pub to_sender: bool,
+}
+
+/// Encodes a push as RESP3.
+fn encode(words: &[&[u8]], sender: &Publisher) -> Push {
+    let mut reply = Reply::new(Protocol::Resp3);
+    reply.push(words.len());
+    words.iter().for_each(|word| reply.bulk(word));
+    Push::Message(reply.bytes().into(), sender.embargo.clone())
+}
+
+impl Observers {
+    /// Sends a message to the subscribers of the channel and of matching patterns.
+    pub fn publish(&self, config: &Config, channel: &[u8], message: &[u8], sender: &Publisher) -> Published {
+        let (pubsub, mut published) = (&self.pubsub, Published::default());
+        if pubsub.is_silent() {
+            return published;
+        }
+        // Held until every delivery is done, including those by pattern.
+        let part = pubsub.channels.part(&self.hasher, channel);
+        if let Some(subscribers) = part.get(channel) {
+            let push = encode(&[b"message", channel, message], sender);
+            self.tell(config, subscribers, &push, sender, &mut published);
+        }
+        if pubsub.pattern_count.load(Relaxed) > 0 {
+            for (sorted, pattern) in pubsub.patterns().iter().filter(|(_, pattern)| pattern.glob.matches(channel)) {
+                let push = encode(&[b"pmessage", &sorted.name, channel, message], sender);
+                self.tell(config, &pattern.subscribers, &push, sender, &mut published);
+            }
+        }
+        published
+    }
+
+    /// Sends a message to the subscribers of a shard channel.
+    pub fn shard_publish(&self, config: &Config, channel: &[u8], message: &[u8], sender: &Publisher) -> Published {
+        let mut published = Published::default();
+        if self.pubsub.count(SubscriptionKind::ShardChannel) == 0 {
+            return published;
+        }
+        if let Some(subscribers) = self.pubsub.shard_channels.part(&self.hasher, channel).get(channel) {
+            let push = encode(&[b"smessage", channel, message], sender);
+            self.tell(config, subscribers, &push, sender, &mut published);
+        }
+        published
+    }
+
+    fn tell(
+        &self,
+        config: &Config,
+        receivers: &ChannelSubscribers,
+        push: &Push,
+        sender: &Publisher,
+        published: &mut Published,
+    ) {
+        for receiver in receivers.values() {
+            published.receivers += 1;
+            published.to_sender |= receiver.id == sender.client;
+            self.clients.push(config, receiver, push.clone());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,157 @@
+//! A connection's mailbox: messages from other threads, and pushes that wait to be taken.
+
+use crate::registry::detached::DetachedSender;
+use crate::registry::push::Push;
+use simurgh_protocol::acl::Denial;
+use simurgh_store::shards::ShardJob;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::task::Waker;
+
+/// How a blocking command ended without being served.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WaitEnd {
+    /// The timeout passed, or CLIENT UNBLOCK forced it.
+    Timeout,
+    /// CLIENT UNBLOCK with ERROR.
+    Error,
+    /// The node has become a replica.
+    RoleChange,
+    /// Its user has lost the permission for the command.
+    Denied(Denial),
+}
+
+/// A blocking command that has run at last, perhaps on another client's thread.
+#[derive(Debug)]
+pub struct ServedCommand {
+    /// Its reply.
+    pub reply: Vec<u8>,
+    /// The time of its last run.
+    pub nanos: u64,
+    /// The reply is no error.
+    pub succeeded: bool,
+}
+
+/// A message to a connection.
+#[derive(Debug)]
+pub enum ConnectionMessage {
+    /// The client returns from a busy shard.
+    Back(Box<dyn ShardJob>),
+    /// Close the connection and drop its pending output.
+    Kill,
+    /// An upgrade wants the socket.
+    Detach(DetachedSender),
+    /// The permissions of its user have changed.
+    UserChanged,
+    /// A condition that the connection may wait for has changed.
+    Look,
+    /// Go on on the core with this number, which has less to do.
+    Move(usize),
+    /// Time the stages of the next batch.
+    Sample,
+    /// The reply to a blocking command, to be sent once the log is safe up to `position`.
+    Served {
+        /// The reply, and how the command went.
+        command: ServedCommand,
+        /// The log position that the reply depends on.
+        position: u64,
+    },
+    /// The blocked command may succeed now, but the sender could not run it.
+    Retry,
+    /// Another client ended the wait.
+    Unblocked(WaitEnd),
+}
+
+/// A connection's mailbox: bounded, since each sender has a limit of its own (one client, one kill, the output limit).
+///
+/// Pushes are kept apart from messages until the client takes them between two commands. They keep their order while
+/// the client is away, and receivers share their bytes.
+#[derive(Debug, Default)]
+pub struct Inbox {
+    state: Mutex<InboxState>,
+    /// Nothing has arrived since the waker was stored, so a poll can skip the lock.
+    is_quiet: AtomicBool,
+}
+
+#[derive(Debug, Default)]
+struct InboxState {
+    messages: Vec<ConnectionMessage>,
+    pushes: Vec<Push>,
+    /// Bytes of pushes not yet taken.
+    pushed: usize,
+    waker: Option<Waker>,
+}
+
+impl Inbox {
+    fn lock(&self) -> MutexGuard<'_, InboxState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Sends a message and wakes the connection.
+    pub fn send(&self, message: ConnectionMessage) {
+        self.put(|state| state.messages.push(message));
+    }
+
+    /// Queues a push. Returns the bytes of all queued pushes.
+    pub fn push(&self, push: Push) -> usize {
+        self.put(|state| {
+            state.pushed += push.len();
+            state.pushes.push(push);
+            state.pushed
+        })
+    }
+
+    fn put<R>(&self, put: impl FnOnce(&mut InboxState) -> R) -> R {
+        let (result, waker) = {
+            let mut state = self.lock();
+            let result = put(&mut state);
+            self.is_quiet.store(false, Ordering::Release);
+            (result, state.waker.take())
+        };
+        if let Some(waker) = waker {
+            waker.wake();
+        }
+        result
+    }
+
+    /// The bytes of queued pushes, which count against the output limit.
+    #[must_use]
+    pub fn pushed(&self) -> usize {
+        self.lock().pushed
+    }
+
+    /// Returns a client to its connection.
+    pub fn give_back(&self, client: Box<dyn ShardJob>) {
+        self.send(ConnectionMessage::Back(client));
+    }
+
+    /// Takes the queued messages, or stores the waker and returns `None` if there is no work. The client takes pushes
+    /// itself, if it is here. Only one task may call this.
+    #[inline]
+    pub fn take(&self, waker: &Waker, is_client_here: bool) -> Option<Vec<ConnectionMessage>> {
+        if self.is_quiet.load(Ordering::Acquire) {
+            return None;
+        }
+        self.take_locked(waker, is_client_here)
+    }
+
+    fn take_locked(&self, waker: &Waker, is_client_here: bool) -> Option<Vec<ConnectionMessage>> {
+        let mut state = self.lock();
+        if state.messages.is_empty() && (state.pushes.is_empty() || !is_client_here) {
+            match &mut state.waker {
+                Some(known) => known.clone_from(waker),
+                None => state.waker = Some(waker.clone()),
+            }
+            self.is_quiet.store(true, Ordering::Release);
+            return None;
+        }
+        Some(std::mem::take(&mut state.messages))
+    }
+
+    /// Swaps the queued pushes with the empty `into`, whose capacity is reused.
+    pub fn take_pushes(&self, into: &mut Vec<Push>) {
+        let mut state = self.lock();
+        state.pushed = 0;
+        std::mem::swap(&mut state.pushes, into);
+    }
+}

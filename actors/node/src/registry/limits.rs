@@ -1,0 +1,166 @@
+//! Limits on clients that any thread may enforce: `client-output-buffer-limit` and `maxmemory-clients`.
+
+use crate::registry::Clients;
+use crate::registry::line::line;
+use crate::registry::shared::ClientShared;
+use simurgh_kernel::rehearsal::{Point, reached};
+use simurgh_kernel::time;
+use simurgh_protocol::config::{BytesOrPercent, Config, OutputLimit};
+use simurgh_store::configuration::Live;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// Output that may wait for a client that has never authenticated.
+const OUTPUT_UNAUTHENTICATED: u64 = 1024;
+
+/// The output limit of a client.
+pub fn output_limit(
+    config: &Config,
+    is_monitor: bool,
+    is_subscriber: bool,
+    has_ever_authenticated: bool,
+) -> OutputLimit {
+    let limits = &config.client_output_buffer_limits;
+    let normal = limits.normal;
+    if !has_ever_authenticated {
+        return OutputLimit { hard_bytes: OUTPUT_UNAUTHENTICATED, ..normal };
+    }
+    let is_unlimited = normal.hard_bytes == 0 && normal.soft_bytes == 0;
+    if is_subscriber || (is_monitor && is_unlimited) { limits.pubsub } else { normal }
+}
+
+/// Whether pending output exceeds the limit. `since` is when it passed the soft limit, or 0.
+fn is_exceeded(limit: &OutputLimit, waiting: u64, since: &mut i64, now_ms: i64) -> bool {
+    if limit.hard_bytes > 0 && waiting > limit.hard_bytes {
+        return true;
+    }
+    if limit.soft_bytes == 0 || waiting <= limit.soft_bytes {
+        *since = 0;
+        return false;
+    }
+    if *since == 0 {
+        *since = now_ms.max(1);
+    }
+    let seconds = i64::try_from(limit.soft_seconds).unwrap_or(i64::MAX);
+    (now_ms - *since) / 1000 > seconds
+}
+
+/// The limit of all clients together, in bytes; 0 where there is none.
+pub fn clients_max(config: &Config) -> i64 {
+    let bytes = match config.max_memory_clients {
+        BytesOrPercent::Bytes(bytes) => bytes,
+        BytesOrPercent::Percent(0) => 0,
+        BytesOrPercent::Percent(percent) => (u128::from(config.max_memory_bytes) * u128::from(percent) / 100) as u64,
+    };
+    i64::try_from(bytes).unwrap_or(i64::MAX)
+}
+
+impl Clients {
+    /// Records that a client is closed for exceeding its output limit.
+    pub fn note_output_cut(&self, shared: &ClientShared) {
+        if shared.is_output_cut.swap(true, Relaxed) {
+            return;
+        }
+        reached(Point::OutputLimit);
+        self.stats.client_output_buffer_limit_disconnections.add(1);
+        tracing::warn!("Client {} scheduled to be closed ASAP for overcoming of output buffer limits.", line(shared));
+    }
+
+    pub fn may_stay(&self, live: &Live, shared: &ClientShared) -> bool {
+        let (is_monitor, is_known) = (shared.is_monitor.load(Relaxed), shared.has_ever_authenticated.load(Relaxed));
+        let limit = output_limit(&live.config, is_monitor, shared.subscriptions.any(), is_known);
+        let waiting = shared.output.load(Relaxed) + shared.inbox.pushed() as u64;
+        let mut since = shared.over_soft_since_ms.load(Relaxed);
+        let exceeded = is_exceeded(&limit, waiting, &mut since, time::wall_ms());
+        shared.over_soft_since_ms.store(since, Relaxed);
+        if exceeded {
+            self.note_output_cut(shared);
+        }
+        !exceeded
+    }
+
+    /// Subtracts a closed client's memory from the total.
+    pub(crate) fn uncount_memory(&self, shared: &ClientShared) {
+        let memory = shared.counted_memory.swap(0, Relaxed);
+        self.memory.fetch_sub(memory as i64, Relaxed);
+    }
+
+    /// Closes the largest clients until all together are within the limit.
+    #[cold]
+    pub fn evict_clients(&self, max: i64) {
+        let mut candidates = self.all();
+        candidates
+            .retain(|shared| !shared.no_evict.load(Relaxed) && !shared.is_link() && !shared.close_asap.load(Relaxed));
+        // Sizes are compared by powers of two, so that the older of two similar clients goes first.
+        candidates.sort_by_key(|shared| std::cmp::Reverse(shared.counted_memory.load(Relaxed).max(1).ilog2()));
+        for shared in candidates {
+            if self.memory.load(Relaxed) <= max {
+                return;
+            }
+            tracing::info!("Evicting client: {}", line(&shared));
+            self.stats.evicted_clients.add(1);
+            shared.kill();
+            self.uncount_memory(&shared);
+        }
+    }
+
+    /// Called by the timer, because a soft limit can expire, or a limit be lowered, while a client is idle.
+    pub fn enforce_limits(&self, live: &Live) {
+        let max = clients_max(&live.config);
+        if max > 0 && self.memory.load(Relaxed) > max {
+            self.evict_clients(max);
+        }
+        let (mut input_max, mut output_max, mut buffer_bytes) = (0, 0, 0);
+        for shared in self.all() {
+            let buffers =
+                [&shared.query_buffer, &shared.query_buffer_free, &shared.multi_memory, &shared.output_capacity];
+            buffer_bytes += buffers.iter().map(|bytes| bytes.load(Relaxed)).sum::<u64>();
+            input_max = shared.query_buffer.load(Relaxed).max(input_max);
+            output_max = shared.output.load(Relaxed).max(output_max);
+            let is_waiting = shared.output.load(Relaxed) > 0 || shared.inbox.pushed() > 0;
+            if is_waiting && !shared.close_asap.load(Relaxed) && !self.may_stay(live, &shared) {
+                shared.kill();
+            }
+        }
+        self.counts.buffer_bytes.store(buffer_bytes, Relaxed);
+        self.counts.input_max.store(input_max, Relaxed);
+        self.counts.output_max.store(output_max, Relaxed);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use simurgh_protocol::config::ConfigValues;
+
+    const LIMIT: OutputLimit = OutputLimit { hard_bytes: 1000, soft_bytes: 100, soft_seconds: 2 };
+
+    #[test]
+    fn the_hard_limit_cuts_at_once_and_the_soft_one_after_its_seconds() {
+        let mut since = 0;
+        assert!(!is_exceeded(&LIMIT, 1000, &mut since, 5_000));
+        assert_eq!(since, 5_000);
+        assert!(is_exceeded(&LIMIT, 1001, &mut since, 5_000));
+        assert!(!is_exceeded(&LIMIT, 101, &mut since, 7_999));
+        assert!(is_exceeded(&LIMIT, 101, &mut since, 8_000));
+        assert!(!is_exceeded(&LIMIT, 100, &mut since, 8_000));
+        assert_eq!(since, 0, "below the soft limit its time begins anew");
+    }
+
+    #[test]
+    fn c2_output_before_authentication_is_limited_to_a_kibibyte() {
+        let config = ConfigValues::default().config();
+        let limit = output_limit(&config, false, false, false);
+        assert!(!is_exceeded(&limit, 1024, &mut 0, 1));
+        assert!(is_exceeded(&limit, 1025, &mut 0, 1));
+        assert!(!is_exceeded(&output_limit(&config, false, false, true), u64::MAX, &mut 0, 1));
+    }
+
+    #[test]
+    fn monitors_and_subscribers_have_a_limit_even_where_clients_have_none() {
+        let config = ConfigValues::default().config();
+        for (is_monitor, is_subscriber) in [(true, false), (false, true)] {
+            let limit = output_limit(&config, is_monitor, is_subscriber, true);
+            assert!(is_exceeded(&limit, (32 << 20) + 1, &mut 0, 1));
+        }
+    }
+}

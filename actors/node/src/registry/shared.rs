@@ -1,0 +1,318 @@
+//! The part of a client that other threads may read. Its connection refreshes the relaxed atomics after each batch.
+
+use super::counts::{ClientContribution, States};
+use crate::registry::inbox::{ConnectionMessage, Inbox, WaitEnd};
+use crate::registry::subscriptions::Subscriptions;
+use crate::registry::tracking_mode::TrackingMode;
+use simurgh_kernel::net::PeerAddress;
+use simurgh_kernel::sync::oneshot;
+use simurgh_protocol::acl::{AclUser, DEFAULT_USER};
+use simurgh_protocol::command::{Command, CommandFlags};
+use simurgh_storage::WatchFlag;
+use simurgh_storage::blocking::Waiter;
+use std::sync::atomic::Ordering::{self, Relaxed};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU32, AtomicU64, AtomicUsize};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::task::{Poll, Waker};
+
+/// Texts that a client has set.
+#[derive(Clone, Debug, Default)]
+pub struct ClientTexts {
+    pub name: Vec<u8>,
+    pub lib_name: Vec<u8>,
+    pub lib_ver: Vec<u8>,
+}
+
+impl ClientTexts {
+    /// The memory of these buffers, in bytes.
+    pub fn memory(&self) -> usize {
+        self.name.capacity() + self.lib_name.capacity() + self.lib_ver.capacity()
+    }
+}
+
+/// The part of a client's state that other threads can read.
+#[derive(Debug)]
+pub struct ClientShared {
+    pub id: u64,
+    pub address: PeerAddress,
+    /// The core that serves the connection. It changes only under the registry's lock.
+    pub(super) core: AtomicUsize,
+    pub connected_ms: i64,
+    pub inbox: Inbox,
+    pub texts: Mutex<ClientTexts>,
+    pub(super) user: Mutex<Option<Arc<AclUser>>>,
+    pub watched: Mutex<Option<WatchFlag>>,
+    /// When the client last sent a command, in milliseconds of Unix time.
+    pub last_interaction_ms: AtomicI64,
+    /// `Command::index() + 1` of its last command; 0 before the first.
+    pub last_command: AtomicU32,
+    pub database: AtomicU32,
+    pub resp: AtomicU32,
+    /// Commands queued by MULTI; -1 outside.
+    pub multi: AtomicI64,
+    pub watch: AtomicU32,
+    pub watched_memory: AtomicU64,
+    pub query_buffer: AtomicU64,
+    pub query_buffer_free: AtomicU64,
+    pub multi_memory: AtomicU64,
+    /// Output that waits to be sent, in bytes.
+    pub output: AtomicU64,
+    pub output_capacity: AtomicU64,
+    /// The peak of `output`.
+    pub output_peak: AtomicU64,
+    /// A request is held back by CLIENT PAUSE.
+    pub(super) is_paused: AtomicBool,
+    /// This client's share of the total client memory.
+    pub counted_memory: AtomicU64,
+    /// The buffers' size at the last measurement, or an impossible size to force the next one.
+    pub measured_buffers: AtomicU64,
+    /// Since when more output waits than the soft limit allows, in milliseconds of Unix time; 0 while it does not.
+    pub over_soft_since_ms: AtomicI64,
+    pub has_ever_authenticated: AtomicBool,
+    pub net_input: AtomicU64,
+    pub net_output: AtomicU64,
+    pub commands: AtomicU64,
+    pub no_evict: AtomicBool,
+    pub no_touch: AtomicBool,
+    /// CLIENT IMPORT-SOURCE is on.
+    pub is_import_source: AtomicBool,
+    /// The client follows redirects (CLIENT CAPA REDIRECT).
+    pub may_redirect: AtomicBool,
+    /// It has sent READONLY or READWRITE in cluster mode.
+    pub follows_moved: AtomicBool,
+    /// A reply may wait for a quorum, whatever `group-durability` says.
+    pub has_chosen_quorum: AtomicBool,
+    /// The client has sent READONLY.
+    pub is_read_only: AtomicBool,
+    pub is_monitor: AtomicBool,
+    /// The connection is a link to a replica.
+    pub is_replica: AtomicBool,
+    /// Bytes of the change stream that wait in memory for this replica.
+    pub stream_behind: AtomicU64,
+    /// The connection is the link to the primary.
+    pub is_primary: AtomicBool,
+    /// The client is in a blocking command.
+    pub is_blocked: AtomicBool,
+    /// The command that it waits in.
+    pub waiter: Mutex<Option<Arc<Waiter>>>,
+    /// Set during WAIT, WAITAOF and CLIENT AWAIT.
+    pub(super) interruption: Mutex<Option<oneshot::Sender<WaitEnd>>>,
+    pub close_asap: AtomicBool,
+    /// The client is counted as closed for its output. A publisher, the timer and the connection may each notice that.
+    pub(super) is_output_cut: AtomicBool,
+    /// The client's channels and patterns.
+    pub subscriptions: Subscriptions,
+    /// The client's CLIENT TRACKING options.
+    pub tracking: TrackingMode,
+    /// The size of the structures that every client has, in bytes.
+    pub fixed_memory: AtomicUsize,
+    pub(super) share: ClientContribution,
+}
+
+impl ClientShared {
+    /// A client that has just connected.
+    #[must_use]
+    pub fn new(id: u64, address: PeerAddress, core: usize, now_ms: i64) -> Self {
+        Self {
+            id,
+            address,
+            core: AtomicUsize::new(core),
+            connected_ms: now_ms,
+            inbox: Inbox::default(),
+            texts: Mutex::default(),
+            user: Mutex::default(),
+            watched: Mutex::default(),
+            last_interaction_ms: AtomicI64::new(now_ms),
+            last_command: AtomicU32::new(0),
+            database: AtomicU32::new(0),
+            resp: AtomicU32::new(2),
+            multi: AtomicI64::new(-1),
+            watch: AtomicU32::new(0),
+            watched_memory: AtomicU64::new(0),
+            query_buffer: AtomicU64::new(0),
+            query_buffer_free: AtomicU64::new(0),
+            multi_memory: AtomicU64::new(0),
+            output: AtomicU64::new(0),
+            output_capacity: AtomicU64::new(0),
+            output_peak: AtomicU64::new(0),
+            is_paused: AtomicBool::new(false),
+            counted_memory: AtomicU64::new(0),
+            measured_buffers: AtomicU64::new(u64::MAX),
+            over_soft_since_ms: AtomicI64::new(0),
+            has_ever_authenticated: AtomicBool::new(true),
+            net_input: AtomicU64::new(0),
+            net_output: AtomicU64::new(0),
+            commands: AtomicU64::new(0),
+            no_evict: AtomicBool::new(false),
+            no_touch: AtomicBool::new(false),
+            is_import_source: AtomicBool::new(false),
+            may_redirect: AtomicBool::new(false),
+            follows_moved: AtomicBool::new(false),
+            has_chosen_quorum: AtomicBool::new(false),
+            is_read_only: AtomicBool::new(false),
+            is_replica: AtomicBool::new(false),
+            stream_behind: AtomicU64::new(0),
+            is_primary: AtomicBool::new(false),
+            is_monitor: AtomicBool::new(false),
+            is_blocked: AtomicBool::new(false),
+            waiter: Mutex::default(),
+            interruption: Mutex::default(),
+            close_asap: AtomicBool::new(false),
+            is_output_cut: AtomicBool::new(false),
+            subscriptions: Subscriptions::default(),
+            tracking: TrackingMode::default(),
+            fixed_memory: AtomicUsize::new(size_of::<Self>()),
+            share: ClientContribution::default(),
+        }
+    }
+
+    /// Publishes the flag that a change of a watched key sets; `None` without watches.
+    pub fn note_watched(&self, flag: Option<WatchFlag>) {
+        *self.watched.lock().unwrap_or_else(PoisonError::into_inner) = flag;
+        self.recount();
+    }
+
+    /// Notes whether a request waits for the end of a pause.
+    pub fn note_paused(&self, is_paused: bool) {
+        self.is_paused.store(is_paused, Ordering::Relaxed);
+        self.recount();
+    }
+
+    /// Updates the totals of `INFO clients`. Must follow each change of what it reads.
+    pub fn recount(&self) {
+        self.share.update(|| States {
+            connected: !self.is_replica.load(Relaxed),
+            blocked: self.waits(),
+            subscribed: self.subscriptions.any(),
+            watching: self.watched.lock().unwrap_or_else(PoisonError::into_inner).is_some(),
+        });
+    }
+
+    /// Whether a key that the client watches has changed.
+    pub(crate) fn has_watched_in_vain(&self) -> bool {
+        self.watched.lock().unwrap_or_else(PoisonError::into_inner).as_ref().is_some_and(WatchFlag::is_set)
+    }
+
+    /// Whether the client is blocked or paused.
+    pub fn waits(&self) -> bool {
+        self.is_paused.load(Ordering::Relaxed) || self.is_blocked.load(Ordering::Relaxed)
+    }
+
+    /// Its memory without buffers: fixed structures, names, subscriptions, prefixes and watched keys.
+    pub fn memory_beside(&self) -> usize {
+        let watched = self.watched_memory.load(Ordering::Relaxed) as usize;
+        self.fixed_memory.load(Ordering::Relaxed)
+            + self.texts().memory()
+            + self.subscriptions.memory()
+            + self.tracking.memory()
+            + watched
+    }
+
+    /// The texts that the client has set.
+    pub fn texts(&self) -> MutexGuard<'_, ClientTexts> {
+        self.texts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The user as it was when the client signed in.
+    pub(crate) fn user(&self) -> MutexGuard<'_, Option<Arc<AclUser>>> {
+        self.user.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Calls `read` with the name of the user. No user's rules apply to the link to the primary, so that has Redis's name for none.
+    pub fn with_user_name<R>(&self, read: impl FnOnce(&[u8]) -> R) -> R {
+        let fallback = if self.is_primary.load(Relaxed) { b"(superuser)" } else { DEFAULT_USER };
+        read(self.user().as_deref().map_or(fallback, AclUser::name))
+    }
+
+    /// Whether the connection is a link of replication, which neither `timeout` nor `maxmemory-clients` closes.
+    pub fn is_link(&self) -> bool {
+        self.is_replica.load(Relaxed) || self.is_primary.load(Relaxed)
+    }
+
+    /// Whether the client follows redirects, but has asked a replica to serve its reads.
+    pub fn reads_on_replica(&self) -> bool {
+        self.is_read_only.load(Relaxed) && (self.may_redirect.load(Relaxed) || self.follows_moved.load(Relaxed))
+    }
+
+    /// The client's blocking command.
+    pub fn waiter(&self) -> Option<Arc<Waiter>> {
+        self.waiter.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Whether the client is in a blocking command that only reads.
+    pub fn waits_to_read(&self) -> bool {
+        let waiter = self.waiter.lock().unwrap_or_else(PoisonError::into_inner);
+        waiter
+            .as_ref()
+            .is_some_and(|waiter| Command::Data(waiter.command).spec().flags.contains(CommandFlags::READONLY))
+    }
+
+    /// For a link, which needs no other message: ready once it is told to close.
+    pub fn poll_killed(&self, waker: &Waker) -> Poll<()> {
+        while self.inbox.take(waker, false).is_some() {}
+        if self.close_asap.load(Relaxed) { Poll::Ready(()) } else { Poll::Pending }
+    }
+
+    /// The core that serves the connection.
+    #[inline]
+    pub fn core(&self) -> usize {
+        self.core.load(Relaxed)
+    }
+
+    /// How the command logs name the client.
+    pub(crate) fn address_and_name(&self) -> (String, Vec<u8>) {
+        (self.address.remote.to_string(), self.texts().name.clone())
+    }
+
+    pub(crate) fn set_waiter(&self, waiter: Option<Arc<Waiter>>) {
+        self.is_blocked.store(waiter.is_some(), Relaxed);
+        *self.waiter.lock().unwrap_or_else(PoisonError::into_inner) = waiter;
+        self.recount();
+    }
+
+    /// Cancels the client's blocking command. Returns whether there was one.
+    pub(crate) fn stop_wait(&self) -> bool {
+        let waiter = self.waiter.lock().unwrap_or_else(PoisonError::into_inner).clone();
+        waiter.is_some_and(|waiter| waiter.end())
+    }
+
+    /// Ends the client's blocking command on behalf of another client. Returns whether there was one.
+    pub fn unblock(&self, ending: WaitEnd) -> bool {
+        let ended = self.stop_wait();
+        if ended {
+            self.inbox.send(ConnectionMessage::Unblocked(ending));
+        }
+        ended
+    }
+
+    /// Lets CLIENT UNBLOCK end a wait that is not for a key, until the receiver is closed.
+    pub fn allow_interruption(&self) -> oneshot::Receiver<WaitEnd> {
+        let (sender, receiver) = oneshot::channel();
+        *self.interruption.lock().unwrap_or_else(PoisonError::into_inner) = Some(sender);
+        receiver
+    }
+
+    /// Ends such a wait. Returns whether there was one.
+    pub fn interrupt(&self, ending: WaitEnd) -> bool {
+        let sender = self.interruption.lock().unwrap_or_else(PoisonError::into_inner).take();
+        sender.is_some_and(|sender| sender.send(ending).is_ok())
+    }
+
+    /// For how long it has been connected.
+    pub fn age_seconds(&self, now_ms: i64) -> i64 {
+        (now_ms - self.connected_ms).max(0) / 1000
+    }
+
+    /// For how long it has not sent anything.
+    pub fn idle_seconds(&self, now_ms: i64) -> i64 {
+        (now_ms - self.last_interaction_ms.load(Ordering::Relaxed)).max(0) / 1000
+    }
+
+    /// Asks the connection to close. Its blocked command is no longer served, because the popped item would be lost.
+    pub fn kill(&self) {
+        self.close_asap.store(true, Ordering::Relaxed);
+        self.stop_wait();
+        self.share.end();
+        self.inbox.send(ConnectionMessage::Kill);
+    }
+}

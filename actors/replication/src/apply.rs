@@ -1,0 +1,213 @@
+//! Applies batches of a primary's commands, and decides when to acknowledge them.
+//!
+//! A batch holds all shards, so a snapshot or a change of role always finds the data exactly at the stream's offset.
+
+use super::LinkError;
+use super::engine_batch::EngineBatch;
+use crate::primary_link::check_epoch;
+use crate::role::close_clients;
+use simurgh_cluster::replication::{ReplicaReport, StreamCommands};
+use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_node::client::Dispatch;
+use simurgh_node::execution::prefetch::PREFETCHED_TOGETHER;
+use simurgh_node::execution::primary::PrimarySession;
+use simurgh_node::execution::primary_run::PrimaryCommand;
+use simurgh_node::registry::shared::ClientShared;
+use simurgh_storage::rdb::missing::MissingKey;
+use simurgh_store::shards::{ShardHold, hold_all};
+use simurgh_store::stream::StreamHead;
+use simurgh_store::stream::commitment::CopyState;
+use simurgh_store::stream::log::AofStage;
+use simurgh_store::stream::role_messages::RoleMessage;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How many acknowledged offsets are remembered until the disk has synced them.
+const UNSYNCED_MAX: usize = 64;
+
+pub(super) struct StreamApplier {
+    node: Arc<Node>,
+    session: PrimarySession,
+    epoch: u64,
+    /// An acknowledgement is due at once: after the sync, and after GETACK.
+    is_asked: bool,
+    /// The offset of the last such request. WAITAOF may wait for it, so its sync is reported at once too.
+    asked_offset: u64,
+    /// The last acknowledgement said 0, because the append-only file still had the data from before the full sync.
+    is_withheld: bool,
+    synced: Option<u64>,
+    unsynced: VecDeque<StreamHead>,
+}
+
+fn too_few_databases() -> LinkError {
+    LinkError::Refused("the primary uses a database that this server lacks. Raise the directive databases".to_owned())
+}
+
+fn not_exact() -> LinkError {
+    LinkError::Refused("one of its commands has failed here, so this member makes a full sync".to_owned())
+}
+
+/// The whole batch is refused, so that the data stays at an offset from which the stream can go on.
+fn refuse_missing_types(commands: StreamCommands<'_>) -> Result<(), LinkError> {
+    let Some(key) = commands.iter().find_map(|(args, _)| MissingKey::of_command(&args)) else { return Ok(()) };
+    Err(LinkError::Refused(format!(
+        "in the primary's stream, {key}. Either delete such keys there and make a full sync, or set \
+         `skip-missing-types yes` to follow without them"
+    )))
+}
+
+/// A member's copy must be exact, and its log may be needed for an election. So the log gets nothing of a batch that has failed,
+/// and the role's actor loads the data from it again before it takes on another duty.
+fn abandon_batch(node: &Node, session: &mut PrimarySession, held: &mut ShardHold<'_>) {
+    let store = &node.store;
+    store.commitment.set_copy(CopyState::Unknown);
+    store.commitment.set_needs_full_sync(true);
+    close_clients(node);
+    session.discard_batch(held);
+    store.replication.role_actor.tell(RoleMessage::BatchAbandoned);
+}
+
+impl StreamApplier {
+    pub fn new(node: &Arc<Node>, entry: Arc<ClientShared>, dispatch: Dispatch, epoch: u64) -> Result<Self, LinkError> {
+        let is_forgotten = ReplicationMistake::ForgottenDatabase.is_planted();
+        let database = if is_forgotten { 0 } else { node.store.stream.head().database as usize };
+        if database >= node.store.layout.databases {
+            return Err(too_few_databases());
+        }
+        Ok(Self {
+            node: node.clone(),
+            session: PrimarySession::new(node.clone(), entry, dispatch, database),
+            epoch,
+            is_asked: true,
+            asked_offset: 0,
+            is_withheld: false,
+            synced: None,
+            unsynced: VecDeque::new(),
+        })
+    }
+
+    /// Applies the commands, and returns how many of their bytes it has applied. Returns 0 during CLIENT PAUSE or while the disk
+    /// takes no more. With a storage engine, it may apply only the first commands.
+    pub async fn apply(&mut self, commands: StreamCommands<'_>) -> Result<usize, LinkError> {
+        let (node, session) = (&self.node, &mut self.session);
+        session.begin_batch();
+        if !session.live().config.skips_missing_types {
+            refuse_missing_types(commands)?;
+        }
+        let mut engine_batch = None;
+        if let Some(engine) = &node.store.engine {
+            engine_batch = EngineBatch::prepare(node, engine, session, commands).await;
+            if engine_batch.is_none() {
+                return Ok(0);
+            }
+        }
+        let mut held = hold_all(&node.store.shards).await;
+        check_epoch(node, self.epoch)?;
+        if node.store.pause.is_active() || node.store.log.refuses() || node.store.is_congested() {
+            return Ok(0);
+        }
+        let _guard = AbortOnUnwind::new();
+        session.begin_hold();
+        let mut later = commands.iter();
+        let (mut group, mut hashes) = (Vec::new(), [0; PREFETCHED_TOGETHER]);
+        let mut applied = commands.bytes;
+        'batch: loop {
+            group.clear();
+            group.extend(
+                later.by_ref().take(PREFETCHED_TOGETHER).map(|(args, raw)| PrimaryCommand::new(node, args, raw)),
+            );
+            if group.is_empty() {
+                break;
+            }
+            hashes.iter_mut().zip(&group).for_each(|(hash, command)| *hash = command.first_hash);
+            session.prefetch(&hashes[..group.len()], &mut held);
+            let mut rest = &group[..];
+            while let Some(first) = rest.first() {
+                let is_question = first.args.is(0, "REPLCONF");
+                self.is_asked |= is_question;
+                let run = if engine_batch.is_some() { &rest[..1] } else { rest };
+                let (count, succeeded) = if is_question { (1, true) } else { session.run(&mut held, run) };
+                if !succeeded {
+                    let is_select = rest[count - 1].args.is(0, "SELECT");
+                    if node.store.commitment.is_in_group() {
+                        abandon_batch(node, session, &mut held);
+                        return Err(if is_select { too_few_databases() } else { not_exact() });
+                    }
+                    node.store.stream.note_dropped_writes(1);
+                    // The next commands would change the wrong database.
+                    if is_select {
+                        node.store.stream.forget_history();
+                        session.end_batch(&mut held, &[]);
+                        return Err(too_few_databases());
+                    }
+                }
+                rest = &rest[count..];
+                if engine_batch.as_mut().is_some_and(EngineBatch::ends_after_next) {
+                    let left = rest.iter().map(|command| command.raw).chain(later.map(|(_, raw)| raw));
+                    applied = &applied[..applied.len() - left.map(<[u8]>::len).sum::<usize>()];
+                    break 'batch;
+                }
+                if ReplicationMistake::HalfTransaction.is_planted() {
+                    drop(held);
+                    time::sleep(Duration::from_millis(1)).await;
+                    held = hold_all(&node.store.shards).await;
+                }
+            }
+        }
+        let is_dropped = ReplicationMistake::UncountedPing.is_planted() && commands.bytes == b"*1\r\n$4\r\nPING\r\n";
+        session.end_batch(&mut held, if is_dropped { &[] } else { applied });
+        node.store.replication.applied.notify_waiters();
+        Ok(applied.len())
+    }
+
+    /// Whether the primary may be waiting for a sync that is on its way.
+    pub fn awaits_sync(&self) -> bool {
+        self.unsynced.front().is_some_and(|head| head.offset <= self.asked_offset)
+    }
+
+    /// The acknowledgement to send now, if any. Like a reply, it waits for the append-only file.
+    ///
+    /// Until that file has its base it says 0: the primary needs one to send the stream, but a crash would lose every write.
+    pub async fn acknowledgement(&mut self, is_due: bool) -> Option<Vec<u8>> {
+        let is_awaited = self.awaits_sync();
+        let withholds = self.node.store.awaits_base() && !ReplicationMistake::AckWithoutBase.is_planted();
+        if !(self.note_syncs() && is_awaited || self.is_asked || is_due || self.is_withheld && !withholds) {
+            return None;
+        }
+        self.is_withheld = withholds;
+        let store = self.node.store.clone();
+        let head = store.stream.head();
+        store.log.until_kept(self.session.core(), head.file_position).await;
+        if std::mem::take(&mut self.is_asked) {
+            self.asked_offset = head.offset;
+        }
+        self.unsynced.truncate(UNSYNCED_MAX - 1);
+        self.unsynced.push_back(head);
+        self.note_syncs();
+        Some(
+            ReplicaReport { applied: Some(if withholds { 0 } else { head.offset }), synced: self.synced, round: None }
+                .encode(),
+        )
+    }
+
+    /// Returns whether more of the stream is on the disk than before.
+    fn note_syncs(&mut self) -> bool {
+        // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
+        let (log, before) = (&self.node.store.log, self.synced);
+        let (position, stage) = (log.synced(), log.stage());
+        while let Some(head) =
+            self.unsynced.pop_front_if(|head| stage == AofStage::On && head.file_position <= position)
+        {
+            self.synced = Some(head.offset);
+        }
+        if stage == AofStage::Off {
+            self.unsynced.clear();
+            self.synced = None;
+        }
+        self.synced > before
+    }
+}

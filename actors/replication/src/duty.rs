@@ -1,0 +1,179 @@
+//! Does what the group has assigned to this node: lead an epoch, follow one, or stand still for an election.
+
+use crate::role::change_role;
+use crate::role::redirect_waits;
+use simurgh_cluster::group::{Assignment, Duty, GroupEvent, GroupId, GroupMistake, Members, NodeId, Quorum};
+use simurgh_cluster::replication::MemberClaim;
+use simurgh_cluster::role::RoleEvent;
+use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::{rehearsal, time};
+use simurgh_node::Node;
+use simurgh_storage::Shard;
+use simurgh_store::control::pause::WriteFence;
+use simurgh_store::facts::GroupFact;
+use simurgh_store::persistence::Store;
+use simurgh_store::persistence::loading::Loader;
+use simurgh_store::persistence::reload::{Reload, reload};
+use simurgh_store::shards::{AllShards, ShardHold, hold_all};
+use simurgh_store::stream::StreamHead;
+use simurgh_store::stream::commitment::CopyState;
+use simurgh_store::stream::log::{AofStage, Promise};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+/// The core of the role's actor.
+const CORE: usize = 0;
+/// How often a wait for the disk or for a successor looks again.
+const LOOK: Duration = Duration::from_millis(1);
+/// The same for a wait that has lasted, such as for the base after a full sync.
+const LOOK_RARELY: Duration = Duration::from_millis(20);
+const RELOAD_PAUSE: Duration = Duration::from_secs(1);
+
+/// The tasks that wait on behalf of a duty end with it.
+#[derive(Debug, Default)]
+pub(super) struct DutyKeeper {
+    count: Arc<AtomicU64>,
+}
+
+impl DutyKeeper {
+    pub async fn take_on(&mut self, node: &Arc<Node>, Assignment { group, node: id, duty }: Assignment) {
+        self.count.fetch_add(1, Ordering::AcqRel);
+        let mut held = hold_all(&node.store.shards).await;
+        let _guard = AbortOnUnwind::new();
+        match (group, duty) {
+            (Some(group), Duty::Lead { epoch, members, successor }) => {
+                if !node.store.commitment.leads(MemberClaim { group, epoch, node: id }) {
+                    plant_mistake(node, &mut held).await;
+                    lead(node, AllShards::of_hold(&held, &node.store.shards), group, epoch, id, &members);
+                }
+                match successor {
+                    Some(successor) => self.hand_over(node, epoch, successor),
+                    None => node.store.pause.lift_fence(WriteFence::Switchover),
+                }
+            }
+            (Some(group), Duty::Follow { epoch, primary }) => {
+                let claim = MemberClaim { group, epoch, node: id };
+                stop_writing(
+                    node,
+                    AllShards::of_hold(&held, &node.store.shards),
+                    RoleEvent::GroupFollows(primary),
+                    Some(claim),
+                );
+                redirect_waits(node);
+            }
+            (_, Duty::Promise { epoch }) => {
+                if !(GroupMistake::PromiseKeepsLink.is_planted() && node.store.replication.is_replica()) {
+                    stop_writing(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits, None);
+                }
+                self.promise(node, id, epoch);
+            }
+            (None, _) | (_, Duty::Idle) => {
+                stop_writing(node, AllShards::of_hold(&held, &node.store.shards), RoleEvent::GroupWaits, None);
+                redirect_waits(node);
+                // It may have been removed, and then its copy would grow older for ever.
+                node.store.commitment.set_copy(node.store.commitment.copy().min(CopyState::Doubtful));
+            }
+        }
+    }
+
+    /// Tells the group `event` once `is_reached`, unless another duty comes first.
+    fn report_when(&self, node: &Arc<Node>, is_reached: impl Fn(&Node) -> bool + Send + 'static, event: GroupEvent) {
+        let (node, count, number) = (node.clone(), self.count.clone(), self.count.load(Ordering::Acquire));
+        core::spawn(async move {
+            for looks in 0_u64.. {
+                if count.load(Ordering::Acquire) != number {
+                    return;
+                }
+                if is_reached(&node) {
+                    break;
+                }
+                time::sleep(if looks < 50 { LOOK } else { LOOK_RARELY }).await;
+            }
+            node.group.tell(event);
+        });
+    }
+
+    /// Reports the log's end once a restart would find it. The log stands still, because the node neither leads nor follows.
+    fn promise(&self, node: &Arc<Node>, id: NodeId, epoch: u64) {
+        let head = node.store.stream.marked_head(&node.store.log);
+        let position = head.map_or(0, |head| head.file_position);
+        node.store.log.sync_soon(CORE, position);
+        let is_synced = move |node: &Node| {
+            let is_synced = node.store.log.synced() >= position && node.store.log.stage() == AofStage::On;
+            if is_synced {
+                rehearsal::testify(|| GroupFact::Promised { node: id, epoch });
+            }
+            is_synced
+        };
+        self.report_when(
+            node,
+            is_synced,
+            GroupEvent::LogSettled { epoch, end: head.as_ref().and_then(StreamHead::place) },
+        );
+    }
+
+    /// Holds writes back, and reports when the successor and a majority have them all.
+    fn hand_over(&self, node: &Arc<Node>, epoch: u64, successor: NodeId) {
+        node.store.pause.raise_fence(WriteFence::Switchover);
+        let is_level =
+            move |node: &Node| node.store.commitment.is_level_with(successor, node.store.stream.head().offset);
+        self.report_when(node, is_level, GroupEvent::SuccessorCaughtUp { epoch });
+    }
+}
+
+fn lead(node: &Node, held: AllShards<'_>, group: GroupId, epoch: u64, id: NodeId, members: &Members) {
+    let store = &node.store;
+    store.replication.peers().member = None;
+    store.commitment.set_needs_full_sync(false);
+    change_role(node, held, RoleEvent::GroupLeads);
+    let after = store.stream.head().place();
+    let (start, first) = store.stream.begin_epoch(&store.log, group, epoch);
+    rehearsal::testify(|| GroupFact::EpochBegun { node: id, members: members.clone(), start, after });
+    store.commitment.lead(start, Quorum::new(id, members, first.offset, first.file_position));
+    store.log.set_group_durability(&node.configuration.current().config);
+    store.log.sync_soon(CORE, first.file_position);
+    tracing::info!("This node is the primary of its group in epoch {epoch}. Members: {}", members.len());
+}
+
+/// Ends the node's own writes and its link. With a `claim`, a new link follows.
+fn stop_writing(node: &Node, held: AllShards<'_>, event: RoleEvent, claim: Option<MemberClaim>) {
+    let store = &node.store;
+    if store.commitment.led().is_some() {
+        let closes = if store.layout.hasher.is_for_cluster() { "" } else { ", and closes its clients" };
+        tracing::warn!("This node is no longer the primary of its group{closes}");
+    }
+    store.commitment.resign();
+    store.replication.peers().member = claim;
+    change_role(node, held, event);
+    store.stream.begin_relay();
+    doubt_open_writes(store);
+    store.pause.lift_fence(WriteFence::Switchover);
+}
+
+/// Refuses reads if the copy has uncommitted writes, because they would wait until there is a primary again.
+pub(super) fn doubt_open_writes(store: &Store) {
+    if store.stream.head().file_position > store.log.kept(Promise::Quorum) {
+        store.commitment.set_copy(store.commitment.copy().min(CopyState::Doubtful));
+    }
+}
+
+/// Takes back the part of a batch that ran before one of its commands failed. The append-only file has none of it.
+pub(super) async fn restore_copy(store: &Arc<Store>) {
+    while !store.shutdown.is_asked()
+        && let Err(error) = reload(store, Reload::Log).await
+    {
+        tracing::warn!("This member cannot load its files again, and takes no part in its group until it can: {error}");
+        time::sleep(RELOAD_PAUSE).await;
+    }
+}
+
+async fn plant_mistake(node: &Node, held: &mut ShardHold<'_>) {
+    let store = &node.store;
+    if GroupMistake::PromotionEmpties.is_planted()
+        && let Ok(loader) = Loader::start(store, Shard::all(&store.layout)).await
+        && let Ok(empty) = loader.finish().await
+    {
+        simurgh_store::persistence::reload::replace(store, held, empty.shards);
+    }
+}

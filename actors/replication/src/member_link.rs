@@ -1,0 +1,184 @@
+//! A member's side of its link to the primary.
+//!
+//! It applies what arrives at once, and acknowledges each sync unasked. Its own clients' replies wait until the primary says that
+//! what they saw is committed.
+
+use super::apply::StreamApplier;
+use super::primary_link::{Applied, PrimaryLink};
+use super::{LinkError, unless};
+use crate::primary_link::check_epoch;
+use simurgh_cluster::group::{Checkpoints, EpochStart, GroupMistake, LinkReader, LogEnd};
+use simurgh_cluster::replication::{CommandSplitter, HandshakeStep, MemberClaim, ReplicaReport};
+use simurgh_kernel::{rehearsal, time};
+use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_store::facts::GroupFact;
+use simurgh_store::shards::hold_all;
+use simurgh_store::stream::StreamHead;
+use simurgh_store::stream::commitment::CopyState;
+use simurgh_store::stream::log::{AofStage, Promise};
+use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
+use std::convert::Infallible;
+use std::future::poll_fn;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Poll;
+use std::time::Duration;
+
+/// The core of the link.
+const CORE: usize = 0;
+/// The longest wait for bytes.
+const TICK: Duration = Duration::from_millis(100);
+/// The same while the link also waits for a base or for the end of a pause.
+const SHORT_TICK: Duration = Duration::from_millis(5);
+
+/// What a member has applied, synced and told.
+#[derive(Default)]
+struct MemberProgress {
+    unsynced: Checkpoints,
+    uncommitted: Checkpoints,
+    synced_offset: u64,
+    /// The position of the file whose sync is awaited, and since when.
+    awaited: Option<(u64, u64)>,
+    /// The log has been asked to wake the link at this position.
+    wakes_at: u64,
+    /// Reads are served once this offset is committed. Earlier changes have no positions that replies could wait for.
+    readable_from: Option<u64>,
+    told: Option<(u64, u64)>,
+}
+
+impl PrimaryLink<'_> {
+    /// Accepts only the stream of the claimed epoch. Another server may have taken the primary's address.
+    pub(super) async fn synchronize_member(
+        &mut self,
+        step: HandshakeStep,
+        claim: MemberClaim,
+    ) -> Result<(), LinkError> {
+        let checked = |id: &str| {
+            let is_meant = EpochStart::parse(id).is_some_and(|it| (it.group, it.epoch) == (claim.group, claim.epoch));
+            ReplicationId::parse(id.as_bytes()).filter(|_| is_meant).ok_or_else(not_the_primary)
+        };
+        match step {
+            HandshakeStep::FullSync { id, offset } => {
+                tracing::info!("Full resync from the group's primary at offset {offset}");
+                self.receive_snapshot(checked(&id)?, offset).await
+            }
+            HandshakeStep::Continue(Some(id)) => {
+                let (id, store) = (checked(&id)?, &self.node.store);
+                let _held = hold_all(&store.shards).await;
+                check_epoch(&self.node, self.epoch)?;
+                store.stream.expect_epochs(&store.log, claim.group, self.ancestry.ids().chain([id]));
+                Ok(())
+            }
+            HandshakeStep::Continue(None) | HandshakeStep::LegacySync | HandshakeStep::Next => Err(not_the_primary()),
+        }
+    }
+
+    pub(super) async fn follow_as_member(&mut self, mut applier: StreamApplier) -> Result<Infallible, LinkError> {
+        let store = &self.node.store;
+        let (mut splitter, mut reader, mut progress) =
+            (CommandSplitter::default(), LinkReader::default(), MemberProgress::default());
+        reader.strip(&mut self.input, 0);
+        loop {
+            let applied = self.apply_input(&mut splitter, &mut applier).await?;
+            let head = store.stream.marked_head(&store.log).ok_or_else(|| self.give_up_copy())?;
+            // A round is answered only by a node that has promised no later epoch since it received the round.
+            check_epoch(&self.node, self.epoch)?;
+            let has_file = self.note_head(&mut progress, &head);
+            self.note_commit(&mut progress, reader.newest.committed_offset, head.offset);
+            self.note_health(&progress, has_file && applied != Applied::UntilStall);
+            self.acknowledge(&mut progress, head.offset, reader.newest.round).await?;
+            if applied == Applied::UntilStall {
+                time::sleep(SHORT_TICK).await;
+                self.note_heard();
+            }
+            if applied != Applied::All {
+                continue;
+            }
+            let from = self.input.len();
+            let synced = poll_fn(|cx| {
+                let Some((position, _)) = progress.awaited.filter(|_| has_file) else { return Poll::Pending };
+                if std::mem::replace(&mut progress.wakes_at, position) != position {
+                    store.log.wake_when_kept(CORE, Promise::Synced, position, cx.waker());
+                }
+                if store.log.synced() >= position { Poll::Ready(()) } else { Poll::Pending }
+            });
+            unless(synced, self.receive(if has_file { TICK } else { SHORT_TICK })).await.transpose()?;
+            reader.strip(&mut self.input, from);
+        }
+    }
+
+    fn give_up_copy(&self) -> LinkError {
+        self.node.store.stream.forget_history();
+        LinkError::Refused("this node could not load all of the primary's data, so its copy does not count".to_owned())
+    }
+
+    /// Asks for a sync of what was applied, and notes the syncs that have ended. Returns whether a restart would find them.
+    fn note_head(&self, progress: &mut MemberProgress, head: &StreamHead) -> bool {
+        let log = &self.node.store.log;
+        progress.unsynced.push(head.offset, head.file_position);
+        progress.uncommitted.push(head.offset, head.file_position);
+        // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
+        let synced = if GroupMistake::AckReceived.is_planted() { head.file_position } else { log.synced() };
+        let has_file = log.stage() == AofStage::On;
+        if has_file || GroupMistake::AckBeforeBase.is_planted() {
+            progress.synced_offset = progress.unsynced.offset_within(synced).unwrap_or(progress.synced_offset);
+            progress.unsynced.forget_before(progress.synced_offset);
+        }
+        if has_file {
+            progress.readable_from.get_or_insert(head.offset);
+        }
+        let earlier = progress.awaited.filter(|(position, _)| *position > synced);
+        progress.awaited = earlier.or(progress.unsynced.position_after(synced).map(|it| (it, time::monotonic_ns())));
+        if log.wanted() < head.file_position {
+            log.sync_soon(CORE, head.file_position);
+        }
+        has_file
+    }
+
+    /// Releases the replies of this node's clients up to the committed offset.
+    fn note_commit(&self, progress: &mut MemberProgress, committed_offset: u64, applied: u64) {
+        let store = &self.node.store;
+        let offset = if GroupMistake::MemberShowsUncommitted.is_planted() { u64::MAX } else { committed_offset };
+        let position = progress.uncommitted.position_within(offset).filter(|_| offset > 0);
+        progress.uncommitted.forget_before(offset);
+        if position.is_some_and(|position| store.log.note_commit(position, 0)) {
+            let epoch = self.member.map_or(0, |claim| claim.epoch);
+            rehearsal::testify(|| GroupFact::Shown(LogEnd { epoch, offset: offset.min(applied) }));
+            store.log.wake_waiting(Some(CORE));
+        }
+        let is_readable = offset > 0 && progress.readable_from.is_some_and(|from| from <= offset);
+        store.commitment.set_copy(if is_readable { CopyState::Current } else { store.commitment.copy() });
+    }
+
+    /// Tells the group whether this member can acknowledge.
+    fn note_health(&self, progress: &MemberProgress, can_acknowledge: bool) {
+        let (store, pending) = (&self.node.store, self.input.len() as u64);
+        let is_killed = self.client.as_ref().is_some_and(|client| client.close_asap.load(Relaxed));
+        store.replication.update_upstream(self.epoch, |upstream| {
+            upstream.pending = pending;
+            if !can_acknowledge || is_killed {
+                return;
+            }
+            upstream.in_step_ns = progress.awaited.map_or_else(time::monotonic_ns, |(_, since_ns)| since_ns);
+            if std::mem::replace(&mut upstream.stage, UpstreamStage::Connected) != UpstreamStage::Connected {
+                store.commitment.changed.notify_one();
+            }
+        });
+    }
+
+    async fn acknowledge(&mut self, progress: &mut MemberProgress, applied: u64, round: u64) -> Result<(), LinkError> {
+        let news = Some((progress.synced_offset, round));
+        if std::mem::replace(&mut progress.told, news) == news && seconds_since(self.sent_ns) < 1 {
+            return Ok(());
+        }
+        let applied = if self.node.store.awaits_base() { 0 } else { applied };
+        let report = ReplicaReport { applied: Some(applied), synced: Some(progress.synced_offset), round: Some(round) };
+        if let Some(MemberClaim { node, epoch, .. }) = self.member {
+            rehearsal::testify(|| GroupFact::Acknowledged { node, epoch });
+        }
+        self.send(&report.encode()).await
+    }
+}
+
+fn not_the_primary() -> LinkError {
+    LinkError::Refused("it does not lead the epoch that this node follows".to_owned())
+}

@@ -1,0 +1,157 @@
+//! Connections on which this node is the client of another server.
+
+use super::LinkError;
+use simurgh_cluster::replication::{PeerError, take_line};
+use simurgh_kernel::net::{AsyncWrite, NetStream, connect_host};
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_protocol::acl::{AclUsers, DEFAULT_USER};
+use simurgh_protocol::command::{Command, ServerCommand};
+use simurgh_protocol::config::{ConfigKey, HostPort};
+use simurgh_protocol::resp::encode_command;
+use std::future::poll_fn;
+use std::pin::Pin;
+use std::task::{Context, Poll, ready};
+use std::time::Duration;
+
+const READ_BYTES: usize = 4096;
+const UNKNOWN_COMMAND: &[u8] = b"-ERR unknown command";
+
+/// The name that `rename-command` gives a command here. The servers of one group mostly share their renames.
+pub(super) fn new_name_of<'a>(node: &'a Node, original: &str) -> Option<&'a [u8]> {
+    let found = node.configuration.renames.pairs().find(|(name, _)| name.eq_ignore_ascii_case(original));
+    found.map(|(_, name)| name).filter(|name| !name.is_empty())
+}
+
+/// Connects to another server, with TLS if the directive `tls` is on.
+pub async fn connect_to(node: &Node, peer: &HostPort, tls: ConfigKey) -> std::io::Result<NetStream> {
+    let source = node.configuration.current().settings.text(ConfigKey::BindSourceAddr);
+    let source = Some(String::from_utf8_lossy(&source)).filter(|source| !source.is_empty());
+    let socket = connect_host(&peer.host, peer.port, source.as_deref()).await?;
+    let _ = socket.set_nodelay(true);
+    if node.configuration.current().settings.on(tls) {
+        node.tls.secure_link(socket, &peer.host).await
+    } else {
+        Ok(socket)
+    }
+}
+
+/// Sends a command, and returns the first line of its reply with the exchange that has the rest. If the peer does not know the
+/// command, asks again by the name that it has here.
+pub(super) async fn request<'a>(
+    node: &Node,
+    socket: &'a mut NetStream,
+    words: &[&str],
+) -> Result<(Vec<u8>, PeerExchange<'a>), LinkError> {
+    let mut exchange = PeerExchange::new(socket, &[], timeout_of(node));
+    let line = exchange.ask(words[0].as_bytes(), &words[1..]).await?;
+    if let Some(name) = new_name_of(node, words[0]).filter(|_| line.starts_with(UNKNOWN_COMMAND)) {
+        let second = exchange.ask(name, &words[1..]).await?;
+        // A second such error would put the secret name into the log.
+        if !second.starts_with(UNKNOWN_COMMAND) {
+            return Ok((second, exchange));
+        }
+    }
+    Ok((line, exchange))
+}
+
+pub(super) fn timeout_of(node: &Node) -> Duration {
+    Duration::from_secs(node.configuration.current().config.replication.timeout_seconds)
+}
+
+/// `masterauth`. The nodes of a group mostly have one password, so there `requirepass` stands in for it.
+pub fn password_of(node: &Node) -> Option<Vec<u8>> {
+    let live = node.configuration.current();
+    let own = || live.settings.filled(ConfigKey::RequirePass).filter(|_| node.store.commitment.is_in_group());
+    live.config.replication.password.clone().or_else(own)
+}
+
+/// `masteruser`. A member names even the default user, who takes any password that way once it has `nopass`.
+pub(super) fn user_of(node: &Node) -> Option<Vec<u8>> {
+    let default = || node.store.commitment.is_in_group().then(|| DEFAULT_USER.to_vec());
+    node.configuration.current().config.replication.user.clone().or_else(default)
+}
+
+/// Whether a primary with these users would let this node log in and follow it.
+pub fn admits_members(node: &Node, users: &AclUsers) -> bool {
+    let live = node.configuration.current();
+    let name = live.config.replication.user.as_deref().unwrap_or(DEFAULT_USER);
+    let user = users.authenticate(name, &password_of(node).unwrap_or_default());
+    let commands = [ServerCommand::Psync, ServerCommand::Replconf].map(Command::Server);
+    user.is_some_and(|user| commands.into_iter().all(|command| user.allows_command(command)))
+}
+
+/// A further connection to a primary, with the credentials of the link.
+pub(super) async fn sign_in(node: &Node, primary: &HostPort) -> Result<NetStream, LinkError> {
+    let (user, connected) = (user_of(node), connect_to(node, primary, ConfigKey::TlsReplication));
+    let mut socket = time::timeout(timeout_of(node), connected).await.map_err(|_| LinkError::Timeout)??;
+    if let Some(password) = password_of(node).as_deref() {
+        let words = [Some(&b"AUTH"[..]), user.as_deref(), Some(password)];
+        let mut request = Vec::new();
+        encode_command(&mut request, words.into_iter().flatten().collect::<Vec<_>>().into_iter());
+        let reply = PeerExchange::new(&mut socket, &request, timeout_of(node)).line().await?;
+        if reply != b"+OK" {
+            return Err(PeerError::refused("AUTH", &reply).into());
+        }
+    }
+    Ok(socket)
+}
+
+/// Requests and their replies. Sending and receiving overlap, because a peer may stop reading while its replies wait.
+pub(super) struct PeerExchange<'a> {
+    socket: &'a mut NetStream,
+    unsent: &'a [u8],
+    input: Vec<u8>,
+    /// The longest time without progress.
+    timeout: Duration,
+}
+
+impl<'a> PeerExchange<'a> {
+    pub fn new(socket: &'a mut NetStream, requests: &'a [u8], timeout: Duration) -> Self {
+        Self { socket, unsent: requests, input: Vec::new(), timeout }
+    }
+
+    pub fn is_sent(&self) -> bool {
+        self.unsent.is_empty()
+    }
+
+    /// Sends one more command, and returns the first line of its reply.
+    async fn ask(&mut self, name: &[u8], arguments: &[&str]) -> Result<Vec<u8>, LinkError> {
+        let words: Vec<&[u8]> = std::iter::once(name).chain(arguments.iter().map(|word| word.as_bytes())).collect();
+        let mut bytes = Vec::new();
+        encode_command(&mut bytes, words.into_iter());
+        let mut exchange = PeerExchange::new(self.socket, &bytes, self.timeout);
+        let line = exchange.line().await?;
+        self.input = exchange.input;
+        Ok(line)
+    }
+
+    /// The next line of the replies.
+    pub async fn line(&mut self) -> Result<Vec<u8>, LinkError> {
+        loop {
+            if let Some(line) = take_line(&mut self.input)? {
+                return Ok(line);
+            }
+            time::timeout(self.timeout, poll_fn(|cx| self.poll_progress(cx)))
+                .await
+                .map_err(|_| LinkError::Timeout)??;
+        }
+    }
+
+    fn poll_progress(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), LinkError>> {
+        self.input.reserve(READ_BYTES);
+        let count = match self.socket.poll_read_into(cx, &mut self.input)? {
+            Poll::Ready(count) => count,
+            Poll::Pending if self.is_sent() => {
+                ready!(Pin::new(&mut *self.socket).poll_flush(cx))?;
+                return Poll::Pending;
+            }
+            Poll::Pending => {
+                let count = ready!(self.socket.poll_write_some(cx, self.unsent))?;
+                self.unsent = &self.unsent[count..];
+                count
+            }
+        };
+        Poll::Ready(if count == 0 { Err(LinkError::Closed) } else { Ok(()) })
+    }
+}

@@ -1,0 +1,435 @@
+//! A replica's connection to its primary: connect, handshake, sync, follow the stream, and start again when the link breaks.
+
+use super::apply::StreamApplier;
+use super::duty::doubt_open_writes;
+use super::lag_probe::measure_lag;
+use super::outgoing::{password_of, timeout_of, user_of};
+use super::{LinkError, unless};
+use crate::outgoing::connect_to;
+use crate::role::change_role;
+use simurgh_cluster::replication::{
+    CommandSplitter, Greeting, HandshakeStep, MemberClaim, PeerError, ReplicaHandshake, take_line,
+};
+use simurgh_cluster::role::{Role, RoleEvent};
+use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
+use simurgh_kernel::net::{NetStream, PeerAddress, WriteExt};
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_kernel::{core, time};
+use simurgh_node::Node;
+use simurgh_node::client::Dispatch;
+use simurgh_node::registry::shared::ClientShared;
+use simurgh_protocol::config::{ConfigKey, HostPort};
+use simurgh_protocol::knobs::Knob;
+use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_store::shards::{AllShards, hold_all};
+use simurgh_store::stream::ancestry::Ancestry;
+use simurgh_store::stream::peers::{UpstreamStage, seconds_since};
+use simurgh_store::stream::{StreamHead, fresh_id};
+use std::convert::Infallible;
+use std::future::poll_fn;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// The pause before a new attempt doubles from the first to the second, and starts over after progress.
+const RETRY: (Duration, Duration) = (Duration::from_millis(1), Duration::from_secs(1));
+const READ_BYTES: usize = 128 << 10;
+/// The longest wait for bytes before the link checks its timers.
+const TICK: Duration = Duration::from_millis(100);
+/// The same while the link also waits for the disk or the end of a pause.
+const SHORT_TICK: Duration = Duration::from_millis(5);
+/// The link stops applying after this time, to acknowledge. One read can hold minutes of work, such as commands on large cold values.
+const APPLY_NS_MAX: u64 = 100_000_000;
+
+/// The longest pause of a member, whose primary may merely not have heard of its election yet.
+const MEMBER_RETRY_MAX: Duration = Duration::from_millis(50);
+/// A primary that prepares a snapshot sends a byte each second.
+const MEMBER_PATIENCE_MIN: Duration = Duration::from_secs(3);
+
+/// How much of the input has been applied.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Applied {
+    /// Every whole command.
+    All,
+    /// The rest can follow at once, after an acknowledgement.
+    UntilReportIsDue,
+    /// The rest must wait for the disk or the end of a pause.
+    UntilStall,
+}
+
+/// The link that a role asks for.
+pub(super) struct LinkOrder {
+    node: Arc<Node>,
+    dispatch: Dispatch,
+    pub epoch: u64,
+    primary: HostPort,
+    member: Option<MemberClaim>,
+}
+
+impl LinkOrder {
+    /// `None` if the node follows no primary.
+    pub fn of(node: &Arc<Node>, dispatch: Dispatch) -> Option<Self> {
+        let peers = node.store.replication.peers();
+        let (Role::Replica(primary) | Role::Handing { target: primary, .. }) = peers.role().clone() else {
+            return None;
+        };
+        Some(Self {
+            node: node.clone(),
+            dispatch,
+            epoch: node.store.replication.epoch(),
+            primary,
+            member: peers.member,
+        })
+    }
+}
+
+/// The link as a child of the role's actor, which kills it when the role changes.
+pub(super) struct PrimaryLinkActor;
+
+impl Actor for PrimaryLinkActor {
+    type Msg = ();
+    type State = LinkOrder;
+    type Arguments = LinkOrder;
+
+    async fn pre_start(&self, _myself: ActorRef<()>, order: LinkOrder) -> Result<LinkOrder, ActorProcessingErr> {
+        Ok(order)
+    }
+
+    /// Its input is the socket, so it takes no messages.
+    async fn post_start(&self, _myself: ActorRef<()>, order: &mut LinkOrder) -> Result<(), ActorProcessingErr> {
+        Box::pin(unless(measure_lag(&order.node, order.epoch, &order.primary), follow(order))).await;
+        Ok(())
+    }
+}
+
+async fn follow(order: &LinkOrder) {
+    let LinkOrder { node, epoch, primary, .. } = order;
+    let (epoch, pause_max) = (*epoch, if order.member.is_some() { MEMBER_RETRY_MAX } else { RETRY.1 });
+    let (mut pause, mut logged) = (RETRY.0, String::new());
+    while !node.store.shutdown.is_asked() {
+        let offset = node.store.stream.head().offset;
+        let Err(error) = PrimaryLink::run(order).await;
+        // Each new attempt would cost the primary another snapshot.
+        let was_in_full_sync = node.store.replication.peers().is_receiving_snapshot();
+        node.store.replication.update_upstream(epoch, |upstream| {
+            upstream.lose_link();
+            if upstream.attempts.0 == 0 {
+                logged.clear();
+            }
+            upstream.pending = 0;
+        });
+        if order.member.is_some() {
+            doubt_open_writes(&node.store);
+        }
+        let is_early = order.member.is_some()
+            && pause < pause_max
+            && matches!(error, LinkError::Peer(_) | LinkError::Subscription(_));
+        if error.to_string() != logged && !is_early && !node.store.shutdown.is_asked() {
+            logged = error.to_string();
+            tracing::warn!("The link to the primary {primary} is down: {logged}. Trying again");
+        }
+        pause = if was_in_full_sync
+            || matches!(error, LinkError::Load(_) | LinkError::Refused(_) | LinkError::Peer(PeerError::Malformed(_)))
+        {
+            RETRY.1
+        } else if node.store.stream.head().offset == offset {
+            (pause * 2).min(pause_max)
+        } else {
+            RETRY.0
+        };
+        time::sleep(pause).await;
+    }
+}
+
+pub(super) struct PrimaryLink<'a> {
+    pub node: &'a Arc<Node>,
+    pub epoch: u64,
+    /// In a group, the epoch that this link follows.
+    pub member: Option<MemberClaim>,
+    pub input: Vec<u8>,
+    /// When something was last sent to the primary.
+    pub sent_ns: u64,
+    /// The earlier ids that the primary has named.
+    pub ancestry: Ancestry,
+    /// False for a primary that may not know REPLCONF, whose error would enter the stream.
+    pub sends_acks: bool,
+    /// A snapshot is replacing a file that holds the data from before the full sync.
+    pub awaits_save: bool,
+    heard_ns: u64,
+    socket: NetStream,
+    /// The link in CLIENT LIST. A shutdown waits until it is gone.
+    pub client: Option<Arc<ClientShared>>,
+    /// The primary has accepted PSYNC, or is preparing its answer.
+    is_fed: bool,
+}
+
+impl Drop for PrimaryLink<'_> {
+    fn drop(&mut self) {
+        if let Some(client) = &self.client {
+            self.node.forget_client(client);
+        }
+    }
+}
+
+/// A member's primary sends all the time, so a silent connection is soon given up.
+fn patience_of(node: &Node, member: Option<MemberClaim>) -> Duration {
+    let group_timeout = || Duration::from_millis(node.configuration.current().config.group_timeout_ms);
+    member.map_or_else(|| timeout_of(node), |_| (group_timeout() * 2).max(MEMBER_PATIENCE_MIN))
+}
+
+fn parse_id(text: &str) -> Result<ReplicationId, PeerError> {
+    ReplicationId::parse(text.as_bytes()).ok_or(PeerError::Malformed("an invalid replication id"))
+}
+
+/// Fails if a link of `epoch` may no longer change anything. All shards are held.
+pub(super) fn check_epoch(node: &Node, epoch: u64) -> Result<(), LinkError> {
+    if node.store.replication.epoch() == epoch && !node.store.shutdown.is_asked() {
+        Ok(())
+    } else {
+        Err(LinkError::Killed)
+    }
+}
+
+impl<'a> PrimaryLink<'a> {
+    async fn run(order: &'a LinkOrder) -> Result<Infallible, LinkError> {
+        let &LinkOrder { ref node, dispatch, epoch, ref primary, member } = order;
+        // Not in REPLICAOF itself: the writes of its own transaction still belong in the stream.
+        let held = hold_all(&node.store.shards).await;
+        check_epoch(node, epoch)?;
+        let history = node.store.stream.begin_relay().filter(|_| !node.store.commitment.needs_full_sync());
+        drop(held);
+        let mut link = Self::connect(order).await?;
+        let step = link.negotiate(history).await?;
+        let client = link.register()?;
+        let killed = poll_fn(|cx| client.poll_killed(cx.waker()));
+        let followed = async {
+            let applier = || StreamApplier::new(node, client.clone(), dispatch, epoch);
+            if let Some(claim) = member {
+                link.synchronize_member(step, claim).await?;
+                return link.follow_as_member(applier()?).await;
+            }
+            link.synchronize(step, primary).await?;
+            link.follow_stream(applier()?).await
+        };
+        unless(killed, followed).await.unwrap_or(Err(LinkError::Killed))
+    }
+
+    async fn connect(order: &'a LinkOrder) -> Result<Self, LinkError> {
+        let &LinkOrder { ref node, epoch, ref primary, member, .. } = order;
+        node.store.replication.update_upstream(epoch, |upstream| {
+            upstream.stage = UpstreamStage::Connecting;
+            upstream.attempts = (upstream.attempts.0 + 1, upstream.attempts.1 + 1);
+        });
+        let socket = time::timeout(patience_of(node, member), connect_to(node, primary, ConfigKey::TlsReplication))
+            .await
+            .map_err(|_| LinkError::Timeout)??;
+        let now_ns = time::monotonic_ns();
+        Ok(Self {
+            node,
+            epoch,
+            member,
+            input: Vec::new(),
+            sent_ns: now_ns,
+            ancestry: Ancestry::default(),
+            sends_acks: true,
+            awaits_save: false,
+            heard_ns: now_ns,
+            socket,
+            client: None,
+            is_fed: false,
+        })
+    }
+
+    fn register(&mut self) -> Result<Arc<ClientShared>, LinkError> {
+        let address = PeerAddress { remote: self.socket.remote_address()?, local: self.socket.local_address()? };
+        let client = self.node.clients.add(address, 0, time::wall_ms(), usize::MAX).ok_or(LinkError::Killed)?;
+        client.is_primary.store(true, Relaxed);
+        Ok(self.client.insert(client).clone())
+    }
+
+    /// The handshake, and what its result means for a failover.
+    async fn negotiate(&mut self, history: Option<StreamHead>) -> Result<HandshakeStep, LinkError> {
+        let (is_failover, mut has_asked) = (self.node.store.replication.peers().role().is_failing_over(), false);
+        let step = self.shake_hands(history, is_failover, &mut has_asked).await;
+        self.is_fed = step.is_ok();
+        let event = match &step {
+            _ if !is_failover => return step,
+            Ok(_) => RoleEvent::TargetAnswered,
+            Err(LinkError::Peer(error)) => RoleEvent::TargetRefused(error.to_string()),
+            Err(_) if has_asked => RoleEvent::TakeoverUnanswered,
+            Err(_) => return step,
+        };
+        let held = hold_all(&self.node.store.shards).await;
+        check_epoch(&self.node, self.epoch)?;
+        change_role(&self.node, AllShards::of_hold(&held, &self.node.store.shards), event);
+        step
+    }
+
+    async fn shake_hands(
+        &mut self,
+        history: Option<StreamHead>,
+        is_failover: bool,
+        has_asked: &mut bool,
+    ) -> Result<HandshakeStep, LinkError> {
+        let user = user_of(self.node);
+        self.set_stage(UpstreamStage::Handshake);
+        let live = self.node.configuration.current();
+        let (config, slip) = (&live.config.replication, u64::from(ReplicationMistake::PsyncOffByOne.is_planted()));
+        let password = password_of(self.node);
+        let mut handshake = ReplicaHandshake::new(&Greeting {
+            user: user.as_deref(),
+            password: password.as_deref(),
+            port: config.announced_port,
+            address: config.announced_address.as_deref(),
+            history: history.as_ref().map(|head| (head.lineage.id.as_str(), head.offset - slip)),
+            is_failover,
+            member: self.member,
+        });
+        loop {
+            *has_asked = handshake.is_at_psync();
+            self.send(handshake.request()).await?;
+            let step = handshake.reply(&self.read_line().await?)?;
+            if step == HandshakeStep::LegacySync && self.member.is_none() {
+                self.send(handshake.request()).await?;
+            }
+            if step != HandshakeStep::Next {
+                self.ancestry = Ancestry::parse(handshake.ancestry());
+                return Ok(step);
+            }
+        }
+    }
+
+    async fn synchronize(&mut self, step: HandshakeStep, primary: &HostPort) -> Result<(), LinkError> {
+        if let HandshakeStep::FullSync { id, offset } = step {
+            tracing::info!("Full resync from the primary {primary}: {id}:{offset}");
+            return self.receive_snapshot(parse_id(&id)?, offset).await;
+        }
+        if step == HandshakeStep::LegacySync {
+            tracing::info!("The primary {primary} has refused PSYNC. Asking for a full resync with SYNC");
+            self.sends_acks = false;
+            return self.receive_snapshot(fresh_id(), 0).await;
+        }
+        if let HandshakeStep::Continue(Some(id)) = step {
+            let _held = hold_all(&self.node.store.shards).await;
+            check_epoch(&self.node, self.epoch)?;
+            self.node.store.stream.continue_as(parse_id(&id)?);
+            self.node.store.stream.learn_ancestry(&self.ancestry);
+        }
+        tracing::info!("Successful partial resynchronization with the primary {primary}");
+        Ok(())
+    }
+
+    async fn follow_stream(&mut self, mut applier: StreamApplier) -> Result<Infallible, LinkError> {
+        let mut splitter = CommandSplitter::default();
+        loop {
+            let applied = self.apply_input(&mut splitter, &mut applier).await?;
+            // The link counts as up once no restart would bring back the data from before the sync.
+            self.awaits_save = self.awaits_save && self.node.store.has_save_ahead();
+            let (awaits_files, pending) = (self.awaits_save || self.node.store.awaits_base(), self.input.len() as u64);
+            self.node.store.replication.update_upstream(self.epoch, |upstream| {
+                upstream.pending = pending;
+                let is_killed = self.client.as_ref().is_some_and(|client| client.close_asap.load(Relaxed));
+                if !awaits_files && !is_killed {
+                    upstream.stage = UpstreamStage::Connected;
+                }
+            });
+            if let Some(ack) = applier.acknowledgement(seconds_since(self.sent_ns) >= 1).await
+                && self.sends_acks
+            {
+                self.send(&ack).await?;
+            }
+            match applied {
+                Applied::All => {
+                    self.receive(if awaits_files || applier.awaits_sync() { SHORT_TICK } else { TICK }).await?
+                }
+                Applied::UntilReportIsDue => {}
+                Applied::UntilStall => {
+                    time::sleep(SHORT_TICK).await;
+                    self.heard_ns = time::monotonic_ns();
+                }
+            }
+        }
+    }
+
+    /// Applies the whole commands in the input.
+    pub(super) async fn apply_input(
+        &mut self,
+        splitter: &mut CommandSplitter,
+        applier: &mut StreamApplier,
+    ) -> Result<Applied, LinkError> {
+        let (mut applied, began_ns) = (0, time::monotonic_ns());
+        let outcome = loop {
+            // The same bytes would come again, so only a full sync gets past them.
+            let split = splitter.split(&self.input[applied..]).inspect_err(|_| match self.member {
+                Some(_) => self.node.store.commitment.set_needs_full_sync(true),
+                None => self.node.store.stream.forget_history(),
+            });
+            let Some(commands) = split? else { break Applied::All };
+            match applier.apply(commands).await? {
+                0 => break Applied::UntilStall,
+                bytes => applied += bytes,
+            }
+            core::yield_now().await;
+            if time::monotonic_ns() - began_ns >= APPLY_NS_MAX {
+                break Applied::UntilReportIsDue;
+            }
+        };
+        self.input.drain(..applied);
+        if applied > 0 {
+            self.input.shrink_to(4 * Knob::PrimaryRead.or(READ_BYTES));
+        }
+        Ok(outcome)
+    }
+
+    pub fn set_stage(&self, stage: UpstreamStage) {
+        self.node.store.replication.update_upstream(self.epoch, |upstream| upstream.stage = stage);
+    }
+
+    pub async fn send(&mut self, bytes: &[u8]) -> Result<(), LinkError> {
+        self.sent_ns = time::monotonic_ns();
+        let sent = async {
+            self.socket.write_all(bytes).await?;
+            self.socket.flush().await
+        };
+        Ok(time::timeout(timeout_of(self.node), sent).await.map_err(|_| LinkError::Timeout)??)
+    }
+
+    /// Adds to the input what arrives within `patience`.
+    pub async fn receive(&mut self, patience: Duration) -> Result<(), LinkError> {
+        self.input.reserve(Knob::PrimaryRead.or(READ_BYTES));
+        let Ok(read) = time::timeout(patience, self.socket.read_into(&mut self.input)).await else {
+            let is_late = seconds_since(self.heard_ns) > self.patience().as_secs();
+            return if is_late { Err(LinkError::Timeout) } else { Ok(()) };
+        };
+        let count = Some(read?).filter(|&count| count > 0).ok_or(LinkError::Closed)?;
+        self.note_heard();
+        self.node.stats.total_net_input_bytes.add(count as u64);
+        self.node.stats.total_net_repl_input_bytes.add(count as u64);
+        Ok(())
+    }
+
+    pub fn note_heard(&mut self) {
+        self.heard_ns = time::monotonic_ns();
+        self.node.store.replication.update_upstream(self.epoch, |upstream| {
+            upstream.heard_ns = self.heard_ns;
+            upstream.fed_ns = if self.is_fed { self.heard_ns } else { upstream.fed_ns };
+        });
+    }
+
+    /// A snapshot may pause for long, also in a group.
+    fn patience(&self) -> Duration {
+        let is_loading = self.node.store.replication.peers().is_receiving_snapshot();
+        patience_of(self.node, self.member.filter(|_| !is_loading))
+    }
+
+    /// The next line that is not a keep-alive.
+    pub async fn read_line(&mut self) -> Result<Vec<u8>, LinkError> {
+        loop {
+            match take_line(&mut self.input)? {
+                Some(line) if line.is_empty() => self.is_fed = true,
+                Some(line) => return Ok(line),
+                None => self.receive(TICK).await?,
+            }
+        }
+    }
+}

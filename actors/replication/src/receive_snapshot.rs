@@ -1,0 +1,145 @@
+//! A replica's side of a full sync. The snapshot is loaded beside the old data, and replaces it only when it is whole.
+//!
+//! `repl-diskless-load` can hide the old data meanwhile, or drop it first to save memory.
+
+use super::LinkError;
+use super::primary_link::PrimaryLink;
+use crate::primary_link::check_epoch;
+use crate::role::close_clients;
+use crate::role::retry_waits;
+use simurgh_cluster::group::GroupMistake;
+use simurgh_cluster::replication::{PayloadFrame, PeerError};
+use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_kernel::time;
+use simurgh_protocol::config::DisklessLoad;
+use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::{Shard, Touched};
+use simurgh_store::persistence::loading::{LoadedData, Loader};
+use simurgh_store::shards::hold_all;
+use simurgh_store::stream::commitment::CopyState;
+use simurgh_store::stream::fresh_id;
+use simurgh_store::stream::log::Promise;
+use simurgh_store::stream::peers::{Replication, UpstreamStage, seconds_since};
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+/// Tables are reserved for as many announced keys as would fit into this many bytes. Beyond that they grow as keys arrive.
+const TRUSTED_BYTES: u64 = 32 << 20;
+
+/// Makes clients get LOADING until it is dropped.
+struct LoadingGuard<'a>(&'a Replication);
+
+impl<'a> LoadingGuard<'a> {
+    fn new(replication: &'a Replication, mode: DisklessLoad, is_same_history: bool) -> Self {
+        match mode {
+            DisklessLoad::Serve => {}
+            DisklessLoad::Swap if is_same_history => replication.loads_async.store(true, Relaxed),
+            DisklessLoad::Swap | DisklessLoad::Hide | DisklessLoad::Flush => {
+                replication.hides_data.store(true, Relaxed)
+            }
+        }
+        Self(replication)
+    }
+}
+
+impl Drop for LoadingGuard<'_> {
+    fn drop(&mut self) {
+        self.0.loads_async.store(false, Relaxed);
+        self.0.hides_data.store(false, Relaxed);
+    }
+}
+
+impl PrimaryLink<'_> {
+    pub(super) async fn receive_snapshot(&mut self, id: ReplicationId, offset: u64) -> Result<(), LinkError> {
+        let (node, store) = (self.node, &self.node.store);
+        self.set_stage(UpstreamStage::Sync { read: 0, total: 0 });
+        if ReplicationMistake::EarlySwap.is_planted() || GroupMistake::DataDroppedEarly.is_planted() {
+            let empty = Loader::start(store, Shard::all(&store.layout)).await?.finish().await?;
+            store.adopt_snapshot(&mut hold_all(&store.shards).await, empty, id, offset);
+        }
+        let frame = PayloadFrame::parse(&self.read_line().await?)?;
+        // After a mark, the stream waits for an acknowledgement.
+        self.sends_acks |= matches!(frame, PayloadFrame::Mark(_));
+        let mode = node.configuration.current().config.replication.diskless_load;
+        let loading = LoadingGuard::new(&store.replication, mode, store.stream.head().lineage.id == id);
+        if mode == DisklessLoad::Flush {
+            tracing::info!("Flushing the old data, as repl-diskless-load asks");
+            let empty = Loader::start(store, Shard::all(&store.layout)).await?.finish().await?;
+            self.replace_data(empty, None).await?;
+        }
+        tracing::info!("Loading the primary's snapshot");
+        let loaded = self.load(frame).await?;
+        self.awaits_save = store.has_unrenewed_snapshot().await;
+        self.replace_data(loaded, Some((id, offset))).await?;
+        drop(loading);
+        tracing::info!("Full resync finished with success");
+        Ok(())
+    }
+
+    /// `history` is the id and offset of the new data. A flush has none, so that no primary continues from it.
+    async fn replace_data(
+        &mut self,
+        loaded: LoadedData,
+        history: Option<(ReplicationId, u64)>,
+    ) -> Result<(), LinkError> {
+        let (node, store) = (self.node, &self.node.store);
+        let (id, offset) = history.unwrap_or_else(|| (fresh_id(), 0));
+        let mut held = hold_all(&store.shards).await;
+        check_epoch(node, self.epoch)?;
+        let _guard = AbortOnUnwind::new();
+        if self.member.is_some() {
+            // Replies that wait have seen writes that the group has not kept.
+            if store.stream.head().file_position > store.log.kept(Promise::Quorum) {
+                close_clients(node);
+            }
+            store.commitment.set_copy(CopyState::Doubtful);
+            store.commitment.set_needs_full_sync(false);
+        }
+        store.replication.is_flushed.store(history.is_none(), Relaxed);
+        store.adopt_snapshot(&mut held, loaded, id, offset);
+        if history.is_some() {
+            store.stream.learn_ancestry(&self.ancestry);
+        }
+        store.persistence.state().save_scheduled |= self.awaits_save;
+        store.replication.note_current(self.epoch, None);
+        store.replication.local_expiries().clear();
+        node.change_in_background(&node.configuration.current(), &mut held, 0, |_, effects| {
+            effects.touched.extend(effects.watching.then_some(Touched::All));
+        });
+        retry_waits(node);
+        Ok(())
+    }
+
+    async fn load(&mut self, mut frame: PayloadFrame) -> Result<LoadedData, LinkError> {
+        let (store, name) = (&self.node.store, "the primary's snapshot".into());
+        let (mut read, total) = (0, if let PayloadFrame::Length(length) = frame { length } else { 0 });
+        store.loading.keys_loaded.store(0, Relaxed);
+        store.loading.started_ms.store(u64::try_from(time::wall_ms()).unwrap_or(0), Relaxed);
+        store.loading.total_bytes.store(total, Relaxed);
+        let mut loader = Loader::start(store, Shard::all(&store.layout)).await?;
+        let mut reader = loader.begin_rdb().await?;
+        while !frame.is_complete() {
+            let piece = frame.take(&mut self.input);
+            read += piece.len() as u64;
+            store.loading.read_bytes.store(read, Relaxed);
+            if !piece.is_empty() {
+                loader.feed_rdb(&mut reader, &piece, &name, TRUSTED_BYTES).await?;
+                self.set_stage(UpstreamStage::Sync { read, total });
+                core::yield_now().await;
+            } else if !frame.is_complete() {
+                self.receive(Duration::from_secs(1)).await?;
+            }
+            if reader.is_ended() && reader.offset() < read {
+                return Err(PeerError::Malformed("bytes follow the end of the snapshot").into());
+            }
+            if seconds_since(self.sent_ns) >= 1 {
+                self.send(b"\n").await?;
+            }
+        }
+        if !reader.is_ended() {
+            loader.feed_rdb(&mut reader, &[], &name, TRUSTED_BYTES).await?;
+        }
+        Ok(loader.finish().await?)
+    }
+}

@@ -1,0 +1,385 @@
+//! A primary's connection to one replica, from PSYNC on.
+//!
+//! Bytes leave only when the append-only file keeps the same promise for them as for a reply, so a replica never shows a write
+//! that a crash of the primary would undo. Whatever the link waits for, it also reads acknowledgements and checks its limits.
+
+use super::file_backlog::FileBacklog;
+use super::member_feed::MemberFeed;
+use super::{LinkError, unless};
+use simurgh_cluster::group::GroupMistake;
+use simurgh_cluster::replication::{PeerError, ReplicaProfile, ReplicaReport};
+use simurgh_kernel::net::{Address, AsyncWrite, NetStream};
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_kernel::{core, time};
+use simurgh_node::Node;
+use simurgh_node::registry::shared::ClientShared;
+use simurgh_protocol::config::HostPort;
+use simurgh_storage::aof::lineage::ReplicationId;
+use simurgh_storage::snapshot::SnapshotPlan;
+use simurgh_store::persistence::SnapshotError;
+use simurgh_store::stream::ancestry::Ancestry;
+use simurgh_store::stream::log::Promise;
+use simurgh_store::stream::peers::{AttachedReplica, ReplicaCandidate, ReplicaStage, SyncRequest, seconds_since};
+use simurgh_store::stream::{StreamSubscription, SubscriptionEnd};
+use std::future::poll_fn;
+use std::pin::{Pin, pin};
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::{Context, Poll};
+use std::time::Duration;
+
+/// How often limits and timeouts are checked.
+const TICK: Duration = Duration::from_millis(100);
+/// How long the connection of a refused sync stays open. Redis asks again as soon as it is closed.
+const REFUSAL_PAUSE: Duration = Duration::from_secs(1);
+/// A snapshot that holds this much for a slow replica is cancelled, well before clients would have to wait for it.
+const HANDED_BYTES_MAX: u64 = simurgh_store::stream::log::CONGESTED_BYTES as u64 / 2;
+
+pub(super) struct ReplicaLink<'a> {
+    pub node: &'a Arc<Node>,
+    pub client: &'a ClientShared,
+    pub profile: ReplicaProfile,
+    pub request: SyncRequest,
+    pub subscription: Option<StreamSubscription<'a>>,
+    /// The snapshot that advances only as fast as this replica reads.
+    pub snapshot: Option<Arc<SnapshotPlan>>,
+    pub has_acknowledged: bool,
+    pub feed: MemberFeed,
+    /// Takes the place of the subscription while the replica is further behind than memory reaches.
+    files: Option<FileBacklog<'a>>,
+    is_streaming: bool,
+    socket: &'a mut NetStream,
+    input: Vec<u8>,
+    tick: Pin<Box<dyn Future<Output = ()> + Send>>,
+    /// Since when the socket has taken nothing of a pending write.
+    writing_since_ns: Option<u64>,
+    over_soft_limit_since_ns: Option<u64>,
+}
+
+/// Serves a connection as a replica until it ends. `input` is what it has sent after its request.
+pub(super) async fn serve_replica(
+    node: &Arc<Node>,
+    client: &ClientShared,
+    (socket, input): (&mut NetStream, Vec<u8>),
+    ReplicaCandidate { profile, request }: ReplicaCandidate,
+) {
+    let address = attach(node, client, &profile, request);
+    let _ = socket.set_nodelay(!node.configuration.current().config.replication.gathers_packets);
+    let mut link = ReplicaLink {
+        node,
+        client,
+        profile,
+        request,
+        subscription: None,
+        snapshot: None,
+        has_acknowledged: false,
+        feed: MemberFeed::default(),
+        files: None,
+        is_streaming: false,
+        socket,
+        input,
+        tick: Box::pin(time::sleep(TICK)),
+        writing_since_ns: None,
+        over_soft_limit_since_ns: None,
+    };
+    let ended = link.run(&address).await;
+    node.store.replication.peers().alone_since_ns = time::monotonic_ns();
+    let Err(error) = ended else { return };
+    if matches!(error, LinkError::Subscription(SubscriptionEnd::TooSlow)) {
+        node.stats.client_output_buffer_limit_disconnections.add(1);
+    }
+    let phase = if link.is_streaming { "" } else { " during its full sync" };
+    // Members connect again at each new epoch.
+    if link.profile.member.is_none() || !matches!(error, LinkError::Subscription(SubscriptionEnd::NewHistory)) {
+        tracing::warn!("Connection with replica {address} lost{phase}: {error}");
+    }
+    let would_recur = matches!(error, LinkError::Refused(_) | LinkError::Snapshot(SnapshotError::Disk { .. }));
+    if would_recur && !link.is_streaming {
+        drop(link);
+        unless(poll_fn(|cx| client.poll_killed(cx.waker())), time::sleep(REFUSAL_PAUSE)).await;
+    }
+}
+
+fn attach(node: &Node, client: &ClientShared, profile: &ReplicaProfile, request: SyncRequest) -> HostPort {
+    let host = profile.address.clone().unwrap_or_else(|| match &client.address.remote {
+        Address::Tcp(remote) => remote.ip().to_canonical().to_string(),
+        Address::Unix(path) => path.clone(),
+    });
+    let address = HostPort { host, port: profile.port };
+    let replica = AttachedReplica {
+        address: address.clone(),
+        stage: ReplicaStage::WaitsForSnapshot,
+        acknowledges: request != SyncRequest::Legacy,
+        is_foreign: profile.is_foreign_server(),
+        applied: 0,
+        synced: None,
+        heard_ns: time::monotonic_ns(),
+    };
+    client.is_replica.store(true, Relaxed);
+    client.recount();
+    node.store.replication.peers().replicas.insert(client.id, replica);
+    tracing::info!("Replica {address} asks for synchronization");
+    address
+}
+
+impl Drop for ReplicaLink<'_> {
+    fn drop(&mut self) {
+        self.node.store.replication.peers().replicas.remove(&self.client.id);
+    }
+}
+
+impl ReplicaLink<'_> {
+    async fn run(&mut self, address: &HostPort) -> Result<(), LinkError> {
+        let readable_from = if self.profile.needs_new_names() { self.node.store.stream.use_new_names() } else { 0 };
+        if self.try_continue(readable_from).await? {
+            tracing::info!("Partial resynchronization request from {address} accepted");
+        } else if GroupMistake::NoFullSync.is_planted() && self.request != SyncRequest::Full {
+            return Err(LinkError::Closed);
+        } else {
+            self.node.stats.sync_full.add(1);
+            self.send_snapshot().await?;
+            tracing::info!("Synchronization with replica {address} succeeded");
+        }
+        if self.profile.snapshot_only { Ok(()) } else { self.send_stream().await }
+    }
+
+    /// Grants a partial resync if that is possible, and the replica has the stream up to `readable_from`.
+    async fn try_continue(&mut self, readable_from: u64) -> Result<bool, LinkError> {
+        let SyncRequest::Continue(history) = self.request else { return Ok(false) };
+        let history = history.filter(|&(_, offset)| offset >= readable_from);
+        let found = if let Some((id, offset)) = history { self.find_backlog(&id, offset).await? } else { None };
+        let Some((id, first_bytes)) = found else {
+            self.node.stats.sync_partial_err.add(1);
+            return Ok(false);
+        };
+        self.is_streaming = true;
+        self.node.stats.sync_partial_ok.add(1);
+        self.set_stage(ReplicaStage::Online);
+        let ancestry = self.ancestry_of(&id);
+        let line = if self.profile.reads_new_id {
+            format!("+CONTINUE {id}{ancestry}\r\n")
+        } else {
+            "+CONTINUE\r\n".to_owned()
+        };
+        self.write(line.as_bytes()).await?;
+        if ReplicationMistake::SelectAfterContinue.is_planted() {
+            self.write(b"*2\r\n$6\r\nSELECT\r\n$1\r\n0\r\n").await?;
+        }
+        self.write_from_files(&first_bytes).await?;
+        Ok(true)
+    }
+
+    /// The earlier ids to tell this replica.
+    pub fn ancestry_of(&self, id: &ReplicationId) -> Ancestry {
+        if self.profile.reads_ancestry { self.node.store.stream.ancestry_of(id) } else { Ancestry::default() }
+    }
+
+    /// Looks in memory, then in the append-only file. Returns the stream's current id, and the bytes that the search has read.
+    async fn find_backlog(
+        &mut self,
+        id: &ReplicationId,
+        offset: u64,
+    ) -> Result<Option<(ReplicationId, Vec<u8>)>, LinkError> {
+        if let Some(subscription) = self.node.store.stream.subscribe(id, offset, self.profile.member.is_some()) {
+            return Ok(Some((self.subscription.insert(subscription).head.lineage.id, Vec::new())));
+        }
+        let Some(mut files) = FileBacklog::open(&self.node.store, self.client.core(), id, offset) else {
+            return Ok(None);
+        };
+        let read = self.keep_alive(files.read()).await?;
+        Ok(read.ok().map(|bytes| (self.files.insert(files).id, bytes)))
+    }
+
+    /// Sends from the append-only file until the backlog in memory has the rest.
+    async fn send_from_files(&mut self, mut files: FileBacklog<'_>) -> Result<(), LinkError> {
+        tracing::info!("A replica continues from the append-only file after offset {}", files.offset);
+        loop {
+            self.subscription = self.node.store.stream.subscribe(&files.id, files.offset, false);
+            if let Some(subscription) = &self.subscription {
+                return if subscription.head.lineage.id == files.id {
+                    Ok(())
+                } else {
+                    Err(SubscriptionEnd::NewHistory.into())
+                };
+            }
+            let bytes = self.wait(files.read()).await??;
+            self.write_from_files(&bytes).await?;
+        }
+    }
+
+    async fn write_from_files(&mut self, bytes: &[u8]) -> Result<(), LinkError> {
+        if bytes.is_empty() || GroupMistake::GapInStream.is_planted() {
+            return Ok(());
+        }
+        let store = &self.node.store;
+        self.wait(store.log.until_promised(self.client.core(), self.promise(), store.stream.head().file_position))
+            .await?;
+        self.write_stream(bytes).await
+    }
+
+    /// What bytes wait for before they leave. Only a member of the group gets what is not committed.
+    pub fn promise(&self) -> Option<Promise> {
+        self.node.store.log.promise(None).filter(|_| self.profile.member.is_none())
+    }
+
+    async fn send_stream(&mut self) -> Result<(), LinkError> {
+        let (node, mut bytes) = (self.node, Vec::new());
+        self.check_limits()?;
+        self.is_streaming = true;
+        if let Some(files) = self.files.take() {
+            self.send_from_files(files).await?;
+        }
+        if let Some(claim) = self.profile.member {
+            return self.feed_member(claim).await;
+        }
+        if ReplicationMistake::NewlineInStream.is_planted() {
+            self.write(b"\n").await?;
+        }
+        loop {
+            let read = self.poll_with(|link, cx| {
+                link.subscription.as_ref().expect("a sync has subscribed").poll_read(cx.waker(), &mut bytes)
+            });
+            let position = read.await??;
+            self.wait(node.store.log.until_promised(self.client.core(), self.promise(), position)).await?;
+            self.write(&bytes).await?;
+            // Lets this core's clients run, so that one write carries all their changes.
+            core::yield_now().await;
+        }
+    }
+
+    pub fn set_stage(&self, stage: ReplicaStage) {
+        self.update(|replica| replica.stage = stage);
+    }
+
+    /// Changes the replica's entry, and notes that it is alive.
+    fn update(&self, update: impl FnOnce(&mut AttachedReplica)) {
+        if let Some(replica) = self.node.store.replication.peers().replicas.get_mut(&self.client.id) {
+            replica.heard_ns = time::monotonic_ns();
+            update(replica);
+        }
+    }
+
+    pub async fn write(&mut self, mut bytes: &[u8]) -> Result<(), LinkError> {
+        while !bytes.is_empty() {
+            self.writing_since_ns = Some(time::monotonic_ns());
+            let count = self.poll_with(|link, cx| link.socket.poll_write_some(cx, bytes)).await??;
+            if count == 0 {
+                return Err(LinkError::Closed);
+            }
+            self.node.stats.total_net_output_bytes.add(count as u64);
+            self.node.stats.total_net_repl_output_bytes.add(count as u64);
+            self.client.net_output.fetch_add(count as u64, Relaxed);
+            bytes = &bytes[count..];
+        }
+        self.poll_with(|link, cx| Pin::new(&mut *link.socket).poll_flush(cx)).await??;
+        self.writing_since_ns = None;
+        Ok(())
+    }
+
+    /// Waits for `future` while it watches the link.
+    pub async fn wait<T>(&mut self, future: impl Future<Output = T>) -> Result<T, LinkError> {
+        let mut future = pin!(future);
+        self.poll_with(|_, cx| future.as_mut().poll(cx)).await
+    }
+
+    /// The same for something that needs the link.
+    pub async fn poll_with<T>(
+        &mut self,
+        mut poll: impl FnMut(&mut Self, &mut Context<'_>) -> Poll<T>,
+    ) -> Result<T, LinkError> {
+        poll_fn(|cx| {
+            if self.client.poll_killed(cx.waker()).is_ready() {
+                return Poll::Ready(Err(LinkError::Killed));
+            }
+            self.read_reports(cx)?;
+            while self.tick.as_mut().poll(cx).is_ready() {
+                self.tick = Box::pin(time::sleep(TICK));
+                self.check_timeout()?;
+                self.check_limits()?;
+            }
+            poll(self, cx).map(Ok)
+        })
+        .await
+    }
+
+    fn read_reports(&mut self, cx: &mut Context<'_>) -> Result<(), LinkError> {
+        loop {
+            self.take_reports()?;
+            self.input.reserve(256);
+            match self.socket.poll_read_into(cx, &mut self.input)? {
+                Poll::Pending => return Ok(()),
+                Poll::Ready(0) => return Err(LinkError::Closed),
+                Poll::Ready(_) => self.client.last_interaction_ms.store(time::wall_ms(), Relaxed),
+            }
+        }
+    }
+
+    fn take_reports(&mut self) -> Result<(), PeerError> {
+        while let Some(report) = ReplicaReport::take(&mut self.input)? {
+            self.has_acknowledged |= report.applied.is_some();
+            self.update(|replica| {
+                replica.applied = replica.applied.max(report.applied.unwrap_or(0));
+                replica.synced = replica.synced.max(report.synced);
+            });
+            let store = &self.node.store;
+            if let (Some(claim), Some(offset), Some(round)) = (self.profile.member, report.synced, report.round) {
+                self.feed.answered_round = round;
+                store.commitment.note_ack(&store.log, self.client.core(), claim, offset, round);
+            }
+            store.replication.acknowledged.notify_waiters();
+        }
+        Ok(())
+    }
+
+    /// An online replica must acknowledge. Any other reader must at least take bytes.
+    fn check_timeout(&self) -> Result<(), LinkError> {
+        let seconds = self.node.configuration.current().config.replication.timeout_seconds;
+        let since_ns = match self.node.store.replication.peers().replicas.get(&self.client.id) {
+            Some(replica) if replica.acknowledges && replica.stage == ReplicaStage::Online => Some(replica.heard_ns),
+            Some(_) | None => self.writing_since_ns,
+        };
+        if since_ns.is_some_and(|since_ns| seconds_since(since_ns) > seconds) {
+            Err(LinkError::Timeout)
+        } else {
+            Ok(())
+        }
+    }
+
+    fn check_limits(&mut self) -> Result<(), LinkError> {
+        if let Some(plan) = &self.snapshot {
+            if plan.is_cancelled() {
+                return Err(SnapshotError::Cancelled.into());
+            }
+            if plan.handed_bytes() > HANDED_BYTES_MAX {
+                let why = "it reads the snapshot too slowly for this rate of writes. Set repl-diskless-sync to no";
+                return Err(LinkError::Refused(why.to_owned()));
+            }
+        }
+        let checked = self.check_distance();
+        // Cutting a full sync would only start another, so its changes are left to the append-only file.
+        if checked == Err(SubscriptionEnd::TooSlow) && !self.is_streaming {
+            let head = self.subscription.take().map(|subscription| subscription.head);
+            self.files = head.and_then(|head| {
+                FileBacklog::open(&self.node.store, self.client.core(), &head.lineage.id, head.offset)
+                    .filter(|files| files.id == head.lineage.id)
+            });
+        }
+        if self.files.is_some() { Ok(()) } else { Ok(checked?) }
+    }
+
+    fn check_distance(&mut self) -> Result<(), SubscriptionEnd> {
+        let behind = self.subscription.as_ref().map_or(Ok(0), StreamSubscription::behind)?;
+        self.client.stream_behind.store(behind, Relaxed);
+        let live = self.node.configuration.current();
+        let limit = live.config.client_output_buffer_limits.replica;
+        // Cutting a replica within the backlog would free nothing.
+        if limit.soft_bytes == 0 || behind < limit.soft_bytes.max(live.config.replication.backlog_bytes) {
+            self.over_soft_limit_since_ns = None;
+        } else if seconds_since(*self.over_soft_limit_since_ns.get_or_insert_with(time::monotonic_ns))
+            > limit.soft_seconds
+        {
+            return Err(SubscriptionEnd::TooSlow);
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,369 @@
+//! A primary's side of a full sync. One snapshot runs at a time, and replicas that wait for `repl-diskless-sync-delay` share one.
+//!
+//! The snapshot goes straight to the socket. It goes through a temporary file if the reader needs its length first, or with
+//! `repl-diskless-sync no`.
+
+use super::file_backlog::index_increment;
+use super::replica_link::ReplicaLink;
+use super::version_probe::knows_command;
+use super::{LinkError, unless};
+use simurgh_cluster::replication::{FieldExpirySupport, SnapshotFilter};
+use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::huge_pages::SmallPages;
+use simurgh_kernel::rehearsal::{self, ReplicationMistake};
+use simurgh_kernel::sync::mpsc;
+use simurgh_kernel::sync::oneshot::{self, error::TryRecvError};
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_protocol::knobs::Knob;
+use simurgh_storage::Shards;
+use simurgh_storage::snapshot::RdbDialect;
+use simurgh_store::facts::HistoryOffered;
+use simurgh_store::persistence::{
+    SnapshotError, SnapshotShare, SnapshotTarget, SyncSnapshot, SyncTransfer, keyless_snapshot, sync_file_name,
+};
+use simurgh_store::shards::{HeldShards, ShardHold, hold_all};
+use simurgh_store::stream::log::AofStage;
+use simurgh_store::stream::peers::{ReplicaStage, SyncRequest, seconds_since};
+use simurgh_store::stream::role_messages::RoleMessage;
+use simurgh_store::stream::{StreamHead, SubscriptionEnd, fresh_id};
+use std::pin::pin;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+use std::task::Poll;
+use std::time::Duration;
+
+/// Pieces that the snapshotter may be ahead of the socket.
+const QUEUED_PIECES: usize = 16;
+const FILE_PIECE_BYTES: usize = 128 << 10;
+/// How often a waiting replica checks whether its snapshot may begin.
+const TICK: Duration = Duration::from_millis(5);
+
+impl<'a> ReplicaLink<'a> {
+    /// Sends a snapshot, and subscribes to the stream after it.
+    pub(super) async fn send_snapshot(&mut self) -> Result<(), LinkError> {
+        // The backlog and the queue of changed values grow while shards are held, and shrink again after the sync.
+        let _small_pages = SmallPages::begin();
+        self.refuse_for_plugins().await?;
+        self.refuse_for_newest_streams().await?;
+        self.probe_version().await?;
+        let is_diskless = self.node.configuration.current().config.replication.is_diskless;
+        if self.profile.filter != SnapshotFilter::Everything {
+            self.send_keyless().await
+        } else if self.profile.reads_eof && is_diskless {
+            self.send_directly().await
+        } else {
+            let path = sync_file_name(self.client.id);
+            let sent = self.send_through_file(&path).await;
+            let _ = self.node.store.disk.unlink(&path).await;
+            sent
+        }
+    }
+
+    /// Refuses Redis and Valkey while a plug-in is loaded. They would drop their data in vain.
+    async fn refuse_for_plugins(&mut self) -> Result<(), LinkError> {
+        if !self.profile.is_foreign_server() || self.node.scripting.plugins_version() == 0 {
+            return Ok(());
+        }
+        let why = "a plug-in is loaded, which only Simurgh can read. Delete its keys and its library";
+        self.write(format!("-ERR {why}\r\n").as_bytes()).await?;
+        Err(LinkError::Refused(why.to_owned()))
+    }
+
+    /// Refuses a server older than Redis 8.8 while a stream has producers or released entries. It would drop its data in vain.
+    async fn refuse_for_newest_streams(&mut self) -> Result<(), LinkError> {
+        if !self.profile.is_foreign_server() {
+            return Ok(());
+        }
+        let (node, client, port) = (self.node, self.client, self.profile.port);
+        let mut held = hold_all(&node.store.shards).await;
+        let found = (0..node.store.layout.shards).find_map(|index| {
+            let mut databases = held.get(index).used_databases();
+            databases.find_map(|(number, database)| {
+                (database.newest_streams() > 0).then(|| (number, database.newest_stream_due(i64::MAX)))
+            })
+        });
+        drop(held);
+        let Some((database, key)) = found else { return Ok(()) };
+        let answer = self.keep_alive(knows_command(node, &client.address.remote, port, "XNACK")).await?;
+        // A Redis 8 that cannot be asked may be new enough.
+        if answer.unwrap_or(self.profile.field_expiry() == FieldExpirySupport::Redis) {
+            self.profile.confirm_version_12();
+            return Ok(());
+        }
+        let why = format!(
+            "the stream {} in database {database} has used XADD IDMP, XCFGSET or XNACK, which this replica is not known \
+             to read. Use Redis 8.8 or later, or delete the stream",
+            quoted(key)
+        );
+        self.write(format!("-ERR {why}\r\n").as_bytes()).await?;
+        Err(LinkError::Refused(why))
+    }
+
+    /// Asks a replica for what it reads, if it would be refused otherwise.
+    async fn probe_version(&mut self) -> Result<(), LinkError> {
+        if !self.profile.may_read_version_12() {
+            return Ok(());
+        }
+        let (node, client, port) = (self.node, self.client, self.profile.port);
+        let mut held = hold_all(&node.store.shards).await;
+        let is_needed = unreadable_key(node, &mut HeldShards(&mut held), self.profile.field_expiry()).is_some();
+        drop(held);
+        if is_needed
+            && self.keep_alive(knows_command(node, &client.address.remote, port, "HPEXPIREAT")).await? == Some(true)
+        {
+            self.profile.confirm_version_12();
+        }
+        Ok(())
+    }
+
+    async fn send_keyless(&mut self) -> Result<(), LinkError> {
+        let held = self.hold_when(has_data).await?;
+        let head = self.subscribe(false);
+        let bytes = keyless_snapshot(&self.node.store, self.profile.filter == SnapshotFilter::Functions);
+        drop(held);
+        self.announce(&head).await?;
+        let mark = fresh_id();
+        self.write(&[format!("$EOF:{mark}\r\n").as_bytes(), &bytes].concat()).await?;
+        self.finish_with(mark.as_str()).await
+    }
+
+    async fn send_directly(&mut self) -> Result<(), LinkError> {
+        let SnapshotShare { snapshot, mut pieces } = self.share_snapshot().await?;
+        self.snapshot = Some(snapshot.plan.clone());
+        self.announce(&snapshot.head).await?;
+        let mark = fresh_id();
+        self.write(format!("$EOF:{mark}\r\n").as_bytes()).await?;
+        while let Some(piece) = self.wait(pieces.recv()).await? {
+            self.write(&piece).await?;
+            // Otherwise this core's clients would wait for the whole queue.
+            core::yield_now().await;
+        }
+        self.snapshot = None;
+        self.wait(snapshot.outcome()).await??;
+        self.finish_with(mark.as_str()).await
+    }
+
+    /// A replica looks for the mark in the last bytes that it has read, so the stream waits for its first acknowledgement.
+    async fn finish_with(&mut self, mark: &str) -> Result<(), LinkError> {
+        self.has_acknowledged = self.profile.snapshot_only || ReplicationMistake::StreamBeforeAck.is_planted();
+        self.set_stage(ReplicaStage::Online);
+        self.write(mark.as_bytes()).await?;
+        if self.has_acknowledged {
+            return Ok(());
+        }
+        self.poll_with(|link, _| if link.has_acknowledged { Poll::Ready(()) } else { Poll::Pending }).await
+    }
+
+    async fn send_through_file(&mut self, path: &str) -> Result<(), LinkError> {
+        let held = self.hold_when(may_cut).await?;
+        let held = self.refuse_unreadable(held).await?;
+        let snapshot = self.cut(held, SnapshotTarget::File(path.to_owned()))?;
+        self.announce(&snapshot.head).await?;
+        self.keep_alive(snapshot.outcome()).await??;
+        self.set_stage(ReplicaStage::ReceivesFile);
+        let (length, mut sent) = (self.node.store.disk.length(path).await?, 0);
+        self.write(format!("${length}\r\n").as_bytes()).await?;
+        while sent < length {
+            let piece = self.node.store.disk.read_range(path, sent, Knob::FilePiece.or(FILE_PIECE_BYTES)).await?;
+            if piece.is_empty() {
+                return Err(LinkError::Refused(format!("{path} was cut while it was sent")));
+            }
+            sent += piece.len() as u64;
+            self.write(&piece).await?;
+        }
+        self.set_stage(ReplicaStage::Online);
+        Ok(())
+    }
+
+    /// A snapshot that this link begins, or that another waiting link begins first.
+    async fn share_snapshot(&mut self) -> Result<SnapshotShare, LinkError> {
+        let (node, since_ns) = (self.node, time::monotonic_ns());
+        let is_urgent = self.profile.snapshot_only || self.profile.member.is_some();
+        if is_urgent || node.configuration.current().config.replication.sync_delay_seconds == 0 {
+            let held = self.hold_when(may_cut).await?;
+            let held = self.refuse_unreadable(held).await?;
+            return self.cut_for_links(held, Vec::new());
+        }
+        let (queue, support) = (&node.store.persistence.sync_queue, self.profile.field_expiry());
+        let mut place = queue.join(support);
+        loop {
+            if let Some(share) = self.keep_alive(unless(await_more_replicas(node, since_ns), &mut place)).await? {
+                return self.accept_share(share.map_err(|_| SnapshotError::Cancelled)?);
+            }
+            let held = hold_all(&node.store.shards).await;
+            match place.try_recv() {
+                Ok(share) => return self.accept_share(share),
+                Err(TryRecvError::Closed) => return Err(SnapshotError::Cancelled.into()),
+                Err(TryRecvError::Empty) if may_cut(node) => {
+                    drop(place);
+                    let held = self.refuse_unreadable(held).await?;
+                    return self.cut_for_links(held, queue.take(support));
+                }
+                Err(TryRecvError::Empty) => {}
+            }
+        }
+    }
+
+    /// Subscribes at another link's cut, from which that link keeps the stream in memory.
+    fn accept_share(&mut self, share: SnapshotShare) -> Result<SnapshotShare, LinkError> {
+        let head = share.snapshot.head;
+        let found =
+            self.node.store.stream.subscribe(&head.lineage.id, head.offset, false).ok_or(SnapshotError::Cancelled)?;
+        if found.head.lineage.id != head.lineage.id {
+            return Err(SubscriptionEnd::NewHistory.into());
+        }
+        self.subscription.insert(found).head = head;
+        Ok(share)
+    }
+
+    fn cut_for_links(
+        &mut self,
+        held: ShardHold<'a>,
+        others: Vec<oneshot::Sender<SnapshotShare>>,
+    ) -> Result<SnapshotShare, LinkError> {
+        let (sender, pieces) = mpsc::channel(Knob::SnapshotQueue.or(QUEUED_PIECES));
+        let (mut senders, receivers): (Vec<_>, Vec<_>) =
+            others.iter().map(|_| mpsc::channel(Knob::SnapshotQueue.or(QUEUED_PIECES))).unzip();
+        senders.push(sender);
+        let snapshot = self.cut(held, SnapshotTarget::Links(senders))?;
+        for (other, pieces) in others.into_iter().zip(receivers) {
+            // The share of a replica that has just left is dropped, which closes its channel.
+            let _ = other.send(SnapshotShare { snapshot: snapshot.clone(), pieces });
+        }
+        Ok(SnapshotShare { snapshot, pieces })
+    }
+
+    /// Holds all shards as soon as the node is ready.
+    async fn hold_when(&mut self, is_ready: fn(&Node) -> bool) -> Result<ShardHold<'a>, LinkError> {
+        let node = self.node;
+        loop {
+            self.keep_alive(async {
+                while !is_ready(node) {
+                    time::sleep(TICK).await;
+                }
+            })
+            .await?;
+            let held = hold_all(&node.store.shards).await;
+            if is_ready(node) {
+                return Ok(held);
+            }
+        }
+    }
+
+    async fn refuse_unreadable(&mut self, mut held: ShardHold<'a>) -> Result<ShardHold<'a>, LinkError> {
+        let Some(why) = unreadable_key(self.node, &mut HeldShards(&mut held), self.profile.field_expiry()) else {
+            return Ok(held);
+        };
+        drop(held);
+        self.write(format!("-ERR {why}\r\n").as_bytes()).await?;
+        Err(LinkError::Refused(why))
+    }
+
+    /// Begins a snapshot, and releases the shards.
+    fn cut(&mut self, mut held: ShardHold<'a>, target: SnapshotTarget) -> Result<Arc<SyncSnapshot>, LinkError> {
+        let (node, _guard) = (self.node, AbortOnUnwind::new());
+        // At offset 0, a failover could not tell a replica that has the data from one that lacks it.
+        let is_empty = (0..node.store.layout.shards).all(|index| held.get(index).keys() == 0)
+            && node.store.scripting.libraries().all().next().is_none();
+        let is_shared = matches!(&target, SnapshotTarget::Links(links) if links.len() > 1);
+        let head = self.subscribe(is_empty && !is_shared && self.profile.starts_at_zero());
+        let dialect = match self.profile.field_expiry() {
+            FieldExpirySupport::Unknown => RdbDialect::Redis7,
+            FieldExpirySupport::Redis => RdbDialect::Default,
+            FieldExpirySupport::Valkey => RdbDialect::Valkey,
+        };
+        let transfer = SyncTransfer { slots: None, target, head, dialect };
+        let (plan, ended) =
+            node.store.begin_transfer(&mut HeldShards(&mut held), transfer).ok_or(SnapshotError::Cancelled)?;
+        tracing::info!("A snapshot for a replica starts at offset {}", head.offset);
+        Ok(SyncSnapshot::new(head, plan, ended))
+    }
+
+    /// All shards are held. A reader that wants only the snapshot starts no backlog.
+    fn subscribe(&mut self, allows_zero: bool) -> StreamHead {
+        if self.profile.snapshot_only {
+            return self.node.store.stream.head();
+        }
+        index_increment(&self.node.store);
+        let head =
+            self.subscription.insert(self.node.store.stream.subscribe_at_cut(&self.node.store.log, allows_zero)).head;
+        self.node.store.replication.role_actor.tell(RoleMessage::BacklogStarted);
+        rehearsal::testify(|| HistoryOffered {
+            id: head.lineage.id.to_string(),
+            is_by_primary: !self.node.store.replication.is_replica(),
+        });
+        head
+    }
+
+    async fn announce(&mut self, head: &StreamHead) -> Result<(), LinkError> {
+        let node = self.node;
+        self.keep_alive(node.store.log.until_promised(self.client.core(), self.promise(), head.file_position)).await?;
+        if self.request == SyncRequest::Legacy {
+            return Ok(());
+        }
+        let ancestry = self.ancestry_of(&head.lineage.id);
+        self.write(format!("+FULLRESYNC {} {}{ancestry}\r\n", head.lineage.id, head.offset).as_bytes()).await
+    }
+
+    /// Sends a newline each second until `future` is ready. Newlines are allowed only before the snapshot's first byte.
+    pub(super) async fn keep_alive<T>(&mut self, future: impl Future<Output = T>) -> Result<T, LinkError> {
+        let mut future = pin!(future);
+        loop {
+            match self.wait(time::timeout(Duration::from_secs(1), future.as_mut())).await? {
+                Ok(result) => return Ok(result),
+                // DEBUG SLEEP stands for a server that hangs on every thread.
+                Err(_) if time::monotonic_ns() < self.node.debug.sleeps_until_ns.load(Relaxed) => {}
+                Err(_) => self.write(b"\n").await?,
+            }
+        }
+    }
+}
+
+/// Whether the data has a place in a stream. Until a full sync or a promotion, a replica's data has none if
+/// `repl-diskless-load` has dropped it, or if the server never had a backlog. A snapshot would give a history that no primary had.
+fn has_data(node: &Node) -> bool {
+    let replication = &node.store.replication;
+    let is_flushed = replication.is_flushed.load(Relaxed) && !ReplicationMistake::EmptySnapshot.is_planted();
+    !is_flushed && (!replication.is_replica() || node.store.stream.has_backlog())
+}
+
+/// Whether a snapshot may begin. The first base of the append-only file goes first.
+fn may_cut(node: &Node) -> bool {
+    has_data(node) && node.store.persistence.state().active.is_none() && node.store.log.stage() != AofStage::Scheduled
+}
+
+/// Waits for `repl-diskless-sync-delay`, or until enough replicas wait.
+async fn await_more_replicas(node: &Node, since_ns: u64) {
+    let is_over = || {
+        let config = &node.configuration.current().config.replication;
+        seconds_since(since_ns) >= config.sync_delay_seconds
+            || (1..=node.store.persistence.sync_queue.count()).contains(&config.sync_replicas_max)
+    };
+    while !is_over() || !may_cut(node) {
+        time::sleep(TICK).await;
+    }
+}
+
+/// A key for a message. The name of a cold one is not known.
+fn quoted(key: Option<Vec<u8>>) -> String {
+    key.map_or("of a cold key".to_owned(), |key| format!("'{}'", key[..key.len().min(128)].escape_ascii()))
+}
+
+/// Why the replica could not load the snapshot. It would drop its own data before it noticed.
+fn unreadable_key(node: &Node, shards: &mut dyn Shards, support: FieldExpirySupport) -> Option<String> {
+    if support != FieldExpirySupport::Unknown || ReplicationMistake::UnreadableSnapshot.is_planted() {
+        return None;
+    }
+    let mut places =
+        (0..node.store.layout.shards).flat_map(|shard| (0..node.store.layout.databases).map(move |at| (shard, at)));
+    places.find_map(|(shard, database)| {
+        let key =
+            Some(shards.shard(shard).database(database)).filter(|it| it.hashes_expiring() > 0)?.field_due(i64::MAX);
+        Some(format!(
+            "the hash {} in database {database} has expiring fields, which this replica is not known to read. \
+             Use Redis 8 with repl-rdb-channel yes or Valkey 9, or remove the expiry with HPERSIST",
+            quoted(key)
+        ))
+    })
+}

@@ -1,0 +1,216 @@
+//! The actor that sends the slots of one migration. `ExportMachine` decides the steps, and this file performs them.
+//!
+//! The role's actor kills it once the map says how the migration has ended, or when the node stops being the primary.
+
+use super::changes::SlotChanges;
+use super::target_link::TargetLink;
+use super::{review_waits, testify};
+use simurgh_cluster::group::{MapChange, Migration, Order};
+use simurgh_cluster::migration::{ExportEvent, ExportMachine, ExportStep, MigrationMistake};
+use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
+use simurgh_kernel::sync::mpsc;
+use simurgh_kernel::{core, time};
+use simurgh_node::Node;
+use simurgh_protocol::config::ConfigKey;
+use simurgh_storage::snapshot::RdbDialect;
+use simurgh_store::control::slots::ExportProgress;
+use simurgh_store::persistence::{SnapshotTarget, SyncTransfer};
+use simurgh_store::shards::{AllShards, HeldShards, hold_all};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// How often a step looks again whether it can begin.
+const LOOK: Duration = Duration::from_millis(5);
+/// The pause before an entry is proposed again.
+const PROPOSAL_PAUSE: Duration = Duration::from_millis(100);
+/// Pieces by which the snapshot may be ahead of the socket.
+const PIECES_AHEAD: usize = 4;
+const REASON_LETTERS_MAX: usize = 250;
+const INTERRUPTED: &str = "the source was not the primary for a while";
+
+pub(super) struct ExportActor;
+
+/// The only message: do the whole work.
+pub(super) struct RunExport;
+
+/// What the actor is to do.
+pub(super) struct ExportJob {
+    pub node: Arc<Node>,
+    /// The number of the migration.
+    pub number: u64,
+    /// An earlier actor of this migration was killed.
+    pub is_interrupted: bool,
+}
+
+impl Actor for ExportActor {
+    type Msg = RunExport;
+    type State = ExportJob;
+    type Arguments = ExportJob;
+
+    async fn pre_start(
+        &self,
+        myself: ActorRef<RunExport>,
+        arguments: Self::Arguments,
+    ) -> Result<Self::State, ActorProcessingErr> {
+        myself.cast(RunExport)?;
+        Ok(arguments)
+    }
+
+    async fn handle(
+        &self,
+        _myself: ActorRef<RunExport>,
+        _: RunExport,
+        state: &mut Self::State,
+    ) -> Result<(), ActorProcessingErr> {
+        let (node, number) = (&*state.node, state.number);
+        if let Some(migration) = node.slots.routes().and_then(|routes| routes.running(number).cloned()) {
+            Export { node, number, migration, link: None, changes: None }.run(state.is_interrupted).await;
+        }
+        Ok(())
+    }
+}
+
+struct Export<'a> {
+    node: &'a Node,
+    number: u64,
+    migration: Migration,
+    link: Option<TargetLink>,
+    changes: Option<SlotChanges<'a>>,
+}
+
+impl Export<'_> {
+    async fn run(mut self, is_interrupted: bool) {
+        let settings = &self.node.configuration.current().settings;
+        let mut machine = if is_interrupted {
+            tracing::warn!("Migration {} is given up: {INTERRUPTED}", self.number);
+            ExportMachine::after_interruption()
+        } else {
+            tracing::info!("Migration {} begins to send {} slots", self.number, self.migration.slots.len());
+            ExportMachine::new(settings.number(ConfigKey::ClusterSlotMigrationHandoffMaxLagBytes))
+        };
+        let pause_max = Duration::from_millis(
+            settings.number::<u64>(ConfigKey::ClusterSlotMigrationWritePauseTimeout).min(u32::MAX.into()),
+        );
+        self.node.slots.exports().insert(self.number, Default::default());
+        loop {
+            self.note_progress(|progress| progress.step = machine.step().name());
+            let outcome = match machine.step().clone() {
+                ExportStep::Connect => self.connect().await,
+                ExportStep::Snapshot => self.send_snapshot().await,
+                ExportStep::CatchUp => self.send_changes(false).await,
+                ExportStep::Fence => self.set_fence(!MigrationMistake::NoFence.is_planted()).await,
+                ExportStep::Drain => time::timeout(pause_max, self.send_changes(true)).await.unwrap_or_else(|_| {
+                    Err("the target was too slow for cluster-slot-migration-write-pause-timeout".to_owned())
+                }),
+                ExportStep::Finish { offset } => {
+                    self.propose(MapChange::FinishMigration { number: self.number, offset }).await
+                }
+                ExportStep::Fail { reason, is_untouched } => self.fail(&reason, is_untouched).await,
+                ExportStep::Abandon => {
+                    let (number, reason) = (self.number, INTERRUPTED.to_owned());
+                    self.propose(MapChange::FailMigration { number, reason, is_untouched: false }).await
+                }
+            };
+            machine.on(outcome.unwrap_or_else(ExportEvent::Failed));
+        }
+    }
+
+    fn note_progress(&self, note: impl FnOnce(&mut ExportProgress)) {
+        if let Some(progress) = self.node.slots.exports().get_mut(&self.number) {
+            note(progress);
+        }
+    }
+
+    async fn connect(&mut self) -> Result<ExportEvent, String> {
+        while self.node.slots.routes().is_some_and(|routes| routes.has_leftovers_in(&self.migration.slots)) {
+            time::sleep(LOOK).await;
+        }
+        let routes = self.node.slots.routes().ok_or("this node has left the cluster")?;
+        let target = routes.assignment.map.nodes.get(&self.migration.primaries.1).ok_or("the target has gone")?;
+        self.link = Some(
+            TargetLink::open(self.node, &target.address.for_clients(), routes.assignment.map.id, self.number).await?,
+        );
+        Ok(ExportEvent::Done)
+    }
+
+    async fn send(&mut self, bytes: &[u8]) -> Result<(), String> {
+        self.link.as_mut().expect("the first step has connected").send(bytes).await?;
+        self.note_progress(|progress| progress.bytes_sent += bytes.len() as u64);
+        Ok(())
+    }
+
+    /// A node makes one snapshot at a time, so this waits for a save, a rewrite or a full sync.
+    async fn send_snapshot(&mut self) -> Result<ExportEvent, String> {
+        let (store, slots) = (&self.node.store, self.migration.slots.clone());
+        let (sender, mut pieces) = mpsc::channel(PIECES_AHEAD);
+        let (plan, ended) = loop {
+            while store.persistence.state().active.is_some() || store.awaits_base() || store.pause.is_fenced() {
+                time::sleep(LOOK).await;
+            }
+            let mut held = hold_all(&store.shards).await;
+            if store.replication.is_replica() {
+                return Err("this node is no longer the primary".to_owned());
+            }
+            let changes = SlotChanges::begin(self.node, slots.clone());
+            let (target, head) = (SnapshotTarget::Links(vec![sender.clone()]), store.stream.head());
+            let transfer = SyncTransfer { target, head, dialect: RdbDialect::Default, slots: Some(slots.clone()) };
+            if let Some(begun) = store.begin_transfer(&mut HeldShards(&mut held), transfer) {
+                let keys = store.keys_in(&mut HeldShards(&mut held), &slots);
+                self.note_progress(|progress| progress.keys_total = keys);
+                self.changes = Some(changes);
+                break begun;
+            }
+        };
+        drop(sender);
+        while let Some(piece) = pieces.recv().await {
+            self.send(&piece).await?;
+            self.note_progress(|progress| progress.keys_sent = plan.keys());
+            self.changes.iter_mut().try_for_each(SlotChanges::collect)?;
+            core::yield_now().await;
+        }
+        if MigrationMistake::ChangesDuringSnapshotLost.is_planted() {
+            self.changes.iter_mut().for_each(|changes| changes.collected.clear());
+        }
+        match ended.await {
+            Ok(Ok(())) => Ok(ExportEvent::Done),
+            Ok(Err(_)) | Err(_) => Err("the snapshot was given up".to_owned()),
+        }
+    }
+
+    fn collect(&mut self) -> Result<&mut Vec<u8>, String> {
+        let changes = self.changes.as_mut().expect("the snapshot has begun to collect them");
+        changes.collect().map(|()| &mut changes.collected)
+    }
+
+    async fn send_changes(&mut self, is_last: bool) -> Result<ExportEvent, String> {
+        let collected = std::mem::take(self.collect()?);
+        self.send(&collected).await?;
+        let offset = self.link.as_mut().expect("the first step has connected").mark(is_last).await?;
+        Ok(ExportEvent::Marked { offset, behind_bytes: self.collect()?.len() as u64 })
+    }
+
+    async fn set_fence(&self, is_raised: bool) -> Result<ExportEvent, String> {
+        let held = hold_all(&self.node.store.shards).await;
+        self.node.slots.set_fence(AllShards::of_hold(&held, &self.node.store.shards), self.number, is_raised);
+        testify(self.node);
+        if !is_raised {
+            review_waits(self.node);
+            self.node.group.wake();
+        }
+        Ok(ExportEvent::Done)
+    }
+
+    async fn propose(&mut self, change: MapChange) -> Result<ExportEvent, String> {
+        (self.link, self.changes) = (None, None);
+        let outcome = self.node.group.order(Order::Change(vec![change])).await;
+        time::sleep(PROPOSAL_PAUSE).await;
+        outcome.map_err(|_| "the node stops")?.map(|()| ExportEvent::Done)
+    }
+
+    async fn fail(&mut self, reason: &str, is_untouched: bool) -> Result<ExportEvent, String> {
+        let reason: String = reason.chars().filter(|letter| !letter.is_control()).take(REASON_LETTERS_MAX).collect();
+        tracing::warn!("Migration {} has failed, and its slots stay here: {reason}", self.number);
+        self.set_fence(false).await?;
+        self.propose(MapChange::FailMigration { number: self.number, reason, is_untouched }).await
+    }
+}

@@ -1,0 +1,153 @@
+//! Does what the cluster's map asks of this node's data. All of it runs in the role's actor, or in its children.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `export` | the actor that sends a migration's slots |
+//! | `changes` | the changes that it collects meanwhile |
+//! | `target_link` | its connection to the target |
+//! | `purge` | deletes the keys of slots that have left, or that have not arrived |
+//! | `libraries` | loads the function libraries that all groups share |
+//!
+//! A migration's target needs no task: the source is its client (`execution/slot_import.rs`).
+
+mod changes;
+mod export;
+mod libraries;
+mod purge;
+mod target_link;
+
+use export::{ExportActor, ExportJob};
+use simurgh_cluster::group::SlotAssignment;
+use simurgh_cluster::migration::MigrationMistake;
+use simurgh_cluster::{HashSlot, SlotSet};
+use simurgh_kernel::actor::{Actor, ActorCell, ActorProcessingErr};
+use simurgh_kernel::{core, rehearsal};
+use simurgh_node::Node;
+use simurgh_node::registry::inbox::{ConnectionMessage, WaitEnd};
+use simurgh_node::registry::push::Push;
+use simurgh_node::registry::subscriptions::SubscriptionKind;
+use simurgh_protocol::Reply;
+use simurgh_protocol::resp::Protocol;
+use simurgh_store::control::slots::Routes;
+use simurgh_store::facts::GroupFact;
+use simurgh_store::shards::{AllShards, hold_all};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The tasks that a primary runs for its slots.
+#[derive(Debug, Default)]
+pub(super) struct SlotKeeper {
+    /// By the number of the migration. `None` stands for an export that was stopped while its migration runs on.
+    exports: BTreeMap<u64, Option<ActorCell>>,
+    is_purge_started: bool,
+}
+
+impl SlotKeeper {
+    /// Routes requests by a new map.
+    pub async fn assign(node: &Node, assignment: Option<SlotAssignment>) {
+        let hidden = Arc::new(assignment.as_ref().map(hidden_slots).unwrap_or_default());
+        let mut held = hold_all(&node.store.shards).await;
+        (0..node.store.layout.shards).for_each(|index| held.get(index).hidden.set(&hidden));
+        let before = node.slots.routes();
+        node.slots.assign(AllShards::of_hold(&held, &node.store.shards), assignment);
+        let owned =
+            |routes: &Option<Arc<Routes>>| routes.as_ref().and_then(|routes| Some(routes.group()?.slots.clone()));
+        let now = node.slots.routes();
+        let nodes = now.as_ref().and_then(|routes| Some(routes.group()?.reign.as_ref()?.members.len()));
+        node.stats.slot_loads.follow_group(&owned(&now).unwrap_or_default(), nodes.unwrap_or(0).saturating_sub(1));
+        if owned(&before) != owned(&now) {
+            end_subscriptions(node, &owned(&now).unwrap_or_default());
+        }
+        let served = |routes: &Option<Arc<Routes>>| routes.as_ref().map(|routes| routes.served.clone());
+        if owned(&before) != owned(&now) || served(&before) != served(&now) {
+            review_waits(node);
+        }
+    }
+
+    /// Starts and stops tasks after a change of the routes or of the role.
+    pub async fn review(&mut self, node: &Arc<Node>, supervisor: ActorCell) -> Result<(), ActorProcessingErr> {
+        let (routes, is_primary) = (node.slots.routes(), !node.store.replication.is_replica());
+        self.exports.retain(|number, actor| {
+            let is_running = routes.as_ref().is_some_and(|routes| routes.running(*number).is_some());
+            if let Some(actor) = actor.take_if(|_| !is_running || !is_primary) {
+                actor.kill();
+                node.slots.exports().remove(number);
+            }
+            is_running
+        });
+        if let Some(routes) = routes.filter(|_| is_primary) {
+            testify(node);
+            let SlotAssignment { map, group, .. } = &routes.assignment;
+            for (number, _) in map.running_migrations().filter(|(_, migration)| migration.from == *group) {
+                let is_interrupted = match self.exports.get(&number) {
+                    Some(Some(_)) => continue,
+                    Some(None) => true,
+                    None => false,
+                };
+                let job = ExportJob { node: node.clone(), number, is_interrupted };
+                let (actor, _) = Actor::spawn_linked(None, ExportActor, job, supervisor.clone()).await?;
+                self.exports.insert(number, Some(actor.get_cell()));
+            }
+            if !std::mem::replace(&mut self.is_purge_started, true) {
+                core::spawn(purge::run(node.clone()));
+            }
+            libraries::follow(node, &map.libraries).await;
+        }
+        node.group.wake();
+        Ok(())
+    }
+}
+
+/// The slots whose keys the group may store without owning them.
+fn hidden_slots(SlotAssignment { map, group, .. }: &SlotAssignment) -> SlotSet {
+    let leftovers = map.groups.get(group).map(|group| group.leftovers.clone()).unwrap_or_default();
+    let arriving = map
+        .running_migrations()
+        .filter(|(_, it)| it.to == *group && !MigrationMistake::ArrivingKeysExpire.is_planted());
+    arriving.fold(leftovers, |all, (_, migration)| all.union(&migration.slots))
+}
+
+fn testify(node: &Node) {
+    if let Some((start, routes)) = node.store.commitment.led().zip(node.slots.routes()) {
+        rehearsal::testify(|| GroupFact::Serves {
+            epoch: start.epoch,
+            group: start.group,
+            slots: routes.served.clone(),
+        });
+    }
+}
+
+/// Sends away the clients that wait for keys of other groups. The others may have missed a change while their slots were frozen.
+fn review_waits(node: &Node) {
+    let routes = node.slots.routes();
+    let may_stay = |key: &[u8]| {
+        let slot = HashSlot::of_key(key);
+        routes.as_ref().is_some_and(|routes| {
+            !routes.assignment.is_cluster_down
+                && (routes.ownership.owns(slot) || routes.ownership.open.contains_key(&slot))
+        })
+    };
+    for (client, waiter) in node.clients.all().iter().filter_map(|client| Some((client, client.waiter()?))) {
+        if waiter.keys.iter().all(|key| may_stay(key)) {
+            client.inbox.send(ConnectionMessage::Retry);
+        } else if !MigrationMistake::WaitersKept.is_planted() {
+            client.unblock(WaitEnd::RoleChange);
+        }
+    }
+}
+
+/// Ends the subscriptions to shard channels outside the `owned` slots, and tells their clients.
+fn end_subscriptions(node: &Node, owned: &SlotSet) {
+    let (kind, live) = (SubscriptionKind::ShardChannel, node.configuration.current());
+    for client in node.clients.all() {
+        for name in client.subscriptions.names(kind).iter().filter(|name| !owned.contains(HashSlot::of_key(name))) {
+            node.observers.pubsub.unsubscribe(&node.store.layout.hasher, kind, name, &client);
+            let mut push = Reply::new(Protocol::Resp3);
+            push.push(3);
+            push.bulk(b"sunsubscribe");
+            push.bulk(name);
+            push.count(client.subscriptions.told(kind));
+            node.clients.push(&live.config, &client, Push::Message(push.bytes().into(), None));
+        }
+    }
+}

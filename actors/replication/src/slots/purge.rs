@@ -1,0 +1,90 @@
+//! Deletes leftovers: the keys of slots that have left the group, or whose migration to it has failed.
+//!
+//! The map lists such slots until their deletion is committed, so a new primary goes on where the last one stopped.
+
+use simurgh_cluster::group::{MapChange, Order};
+use simurgh_cluster::{HashSlot, SlotSet};
+use simurgh_kernel::core::{self, AbortOnUnwind};
+use simurgh_kernel::time;
+use simurgh_node::Node;
+use simurgh_storage::slot_for;
+use simurgh_store::shards::stint::Stint;
+use simurgh_store::stream::log::Promise;
+use std::sync::Arc;
+use std::time::Duration;
+
+/// The core of the role's actor.
+const CORE: usize = 0;
+/// How often a wait looks again.
+const LOOK: Duration = Duration::from_millis(2);
+/// The pause after a purge. Slots that move key by key leave one at a time, and one entry should serve many.
+const REST: Duration = Duration::from_millis(100);
+
+/// The leftovers of a node that is the primary, and its epoch.
+fn due(node: &Node) -> Option<(SlotSet, u64)> {
+    let (routes, start) = node.slots.routes().zip(node.store.commitment.led())?;
+    let leftovers = &routes.group().filter(|_| routes.assignment.group == start.group)?.leftovers;
+    (!leftovers.is_empty()).then(|| (leftovers.clone(), start.epoch))
+}
+
+/// Runs for as long as the node does.
+pub(super) async fn run(node: Arc<Node>) {
+    loop {
+        node.group.until(|| due(&node).is_some()).await;
+        if let Some((slots, epoch)) = due(&node)
+            && purge(&node, &slots, epoch).await.is_some()
+        {
+            // After a refusal the slots are still listed, and this runs again.
+            let _ = node.group.order(Order::Change(vec![MapChange::NotePurged { epoch, slots }])).await;
+        }
+        time::sleep(REST).await;
+    }
+}
+
+/// Returns `None` if the epoch ends before the deletions are committed.
+async fn purge(node: &Node, slots: &SlotSet, epoch: u64) -> Option<()> {
+    let store = &node.store;
+    let leads = || store.commitment.led().filter(|start| start.epoch == epoch).map(drop);
+    for index in 0..store.layout.shards {
+        let mut own: Vec<HashSlot> =
+            slots.iter().filter(|slot| store.layout.shard_of_slot(slot_for(*slot)) == index).collect();
+        let mut stint = Stint::new(&store.shards);
+        while !own.is_empty() {
+            let held = stint.hold(index).await;
+            leads()?;
+            let leftovers = due(node)?.0;
+            while own.pop_if(|slot| !leftovers.contains(*slot) || held.get(index).keys_in_slot(*slot) == 0).is_some() {}
+            let Some(&slot) = own.last() else { break };
+            let is_behind = store.engine.as_ref().is_some_and(|it| it.is_behind(&node.configuration.current().config));
+            if store.pause.is_active() || store.log.refuses() || store.is_congested() || is_behind {
+                stint.end();
+                time::sleep(LOOK).await;
+                continue;
+            }
+            let (guard, mut discarded) = (AbortOnUnwind::new(), Vec::new());
+            let live = node.configuration.current();
+            let removed = node.change_in_background(&live, held, index, |shard, effects| {
+                shard.remove_from_slot(slot, effects, &mut discarded)
+            });
+            drop(guard);
+            if !discarded.is_empty() {
+                store.discard(discarded);
+            }
+            if let Err(error) = removed {
+                tracing::warn!("The keys of slot {slot} cannot be deleted yet: {error}");
+                return None;
+            }
+            if !stint.goes_on() {
+                core::yield_now().await;
+            }
+        }
+    }
+    let position = store.stream.head().file_position;
+    store.log.sync_soon(CORE, position);
+    // Until the epoch itself is committed, a member with a longer log can win an election and bring such keys back.
+    while store.commitment.committed().is_none() || store.log.kept(Promise::Quorum) < position {
+        leads()?;
+        time::sleep(LOOK).await;
+    }
+    leads()
+}

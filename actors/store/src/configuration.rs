@@ -1,0 +1,142 @@
+//! The configuration in force, shared by all cores and replaced as a whole by CONFIG SET.
+//!
+//! Readers keep an `Arc` and check an atomic version counter, so the data path takes no lock.
+
+use simurgh_protocol::acl::PrefixCounters;
+use simurgh_protocol::command::Renames;
+use simurgh_protocol::config::{Config, ConfigKey, ConfigValues, MaxMemoryPolicy};
+use simurgh_storage::Class;
+use simurgh_storage::access::AccessPolicy;
+use simurgh_storage::rdb::dump::Trust;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
+
+/// Settings that only DEBUG changes.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Debugged {
+    /// The size from which a list element gets its own node; `None` follows `list-max-listpack-size`.
+    pub list_plain: Option<u64>,
+    /// RESTORE ignores the payload's checksum.
+    pub any_sum: bool,
+}
+
+/// One version of the configuration, in each form that readers need.
+#[derive(Clone, Debug)]
+pub struct Live {
+    /// By name and as text: CONFIG GET, SET and REWRITE.
+    pub settings: ConfigValues,
+    /// The typed form.
+    pub config: Config,
+    /// The prefixes of the users that have `maxmemory`.
+    pub prefixes: PrefixCounters,
+    /// The timer has counted the existing keys under them.
+    pub are_prefixes_counted: Arc<AtomicBool>,
+    /// The settings for data commands.
+    pub storage: simurgh_storage::HandlerSettings,
+}
+
+impl Live {
+    pub fn new(settings: ConfigValues, debugged: Debugged) -> Self {
+        let mut config = settings.config();
+        config.packing.list_plain = debugged.list_plain;
+        let storage = simurgh_storage::HandlerSettings {
+            is_migrating: false,
+            access: access_policy(&config),
+            bulk_max: config.proto_max_bulk_bytes,
+            memory_max: config.max_memory_bytes,
+            // Flushed data is always freed in the background.
+            lazy_flush: true,
+            expires_nested: settings.on(ConfigKey::LazyexpireNestedArbitraryKeys),
+            packing: config.packing.clone(),
+            events: Class::of_letters(&config.notify_keyspace_events),
+            trust: Trust { any_sum: debugged.any_sum, any_version: config.rdb_any_version },
+        };
+        let prefixes = settings.users.prefix_counters();
+        Self { settings, config, are_prefixes_counted: Arc::new(prefixes.is_empty().into()), prefixes, storage }
+    }
+}
+
+fn access_policy(config: &Config) -> AccessPolicy {
+    if MaxMemoryPolicy::is_lfu(config.max_memory_policy) {
+        AccessPolicy::Lfu { log_factor: config.lfu_log_factor, decay_minutes: config.lfu_decay_minutes }
+    } else {
+        AccessPolicy::Lru
+    }
+}
+
+/// Gets each new version during the probation of an upgrade.
+pub trait SettingsMirror: Send + Sync + std::fmt::Debug {
+    fn settings(&self, settings: &ConfigValues);
+}
+
+/// The configuration of a node.
+#[derive(Debug)]
+pub struct Configuration {
+    /// `rename-command`, which is fixed at the start.
+    pub renames: Renames,
+    /// Held while the configuration changes.
+    pub changing: Mutex<()>,
+    /// Held from reading the settings until they are in a file, so that older settings never replace newer ones.
+    pub saving: Mutex<()>,
+    generation: AtomicU64,
+    current: Mutex<Arc<Live>>,
+    debugged: Mutex<Debugged>,
+    mirror: Mutex<Option<Arc<dyn SettingsMirror>>>,
+}
+
+impl Configuration {
+    /// The configuration at the start.
+    #[must_use]
+    pub fn new(settings: ConfigValues) -> Self {
+        let renames = settings.renames().clone();
+        let current = Mutex::new(Arc::new(Live::new(settings, Debugged::default())));
+        Self {
+            renames,
+            changing: Mutex::default(),
+            saving: Mutex::default(),
+            generation: AtomicU64::new(0),
+            current,
+            debugged: Mutex::default(),
+            mirror: Mutex::default(),
+        }
+    }
+
+    /// Grows whenever the configuration is replaced.
+    #[must_use]
+    #[inline]
+    pub fn generation(&self) -> u64 {
+        self.generation.load(Ordering::Acquire)
+    }
+
+    /// The current version.
+    #[must_use]
+    pub fn current(&self) -> Arc<Live> {
+        self.current.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Publishes a new version.
+    pub fn replace(&self, settings: ConfigValues) {
+        if let Some(mirror) = &*self.mirror.lock().unwrap_or_else(PoisonError::into_inner) {
+            mirror.settings(&settings);
+        }
+        let debugged = *self.debugged.lock().unwrap_or_else(PoisonError::into_inner);
+        *self.current.lock().unwrap_or_else(PoisonError::into_inner) = Arc::new(Live::new(settings, debugged));
+        self.announce();
+    }
+
+    /// Makes each client derive its flags again before its next batch.
+    pub fn announce(&self) {
+        self.generation.fetch_add(1, Ordering::Release);
+    }
+
+    pub fn set_mirror(&self, mirror: Option<Arc<dyn SettingsMirror>>) {
+        *self.mirror.lock().unwrap_or_else(PoisonError::into_inner) = mirror;
+    }
+
+    /// Changes the DEBUG settings.
+    pub fn debug(&self, set: impl FnOnce(&mut Debugged)) {
+        let _alone = self.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        set(&mut self.debugged.lock().unwrap_or_else(PoisonError::into_inner));
+        self.replace(self.current().settings.clone());
+    }
+}

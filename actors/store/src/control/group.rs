@@ -1,0 +1,93 @@
+//! The way to the group's actor (`group/actor.rs`), and the view that it publishes.
+
+use super::relay::{OutgoingMessage, RelayQueue};
+use simurgh_cluster::group::{Envelope, GroupEvent, GroupView, Order};
+use simurgh_kernel::actor::ActorRef;
+use simurgh_kernel::core::Core;
+use simurgh_kernel::sync::{Notify, oneshot};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+
+/// The outcome of an order. The error is a sentence for the operator.
+pub type OrderOutcome = Result<(), String>;
+
+/// What has happened.
+pub enum GroupMessage {
+    /// Something on this node.
+    Happened(GroupEvent),
+    /// A peer's message. Its connection reads on once it has the answer, and ends at an error.
+    Received(Envelope, oneshot::Sender<Result<(), &'static str>>),
+    /// A client waits for this order.
+    Ordered(Order, oneshot::Sender<OrderOutcome>),
+}
+
+/// Empty on a node without a group.
+#[derive(Debug, Default)]
+pub struct GroupHandle {
+    actor: OnceLock<ActorRef<GroupMessage>>,
+    view: Mutex<Option<Arc<GroupView>>>,
+    published: Notify,
+    /// Pub/Sub messages for other nodes.
+    pub messages: RelayQueue<OutgoingMessage>,
+    /// The threads of the group and of its Sentinel port.
+    cores: Mutex<Vec<Core>>,
+}
+
+impl GroupHandle {
+    pub fn connect(&self, actor: ActorRef<GroupMessage>) {
+        self.actor.get_or_init(|| actor);
+    }
+
+    /// Drops the message if the actor is not running, which also ends the wait for an answer.
+    pub fn send(&self, message: GroupMessage) {
+        if let Some(actor) = self.actor.get() {
+            let _ = actor.cast(message);
+        }
+    }
+
+    pub fn tell(&self, event: GroupEvent) {
+        self.send(GroupMessage::Happened(event));
+    }
+
+    pub fn order(&self, order: Order) -> oneshot::Receiver<OrderOutcome> {
+        let (answer, outcome) = oneshot::channel();
+        self.send(GroupMessage::Ordered(order, answer));
+        outcome
+    }
+
+    /// The group as the actor saw it last. `None` on a node without a group.
+    pub fn view(&self) -> Option<Arc<GroupView>> {
+        self.view.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// Replaces the view, and returns the one before.
+    pub fn publish(&self, view: Arc<GroupView>) -> Option<Arc<GroupView>> {
+        let before = self.view.lock().unwrap_or_else(PoisonError::into_inner).replace(view);
+        self.published.notify_waiters();
+        before
+    }
+
+    /// The routes or the role have changed.
+    pub fn wake(&self) {
+        self.published.notify_waiters();
+    }
+
+    /// Waits until `condition` holds. It is checked whenever the actor has taken a step, and at [`GroupHandle::wake`].
+    pub async fn until(&self, condition: impl Fn() -> bool) {
+        loop {
+            let published = self.published.notified();
+            if condition() {
+                return;
+            }
+            published.await;
+        }
+    }
+
+    pub fn keep_core(&self, core: Core) {
+        self.cores.lock().unwrap_or_else(PoisonError::into_inner).push(core);
+    }
+
+    pub fn stop_cores(&self) {
+        let cores = std::mem::take(&mut *self.cores.lock().unwrap_or_else(PoisonError::into_inner));
+        cores.iter().for_each(Core::stop);
+    }
+}

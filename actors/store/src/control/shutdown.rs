@@ -1,0 +1,46 @@
+//! The request to stop a node, and how far the stop has come.
+
+use simurgh_kernel::sync::Notify;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+/// The progress of a stop.
+#[derive(Debug, Default)]
+pub struct Shutdown {
+    asked: AtomicBool,
+    pub forced: AtomicBool,
+    /// A half-done script keeps its shards until the node exits.
+    pub has_suspended_script: AtomicBool,
+    pub connections_gone: AtomicBool,
+    pub changed: Notify,
+    finished: Notify,
+}
+
+impl Shutdown {
+    /// Asks the node to stop.
+    pub fn ask(&self) {
+        self.asked.store(true, Ordering::Release);
+        self.changed.notify_one();
+    }
+
+    /// SHUTDOWN FORCE: the stop does not wait for a base of the append-only file.
+    pub(crate) fn force(&self) {
+        self.forced.store(true, Ordering::Release);
+    }
+
+    /// Whether a stop was requested.
+    #[must_use]
+    pub fn is_asked(&self) -> bool {
+        self.asked.load(Ordering::Acquire)
+    }
+
+    /// Whether all connections have stopped executing, so that no more records will be appended.
+    #[must_use]
+    pub fn connections_gone(&self) -> bool {
+        self.connections_gone.load(Ordering::Acquire)
+    }
+
+    /// Stays pending until the node exits.
+    pub async fn finished(&self) {
+        self.finished.notified().await;
+    }
+}

@@ -1,0 +1,59 @@
+//! Switching the append-only file on and off. Its states are in `log/stage.rs`.
+
+use super::SnapshotJob;
+use crate::persistence::Store;
+use crate::shards::{HeldShards, hold_all};
+use crate::stream::log::{AofEvent, AofStage, FsyncMode, mode_of};
+use simurgh_kernel::core::AbortOnUnwind;
+use simurgh_kernel::time;
+use std::sync::PoisonError;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+impl Store {
+    /// Loading has ended. Applies `appendonly` and `appendfsync`, which CONFIG SET may have changed meanwhile.
+    pub(crate) fn aof_loaded(&self, has_file: bool) {
+        let _alone = self.configuration.changing.lock().unwrap_or_else(PoisonError::into_inner);
+        let live = self.configuration.current();
+        self.log.advance(AofEvent::Loaded { has_file });
+        self.log.advance(if live.config.append_only { AofEvent::Enabled } else { AofEvent::Disabled });
+        self.log.set_mode(if has_file { mode_of(&live.config) } else { FsyncMode::Off });
+    }
+
+    /// Schedules the first rewrite. A rewrite under way has no increment, so it is cancelled. All shards are held.
+    pub fn enable_aof(&self) {
+        self.cancel_snapshot(SnapshotJob::Rewrite);
+        self.log.advance(AofEvent::Enabled);
+    }
+
+    /// Stops recording; the log writer syncs and closes its file. All shards are held.
+    pub fn disable_aof(&self) {
+        self.cancel_snapshot(SnapshotJob::Rewrite);
+        self.log.advance(AofEvent::Disabled);
+        self.log.set_mode(FsyncMode::Off);
+    }
+
+    /// Waits for the base that the append-only file lacks, and begins it if need be. Returns false if it cannot be written.
+    pub async fn finish_base(&self) -> bool {
+        let mut has_tried = false;
+        let is_finished = loop {
+            match self.log.stage() {
+                AofStage::Loading | AofStage::Off | AofStage::On => break true,
+                AofStage::Failed if has_tried => break false,
+                AofStage::Opening | AofStage::Starting => has_tried = true,
+                AofStage::Scheduled | AofStage::Failed => {
+                    self.cancel_snapshot(SnapshotJob::Save);
+                    self.cancel_snapshot(SnapshotJob::FullSync);
+                    let mut held = hold_all(&self.shards).await;
+                    let _guard = AbortOnUnwind::new();
+                    has_tried = self.log.stage().lacks_base()
+                        && self.begin_snapshot(&mut HeldShards(&mut held), SnapshotJob::Rewrite).is_some();
+                }
+            }
+            self.persistence.hurries.store(true, Ordering::Relaxed);
+            time::sleep(Duration::from_millis(1)).await;
+        };
+        self.persistence.hurries.store(false, Ordering::Relaxed);
+        is_finished
+    }
+}

@@ -1,0 +1,140 @@
+//! A node's storage engine: the base of its append-only file, and the home of its cold keys.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `opening` | opens the engine, and completes a checkpoint that a crash has interrupted |
+//! | `closing` | releases it for an upgrade |
+//! | `writer` | the one way by which batches reach the engine |
+//! | `checkpoint` | a rewrite that stores only the changed keys |
+//! | `checkpointer` | the actor that begins and performs them, and deletes dead spaces |
+//! | `pace` | when a checkpoint is due, and when writes wait for it |
+//! | `fetch` | reads cold keys with no shard held |
+//! | `spill` | moves keys to the engine while a file is loaded |
+
+mod checkpoint;
+mod checkpointer;
+mod closing;
+mod fetch;
+mod opening;
+mod pace;
+mod spill;
+mod writer;
+
+pub(super) use checkpoint::Checkpoint;
+pub use checkpointer::Checkpointer;
+pub use fetch::{AfterFetch, KeyHome, WantedKey, fetch_one, fetch_pinned, fetch_small};
+pub use opening::{ENGINE_FOLDER, EngineOpener};
+pub use opening::{OpenedEngine, check_without_engine, open_engine};
+pub use pace::evicts_alike;
+pub(crate) use spill::{spill, spill_bytes};
+
+use checkpoint::PendingCheckpoint;
+use fetch::LoadTurns;
+use simurgh_engines::{Engine, EngineKind};
+use simurgh_kernel::sync::Notify;
+use simurgh_protocol::config::Config;
+use simurgh_storage::cold::{Root, Tier, TierLimits};
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use writer::EngineWriter;
+
+/// The engine of a store.
+pub struct StorageEngine {
+    pub kind: EngineKind,
+    pub tier: Arc<Tier>,
+    engine: Mutex<Arc<dyn Engine>>,
+    writer: simurgh_kernel::sync::Mutex<EngineWriter>,
+    state: Mutex<EngineState>,
+    load_turns: LoadTurns,
+    /// Wakes the checkpointer.
+    wake: Notify,
+    /// A checkpoint has begun or ended.
+    progress: Notify,
+    /// Memory is full, and no clean entry is left to drop.
+    pub is_starved: AtomicBool,
+    /// Until then, no request looks for entries to drop.
+    pub drops_rest_until_ns: AtomicU64,
+    /// The data exceeds `engine-max-size`, and eviction does not help.
+    pub is_full: AtomicBool,
+    /// A round of eviction is running.
+    pub is_evicting: AtomicBool,
+    /// The data exceeds `engine-max-size` by a quarter, so that writes wait for such a round.
+    is_far_too_large: AtomicBool,
+    /// The last checkpoint has failed.
+    is_failing: AtomicBool,
+    pub figures: EngineFigures,
+}
+
+#[derive(Default)]
+struct EngineState {
+    /// That of the last checkpoint whose manifest was installed.
+    root: Option<Arc<Root>>,
+    /// A checkpoint whose cut is made.
+    begun: Option<PendingCheckpoint>,
+    /// Someone waits for the next checkpoint.
+    is_wanted: bool,
+    /// Why the last checkpoint has failed.
+    failure: String,
+}
+
+/// Counters for INFO and the metrics.
+#[derive(Debug, Default)]
+pub struct EngineFigures {
+    /// What the engine's files took when that was last asked.
+    pub disk_bytes: AtomicU64,
+    /// The bytes of all batches.
+    pub written_bytes: AtomicU64,
+    pub last_checkpoint_keys: AtomicU64,
+    pub last_checkpoint_bytes: AtomicU64,
+    pub last_checkpoint_ms: AtomicU64,
+    /// Writes that have waited for a checkpoint.
+    pub delayed_writes: AtomicU64,
+}
+
+fn limits_of(config: &Config) -> TierLimits {
+    TierLimits { packing: config.packing.clone(), memory_max: config.max_memory_bytes }
+}
+
+impl StorageEngine {
+    fn state(&self) -> MutexGuard<'_, EngineState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn disk(&self) -> Arc<dyn Engine> {
+        self.engine.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+
+    /// `None` before the first checkpoint.
+    pub fn root(&self) -> Option<Arc<Root>> {
+        self.state().root.clone()
+    }
+
+    /// Passes on what CONFIG SET may have changed.
+    pub fn follow(&self, config: &Config) {
+        self.tier.set_limits(limits_of(config));
+    }
+
+    /// Follows CONFIG SET. A new policy or limit gives eviction another chance before writes are refused.
+    pub fn follow_change(&self, before: &Config, config: &Config) {
+        self.follow(config);
+        if !evicts_alike(before, config) {
+            self.is_full.store(false, Relaxed);
+            self.review_size(config);
+        }
+    }
+
+    /// Asks for a checkpoint, whatever has changed.
+    pub fn want_checkpoint(&self) {
+        self.state().is_wanted = true;
+        self.wake.notify_one();
+    }
+
+    /// The size of all keys and values at the last checkpoint. Data that is being loaded beside them does not count.
+    pub fn data_bytes(&self) -> u64 {
+        let (mut spaces, Some(root)) = (self.tier.used_spaces(), self.root()) else { return 0 };
+        spaces.retain(|space| root.spaces.values().any(|id| *id == space.id));
+        spaces.iter().map(|space| (space.id, space.data_bytes())).collect::<BTreeMap<_, _>>().values().sum()
+    }
+}

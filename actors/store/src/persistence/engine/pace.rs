@@ -1,0 +1,170 @@
+//! When a checkpoint is due, and when writes wait for it. The limits bound the memory that cannot be dropped, and the log that a
+//! restart replays.
+
+use super::StorageEngine;
+use crate::persistence::{Store, schedule};
+use simurgh_kernel::time;
+use simurgh_protocol::config::Config;
+use simurgh_protocol::knobs::Knob;
+use simurgh_storage::cold::Backlog;
+use simurgh_storage::eviction::EvictionPolicy;
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+const CHANGED_KEYS_MAX: u64 = 100_000;
+const WRITTEN_BYTES_MAX: u64 = 64 << 20;
+/// A small `maxmemory` lowers both limits, because a checkpoint needs a copy of each value, and some 400 bytes beside it.
+const MEMORY_PER_CHANGED_KEY: u64 = 3072;
+const MEMORY_PER_WRITTEN_BYTE: u64 = 8;
+/// They fall no further than for this `maxmemory`.
+const MEMORY_MIN: u64 = 8 << 20;
+/// The longest pause after a failed checkpoint is 2 to the power of this, in tenths of a second.
+const RETRY_DOUBLINGS_MAX: u64 = 7;
+
+/// How much room the cache has.
+#[derive(Clone, Copy)]
+enum Cache {
+    Roomy,
+    /// Three quarters of `maxmemory` are used.
+    Short,
+    /// No clean entry is left to drop.
+    Starved,
+}
+
+/// Whether the backlog has reached `times` its limits.
+#[inline]
+fn reaches(backlog: Backlog, config: &Config, cache: Cache, times: u64) -> bool {
+    // One large value that changes all the time would make each checkpoint due at once.
+    let bytes = backlog.pinned_bytes.saturating_sub(backlog.largest_bytes) + backlog.written_bytes;
+    let needed_bytes = match cache {
+        Cache::Roomy => 0,
+        Cache::Short => bytes,
+        Cache::Starved => bytes + backlog.largest_bytes,
+    };
+    let exceeds_share = |bytes: u64, limit: u64, share: u64| limit > 0 && bytes > limit / share * times;
+    let memory = if config.max_memory_bytes == 0 { u64::MAX } else { config.max_memory_bytes.max(MEMORY_MIN) };
+    backlog.keys >= Knob::CheckpointKeys.or(CHANGED_KEYS_MAX.min(memory / MEMORY_PER_CHANGED_KEY)) * times
+        || backlog.written_bytes >= WRITTEN_BYTES_MAX.min(memory / MEMORY_PER_WRITTEN_BYTE) * times
+        || exceeds_share(needed_bytes, config.max_memory_bytes, 8)
+        || exceeds_share(bytes, config.engine_max_bytes, 16)
+}
+
+/// Whether the settings allow evicting keys for `engine-max-size`.
+fn may_evict(config: &Config) -> bool {
+    EvictionPolicy::parse(config.max_memory_policy.name()) != Some(EvictionPolicy::NoEviction) && !config.import_mode
+}
+
+/// Whether two configurations evict for `engine-max-size` in the same way.
+pub fn evicts_alike(one: &Config, other: &Config) -> bool {
+    let terms_of = |config: &Config| (config.engine_max_bytes, config.max_memory_policy, config.import_mode);
+    terms_of(one) == terms_of(other)
+}
+
+impl StorageEngine {
+    /// Whether the next checkpoint is overdue, so that writes wait for its cut.
+    #[inline]
+    pub fn is_behind(&self, config: &Config) -> bool {
+        let cache = if self.is_starved.load(Relaxed) { Cache::Starved } else { Cache::Roomy };
+        reaches(self.tier.backlog(), config, cache, 2)
+    }
+
+    /// Whether writes wait for a checkpoint or for eviction.
+    #[inline]
+    pub fn delays_writes(&self, config: &Config) -> bool {
+        let awaits_eviction =
+            self.is_far_too_large.load(Relaxed) && self.is_evicting.load(Relaxed) && !self.is_full.load(Relaxed);
+        awaits_eviction || self.is_behind(config)
+    }
+
+    /// Whether the data exceeds `engine-max-size`.
+    pub fn is_too_large(&self, config: &Config) -> bool {
+        self.excess_bytes(config) > 0
+    }
+
+    fn excess_bytes(&self, config: &Config) -> u64 {
+        if config.engine_max_bytes == 0 { 0 } else { self.data_bytes().saturating_sub(config.engine_max_bytes) }
+    }
+
+    /// Follows the size that a checkpoint has measured. Returns true if the timer should try to evict keys.
+    pub fn review_size(&self, config: &Config) -> bool {
+        let excess_bytes = self.excess_bytes(config);
+        self.is_far_too_large.store(excess_bytes > config.engine_max_bytes / 4, Relaxed);
+        let wants_eviction = excess_bytes > 0 && may_evict(config);
+        if !wants_eviction {
+            self.is_full.store(excess_bytes > 0, Relaxed);
+        }
+        wants_eviction
+    }
+
+    /// Whether writes that add data are refused. A flush or a higher limit ends that at once.
+    pub fn refuses_growth(&self, config: &Config) -> bool {
+        self.is_full.load(Relaxed) && self.is_too_large(config)
+    }
+
+    /// Whether a write may have to wait or be refused.
+    #[inline]
+    pub fn hinders_writes(&self, config: &Config) -> bool {
+        self.is_full.load(Relaxed) || self.delays_writes(config)
+    }
+
+    /// Why writes are refused, if checkpoints fail and no more changes can be kept in memory.
+    pub fn refusal(&self, config: &Config) -> Option<String> {
+        (self.is_failing() && self.is_behind(config)).then(|| self.state().failure.clone())
+    }
+
+    /// Whether the last checkpoint has failed.
+    pub fn is_failing(&self) -> bool {
+        self.is_failing.load(Relaxed)
+    }
+
+    /// Waits until writes may go on, or are refused.
+    pub async fn catch_up(&self, store: &Store) {
+        self.figures.delayed_writes.fetch_add(1, Relaxed);
+        while self.delays_writes(&store.configuration.current().config)
+            && !self.is_failing()
+            && !store.shutdown.is_asked()
+        {
+            self.wake.notify_one();
+            let _ = time::timeout(Duration::from_millis(10), self.progress.notified()).await;
+        }
+    }
+
+    pub(super) fn is_checkpoint_due(&self, store: &Store) -> bool {
+        let (live, now_ms, backlog) = (store.configuration.current(), time::wall_ms(), self.tier.backlog());
+        let is_wanted = self.state().is_wanted;
+        let used = self.tier.used_space_ids();
+        let is_root_outdated = self.root().is_none_or(|root| root.spaces.values().any(|space| !used.contains(space)));
+        let is_memory_short = store.memory.used() as u64 > live.config.max_memory_bytes / 4 * 3;
+        let cache = if is_memory_short { Cache::Short } else { Cache::Roomy };
+        let is_needed = backlog.keys > 0 && (self.is_starved.load(Relaxed) || self.is_full.load(Relaxed));
+        let state = store.persistence.state();
+        let pause_ms =
+            state.rewrites.failures.checked_sub(1).map_or(0, |doublings| 100 << doublings.min(RETRY_DOUBLINGS_MAX));
+        let is_asked = is_wanted
+            || state.rewrite_scheduled
+            || store.log.stage().lacks_base()
+            || schedule::is_save_point_met(&state, &live.config, store.stats.changes.get(), now_ms);
+        state.checkpoint.is_none()
+            && now_ms.abs_diff(state.rewrites.tried_ms) >= pause_ms
+            && (is_asked
+                || is_root_outdated
+                || is_needed
+                || self.is_behind(&live.config)
+                || reaches(backlog, &live.config, cache, 1))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use simurgh_protocol::config::ConfigValues;
+
+    #[test]
+    fn one_large_value_makes_a_checkpoint_due_only_once_nothing_else_can_be_dropped() {
+        let config = Config { max_memory_bytes: 32 << 20, ..ConfigValues::default().config() };
+        let one = Backlog { keys: 1, pinned_bytes: 10 << 20, largest_bytes: 10 << 20, written_bytes: 50 };
+        assert!(!reaches(one, &config, Cache::Short, 1));
+        assert!(reaches(one, &config, Cache::Starved, 1));
+        assert!(reaches(Backlog { keys: 2, pinned_bytes: 15 << 20, ..one }, &config, Cache::Short, 1));
+    }
+}

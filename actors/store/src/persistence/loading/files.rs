@@ -1,0 +1,465 @@
+//! Reads append-only files or a snapshot and hands their contents to the workers. Changes nothing on the disk.
+
+use super::delay::LoadDelay;
+use super::left_out::LeftOutKeys;
+use super::libraries::PendingLibraries;
+use super::origin::StreamOrigin;
+use super::scripts::ReplayedScripts;
+use super::{LoadContext, RecoveryError, WorkerPool, disk_error};
+use crate::persistence::Store;
+use crate::persistence::engine::{spill, spill_bytes};
+use crate::scripting::replay::replay_function;
+use crate::shards::transient::CopyGuard;
+use simurgh_kernel::{core, time};
+use simurgh_protocol::command::{Command, Lookup, check_arity};
+use simurgh_protocol::knobs::Knob;
+use simurgh_storage::Shard;
+use simurgh_storage::aof::manifest::{FileKind, Manifest, ManifestFile};
+use simurgh_storage::aof::replay::{AofEnd, AofRecord, PrecedingFile, Replay, ReplayError, ReplayOptions};
+use simurgh_storage::aof::seal::Sealer;
+use simurgh_storage::aof::whole::FileChecksum;
+use simurgh_storage::cold::{EngineMarker, attach};
+use simurgh_storage::rdb::missing::MissingKey;
+use simurgh_storage::rdb::read::{RawItem, RdbItem, RdbReader, ReadError, compressor, is_rdb};
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+/// Bytes that are read at once.
+pub(crate) const PIECE: usize = 1 << 20;
+/// The interval between progress lines.
+const TELL_NS: u64 = 5_000_000_000;
+/// The smallest key in a file. It bounds the announced number of keys by the file's length.
+const KEY_BYTES_MIN: u64 = 4;
+/// About what a key takes beside its bytes while it waits for a storage engine: its entry, and its place in the list of changes.
+const KEY_MEMORY_BYTES: usize = 160;
+
+/// The result of loading.
+pub struct LoadedData {
+    pub shards: Vec<Shard>,
+    /// Position and checksum at the end of the last file.
+    pub sealer: Option<Sealer>,
+    /// How the last file ends.
+    pub end: Option<AofEnd>,
+    pub functions: PendingLibraries,
+    pub origin: StreamOrigin,
+    /// Length and sum of the last file.
+    pub whole: FileChecksum,
+    /// The warnings about skipped commands and keys.
+    pub warnings: Vec<String>,
+    /// How many values and commands `skip-missing-types` has left out.
+    pub left_out: u64,
+    /// Comes last, so that it outlives the shards.
+    _copy: CopyGuard,
+}
+
+/// Applies files to shards.
+pub struct Loader<'a> {
+    pool: WorkerPool,
+    store: &'a Arc<Store>,
+    context: Arc<LoadContext>,
+    scripts: ReplayedScripts,
+    /// Bytes of the files that are loaded.
+    done_bytes: u64,
+    told_ns: u64,
+    /// Keys that expired before this time are left out. Not set for a base, because later records may use them.
+    pub expired_before_ms: Option<i64>,
+    /// The file that the next one must continue.
+    before: PrecedingFile,
+    /// Length and checksum of the current file so far.
+    read: FileChecksum,
+    /// How the last file of records ends.
+    end: Option<AofEnd>,
+    origin: StreamOrigin,
+    /// The libraries loaded so far.
+    pub functions: PendingLibraries,
+    delay: LoadDelay,
+    left_out: LeftOutKeys,
+    /// With a storage engine, about how much memory the keys since the last spill take. `None` if they must stay in memory.
+    unspilled_bytes: Option<usize>,
+}
+
+impl<'a> Loader<'a> {
+    /// Begins to load into `shards`.
+    pub async fn start(store: &'a Arc<Store>, shards: Vec<Shard>) -> Result<Self, RecoveryError> {
+        let context = LoadContext::of(store);
+        let config = &context.live.config;
+        let workers = if config.threads == 0 { core::available_cores() } else { config.threads as usize };
+        let mut pool = WorkerPool::start(&context, workers)?;
+        pool.deal_out(shards).await?;
+        Ok(Self {
+            pool,
+            store,
+            context,
+            scripts: ReplayedScripts::default(),
+            done_bytes: 0,
+            told_ns: time::monotonic_ns(),
+            expired_before_ms: None,
+            before: PrecedingFile::Unknown,
+            read: FileChecksum::default(),
+            end: None,
+            origin: StreamOrigin::default(),
+            functions: PendingLibraries::of(store),
+            delay: LoadDelay::default(),
+            left_out: LeftOutKeys::default(),
+            unspilled_bytes: store.engine.as_ref().map(|_| 0),
+        })
+    }
+
+    /// Waits for the workers and returns the result.
+    pub async fn finish(mut self) -> Result<LoadedData, RecoveryError> {
+        let shards = self.pool.gather().await?;
+        self.context.copy.complete();
+        let warnings = self.warnings();
+        warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+        Ok(LoadedData {
+            shards,
+            sealer: self.before.sealer(),
+            end: self.end,
+            functions: self.functions,
+            origin: self.origin,
+            whole: self.read,
+            warnings,
+            left_out: self.left_out.count(),
+            _copy: self.context.copy.clone(),
+        })
+    }
+
+    /// Loads the files that a manifest names, each from where `path_of` says.
+    pub async fn load_all(
+        &mut self,
+        manifest: &Manifest,
+        path_of: impl Fn(&str) -> String,
+    ) -> Result<(), RecoveryError> {
+        let Some(last) = manifest.data_files().last() else { return Ok(()) };
+        for file in manifest.data_files() {
+            // The single file of an old server may be torn at its end; a base that was written as a whole may not.
+            self.load(path_of(&file.name), file, file == last && file.whole.is_none()).await?;
+        }
+        match manifest.missing_bytes(self.before.sealer().map(|sealer| sealer.position())) {
+            // Another program's records in place of ours: the position says nothing about them.
+            Some(_) if self.before == PrecedingFile::Foreign => {
+                tracing::warn!(
+                    "{} was replaced or cut since the last stop: it lacks what this server wrote (endoffset in the manifest). \
+                     If that was not intended, stop the server and put the whole file back",
+                    path_of(&last.name)
+                );
+                Ok(())
+            }
+            Some(bytes) => Err(RecoveryError::Short { path: path_of(&last.name), bytes }),
+            None => Ok(()),
+        }
+    }
+
+    /// Loads one file; only the last may have a torn end.
+    pub async fn load(&mut self, path: String, file: &ManifestFile, is_last: bool) -> Result<(), RecoveryError> {
+        let disk = self.store.disk.clone();
+        let length = match disk.length(&path).await {
+            Ok(length) => length,
+            Err(error) if error.kind() == io::ErrorKind::NotFound => return Err(RecoveryError::Missing { path }),
+            Err(error) => return Err(disk_error(&path)(error)),
+        };
+        tracing::info!(file = %path, bytes = length, "reading");
+        self.read = FileChecksum::default();
+        let front = disk.read_range(&path, 0, 16).await.map_err(disk_error(&path))?;
+        if EngineMarker::begins(&front) {
+            return self.load_engine(&path).await;
+        }
+        let mut offset = 0;
+        // For a file of unknown format, the snapshot reader has the better error.
+        let is_misnamed = file.name.ends_with(".rdb") && !matches!(front.first(), Some(b'*' | b'#'));
+        if is_rdb(&front) || is_misnamed || compressor(&front).is_some() {
+            offset = self.load_rdb(&path, length).await?;
+        }
+        if offset < length || file.kind == FileKind::Increment {
+            self.load_records(&path, file.kind, offset..length, is_last).await?;
+        }
+        self.pool.flush().await?;
+        self.done_bytes += length;
+        match file.whole {
+            Some(written) if written != self.read => Err(RecoveryError::NotWhole { path, found: self.read, written }),
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    /// Takes the keys of the engine's last checkpoint, all of them cold. `path` is its marker.
+    async fn load_engine(&mut self, path: &str) -> Result<(), RecoveryError> {
+        let (store, folder) = (self.store, path.rsplit_once('/').map_or(".", |(folder, _)| folder).to_owned());
+        let bytes = store.disk.read_range(path, 0, EngineMarker::BYTES_MAX).await.map_err(disk_error(path))?;
+        let mismatch = || RecoveryError::EngineMismatch { folder: format!("{folder}/engine") };
+        let marker = EngineMarker::parse(&bytes).ok_or_else(mismatch)?;
+        let Some(engine) = &store.engine else {
+            return Err(RecoveryError::NeedsEngine { folder, engine: marker.engine });
+        };
+        let root = engine.root().filter(|root| root.token == marker.token).ok_or_else(mismatch)?;
+        if let Some(&highest) = root.spaces.keys().last().filter(|highest| **highest >= store.layout.databases) {
+            return Err(RecoveryError::EngineDatabases { folder, highest });
+        }
+        let mut shards = self.pool.gather().await?;
+        attach(&mut shards, &store.layout, &engine.tier, &root)
+            .map_err(|error| RecoveryError::Engine { folder, error })?;
+        self.pool.deal_out(shards).await?;
+        // The root names these spaces, so only a checkpoint may write to them.
+        self.unspilled_bytes = None;
+        let mut reader = self.begin_rdb().await?;
+        self.feed_rdb(&mut reader, &root.header, &path.into(), 0).await
+    }
+
+    /// Counts a key or a record of so many bytes, and moves the keys to the storage engine when there are enough.
+    async fn spill_after(&mut self, bytes: usize) -> Result<(), RecoveryError> {
+        let (Some(engine), Some(unspilled)) = (&self.store.engine, &mut self.unspilled_bytes) else { return Ok(()) };
+        *unspilled = unspilled.saturating_add(bytes).saturating_add(KEY_MEMORY_BYTES);
+        if *unspilled < spill_bytes(&self.context.live.config) {
+            return Ok(());
+        }
+        *unspilled = 0;
+        let (mut shards, folder) = (self.pool.gather().await?, self.context.live.config.names.append_dir_name.clone());
+        spill(self.store, engine, &mut shards).await.map_err(|error| RecoveryError::Engine { folder, error })?;
+        self.pool.deal_out(shards).await
+    }
+
+    /// Loads an RDB file of `length` bytes, or an RDB preamble. Returns where it ends.
+    pub async fn load_rdb(&mut self, path: &str, length: u64) -> Result<u64, RecoveryError> {
+        let (mut reader, shared, mut read) = (self.begin_rdb().await?, path.into(), 0);
+        while !reader.is_ended() {
+            let piece =
+                self.store.disk.read_range(path, read, Knob::FilePiece.or(PIECE)).await.map_err(disk_error(path))?;
+            self.read.absorb(&piece);
+            read += piece.len() as u64;
+            self.feed_rdb(&mut reader, &piece, &shared, length).await?;
+            self.progress(read).await?;
+        }
+        Ok(reader.offset())
+    }
+
+    /// The reader for a snapshot that begins now.
+    pub async fn begin_rdb(&mut self) -> Result<RdbReader, RecoveryError> {
+        self.pool.resume().await?;
+        let mut reader = RdbReader::new();
+        if self.context.live.config.rdb_any_version {
+            reader.take_any_version();
+        }
+        Ok(reader)
+    }
+
+    /// Loads the next piece of a snapshot of about `length` bytes. An empty piece is its end.
+    pub async fn feed_rdb(
+        &mut self,
+        reader: &mut RdbReader,
+        piece: &[u8],
+        path: &Arc<str>,
+        length: u64,
+    ) -> Result<(), RecoveryError> {
+        let failed = |error| RecoveryError::Base { path: path.to_string(), error };
+        let (mut keys, mut expired) = (0, 0);
+        if piece.is_empty() {
+            reader.finish();
+        }
+        self.context.copy.grow(piece.len());
+        reader.feed(piece);
+        while let Some(item) = reader.next_raw(simurgh_storage::LENGTH_MAX).map_err(failed)? {
+            match item {
+                RawItem::Key(raw) if self.is_expired(raw.expire_at_ms) => expired += 1,
+                RawItem::Key(raw) => {
+                    keys += 1;
+                    self.pool.insert(&raw, path).await?;
+                    self.spill_after(raw.key.len().saturating_add(raw.unpacked_bytes)).await?;
+                    self.delay.linger(self.store).await;
+                }
+                RawItem::Missing { expire_at_ms, .. } if self.is_expired(expire_at_ms) => expired += 1,
+                RawItem::Missing { database, key, offset, .. } => self.leave_out(database, key, path, offset)?,
+                RawItem::Other(item) => self.take(&item, path, length).await?,
+            }
+        }
+        self.store.loading.keys_loaded.fetch_add(keys, Ordering::Relaxed);
+        self.store.loading.keys_expired.fetch_add(expired, Ordering::Relaxed);
+        if piece.is_empty() && !reader.is_ended() { Err(failed(ReadError::Truncated(reader.offset()))) } else { Ok(()) }
+    }
+
+    /// Replicas may still have an expired key of a replicated snapshot, so it has to expire through the stream.
+    fn is_expired(&self, expire_at_ms: Option<i64>) -> bool {
+        matches!((expire_at_ms, self.expired_before_ms), (Some(at), Some(now)) if at <= now && !self.origin.is_replicated)
+    }
+
+    /// Handles an item that is not a key.
+    async fn take(&mut self, item: &RdbItem<'_>, path: &str, length: u64) -> Result<(), RecoveryError> {
+        match item {
+            RdbItem::Resize { database, keys, .. } => {
+                let (database, keys) = (*database as usize, (*keys).min(length / KEY_BYTES_MIN));
+                if database < self.context.layout.databases {
+                    self.pool.expect(database, keys as usize).await?;
+                }
+            }
+            RdbItem::Library { source } => self.functions.take(source, path)?,
+            RdbItem::ModuleAux { module } => {
+                tracing::warn!(file = path, %module, "a module's auxiliary data was skipped");
+            }
+            RdbItem::Aux { name, value } => match name.as_ref() {
+                // A script that does not load is reported by the EVALSHA that needs it.
+                b"lua" => drop(self.scripts.load(value)),
+                name => self.origin.note_aux(name, value),
+            },
+            RdbItem::Key { .. } | RdbItem::End => {}
+        }
+        Ok(())
+    }
+
+    async fn load_records(
+        &mut self,
+        path: &str,
+        kind: FileKind,
+        bytes: std::ops::Range<u64>,
+        is_last: bool,
+    ) -> Result<(), RecoveryError> {
+        let (offset, length) = (bytes.start, bytes.end);
+        let mut replay = Replay::new(ReplayOptions {
+            load_truncated: self.context.live.config.aof_load_truncated && is_last,
+            offset,
+            before: self.before,
+            backlog_bytes: self.context.live.config.replication.backlog_bytes as usize,
+            // A member must know the exact end of its log, and has acknowledged no record without a seal.
+            needs_seal: self.store.loading.is_member.load(Ordering::Relaxed),
+            ..ReplayOptions::default()
+        });
+        let shared: Arc<str> = path.into();
+        let failed = |error| {
+            if let ReplayError::Truncated { offset, reason, .. } = error
+                && !is_last
+            {
+                return RecoveryError::Incomplete { path: path.to_owned(), offset, reason };
+            }
+            RecoveryError::Log { path: path.to_owned(), error }
+        };
+        let (mut read, mut replayed) = (offset, 0);
+        while read < length {
+            let piece =
+                self.store.disk.read_range(path, read, Knob::FilePiece.or(PIECE)).await.map_err(disk_error(path))?;
+            if piece.is_empty() {
+                break;
+            }
+            // The reader of a snapshot at the front has read beyond its end.
+            let summed = usize::try_from(self.read.bytes.saturating_sub(read)).unwrap_or(usize::MAX);
+            self.read.absorb(piece.get(summed..).unwrap_or_default());
+            read += piece.len() as u64;
+            replay.feed(&piece);
+            while let Some(record) = replay.next_record().map_err(failed)? {
+                self.run(&record, &shared).await?;
+                replayed += 1;
+            }
+            self.progress(read).await?;
+        }
+        let end = replay.finish().map_err(failed)?;
+        while let Some(record) = replay.next_record().map_err(failed)? {
+            self.run(&record, &shared).await?;
+            replayed += 1;
+        }
+        assert_eq!(replayed, end.records, "every record that is kept in {path} has been replayed");
+        self.origin.note_file(replay.into_mark(), end.records);
+        if kind == FileKind::Increment {
+            self.before = self.before.then(&end);
+        }
+        self.end = Some(end);
+        self.progress(read).await
+    }
+
+    /// Waits until the workers have applied everything so far. Returns the warnings so far.
+    pub async fn settle(&mut self) -> Result<Vec<String>, RecoveryError> {
+        self.pool.all_shards().await?;
+        self.pool.resume().await?;
+        Ok(self.warnings())
+    }
+
+    fn warnings(&self) -> Vec<String> {
+        self.context.skipped.warnings().into_iter().chain(self.left_out.warnings()).collect()
+    }
+
+    /// Leaves out a key of a missing type, if the configuration allows it.
+    fn leave_out(&mut self, database: u32, key: MissingKey, path: &str, offset: u64) -> Result<(), RecoveryError> {
+        if !self.context.live.config.skips_missing_types {
+            return Err(RecoveryError::MissingType { path: path.to_owned(), key, offset });
+        }
+        self.left_out.note(database, key);
+        Ok(())
+    }
+
+    /// Applies one command.
+    pub async fn run(&mut self, record: &AofRecord<'_>, path: &Arc<str>) -> Result<(), RecoveryError> {
+        let (args, offset) = (&record.arguments, record.offset);
+        // Replicas of Redis write REPLCONF.
+        if args.is(0, "REPLCONF") {
+            return Ok(());
+        }
+        if let Some(key) = MissingKey::of_command(args) {
+            return self.leave_out(record.database, key, path, offset);
+        }
+        let Lookup::Found(command) = self.store.configuration.renames.lookup_recorded(args.at(0), args.get(1)) else {
+            return Err(unknown(record, path));
+        };
+        let databases = self.context.layout.databases;
+        if record.database as usize >= databases {
+            return Err(RecoveryError::Databases { path: path.to_string(), offset, databases });
+        }
+        let failure = if check_arity(command.spec(), args.len()).is_err() {
+            Some("ERR wrong number of arguments".to_owned())
+        } else if let Command::Data(command) = command {
+            self.pool.run(command, args, record.database, offset, path).await?;
+            self.spill_after(args.from(0).map(<[u8]>::len).sum()).await?;
+            None
+        } else {
+            self.run_here(command, record, path).await?
+        };
+        if let Some(error) = failure {
+            self.context.skipped.command(command.spec().name, path, offset, error.as_bytes());
+        }
+        self.delay.linger(self.store).await;
+        Ok(())
+    }
+
+    /// Runs a command that is no data command; returns the error that it failed with.
+    async fn run_here(
+        &mut self,
+        command: Command,
+        record: &AofRecord<'_>,
+        path: &str,
+    ) -> Result<Option<String>, RecoveryError> {
+        let (store, args) = (self.store, &record.arguments);
+        if let Some(applied) = replay_function(&store.scripting, command, args, &mut self.functions.libraries) {
+            return Ok(applied.err().map(|error| error.to_string()));
+        }
+        Ok(match command.spec().name {
+            "eval" | "evalsha" => self.scripts.run(store, self.pool.all_shards().await?, args, record.database).err(),
+            "script|load" => self.scripts.load(args.at(2)).err(),
+            "script|flush" => {
+                self.scripts.flush();
+                None
+            }
+            "ping" | "publish" | "spublish" => None,
+            // No server writes these, and skipping one could lose its changes.
+            "fcall" | "debug" | "migrate" => return Err(unknown(record, path)),
+            _ => Some("ERR this command needs a client".to_owned()),
+        })
+    }
+
+    /// Reports progress and yields to clients. Fails if the node is stopping.
+    async fn progress(&mut self, read: u64) -> Result<(), RecoveryError> {
+        let done = self.done_bytes + read;
+        self.store.loading.read_bytes.store(done, Ordering::Relaxed);
+        core::yield_now().await;
+        if self.store.shutdown.is_asked() {
+            return Err(RecoveryError::Stopped);
+        }
+        let now_ns = time::monotonic_ns();
+        if now_ns - self.told_ns >= TELL_NS {
+            self.told_ns = now_ns;
+            let total = self.store.loading.total_bytes.load(Ordering::Relaxed).max(1);
+            tracing::info!("loading: {done} of {total} bytes, {:.0}%", done as f64 * 100.0 / total as f64);
+        }
+        Ok(())
+    }
+}
+
+fn unknown(record: &AofRecord<'_>, path: &str) -> RecoveryError {
+    let name = record.arguments.at(0);
+    let name = name[..name.len().min(128)].escape_ascii().to_string();
+    RecoveryError::UnknownCommand { path: path.to_owned(), name, offset: record.offset }
+}

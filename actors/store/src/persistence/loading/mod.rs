@@ -1,0 +1,95 @@
+//! Loading: from files to the keyspace, on all cores.
+//!
+//! ```text
+//! disk ─> reader: finds entries and records ─┬─> queue ─> worker 0: builds what belongs to shards 0, W, 2W, ...
+//!          and the shard of each              └─> queue ─> worker 1: builds what belongs to shards 1, W+1, ...
+//! ```
+//!
+//! | file | what |
+//! | --- | --- |
+//! | `files` | reads files, checks sums, reports progress |
+//! | `pool` | the workers' batches and queues |
+//! | `worker` | builds entries, runs records |
+//! | `cache` | drops the cold keys that records have read |
+//! | `origin` | where the loaded data stands in the change stream |
+//! | `scripts` | runs the scripts that Redis before 7.0 wrote into its files |
+//! | `libraries` | holds function libraries until loading has succeeded |
+//! | `delay` | `key-load-delay` |
+//! | `skipped` | counts commands that failed and keys that were empty |
+//! | `error` | why data does not load |
+//!
+//! Each shard has one worker and each worker one queue, so a key's changes keep the order of the file. Short queues bound the
+//! read-ahead.
+
+mod cache;
+mod delay;
+mod error;
+mod files;
+mod left_out;
+mod libraries;
+mod origin;
+mod pool;
+mod scripts;
+mod skipped;
+mod worker;
+
+pub use error::RecoveryError;
+pub(crate) use error::disk_error;
+pub(crate) use files::PIECE;
+pub use files::{LoadedData, Loader};
+pub use libraries::PendingLibraries;
+pub(crate) use origin::StreamOrigin;
+pub(crate) use pool::WorkerPool;
+
+use crate::configuration::Live;
+use crate::shards::transient::CopyGuard;
+use simurgh_storage::Layout;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU64};
+
+/// How far loading has come.
+#[derive(Debug, Default)]
+pub struct LoadProgress {
+    pub is_loading: AtomicBool,
+    pub started_ms: AtomicU64,
+    pub read_bytes: AtomicU64,
+    pub total_bytes: AtomicU64,
+    pub keys_loaded: AtomicU64,
+    pub keys_expired: AtomicU64,
+    /// The files are those of a node that has joined a group.
+    pub is_member: AtomicBool,
+}
+
+/// What the reader and the workers share.
+#[derive(Debug)]
+pub(crate) struct LoadContext {
+    /// Slots, shards, databases.
+    pub layout: Layout,
+    /// The configuration, as it was when loading began.
+    pub live: Arc<Live>,
+    /// The seed of the workers' random numbers.
+    pub seed: u64,
+    /// What handlers read, without the limits on clients: those may have been lowered since a write was acknowledged.
+    storage: simurgh_storage::HandlerSettings,
+    skipped: skipped::SkippedItems,
+    /// Keeps what is loaded from evicting the data that it is to replace.
+    copy: CopyGuard,
+}
+
+impl LoadContext {
+    /// Takes the store's current configuration.
+    pub fn of(store: &crate::persistence::Store) -> Arc<Self> {
+        let live = store.configuration.current();
+        let storage =
+            simurgh_storage::HandlerSettings { bulk_max: simurgh_storage::LENGTH_MAX as u64, ..live.storage.clone() };
+        let copy = store.memory.transient.add_copy();
+        Arc::new(Self {
+            layout: store.layout.clone(),
+            live,
+            seed: store.seed,
+            storage,
+            skipped: Default::default(),
+            copy,
+        })
+    }
+}

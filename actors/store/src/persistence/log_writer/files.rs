@@ -1,0 +1,109 @@
+//! Where the log writer's files begin and end.
+//!
+//! At a rewrite's cut the old increment is synced, and the new one takes records only once a manifest on the disk names it. The first
+//! increment after `appendonly yes` has a temporary name instead, until the rewrite installs it together with its base.
+
+use super::AofWriter;
+use crate::persistence::recovery::ClosedAof;
+use crate::persistence::{
+    AofLocation, ManifestInstalled, SnapshotJob, current_manifest, install_manifest, manifest_unsynced, write_new,
+};
+use crate::stream::log::{AofEvent, AofStage, LogCut, NextIncrement};
+use simurgh_kernel::disk::LogFile;
+use simurgh_kernel::time;
+use simurgh_storage::aof::manifest::temporary_name;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// How long a stop waits for a cancelled rewrite to end.
+const PATIENCE_NS: u64 = 1_000_000_000;
+
+impl AofWriter {
+    /// Goes on in a new file. If that fails, the old file is kept only if no change is missing from it.
+    pub(super) async fn switch(&mut self, cut: LogCut) {
+        if cut.starts {
+            self.file = None;
+        }
+        let switched = if cut.starts || self.file.is_some() {
+            self.begin_file(cut.starts).await
+        } else {
+            Err("the previous increment was closed".to_owned())
+        };
+        if switched.is_ok() {
+            self.store.log.advance(AofEvent::Opened);
+        }
+        // The rewrite is gone if the node stops.
+        let _ = cut.answer.send(switched);
+    }
+
+    async fn begin_file(&mut self, starts: bool) -> Result<NextIncrement, String> {
+        let store = self.store.clone();
+        let place = AofLocation::of(&store);
+        let mut manifest = current_manifest(&store, &place).await.map_err(|error| error.to_string())?;
+        let increment = manifest.next_increment(&place.prefix, Some(self.sealer.position()));
+        let path = if starts { place.path(&temporary_name(&increment.name)) } else { place.path(&increment.name) };
+        let mut start = Vec::new();
+        self.sealer.write_start(&mut start);
+        let file = write_new(store.disk.as_ref(), &path, start).await.map_err(|error| error.to_string())?;
+        if !starts {
+            manifest.lineage = Some(store.stream.head().lineage);
+            manifest.push_increment(increment.clone()).map_err(|fault| format!("{path}: {fault}"))?;
+            match install_manifest(store.disk.as_ref(), &place, &manifest).await {
+                ManifestInstalled::Yes => store.persistence.state().manifest = Some(manifest),
+                ManifestInstalled::No(error) => {
+                    let _ = store.disk.unlink(&path).await;
+                    return Err(error.to_string());
+                }
+                ManifestInstalled::Unknown(error) => store.fail(&manifest_unsynced(&error)).await,
+            }
+        }
+        store.persistence.aof_earlier_size.fetch_add(self.file.as_ref().map_or(0, LogFile::length), Ordering::Relaxed);
+        store.persistence.aof_size.store(file.length(), Ordering::Relaxed);
+        (self.file, self.has_space) = (Some(file), true);
+        // The new file's start line is synced, so it needs no idle seal.
+        self.vouched = self.synced;
+        Ok(NextIncrement { increment, is_named: !starts })
+    }
+
+    /// How the file ends after a stop, unless it lacks a change.
+    pub fn closed(&self) -> Option<ClosedAof> {
+        let (log, file) = (&self.store.log, self.file.as_ref()?);
+        (log.stage() == AofStage::On && self.synced == self.sealer.position() && log.queued_bytes() == 0).then(|| {
+            ClosedAof {
+                sealer: self.sealer,
+                length: file.length(),
+                base_bytes: self.store.persistence.aof_base_size.load(Ordering::Relaxed),
+                has_timestamps: log.ends_with_timestamps(),
+            }
+        })
+    }
+
+    /// Records an orderly stop in the manifest. Without that record the next start treats the stop as a crash.
+    pub(super) async fn close(&mut self) {
+        let position = self.sealer.position();
+        if self.file.is_none() || self.synced != position || self.store.log.stage() != AofStage::On {
+            return;
+        }
+        self.store.cancel_snapshot(SnapshotJob::Rewrite);
+        let patience_ns = time::monotonic_ns() + PATIENCE_NS;
+        let mut manifest = loop {
+            if let Some(manifest) = self.store.persistence.state().manifest_at_rest() {
+                break manifest;
+            }
+            if time::monotonic_ns() >= patience_ns {
+                return;
+            }
+            time::sleep(Duration::from_millis(1)).await;
+        };
+        manifest.lineage = Some(self.store.stream.head().lineage);
+        manifest.set_end(Some(position));
+        match install_manifest(self.store.disk.as_ref(), &AofLocation::of(&self.store), &manifest).await {
+            ManifestInstalled::Yes => {}
+            ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) => {
+                tracing::warn!(
+                    "The orderly stop could not be noted in the manifest: {error}. No data is lost; the next start takes a new replication id"
+                );
+            }
+        }
+    }
+}

@@ -1,0 +1,99 @@
+//! Reads the manifest of the append-only file, and replaces it atomically.
+
+use crate::persistence::Store;
+use crate::persistence::recovery::RecoveryError;
+use simurgh_kernel::disk::{Disk, LogFile, Sync};
+use simurgh_protocol::config::Config;
+use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
+use std::io;
+
+/// `appenddirname` and `appendfilename`.
+#[derive(Clone, Debug)]
+pub struct AofLocation {
+    pub folder: String,
+    pub prefix: String,
+}
+
+impl AofLocation {
+    /// From the current configuration.
+    pub fn of(store: &Store) -> Self {
+        Self::in_config(&store.configuration.current().config)
+    }
+
+    /// From this configuration.
+    pub fn in_config(config: &Config) -> Self {
+        Self { folder: config.names.append_dir_name.clone(), prefix: config.names.append_file_name.clone() }
+    }
+
+    /// The path of a file.
+    pub fn path(&self, name: &str) -> String {
+        format!("{}/{name}", self.folder)
+    }
+}
+
+/// The manifest in force, or else the one that an earlier run has left. Creates the folder, which may also have been deleted since.
+pub(crate) async fn current_manifest(store: &Store, place: &AofLocation) -> Result<Manifest, RecoveryError> {
+    let created = store.disk.create_directory(&place.folder).await;
+    created.map_err(|error| RecoveryError::Disk { path: place.folder.clone(), error })?;
+    if let Some(manifest) = store.persistence.state().manifest.clone() {
+        return Ok(manifest);
+    }
+    let path = place.path(&manifest_name(&place.prefix));
+    match store.disk.read(&path).await {
+        Ok(bytes) => Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error }),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Manifest::default()),
+        Err(error) => Err(RecoveryError::Disk { path, error }),
+    }
+}
+
+/// The reason for stopping the node after [`ManifestInstalled::Unknown`].
+pub(crate) fn manifest_unsynced(error: &RecoveryError) -> String {
+    format!("The manifest of the append-only file could not be synced ({error}). Check the disk before a restart")
+}
+
+/// Marks the folder as about to get a new manifest. Must precede a base that no manifest names yet: by this mark a start tells
+/// a crash from a lost manifest. The mark is the temporary manifest, so [`install_manifest`] removes it in the same step.
+pub(crate) async fn announce_manifest(disk: &dyn Disk, place: &AofLocation) -> io::Result<()> {
+    disk.create(&place.path(&temporary_name(&manifest_name(&place.prefix)))).await?;
+    disk.sync_directory(&place.folder).await
+}
+
+/// Whether a new manifest is in force.
+pub(crate) enum ManifestInstalled {
+    /// The new manifest is durable.
+    Yes,
+    /// The old manifest is still in force.
+    No(RecoveryError),
+    /// The new manifest is in force, but a power loss may bring back the old one.
+    Unknown(RecoveryError),
+}
+
+/// Writes and syncs a temporary manifest, renames it over the old one, and syncs the directory.
+pub(crate) async fn install_manifest(disk: &dyn Disk, place: &AofLocation, manifest: &Manifest) -> ManifestInstalled {
+    let path = place.path(&manifest_name(&place.prefix));
+    let temporary = place.path(&temporary_name(&manifest_name(&place.prefix)));
+    let failed = |error| RecoveryError::Disk { path: path.clone(), error };
+    if let Err(error) = write_new(disk, &temporary, manifest.format()).await {
+        return ManifestInstalled::No(error);
+    }
+    // The files that the manifest names must be there before the manifest is.
+    if let Err(error) = disk.sync_directory(&place.folder).await {
+        return ManifestInstalled::No(failed(error));
+    }
+    if let Err(error) = disk.rename(&temporary, &path).await {
+        return ManifestInstalled::No(failed(error));
+    }
+    match disk.sync_directory(&place.folder).await {
+        Ok(()) => ManifestInstalled::Yes,
+        Err(error) => ManifestInstalled::Unknown(failed(error)),
+    }
+}
+
+/// Writes a whole new file, and syncs it.
+pub async fn write_new(disk: &dyn Disk, path: &str, bytes: Vec<u8>) -> Result<LogFile, RecoveryError> {
+    let failed = |error| RecoveryError::Disk { path: path.to_owned(), error };
+    let mut file = disk.create(path).await.map_err(failed)?;
+    let done = file.append(bytes, Sync::Data).await;
+    done.result.map_err(|failure| failed(io::Error::other(failure.to_string())))?;
+    Ok(file)
+}

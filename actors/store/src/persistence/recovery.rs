@@ -1,0 +1,395 @@
+//! Recovery: loads the append-only files and opens the last one for appending.
+//!
+//! ```text
+//! appendonlydir/appendonly.aof.manifest      which files, in which order
+//! appendonlydir/appendonly.aof.1.base.rdb    what there was when the log began
+//! appendonlydir/appendonly.aof.1.incr.aof    everything since
+//! ```
+//!
+//! A torn tail of the last file is cut with a warning (`storage::aof::replay`). Any other damage stops the start. Nothing on the
+//! disk changes before all data was read, so the server that wrote a refused folder still starts on it.
+
+mod adopt;
+mod resume;
+mod strays;
+mod unused;
+
+pub use crate::persistence::loading::RecoveryError;
+pub(crate) use crate::persistence::loading::disk_error;
+pub use resume::ClosedAof;
+pub(crate) use strays::Strays;
+
+use crate::persistence::loading::StreamOrigin;
+use crate::persistence::loading::{LoadedData, Loader, PIECE, PendingLibraries};
+use crate::persistence::{AofLocation, ManifestInstalled, Store, announce_manifest, install_manifest, write_new};
+use crate::stream::{StreamStart, fresh_id};
+use adopt::BaseSource;
+use simurgh_kernel::disk::{Disk, LogFile, Sync};
+use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
+use simurgh_kernel::{random, time};
+use simurgh_storage::Shard;
+use simurgh_storage::aof::lineage::Lineage;
+use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, manifest_name};
+use simurgh_storage::aof::record;
+use simurgh_storage::aof::replay::AofEnd;
+use simurgh_storage::aof::seal::Sealer;
+use simurgh_storage::aof::whole::FileChecksum;
+use std::io;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+/// The append-only file, ready for new records.
+pub struct RecoveredAof {
+    pub file: LogFile,
+    pub sealer: Sealer,
+    /// Bytes of the files before that one.
+    pub earlier_bytes: u64,
+    /// The manifest as it is on the disk.
+    pub manifest: Manifest,
+    pub stream: StreamStart,
+}
+
+/// How the loaded files end.
+struct LoadedEnd {
+    /// Position and checksum by the last seal.
+    sealer: Option<Sealer>,
+    /// How the last file ends.
+    end: Option<AofEnd>,
+    origin: StreamOrigin,
+}
+
+impl LoadedEnd {
+    /// Whether the last file ends with a seal of ours.
+    fn is_continued(&self) -> bool {
+        self.end.is_some_and(|end| end.sealer.is_some())
+    }
+
+    /// Where new records begin. Without seals, that is the offset in the manifest, or else in the snapshot.
+    fn sealer(&self, manifest: &Manifest) -> Sealer {
+        let offset = || match manifest.increments().last() {
+            Some(last) => {
+                let kept = self.end.map_or(0, |end| end.keep);
+                last.end_offset.or_else(|| Some(last.start_offset?.saturating_add(kept))).unwrap_or(0)
+            }
+            None => self.origin.offset.unwrap_or(0),
+        };
+        self.sealer.unwrap_or_else(|| Sealer::new(offset(), random::entropy_u64()))
+    }
+}
+
+/// Loads the keyspace and opens the append-only file.
+pub async fn recover(store: &Arc<Store>, shards: &mut Vec<Shard>) -> Result<RecoveredAof, RecoveryError> {
+    let (live, disk, place) = (store.configuration.current(), store.disk.as_ref(), AofLocation::of(store));
+    let snapshot = &live.config.names.db_file_name;
+    let mut manifest = read_manifest(disk, &place).await?;
+    let strays = Strays::find(disk, &place, &manifest).await?;
+    let folder = format!("{}/{}", String::from_utf8_lossy(&live.config.names.dir).trim_end_matches('/'), place.folder);
+    strays.check(&manifest, folder)?;
+    let source = BaseSource::find(disk, &place, snapshot, &mut manifest).await?;
+    let path_of = |name: &str| source.path(&place, name);
+    let total = bytes_of(disk, manifest.data_files(), path_of).await?;
+    store.loading.total_bytes.store(total, Ordering::Relaxed);
+    let mut loader = Loader::start(store, std::mem::take(shards)).await?;
+    match (&source, manifest.base()) {
+        (BaseSource::Snapshot(path), Some(base)) => loader.load(path.clone(), base, false).await?,
+        _ => loader.load_all(&manifest, path_of).await?,
+    }
+    let LoadedData { shards: loaded, sealer, end, functions, origin, whole, .. } = loader.finish().await?;
+    *shards = loaded;
+    functions.install();
+
+    disk.create_directory(&place.folder).await.map_err(disk_error(&place.folder))?;
+    strays.set_aside(disk, &place).await?;
+    if let (Some(end), Some(last)) = (&end, manifest.data_files().last()) {
+        cut(disk, &path_of(&last.name), end).await?;
+    }
+    source.adopt(disk, &place, &mut manifest, whole).await?;
+    if end.is_some_and(|end| end.has_timestamps) {
+        store.log.continue_timestamps();
+    }
+    let recovered = open(store, manifest.clone(), &place, LoadedEnd { sealer, end, origin }).await?;
+    // This may rename the snapshot, which the next start still needs until `open` has made the manifest durable.
+    unused::beside_log(
+        disk,
+        &place,
+        snapshot,
+        &manifest,
+        sealer.map(|sealer| (sealer.position(), recovered.stream.lineage)),
+        store.loading.is_member.load(Ordering::Relaxed),
+    )
+    .await?;
+    Ok(recovered)
+}
+
+/// The manifest on the disk, or one without files.
+pub(crate) async fn read_manifest(disk: &dyn Disk, place: &AofLocation) -> Result<Manifest, RecoveryError> {
+    let path = place.path(&manifest_name(&place.prefix));
+    match disk.read(&path).await {
+        Ok(bytes) => Manifest::parse(&bytes).map_err(|error| RecoveryError::Manifest { path, error }),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Manifest::default()),
+        Err(error) => Err(disk_error(&path)(error)),
+    }
+}
+
+/// Cuts a torn write or unused room off the last file.
+async fn cut(disk: &dyn Disk, path: &str, end: &AofEnd) -> Result<(), RecoveryError> {
+    if let Some(cut) = &end.cut {
+        reached(Point::TornTail);
+        tracing::warn!(
+            file = %path, offset = cut.offset, dropped = cut.dropped, reason = %cut.reason,
+            "the end of the append-only file was cut: a write had not finished when the server stopped"
+        );
+        if end.sealer.is_none() {
+            // Without seals a damaged length looks like a torn write, and whole records may follow it.
+            let kept = format!("{path}.cut-{}", time::wall_ms());
+            copy_file((disk, path), (disk, &kept), end.keep..u64::MAX).await?;
+            tracing::warn!("the bytes that were cut are kept in {kept}: delete it if no data is missing");
+        }
+    }
+    if Some(end.keep) < length_of(disk, path).await? && !has(Mistake::TailKept) {
+        let too_far = u64::from(has(Mistake::TailCutTooFar));
+        disk.truncate(path, end.keep.saturating_sub(too_far)).await.map_err(disk_error(path))?;
+    }
+    Ok(())
+}
+
+/// The contents of a snapshot other than keys.
+pub struct SnapshotExtras {
+    /// Libraries, not installed yet.
+    pub functions: PendingLibraries,
+    pub origin: StreamOrigin,
+}
+
+/// Loads the file that `dbfilename` names, if it exists. Its libraries are added to `functions`.
+pub async fn load_snapshot(
+    store: &Arc<Store>,
+    shards: &mut Vec<Shard>,
+    functions: PendingLibraries,
+) -> Result<Option<SnapshotExtras>, RecoveryError> {
+    let path = store.configuration.current().config.names.db_file_name.clone();
+    let length = length_of(store.disk.as_ref(), &path).await?;
+    if store.loading.is_loading.load(Ordering::Acquire) {
+        unused::beside_snapshot(store.disk.as_ref(), &AofLocation::of(store), length.map(|_| path.as_str())).await;
+    }
+    let Some(length) = length else { return Ok(None) };
+    tracing::info!(file = %path, bytes = length, "reading");
+    store.loading.total_bytes.store(length, Ordering::Relaxed);
+    store.loading.keys_loaded.store(0, Ordering::Relaxed);
+    store.loading.keys_expired.store(0, Ordering::Relaxed);
+    let mut loader = Loader::start(store, std::mem::take(shards)).await?;
+    loader.functions = functions;
+    loader.expired_before_ms = Some(time::wall_ms());
+    loader.load_rdb(&path, length).await?;
+    let loaded = loader.finish().await?;
+    *shards = loaded.shards;
+    Ok(Some(SnapshotExtras { functions: loaded.functions, origin: loaded.origin }))
+}
+
+/// With `appendonly no`: loads the engine's last checkpoint, and what a run with `appendonly yes` has left behind it.
+pub async fn load_checkpoint(
+    store: &Arc<Store>,
+    place: &AofLocation,
+    shards: &mut Vec<Shard>,
+) -> Result<SnapshotExtras, RecoveryError> {
+    let manifest = read_manifest(store.disk.as_ref(), place).await?;
+    let mut loader = Loader::start(store, std::mem::take(shards)).await?;
+    loader.load_all(&manifest, |name| place.path(name)).await?;
+    let loaded = loader.finish().await?;
+    *shards = loaded.shards;
+    // The checkpoint's offset does not count the increments.
+    let origin = if manifest.increments().is_empty() { loaded.origin } else { StreamOrigin::default() };
+    Ok(SnapshotExtras { functions: loaded.functions, origin })
+}
+
+/// The total length of the files. Missing files are reported later, by the loader.
+async fn bytes_of(
+    disk: &dyn Disk,
+    files: impl Iterator<Item = &ManifestFile>,
+    path_of: impl Fn(&str) -> String,
+) -> Result<u64, RecoveryError> {
+    let mut bytes = 0;
+    for file in files {
+        bytes += length_of(disk, &path_of(&file.name)).await?.unwrap_or(0);
+    }
+    Ok(bytes)
+}
+
+/// The length of a file, if it exists.
+async fn length_of(disk: &dyn Disk, path: &str) -> Result<Option<u64>, RecoveryError> {
+    match disk.length(path).await {
+        Ok(length) => Ok(Some(length)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
+        Err(error) => Err(disk_error(path)(error)),
+    }
+}
+
+/// Copies a range of a file, as far as it exists, into a new one and syncs that; returns length and sum of the copy.
+pub(crate) async fn copy_file(
+    (source, from): (&dyn Disk, &str),
+    (target, to): (&dyn Disk, &str),
+    bytes: std::ops::Range<u64>,
+) -> Result<FileChecksum, RecoveryError> {
+    let mut file = target.create(to).await.map_err(disk_error(to))?;
+    let mut whole = FileChecksum::default();
+    loop {
+        let offset = bytes.start + whole.bytes;
+        let wanted = (bytes.end - offset).min(PIECE as u64) as usize;
+        let piece = source.read_range(from, offset, wanted).await.map_err(disk_error(from))?;
+        if piece.is_empty() {
+            return append_all(&mut file, piece, to).await.map(|()| whole);
+        }
+        whole.absorb(&piece);
+        let done = file.append(piece, Sync::No).await;
+        done.result.map_err(|failure| disk_error(to)(io::Error::other(failure.to_string())))?;
+    }
+}
+
+/// Opens the last increment for appending, or creates the first files.
+async fn open(
+    store: &Store,
+    mut manifest: Manifest,
+    place: &AofLocation,
+    found: LoadedEnd,
+) -> Result<RecoveredAof, RecoveryError> {
+    let (disk, folder, prefix) = (store.disk.as_ref(), place.folder.as_str(), place.prefix.as_str());
+    let (is_continued, end, sealer) = (found.is_continued(), found.end, found.sealer(&manifest));
+    let follows_foreign = found.sealer.is_none() && manifest.increments().len() > 1;
+    let mut stream = found.origin.after_files(&manifest, sealer.position(), is_continued);
+    if let Some(last) = manifest.increments().last() {
+        let path = place.path(&last.name);
+        let mut file = disk.append(&path).await.map_err(disk_error(&path))?;
+        disk.sync_directory(folder).await.map_err(disk_error(folder))?;
+        if let Some(end) = end.filter(|_| !has(Mistake::Unsettled)) {
+            settle(disk, &mut file, &path, &end).await?;
+        }
+        if follows_foreign && file.length() == 0 && !has(Mistake::ForeignStartLine) {
+            // A start line at the very front claims to continue the increment before, which may be empty.
+            let mut select = Vec::new();
+            record::encode(&mut select, [&b"SELECT"[..], b"0"]);
+            append_all(&mut file, select, &path).await?;
+        }
+        if !is_continued {
+            write_start(&mut file, &sealer, &path).await?;
+        }
+        let earlier = manifest.data_files().filter(|file| file.name != last.name);
+        let earlier_bytes = bytes_of(disk, earlier, |name| place.path(name)).await?;
+        stream.lineage = go_on_as(disk, place, &mut manifest, stream.lineage).await?;
+        return Ok(RecoveredAof { file, sealer, earlier_bytes, manifest, stream });
+    }
+    if manifest.base().is_none() {
+        let (format, bytes) = empty_base(store);
+        let mut base = manifest.next_base(prefix, format);
+        let path = place.path(&base.name);
+        base.whole = Some(FileChecksum::of(&bytes));
+        announce_manifest(disk, place).await.map_err(disk_error(folder))?;
+        write_new(disk, &path, bytes).await?;
+        manifest.replace_base(base, 1).map_err(|_| RecoveryError::Name { path })?;
+    }
+    let earlier_bytes = bytes_of(disk, manifest.data_files(), |name| place.path(name)).await?;
+    let increment = first_increment(store, &manifest, prefix, sealer.position());
+    let path = place.path(&increment.name);
+    let mut file = disk.create(&path).await.map_err(disk_error(&path))?;
+    write_start(&mut file, &sealer, &path).await?;
+    manifest.push_increment(increment).map_err(|_| RecoveryError::Name { path: path.clone() })?;
+    manifest.lineage = Some(stream.lineage);
+    match install_manifest(disk, place, &manifest).await {
+        ManifestInstalled::Yes => Ok(RecoveredAof { file, sealer, earlier_bytes, manifest, stream }),
+        ManifestInstalled::No(error) | ManifestInstalled::Unknown(error) => Err(error),
+    }
+}
+
+/// The increment that a start adds to a manifest without one. Its number is above those that an engine's checkpoint has replaced,
+/// because `rebuild-manifest` tells the two apart by their numbers.
+fn first_increment(store: &Store, manifest: &Manifest, prefix: &str, position: u64) -> ManifestFile {
+    let next = manifest.next_increment(prefix, Some(position));
+    let root = store.engine.as_ref().and_then(|engine| engine.root());
+    let after_root = root.map(|root| root.manifest.next_increment(prefix, Some(position)));
+    after_root.filter(|file| file.sequence > next.sequence).unwrap_or(next)
+}
+
+/// Stores the stream's id in the manifest and clears the record of an orderly stop. If the disk refuses, the stream gets an id
+/// that is stored nowhere, so a later start cannot reuse it.
+async fn go_on_as(
+    disk: &dyn Disk,
+    place: &AofLocation,
+    manifest: &mut Manifest,
+    lineage: Lineage,
+) -> Result<Lineage, RecoveryError> {
+    let before = manifest.clone();
+    manifest.lineage = Some(lineage);
+    manifest.set_end(None);
+    if *manifest == before {
+        return Ok(lineage);
+    }
+    match install_manifest(disk, place, manifest).await {
+        ManifestInstalled::Yes => Ok(lineage),
+        ManifestInstalled::No(error) => {
+            tracing::warn!(%error, "the manifest cannot be written: the replication id will change again at the next start");
+            let lineage = Lineage { id: fresh_id(), ..lineage };
+            manifest.lineage = Some(lineage);
+            Ok(lineage)
+        }
+        ManifestInstalled::Unknown(error) => Err(error),
+    }
+}
+
+/// Makes the unsynced tail of the previous run durable. After a kill it may be only in the page cache, and after a failed sync
+/// the kernel wrongly treats it as written. So the tail is rewritten and synced, and then a seal records that. Without the seal,
+/// a later torn write could not be told from damage to this tail.
+async fn settle(disk: &dyn Disk, file: &mut LogFile, path: &str, end: &AofEnd) -> Result<(), RecoveryError> {
+    let mut offset = end.synced;
+    if offset < end.keep {
+        reached(Point::Settled);
+    }
+    while offset < end.keep {
+        let piece = disk.read_range(path, offset, PIECE).await.map_err(disk_error(path))?;
+        if piece.is_empty() {
+            break;
+        }
+        let length = piece.len() as u64;
+        let done = file.rewrite(offset, piece).await.result;
+        done.map_err(|failure| disk_error(path)(io::Error::other(failure.to_string())))?;
+        offset += length;
+    }
+    append_all(file, Vec::new(), path).await?;
+    match end.sealer.filter(|_| end.synced < end.keep && !end.vouched) {
+        Some(sealer) => {
+            let mut seal = Vec::new();
+            sealer.write_seal(&mut seal, sealer.position());
+            append_all(file, seal, path).await
+        }
+        None => Ok(()),
+    }
+}
+
+async fn write_start(file: &mut LogFile, sealer: &Sealer, path: &str) -> Result<(), RecoveryError> {
+    let mut start = Vec::new();
+    sealer.write_start(&mut start);
+    append_all(file, start, path).await
+}
+
+/// Appends and syncs.
+pub(crate) async fn append_all(file: &mut LogFile, bytes: Vec<u8>, path: &str) -> Result<(), RecoveryError> {
+    file.append(bytes, Sync::Data)
+        .await
+        .result
+        .map_err(|failure| disk_error(path)(io::Error::other(failure.to_string())))
+}
+
+/// The base of an empty data set.
+fn empty_base(store: &Store) -> (BaseFormat, Vec<u8>) {
+    let live = store.configuration.current();
+    let mut bytes = Vec::new();
+    if !live.config.aof_use_rdb_preamble {
+        return (BaseFormat::Aof, bytes);
+    }
+    let origin = simurgh_storage::rdb::write::RdbOrigin {
+        version: &live.config.names.advertised_version,
+        created_s: u64::try_from(time::wall_ms() / 1000).unwrap_or(0),
+        used_memory_bytes: 0,
+        is_aof_base: true,
+        replicated: None,
+    };
+    simurgh_storage::rdb::write::RdbWriter::begin(&mut bytes, &origin).end(&mut bytes);
+    (BaseFormat::Rdb, bytes)
+}

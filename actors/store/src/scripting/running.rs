@@ -1,0 +1,252 @@
+//! The registry of scripts that outlast one slice: their shards, whether they have written, and whether they are killed.
+//!
+//! Shorter scripts are never registered.
+
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::time;
+use simurgh_protocol::{CommandError, ShardSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+
+const BUSY_EVAL: &str = "BUSY Redis is busy running a script. You can only call SCRIPT KILL or SHUTDOWN NOSAVE.";
+const BUSY_FUNCTION: &str = "BUSY Redis is busy running a script. You can only call FUNCTION KILL or SHUTDOWN NOSAVE.";
+
+/// The command family that started a script.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScriptKind {
+    /// EVAL and its variants; ended by SCRIPT KILL.
+    Eval,
+    /// FCALL and FCALL_RO; ended by FUNCTION KILL.
+    Function,
+}
+
+/// A call of a function, for FUNCTION STATS.
+#[derive(Clone, Debug)]
+pub struct FunctionCall {
+    /// The function's name.
+    pub name: Box<str>,
+    /// The words of the call.
+    pub words: Box<[Box<[u8]>]>,
+}
+
+impl FunctionCall {
+    /// Copies the request that calls `name`.
+    pub fn new(name: &str, request: &[&[u8]]) -> Self {
+        Self { name: name.into(), words: request.iter().map(|word| (*word).into()).collect() }
+    }
+}
+
+/// A script either changes data or is killed, whichever comes first: half of a script must never stay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ScriptFate {
+    Writes,
+    Killed,
+}
+
+/// A script that has run for longer than a slice.
+#[derive(Debug)]
+pub struct LongScript {
+    /// The id of the calling client.
+    pub client: u64,
+    /// The call, for a function.
+    pub call: Option<FunctionCall>,
+    pub started_ns: u64,
+    pub slow_after_ns: u64,
+    /// The shards that it holds, and the gate.
+    pub held: Mutex<ShardSet>,
+    pub fate: OnceLock<ScriptFate>,
+    pub is_killed: AtomicBool,
+    /// The script has exceeded `busy-reply-threshold`.
+    pub is_slow: AtomicBool,
+}
+
+impl LongScript {
+    fn kind(&self) -> ScriptKind {
+        if self.call.is_some() { ScriptKind::Function } else { ScriptKind::Eval }
+    }
+
+    /// The shards that it holds.
+    pub fn held(&self) -> ShardSet {
+        *self.held.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether the script has changed data.
+    pub fn has_written(&self) -> bool {
+        self.fate.get() == Some(&ScriptFate::Writes)
+    }
+
+    /// Whether this is the script's fate; the first call decides.
+    pub fn decide(&self, fate: ScriptFate) -> bool {
+        *self.fate.get_or_init(|| fate) == fate
+    }
+
+    /// Whether the script causes BUSY replies.
+    pub fn is_slow(&self) -> bool {
+        self.is_slow.load(Ordering::Acquire)
+    }
+}
+
+/// All running long scripts.
+#[derive(Debug, Default)]
+pub struct LongScripts {
+    scripts: Mutex<Vec<Arc<LongScript>>>,
+    /// One of them is slow.
+    is_busy: AtomicBool,
+}
+
+/// Why no script was killed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NotKilled {
+    /// None runs.
+    NotBusy,
+    /// The script has changed data, and there is no rollback.
+    HasWritten,
+    /// The script needs the other KILL command.
+    OtherKind(ScriptKind),
+}
+
+impl LongScripts {
+    fn scripts(&self) -> MutexGuard<'_, Vec<Arc<LongScript>>> {
+        self.scripts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn begin(&self, script: &Arc<LongScript>) {
+        self.scripts().push(script.clone());
+    }
+
+    pub fn end(&self, script: &Arc<LongScript>) {
+        let mut scripts = self.scripts();
+        scripts.retain(|other| !Arc::ptr_eq(other, script));
+        self.note_busy(&scripts);
+    }
+
+    fn note_busy(&self, scripts: &[Arc<LongScript>]) {
+        self.is_busy.store(scripts.iter().any(|script| script.is_slow()), Ordering::Release);
+    }
+
+    /// The script that `client` runs.
+    pub fn of(&self, client: u64) -> Option<Arc<LongScript>> {
+        self.scripts().iter().find(|script| script.client == client).cloned()
+    }
+
+    /// Marks the script as slow if it has passed its threshold. Returns whether it is slow.
+    pub fn look(&self, script: &LongScript) -> bool {
+        if !script.is_slow() && time::monotonic_ns().saturating_sub(script.started_ns) <= script.slow_after_ns {
+            return false;
+        }
+        let scripts = self.scripts();
+        script.is_slow.store(true, Ordering::Release);
+        self.note_busy(&scripts);
+        true
+    }
+
+    /// The function that runs longest, and for how many milliseconds by now.
+    ///
+    /// # Errors
+    /// A script of EVAL runs too long.
+    pub fn function_call(&self) -> Result<Option<(FunctionCall, u64)>, CommandError> {
+        let scripts = self.scripts();
+        let now_ns = time::monotonic_ns();
+        let ms = |script: &LongScript| now_ns.saturating_sub(script.started_ns) / 1_000_000;
+        if let Some(found) = scripts.iter().find_map(|script| Some((script.call.clone()?, ms(script)))) {
+            return Ok(Some(found));
+        }
+        if scripts.iter().any(|script| script.is_slow()) { Err(CommandError::Text(BUSY_EVAL)) } else { Ok(None) }
+    }
+
+    /// Whether a script is slow.
+    #[inline]
+    pub fn is_busy(&self) -> bool {
+        self.is_busy.load(Ordering::Acquire)
+    }
+
+    /// The shards of slow scripts.
+    pub fn busy(&self) -> ShardSet {
+        self.scripts().iter().filter(|script| script.is_slow()).fold(ShardSet::EMPTY, |set, script| set | script.held())
+    }
+
+    /// The BUSY error for a request that needs these shards.
+    pub fn busy_error(&self, wanted: ShardSet) -> CommandError {
+        let is_function = |script: &Arc<LongScript>| {
+            script.is_slow()
+                && (wanted.is_empty() || !(script.held() & wanted).is_empty())
+                && script.kind() == ScriptKind::Function
+        };
+        CommandError::Text(if self.scripts().iter().any(is_function) { BUSY_FUNCTION } else { BUSY_EVAL })
+    }
+
+    /// Kills all scripts of this kind that have not written.
+    pub fn kill(&self, kind: ScriptKind) -> Result<(), NotKilled> {
+        let scripts = self.scripts();
+        let mut failure = NotKilled::NotBusy;
+        let mut has_killed = false;
+        for script in scripts.iter() {
+            if script.kind() != kind {
+                if failure == NotKilled::NotBusy && script.is_slow() {
+                    failure = NotKilled::OtherKind(script.kind());
+                }
+            } else if !script.decide(ScriptFate::Killed) && !has(Mistake::KilledWriter) {
+                failure = NotKilled::HasWritten;
+            } else {
+                script.is_killed.store(true, Ordering::Release);
+                has_killed = true;
+            }
+        }
+        if has_killed { Ok(()) } else { Err(failure) }
+    }
+}
+
+impl NotKilled {
+    /// The reply to the KILL command.
+    pub fn error(self) -> CommandError {
+        CommandError::Text(match self {
+            Self::NotBusy => "NOTBUSY No scripts in execution right now.",
+            Self::OtherKind(ScriptKind::Eval) => BUSY_EVAL,
+            Self::OtherKind(ScriptKind::Function) => BUSY_FUNCTION,
+            Self::HasWritten => {
+                "UNKILLABLE Sorry the script already executed write commands against the dataset. You can either wait \
+                 the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command."
+            }
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn script() -> Arc<LongScript> {
+        Arc::new(LongScript {
+            client: 1,
+            call: None,
+            started_ns: 0,
+            slow_after_ns: 0,
+            held: Mutex::new(ShardSet::one(2)),
+            fate: OnceLock::new(),
+            is_killed: AtomicBool::new(false),
+            is_slow: AtomicBool::new(false),
+        })
+    }
+
+    #[test]
+    fn only_a_script_that_has_changed_nothing_is_killed_and_only_by_its_own_command() {
+        let (running, one) = (LongScripts::default(), script());
+        assert_eq!(running.kill(ScriptKind::Eval), Err(NotKilled::NotBusy));
+        running.begin(&one);
+        assert_eq!(running.kill(ScriptKind::Function), Err(NotKilled::NotBusy));
+        assert!(running.look(&one));
+        assert_eq!(
+            (running.busy(), running.kill(ScriptKind::Function)),
+            (ShardSet::one(2), Err(NotKilled::OtherKind(ScriptKind::Eval)))
+        );
+        assert_eq!((running.kill(ScriptKind::Eval), one.is_killed.load(Ordering::Relaxed)), (Ok(()), true));
+        assert!(!one.decide(ScriptFate::Writes), "a killed script may not begin to write");
+        running.end(&one);
+        let one = script();
+        running.begin(&one);
+        assert!(one.decide(ScriptFate::Writes));
+        assert_eq!(running.kill(ScriptKind::Eval), Err(NotKilled::HasWritten));
+        running.end(&one);
+        assert_eq!((running.busy(), running.kill(ScriptKind::Eval)), (ShardSet::EMPTY, Err(NotKilled::NotBusy)));
+    }
+}

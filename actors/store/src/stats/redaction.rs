@@ -1,0 +1,86 @@
+//! Which arguments of a command are secrets, and so never appear in SLOWLOG or MONITOR.
+
+use simurgh_protocol::Args;
+use simurgh_protocol::command::{Command, ConnectionCommand, Lookup, ServerCommand, lookup};
+use simurgh_protocol::config::ConfigKey;
+
+/// The replacement for a secret.
+pub const REDACTED: &[u8] = b"(redacted)";
+
+/// The argument as it may be shown.
+pub fn shown<'a>(command: Command, args: &Args<'a>, index: usize) -> &'a [u8] {
+    if is_secret(command, args, index) { REDACTED } else { args.at(index) }
+}
+
+/// Whether the command's arguments are another request.
+fn quotes_request(command: Command) -> bool {
+    [ConnectionCommand::CommandGetkeys, ConnectionCommand::CommandGetkeysandflags]
+        .map(Command::Connection)
+        .contains(&command)
+}
+
+/// The arguments of an unknown command are all hidden, because it may be a misspelt or renamed AUTH.
+fn is_quoted_secret(request: &Args<'_>, index: usize) -> bool {
+    match lookup(request.at(0), request.get(1)) {
+        Lookup::Found(command) => quotes_request(command) || is_secret(command, request, index),
+        Lookup::UnknownCommand | Lookup::UnknownSubcommand(_) | Lookup::MissingSubcommand(_) => true,
+    }
+}
+
+fn is_secret(command: Command, args: &Args<'_>, index: usize) -> bool {
+    if quotes_request(command) {
+        return index > 2 && is_quoted_secret(&args.skip(2), index - 2);
+    }
+    if command == Command::Connection(ConnectionCommand::Auth) {
+        return index > 0;
+    }
+    if command == Command::Connection(ConnectionCommand::Hello) {
+        let follows_auth = |back: usize| index >= back + 2 && args.is(index - back, "AUTH");
+        return follows_auth(1) || follows_auth(2);
+    }
+    if [ServerCommand::AclSetuser, ServerCommand::AclDeluser, ServerCommand::AclGetuser]
+        .map(Command::Server)
+        .contains(&command)
+    {
+        return index > 1;
+    }
+    if command == Command::Server(ServerCommand::Migrate) {
+        let follows = |back: usize, option| index >= back + 6 && args.is(index - back, option);
+        return follows(1, "AUTH") || follows(1, "AUTH2") || follows(2, "AUTH2");
+    }
+    if command == Command::Server(ServerCommand::ConfigSet) {
+        // A name may be misspelt, or stand in the place of a value.
+        return index >= 3
+            && ConfigKey::named(args.at(index - 1))
+                .map_or(index % 2 == 1, |key| key.row().secret || key == ConfigKey::MasterUser);
+    }
+    command == Command::Server(ServerCommand::AclDryrun) && index > 3
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::fixture::with_words;
+
+    fn shown_words(line: &str) -> String {
+        with_words(line, |args| {
+            let Lookup::Found(command) = lookup(args.at(0), args.get(1)) else { panic!("{line}") };
+            let words = (0..args.len()).map(|index| String::from_utf8_lossy(shown(command, args, index)).into_owned());
+            words.collect::<Vec<_>>().join(" ")
+        })
+    }
+
+    #[test]
+    fn passwords_are_not_shown() {
+        assert_eq!(shown_words("AUTH secret"), "AUTH (redacted)");
+        assert_eq!(shown_words("auth user secret"), "auth (redacted) (redacted)");
+        assert_eq!(shown_words("HELLO 3 AUTH u p SETNAME x"), "HELLO 3 AUTH (redacted) (redacted) SETNAME x");
+        assert_eq!(
+            shown_words("CONFIG SET maxmemory 5 RequirePass secret"),
+            "CONFIG SET maxmemory 5 RequirePass (redacted)"
+        );
+        assert_eq!(shown_words("ACL SETUSER u >secret"), "ACL SETUSER (redacted) (redacted)");
+        assert_eq!(shown_words("CONFIG GET requirepass secret"), "CONFIG GET requirepass secret");
+        assert_eq!(shown_words("SET requirepass secret"), "SET requirepass secret");
+    }
+}

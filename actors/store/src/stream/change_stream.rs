@@ -1,0 +1,467 @@
+//! The change stream: the commands that replicas see, in the order in which they ran.
+//!
+//! Its offset counts exactly its own bytes. The append-only file gets the same changes but has positions of its own, because it
+//! also holds `#` lines and lacks PING and messages. Each group in the file ends with the stream's offset.
+//!
+//! The backlog starts with the first replica. An id can be continued only while there is a backlog: without one, and with
+//! `appendonly no`, changes are not even encoded.
+
+use super::ancestry::Ancestry;
+use super::log::{AofLog, FsyncMode};
+use super::mirror::StreamMirror;
+use super::naming::StreamNaming;
+use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
+use crossbeam_utils::CachePadded;
+use simurgh_cluster::group::{EpochStart, GroupMistake};
+use simurgh_cluster::replication::StreamInsertions;
+use simurgh_kernel::random;
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_protocol::command::Renames;
+use simurgh_protocol::resp::encode_command;
+use simurgh_storage::Effects;
+use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
+use simurgh_storage::aof::mark::StreamMark;
+use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+/// A random id.
+pub fn fresh_id() -> ReplicationId {
+    ReplicationId::of([random::entropy_u64(), random::entropy_u64(), random::entropy_u64()])
+}
+
+/// Where the data that a start has loaded stands in the stream.
+#[derive(Debug)]
+pub struct StreamStart {
+    pub lineage: Lineage,
+    pub mark: StreamMark,
+    /// The stream's last bytes, as far as the append-only file had them.
+    pub backlog: Vec<u8>,
+}
+
+/// Where the stream stands.
+#[derive(Clone, Copy, Debug)]
+pub struct StreamHead {
+    pub lineage: Lineage,
+    pub offset: u64,
+    /// The offset after the last change or message. WAIT does not wait for the PINGs that follow it.
+    pub last_write: u64,
+    /// The position of the append-only file that holds every change up to `offset`.
+    pub file_position: u64,
+    /// The database that the stream has selected.
+    pub database: u32,
+}
+
+impl StreamHead {
+    /// Whether this stream includes the history `id` up to `offset`.
+    pub fn has_reached(&self, id: &ReplicationId, offset: u64) -> bool {
+        self.offset >= offset && self.lineage.contains(id, offset)
+    }
+
+    fn at(lineage: Lineage, offset: u64, database: u32) -> Self {
+        Self { lineage, offset, last_write: offset, file_position: 0, database }
+    }
+}
+
+#[derive(Debug)]
+pub(super) struct StreamState {
+    pub head: StreamHead,
+    pub ancestry: Ancestry,
+    pub subscribers: Subscribers,
+    pub mirror: Option<Arc<dyn StreamMirror>>,
+    /// There is a backlog or a mirror.
+    pub is_read: bool,
+    /// The id may have changed since the manifest was written, so each mark in the append-only file names it.
+    pub marks_id: bool,
+    pub dropped_writes: u64,
+    pub naming: Option<Box<StreamNaming>>,
+    /// What the append-only file lacks of a primary's stream.
+    insertions: StreamInsertions,
+    /// A new reader does not know the database yet.
+    must_select: bool,
+    /// The bytes come from a primary, so this node adds none of its own.
+    pub is_relay: bool,
+    /// The id was drawn at a restart, and no other node has seen it.
+    pub is_id_unused: bool,
+    /// On a member of a group: the epochs that the primary's stream has beyond this one's end.
+    pub later_epochs: VecDeque<EpochStart>,
+}
+
+impl StreamState {
+    pub fn mark(&self) -> StreamMark {
+        let StreamHead { lineage, offset, database, .. } = self.head;
+        StreamMark { offset, replicated: self.marks_id.then_some((lineage.id, database)) }
+    }
+
+    /// Marks name the id from the first backlog on, except on a replica that differs from its primary.
+    pub fn choose_marks(&mut self) {
+        let differs = self.is_relay && self.dropped_writes > 0;
+        self.marks_id = (self.marks_id || self.subscribers.has_backlog()) && !differs;
+    }
+
+    #[inline]
+    fn push(&mut self, bytes: &[u8]) {
+        self.head.offset += bytes.len() as u64;
+        if self.is_read {
+            self.pass_on(bytes);
+        }
+    }
+
+    #[inline]
+    fn has_selected(&self, database: usize) -> bool {
+        !self.must_select && self.head.database == database as u32
+    }
+
+    /// Adds SELECT, after the MULTI that `run` may begin with. Returns the rest of `run`.
+    #[cold]
+    pub fn select<'a>(&mut self, database: usize, run: &'a [u8]) -> &'a [u8] {
+        let (multi, rest) = Effects::split_for_select(run);
+        if !multi.is_empty() {
+            self.push(multi);
+        }
+        (self.must_select, self.head.database) = (false, database as u32);
+        self.push_command(&[b"SELECT", database.to_string().as_bytes()]);
+        rest
+    }
+
+    fn push_command(&mut self, words: &[&[u8]]) {
+        let mut bytes = Vec::new();
+        encode_command(&mut bytes, words.iter().copied());
+        if self.subscribers.has_backlog() {
+            self.insertions.push(self.head.offset, &bytes, self.subscribers.kept_bytes());
+        }
+        self.push(&bytes);
+    }
+
+    /// Adds changes under the names that the replicas need. Returns whether those are the original ones.
+    #[cold]
+    fn push_named(&mut self, effects: &Effects) -> bool {
+        let mut is_verbatim = true;
+        for (database, bytes) in effects.runs() {
+            let bytes = if self.has_selected(database) { bytes } else { self.select(database, bytes) };
+            let naming = self.naming.as_mut().filter(|_| self.subscribers.has_backlog());
+            match naming.and_then(|naming| Some((naming.apply(bytes)?, naming))) {
+                Some((renamed, naming)) if naming.is_in_use => {
+                    self.push(&renamed);
+                    // The append-only file cannot supply these bytes.
+                    self.insertions.restart_at(self.head.offset);
+                    is_verbatim = false;
+                }
+                Some((_, naming)) => {
+                    naming.original_up_to = self.head.offset + bytes.len() as u64;
+                    self.push(bytes);
+                }
+                None => self.push(bytes),
+            }
+        }
+        self.head.last_write = self.head.offset;
+        is_verbatim
+    }
+
+    /// Hands changes to the append-only file. The stream's lock gives both the same order.
+    fn write(&mut self, log: &AofLog, core: usize, effects: &Effects, now_ms: i64, is_verbatim: bool) -> u64 {
+        if effects.has_records() && log.mode() != FsyncMode::Off {
+            self.head.file_position = log.append(core, effects, now_ms, self.mark(), is_verbatim);
+        } else {
+            self.insertions.restart_at(self.head.offset);
+            log.note_mark(self.mark());
+        }
+        self.head.file_position
+    }
+
+    /// Goes on under another id. Replicas learn it when they reconnect.
+    fn rename(&mut self, id: ReplicationId) {
+        self.branch(Lineage::after(id, self.head.lineage.id, self.head.offset));
+        self.subscribers.end_all();
+    }
+
+    /// Goes on with the same data under `lineage`. Tokens of the old id stay valid up to here.
+    pub fn branch(&mut self, lineage: Lineage) {
+        self.ancestry.branch(self.head.lineage.id, self.head.offset);
+        self.head.lineage = lineage;
+    }
+}
+
+/// The change stream of a node.
+#[derive(Debug)]
+pub struct ChangeStream {
+    /// Each commit writes here, and each hold reads the flags below.
+    state: CachePadded<Mutex<StreamState>>,
+    has_backlog: AtomicBool,
+    wants_records: AtomicBool,
+}
+
+impl ChangeStream {
+    pub fn new(limits: BacklogLimits, renames: &Renames) -> Self {
+        let (head, subscribers) = (StreamHead::at(Lineage::new(fresh_id()), 0, 0), Subscribers::new(limits));
+        let state = StreamState {
+            head,
+            ancestry: Ancestry::default(),
+            subscribers,
+            insertions: StreamInsertions::default(),
+            mirror: None,
+            is_read: false,
+            marks_id: false,
+            dropped_writes: 0,
+            naming: StreamNaming::of(renames),
+            must_select: true,
+            is_relay: false,
+            is_id_unused: false,
+            later_epochs: VecDeque::new(),
+        };
+        Self {
+            state: Mutex::new(state).into(),
+            has_backlog: AtomicBool::new(false),
+            wants_records: AtomicBool::new(false),
+        }
+    }
+
+    pub(super) fn state(&self) -> MutexGuard<'_, StreamState> {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn head(&self) -> StreamHead {
+        self.state().head
+    }
+
+    /// Whether changes must be recorded: for replicas, or to find a replica's local writes. This becomes true only while all
+    /// shards are held.
+    #[inline]
+    pub(crate) fn wants_records(&self) -> bool {
+        self.wants_records.load(Ordering::Acquire)
+    }
+
+    pub fn is_relay(&self) -> bool {
+        self.state().is_relay
+    }
+
+    /// Follows each change of the backlog or of where the bytes come from.
+    pub(super) fn note_source(&self, state: &mut StreamState) {
+        state.choose_marks();
+        state.insertions.restart_at(state.head.offset);
+        self.has_backlog.store(state.subscribers.has_backlog(), Ordering::Release);
+        state.is_read = state.subscribers.has_backlog() || state.mirror.is_some();
+        self.wants_records.store(state.is_read || state.is_relay, Ordering::Release);
+    }
+
+    #[inline]
+    pub fn has_backlog(&self) -> bool {
+        self.has_backlog.load(Ordering::Acquire)
+    }
+
+    pub(super) fn start_backlog(&self, state: &mut StreamState) {
+        state.subscribers.start_backlog(state.head.offset);
+        self.note_source(state);
+    }
+
+    /// Sets where the loaded data stands.
+    pub fn resume(&self, StreamStart { lineage, mark, backlog }: StreamStart) {
+        let mut state = self.state();
+        state.head = StreamHead::at(lineage, mark.offset, mark.replicated.map_or(0, |(_, database)| database));
+        if let Some((id, end)) = lineage.before {
+            state.ancestry.add(id, end.saturating_sub(1));
+        }
+        if mark.replicated.is_some() {
+            state.is_id_unused = true;
+            state.head.offset -= backlog.len() as u64;
+            self.start_backlog(&mut state);
+            state.push(&backlog);
+            self.note_source(&mut state);
+        }
+    }
+
+    /// Adds what this node's commands changed, while their shards are held. Returns the position in the append-only file.
+    pub fn append(&self, log: &AofLog, core: usize, effects: &Effects, now_ms: i64) -> u64 {
+        let mut state = self.state();
+        let mut is_verbatim = !state.is_relay;
+        if is_verbatim && state.naming.is_some() {
+            is_verbatim = state.push_named(effects);
+        } else if is_verbatim {
+            for (database, bytes) in effects.runs() {
+                let bytes = if state.has_selected(database) { bytes } else { state.select(database, bytes) };
+                state.push(bytes);
+            }
+            state.head.last_write = state.head.offset;
+        } else if let Some(mirror) = &state.mirror {
+            mirror.local_changes(effects);
+        }
+        state.write(log, core, effects, now_ms, is_verbatim)
+    }
+
+    /// Adds a primary's bytes verbatim; they leave `database` selected. The append-only file gets what they changed here.
+    pub fn append_raw(
+        &self,
+        log: &AofLog,
+        core: usize,
+        effects: &Effects,
+        now_ms: i64,
+        (bytes, database): (&[u8], usize),
+    ) -> u64 {
+        let mut state = self.state();
+        assert!(state.is_relay, "a primary's bytes enter only the stream of a replica");
+        state.push(bytes);
+        let end = state.head.offset;
+        (state.head.database, state.head.last_write) = (database as u32, end);
+        if !state.later_epochs.is_empty() {
+            state.enter_epochs_before(end);
+        }
+        state.write(log, core, effects, now_ms, false)
+    }
+
+    /// Adds a command for replicas only: a message from a client in `database`, or without one, PING or GETACK.
+    pub fn append_transient(&self, log: &AofLog, database: Option<usize>, words: &[&[u8]]) {
+        let mut state = self.state();
+        if state.is_relay || !state.subscribers.has_backlog() {
+            return;
+        }
+        if ReplicationMistake::AnnotationInStream.is_planted() {
+            state.push(b"#TS:1\r\n");
+        }
+        if let Some(database) = database.filter(|&database| !state.has_selected(database)) {
+            state.select(database, &[]);
+        }
+        let naming = state.naming.as_ref().filter(|naming| naming.is_in_use);
+        match naming.and_then(|naming| naming.new_name(words[0])).map(Vec::from) {
+            Some(name) => state.push_command(&[&[&name[..]], &words[1..]].concat()),
+            None => state.push_command(words),
+        }
+        if database.is_some() {
+            state.head.last_write = state.head.offset;
+        }
+        if log.mode() == FsyncMode::Off {
+            let end = state.head.offset;
+            state.insertions.restart_at(end);
+        }
+        log.note_mark(state.mark());
+    }
+
+    /// The bytes after `offset`, if history `id` is this stream's up to there and the backlog has them. A member of a group may
+    /// be several ids behind, because it learns where each ends.
+    pub fn subscribe(&self, id: &ReplicationId, offset: u64, is_member: bool) -> Option<StreamSubscription<'_>> {
+        let mut state = self.state();
+        let is_endless = ReplicationMistake::EndlessSecondId.is_planted() || GroupMistake::PartedLogKept.is_planted();
+        let is_shared = state.head.lineage.contains(id, if is_endless { 0 } else { offset })
+            || (is_member && state.ancestry.contains(id, offset));
+        let cursor = is_shared.then(|| state.subscribers.add(offset))??;
+        state.is_id_unused = false;
+        Some(StreamSubscription::new(self, cursor, state.head))
+    }
+
+    /// The insertions within `offsets` of this primary's current history `id`, if the append-only file got all changes there.
+    pub fn insertions(&self, id: &ReplicationId, offsets: std::ops::Range<u64>) -> Option<StreamInsertions> {
+        let state = self.state();
+        let is_own = !state.is_relay && state.subscribers.has_backlog() && state.head.lineage.id == *id;
+        (is_own && offsets.end <= state.head.offset).then(|| state.insertions.within(offsets))?
+    }
+
+    /// The bytes that follow a snapshot which is cut now, at an offset above 0 unless `allows_zero`. All shards are held.
+    pub fn subscribe_at_cut(&self, log: &AofLog, allows_zero: bool) -> StreamSubscription<'_> {
+        let mut state = self.state();
+        if !state.subscribers.has_backlog() {
+            // Changes may have gone uncounted under the old id, or a copy of the data folder may use it too.
+            state.branch(Lineage::new(fresh_id()));
+            self.start_backlog(&mut state);
+        }
+        if state.head.offset == 0 && !allows_zero && !state.is_relay && !ReplicationMistake::ZeroOffset.is_planted() {
+            state.push_command(&[b"PING"]);
+        }
+        state.must_select |= !ReplicationMistake::NoSelectAfterCut.is_planted();
+        state.is_id_unused = false;
+        log.note_mark(state.mark());
+        let head = state.head;
+        StreamSubscription::new(self, state.subscribers.add(head.offset).expect("a backlog has its own end"), head)
+    }
+
+    /// Stops adding this node's changes. Returns what a primary may continue. All shards are held.
+    pub fn begin_relay(&self) -> Option<StreamHead> {
+        let mut state = self.state();
+        state.is_relay = true;
+        state.later_epochs.clear();
+        self.note_source(&mut state);
+        if std::mem::take(&mut state.is_id_unused)
+            && let Some((id, end)) = state.head.lineage.before
+            && end == state.head.offset + 1
+        {
+            state.branch(Lineage::new(id));
+        }
+        state.subscribers.has_backlog().then_some(state.head)
+    }
+
+    /// Adds this node's changes again, under a new id. All shards are held.
+    pub fn end_relay(&self) {
+        let mut state = self.state();
+        (state.is_relay, state.must_select) = (false, true);
+        self.note_source(&mut state);
+        if !ReplicationMistake::PromotionKeepsId.is_planted() {
+            state.rename(fresh_id());
+        }
+    }
+
+    /// The primary continues the stream under `id`.
+    pub fn continue_as(&self, id: ReplicationId) {
+        let mut state = self.state();
+        if state.head.lineage.id != id {
+            state.rename(id);
+        }
+    }
+
+    /// A primary's snapshot has replaced the data. All shards are held.
+    pub(crate) fn restart_at(&self, id: ReplicationId, offset: u64, database: u32) {
+        self.void_mirror();
+        let mut state = self.state();
+        state.head = StreamHead::at(Lineage::new(id), offset, database);
+        (state.ancestry, state.dropped_writes) = (Ancestry::default(), 0);
+        if let Some(naming) = &mut state.naming {
+            naming.original_up_to = 0;
+        }
+        self.start_backlog(&mut state);
+    }
+
+    /// Takes an id that continues no other, so that every replica needs a full sync when it next connects.
+    pub fn forget_history(&self) {
+        let mut state = self.state();
+        (state.head.lineage, state.ancestry) = (Lineage::new(fresh_id()), Ancestry::default());
+        state.later_epochs.clear();
+    }
+
+    /// Takes the id that a first base stores in its manifest, unless replicas share the current one. All shards are held.
+    pub(crate) fn begin_file(&self) {
+        let mut state = self.state();
+        if !state.subscribers.has_backlog() {
+            state.branch(Lineage::new(fresh_id()));
+        }
+    }
+
+    /// Frees the backlog of a primary that has no subscribers. Returns whether it did.
+    pub fn free_backlog(&self) -> bool {
+        let mut state = self.state();
+        let is_freed = !state.is_relay && state.subscribers.free_backlog();
+        if is_freed {
+            self.note_source(&mut state);
+            state.branch(Lineage::new(fresh_id()));
+        }
+        is_freed
+    }
+
+    pub fn set_limits(&self, limits: BacklogLimits) {
+        self.state().subscribers.set_limits(limits);
+    }
+
+    /// The offsets from which a replica can continue.
+    pub fn backlog_offsets(&self) -> Option<std::ops::RangeInclusive<u64>> {
+        self.state().subscribers.offsets()
+    }
+
+    /// The part of [`ChangeStream::memory`] that is kept only for slow replicas.
+    pub fn memory_for_replicas(&self) -> usize {
+        self.state().subscribers.excess_bytes() as usize
+    }
+
+    /// Bytes of memory in the backlog, and on their way to a mirror.
+    pub fn memory(&self) -> usize {
+        let Some(state) = self.wants_records().then(|| self.state()) else { return 0 };
+        state.subscribers.memory()
+            + state.insertions.memory()
+            + state.mirror.as_ref().map_or(0, |mirror| mirror.memory())
+    }
+}

@@ -1,0 +1,207 @@
+//! How far a group has committed the change stream, as this node knows it.
+//!
+//! On the primary, the links to members report here, and the result releases the replies that wait in [`AofLog`]. On a member,
+//! the link to the primary does that itself.
+
+use super::log::{AofLog, AofStage, Promise};
+use crate::facts::GroupFact;
+use simurgh_cluster::group::{EpochStart, GroupMistake, LogEnd, NodeId, Quorum};
+use simurgh_cluster::replication::MemberClaim;
+use simurgh_kernel::rehearsal;
+use simurgh_kernel::sync::Notify;
+use std::sync::atomic::Ordering::{Acquire, Release, SeqCst};
+use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::task::Waker;
+
+/// What a node that is not the primary may show its clients.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[repr(u8)]
+pub enum CopyState {
+    /// It has not followed or led since it started, so it may have no copy at all.
+    Unknown,
+    /// Its copy may end with writes that will never be committed, or the group has no place for it.
+    Doubtful,
+    /// Whatever a read sees is committed, or its reply can wait for that.
+    Current,
+}
+
+#[derive(Debug)]
+struct Leadership {
+    start: EpochStart,
+    quorum: Quorum,
+    /// The links that wait for a round to be asked.
+    wakers: Vec<Waker>,
+}
+
+/// A node's part in the commits of its group.
+#[derive(Debug, Default)]
+pub struct Commitment {
+    is_in_group: AtomicBool,
+    copy: AtomicU8,
+    needs_full_sync: AtomicBool,
+    leadership: Mutex<Option<Leadership>>,
+    /// The highest round of confirmation that a read waits for.
+    asked_round: AtomicU64,
+    /// No link has sent a higher round.
+    sent_round: AtomicU64,
+    /// Wakes the group's actor when an epoch has its first commit, or a link comes up.
+    pub changed: Notify,
+}
+
+impl Commitment {
+    fn leadership(&self) -> MutexGuard<'_, Option<Leadership>> {
+        self.leadership.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether the node is in a group, or looks for one. This never becomes false again.
+    #[inline]
+    pub fn is_in_group(&self) -> bool {
+        self.is_in_group.load(Acquire)
+    }
+
+    pub fn enter_group(&self) {
+        self.is_in_group.store(true, Release);
+    }
+
+    pub fn copy(&self) -> CopyState {
+        [CopyState::Unknown, CopyState::Doubtful, CopyState::Current][usize::from(self.copy.load(Acquire))]
+    }
+
+    pub fn set_copy(&self, copy: CopyState) {
+        self.copy.store(copy as u8, Release);
+    }
+
+    /// Whether this member could not apply the stream. Its log stays valid for elections until the full sync replaces it.
+    pub fn needs_full_sync(&self) -> bool {
+        self.needs_full_sync.load(Acquire)
+    }
+
+    pub fn set_needs_full_sync(&self, is_needed: bool) {
+        self.needs_full_sync.store(is_needed, Release);
+    }
+
+    /// Begins to count the acknowledgements of an epoch. All shards are held.
+    pub fn lead(&self, start: EpochStart, quorum: Quorum) {
+        // A single member has confirmed rounds without sending them.
+        self.sent_round.fetch_max(self.asked_round.load(SeqCst), SeqCst);
+        *self.leadership() = Some(Leadership { start, quorum, wakers: Vec::new() });
+        self.set_copy(CopyState::Doubtful);
+    }
+
+    /// Stops counting. No reply that still waits is released by this epoch.
+    pub fn resign(&self) {
+        *self.leadership() = None;
+    }
+
+    /// The epoch that this node leads.
+    pub fn led(&self) -> Option<EpochStart> {
+        self.leadership().as_ref().map(|leadership| leadership.start)
+    }
+
+    /// Whether this node is the primary that the member means.
+    pub fn leads(&self, claim: MemberClaim) -> bool {
+        self.led().is_some_and(|start| (start.group, start.epoch) == (claim.group, claim.epoch))
+    }
+
+    /// On the primary: its epoch and the committed offset, once there is one.
+    pub fn committed(&self) -> Option<LogEnd> {
+        let leadership = self.leadership();
+        let Leadership { start, quorum, .. } = leadership.as_ref()?;
+        Some(LogEnd { epoch: start.epoch, offset: quorum.committed_offset()? })
+    }
+
+    /// Whether a majority and `member` have synced the stream up to `offset`.
+    pub fn is_level_with(&self, member: NodeId, offset: u64) -> bool {
+        self.leadership().as_ref().is_some_and(|Leadership { quorum, .. }| {
+            quorum.committed_offset().min(quorum.synced_by(member)) >= Some(offset)
+        })
+    }
+
+    /// Changes the count of the epoch that `is_meant`, and releases the replies that this allows.
+    fn count(
+        &self,
+        log: &AofLog,
+        core: Option<usize>,
+        is_meant: impl Fn(u64) -> bool,
+        change: impl FnOnce(&mut Quorum),
+    ) {
+        let mut leadership = self.leadership();
+        let Some(Leadership { start, quorum, .. }) = leadership.as_mut().filter(|it| is_meant(it.start.epoch)) else {
+            return;
+        };
+        let before = quorum.committed_offset();
+        change(quorum);
+        if let Some(offset) = quorum.committed_offset().filter(|offset| Some(*offset) != before) {
+            rehearsal::testify(|| GroupFact::Committed(start.at(offset)));
+            if before.is_none() {
+                self.changed.notify_one();
+            }
+        }
+        let round = quorum.confirmed_round(self.asked_round.load(SeqCst));
+        if round.is_some_and(|round| round > log.kept(Promise::Confirmed)) {
+            rehearsal::testify(|| GroupFact::ReadsConfirmed { epoch: start.epoch });
+        }
+        let position = quorum.committed_position().unwrap_or(0);
+        rehearsal::testify(|| GroupFact::FileCommitted { epoch: start.epoch, group: start.group, position });
+        let has_moved = log.note_commit(position, round.unwrap_or(0));
+        drop(leadership);
+        if has_moved {
+            log.wake_waiting(core);
+        }
+    }
+
+    /// The log writer has announced its positions.
+    pub fn note_own_sync(&self, log: &AofLog, core: Option<usize>) {
+        // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
+        let position = if GroupMistake::PrimaryCountsBuffer.is_planted() { u64::MAX - 1 } else { log.synced() };
+        if log.stage() == AofStage::On {
+            self.count(log, core, |_| true, |quorum| quorum.note_own_sync(position));
+        }
+    }
+
+    /// A link of `epoch` sends the stream up to `offset`, which the file has at `position`.
+    pub fn note_sent(&self, epoch: u64, offset: u64, position: u64) {
+        if let Some(leadership) = self.leadership().as_mut().filter(|it| it.start.epoch == epoch) {
+            leadership.quorum.note_sent(offset, position);
+        }
+    }
+
+    pub fn note_ack(&self, log: &AofLog, core: usize, claim: MemberClaim, offset: u64, round: u64) {
+        let round = round.min(self.sent_round.load(SeqCst));
+        self.count(log, Some(core), |epoch| epoch == claim.epoch, |quorum| quorum.note_ack(claim.node, offset, round));
+    }
+
+    /// The round that confirms a read which has just run. Its answers prove that no later epoch had begun by then.
+    pub fn ask_round(&self, log: &AofLog) -> u64 {
+        let round = self.sent_round.load(SeqCst) + u64::from(!GroupMistake::RoundReused.is_planted());
+        if self.asked_round.fetch_max(round, SeqCst) < round {
+            let wakers = self.leadership().as_mut().map(|leadership| std::mem::take(&mut leadership.wakers));
+            wakers.into_iter().flatten().for_each(Waker::wake);
+            self.count(log, None, |_| true, |_| {});
+        }
+        round
+    }
+
+    /// Whether a read waits for a round above `round`. If not, `waker` is woken when one does.
+    pub fn is_asked_beyond(&self, round: u64, waker: &Waker) -> bool {
+        if let Some(Leadership { wakers, .. }) = &mut *self.leadership()
+            && !wakers.iter().any(|known| known.will_wake(waker))
+        {
+            wakers.push(waker.clone());
+        }
+        self.asked_round.load(SeqCst) > round
+    }
+
+    /// Whether a read waits for a round that has not been answered.
+    pub fn has_open_round(&self, log: &AofLog) -> bool {
+        self.asked_round.load(SeqCst) > log.kept(Promise::Confirmed)
+    }
+
+    /// The round for a frame that is sent now.
+    pub fn begin_round(&self) -> u64 {
+        let round = self.asked_round.load(SeqCst);
+        self.sent_round.fetch_max(round, SeqCst);
+        round
+    }
+}

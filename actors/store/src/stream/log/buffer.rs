@@ -1,0 +1,158 @@
+//! The bytes that wait for the append-only file: records, timestamps, and the stream's offset at the end of each group.
+
+use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_kernel::sync::oneshot;
+use simurgh_protocol::resp::encode_command;
+use simurgh_storage::Effects;
+use simurgh_storage::aof::manifest::ManifestFile;
+use simurgh_storage::aof::mark::StreamMark;
+use simurgh_storage::aof::seal::{TIME_UNKNOWN, write_second};
+use simurgh_storage::snapshot::SnapshotPlan;
+use std::sync::Arc;
+
+/// The increment that takes the records after a cut.
+#[derive(Clone, Debug)]
+pub struct NextIncrement {
+    pub increment: ManifestFile,
+    /// The manifest on the disk names it. Otherwise it still has its temporary name.
+    pub is_named: bool,
+}
+
+/// A position at which records go on in a new file.
+#[derive(Debug)]
+pub struct LogCut {
+    /// Bytes of the buffer that belong to the previous file.
+    at: usize,
+    /// The new file has no base yet, so no manifest may name it.
+    pub starts: bool,
+    pub answer: oneshot::Sender<Result<NextIncrement, String>>,
+    /// The snapshot of the rewrite that made the cut.
+    plan: Arc<SnapshotPlan>,
+}
+
+impl LogCut {
+    /// Whether its rewrite was cancelled and the records after it may stay in the old file.
+    pub fn is_needless(&self) -> bool {
+        !self.starts && self.plan.is_cancelled()
+    }
+}
+
+/// A group that is ready to be sealed and written.
+pub struct RecordGroup {
+    pub group: Vec<u8>,
+    /// The position at its end.
+    pub position: u64,
+    /// Later records belong to a new file.
+    pub cut: Option<LogCut>,
+}
+
+#[derive(Debug, Default)]
+pub(super) struct AofBuffer {
+    pub bytes: Vec<u8>,
+    /// The position at the end of `bytes`.
+    pub end: u64,
+    pub cut: Option<LogCut>,
+    /// The last timestamp.
+    pub second: u64,
+    /// The database that the last record left selected.
+    database: Option<usize>,
+    /// Where the change stream stands after the last record.
+    mark: StreamMark,
+    /// Set while the mark is unwritten: whether the records since the previous one are exactly the stream's bytes.
+    unwritten_mark: Option<bool>,
+}
+
+impl AofBuffer {
+    /// Adds a timestamp for a new second. Without a second, ends the timestamps, or later records would pass for older ones.
+    #[inline]
+    pub fn stamp(&mut self, second: Option<u64>) {
+        let second = second.map_or(TIME_UNKNOWN, |second| second.max(self.second));
+        if second != self.second {
+            let before = self.bytes.len();
+            write_second(&mut self.bytes, second);
+            self.end += (self.bytes.len() - before) as u64;
+            self.second = second;
+        }
+    }
+
+    /// Adds records that bring the change stream to `mark`. `is_own` says that the stream got these same records.
+    #[inline]
+    pub fn add(&mut self, effects: &Effects, mark: StreamMark, is_own: bool) {
+        // Replay checks the same from the other side: it refuses a seal inside a record or a transaction.
+        assert!(!effects.is_halfway(), "only whole transactions are appended");
+        let before = self.bytes.len();
+        for (database, mut records) in effects.runs() {
+            assert!(records.starts_with(b"*") && records.ends_with(b"\r\n"), "only whole records are appended");
+            if self.database.replace(database) != Some(database) {
+                let (multi, rest) = Effects::split_for_select(records);
+                self.bytes.extend_from_slice(multi);
+                records = rest;
+                encode_command(&mut self.bytes, [b"SELECT", database.to_string().as_bytes()].into_iter());
+            }
+            add_records(&mut self.bytes, records);
+        }
+        let added = (self.bytes.len() - before) as u64;
+        self.end += added;
+        // File and stream can differ only by the first SELECT, so equal lengths mean equal bytes.
+        self.set_mark(mark, is_own && self.mark.offset + added == mark.offset);
+    }
+
+    #[inline]
+    pub fn set_mark(&mut self, mark: StreamMark, is_same: bool) {
+        self.unwritten_mark = Some(is_same && self.unwritten_mark != Some(false));
+        self.mark = mark;
+    }
+
+    /// A position whose group holds the last mark.
+    pub fn position_after_mark(&self) -> u64 {
+        self.end + u64::from(self.unwritten_mark.is_some())
+    }
+
+    fn write_mark(&mut self) {
+        if let Some(is_same) = self.unwritten_mark.take() {
+            let before = self.bytes.len();
+            self.mark.write(&mut self.bytes, is_same);
+            self.end += (self.bytes.len() - before) as u64;
+        }
+    }
+
+    pub fn begin_cut(
+        &mut self,
+        starts: bool,
+        plan: Arc<SnapshotPlan>,
+    ) -> oneshot::Receiver<Result<NextIncrement, String>> {
+        let (answer, switched) = oneshot::channel();
+        self.write_mark();
+        self.cut = Some(LogCut { at: self.bytes.len(), starts, answer, plan });
+        // The new file needs a timestamp of its own. If it cannot begin, the old one still needs its timestamps ended.
+        self.second = self.second.min(TIME_UNKNOWN + 1);
+        // A reader of the new file begins without a selected database.
+        if !has(Mistake::ForgottenSelect) {
+            self.database = None;
+        }
+        switched
+    }
+
+    /// Takes the bytes for the current file, and leaves `spare` in their place.
+    pub fn take(&mut self, spare: Vec<u8>) -> RecordGroup {
+        self.write_mark();
+        let (mut group, cut) = (std::mem::replace(&mut self.bytes, spare), self.cut.take());
+        if let Some(cut) = &cut {
+            self.bytes.extend_from_slice(&group[cut.at..]);
+            group.truncate(cut.at);
+        }
+        RecordGroup { group, position: self.end - self.bytes.len() as u64, cut }
+    }
+}
+
+#[inline]
+fn add_records(buffer: &mut Vec<u8>, bytes: &[u8]) {
+    if has(Mistake::SwappedRecords) && buffer.starts_with(b"*") && !buffer.starts_with(b"*2\r\n$6\r\nSELECT") {
+        buffer.splice(..0, bytes.iter().copied());
+    } else if has(Mistake::SplitTransaction) && bytes.starts_with(b"*1\r\n$5\r\nMULTI\r\n") {
+        let records = &bytes[b"*1\r\n$5\r\nMULTI\r\n".len()..];
+        buffer.extend_from_slice(records.strip_suffix(b"*1\r\n$4\r\nEXEC\r\n").unwrap_or(records));
+    } else {
+        buffer.extend_from_slice(bytes);
+    }
+}

@@ -1,0 +1,127 @@
+//! The modes of `appendfsync`, and what a reply waits for in each.
+
+use simurgh_protocol::config::{AppendFsync, Config};
+
+/// Added to a mode in the bits of [`Promise::of_bits`], where replies wait for a quorum by default.
+pub(super) const QUORUM_BIT: u8 = 8;
+
+/// What a reply promises about the append-only file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[repr(u8)]
+pub enum FsyncMode {
+    /// `appendonly no`.
+    Off = 0,
+    /// Written before the reply unless the disk refuses; the kernel decides when to sync.
+    No = 1,
+    /// Written before the reply unless the disk refuses, synced within about a second.
+    EverySecond = 2,
+    /// Written before the reply, however long the disk refuses; synced within about a second.
+    Write = 3,
+    /// On the disk before the reply: survives power loss.
+    Always = 4,
+}
+
+impl FsyncMode {
+    /// The word for this mode in CLIENT DURABILITY.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Off | Self::No => "no",
+            Self::EverySecond => "everysec",
+            Self::Write => "write",
+            Self::Always => "always",
+        }
+    }
+
+    pub(super) fn from_bits(bits: u8) -> Self {
+        match bits {
+            1 => Self::No,
+            2 => Self::EverySecond,
+            3 => Self::Write,
+            4 => Self::Always,
+            _ => Self::Off,
+        }
+    }
+}
+
+/// The state that a record must reach before a reply that depends on it is sent, weakest first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Promise {
+    /// Written, or refused by the disk: reads go on when the disk is full, as in Redis.
+    Attempted,
+    /// Written, and in `always` on the disk.
+    InForce,
+    /// On the disk, whatever the mode in force.
+    Synced,
+    /// On the disks of a majority of the group's members.
+    Quorum,
+    /// No record, but a round of confirmation has been answered. It follows a read under `Quorum`.
+    Confirmed,
+}
+
+/// A mode of CLIENT DURABILITY.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum DurabilityLevel {
+    /// About this node's file alone.
+    Local(FsyncMode),
+    /// About the group.
+    Quorum,
+}
+
+impl DurabilityLevel {
+    pub const ALL: [Self; 5] = [
+        Self::Local(FsyncMode::No),
+        Self::Local(FsyncMode::EverySecond),
+        Self::Local(FsyncMode::Write),
+        Self::Local(FsyncMode::Always),
+        Self::Quorum,
+    ];
+
+    /// Its word in CLIENT DURABILITY.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Local(mode) => mode.name(),
+            Self::Quorum => "quorum",
+        }
+    }
+}
+
+impl Promise {
+    /// The stronger of the server's mode and the client's choice. `None` if replies need not wait.
+    #[must_use]
+    pub fn of(in_force: FsyncMode, chosen: Option<FsyncMode>) -> Option<Self> {
+        match (in_force, chosen) {
+            (FsyncMode::Off, _) => None,
+            (FsyncMode::Always, _) | (_, Some(FsyncMode::Always)) => Some(Self::Synced),
+            (FsyncMode::Write, _) | (_, Some(FsyncMode::Write)) => Some(Self::InForce),
+            (FsyncMode::No | FsyncMode::EverySecond, _) => Some(Self::Attempted),
+        }
+    }
+
+    /// What replies wait for by default, from the bits of the log's mode.
+    #[inline]
+    pub(super) fn of_bits(bits: u8) -> Option<Self> {
+        const BY_MODE: [Option<Promise>; 16] = {
+            let mut promises = [Some(Promise::Quorum); 16];
+            promises[FsyncMode::Off as usize] = None;
+            promises[FsyncMode::No as usize] = Some(Promise::Attempted);
+            promises[FsyncMode::EverySecond as usize] = Some(Promise::Attempted);
+            promises[FsyncMode::Write as usize] = Some(Promise::InForce);
+            promises[FsyncMode::Always as usize] = Some(Promise::Synced);
+            promises
+        };
+        BY_MODE[usize::from(bits) % BY_MODE.len()]
+    }
+}
+
+/// The mode from `appendonly` and `appendfsync`.
+pub fn mode_of(config: &Config) -> FsyncMode {
+    if !config.append_only {
+        return FsyncMode::Off;
+    }
+    match config.append_fsync {
+        AppendFsync::Always => FsyncMode::Always,
+        AppendFsync::Write => FsyncMode::Write,
+        AppendFsync::EverySecond => FsyncMode::EverySecond,
+        AppendFsync::No => FsyncMode::No,
+    }
+}

@@ -1,0 +1,36 @@
+//! The change stream, and the buffer of the append-only file that follows it.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `change_stream` | id, offset, `append`, `append_raw`, `subscribe` |
+//! | `ancestry` | the earlier ids, for tokens |
+//! | `epochs`, `commitment` | in a group: the ids of its epochs, and how far it has committed |
+//! | `dropped_writes` | commands of the primary that have failed here |
+//! | `naming` | renamed commands, for replicas that are Redis or Valkey |
+//! | `subscribers` | the backlog and its readers |
+//! | `mirror` | the copy in the other process of an upgrade |
+//! | `peers` | the node's role, its primary and its replicas |
+//! | `role_messages` | the way to the role's actor |
+//! | `drain` | the wait of a stop for replicas |
+//! | `idle_sockets` | connections that MIGRATE keeps |
+//! | `log` | records on their way to the append-only file, and the positions that replies wait for |
+//! | `embargo` | the position that a message waits for |
+
+pub mod ancestry;
+pub mod backoff;
+mod change_stream;
+pub mod commitment;
+mod drain;
+mod dropped_writes;
+pub mod embargo;
+mod epochs;
+pub mod idle_sockets;
+pub mod log;
+pub mod mirror;
+mod naming;
+pub mod peers;
+pub mod role_messages;
+mod subscribers;
+
+pub use change_stream::{ChangeStream, StreamHead, StreamStart, fresh_id};
+pub use subscribers::{BacklogLimits, StreamSubscription, SubscriptionEnd};

@@ -1,0 +1,311 @@
+//! A node's role in replication and its attached replicas, as commands and INFO read them.
+
+use super::drain::Drain;
+use super::idle_sockets::IdleSockets;
+use super::role_messages::RoleHandle;
+use simurgh_cluster::replication::{IncrementIndex, MemberClaim, ReplicaProfile};
+use simurgh_cluster::role::{Role, RoleAction, RoleEvent};
+use simurgh_kernel::rehearsal::ReplicationMistake;
+use simurgh_kernel::sync::Notify;
+use simurgh_kernel::time;
+use simurgh_protocol::config::HostPort;
+use simurgh_storage::aof::lineage::ReplicationId;
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// Whole seconds since a reading of the monotonic clock.
+pub fn seconds_since(then_ns: u64) -> u64 {
+    time::monotonic_ns().saturating_sub(then_ns) / 1_000_000_000
+}
+
+/// The monotonic clock in milliseconds.
+pub fn monotonic_ms() -> i64 {
+    (time::monotonic_ns() / 1_000_000) as i64
+}
+
+/// What a connection asks for when it becomes a replica.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum SyncRequest {
+    /// SYNC: a snapshot and the stream, without offsets or acknowledgements.
+    Legacy,
+    /// `PSYNC ? -1`.
+    #[default]
+    Full,
+    /// PSYNC with an id and the bytes that the replica has, unless those are invalid.
+    Continue(Option<(ReplicationId, u64)>),
+}
+
+/// What a connection has said on its way to becoming a replica.
+#[derive(Debug, Default)]
+pub struct ReplicaCandidate {
+    pub profile: ReplicaProfile,
+    pub request: SyncRequest,
+}
+
+/// How far an attached replica has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReplicaStage {
+    WaitsForSnapshot,
+    ReceivesFile,
+    Online,
+}
+
+/// A replica of this node.
+#[derive(Clone, Debug)]
+pub struct AttachedReplica {
+    pub address: HostPort,
+    pub stage: ReplicaStage,
+    /// False for readers that used SYNC.
+    pub acknowledges: bool,
+    /// It is Redis or Valkey.
+    pub is_foreign: bool,
+    /// The offset that it has applied.
+    pub applied: u64,
+    /// The offset that its append-only file has synced.
+    pub synced: Option<u64>,
+    pub heard_ns: u64,
+}
+
+/// How far the link to the primary has come.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum UpstreamStage {
+    Down,
+    Connecting,
+    Handshake,
+    /// A snapshot is arriving. A total of 0 is unknown.
+    Sync {
+        read: u64,
+        total: u64,
+    },
+    Connected,
+}
+
+/// The primary of this node.
+#[derive(Clone, Debug)]
+pub struct Upstream {
+    pub address: HostPort,
+    pub stage: UpstreamStage,
+    pub heard_ns: u64,
+    /// In a group: when the primary last sent more than a refusal, and when this member could last acknowledge.
+    pub fed_ns: u64,
+    pub in_step_ns: u64,
+    /// When the link was last up.
+    pub lost_ns: Option<u64>,
+    /// Bytes that were received and are not applied.
+    pub pending: u64,
+    /// Connections tried since the link was last lost, and since REPLICAOF.
+    pub attempts: (u64, u64),
+}
+
+impl Upstream {
+    /// Notes that the connection has ended.
+    pub fn lose_link(&mut self) {
+        if std::mem::replace(&mut self.stage, UpstreamStage::Down) == UpstreamStage::Connected {
+            self.lost_ns = Some(time::monotonic_ns());
+            self.attempts.0 = 0;
+        }
+    }
+}
+
+/// How long this node has had a link to a primary, or lacked it.
+#[derive(Debug, Default)]
+pub struct LinkUptime {
+    is_up: bool,
+    /// `None` before the first link.
+    changed_ns: Option<u64>,
+    earlier_outages_ns: u64,
+}
+
+impl LinkUptime {
+    fn note(&mut self, is_up: bool) {
+        if is_up != self.is_up {
+            *self = Self { is_up, changed_ns: Some(time::monotonic_ns()), earlier_outages_ns: self.outages_ns() };
+        }
+    }
+
+    pub fn up_seconds(&self) -> Option<u64> {
+        self.changed_ns.filter(|_| self.is_up).map(seconds_since)
+    }
+
+    pub fn outages_ns(&self) -> u64 {
+        let lost_ns = self.changed_ns.filter(|_| !self.is_up);
+        self.earlier_outages_ns + lost_ns.map_or(0, |lost_ns| time::monotonic_ns().saturating_sub(lost_ns))
+    }
+}
+
+/// The peers of a node.
+#[derive(Debug, Default)]
+pub struct ReplicationPeers {
+    role: Role,
+    /// The link of a role that is no primary. In the idle role its address is `?:0`.
+    pub upstream: Option<Upstream>,
+    /// In a group, the epoch that the link follows.
+    pub member: Option<MemberClaim>,
+    pub uptime: LinkUptime,
+    /// By client id.
+    pub replicas: BTreeMap<u64, AttachedReplica>,
+    /// When a replica last left, or this node was promoted.
+    pub alone_since_ns: u64,
+}
+
+impl ReplicationPeers {
+    pub fn role(&self) -> &Role {
+        &self.role
+    }
+
+    pub fn online(&self) -> impl Iterator<Item = &AttachedReplica> {
+        self.replicas.values().filter(|replica| replica.stage == ReplicaStage::Online)
+    }
+
+    /// The replicas that count for `min-replicas-to-write`.
+    pub fn good(&self, lag_max_seconds: u64) -> u64 {
+        self.online().filter(|replica| seconds_since(replica.heard_ns) <= lag_max_seconds).count() as u64
+    }
+
+    /// How many replicas have applied the stream up to `offset`, or have it `on_disk`.
+    pub fn holding(&self, offset: u64, on_disk: bool) -> i64 {
+        let offset = if ReplicationMistake::WaitCountsLagging.is_planted() { 0 } else { offset };
+        let reached = self.online().filter_map(|replica| if on_disk { replica.synced } else { Some(replica.applied) });
+        // A replica at 0 may have acknowledged nothing. The GETACK of a wait takes it past 0.
+        reached.filter(|&reached| reached >= offset.max(1)).count() as i64
+    }
+
+    pub fn is_receiving_snapshot(&self) -> bool {
+        matches!(self.upstream, Some(Upstream { stage: UpstreamStage::Sync { .. }, .. }))
+    }
+
+    pub fn is_link_down(&self) -> bool {
+        self.upstream.as_ref().is_some_and(|upstream| upstream.stage != UpstreamStage::Connected)
+    }
+}
+
+/// A key that a client has written on a replica.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct LocalKey {
+    pub database: usize,
+    pub name: Box<[u8]>,
+}
+
+/// The replication state of a node.
+#[derive(Debug, Default)]
+pub struct Replication {
+    peers: Mutex<ReplicationPeers>,
+    is_replica: AtomicBool,
+    epoch: AtomicU64,
+    /// A snapshot has replaced the data, and the append-only file does not hold it yet.
+    pub awaits_base: AtomicBool,
+    /// `repl-diskless-load` has dropped the data for a snapshot that is not loaded yet. The files still have that data.
+    pub is_flushed: AtomicBool,
+    /// While a snapshot loads, clients get LOADING for commands that lack the flag `loading`.
+    pub hides_data: AtomicBool,
+    /// The same for commands that have the flag `no_async_loading`.
+    pub loads_async: AtomicBool,
+    pub drain: Drain,
+    /// A GETACK follows every offset below this.
+    pub(crate) asked_at: AtomicU64,
+    pub role_actor: RoleHandle,
+    /// Wakes every waiter when a replica acknowledges.
+    pub acknowledged: Notify,
+    /// Wakes every waiter when this replica has applied more of the stream.
+    pub applied: Notify,
+    /// This replica has every write that its primary had at this time. `i64::MIN` if no such time is known.
+    current_at_ms: AtomicI64,
+    local_expiries: Mutex<BTreeMap<LocalKey, i64>>,
+    increment_index: Mutex<IncrementIndex>,
+    pub idle_sockets: IdleSockets,
+}
+
+impl Replication {
+    pub fn new(primary: Option<HostPort>) -> Self {
+        let replication = Self::default();
+        let mut peers = replication.peers();
+        peers.role = primary.clone().map_or(Role::Primary, Role::Replica);
+        replication.set_primary(&mut peers, primary);
+        drop(peers);
+        replication
+    }
+
+    pub fn peers(&self) -> MutexGuard<'_, ReplicationPeers> {
+        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// When the keys expire that clients have written on this replica.
+    pub fn local_expiries(&self) -> MutexGuard<'_, BTreeMap<LocalKey, i64>> {
+        self.local_expiries.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn increment_index(&self) -> MutexGuard<'_, IncrementIndex> {
+        self.increment_index.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// An upper bound on the age of the oldest write that this replica lacks.
+    pub fn lag_ms(&self) -> Option<i64> {
+        let current_at_ms = self.current_at_ms.load(Ordering::Acquire);
+        monotonic_ms().checked_sub(current_at_ms)
+    }
+
+    /// Notes that this replica has every write that the primary of `epoch` had at `at_ms`.
+    pub fn note_current(&self, epoch: u64, at_ms: Option<i64>) {
+        self.update_upstream(epoch, |_| self.current_at_ms.store(at_ms.unwrap_or(i64::MIN), Ordering::Release));
+    }
+
+    #[inline]
+    pub fn is_replica(&self) -> bool {
+        self.is_replica.load(Ordering::Acquire)
+    }
+
+    /// Counts the changes of role or primary.
+    pub fn epoch(&self) -> u64 {
+        self.epoch.load(Ordering::Acquire)
+    }
+
+    /// Gives the role's machine an event, and publishes the result. Only `Node::change_role` calls this.
+    pub fn advance_role(&self, event: RoleEvent) -> Vec<RoleAction> {
+        let mut peers = self.peers();
+        let actions = peers.role.on(event);
+        for action in &actions {
+            if let RoleAction::Follow(primary) = action {
+                let unknown = || HostPort { host: "?".to_owned(), port: 0 };
+                self.set_primary(&mut peers, Some(primary.clone().unwrap_or_else(unknown)));
+            } else if *action == RoleAction::TakeWrites {
+                self.set_primary(&mut peers, None);
+            }
+        }
+        assert_eq!(self.is_replica(), peers.role.is_replica(), "the request path reads the machine's role");
+        actions
+    }
+
+    /// Starts a new epoch.
+    fn set_primary(&self, peers: &mut ReplicationPeers, primary: Option<HostPort>) {
+        let now_ns = time::monotonic_ns();
+        self.is_replica.store(primary.is_some(), Ordering::Release);
+        self.is_flushed.fetch_and(primary.is_some(), Ordering::AcqRel);
+        let was_up = peers.upstream.is_some() && !peers.is_link_down();
+        let lost_ns = if was_up { Some(now_ns) } else { peers.upstream.as_ref().and_then(|old| old.lost_ns) };
+        peers.upstream = primary.map(|address| Upstream {
+            address,
+            stage: UpstreamStage::Down,
+            heard_ns: now_ns,
+            fed_ns: now_ns,
+            in_step_ns: now_ns,
+            lost_ns,
+            pending: 0,
+            attempts: (0, 0),
+        });
+        peers.uptime.note(false);
+        peers.alone_since_ns = now_ns;
+        self.current_at_ms.store(i64::MIN, Ordering::Release);
+        self.asked_at.store(0, Ordering::Relaxed);
+        self.epoch.fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Changes what is known of the primary, unless `epoch` is over.
+    pub fn update_upstream(&self, epoch: u64, update: impl FnOnce(&mut Upstream)) {
+        let peers = &mut *self.peers();
+        if let Some(upstream) = peers.upstream.as_mut().filter(|_| self.epoch() == epoch) {
+            update(upstream);
+            peers.uptime.note(upstream.stage == UpstreamStage::Connected);
+        }
+    }
+}

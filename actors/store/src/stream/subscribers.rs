@@ -1,0 +1,227 @@
+//! The readers of the change stream. The backlog keeps what the slowest one lacks, up to a limit; writers never wait.
+
+use super::change_stream::{ChangeStream, StreamHead};
+use super::log::AofLog;
+use simurgh_cluster::replication::Backlog;
+use simurgh_protocol::config::Config;
+use simurgh_protocol::knobs::Knob;
+use std::task::{Poll, Waker};
+
+/// Blocks of the backlog that one read copies while it holds the stream's lock.
+const READ_BLOCKS: usize = 8;
+
+/// How much of the stream stays in memory.
+#[derive(Clone, Copy, Debug)]
+pub struct BacklogLimits {
+    /// Bytes kept for replicas that reconnect.
+    kept: u64,
+    /// A subscription ends when it is further behind than this.
+    behind_max: u64,
+}
+
+impl BacklogLimits {
+    pub fn of(config: &Config) -> Self {
+        let (kept, hard) = (config.replication.backlog_bytes, config.client_output_buffer_limits.replica.hard_bytes);
+        Self { kept, behind_max: if hard == 0 { u64::MAX } else { hard.max(kept) } }
+    }
+}
+
+/// Why a subscription has ended.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum SubscriptionEnd {
+    #[error("the replication id has changed")]
+    NewHistory,
+    #[error("it is further behind than client-output-buffer-limit allows. Raise the limit of the class 'replica'")]
+    TooSlow,
+}
+
+#[derive(Debug)]
+struct SubscriberCursor {
+    number: u64,
+    offset: Result<u64, SubscriptionEnd>,
+    waker: Option<Waker>,
+    /// The memory of the buffer that the reader sends from.
+    buffer_bytes: usize,
+}
+
+impl SubscriberCursor {
+    fn wake(&mut self) {
+        if let Some(waker) = self.waker.take() {
+            waker.wake();
+        }
+    }
+}
+
+/// The backlog, and each reader's place in it.
+#[derive(Debug)]
+pub(super) struct Subscribers {
+    backlog: Option<Backlog>,
+    limits: BacklogLimits,
+    cursors: Vec<SubscriberCursor>,
+    added: u64,
+}
+
+impl Subscribers {
+    pub fn new(limits: BacklogLimits) -> Self {
+        Self { backlog: None, limits, cursors: Vec::new(), added: 0 }
+    }
+
+    pub fn has_backlog(&self) -> bool {
+        self.backlog.is_some()
+    }
+
+    pub fn offsets(&self) -> Option<std::ops::RangeInclusive<u64>> {
+        self.backlog.as_ref().map(Backlog::offsets)
+    }
+
+    /// The end of the backlog, at most `count` bytes.
+    pub fn last_bytes(&self, count: u64) -> Vec<u8> {
+        let Some(backlog) = &self.backlog else { return Vec::new() };
+        let (start, end) = backlog.offsets().into_inner();
+        backlog.read(start.max(end.saturating_sub(count))).collect::<Vec<_>>().concat()
+    }
+
+    pub fn memory(&self) -> usize {
+        self.backlog.as_ref().map_or(0, Backlog::memory)
+    }
+
+    /// Bytes beyond `repl-backlog-size` that the slowest reader lacks.
+    pub fn excess_bytes(&self) -> u64 {
+        let slowest = self.cursors.iter().filter_map(|cursor| cursor.offset.ok()).min();
+        self.offsets().zip(slowest).map_or(0, |(offsets, at)| (offsets.end() - at).saturating_sub(self.limits.kept))
+    }
+
+    pub fn kept_bytes(&self) -> u64 {
+        self.limits.kept
+    }
+
+    pub fn set_limits(&mut self, limits: BacklogLimits) {
+        self.limits = limits;
+        self.trim();
+    }
+
+    pub fn start_backlog(&mut self, offset: u64) {
+        self.end_all();
+        self.backlog = Some(Backlog::new(offset));
+    }
+
+    pub fn free_backlog(&mut self) -> bool {
+        self.cursors.is_empty() && self.backlog.take().is_some()
+    }
+
+    pub fn end_all(&mut self) {
+        for cursor in &mut self.cursors {
+            cursor.offset = Err(SubscriptionEnd::NewHistory);
+            cursor.wake();
+        }
+    }
+
+    /// Adds a reader at `offset`, if the backlog reaches there. Returns its number.
+    pub fn add(&mut self, offset: u64) -> Option<u64> {
+        self.offsets().filter(|offsets| offsets.contains(&offset))?;
+        self.added += 1;
+        self.cursors.push(SubscriberCursor { number: self.added, offset: Ok(offset), waker: None, buffer_bytes: 0 });
+        Some(self.added)
+    }
+
+    /// Adds the bytes that end at offset `end`.
+    #[inline]
+    pub fn push(&mut self, bytes: &[u8], end: u64) {
+        let Some(backlog) = &mut self.backlog else { return };
+        backlog.push(bytes);
+        assert_eq!(*backlog.offsets().end(), end, "the backlog holds every byte that the offset counts");
+        for cursor in &mut self.cursors {
+            if cursor.offset.is_ok_and(|offset| end - offset > self.limits.behind_max) {
+                cursor.offset = Err(SubscriptionEnd::TooSlow);
+            }
+            cursor.wake();
+        }
+        self.trim();
+    }
+
+    fn trim(&mut self) {
+        if let Some(backlog) = &mut self.backlog {
+            let kept_from = backlog.offsets().end().saturating_sub(self.limits.kept);
+            backlog.trim(self.cursors.iter().filter_map(|cursor| cursor.offset.ok()).fold(kept_from, u64::min));
+        }
+    }
+
+    fn index_of(&self, number: u64) -> usize {
+        self.cursors
+            .iter()
+            .position(|cursor| cursor.number == number)
+            .expect("a cursor lives until its subscription is dropped")
+    }
+
+    fn poll_read(&mut self, number: u64, waker: &Waker, out: &mut Vec<u8>) -> Poll<Result<(), SubscriptionEnd>> {
+        let index = self.index_of(number);
+        let offset = self.cursors[index].offset?;
+        out.clear();
+        for block in
+            self.backlog.iter().flat_map(|backlog| backlog.read(offset)).take(Knob::BacklogRead.or(READ_BLOCKS))
+        {
+            out.extend_from_slice(block);
+        }
+        self.cursors[index].buffer_bytes = out.capacity();
+        if out.is_empty() {
+            self.cursors[index].waker = Some(waker.clone());
+            return Poll::Pending;
+        }
+        self.cursors[index].offset = Ok(offset + out.len() as u64);
+        self.trim();
+        Poll::Ready(Ok(()))
+    }
+}
+
+impl ChangeStream {
+    /// Bytes of the buffers into which subscribers have copied the stream.
+    pub(crate) fn memory_of_readers(&self) -> usize {
+        self.state().subscribers.cursors.iter().map(|cursor| cursor.buffer_bytes).sum()
+    }
+}
+
+/// One reader of the stream.
+pub struct StreamSubscription<'a> {
+    stream: &'a ChangeStream,
+    number: u64,
+    /// Where the stream stood when the subscription began.
+    pub head: StreamHead,
+}
+
+impl<'a> StreamSubscription<'a> {
+    pub(super) fn new(stream: &'a ChangeStream, number: u64, head: StreamHead) -> Self {
+        Self { stream, number, head }
+    }
+
+    /// Replaces `out` with the next bytes. Returns a position of the append-only file that covers them.
+    pub fn poll_read(&self, waker: &Waker, out: &mut Vec<u8>) -> Poll<Result<u64, SubscriptionEnd>> {
+        let mut state = self.stream.state();
+        state.subscribers.poll_read(self.number, waker, out).map_ok(|()| state.head.file_position)
+    }
+
+    /// The same for a member of a group. Returns the stream's head, with the position that makes its offset durable.
+    pub fn poll_read_marked(
+        &self,
+        waker: &Waker,
+        out: &mut Vec<u8>,
+        log: &AofLog,
+    ) -> Poll<Result<StreamHead, SubscriptionEnd>> {
+        let mut state = self.stream.state();
+        state.subscribers.poll_read(self.number, waker, out).map_ok(|()| state.marked_head(log))
+    }
+
+    /// Bytes that are not read yet.
+    pub fn behind(&self) -> Result<u64, SubscriptionEnd> {
+        let state = self.stream.state();
+        let offset = state.subscribers.cursors[state.subscribers.index_of(self.number)].offset?;
+        Ok(state.head.offset - offset)
+    }
+}
+
+impl Drop for StreamSubscription<'_> {
+    fn drop(&mut self) {
+        let subscribers = &mut self.stream.state().subscribers;
+        subscribers.cursors.retain(|cursor| cursor.number != self.number);
+        subscribers.trim();
+    }
+}

@@ -1,0 +1,68 @@
+//! `simurgh check-rdb FILE`: summarises an RDB file and checks that this server would load it.
+#![expect(clippy::disallowed_methods, reason = "a tool that reads one file, not a part of the node")]
+
+use crate::folder::{cannot, name_of, parent_of};
+use anyhow::Context as _;
+use simurgh_kernel::core;
+use simurgh_kernel::disk::PlainDisk;
+use simurgh_protocol::config::ConfigValues;
+use simurgh_storage::Shard;
+use simurgh_storage::rdb::check::RdbCheck;
+use simurgh_store::persistence::offline::{OfflineData, RecoveryError, load_snapshot};
+use std::fs::File;
+use std::io::{Read, Write};
+use std::path::Path;
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+/// Bytes that are read at once.
+const PIECE: usize = 1 << 20;
+
+/// Prints a report. Returns whether the file is intact.
+pub fn check_rdb(path: &Path, out: &mut impl Write) -> anyhow::Result<bool> {
+    let mut file = File::open(path).with_context(|| cannot("read", path))?;
+    let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default().as_millis();
+    let (mut check, mut piece) = (RdbCheck::new(i64::try_from(now)?), vec![0; PIECE]);
+    loop {
+        let count = file.read(&mut piece).with_context(|| cannot("read", path))?;
+        if count == 0 {
+            break;
+        }
+        check.feed(&piece[..count]);
+    }
+    let report = check.finish();
+    // Only loading finds a key that stands twice or a library that does not compile. A pipe cannot be read again.
+    if report.is_good() && path.is_file() {
+        let disk = Arc::new(PlainDisk::new(parent_of(path)));
+        if !tell_loaded(core::run(load_snapshot(ConfigValues::default(), disk, &name_of(path)))?, out)? {
+            return Ok(false);
+        }
+    }
+    writeln!(out, "{report}")?;
+    Ok(report.is_good())
+}
+
+/// Prints what the server's loader made of files; whether a server would start on them.
+pub fn tell_loaded(loaded: Result<OfflineData, RecoveryError>, out: &mut impl Write) -> anyhow::Result<bool> {
+    let held = match loaded {
+        Ok(held) => held,
+        Err(RecoveryError::Databases { databases, .. }) => {
+            writeln!(out, "warning: it needs more than {databases} databases, so only its structure was checked")?;
+            return Ok(true);
+        }
+        Err(error) => {
+            writeln!(out, "result: REFUSED: {error}")?;
+            return Ok(false);
+        }
+    };
+    for warning in &held.warnings {
+        writeln!(out, "warning: {warning}")?;
+    }
+    let beyond_default =
+        ConfigValues::default().config().databases as usize..held.shards.first().map_or(0, Shard::databases);
+    let is_used = |&number: &usize| held.shards.iter().any(|shard| !shard.database(number).is_empty());
+    if let Some(highest) = beyond_default.rev().find(is_used) {
+        writeln!(out, "warning: a server needs `databases {}` or more to load it", highest + 1)?;
+    }
+    Ok(true)
+}

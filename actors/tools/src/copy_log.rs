@@ -1,0 +1,123 @@
+//! `simurgh backup SOURCE TARGET` and `simurgh restore --to MOMENT SOURCE TARGET`: a checked copy of an append-only file.
+//!
+//! The files only grow, so they may be copied while the server writes. If a rewrite replaces them meanwhile, the copy begins again.
+#![expect(clippy::disallowed_methods, reason = "a tool that reads and writes files, not a part of the node")]
+
+use crate::check_aof::{Condition, Repair, check_files};
+use crate::copy_engine::copy_engine;
+use crate::folder::{AofFolder, DEFAULT_FOLDER, cannot, inner, names_in};
+use crate::other_server::entries;
+use crate::permissions::{PrivateFolder, narrow_like};
+use crate::usage::AofUsage;
+use anyhow::{Context as _, bail, ensure};
+use simurgh_kernel::core;
+use simurgh_kernel::disk::{Disk, PlainDisk};
+use simurgh_storage::aof::manifest::ManifestFile;
+use simurgh_storage::aof::until::Until;
+use simurgh_store::persistence::offline::{self, CopyError, FinishedCopy, date_of};
+use std::io::Write;
+use std::path::Path;
+
+/// How often a copy is tried while the files change under it.
+const TRIES: usize = 10;
+
+/// Copies `source`, up to a moment if one is given. The copy of a data folder is a data folder.
+pub fn copy_log(
+    source: &Path,
+    target: &Path,
+    until: Option<Until>,
+    allows_outdated: bool,
+    out: &mut impl Write,
+) -> anyhow::Result<bool> {
+    ensure!(!target.exists(), "{} is there already. Name a folder that does not exist yet", target.display());
+    let from = AofFolder::find(source)?;
+    let path = if inner(source) == source { target.to_owned() } else { target.join(DEFAULT_FOLDER) };
+    let to = AofFolder { path, prefix: from.prefix.clone() };
+    let folder = PrivateFolder::create(target)?;
+    let (copied, warning) = copy_steadily(&from, &to, until, out)
+        .and_then(|copied| check_end(&from, &copied, until, allows_outdated).map(|warning| (copied, warning)))
+        .inspect_err(|_| drop(std::fs::remove_dir_all(target)))?;
+    to.install(&copied.manifest)?;
+    for name in names_in(&to.path)? {
+        narrow_like(&to.path.join(&name), &from.path.join(&name))?;
+    }
+    if to.path != target {
+        narrow_like(&to.path, &from.path)?;
+    }
+    folder.open_like(Some(if to.path == target { &from.path } else { source }))?;
+    let is_good = check_files(&to, &copied.manifest, Repair::No, out)?.0 == Condition::Good;
+    ensure!(is_good, "the copy in {} is damaged. Run `simurgh check-aof {}`", target.display(), source.display());
+    if let Some(Until::Second(second)) = until {
+        writeln!(out, "the copy holds what was written up to and including {}", date_of(second))?;
+    }
+    if let Some(position) = copied.position {
+        writeln!(out, "the copy stands at position {position}")?;
+    }
+    if let Some(warning) = warning {
+        writeln!(out, "warning: {warning}")?;
+    }
+    to.tell_how_to_start(out)?;
+    Ok(true)
+}
+
+/// Refuses a copy that has reached the end of the files, unless that is what was asked for. Returns a warning, if any.
+fn check_end(
+    from: &AofFolder,
+    copied: &FinishedCopy,
+    until: Option<Until>,
+    allows_outdated: bool,
+) -> anyhow::Result<Option<String>> {
+    if !copied.is_whole {
+        return Ok(None);
+    }
+    if let (Some(Until::Position(wanted)), Some(end)) = (until, copied.position) {
+        ensure!(
+            wanted <= end,
+            "position {wanted} lies after the end of the files, at {end}. For all of it, use backup"
+        );
+    }
+    match AofUsage::of(from, &copied.manifest, copied.position.is_some()) {
+        AofUsage::Current => Ok(until.map(|_| "the files hold nothing later, so the copy undoes nothing".to_owned())),
+        AofUsage::Outdated(reason) if !allows_outdated => bail!(
+            "the append-only file in {} is no longer in use: {reason}. With appendonly no, send BGSAVE and copy dump.rdb. \
+             If appendonly was just turned on, wait until the rewrite has ended. To copy the old file anyway, add --allow-outdated",
+            from.path.display()
+        ),
+        AofUsage::Outdated(reason) | AofUsage::Doubtful(reason) => {
+            Ok(Some(format!("the append-only file may lack the latest data: {reason}")))
+        }
+    }
+}
+
+/// Copies until a try succeeds, or fails for a reason other than a server that writes.
+fn copy_steadily(
+    from: &AofFolder,
+    to: &AofFolder,
+    until: Option<Until>,
+    out: &mut impl Write,
+) -> anyhow::Result<FinishedCopy> {
+    let (source, target) = (PlainDisk::new(&from.path), PlainDisk::new(&to.path));
+    let cannot_copy = || format!("cannot copy {} to {}", from.path.display(), to.path.display());
+    let (mut tries, mut last_damage) = (0, None);
+    loop {
+        let manifest = from.manifest()?;
+        core::run(target.create_directory(""))?.with_context(|| cannot("create", &to.path))?;
+        if manifest.base().is_some_and(ManifestFile::is_engine) {
+            return core::run(copy_engine(from, to, until))?.with_context(cannot_copy);
+        }
+        let error = match core::run(offline::copy_log((&source, "."), (&target, "."), (&manifest, None), until))? {
+            Ok(copied) => return Ok(copied),
+            Err(error) => error,
+        };
+        // Room that the server fills while it is read looks damaged, but never twice in the same way.
+        let damage = matches!(error, CopyError::Damaged { .. }).then(|| error.to_string());
+        let has_changed = damage != last_damage || from.manifest()?.base() != manifest.base();
+        (tries, last_damage) = (tries + 1, damage);
+        if !has_changed || tries == TRIES {
+            return Err(error).with_context(cannot_copy);
+        }
+        writeln!(out, "the files may have changed while they were read; beginning again")?;
+        // The folder stays, with its permissions.
+        entries(&to.path).try_for_each(std::fs::remove_file)?;
+    }
+}

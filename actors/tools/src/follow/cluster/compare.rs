@@ -1,0 +1,240 @@
+//! Waits for the copy to catch up, and compares the two clusters.
+
+use super::super::differences::{Differences, Severity};
+use super::super::profile::ServerProfile;
+use super::super::progress::{bar, show_progress};
+use super::super::sample::KeySample;
+use super::source::SourceShard;
+use super::together::all_of;
+use super::writer::shown;
+use super::{ClusterMove, Divergence, time_since};
+use crate::remote::{RemoteInfo, RemoteServer};
+use anyhow::{Result, bail, ensure};
+use simurgh_kernel::time;
+use simurgh_protocol::HashSlot;
+use simurgh_protocol::resp::decode::Value;
+use simurgh_storage::rdb::crc64::crc64;
+use simurgh_storage::rdb::functions;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+const POLL: Duration = Duration::from_millis(5);
+/// A key this close to its expiry may be gone on one side only, since each side has its own clock.
+const EXPIRING_MS: i64 = 5000;
+/// So many keys are compared however long it takes.
+const SAMPLES_MIN: usize = 20;
+
+/// A key that was drawn for the comparison.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub struct DrawnKey {
+    /// Shuffles the keys, so that any first part of them is a fair sample.
+    rank: u64,
+    shard: usize,
+    database: String,
+    key: Vec<u8>,
+}
+
+/// For each database, its keys and how many of them have no expiry.
+#[derive(Default, PartialEq, Eq)]
+pub struct KeyCounts(BTreeMap<String, (u64, u64)>);
+
+impl KeyCounts {
+    async fn read(servers: &mut [RemoteServer]) -> Result<Self> {
+        let mut counts = Self::default();
+        for info in infos(servers).await? {
+            for (database, keys) in info.databases() {
+                counts.0.entry(database.to_owned()).or_default().0 += keys;
+            }
+            for (database, keys) in info.lasting_keys() {
+                counts.0.entry(database.to_owned()).or_default().1 += keys;
+            }
+        }
+        counts.0.retain(|_, (keys, _)| *keys > 0);
+        Ok(counts)
+    }
+
+    pub fn total(&self) -> u64 {
+        self.0.values().map(|(keys, _)| keys).sum()
+    }
+
+    fn listed(&self) -> String {
+        let rows =
+            self.0.iter().map(|(database, (keys, lasting))| format!("db{database}={keys} ({lasting} without expiry)"));
+        rows.collect::<Vec<_>>().join(", ")
+    }
+}
+
+async fn infos(servers: &mut [RemoteServer]) -> Result<Vec<RemoteInfo>> {
+    all_of(servers.iter_mut().map(RemoteServer::info)).await.into_iter().collect()
+}
+
+/// Connections to the primaries of both clusters, in the order of the shards and of the groups.
+pub struct ClusterPair<'a> {
+    whole: &'a ClusterMove<'a>,
+    pub sources: Vec<RemoteServer>,
+    pub targets: Vec<RemoteServer>,
+}
+
+impl<'a> ClusterPair<'a> {
+    pub async fn connect(whole: &'a ClusterMove<'a>) -> Result<Self> {
+        let (sources, mut targets) = (whole.source.connect(whole.tls).await?, whole.target.connect(whole.tls).await?);
+        whole.target.check_unchanged(&mut targets).await?;
+        Ok(Self { whole, sources, targets })
+    }
+
+    /// Waits until the target has every write that the source has now.
+    pub async fn catch_up(&mut self) -> Result<()> {
+        let waits =
+            self.whole.source.shards.iter().zip(&mut self.sources).map(|(shard, server)| catch_up(shard, server));
+        all_of(waits).await.into_iter().collect()
+    }
+
+    /// The counts of the source and of the target.
+    pub async fn count(&mut self) -> Result<(KeyCounts, KeyCounts)> {
+        Ok((KeyCounts::read(&mut self.sources).await?, KeyCounts::read(&mut self.targets).await?))
+    }
+
+    /// Needs a paused source. Then neither side deletes expired keys, so even those must agree. Returns the number of keys.
+    pub async fn compare_counts(&mut self) -> Result<u64> {
+        let (original, copy) = self.count().await?;
+        let (old, new) = (original.listed(), copy.listed());
+        let text = format!("Do not switch: the numbers of keys differ: [{old}] on the source, [{new}] on the target");
+        ensure!(original == copy, Divergence(text));
+        Ok(original.total())
+    }
+
+    /// About `count` random keys, shared among shards and databases by their sizes.
+    pub async fn draw(&mut self, count: u64) -> Result<BTreeSet<DrawnKey>> {
+        let infos = infos(&mut self.sources).await?;
+        let total = infos.iter().map(RemoteInfo::keys).sum::<u64>().max(1);
+        let draws = infos.iter().zip(&mut self.sources).enumerate().map(async |(shard, (info, server))| {
+            let mut drawn = Vec::new();
+            for (database, keys) in info.databases() {
+                server.ask(&["SELECT", database]).await?;
+                for _ in 0..count.saturating_mul(keys).div_ceil(total).min(keys.saturating_mul(10)) {
+                    let Value::Bulk(key) = server.ask(&["RANDOMKEY"]).await? else { break };
+                    drawn.push(DrawnKey { rank: crc64(0, &key), shard, database: database.to_owned(), key });
+                }
+            }
+            Ok(drawn)
+        });
+        Ok(all_of(draws).await.into_iter().collect::<Result<Vec<_>>>()?.into_iter().flatten().collect())
+    }
+
+    /// Fails if a key differs. Returns how many were equal, and how many were changing. Each key takes several round trips,
+    /// so on a slow network it leaves keys out after `limit`.
+    pub async fn compare_keys(&mut self, keys: &BTreeSet<DrawnKey>, limit: Duration) -> Result<(usize, usize)> {
+        let (mut equal, mut changing, mut selected) = (0, 0, BTreeMap::new());
+        let start_ns = time::monotonic_ns();
+        for (done, DrawnKey { shard, database, key, .. }) in keys.iter().enumerate() {
+            if done >= SAMPLES_MIN && time_since(start_ns) > limit {
+                break;
+            }
+            show_progress(&format!("comparing {}", bar(done as u64, keys.len() as u64)));
+            let source = &mut self.sources[*shard];
+            let target = &mut self.targets[self.whole.target.owner_of(HashSlot::of_key(key))];
+            for server in [&mut *source, &mut *target] {
+                if selected.insert(server.url.address.to_string(), database) != Some(database) {
+                    server.ask(&["SELECT", database]).await?;
+                }
+            }
+            match compare_key(key, &self.whole.source.shards[*shard], source, target).await? {
+                Some(true) => equal += 1,
+                Some(false) => {
+                    bail!(Divergence(format!("Do not switch: the key {} in database {database} differs", shown(key))))
+                }
+                None => changing += 1,
+            }
+        }
+        show_progress("");
+        Ok((equal, changing))
+    }
+
+    /// Gives each group the libraries of all shards, since its slots may come from any. Returns what stood in the way.
+    pub async fn copy_functions(&mut self) -> Result<Option<String>> {
+        let mut libraries = BTreeSet::new();
+        for source in &mut self.sources {
+            match source.exchange(&["FUNCTION", "DUMP"]).await? {
+                Value::Bulk(payload) => libraries.extend(functions::restore(&payload)?.into_iter().map(Vec::from)),
+                _ if source.info().await?.number("number_of_libraries") == 0 => {}
+                _ => return Ok(Some(format!("{} has functions, and refuses FUNCTION DUMP.", source.url.address))),
+            }
+        }
+        let payload = functions::dump(libraries.iter().map(Vec::as_slice));
+        for target in &mut self.targets {
+            if let Value::Error(text) = target.exchange(&[&b"FUNCTION"[..], b"RESTORE", &payload, b"FLUSH"]).await? {
+                let (address, text) = (&target.url.address, String::from_utf8_lossy(&text));
+                return Ok(Some(format!(
+                    "{address} refuses the functions: {text}. All shards must agree on a library's code."
+                )));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Copies the functions. Then compares each shard with each group that takes slots from it, in everything but the keys.
+    pub async fn compare_servers(&mut self) -> Result<Differences> {
+        let mut found = Differences::default();
+        if let Some(obstacle) = self.copy_functions().await? {
+            found.add(Severity::Danger, obstacle);
+        }
+        let (mut originals, mut used) = (Vec::new(), BTreeSet::new());
+        for (shard, source) in self.whole.source.shards.iter().zip(&mut self.sources) {
+            let original = ServerProfile::read(source).await?;
+            used.extend(original.used_commands.iter().cloned());
+            originals.push((&shard.slots, original));
+        }
+        for (group, target) in self.whole.target.primaries.iter().zip(&mut self.targets) {
+            let copy = ServerProfile::read(target).await?;
+            for (_, original) in originals.iter().filter(|(slots, _)| !slots.intersection(&group.slots).is_empty()) {
+                found.compare(original, &copy);
+            }
+            found.add_unknown_commands(&copy, target.unknown_among(&used).await?.as_deref());
+        }
+        Ok(found)
+    }
+}
+
+async fn catch_up(shard: &SourceShard, primary: &mut RemoteServer) -> Result<()> {
+    let info = primary.info().await?;
+    let (id, wanted) = (info.text("master_replid"), info.number("master_repl_offset"));
+    let mut is_behind = false;
+    loop {
+        let applied = shard.applied.borrow().clone();
+        let is_primary = info.text("role") == "master" && shard.url().address == primary.url.address;
+        let Some(applied) = applied.filter(|applied| is_primary && applied.id == id) else {
+            bail!("the copy of the slots {} is being resumed", shard.slots)
+        };
+        if applied.offset >= wanted {
+            if is_behind {
+                show_progress("");
+            }
+            return Ok(());
+        }
+        is_behind = true;
+        show_progress(&format!("catching up: {} bytes behind {}", wanted - applied.offset, primary.url.address));
+        time::sleep(POLL).await;
+    }
+}
+
+/// Whether the key is equal on both, or nothing if it changed meanwhile.
+async fn compare_key(
+    key: &[u8],
+    shard: &SourceShard,
+    source: &mut RemoteServer,
+    target: &mut RemoteServer,
+) -> Result<Option<bool>> {
+    let samples = all_of([KeySample::read(source, key), KeySample::read(target, key)]).await;
+    if matches!(&samples.into_iter().collect::<Result<Vec<_>>>()?[..], [original, copy] if original == copy) {
+        return Ok(Some(true));
+    }
+    source.ask(&[b"WATCH", key]).await?;
+    let is_expiring = matches!(source.ask(&[b"PTTL", key]).await?, Value::Integer(0..EXPIRING_MS));
+    let before = KeySample::read(source, key).await?;
+    catch_up(shard, source).await?;
+    let is_equal = KeySample::read(target, key).await? == before;
+    // WATCH does not see a field of a hash expire.
+    let is_steady = !is_expiring && KeySample::read(source, key).await? == before;
+    source.ask(&["MULTI"]).await?;
+    Ok((source.ask(&["EXEC"]).await? != Value::Null && is_steady).then_some(is_equal))
+}

@@ -1,0 +1,113 @@
+//! The target cluster: its slot map, whether it can take the source, and its import mode.
+
+use super::Divergence;
+use super::source::SourceCluster;
+use super::together::all_of;
+use super::topology::{ListedNode, Topology};
+use crate::remote::RemoteServer;
+use anyhow::{Result, ensure};
+use simurgh_kernel::net::tls::TlsClient;
+use simurgh_protocol::HashSlot;
+use std::cell::Cell;
+
+pub struct TargetCluster {
+    pub primaries: Vec<ListedNode>,
+    /// For each slot, the index of its primary.
+    owners: Vec<usize>,
+    /// The longest argument that all primaries take.
+    pub argument_bytes_max: Cell<usize>,
+}
+
+impl TargetCluster {
+    pub async fn discover(seed: &mut RemoteServer) -> Result<Self> {
+        let primaries = Topology::read(seed).await?.primaries(&seed.url.address)?;
+        let mut owners = vec![0; HashSlot::COUNT.into()];
+        for (index, primary) in primaries.iter().enumerate() {
+            primary.slots.iter().for_each(|slot| owners[slot.index()] = index);
+        }
+        Ok(Self { primaries, owners, argument_bytes_max: Cell::new(usize::MAX) })
+    }
+
+    /// An index into the primaries.
+    pub fn owner_of(&self, slot: HashSlot) -> usize {
+        self.owners[slot.index()]
+    }
+
+    /// A connection to each primary.
+    pub async fn connect(&self, tls: Option<&TlsClient>) -> Result<Vec<RemoteServer>> {
+        let connections = self.primaries.iter().map(|primary| RemoteServer::connect(primary.url.clone(), tls));
+        all_of(connections).await.into_iter().collect()
+    }
+
+    /// The copy deletes keys at the target, so swapped arguments must not start one.
+    pub async fn check(&self, source: &SourceCluster, tls: Option<&TlsClient>) -> Result<()> {
+        let is_same = self.primaries.iter().any(|primary| source.has_node(&primary.id));
+        ensure!(!is_same, "the source and the target are the same cluster");
+        let mut highest = 0;
+        for mut primary in source.connect(tls).await? {
+            let info = primary.info().await?;
+            highest = info.databases().filter_map(|(database, _)| database.parse().ok()).fold(highest, usize::max);
+        }
+        for mut primary in self.connect(tls).await? {
+            self.check_primary(&mut primary, highest).await?;
+        }
+        Ok(())
+    }
+
+    async fn check_primary(&self, primary: &mut RemoteServer, highest_database: usize) -> Result<()> {
+        let (info, address) = (primary.info().await?, primary.url.address.clone());
+        let mode = primary.setting("import-mode").await?;
+        ensure!(
+            mode.as_deref() != Some("yes"),
+            "{address} is in import mode. If no other import runs, send it CONFIG SET import-mode no"
+        );
+        ensure!(
+            info.keys() + info.number("number_of_libraries") + info.number("loading") == 0,
+            "{address} holds data. The source comes first, then an empty target"
+        );
+        ensure!(
+            mode.is_some(),
+            "{address} has no import-mode, or refuses CONFIG GET. The target must be a Simurgh cluster"
+        );
+        let number = |text: Option<String>| text?.parse::<usize>().ok();
+        let count = number(primary.setting("cluster-databases").await?).unwrap_or(1);
+        ensure!(
+            highest_database < count,
+            "the source has keys in database {highest_database}, and {address} has only {count}. Raise `cluster-databases`"
+        );
+        let bytes_max = number(primary.setting("proto-max-bulk-len").await?).unwrap_or(usize::MAX);
+        self.argument_bytes_max.update(|others| others.min(bytes_max));
+        Ok(())
+    }
+
+    /// Fails if a primary no longer has the slots that it had. After a failover, confirmed writes may be missing.
+    pub async fn check_unchanged(&self, connections: &mut [RemoteServer]) -> Result<()> {
+        for (known, server) in self.primaries.iter().zip(connections) {
+            let is_same = |node: &ListedNode| {
+                node.is_myself && node.id == known.id && node.slots == known.slots && node.open_slot.is_none()
+            };
+            let text = format!("the target has changed: {} was the primary of {}", known.url.address, known.slots);
+            ensure!(Topology::read(server).await?.0.iter().any(is_same), Divergence(text));
+        }
+        Ok(())
+    }
+
+    /// Leaves expiry and eviction to the source, whose later commands may still need the key.
+    pub async fn begin_import(&self, tls: Option<&TlsClient>) -> Result<()> {
+        for mut primary in self.connect(tls).await? {
+            primary.ask(&["CONFIG", "SET", "import-mode", "yes"]).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns what is left for the operator to do.
+    pub async fn end_import(&self, tls: Option<&TlsClient>) -> Vec<String> {
+        let end = async |primary: &ListedNode| {
+            let words = ["CONFIG", "SET", "import-mode", "no"];
+            let result = async { RemoteServer::connect(primary.url.clone(), tls).await?.ask(&words).await }.await;
+            let address = &primary.url.address;
+            result.err().map(|error| format!("Send CONFIG SET import-mode no to {address} ({error:#})."))
+        };
+        all_of(self.primaries.iter().map(end)).await.into_iter().flatten().collect()
+    }
+}

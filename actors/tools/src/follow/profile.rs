@@ -1,0 +1,65 @@
+//! What a server says about itself, as far as it decides how the server behaves after a switch.
+
+use super::users::UserRules;
+use crate::remote::{RemoteInfo, RemoteServer, fields_of, text_of};
+use crate::url::ServerUrl;
+use anyhow::Result;
+use simurgh_protocol::resp::decode::Value;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Replicas, Sentinel and operators send these. Applications do not miss them.
+const NOT_FOR_APPLICATIONS: [&str; 8] = ["psync", "sync", "replconf", "debug", "config", "acl", "module", "commandlog"];
+
+/// A part is `None` if the server refuses to tell it.
+pub struct ServerProfile {
+    pub url: ServerUrl,
+    pub info: RemoteInfo,
+    pub settings: Option<BTreeMap<String, String>>,
+    pub users: Option<BTreeMap<String, UserRules>>,
+    /// The code of each library of functions.
+    pub libraries: Option<BTreeMap<String, String>>,
+    /// The commands that have run since the start or CONFIG RESETSTAT.
+    pub used_commands: BTreeSet<String>,
+}
+
+impl ServerProfile {
+    pub async fn read(server: &mut RemoteServer) -> Result<Self> {
+        let info = server.info().await?;
+        let settings = Some(fields_of(&server.exchange(&["CONFIG", "GET", "*"]).await?));
+        let users = match server.exchange(&["ACL", "LIST"]).await? {
+            Value::Array(lines) => Some(lines.iter().filter_map(|line| UserRules::parse(&text_of(line))).collect()),
+            _ => None,
+        };
+        let libraries = match server.exchange(&["FUNCTION", "LIST", "WITHCODE"]).await? {
+            Value::Array(libraries) => Some(libraries.iter().filter_map(name_and_code).collect()),
+            _ => (info.number("number_of_libraries") == 0).then(BTreeMap::new),
+        };
+        let mut used_commands = RemoteInfo(text_of(&server.exchange(&["INFO", "commandstats"]).await?)).used_commands();
+        used_commands.retain(|name| !NOT_FOR_APPLICATIONS.contains(&name.as_str()));
+        let settings = settings.filter(|settings| !settings.is_empty());
+        Ok(Self { url: server.url.clone(), info, settings, users, libraries, used_commands })
+    }
+
+    pub fn setting(&self, name: &str) -> Option<&str> {
+        self.settings.as_ref()?.get(name).map(String::as_str)
+    }
+
+    pub fn number(&self, name: &str) -> Option<u64> {
+        self.setting(name)?.parse().ok()
+    }
+
+    /// The memory that counts against `maxmemory`.
+    pub fn counted_memory(&self) -> u64 {
+        self.info.number("used_memory").saturating_sub(self.info.number("mem_not_counted_for_evict"))
+    }
+
+    /// Whether the data outlives a restart, at least in part.
+    pub fn persists(&self) -> Option<bool> {
+        Some(self.setting("appendonly")? == "yes" || !self.setting("save")?.is_empty())
+    }
+}
+
+fn name_and_code(library: &Value) -> Option<(String, String)> {
+    let mut fields = fields_of(library);
+    fields.remove("library_name").zip(fields.remove("library_code"))
+}

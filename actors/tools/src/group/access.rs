@@ -1,0 +1,75 @@
+//! Reaches the nodes of a group with one login, and waits for changes.
+
+use crate::group_view::{GroupNode, GroupView};
+use crate::remote::RemoteServer;
+use crate::url::ServerUrl;
+use anyhow::{Context as _, Result, anyhow, bail, ensure};
+use simurgh_kernel::net::tls::TlsClient;
+use simurgh_kernel::time;
+use simurgh_protocol::config::HostPort;
+use std::time::Duration;
+
+const POLL_PAUSE: Duration = Duration::from_millis(100);
+/// A frozen node accepts connections and never answers.
+const VIEW_TIMEOUT: Duration = Duration::from_secs(5);
+
+pub struct GroupAccess {
+    /// As the operator has typed it.
+    url: ServerUrl,
+    tls: Option<TlsClient>,
+    /// The limit for each step.
+    pub timeout: Duration,
+}
+
+/// Fails if the server is not in a group.
+pub async fn view_of(server: &mut RemoteServer) -> Result<GroupView> {
+    let info = server.info().await?;
+    let address = &server.url.address;
+    ensure!(info.is_in_group() || info.number("loading") == 0, "{address} is still loading its data");
+    GroupView::of(&info).with_context(|| format!("{address} is not in a group"))
+}
+
+impl GroupAccess {
+    pub fn new(url: ServerUrl, tls: Option<TlsClient>, timeout: Duration) -> Self {
+        Self { url, tls, timeout }
+    }
+
+    /// The address on the command line.
+    pub fn entry(&self) -> &HostPort {
+        &self.url.address
+    }
+
+    pub async fn connect(&self, address: &HostPort) -> Result<RemoteServer> {
+        let url = ServerUrl { address: address.clone(), ..self.url.clone() };
+        let connected = time::timeout(self.timeout, RemoteServer::connect(url, self.tls.as_ref())).await;
+        connected.map_err(|_| anyhow!("no reply from {address} within {:?}", self.timeout))?
+    }
+
+    /// Uses a new connection each time, because a node closes its clients when it stops being the primary.
+    pub async fn view(&self, address: &HostPort) -> Result<GroupView> {
+        let asked = time::timeout(VIEW_TIMEOUT, async { view_of(&mut self.connect(address).await?).await }).await;
+        asked.map_err(|_| anyhow!("no reply from {address} within {VIEW_TIMEOUT:?}"))?
+    }
+
+    /// Fails if another server answers: from this machine, a node's address may lead elsewhere.
+    pub async fn view_from(&self, node: &GroupNode) -> Result<GroupView> {
+        let view = self.view(&node.address).await?;
+        ensure!(view.own_name == node.name, "the node at {} is {}, not {}", node.address, view.own_name, node.name);
+        Ok(view)
+    }
+
+    /// Repeats `check` until it succeeds. After the timeout, the error is `failure` with the last reason.
+    pub async fn wait_for<T>(&self, failure: &str, mut check: impl AsyncFnMut() -> Result<T>) -> Result<T> {
+        let start_ns = time::monotonic_ns();
+        loop {
+            let reason = match check().await {
+                Ok(found) => return Ok(found),
+                Err(reason) => reason,
+            };
+            if Duration::from_nanos(time::monotonic_ns().saturating_sub(start_ns)) >= self.timeout {
+                bail!("{failure} within {:?}: {reason:#}", self.timeout);
+            }
+            time::sleep(POLL_PAUSE).await;
+        }
+    }
+}

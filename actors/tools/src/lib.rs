@@ -1,0 +1,35 @@
+//! The command line, and the tools that work on data files or running servers.
+
+#![allow(missing_docs)]
+
+pub mod arguments;
+mod check_aof;
+mod check_rdb;
+mod cluster;
+mod convert;
+pub mod copy_engine;
+mod copy_log;
+pub mod engines;
+mod folder;
+mod follow;
+mod group;
+mod group_view;
+pub mod health;
+mod help;
+pub mod load;
+pub mod local_cluster;
+pub mod meeting;
+mod moment;
+pub mod other_server;
+mod permissions;
+pub mod print_config;
+mod rebuild_manifest;
+mod remote;
+pub mod sources;
+mod subcommands;
+mod tls_options;
+mod tool;
+mod torn_tail;
+pub mod upgrade_order;
+mod url;
+mod usage;

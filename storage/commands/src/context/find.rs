@@ -1,0 +1,61 @@
+//! Looking a key up for a command: expiry, the access field, hits and misses, in one visit to the key's shard.
+#![allow(unsafe_code)]
+
+use super::Context;
+use simurgh_keyspace::expiry::remove_expired;
+use simurgh_keyspace::notify::Class;
+use simurgh_keyspace::occupied::Occupied;
+use simurgh_protocol::Reply;
+use simurgh_protocol::command::Origin;
+use simurgh_values::primitives::key_hash::Key;
+
+/// The side effects of a lookup.
+#[derive(Clone, Copy)]
+pub(super) struct Traces {
+    /// The access field notes the use.
+    pub access: bool,
+    /// The hit or miss is counted.
+    pub count: bool,
+    /// A miss is a keyspace event.
+    pub event: bool,
+}
+
+impl Traces {
+    pub const NONE: Self = Self { access: false, count: false, event: false };
+    pub const WRITE: Self = Self { access: true, ..Self::NONE };
+    pub const READ: Self = Self { access: true, count: true, event: true };
+}
+
+impl Context<'_> {
+    /// Finds a key that has not expired. An expired one is removed, unless the keyspace stands still.
+    #[inline(always)]
+    pub(super) fn find(&mut self, key: &Key<'_>, traces: Traces) -> (Option<Occupied<'_>>, &mut Reply) {
+        let shard = self.shards.shard(self.layout.shard_of(key));
+        let events = || if self.origin == Origin::Replay { Class::NONE } else { self.settings.events };
+        if let Some(mut entry) = shard.database_mut(self.database).occupied(key) {
+            let is_due = entry.view().expires_at().is_some_and(|at| at <= self.now_ms);
+            if !is_due || self.origin == Origin::Replay || self.effects.shows_expired {
+                if traces.access && !self.no_touch {
+                    let before = entry.view().access();
+                    let access = self.settings.access.used(before, self.now_ms, || self.random.unit());
+                    if access != before {
+                        entry.set_access(access);
+                    }
+                }
+                // To return `entry` itself would keep the shard borrowed on the other paths too.
+                let spot = entry.into_spot();
+                shard.stats.hits += u64::from(traces.count);
+                // SAFETY: the spot was found above in this database, and the shard has been borrowed since without a key changing.
+                return (Some(unsafe { Occupied::at(shard.databases.open_mut(), spot, key.hash) }), self.reply);
+            }
+            if !self.effects.keeps_expired {
+                remove_expired(shard, self.effects, events(), self.database, key);
+            }
+        }
+        shard.stats.misses += u64::from(traces.count);
+        if traces.event {
+            self.effects.tell(events(), Class::KEY_MISS, "keymiss", self.database, key.bytes);
+        }
+        (None, self.reply)
+    }
+}

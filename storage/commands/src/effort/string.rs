@@ -1,0 +1,81 @@
+//! Estimates for strings and bitmaps.
+
+use super::request::{EstimatedRequest, count_at, integer_at};
+use super::size::{BYTES_PER_STEP, DECODED_BYTES_PER_STEP, long_steps};
+use crate::bitmap::range::{OffsetUnit, bits};
+use simurgh_protocol::Args;
+use simurgh_protocol::command::DataCommand;
+use simurgh_protocol::number::parse_i64;
+use simurgh_protocol::shared_bytes::SharedBytes;
+use std::ops::Range;
+
+/// How far BITPOS is tried out. A search that gets further costs about as much as a thread.
+const PROBED_BYTES: usize = 256 * 1024;
+
+fn length(request: &mut EstimatedRequest<'_, '_>, at: usize) -> Option<usize> {
+    Some(request.entry(at)?.string().ok()?.text_length())
+}
+
+/// The bytes that `[start [end [BYTE | BIT]]]` picks, from argument `at` on.
+fn picked_bytes(args: &Args<'_>, at: usize, length: usize) -> Option<Range<usize>> {
+    let start = integer_at(args, at).unwrap_or(0);
+    let end = integer_at(args, at + 1).unwrap_or(-1);
+    let (first, last) = bits(length, start, end, OffsetUnit::parse(args, at + 2).ok()?)?;
+    Some(first / 8..last / 8 + 1)
+}
+
+pub(super) fn range(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
+    let length = length(request, 1).filter(|length| *length >= BYTES_PER_STEP)?;
+    Some(picked_bytes(&request.args, 2, length)?.len() / BYTES_PER_STEP)
+}
+
+pub(super) fn product(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
+    Some(length(request, 1)?.saturating_mul(length(request, 2)?) / DECODED_BYTES_PER_STEP)
+}
+
+pub(super) fn bit_search(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
+    let args = request.args;
+    let string = request.entry(1)?.shared()?;
+    let searched = string.get(picked_bytes(&args, 3, string.len())?)?;
+    let steps = searched.len() / BYTES_PER_STEP;
+    if steps < long_steps() {
+        return None;
+    }
+    let skipped = [if args.is(2, "0") { 0xff } else { 0 }; BYTES_PER_STEP];
+    let mut probed = searched.chunks_exact(BYTES_PER_STEP).take(PROBED_BYTES / BYTES_PER_STEP);
+    probed.all(|chunk| chunk == skipped).then_some(steps)
+}
+
+/// A string that outgrows its buffer may be copied as a whole.
+pub(super) fn growth(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
+    let end = end_of_write(request).filter(|end| end / BYTES_PER_STEP >= long_steps())?;
+    let string = request.entry(1).and_then(|entry| entry.shared());
+    let added = end.saturating_sub(string.map_or(0, |string| string.len()));
+    let touched = if added <= string.map_or(0, SharedBytes::spare) { added } else { end };
+    Some(touched / BYTES_PER_STEP)
+}
+
+/// About the length that the string needs for this write.
+#[expect(clippy::wildcard_enum_match_arm, reason = "only these commands have this effort")]
+fn end_of_write(request: &mut EstimatedRequest<'_, '_>) -> Option<usize> {
+    let args = request.args;
+    match request.command {
+        DataCommand::Append => length(request, 1)?.checked_add(args.at(2).len()),
+        DataCommand::Setrange => count_at(&args, 2)?.checked_add(args.at(3).len()),
+        DataCommand::Setbit => Some(count_at(&args, 2)? / 8 + 1),
+        DataCommand::Bitfield => {
+            let writes = (2..args.len()).filter(|at| args.is(*at, "SET") || args.is(*at, "INCRBY"));
+            writes.filter_map(|at| end_of_field(args.get(at + 1)?, args.get(at + 2)?)).max()
+        }
+        _ => None,
+    }
+}
+
+fn end_of_field(encoding: &[u8], offset: &[u8]) -> Option<usize> {
+    let width = parse_i64(encoding.get(1..)?)?;
+    let start = match offset.strip_prefix(b"#") {
+        Some(number) => parse_i64(number)?.checked_mul(width)?,
+        None => parse_i64(offset)?,
+    };
+    Some(usize::try_from(start.checked_add(width)?).ok()?.div_ceil(8))
+}

@@ -1,0 +1,56 @@
+//! With a storage engine: how much a command adds to its values, and when it may add no more.
+
+use super::residence::{each_needed_key, need_of};
+use crate::context::Context;
+use simurgh_keyspace::cold::Need;
+use simurgh_protocol::command::{Command, CommandFlags, DataCommand, KeyFlags, each_key};
+use simurgh_protocol::{Args, CommandError};
+
+/// A value or a word below this size is never refused, however small `maxmemory` is.
+const REFUSED_BYTES_MIN: u64 = 64 << 10;
+const TOO_LARGE: CommandError =
+    CommandError::Text("OOM the value takes half of 'maxmemory', which is the most that one key may take");
+
+/// Whether the command may add more than its words bring, as SETBIT and SUNIONSTORE do.
+pub(super) fn may_amplify(command: DataCommand, args: &Args<'_>) -> bool {
+    command.spec().flags.contains(CommandFlags::WRITE) && need_of(Command::Data(command), args) == Need::Value
+}
+
+/// The memory of the keys that the command names.
+pub(super) fn named_memory(command: DataCommand, cx: &mut Context<'_>, args: &Args<'_>) -> u64 {
+    let mut bytes = 0;
+    each_needed_key(Command::Data(command), args, (cx.database, cx.layout.databases), |database, word, _| {
+        bytes += memory_of(cx, args, database, word);
+    });
+    bytes
+}
+
+fn memory_of(cx: &mut Context<'_>, args: &Args<'_>, database: usize, word: usize) -> u64 {
+    let key = if word == 1 { cx.first_key(args) } else { cx.key(args.at(word)) };
+    cx.shard_of(&key).database(database).get(&key).map_or(0, |entry| entry.memory() as u64)
+}
+
+/// A value must stay small enough to be loaded again, beside a copy that a checkpoint encodes. `memory` is [`named_memory`], or 0
+/// for a command that replaces its values.
+pub(super) fn check_growth(
+    command: DataCommand,
+    cx: &mut Context<'_>,
+    args: &Args<'_>,
+    memory: u64,
+) -> Result<(), CommandError> {
+    let (spec, limit) = (command.spec(), (cx.settings.memory_max / 2).max(REFUSED_BYTES_MIN));
+    if cx.settings.memory_max == 0 || !spec.flags.contains(CommandFlags::WRITE) || cx.is_repeating() {
+        return Ok(());
+    }
+    let adds = spec.flags.contains(CommandFlags::DENYOOM);
+    let mut is_refused = adds && args.from(2).any(|word| word.len() as u64 > limit);
+    if memory > limit && spec.takes_one_key() {
+        is_refused |= adds;
+    } else if memory > limit {
+        // The handler reports a request whose keys cannot be found.
+        let _ = each_key(spec, args, |key| {
+            is_refused |= key.flags.contains(KeyFlags::INSERT) && memory_of(cx, args, cx.database, key.index) > limit;
+        });
+    }
+    if is_refused { Err(TOO_LARGE) } else { Ok(()) }
+}

@@ -1,0 +1,209 @@
+//! With a storage engine: loads the keys that a command names before its handler runs, so that each command keeps its one
+//! implementation.
+
+use super::growth::{check_growth, may_amplify, named_memory};
+use crate::context::Context;
+use simurgh_keyspace::cold::{Backlog, EngineMistake, LoadError, Need};
+use simurgh_protocol::command::{Command, CommandFlags, ConnectionCommand, DataCommand, Origin, each_key};
+use simurgh_protocol::number::parse_i64;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_values::primitives::key_hash::Key;
+
+/// Whether the command only looks at a key's type and expiry, moves the key within its database, or replaces it.
+fn needs_only_heads(command: Command, args: &Args<'_>) -> bool {
+    use DataCommand::*;
+    match command {
+        Command::Data(Set) => {
+            !(3..args.len()).any(|at| ["GET", "IFEQ", "IFNE", "IFDEQ", "IFDNE"].iter().any(|it| args.is(at, it)))
+        }
+        Command::Data(data) => matches!(
+            data,
+            Exists
+                | Type
+                | Touch
+                | Ttl
+                | Pttl
+                | Expiretime
+                | Pexpiretime
+                | Expire
+                | Pexpire
+                | Expireat
+                | Pexpireat
+                | Persist
+                | Del
+                | Unlink
+                | Rename
+                | Renamenx
+                | Setex
+                | Psetex
+                | Setnx
+                | Mset
+                | Msetnx
+        ),
+        Command::Connection(connection) => connection == ConnectionCommand::Watch,
+        Command::Server(_) | Command::Plugin(_) => false,
+    }
+}
+
+/// How much of its keys a command needs.
+#[must_use]
+#[inline]
+pub fn need_of(command: Command, args: &Args<'_>) -> Need {
+    if needs_only_heads(command, args) { Need::Head } else { Need::Value }
+}
+
+/// Calls `with` for the database, the word and the need of each key that a command names. It has the right number of words.
+pub fn each_needed_key(
+    command: Command,
+    args: &Args<'_>,
+    (database, databases): (usize, usize),
+    mut with: impl FnMut(usize, usize, Need),
+) {
+    let need = need_of(command, args);
+    if command.spec().takes_one_key() {
+        with(database, 1, need);
+    } else if matches!(command, Command::Data(DataCommand::Xread | DataCommand::Xreadgroup))
+        && (1..args.len()).filter(|at| args.is(*at, "STREAMS")).nth(1).is_some()
+    {
+        // A group may have the name of the keyword. Such a request holds all shards.
+        (1..args.len()).for_each(|word| with(database, word, need));
+    } else {
+        // The handler reports a request whose keys cannot be found.
+        let _ = each_key(command.spec(), args, |key| with(database, key.index, need));
+    }
+    let mut in_other = |word: usize, number: usize| {
+        let other = parse_i64(args.at(number)).and_then(|other| usize::try_from(other).ok());
+        other.filter(|other| *other < databases).into_iter().for_each(|other| with(other, word, Need::Head));
+    };
+    if command == Command::Data(DataCommand::Move) {
+        in_other(1, 2);
+    } else if command == Command::Data(DataCommand::Copy) {
+        (4..args.len()).filter(|at| args.is(at - 1, "DB")).for_each(|at| in_other(2, at));
+    }
+}
+
+impl Context<'_> {
+    /// Makes a key resident in the client's database. A handler calls this for a key that its command does not name.
+    pub fn load(&mut self, key: &Key<'_>, need: Need) -> Result<(), CommandError> {
+        let has_run_before = matches!(self.origin, Origin::Replay | Origin::Primary) || self.settings.is_migrating;
+        let need = if need == Need::Value && has_run_before { Need::ValueAtAnySize } else { need };
+        self.database_of(key).load(key, need).map_err(|error| self.fail_to_load(error))
+    }
+
+    /// The error for the client. A command of a file or a primary must not be skipped, so its caller is told too.
+    #[cold]
+    pub(crate) fn fail_to_load(&mut self, error: LoadError) -> CommandError {
+        if matches!(self.origin, Origin::Replay | Origin::Primary) {
+            self.effects.failed_load = Some(Box::new(error.clone()));
+        }
+        error.into()
+    }
+
+    /// Makes the keys that a command names resident. Returns the word of its key if it names only one.
+    pub fn load_named(&mut self, command: Command, args: &Args<'_>) -> Result<Option<usize>, CommandError> {
+        let place = (self.database, self.layout.databases);
+        let (mut are_resident, mut count, mut only) = (true, 0, 0);
+        each_needed_key(command, args, place, |database, word, need| {
+            let key = if word == 1 { self.first_key(args) } else { self.key(args.at(word)) };
+            let shard = self.shard_of(&key);
+            shard.stats.engine_lookups += 1;
+            are_resident &= shard.database(database).is_resident(&key, need);
+            (count, only) = (count + 1, word);
+        });
+        let is_skipped = self.origin == Origin::Script && EngineMistake::UndeclaredKeySkipped.is_planted();
+        if !are_resident && !is_skipped {
+            self.load_all(command, args)?;
+        }
+        Ok((count == 1).then_some(only))
+    }
+
+    #[cold]
+    fn load_all(&mut self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
+        let mut keys = Vec::new();
+        each_needed_key(command, args, (self.database, self.layout.databases), |database, word, need| {
+            keys.push((database, self.key(args.at(word)), need));
+        });
+        keys.iter().for_each(|(database, key, _)| self.shard_of(key).database_mut(*database).trim_absent_keys());
+        keys.iter().try_for_each(|(database, key, need)| self.in_database(*database, |cx| cx.load(key, *need)))
+    }
+}
+
+/// Whether the command only reads the key in its first argument.
+#[must_use]
+#[inline]
+pub fn reads_one_key(command: DataCommand) -> bool {
+    command.spec().flags.contains(CommandFlags::READONLY) && command.spec().takes_one_key()
+}
+
+/// Runs a handler on resident keys.
+#[inline]
+pub(super) fn run_resident(
+    command: DataCommand,
+    cx: &mut Context<'_>,
+    args: &Args<'_>,
+    run: fn(DataCommand, &mut Context<'_>, &Args<'_>) -> Result<(), CommandError>,
+) -> Result<(), CommandError> {
+    if reads_one_key(command) {
+        let (key, number) = (cx.first_key(args), cx.database);
+        let shard = cx.shard_of(&key);
+        if shard.database(number).is_plainly_readable(&key) {
+            shard.stats.engine_lookups += 1;
+            return run(command, cx, args);
+        }
+    }
+    load_and_run(command, cx, args, run)
+}
+
+/// Loads the keys of a handler, runs it, and keeps the journal of a large value that it changes.
+#[inline(never)]
+fn load_and_run(
+    command: DataCommand,
+    cx: &mut Context<'_>,
+    args: &Args<'_>,
+    run: fn(DataCommand, &mut Context<'_>, &Args<'_>) -> Result<(), CommandError>,
+) -> Result<(), CommandError> {
+    let only = cx.load_named(Command::Data(command), args)?;
+    let memory = may_amplify(command, args).then(|| named_memory(command, cx, args));
+    check_growth(command, cx, args, memory.unwrap_or(0))?;
+    let key = only
+        .filter(|_| !searches_value(command))
+        .map(|word| if word == 1 { cx.first_key(args) } else { cx.key(args.at(word)) });
+    let large = key.filter(|key| cx.database_of(key).cold.as_mut().is_some_and(|cold| cold.begin_journal(key)));
+    let result = match large {
+        Some(key) => run_journaled(command, cx, args, &key, run),
+        None => run(command, cx, args),
+    };
+    if let Some(tier) = cx.layout.tier.as_ref().filter(|_| cx.effects.is_recorded() || cx.effects.is_replaced()) {
+        let grown = memory.map_or(0, |before| named_memory(command, cx, args).saturating_sub(before));
+        let written_bytes = grown.max(args.from(0).map(|word| word.len() as u64 + 8).sum());
+        tier.add_backlog(Backlog { written_bytes, ..Backlog::default() });
+    }
+    result
+}
+
+/// Whether the command's time grows with the value. In a journal, every load of the value would spend that time again.
+fn searches_value(command: DataCommand) -> bool {
+    matches!(command, DataCommand::Lrem | DataCommand::Linsert | DataCommand::Lset)
+}
+
+#[cold]
+fn run_journaled(
+    command: DataCommand,
+    cx: &mut Context<'_>,
+    args: &Args<'_>,
+    key: &Key<'_>,
+    run: fn(DataCommand, &mut Context<'_>, &Args<'_>) -> Result<(), CommandError>,
+) -> Result<(), CommandError> {
+    cx.effects.captured = Some(Vec::new());
+    let result = run(command, cx, args);
+    let mut records = cx.effects.captured.take().unwrap_or_default();
+    if cx.effects.is_recorded() && !cx.effects.is_replaced() {
+        records.push(args.from(0).map(<[u8]>::to_vec).collect());
+    }
+    // The client may have used a name that `rename-command` has given.
+    let name = command.spec().name.split('|').next().unwrap_or_default();
+    records.iter_mut().filter(|words| words[0] == args.at(0)).for_each(|words| words[0] = name.into());
+    let now_ms = cx.now_ms;
+    cx.database_of(key).cold.iter_mut().for_each(|cold| cold.end_journal(key, now_ms, &records));
+    result
+}

@@ -1,0 +1,43 @@
+//! SSCAN: incremental iteration over a set.
+//!
+//! A packed set is returned in one call, as in Redis; a table in steps with the guarantee of `dict.rs`.
+
+use crate::context::Context;
+use crate::scan::found::ScanResults;
+use crate::scan::options::ScanOptions;
+use crate::scan::parse_cursor;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_values::packed::listpack::Item;
+use simurgh_values::set::{Set, SetShape};
+
+/// `SSCAN key cursor [MATCH pattern] [COUNT count]`: the next cursor, 0 at the end, and some members.
+pub fn sscan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let mut cursor = parse_cursor(args.at(2)).ok_or(CommandError::InvalidCursor)?;
+    let key = cx.first_key(args);
+    let (set, reply) = cx.look::<Set>(&key)?;
+    let mut found = ScanResults::new(reply.protocol());
+    match set {
+        None => cursor = 0,
+        Some(set) => {
+            let options = ScanOptions::parse(args, 3, |index| ScanOptions::without_values(args, index))?;
+            cursor = walk(&set, cursor, &options, &mut found);
+        }
+    }
+    found.answer(cursor, reply);
+    Ok(())
+}
+
+/// Walks on from `cursor` until enough members were seen; the next cursor.
+fn walk(set: &Set, cursor: u64, options: &ScanOptions, found: &mut ScanResults) -> u64 {
+    fn meet(found: &mut ScanResults, member: &Item<'_>, options: &ScanOptions) {
+        found.meet(member, options, |reply| {
+            member.write_to(reply);
+            1
+        });
+    }
+    let SetShape::Table(table) = set.shape() else {
+        set.iter().for_each(|item| meet(found, &item, options));
+        return 0;
+    };
+    found.walk(cursor, options, |found, cursor| table.scan(cursor, |member| meet(found, &Item::Bytes(member), options)))
+}

@@ -1,0 +1,145 @@
+//! SORT and SORT_RO: the elements of a list, a set or a sorted set, in order.
+//!
+//! Commands: <https://redis.io/docs/latest/commands/sort/>. The keys that BY and GET name follow from the elements, so
+//! all shards are held. Elements that compare equal are in the order of their texts, so that a replay stores the same
+//! list. If hash fields were used, the outcome is recorded instead, because fields can expire. So it is after BY with
+//! ALPHA, whose ties Redis and Valkey leave in another order.
+
+mod options;
+mod order;
+mod pattern;
+#[cfg(test)]
+mod tests;
+
+use crate::context::Context;
+use options::SortOptions;
+use pattern::SortPattern;
+use simurgh_keyspace::notify::Class;
+use simurgh_protocol::command::Origin;
+use simurgh_protocol::{Args, CommandError};
+use simurgh_values::collection::Collection;
+use simurgh_values::list::{List, ListEnd, ListLimit};
+use simurgh_values::packed::listpack::Item;
+use simurgh_values::primitives::key_hash::Key;
+use std::ops::Range;
+
+/// `SORT key [BY pattern] [LIMIT offset count] [GET pattern ...] [ASC | DESC] [ALPHA] [STORE destination]`: the elements, or how many
+/// were stored.
+pub fn sort(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let options = SortOptions::parse(args, true)?;
+    run(cx, args, &options)
+}
+
+/// `SORT_RO key [...]`: as SORT, without STORE.
+pub fn sort_ro(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let options = SortOptions::parse(args, false)?;
+    run(cx, args, &options)
+}
+
+fn run(cx: &mut Context<'_>, args: &Args<'_>, options: &SortOptions<'_>) -> Result<(), CommandError> {
+    let key = cx.first_key(args);
+    let picked = &pick(cx, &key, options)?;
+    options.get.iter().try_for_each(|pattern| pattern.load(cx, picked))?;
+    match options.store {
+        Some(destination) => store(cx, &cx.key(destination), picked, options),
+        None => answer(cx, picked, options),
+    }
+    Ok(())
+}
+
+/// The elements that LIMIT picks, in the order asked for.
+fn pick(cx: &mut Context<'_>, key: &Key<'_>, options: &SortOptions<'_>) -> Result<Vec<Vec<u8>>, CommandError> {
+    let must_repeat = options.store.is_some() || cx.origin == Origin::Script;
+    let Some(entry) = cx.read(key) else { return Ok(Vec::new()) };
+    let collection = entry.collection().ok_or(CommandError::WrongType)?;
+    let (length, picked) = (collection.len(), options.range(collection.len()));
+    // A set's own order would differ between two runs of a script, or in a replay.
+    let needs_order = must_repeat && matches!(*collection, Collection::Set(_));
+    if options.is_unsorted() && !needs_order {
+        return elements(&collection, picked, options.is_descending);
+    }
+    let all = elements(&collection, 0..length, false)?;
+    options.by.iter().try_for_each(|pattern| pattern.load(cx, &all))?;
+    let mut sorted =
+        if options.is_unsorted() { order::by_text(all, options.is_descending) } else { order::sort(cx, all, options)? };
+    sorted.truncate(picked.end);
+    sorted.drain(..picked.start);
+    Ok(sorted)
+}
+
+/// Copies the elements of these ranks in the collection's own order, or in the reverse one.
+fn elements(collection: &Collection, ranks: Range<usize>, is_reversed: bool) -> Result<Vec<Vec<u8>>, CommandError> {
+    let mut copies = Vec::with_capacity(ranks.len());
+    let mut copy = |item: Item<'_>| copies.push(item.to_vec());
+    // A set has no order to be reversed.
+    let is_reversed = is_reversed && !matches!(collection, Collection::Set(_));
+    let ranks = if is_reversed { collection.len() - ranks.end..collection.len() - ranks.start } else { ranks };
+    match collection {
+        Collection::List(list) => list.for_each_from(ranks.start, ListEnd::Back, ranks.len(), copy),
+        Collection::SortedSet(set) => set.members(ranks).for_each(|(member, _)| copy(member)),
+        Collection::Set(set) => set.iter().skip(ranks.start).take(ranks.len()).for_each(copy),
+        Collection::Hash(_) | Collection::Stream(_) | Collection::Extension(_) => return Err(CommandError::WrongType),
+    }
+    if is_reversed {
+        copies.reverse();
+    }
+    Ok(copies)
+}
+
+/// Answers with the elements, or with what GET finds for each.
+fn answer(cx: &mut Context<'_>, elements: &[Vec<u8>], options: &SortOptions<'_>) {
+    cx.reply.array(elements.len() * options.get.len().max(1));
+    for element in elements {
+        if options.get.is_empty() {
+            cx.reply.bulk(element);
+        }
+        for pattern in &options.get {
+            match pattern.look_up(cx, element) {
+                Some(value) => cx.reply.bulk(&value),
+                None => cx.reply.null(),
+            }
+        }
+    }
+}
+
+/// Stores what [`answer`] would answer, empty texts in the place of nulls, and answers how many there are.
+fn store(cx: &mut Context<'_>, destination: &Key<'_>, elements: &[Vec<u8>], options: &SortOptions<'_>) {
+    let found: Vec<Vec<u8>> = elements
+        .iter()
+        .flat_map(|element| options.get.iter().map(move |pattern| (pattern, element)))
+        .map(|(pattern, element)| pattern.look_up(cx, element).unwrap_or_default().into_owned())
+        .collect();
+    let stored = if options.get.is_empty() { elements } else { &found };
+    let limit = ListLimit::new(&cx.settings.packing);
+    let list = List::of_items(stored.iter().map(Item::from), limit);
+    let was_there = cx.peek(destination).is_some();
+    let is_changed = cx.replace(destination, Collection::List(list));
+    if is_changed {
+        cx.effects.change_many((stored.len() as u64).saturating_sub(1));
+        cx.changed(destination);
+    }
+    if stored.is_empty() {
+        if was_there {
+            cx.notify(Class::GENERIC, "del", destination);
+        }
+    } else {
+        if !was_there {
+            cx.notify(Class::NEW, "new", destination);
+        }
+        cx.notify(Class::LIST, "sortstore", destination);
+    }
+    let may_tie = options.is_alphabetic && options.by.is_some();
+    if is_changed && (may_tie || options.patterns().any(SortPattern::is_of_field)) {
+        log_outcome(cx, destination, stored);
+    }
+    cx.reply.count(stored.len());
+}
+
+fn log_outcome(cx: &mut Context<'_>, destination: &Key<'_>, stored: &[Vec<u8>]) {
+    cx.log_instead(&[b"DEL", destination.bytes]);
+    if !stored.is_empty() {
+        let words: Vec<&[u8]> =
+            [b"RPUSH", destination.bytes].into_iter().chain(stored.iter().map(Vec::as_slice)).collect();
+        cx.log_instead(&words);
+    }
+}

@@ -1,0 +1,69 @@
+//! ZSCAN: incremental iteration over a sorted set.
+//!
+//! A packed set is returned in one call, as in Redis; a large one in steps with the guarantee of `dict.rs`. Its scores
+//! come with 17 digits, as Redis writes them here and nowhere else.
+
+use crate::context::Context;
+use crate::scan::found::ScanResults;
+use crate::scan::options::ScanOptions;
+use crate::scan::parse_cursor;
+use simurgh_protocol::number::{format_f64, format_f64_17};
+use simurgh_protocol::{Args, CommandError};
+use simurgh_values::packed::listpack::Item;
+use simurgh_values::packed::packed_or::PackedForm;
+use simurgh_values::sorted_set::SortedSet;
+
+/// The options of ZSCAN.
+struct ZscanOptions {
+    common: ScanOptions,
+    has_scores: bool,
+}
+
+impl ZscanOptions {
+    fn parse(args: &Args<'_>) -> Result<Self, CommandError> {
+        let mut has_scores = true;
+        let common = ScanOptions::parse(args, 3, |index| {
+            // Valkey has brought it.
+            if args.is(index, "NOSCORES") {
+                has_scores = false;
+                return Ok(1);
+            }
+            ScanOptions::without_values(args, index)
+        })?;
+        Ok(Self { common, has_scores })
+    }
+}
+
+/// `ZSCAN key cursor [MATCH pattern] [COUNT count] [NOSCORES]`: the next cursor, 0 at the end, and some members with their scores.
+pub fn zscan(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError> {
+    let mut cursor = parse_cursor(args.at(2)).ok_or(CommandError::InvalidCursor)?;
+    let key = cx.first_key(args);
+    let (set, reply) = cx.look::<SortedSet>(&key)?;
+    let mut found = ScanResults::new(reply.protocol());
+    match set {
+        None => cursor = 0,
+        Some(set) => cursor = walk(&set, cursor, &ZscanOptions::parse(args)?, &mut found),
+    }
+    found.answer(cursor, reply);
+    Ok(())
+}
+
+/// Walks on from `cursor` until enough members were seen; the next cursor.
+fn walk(set: &SortedSet, cursor: u64, options: &ZscanOptions, found: &mut ScanResults) -> u64 {
+    let meet = |found: &mut ScanResults, member: Item<'_>, score: &dyn Fn() -> String| {
+        found.meet(&member, &options.common, |reply| {
+            member.write_to(reply);
+            if options.has_scores {
+                reply.bulk(score().as_bytes());
+            }
+            1 + usize::from(options.has_scores)
+        });
+    };
+    let PackedForm::Large(ranked) = set.0.get() else {
+        set.members(0..set.len()).for_each(|(member, score)| meet(found, member, &|| format_f64(score)));
+        return 0;
+    };
+    found.walk(cursor, &options.common, |found, cursor| {
+        ranked.scan(cursor, |member| meet(found, Item::Bytes(member.member()), &|| format_f64_17(member.score())))
+    })
+}

@@ -1,0 +1,148 @@
+//! The keys of records. Numbers are big-endian, so that records lie in their order.
+
+use sha2::{Digest, Sha256};
+use simurgh_engines::KeyRange;
+use simurgh_values::primitives::key_hash::Key;
+use std::ops::RangeInclusive;
+
+/// It sorts before every space.
+pub(crate) const ROOT: &[u8] = &[0];
+/// The lowest number of a space.
+pub const FIRST_SPACE: u64 = 1 << 62;
+/// A longer key is replaced by its SHA-256, and stands in the record's value.
+const KEY_BYTES_MAX: usize = 128;
+
+const COUNTS: u8 = b'c';
+const DUE: u8 = b'd';
+const HEAD: u8 = b'h';
+const PART: u8 = b'p';
+const SUMMARY: u8 = b's';
+/// The bytes of the space and of the letter behind it.
+const PREFIX_BYTES: usize = 9;
+
+fn prefix(space: u64, letter: u8, numbers: &[u64]) -> Vec<u8> {
+    let mut bytes = Vec::with_capacity(64);
+    bytes.extend_from_slice(&space.to_be_bytes());
+    bytes.push(letter);
+    numbers.iter().for_each(|number| bytes.extend_from_slice(&number.to_be_bytes()));
+    bytes
+}
+
+pub(crate) fn is_long(key: &[u8]) -> bool {
+    key.len() > KEY_BYTES_MAX
+}
+
+/// The sum of a long key is padded beyond the length of any short key, so that it cannot be mistaken for one.
+fn with_key(mut bytes: Vec<u8>, key: &[u8]) -> Vec<u8> {
+    if is_long(key) {
+        let end = bytes.len() + KEY_BYTES_MAX + 1;
+        bytes.extend_from_slice(&Sha256::digest(key));
+        bytes.resize(end, 0);
+    } else {
+        bytes.extend_from_slice(key);
+    }
+    bytes
+}
+
+/// Splits the next number off the front.
+fn number_in(bytes: &[u8]) -> Option<(u64, &[u8])> {
+    bytes.split_first_chunk().map(|(number, rest)| (u64::from_be_bytes(*number), rest))
+}
+
+/// The space of a record. `None` for the root.
+pub fn space_of(record_key: &[u8]) -> Option<u64> {
+    number_in(record_key).map(|(space, _)| space)
+}
+
+pub fn whole_space(space: u64) -> KeyRange {
+    KeyRange::prefix(&space.to_be_bytes())
+}
+
+pub fn spaces_from(space: u64) -> KeyRange {
+    KeyRange::starting_at(space.to_be_bytes().to_vec())
+}
+
+pub fn head(space: u64, key: &Key<'_>) -> Vec<u8> {
+    with_key(prefix(space, HEAD, &[key.hash]), key.bytes)
+}
+
+pub fn heads(space: u64, hashes: &RangeInclusive<u64>) -> KeyRange {
+    let end = match hashes.end().checked_add(1) {
+        Some(end) => prefix(space, HEAD, &[end]),
+        None => prefix(space, HEAD + 1, &[]),
+    };
+    KeyRange::new(prefix(space, HEAD, &[*hashes.start()]), end)
+}
+
+/// The hash in a head's record key, and the key unless it is long.
+pub fn split_head(record_key: &[u8]) -> Option<(u64, &[u8])> {
+    number_in(record_key.get(PREFIX_BYTES..)?)
+}
+
+pub fn part(space: u64, value: u64, number: u32) -> Vec<u8> {
+    prefix(space, PART, &[value, number.into()])
+}
+
+/// Orders times before 1970 first.
+fn ordered(at_ms: i64) -> u64 {
+    at_ms.cast_unsigned() ^ (1 << 63)
+}
+
+pub fn due(space: u64, at_ms: i64, key: &Key<'_>) -> Vec<u8> {
+    with_key(prefix(space, DUE, &[ordered(at_ms), key.hash]), key.bytes)
+}
+
+/// The value of a due record.
+pub fn due_value(key: &[u8]) -> Vec<u8> {
+    if is_long(key) { key.to_vec() } else { Vec::new() }
+}
+
+pub fn due_from(space: u64, at_ms: i64) -> KeyRange {
+    KeyRange::new(prefix(space, DUE, &[ordered(at_ms)]), prefix(space, DUE + 1, &[]))
+}
+
+/// The time and the key of a due record.
+pub fn split_due<'a>(record_key: &'a [u8], value: &'a [u8]) -> Option<(i64, Key<'a>)> {
+    let (time, rest) = number_in(record_key.get(PREFIX_BYTES..)?)?;
+    let (hash, key) = number_in(rest)?;
+    Some(((time ^ (1 << 63)).cast_signed(), Key { bytes: if is_long(key) { value } else { key }, hash }))
+}
+
+pub fn counts(space: u64, group: usize) -> Vec<u8> {
+    prefix(space, COUNTS, &[group as u64])
+}
+
+pub fn summary(space: u64) -> Vec<u8> {
+    prefix(space, SUMMARY, &[])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn due_records_lie_in_the_order_of_their_times_and_give_their_keys_back() {
+        let long = [b'k'; KEY_BYTES_MAX + 1];
+        for bytes in [&b""[..], &long[1..], &long] {
+            let key = Key { bytes, hash: 7 };
+            let times = [i64::MIN, -1, 0, 1, i64::MAX];
+            let records = times.map(|at| due(FIRST_SPACE, at, &key));
+            assert!(records.is_sorted());
+            for (record, at) in records.iter().zip(times) {
+                let value = due_value(bytes);
+                let (time, found) = split_due(record, &value).unwrap();
+                assert_eq!((time, found.bytes, found.hash), (at, bytes, 7));
+                assert!(due_from(FIRST_SPACE, at).contains(record));
+            }
+        }
+    }
+
+    #[test]
+    fn a_range_of_heads_includes_its_last_hash() {
+        for hash in [0, 5, u64::MAX] {
+            let record = head(FIRST_SPACE, &Key { bytes: b"\xff\xff", hash });
+            assert!(heads(FIRST_SPACE, &(hash..=hash)).contains(&record));
+            assert_eq!(heads(FIRST_SPACE, &(1..=4)).contains(&record), (1..=4).contains(&hash));
+        }
+    }
+}

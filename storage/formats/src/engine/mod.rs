@@ -1,0 +1,39 @@
+//! The records that a storage engine holds. Each database has a *space*: a number that prefixes its records and is never reused.
+//!
+//! | record | key | value | file |
+//! | --- | --- | --- | --- |
+//! | root | fixed | the spaces, the hash's seed, and where the append-only file goes on | `root` |
+//! | head | space, hash, key | type, expiry and access field, and a small value | `head` |
+//! | part | space, value id, number | a piece of a large value, or commands that have changed it since | `journal` |
+//! | due | space, time, hash, key | a long key | `keys` |
+//! | counts | space, group of slots | the numbers of keys | `counts` |
+//! | summary | space | the bytes of data, and the histogram of sizes | `counts` |
+
+pub mod counts;
+pub mod head;
+pub mod journal;
+pub mod keys;
+pub mod root;
+
+use simurgh_engines::Error;
+use simurgh_values::codec::cursor::{Cursor, RdbFault};
+use simurgh_values::codec::length::{read_length, write_length};
+
+/// The error for a record that its engine has returned as sound.
+pub fn damaged(record: &str) -> Error {
+    Error::Damaged(format!("{record} is malformed"))
+}
+
+fn write_bytes(out: &mut Vec<u8>, bytes: &[u8]) {
+    write_length(out, bytes.len() as u64);
+    out.extend_from_slice(bytes);
+}
+
+fn read_bytes<'a>(cursor: &mut Cursor<'a>) -> Result<&'a [u8], RdbFault> {
+    let length = read_number(cursor)?;
+    cursor.take(length)
+}
+
+fn read_number<T: TryFrom<u64>>(cursor: &mut Cursor<'_>) -> Result<T, RdbFault> {
+    T::try_from(read_length(cursor)?).map_err(|_| RdbFault::TooLong)
+}

@@ -1,0 +1,9 @@
+//! Readers and writers of the file formats: RDB, the append-only file, and the records of a storage engine.
+
+#![allow(missing_docs)]
+
+pub mod aof;
+pub mod engine;
+#[cfg(test)]
+mod fixture;
+pub mod rdb;

@@ -1,0 +1,36 @@
+//! The snapshot format (RDB) and the related payload of DUMP and RESTORE. No I/O: bytes in, values out.
+//!
+//! ```text
+//! "REDIS0010" | "VALKEY080"                       9 bytes: server and version
+//! FA name value                                   auxiliary fields (string.rs)
+//! F5 text                                         a library of functions (functions.rs)
+//! FE database   FB keys expires                   start of a database (length.rs)
+//! [FC ms | FD s] [F8 idle | F9 freq] type key value
+//! FF crc64                                        end, and the sum of everything before it (crc64.rs)
+//! ```
+
+pub mod check;
+pub mod dump;
+pub mod front;
+pub mod functions;
+pub mod kind;
+pub mod missing;
+pub mod module;
+pub mod read;
+mod skip;
+pub mod value;
+pub mod write;
+pub mod ziplist;
+pub mod zipmap;
+
+pub use simurgh_values::codec::{crc64, cursor, length, lzf, string};
+
+/// The version that we write: what Redis 7.0 wrote, so every server from there on reads it, Valkey too.
+pub const VERSION_WRITTEN: u16 = 10;
+/// The newest version of Redis that we read: Redis 8.10's (8.2 writes 12).
+pub const REDIS_VERSION_MAX: u16 = 15;
+/// The versions of Valkey that we read. From 9.0 on it counts on its own, from 80.
+pub const VALKEY_VERSIONS: std::ops::RangeInclusive<u16> = 80..=80;
+
+/// The byte that stands before a value that is a string.
+pub const TYPE_STRING: u8 = 0;

@@ -1,0 +1,114 @@
+//! Module data in an RDB file. The module's name is packed into a number, and each item is tagged, so the data can be
+//! skipped without the module.
+//!
+//! ```text
+//! id                                  54 bits of name (nine letters of six bits each), 10 bits of version
+//! (1|2 length) | (3 4 bytes) | (4 8 bytes) | (5 string)           pieces
+//! 0                                   the end
+//! ```
+
+use super::skip::skip_string;
+use simurgh_extension::tag::{DOUBLE, END, FLOAT, SIGNED, STRING, UNSIGNED};
+use simurgh_values::codec::cursor::{Cursor, RdbFault};
+use simurgh_values::codec::length::read_length;
+use std::fmt;
+
+const LETTERS: &[u8; 64] = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+const NAME_LETTERS: u32 = 9;
+const VERSION_BITS: u32 = 10;
+
+/// Which module's type, by the number that stands for it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct ModuleType(pub u64);
+
+impl ModuleType {
+    /// The id of a name of nine letters and a version.
+    pub fn new(name: &str, version: u16) -> Self {
+        debug_assert_eq!(name.len(), NAME_LETTERS as usize);
+        let index = |letter| LETTERS.iter().position(|known| *known == letter).expect("a letter of a type's name");
+        let letters = name.bytes().fold(0, |id, letter| id << 6 | index(letter) as u64);
+        Self(letters << VERSION_BITS | u64::from(version))
+    }
+
+    /// The version of the type's encoding.
+    pub(crate) fn version(self) -> u64 {
+        self.0 % (1 << VERSION_BITS)
+    }
+
+    /// Whether both differ in their versions at most.
+    pub(crate) fn has_name_of(self, other: Self) -> bool {
+        self.0 >> VERSION_BITS == other.0 >> VERSION_BITS
+    }
+}
+
+impl fmt::Display for ModuleType {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        for letter in (0..NAME_LETTERS).rev() {
+            let index = (self.0 >> (VERSION_BITS + letter * 6)) & 63;
+            write!(f, "{}", char::from(LETTERS[index as usize]))?;
+        }
+        Ok(())
+    }
+}
+
+/// Skips the pieces of a value, and their end.
+pub(super) fn skip_pieces(cursor: &mut Cursor<'_>, string_bytes_max: usize) -> Result<(), RdbFault> {
+    loop {
+        match read_length(cursor)? {
+            END => return Ok(()),
+            SIGNED | UNSIGNED => {
+                read_length(cursor)?;
+            }
+            FLOAT => {
+                cursor.take(4)?;
+            }
+            DOUBLE => {
+                cursor.take(8)?;
+            }
+            STRING => skip_string(cursor, string_bytes_max)?,
+            _ => return Err(RdbFault::Module),
+        }
+    }
+}
+
+/// Skips what a module keeps beside the keys; returns whose it is.
+pub(super) fn skip_aux(cursor: &mut Cursor<'_>, string_bytes_max: usize) -> Result<ModuleType, RdbFault> {
+    let module = ModuleType(read_length(cursor)?);
+    // Whether it goes before or after the keys, as a piece of its own.
+    if read_length(cursor)? != UNSIGNED {
+        return Err(RdbFault::Module);
+    }
+    read_length(cursor)?;
+    skip_pieces(cursor, string_bytes_max)?;
+    Ok(module)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use simurgh_values::codec::string::STRING_BYTES_MAX;
+
+    /// The head of a vector set in a file of Redis 8.10.2.
+    const VECTOR_SET: &[u8] = b"\x81\xbd\xe7-\xa2\xbb\x1e\xb4\0";
+
+    #[test]
+    fn a_name_is_read_out_of_its_number() {
+        let id = read_length(&mut Cursor::new(VECTOR_SET)).unwrap();
+        assert_eq!(ModuleType(id).to_string(), "vectorset");
+        assert_eq!(ModuleType::new("vectorset", 0), ModuleType(id));
+        assert_eq!(ModuleType(0).to_string(), "AAAAAAAAA");
+        assert_eq!(ModuleType(u64::MAX).to_string(), "_________");
+    }
+
+    #[test]
+    fn data_is_skipped_to_its_end_and_not_beyond() {
+        let pieces = b"\x01\x05\x02@\x64\x03abcd\x04abcdefgh\x05\x02hi\x00rest";
+        let mut cursor = Cursor::new(pieces);
+        skip_pieces(&mut cursor, STRING_BYTES_MAX).unwrap();
+        assert_eq!(cursor.consumed(), pieces.len() - 4);
+        for cut in 0..pieces.len() - 4 {
+            assert_eq!(skip_pieces(&mut Cursor::new(&pieces[..cut]), STRING_BYTES_MAX), Err(RdbFault::Short));
+        }
+        assert_eq!(skip_pieces(&mut Cursor::new(b"\x06"), STRING_BYTES_MAX), Err(RdbFault::Module));
+    }
+}

@@ -1,0 +1,437 @@
+//! Reads an RDB file, chunk by chunk: what Redis up to version 15 (8.10) and Valkey 80 (9.1) write. A key of a
+//! missing type is reported, never skipped: that would be silent data loss. Function libraries
+//! are returned with their source, and module data with the module's name.
+//!
+//! [`RdbReader::next_raw`] finds an entry without building its value ([`RawKey::build`] does, wherever that is wanted);
+//! [`RdbReader::next_item`] does both.
+//!
+//! Memory is bounded by the largest single entry, and nothing is allocated for a length before its bytes are there.
+//! Items are provisional until [`RdbItem::End`], when the checksum has been verified.
+
+mod error;
+
+pub use error::ReadError;
+
+use super::missing::MissingKey;
+use super::module::{self, ModuleType};
+use super::skip::skip_value;
+use super::value::{LoadOptions, LoadedValue, ValueRefusal, extension, kind, kind_in, read_value, refusal_of};
+use super::write::Access;
+use super::{REDIS_VERSION_MAX, VALKEY_VERSIONS};
+use simurgh_values::codec::crc64::crc64;
+use simurgh_values::codec::cursor::{Cursor, RdbFault};
+use simurgh_values::codec::length::read_length;
+use simurgh_values::codec::opcode;
+use simurgh_values::codec::string::read_string;
+use std::borrow::Cow;
+
+const HEADER_BYTES: usize = 9;
+const SUM_BYTES: usize = 8;
+/// Before this version files had no sum.
+const FIRST_VERSION_WITH_SUM: u16 = 5;
+
+/// Whether a file that begins with `front` is an RDB file (or an AOF file with one at its front), as far as can be told.
+pub fn is_rdb(front: &[u8]) -> bool {
+    front.starts_with(b"REDIS") || front.starts_with(b"VALKEY")
+}
+
+/// The program that compressed a file that begins with `front`, if one did.
+pub fn compressor(front: &[u8]) -> Option<&'static str> {
+    const SIGNATURES: [(&[u8], &str); 6] = [
+        (b"\x1f\x8b\x08", "gzip"),
+        (b"\x28\xb5\x2f\xfd", "zstd"),
+        (b"\xfd7zXZ", "xz"),
+        (b"BZh", "bzip2"),
+        (b"\x04\x22\x4d\x18", "lz4"),
+        (b"PK\x03\x04", "zip"),
+    ];
+    SIGNATURES.into_iter().find(|(signature, _)| front.starts_with(signature)).map(|(_, name)| name)
+}
+
+/// One entry of a file.
+#[derive(Debug, Clone)]
+pub enum RdbItem<'a> {
+    /// An auxiliary field.
+    Aux {
+        /// Its name.
+        name: Cow<'a, [u8]>,
+        /// Its value.
+        value: Cow<'a, [u8]>,
+    },
+    /// How many keys follow in this database: a hint for sizing, not to be trusted.
+    Resize {
+        /// The database.
+        database: u32,
+        /// Keys.
+        keys: u64,
+        /// Keys that expire.
+        expires: u64,
+    },
+    /// A library of functions.
+    Library {
+        /// Its text.
+        source: Cow<'a, [u8]>,
+    },
+    /// A key with its value.
+    Key {
+        /// The database.
+        database: u32,
+        /// The key.
+        key: Cow<'a, [u8]>,
+        /// The value.
+        value: LoadedValue<'a>,
+        /// When it expires, in ms since 1970; may have passed.
+        expire_at_ms: Option<i64>,
+        /// The key's idle time or frequency.
+        access: Access,
+    },
+    /// Data that a module keeps beside the keys; without the module it has no meaning.
+    ModuleAux {
+        /// Whose it is.
+        module: ModuleType,
+    },
+    /// The end; the sum fits.
+    End,
+}
+
+/// One entry of a file, a key's value not yet looked at.
+#[derive(Debug, Clone)]
+pub enum RawItem<'a> {
+    /// A key.
+    Key(RawKey<'a>),
+    /// A key of a type that this server does not have. Reading can go on behind it.
+    Missing {
+        /// The database.
+        database: u32,
+        /// The key and its type.
+        key: MissingKey,
+        /// When it expires, in ms since 1970; may have passed.
+        expire_at_ms: Option<i64>,
+        /// Where the entry begins in the file.
+        offset: u64,
+    },
+    /// Anything else.
+    Other(RdbItem<'a>),
+}
+
+/// A key whose value is still as it stands in the file.
+#[derive(Debug, Clone)]
+pub struct RawKey<'a> {
+    /// The database.
+    pub database: u32,
+    /// The key.
+    pub key: Cow<'a, [u8]>,
+    /// The value's type byte.
+    pub kind: u8,
+    /// The bytes behind key.
+    pub value: &'a [u8],
+    /// Their length without compression.
+    pub unpacked_bytes: usize,
+    /// When it expires, in ms since 1970; may have passed.
+    pub expire_at_ms: Option<i64>,
+    /// The key's idle time or frequency.
+    pub access: Access,
+    /// Where the entry begins in the file.
+    pub offset: u64,
+}
+
+/// Builds the value that [`RdbReader::next_raw`] found: `bytes` behind the type byte `kind`, of the entry at `offset`.
+pub fn build_value<'a>(
+    kind: u8,
+    bytes: &'a [u8],
+    offset: u64,
+    loading: &LoadOptions<'_>,
+) -> Result<LoadedValue<'a>, ReadError> {
+    let mut cursor = Cursor::new(bytes);
+    match read_value(kind, &mut cursor, loading) {
+        Ok(value) if cursor.consumed() == bytes.len() => Ok(value),
+        // The value does not end where its lengths say.
+        Ok(_) | Err(ValueRefusal::Fault(RdbFault::Short)) => {
+            Err(ReadError::Damaged { offset, fault: RdbFault::Packed })
+        }
+        Err(refusal) => Err(refused(refusal, offset)),
+    }
+}
+
+impl<'a> RawKey<'a> {
+    /// Builds the value.
+    pub fn build(self, loading: &LoadOptions<'_>) -> Result<RdbItem<'a>, ReadError> {
+        let value = build_value(self.kind, self.value, self.offset, loading)?;
+        let Self { database, key, expire_at_ms, access, .. } = self;
+        Ok(RdbItem::Key { database, key, value, expire_at_ms, access })
+    }
+}
+
+/// The reader of one file.
+#[derive(Debug, Default)]
+pub struct RdbReader {
+    buffer: Vec<u8>,
+    state: RdbReaderState,
+}
+
+/// Apart from the buffer, so that entries can borrow from that while this moves on.
+#[derive(Debug, Default)]
+struct RdbReaderState {
+    /// File offset of the buffer's first byte.
+    buffer_offset: u64,
+    /// How far the buffer is read.
+    scan: usize,
+    /// How far the buffer is summed. Long pieces are summed many times faster than short ones.
+    summed: usize,
+    /// Length of the buffer from which another look at the entry at `scan` pays.
+    look_again: usize,
+    sum: u64,
+    version: Option<u16>,
+    any_version: bool,
+    database: u32,
+    expire_at_ms: Option<i64>,
+    access: Access,
+    ended: bool,
+}
+
+/// The result of one step.
+enum RdbProgress<'a> {
+    Item(RawItem<'a>),
+    Advanced,
+    Starved,
+}
+
+impl RdbReader {
+    /// At the front of a file.
+    pub fn new() -> Self {
+        Self::default()
+    }
+
+    /// Reads files of versions that are not known, too.
+    pub fn take_any_version(&mut self) {
+        self.state.any_version = true;
+    }
+
+    /// Takes the file's next bytes. Call [`RdbReader::next_item`] until it has no more before feeding again.
+    pub fn feed(&mut self, bytes: &[u8]) {
+        self.state.sum_up(&self.buffer);
+        let RdbReaderState { buffer_offset, scan, look_again, summed, .. } = &mut self.state;
+        if *scan > self.buffer.len() / 2 {
+            self.buffer.drain(..*scan);
+            *buffer_offset += *scan as u64;
+            *look_again = look_again.saturating_sub(*scan);
+            (*scan, *summed) = (0, 0);
+        }
+        self.buffer.extend_from_slice(bytes);
+    }
+
+    /// The next entry, its value built as `loading` says; none when more bytes are needed, and after [`RdbItem::End`].
+    pub fn next_item(&mut self, loading: &LoadOptions<'_>) -> Result<Option<RdbItem<'_>>, ReadError> {
+        match self.next_raw(loading.string_bytes_max)? {
+            Some(RawItem::Key(raw)) => raw.build(loading).map(Some),
+            Some(RawItem::Missing { key, offset, .. }) => Err(ReadError::Missing { key, offset }),
+            Some(RawItem::Other(item)) => Ok(Some(item)),
+            None => Ok(None),
+        }
+    }
+
+    /// The next entry, with strings of at most `string_bytes_max`; none when more bytes are needed, and after [`RdbItem::End`].
+    pub fn next_raw(&mut self, string_bytes_max: usize) -> Result<Option<RawItem<'_>>, ReadError> {
+        let Self { buffer, state } = self;
+        if buffer.len() < state.look_again {
+            return Ok(None);
+        }
+        loop {
+            match state.step(buffer, string_bytes_max)? {
+                RdbProgress::Item(item) => return Ok(Some(item)),
+                RdbProgress::Advanced => {}
+                RdbProgress::Starved => return Ok(None),
+            }
+        }
+    }
+
+    /// The file has no more bytes: entries that were waiting for more can be read with [`RdbReader::next_item`] now.
+    pub fn finish(&mut self) {
+        self.state.look_again = 0;
+    }
+
+    /// Whether [`RdbItem::End`] came. If the file is at its end and this is false, it is truncated.
+    pub fn is_ended(&self) -> bool {
+        self.state.ended
+    }
+
+    /// How much of the file was read. After [`RdbItem::End`], the length of the RDB file.
+    pub fn offset(&self) -> u64 {
+        self.state.offset()
+    }
+
+    /// Bytes that were fed but not read: after [`RdbItem::End`], the records of an AOF file that begins with an RDB file.
+    pub fn rest(&self) -> &[u8] {
+        &self.buffer[self.state.scan..]
+    }
+}
+
+impl RdbReaderState {
+    fn offset(&self) -> u64 {
+        self.buffer_offset + self.scan as u64
+    }
+
+    /// Adds the newly consumed bytes to the checksum.
+    fn sum_up(&mut self, buffer: &[u8]) {
+        self.sum = crc64(self.sum, &buffer[self.summed..self.scan]);
+        self.summed = self.scan;
+    }
+
+    fn step<'a>(&mut self, buffer: &'a [u8], string_bytes_max: usize) -> Result<RdbProgress<'a>, ReadError> {
+        if self.ended {
+            return Ok(RdbProgress::Starved);
+        }
+        let rest = &buffer[self.scan..];
+        let Some(version) = self.version else { return self.step_header(rest) };
+        let offset = self.offset();
+        let mut cursor = Cursor::new(rest);
+        match self.read_entry(&mut cursor, version, string_bytes_max) {
+            Ok(step) => {
+                let entry = &rest[..cursor.consumed()];
+                if self.ended {
+                    self.sum_up(buffer);
+                    self.check_sum(entry)?;
+                }
+                self.scan += entry.len();
+                Ok(step)
+            }
+            Err(ValueRefusal::Fault(RdbFault::Short)) => {
+                // Looking again only after a good part more has come keeps large values from costing their square.
+                self.look_again = buffer.len() + rest.len() / 4;
+                Ok(RdbProgress::Starved)
+            }
+            Err(refusal) => Err(refused(refusal, offset)),
+        }
+    }
+
+    fn step_header(&mut self, rest: &[u8]) -> Result<RdbProgress<'static>, ReadError> {
+        let Some(header) = rest.get(..HEADER_BYTES) else { return Ok(RdbProgress::Starved) };
+        self.version = Some(read_header(header, self.any_version)?);
+        self.scan += HEADER_BYTES;
+        Ok(RdbProgress::Advanced)
+    }
+
+    fn read_entry<'a>(
+        &mut self,
+        cursor: &mut Cursor<'a>,
+        version: u16,
+        string_bytes_max: usize,
+    ) -> Result<RdbProgress<'a>, ValueRefusal> {
+        match cursor.byte()? {
+            opcode::DATABASE => {
+                self.database = u32::try_from(read_length(cursor)?).map_err(|_| RdbFault::Length)?;
+            }
+            opcode::EXPIRE_MS => self.expire_at_ms = Some(i64::from_le_bytes(cursor.array()?)),
+            opcode::EXPIRE_S => self.expire_at_ms = Some(i64::from(i32::from_le_bytes(cursor.array()?)) * 1000),
+            opcode::IDLE => self.access = Access::IdleSeconds(read_length(cursor)?),
+            opcode::FREQUENCY => self.access = Access::Frequency(cursor.byte()?),
+            opcode::SLOT_INFO => {
+                for _ in 0..3 {
+                    read_length(cursor)?;
+                }
+            }
+            opcode::RESIZE => {
+                let (keys, expires) = (read_length(cursor)?, read_length(cursor)?);
+                return Ok(other(RdbItem::Resize { database: self.database, keys, expires }));
+            }
+            opcode::AUX => {
+                let name = read_string(cursor, string_bytes_max)?;
+                let value = read_string(cursor, string_bytes_max)?;
+                return Ok(other(RdbItem::Aux { name, value }));
+            }
+            opcode::END => {
+                if version >= FIRST_VERSION_WITH_SUM {
+                    cursor.array::<SUM_BYTES>()?;
+                }
+                self.ended = true;
+                return Ok(other(RdbItem::End));
+            }
+            opcode::FUNCTION => {
+                return Ok(other(RdbItem::Library { source: read_string(cursor, string_bytes_max)? }));
+            }
+            opcode::FUNCTION_EARLY => {
+                return Err(ValueRefusal::Unsupported("function library of a release candidate of Redis 7.0"));
+            }
+            opcode::MODULE_AUX => {
+                return Ok(other(RdbItem::ModuleAux { module: module::skip_aux(cursor, string_bytes_max)? }));
+            }
+            opcode::SLOT_IMPORT => return Err(ValueRefusal::Unsupported("slot migration under way")),
+            kind => return self.read_key(kind, cursor, string_bytes_max),
+        }
+        Ok(RdbProgress::Advanced)
+    }
+
+    fn read_key<'a>(
+        &mut self,
+        kind: u8,
+        cursor: &mut Cursor<'a>,
+        bytes_max: usize,
+    ) -> Result<RdbProgress<'a>, ValueRefusal> {
+        // The cursor stands behind the type byte.
+        let offset = self.offset();
+        if let Some(refusal) = refusal_of(kind) {
+            return Err(refusal);
+        }
+        let kind = kind_in(kind, self.version.unwrap_or(0));
+        let key = read_string(cursor, bytes_max)?;
+        let mut end = cursor.clone();
+        skip_value(kind, &mut end, bytes_max)?;
+        let value = cursor.take(end.consumed() - cursor.consumed())?;
+        // Taken only now that the key is whole: a key that is read again after more bytes came still needs them.
+        let expire_at_ms = self.expire_at_ms.take();
+        let access = std::mem::replace(&mut self.access, Access::Unknown);
+        if kind == kind::MODULE_2 {
+            let module = ModuleType(read_length(&mut Cursor::new(value))?);
+            if extension::module_type(module).is_none() {
+                let (database, key) = (self.database, MissingKey::of_module(&key, module));
+                return Ok(RdbProgress::Item(RawItem::Missing { database, key, expire_at_ms, offset }));
+            }
+        }
+        Ok(RdbProgress::Item(RawItem::Key(RawKey {
+            database: self.database,
+            key,
+            kind,
+            value,
+            unpacked_bytes: value.len().saturating_add(end.saved_bytes),
+            expire_at_ms,
+            access,
+            offset,
+        })))
+    }
+
+    /// `entry` is the end marker and, in files that have one, the sum.
+    fn check_sum(&self, entry: &[u8]) -> Result<(), ReadError> {
+        let Some((marker, sum)) = entry.split_last_chunk::<SUM_BYTES>() else { return Ok(()) };
+        let (expected, found) = (crc64(self.sum, marker), u64::from_le_bytes(*sum));
+        // `rdbchecksum no` writes zeros.
+        if found == 0 || found == expected { Ok(()) } else { Err(ReadError::Checksum { expected, found }) }
+    }
+}
+
+fn other(item: RdbItem<'_>) -> RdbProgress<'_> {
+    RdbProgress::Item(RawItem::Other(item))
+}
+
+fn refused(refusal: ValueRefusal, offset: u64) -> ReadError {
+    match refusal {
+        ValueRefusal::Fault(fault) => ReadError::Damaged { offset, fault },
+        ValueRefusal::Unsupported(name) => ReadError::Unsupported { name, offset },
+        ValueRefusal::Module(_) => ReadError::Unsupported { name: "module value", offset },
+        ValueRefusal::Unknown(code) => ReadError::Unknown { code, offset },
+    }
+}
+
+fn read_header(header: &[u8], any_version: bool) -> Result<u16, ReadError> {
+    let (digits, known) = match (header.strip_prefix(b"REDIS"), header.strip_prefix(b"VALKEY")) {
+        (Some(digits), _) => (digits, 1..=REDIS_VERSION_MAX),
+        (None, Some(digits)) => (digits, VALKEY_VERSIONS),
+        (None, None) => return Err(compressor(header).map_or(ReadError::Signature, ReadError::Compressed)),
+    };
+    let plain = digits.iter().all(u8::is_ascii_digit);
+    let version = std::str::from_utf8(digits).ok().filter(|_| plain).and_then(|digits| digits.parse().ok());
+    let version = version.ok_or(ReadError::Signature)?;
+    if any_version || known.contains(&version) { Ok(version) } else { Err(ReadError::Version(version)) }
+}
+
+#[cfg(test)]
+mod tests;

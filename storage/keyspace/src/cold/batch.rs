@@ -1,0 +1,163 @@
+//! The records that changed keys make: their heads and parts, the index of due keys, and the counts.
+
+use super::Tier;
+use super::changes::Before;
+use super::checkpoint::{EncodedChange, EncodedKey};
+use simurgh_engines::{BatchBuilder, Error, KeyRange, View};
+use simurgh_formats::engine::counts::{GROUP_SLOTS, GroupCounts, KeyCounts, Summary, wrong_counts};
+use simurgh_formats::engine::head::{Head, KeyFacts, Parts};
+use simurgh_formats::engine::keys;
+use simurgh_values::primitives::key_hash::Key;
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering::Relaxed;
+
+/// A batch in the making. It reads the old counts, and the old heads of collections, from the view that it will replace.
+pub struct CheckpointBatch<'a> {
+    view: &'a dyn View,
+    batch: &'a mut BatchBuilder,
+    counts: BTreeMap<(u64, usize), GroupCounts>,
+    summaries: BTreeMap<u64, Summary>,
+    /// The parts that the old heads named, with their spaces, and the values that the new ones name.
+    old_parts: Vec<(u64, Parts)>,
+    kept_values: BTreeSet<u64>,
+}
+
+impl std::fmt::Debug for CheckpointBatch<'_> {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("CheckpointBatch")
+    }
+}
+
+/// The sizes of spaces behind a batch.
+#[derive(Debug, Default)]
+pub struct SpaceSizes(BTreeMap<u64, u64>);
+
+impl SpaceSizes {
+    /// Tells the spaces, once the batch is stored.
+    pub fn publish(&self, tier: &Tier) {
+        for space in tier.used_spaces() {
+            self.0.get(&space.id).into_iter().for_each(|bytes| space.data_bytes.store(*bytes, Relaxed));
+        }
+    }
+}
+
+impl<'a> CheckpointBatch<'a> {
+    /// Adds the records of `changes` to `batch`. This may block.
+    pub fn build(
+        view: &'a dyn View,
+        batch: &'a mut BatchBuilder,
+        changes: impl IntoIterator<Item = EncodedChange>,
+    ) -> Result<SpaceSizes, Error> {
+        let (counts, summaries, old_parts, kept_values) = Default::default();
+        let mut builder = Self { view, batch, counts, summaries, old_parts, kept_values };
+        changes.into_iter().try_for_each(|change| builder.add(change))?;
+        Ok(builder.finish())
+    }
+
+    fn add(&mut self, EncodedChange { space, key, hash, before, after }: EncodedChange) -> Result<(), Error> {
+        let key = Key { bytes: &key, hash };
+        let old = match before {
+            Before::Absent => None,
+            Before::Text { facts, data_bytes } => Some((facts, data_bytes)),
+            Before::Stored => Some(self.read_old(space, &key)?),
+        };
+        let (was_due, is_due) =
+            (old.and_then(|(facts, _)| facts.due_at()), after.as_ref().and_then(|it| it.facts.due_at()));
+        if was_due != is_due {
+            was_due.into_iter().for_each(|at| self.batch.delete(keys::due(space, at, &key)));
+            is_due.into_iter().for_each(|at| self.batch.put(keys::due(space, at, &key), keys::due_value(key.bytes)));
+        }
+        self.count(space, key.slot(), old, after.as_ref().map(|new| (new.facts, new.data_bytes)))?;
+        match after {
+            Some(new) => self.put(space, &key, new),
+            None if old.is_some() => self.batch.delete(keys::head(space, &key)),
+            None => {}
+        }
+        Ok(())
+    }
+
+    fn read_old(&mut self, space: u64, key: &Key<'_>) -> Result<(KeyFacts, u64), Error> {
+        let record = self.view.get(&keys::head(space, key))?.ok_or_else(wrong_counts)?;
+        let head = Head::decode(key.bytes, &record)?;
+        self.old_parts.extend(head.parts.map(|parts| (space, parts)));
+        Ok((head.facts, head.data_bytes()))
+    }
+
+    fn put(&mut self, space: u64, key: &Key<'_>, new: EncodedKey) {
+        self.batch.put(keys::head(space, key), new.head);
+        let Some(parts) = new.parts else { return };
+        self.kept_values.insert(parts.id);
+        for (number, part) in (parts.count - new.new_parts.len() as u32..).zip(new.new_parts) {
+            self.batch.put(keys::part(space, parts.id, number), part);
+        }
+    }
+
+    /// `old` and `new` are a key's facts and its share of the data's bytes.
+    fn count(
+        &mut self,
+        space: u64,
+        slot: usize,
+        old: Option<(KeyFacts, u64)>,
+        new: Option<(KeyFacts, u64)>,
+    ) -> Result<(), Error> {
+        let [old_counts, new_counts] =
+            [old, new].map(|it| it.map(|(facts, _)| KeyCounts::of_key(&facts)).unwrap_or_default());
+        if old_counts != new_counts {
+            let group = match self.counts.entry((space, slot / GROUP_SLOTS)) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(place) => {
+                    let record = self.view.get(&keys::counts(space, slot / GROUP_SLOTS))?;
+                    place.insert(GroupCounts::decode(&record.unwrap_or_default())?)
+                }
+            };
+            let counts = &mut group.0[slot % GROUP_SLOTS];
+            *counts = counts.minus(old_counts)?.plus(new_counts)?;
+        }
+        let summary = match self.summaries.entry(space) {
+            Entry::Occupied(known) => known.into_mut(),
+            Entry::Vacant(place) => place.insert(Summary::decode(self.view.get(&keys::summary(space))?.as_deref())?),
+        };
+        for (facts, bytes, sign) in
+            [(old, -1), (new, 1)].into_iter().filter_map(|(it, sign)| Some((it?.0, it?.1, sign)))
+        {
+            let adjust = |sum: &mut u64, amount: u64| {
+                sum.checked_add_signed(amount.cast_signed() * sign).map(|new| *sum = new).ok_or_else(wrong_counts)
+            };
+            adjust(&mut summary.data_bytes, bytes)?;
+            facts.bin.into_iter().try_for_each(|bin| adjust(summary.bins.entry(bin).or_default(), 1))?;
+        }
+        Ok(())
+    }
+
+    fn finish(self) -> SpaceSizes {
+        for (space, parts) in self.old_parts.iter().filter(|(_, parts)| !self.kept_values.contains(&parts.id)) {
+            (0..parts.count).for_each(|number| self.batch.delete(keys::part(*space, parts.id, number)));
+        }
+        for ((space, group), counts) in &self.counts {
+            match (keys::counts(*space, *group), counts.encode()) {
+                (key, record) if record.is_empty() => self.batch.delete(key),
+                (key, record) => self.batch.put(key, record),
+            }
+        }
+        for (space, summary) in &self.summaries {
+            match summary.data_bytes {
+                0 => self.batch.delete(keys::summary(*space)),
+                _ => self.batch.put(keys::summary(*space), summary.encode()),
+            }
+        }
+        SpaceSizes(self.summaries.iter().map(|(space, summary)| (*space, summary.data_bytes)).collect())
+    }
+}
+
+/// The lowest space behind `after` that has a record. This may block.
+pub fn next_space(view: &dyn View, after: Option<u64>) -> Result<Option<u64>, Error> {
+    let Some(first) = after.map_or(Some(keys::FIRST_SPACE), |space| space.checked_add(1)) else { return Ok(None) };
+    Ok(view.scan(&keys::spaces_from(first), 0)?.records.first().and_then(|record| keys::space_of(&record.key)))
+}
+
+/// All records of a space.
+#[must_use]
+pub fn range_of_space(space: u64) -> KeyRange {
+    keys::whole_space(space)
+}

@@ -1,0 +1,168 @@
+//! The keys that have changed since a cut, in the order of their hashes.
+
+use super::values::facts_of;
+use super::{Backlog, ColdKeys, EngineMistake, Stub};
+use simurgh_formats::engine::head::{KeyFacts, data_bytes};
+use simurgh_formats::engine::journal;
+use simurgh_values::entry::EntryRef;
+use simurgh_values::primitives::key_hash::Key;
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
+/// The memory of a list's item beside its key.
+const CHANGE_BYTES: usize = 96;
+
+/// What the engine has under a changed key.
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Before {
+    Absent,
+    /// A small string. Its entry has told all that a checkpoint needs, which saves a read.
+    Text {
+        facts: KeyFacts,
+        data_bytes: u64,
+    },
+    /// Anything else. The checkpoint reads its head.
+    Stored,
+}
+
+pub(super) struct Change {
+    pub key: Arc<[u8]>,
+    pub before: Before,
+    /// The running checkpoint has its value.
+    pub is_encoded: bool,
+}
+
+/// A hash, and a number that tells keys with equal hashes apart.
+pub(super) type ChangePlace = (u64, u32);
+
+/// Keys are never removed one by one, so the numbers of a hash have no gap.
+#[derive(Default)]
+pub(super) struct ChangeSet {
+    pub changes: BTreeMap<ChangePlace, Change>,
+    /// All changes before this place are encoded.
+    pub encoded_until: ChangePlace,
+    pub unencoded: usize,
+}
+
+impl ChangeSet {
+    pub fn is_empty(&self) -> bool {
+        self.changes.is_empty()
+    }
+
+    /// The key's place. The error is the place that it would get.
+    pub fn find(&self, key: &Key<'_>) -> Result<ChangePlace, ChangePlace> {
+        let mut place = (key.hash, 0);
+        while let Some(change) = self.changes.get(&place) {
+            if *change.key == *key.bytes {
+                return Ok(place);
+            }
+            place.1 += 1;
+        }
+        Err(place)
+    }
+
+    pub fn contains(&self, key: &Key<'_>) -> bool {
+        self.find(key).is_ok()
+    }
+
+    pub fn insert(&mut self, place: ChangePlace, key: Arc<[u8]>, before: Before) {
+        let replaced = self.changes.insert(place, Change { key, before, is_encoded: false });
+        self.unencoded += usize::from(replaced.is_none());
+    }
+
+    pub fn keys_in(&self, hashes: &RangeInclusive<u64>) -> impl Iterator<Item = Key<'_>> {
+        let changes = self.changes.range((*hashes.start(), 0)..=(*hashes.end(), u32::MAX));
+        changes.map(|((hash, _), change)| Key { bytes: &change.key, hash: *hash })
+    }
+}
+
+/// The keys that memory knew better than the engine at a snapshot's cut.
+#[derive(Debug, Default)]
+pub(crate) struct ChangedKeys(Vec<(u64, Arc<[u8]>)>);
+
+impl ChangedKeys {
+    pub fn contains(&self, key: &Key<'_>) -> bool {
+        self.0.binary_search_by(|(hash, bytes)| (*hash, &**bytes).cmp(&(key.hash, key.bytes))).is_ok()
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = Key<'_>> {
+        self.0.iter().map(|(hash, bytes)| Key { bytes, hash: *hash })
+    }
+}
+
+impl ColdKeys {
+    pub(super) fn changed_keys(&self) -> ChangedKeys {
+        let changes = self.frozen.changes.iter().chain(&self.changed.changes);
+        let mut keys: Vec<_> = changes.map(|((hash, _), change)| (*hash, change.key.clone())).collect();
+        // The stable sort merges the two ordered runs in one pass.
+        keys.sort();
+        keys.dedup();
+        ChangedKeys(keys)
+    }
+
+    /// Notes that an entry is about to change.
+    pub fn note_change(&mut self, hash: u64, entry: EntryRef<'_>) {
+        let key = Key { bytes: entry.key(), hash };
+        self.list(&key, Some(entry), entry.memory());
+        if !self.large.is_empty() && self.journaling != Some(hash) && !EngineMistake::JournalWithGap.is_planted() {
+            self.large.remove(key.bytes);
+        }
+    }
+
+    /// Notes that an entry has left its table, behind [`ColdKeys::note_change`].
+    pub fn note_removal(&mut self, key: &[u8]) {
+        self.large.remove(key);
+    }
+
+    /// Notes that an entry is about to be added under a key that is known to be absent.
+    pub fn note_insertion(&mut self, key: &Key<'_>, entry: EntryRef<'_>) {
+        debug_assert!(self.is_known_absent(key) || EngineMistake::is_any_planted(), "a cold key is overwritten unseen");
+        self.has_stubs |= Stub::of(entry).is_some();
+        self.absent.remove(&key.hash);
+        self.fetching.remove(&key.hash);
+        self.list(key, None, entry.memory());
+    }
+
+    /// Lists the key at its first change since the cut. The running checkpoint first gets the `old` entry.
+    fn list(&mut self, key: &Key<'_>, old: Option<EntryRef<'_>>, memory: usize) {
+        let Err(place) = self.changed.find(key) else { return };
+        if self.frozen.unencoded > 0
+            && !EngineMistake::ValueFromAfterCut.is_planted()
+            && let Ok(frozen) = self.frozen.find(key)
+        {
+            self.encode(frozen, old);
+        }
+        let before = old.map_or(Before::Absent, |entry| match entry.string() {
+            Ok(text) if !self.large.contains_key(key.bytes) => {
+                Before::Text { facts: facts_of(entry), data_bytes: data_bytes(key.bytes, text.text_length() as u64) }
+            }
+            Ok(_) | Err(_) => Before::Stored,
+        });
+        self.changed.insert(place, key.bytes.into(), before);
+        let pinned_bytes = (memory + key.bytes.len() + CHANGE_BYTES) as u64;
+        self.tier.add_backlog(Backlog { keys: 1, pinned_bytes, largest_bytes: pinned_bytes, written_bytes: 0 });
+    }
+
+    /// Lets the running command change a large value without making its parts obsolete. Returns false for any other key.
+    pub fn begin_journal(&mut self, key: &Key<'_>) -> bool {
+        self.journaling = self.large.contains_key(key.bytes).then_some(key.hash);
+        self.journaling.is_some()
+    }
+
+    /// Adds the records of that command to the value's journal. A value whose journal has outgrown half of it is written anew.
+    pub fn end_journal(&mut self, key: &Key<'_>, now_ms: i64, records: &[Vec<Vec<u8>>]) {
+        self.journaling = None;
+        if records.is_empty() {
+            return;
+        }
+        let is_listed = self.changed.contains(key);
+        let Some(large) = self.large.get_mut(key.bytes).filter(|_| is_listed) else { return };
+        for words in records {
+            journal::append(&mut large.journal, key.bytes, now_ms, words.iter().map(Vec::as_slice));
+        }
+        if large.is_outgrown() {
+            self.large.remove(key.bytes);
+        }
+    }
+}

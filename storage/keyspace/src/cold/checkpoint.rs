@@ -1,0 +1,249 @@
+//! A checkpoint as the shards see it.
+//!
+//! | step | what happens |
+//! | --- | --- |
+//! | [`cut`] | All shards are held for an instant. The changed keys become *frozen* |
+//! | [`Shard::collect_changes`] | Frozen keys are encoded in bounded steps. A command that changes one encodes it first |
+//! | [`Shard::end_checkpoint`] | They become clean, or changed again if the batch was not stored |
+
+use super::changes::{Before, ChangePlace, ChangeSet};
+use super::values::with_head;
+use super::{ColdKeys, EngineMistake, LargeValue, Root, Space, Tier};
+use crate::database::Database;
+use crate::shard::{Layout, Shard, Shards};
+use bytes::Bytes;
+use simurgh_engines::Error;
+use simurgh_formats::engine::counts::{GROUP_SLOTS, GroupCounts, Summary};
+use simurgh_formats::engine::head::{Head, KeyFacts, Parts};
+use simurgh_formats::engine::keys;
+use simurgh_formats::rdb::value::write_value;
+use simurgh_protocol::knobs::Knob;
+use simurgh_values::entry::EntryRef;
+use simurgh_values::primitives::key_hash::{Key, SLOTS};
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// A value of this many bytes is stored in parts of that size.
+const PART_BYTES: usize = 64 << 10;
+
+/// A changed key as it was at the cut.
+#[derive(Debug)]
+pub struct EncodedChange {
+    pub(super) space: u64,
+    pub(super) key: Arc<[u8]>,
+    pub(super) hash: u64,
+    pub(super) before: Before,
+    /// `None` if it was deleted.
+    pub(super) after: Option<EncodedKey>,
+}
+
+#[derive(Debug)]
+pub(super) struct EncodedKey {
+    pub head: Vec<u8>,
+    pub facts: KeyFacts,
+    pub data_bytes: u64,
+    pub parts: Option<Parts>,
+    /// The last of the parts, which the engine lacks.
+    pub new_parts: Vec<Bytes>,
+}
+
+impl EncodedKey {
+    fn new(head: &Head<'_>, new_parts: Vec<Bytes>) -> Self {
+        Self { head: head.encode(), facts: head.facts, data_bytes: head.data_bytes(), parts: head.parts, new_parts }
+    }
+
+    fn bytes(&self) -> usize {
+        self.head.len() + self.new_parts.iter().map(Bytes::len).sum::<usize>()
+    }
+}
+
+impl ColdKeys {
+    /// Encodes the frozen key at `place`, whose entry is `entry`, unless that is done. Returns about how many bytes it made.
+    pub(super) fn encode(&mut self, place: ChangePlace, entry: Option<EntryRef<'_>>) -> usize {
+        let Some(change) = self.frozen.changes.get_mut(&place).filter(|change| !change.is_encoded) else { return 0 };
+        change.is_encoded = true;
+        let (key, before) = (change.key.clone(), change.before);
+        self.frozen.unencoded -= 1;
+        let after = entry.map(|entry| with_head(entry, |head| self.encode_value(head, entry)));
+        let bytes = key.len() + after.as_ref().map_or(0, EncodedKey::bytes);
+        let space = self.space.as_ref().expect("the cut has given the database a space").id;
+        self.encoded.push(EncodedChange { space, key, hash: place.0, before, after });
+        bytes
+    }
+
+    fn encode_value(&mut self, head: Head<'_>, entry: EntryRef<'_>) -> EncodedKey {
+        if head.parts.is_some() {
+            return EncodedKey::new(&head, Vec::new());
+        }
+        if let Some(encoded) = self.encode_journal(head, entry) {
+            return encoded;
+        }
+        self.large.remove(head.key);
+        match entry.string() {
+            Ok(text) => text.with_text(|bytes| self.encode_whole(head, bytes, entry)),
+            Err(_) => {
+                let mut bytes = Vec::new();
+                write_value(&mut bytes, entry);
+                self.encode_whole(head, &bytes, entry)
+            }
+        }
+    }
+
+    /// Adds a large value's journal to its parts. Returns `None` if the value must be written whole.
+    fn encode_journal(&mut self, head: Head<'_>, entry: EntryRef<'_>) -> Option<EncodedKey> {
+        let large = self.large.get_mut(head.key)?;
+        let new_parts = large.seal_journal(entry)?;
+        Some(EncodedKey::new(&Head { rdb_type: large.rdb_type, parts: Some(large.parts), ..head }, new_parts))
+    }
+
+    fn encode_whole(&mut self, head: Head<'_>, value: &[u8], entry: EntryRef<'_>) -> EncodedKey {
+        let part_bytes = Knob::ValuePart.or(PART_BYTES);
+        if value.len() < part_bytes {
+            return EncodedKey::new(&Head { value, ..head }, Vec::new());
+        }
+        let new_parts: Vec<Bytes> = value.chunks(part_bytes).map(Bytes::copy_from_slice).collect();
+        let (count, bytes, memory_bytes) = (new_parts.len() as u32, value.len() as u64, entry.memory() as u64);
+        let parts = Parts {
+            id: self.tier.new_id(),
+            base_count: count,
+            count,
+            base_bytes: bytes,
+            bytes,
+            memory_bytes,
+            live_bytes: bytes,
+        };
+        self.large.insert(head.key.into(), LargeValue::new(parts, head.rdb_type));
+        EncodedKey::new(&Head { parts: Some(parts), ..head }, new_parts)
+    }
+
+    /// Lists the frozen keys as changed again. The engine still has what they were before.
+    fn thaw(&mut self, frozen: ChangeSet) {
+        for ((hash, _), change) in frozen.changes {
+            // The parts that it counts on were not stored.
+            self.large.remove(&*change.key);
+            let (Ok(place) | Err(place)) = self.changed.find(&Key { bytes: &change.key, hash });
+            self.changed.insert(place, change.key, change.before);
+        }
+    }
+}
+
+impl Database {
+    /// The database's records, once it has some.
+    #[must_use]
+    pub fn space(&self) -> Option<&Arc<Space>> {
+        self.cold.as_ref()?.space.as_ref()
+    }
+
+    fn has_uncollected_changes(&self) -> bool {
+        self.cold.as_ref().is_some_and(|cold| cold.frozen.unencoded > 0 || !cold.encoded.is_empty())
+    }
+
+    /// Encodes frozen keys until about `bytes_max` are made, and moves all that are encoded to `out`.
+    pub(crate) fn collect_changes(&mut self, bytes_max: usize, out: &mut Vec<EncodedChange>) {
+        let Some(mut cold) = self.cold.take() else { return };
+        let mut bytes = 0;
+        while bytes < bytes_max && cold.frozen.unencoded > 0 {
+            let mut later = cold.frozen.changes.range(cold.frozen.encoded_until..);
+            let Some((&place, change)) = later.find(|(_, change)| !change.is_encoded) else { break };
+            let entry = self.get(&Key { bytes: &change.key, hash: place.0 });
+            bytes += size_of::<EncodedChange>() + cold.encode(place, entry);
+            cold.frozen.encoded_until = place;
+        }
+        out.append(&mut cold.encoded);
+        self.cold = Some(cold);
+    }
+
+    /// The database leaves its shard, so the checkpoint will not end in it.
+    pub(crate) fn forget_frozen_keys(&mut self) {
+        self.cold.iter_mut().for_each(|cold| cold.frozen = ChangeSet::default());
+    }
+}
+
+/// Freezes the changed keys of all shards, which are held. Returns the space of each database that has one.
+///
+/// `former` are the spaces of the last checkpoint.
+pub fn cut(shards: &mut dyn Shards, layout: &Layout, former: &BTreeMap<usize, u64>) -> BTreeMap<usize, Arc<Space>> {
+    let Some(tier) = &layout.tier else { return BTreeMap::new() };
+    let mut used: BTreeMap<usize, Option<Arc<Space>>> = BTreeMap::new();
+    for index in 0..layout.shards {
+        for (number, database) in shards.shard(index).databases.used_from(0) {
+            if database.cold.as_ref().is_some_and(|cold| !cold.is_unused()) {
+                used.entry(number).or_insert_with(|| database.space().cloned());
+            }
+        }
+    }
+    let new_space = |number: usize| {
+        let reused = former.get(&number).filter(|_| EngineMistake::SpaceReused.is_planted());
+        tier.open_space(reused.copied().unwrap_or_else(|| tier.new_id()))
+    };
+    let spaces: BTreeMap<_, _> =
+        used.into_iter().map(|(number, space)| (number, space.unwrap_or_else(|| new_space(number)))).collect();
+    for index in 0..layout.shards {
+        for (number, space) in &spaces {
+            let Some(cold) = &mut shards.shard(index).database_mut(*number).cold else { continue };
+            assert!(cold.frozen.is_empty(), "one checkpoint at a time");
+            let own = cold.space.get_or_insert_with(|| space.clone());
+            assert_eq!(own.id, space.id, "a flush or a swap takes the space in all shards");
+            cold.frozen = std::mem::take(&mut cold.changed);
+        }
+    }
+    spaces
+}
+
+/// Gives empty shards the keys of a root, all of them cold. Every database of the root must exist.
+pub fn attach(shards: &mut dyn Shards, layout: &Layout, tier: &Tier, root: &Root) -> Result<(), Error> {
+    let view = tier.view();
+    for (&number, &id) in &root.spaces {
+        let (space, summary) = (tier.open_space(id), Summary::decode(view.get(&keys::summary(id))?.as_deref())?);
+        space.data_bytes.store(summary.data_bytes, Relaxed);
+        summary.bins.iter().for_each(|(bin, count)| space.count_size(Some(*bin), count.cast_signed()));
+        for index in 0..layout.shards {
+            shards.shard(index).database_mut(number).cold.iter_mut().for_each(|cold| cold.space = Some(space.clone()));
+        }
+        for group in 0..SLOTS / GROUP_SLOTS {
+            let Some(record) = view.get(&keys::counts(id, group))? else { continue };
+            for (slot, counts) in (group * GROUP_SLOTS..).zip(GroupCounts::decode(&record)?.0) {
+                if let Some(cold) = &mut shards.shard(layout.shard_of_slot(slot)).database_mut(number).cold {
+                    cold.count_cold(slot, counts)?;
+                }
+            }
+        }
+    }
+    Ok(())
+}
+
+impl Shard {
+    /// Takes a step of the checkpoint. Returns true once `out` has all of the shard's frozen keys.
+    pub fn collect_changes(&mut self, bytes_max: usize, out: &mut Vec<EncodedChange>) -> bool {
+        out.append(&mut self.flushed_changes);
+        let next = self.databases.used_from(0).find(|(_, database)| database.has_uncollected_changes());
+        let Some((number, _)) = next else { return true };
+        self.database_mut(number).collect_changes(bytes_max, out);
+        false
+    }
+
+    /// Ends the checkpoint in this shard. Returns its lists, which the caller frees once it has given the shard up.
+    pub fn end_checkpoint(&mut self, is_stored: bool) -> impl Send + use<> {
+        self.flushed_changes.clear();
+        let is_frozen = |database: &Database| database.cold.as_ref().is_some_and(|cold| !cold.frozen.is_empty());
+        let numbers: Vec<_> =
+            self.databases.used_from(0).filter(|(_, it)| is_frozen(it)).map(|(number, _)| number).collect();
+        let mut lists = Vec::new();
+        for number in numbers {
+            let Some(cold) = &mut self.database_mut(number).cold else { continue };
+            cold.encoded.clear();
+            let frozen = std::mem::take(&mut cold.frozen);
+            if !is_stored && !EngineMistake::FailedCheckpointReleased.is_planted() {
+                cold.thaw(frozen);
+                continue;
+            }
+            if EngineMistake::ChangedMarkedClean.is_planted() {
+                cold.changed.changes.retain(|place, _| !frozen.changes.contains_key(place));
+                cold.changed.unencoded = cold.changed.changes.len();
+            }
+            lists.push(frozen);
+        }
+        lists
+    }
+}

@@ -1,0 +1,126 @@
+//! Cold keys: with a storage engine, a database's tables are a cache of whole values.
+//!
+//! ```text
+//!            load                change                 cut                  release
+//!   cold  ─────────>  clean  ─────────────>  changed  ────────>  frozen  ─────────────>  clean
+//!         <─────────
+//!            drop
+//! ```
+//!
+//! A cold key has no entry in memory. The engine holds every key as it was at the last checkpoint. A key that has changed since is
+//! listed here, and stays in memory; if it is listed and has no entry, it was deleted.
+//!
+//! | file | subject |
+//! | --- | --- |
+//! | `tier` | what all shards share: the engine's newest view, and counters |
+//! | `changes` | the lists of changed keys |
+//! | `values`, `stub` | entries as records and back; the entry that stands for a large value on the disk |
+//! | `large`, `stream_notes` | a value in memory that the engine has in parts, and its journal |
+//! | `residence` | loading, fetching and dropping keys |
+//! | `checkpoint`, `batch` | the cut, the encoding of its keys, and the records that they make |
+//! | `listing` | walks over all keys |
+//! | `export` | the cold keys of a snapshot |
+//! | `sampling` | due keys, and keys to evict from the disk |
+//! | `audit` | checks the records against each other |
+
+mod audit;
+mod batch;
+mod changes;
+mod checkpoint;
+mod export;
+mod large;
+mod listing;
+mod mistake;
+mod residence;
+mod sampling;
+pub mod stream_notes;
+mod stub;
+mod tier;
+mod values;
+
+pub use audit::audit_space;
+pub use batch::{CheckpointBatch, SpaceSizes, next_space, range_of_space};
+pub(crate) use changes::ChangedKeys;
+pub use checkpoint::{EncodedChange, attach, cut};
+pub use export::ColdExport;
+pub use large::ValuePin;
+pub use listing::{ListedKey, ScanPlace};
+pub use mistake::EngineMistake;
+pub use residence::{Fetch, Fetched, LoadError, Need};
+pub use sampling::{DueKeys, KeyUse, NamedKey, SampledKey};
+pub use simurgh_formats::engine::root::{EngineMarker, Root};
+pub(crate) use stub::Stub;
+pub use tier::{Backlog, Space, Tier, TierLimits};
+pub(crate) use values::stored_bytes_of;
+pub use values::{JournalReplay, Value};
+
+use changes::ChangeSet;
+use large::LargeValue;
+use simurgh_formats::engine::counts::KeyCounts;
+use simurgh_values::primitives::key_hash::Key;
+use std::collections::BTreeMap;
+use std::ops::Range;
+use std::sync::Arc;
+
+/// What one shard's part of a database knows beside its tables.
+pub struct ColdKeys {
+    tier: Arc<Tier>,
+    /// `None` until the first checkpoint since the database was created or flushed.
+    space: Option<Arc<Space>>,
+    slots: Range<usize>,
+    /// The keys that are not in memory.
+    pub counts: KeyCounts,
+    /// Their number in each slot. Empty until there is one.
+    by_slot: Vec<u32>,
+    /// The keys that have changed since the last cut.
+    changed: ChangeSet,
+    /// The keys of the running checkpoint.
+    frozen: ChangeSet,
+    /// Frozen keys as they were at the cut, until the checkpoint takes them.
+    encoded: Vec<EncodedChange>,
+    /// Keys that the engine is known to lack, by their hashes. Any of them may be forgotten.
+    absent: BTreeMap<u64, Box<[u8]>>,
+    /// Keys that are being read with no shard held, each with its ticket. A key that is loaded meanwhile loses the ticket.
+    fetching: BTreeMap<u64, (Box<[u8]>, u64)>,
+    /// The large values in memory that equal their parts and their journal.
+    large: BTreeMap<Box<[u8]>, LargeValue>,
+    /// The hash of the key whose changes the running command will add to its journal.
+    journaling: Option<u64>,
+    /// There is or was a stub among the entries.
+    has_stubs: bool,
+}
+
+impl ColdKeys {
+    pub fn new(tier: &Arc<Tier>, slots: Range<usize>) -> Box<Self> {
+        Box::new(Self {
+            tier: tier.clone(),
+            space: None,
+            slots,
+            counts: KeyCounts::default(),
+            by_slot: Vec::new(),
+            changed: ChangeSet::default(),
+            frozen: ChangeSet::default(),
+            encoded: Vec::new(),
+            absent: BTreeMap::new(),
+            fetching: BTreeMap::new(),
+            large: BTreeMap::new(),
+            journaling: None,
+            has_stubs: false,
+        })
+    }
+
+    /// The number of cold keys in a slot that the shard owns.
+    pub fn len_of_slot(&self, slot: usize) -> usize {
+        self.by_slot.get(slot - self.slots.start).map_or(0, |count| *count as usize)
+    }
+
+    /// Whether a checkpoint has nothing to do with this database.
+    pub fn is_unused(&self) -> bool {
+        self.space.is_none() && self.changed.is_empty()
+    }
+
+    /// Whether memory knows more of the key than the engine.
+    fn is_dirty(&self, key: &Key<'_>) -> bool {
+        self.changed.contains(key) || self.frozen.contains(key)
+    }
+}

@@ -1,0 +1,449 @@
+//! Brings keys into memory and drops them again. Neither is a change: it makes no record or event, and fails no WATCH.
+//!
+//! A [`Fetch`] is begun and installed with its shard held, and read in between on any thread. [`Database::load`] does all three at
+//! once, so its shard waits for the disk.
+
+use super::values::{Value, facts_of, head_of_stub};
+use super::{ColdKeys, EngineMistake, LargeValue, Stub, Tier};
+use crate::database::Database;
+use crate::discarded::Discarded;
+use crate::key_sizes::is_bin;
+use crate::occupied::Occupied;
+use crate::shard::Shard;
+use bytes::Bytes;
+use simurgh_engines::{Error, View};
+use simurgh_formats::engine::counts::{KeyCounts, wrong_counts};
+use simurgh_formats::engine::head::{Head, KeyFacts, Parts};
+use simurgh_formats::engine::{damaged, keys};
+use simurgh_protocol::CommandError;
+use simurgh_values::entry::{Entry, EntryRef};
+use simurgh_values::primitives::key_hash::Key;
+use simurgh_values::primitives::random::Random;
+use std::sync::Arc;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// A database forgets its absent keys when it has this many.
+const ABSENT_KEYS_MAX: usize = 2048;
+/// The entries that one step drops.
+const DROPPED_PER_STEP: usize = 4;
+/// The most entries that a step looks at, if few are clean.
+const LOOKED_AT_MAX: usize = 512;
+/// A dropped collection of more bytes is freed in the background.
+const FREED_IN_PLACE_BYTES_MAX: usize = 64 << 10;
+
+/// How much of a key a command needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Need {
+    /// Its type and its expiry. A large value stays on the disk.
+    Head,
+    /// Its value, unless that is larger than `maxmemory`.
+    Value,
+    /// Its value at any size, because the command has run before.
+    ValueAtAnySize,
+}
+
+/// Why a key is not in memory.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum LoadError {
+    /// The read has failed.
+    #[error("IOERR cannot read a key from the disk: {0}")]
+    Engine(#[from] Error),
+    /// The value needs this many bytes.
+    #[error("OOM the value needs {0} bytes of memory, which is more than 'maxmemory'. Raise that, or delete the key")]
+    TooLarge(u64),
+}
+
+impl From<LoadError> for CommandError {
+    fn from(error: LoadError) -> Self {
+        Self::Owned(error.to_string().replace(['\r', '\n'], " "))
+    }
+}
+
+/// A key that is to be read.
+#[derive(Debug)]
+pub struct Fetch {
+    tier: Arc<Tier>,
+    space: u64,
+    key: Box<[u8]>,
+    hash: u64,
+    need: Need,
+    source: Source,
+}
+
+#[derive(Debug)]
+enum Source {
+    /// The key is cold.
+    Key { ticket: u64 },
+    /// The key has a stub with this head. The engine may still have its parts under another key.
+    Stub { head: Bytes, parts: Parts },
+}
+
+/// The result of a [`Fetch`].
+#[derive(Debug)]
+pub struct Fetched {
+    fetch: Fetch,
+    found: Result<Option<Found>, LoadError>,
+    head_bytes: usize,
+}
+
+#[derive(Debug)]
+struct Found {
+    value: Value,
+    access: u32,
+    facts: KeyFacts,
+    /// The parts and the RDB type of a large value that is not a stub.
+    large: Option<(Parts, u8)>,
+}
+
+impl Fetch {
+    /// Reads the key and builds its value. This may block. The view must have been taken after the fetch began.
+    #[must_use]
+    pub fn read(self, view: &dyn View) -> Fetched {
+        let record = self.read_head(view);
+        self.finish(view, record)
+    }
+
+    /// As [`Fetch::read`], but reads no parts. Returns `None` for a large value that no stub can stand for.
+    #[must_use]
+    pub fn read_if_small(self, view: &dyn View) -> Option<Fetched> {
+        let record = self.read_head(view);
+        let needs_parts = |head: Head<'_>| head.parts.is_some() && self.stub_for(&head).is_none();
+        match &record {
+            Ok(Some(record)) if Head::decode(&self.key, record).is_ok_and(needs_parts) => None,
+            Ok(_) | Err(_) => Some(self.finish(view, record)),
+        }
+    }
+
+    fn read_head(&self, view: &dyn View) -> Result<Option<Bytes>, Error> {
+        match &self.source {
+            Source::Stub { head, .. } => Ok(Some(head.clone())),
+            Source::Key { .. } => view.get(&keys::head(self.space, &Key { bytes: &self.key, hash: self.hash })),
+        }
+    }
+
+    fn finish(self, view: &dyn View, record: Result<Option<Bytes>, Error>) -> Fetched {
+        self.tier.cold_reads.fetch_add(1, Relaxed);
+        let head_bytes = record.iter().flatten().map(Bytes::len).sum();
+        let mut found = match record {
+            Ok(record) => record.map(|record| self.build(view, &record)).transpose(),
+            Err(error) => Err(error.into()),
+        };
+        if let Err(LoadError::Engine(_)) = found {
+            self.tier.read_errors.fetch_add(1, Relaxed);
+            if EngineMistake::FailedReadAbsent.is_planted() {
+                found = Ok(None);
+            }
+        }
+        Fetched { fetch: self, found, head_bytes }
+    }
+
+    /// The stub for a head, if that meets the need.
+    fn stub_for(&self, head: &Head<'_>) -> Option<Stub> {
+        Stub::for_head(head).filter(|_| self.need == Need::Head)
+    }
+
+    fn build(&self, view: &dyn View, record: &[u8]) -> Result<Found, LoadError> {
+        let head = Head::decode(&self.key, record)?;
+        let (access, facts) = (head.access, head.facts);
+        if !facts.bin.is_none_or(is_bin) {
+            return Err(damaged("the head of a key").into());
+        }
+        if let Some(stub) = self.stub_for(&head) {
+            return Ok(Found { value: Value::Collection(stub.into()), access, facts, large: None });
+        }
+        if let Some(Parts { memory_bytes, .. }) = head.parts.filter(|_| self.need == Need::Value)
+            && (1..memory_bytes).contains(&self.tier.limits().memory_max)
+        {
+            return Err(LoadError::TooLarge(memory_bytes));
+        }
+        let value = self.tier.build(view, self.space, &head)?;
+        Ok(Found { value, access, facts, large: head.parts.map(|parts| (parts, head.rdb_type)) })
+    }
+}
+
+impl Fetched {
+    /// The hash of the key.
+    #[must_use]
+    pub fn hash(&self) -> u64 {
+        self.fetch.hash
+    }
+
+    /// The length of the key's head, which includes a small value.
+    #[must_use]
+    pub fn head_bytes(&self) -> usize {
+        self.head_bytes
+    }
+}
+
+impl ColdKeys {
+    /// Whether a key without an entry does not exist.
+    pub(super) fn is_known_absent(&self, key: &Key<'_>) -> bool {
+        self.len_of_slot(key.slot()) == 0
+            || self.absent.get(&key.hash).is_some_and(|bytes| **bytes == *key.bytes)
+            || (self.is_dirty(key) && !EngineMistake::DeletionForgotten.is_planted())
+    }
+
+    fn is_pinned(&self, key: &[u8]) -> bool {
+        self.large.get(key).is_some_and(LargeValue::is_pinned)
+    }
+
+    pub(super) fn count_cold(&mut self, slot: usize, more: KeyCounts) -> Result<(), Error> {
+        self.by_slot.resize(self.slots.len(), 0);
+        let count = &mut self.by_slot[slot - self.slots.start];
+        *count = u32::try_from(*count as usize + more.keys).map_err(|_| wrong_counts())?;
+        self.counts = self.counts.plus(more)?;
+        Ok(())
+    }
+
+    fn count_loaded(&mut self, slot: usize, facts: &KeyFacts) -> Result<(), Error> {
+        let counts = self.counts.minus(KeyCounts::of_key(facts))?;
+        let count =
+            self.by_slot.get_mut(slot - self.slots.start).filter(|count| **count > 0).ok_or_else(wrong_counts)?;
+        (*count, self.counts) = (*count - 1, counts);
+        self.space.iter().for_each(|space| space.count_size(facts.bin, -1));
+        Ok(())
+    }
+}
+
+impl Database {
+    /// Whether a command with this need finds the key, or its absence, without a read.
+    #[must_use]
+    #[inline]
+    pub fn is_resident(&self, key: &Key<'_>, need: Need) -> bool {
+        let Some(cold) = &self.cold else { return true };
+        if cold.counts.keys == 0 && !cold.has_stubs {
+            return true;
+        }
+        match self.get(key) {
+            Some(entry) => !cold.has_stubs || need == Need::Head || Stub::of(entry).is_none(),
+            None => cold.is_known_absent(key),
+        }
+    }
+
+    /// Whether a read of the key needs neither a load nor a journal: its value is small and in memory, or known to be absent.
+    #[must_use]
+    #[inline]
+    pub fn is_plainly_readable(&self, key: &Key<'_>) -> bool {
+        self.is_resident(key, Need::Value) && !self.is_large(key.bytes)
+    }
+
+    /// Keeps the list of absent keys short. A command that runs must not lose those that it has looked up.
+    pub fn trim_absent_keys(&mut self) {
+        if let Some(cold) = self.cold.as_mut().filter(|cold| cold.absent.len() >= ABSENT_KEYS_MAX) {
+            cold.absent.clear();
+        }
+    }
+
+    /// Returns the read that makes the key resident, or `None` if it is.
+    pub fn begin_fetch(&mut self, key: &Key<'_>, need: Need) -> Option<Fetch> {
+        if self.is_resident(key, need) {
+            return None;
+        }
+        let stub = self.get(key).and_then(|entry| {
+            Stub::of(entry)
+                .map(|stub| Source::Stub { head: head_of_stub(entry, &stub).encode().into(), parts: stub.parts })
+        });
+        let cold = self.cold.as_mut()?;
+        let (tier, space) = (cold.tier.clone(), cold.space.as_ref()?.id);
+        let source = stub.unwrap_or_else(|| {
+            let running = cold.fetching.get(&key.hash).filter(|(bytes, _)| **bytes == *key.bytes);
+            let ticket = running.map_or_else(|| tier.new_id(), |(_, ticket)| *ticket);
+            cold.fetching.insert(key.hash, (key.bytes.into(), ticket));
+            Source::Key { ticket }
+        });
+        Some(Fetch { tier, space, key: key.bytes.into(), hash: key.hash, need, source })
+    }
+
+    /// Makes the key resident now.
+    #[inline]
+    pub fn load(&mut self, key: &Key<'_>, need: Need) -> Result<(), LoadError> {
+        let Some(fetch) = self.cold.is_some().then(|| self.begin_fetch(key, need)).flatten() else { return Ok(()) };
+        fetch.tier.stalling_reads.fetch_add(1, Relaxed);
+        let view = fetch.tier.view();
+        self.install(fetch.read(&*view))
+    }
+
+    /// Loads a key that a lookup has missed, although its command did not name it. The lookup has no way to report an error.
+    #[cold]
+    pub(crate) fn load_missed(&mut self, key: &Key<'_>) {
+        if !EngineMistake::UndeclaredKeySkipped.is_planted()
+            && let Err(error) = self.load(key, Need::ValueAtAnySize)
+        {
+            panic!("the server stops in the middle of a command, which must not take a key for absent: {error}");
+        }
+    }
+
+    /// Does nothing if the key has been in memory since the fetch began, because the result may be outdated.
+    fn install(&mut self, Fetched { fetch, found, .. }: Fetched) -> Result<(), LoadError> {
+        let key = Key { bytes: &fetch.key, hash: fetch.hash };
+        let resident = self.get(&key).map(|entry| (Stub::of(entry), entry.expires_at(), entry.access()));
+        let Some(cold) = &mut self.cold else { return Ok(()) };
+        let stub_state = match (fetch.source, resident) {
+            (Source::Key { ticket }, None) if cold.fetching.get(&key.hash).is_some_and(|it| it.1 == ticket) => {
+                cold.fetching.remove(&key.hash);
+                None
+            }
+            (Source::Key { .. }, None) if EngineMistake::LateFetchInstalled.is_planted() => None,
+            (Source::Stub { parts, .. }, Some((Some(stub), expires_at, access))) if stub.parts == parts => {
+                Some((expires_at, access))
+            }
+            (Source::Key { .. } | Source::Stub { .. }, _) => return Ok(()),
+        };
+        let Some(found) = found? else {
+            cold.absent.insert(key.hash, fetch.key);
+            return Ok(());
+        };
+        if stub_state.is_none() {
+            cold.count_loaded(key.slot(), &found.facts)?;
+        }
+        let (expires_at, access) = stub_state.unwrap_or((found.facts.expires_at, found.access));
+        let entry = found.value.into_entry(key.bytes, expires_at, access);
+        if let Some((parts, rdb_type)) = found.large {
+            // A value that was built anew may take another amount of memory.
+            let parts = Parts { memory_bytes: entry.view().memory() as u64, ..parts };
+            cold.large.insert(fetch.key.clone(), LargeValue::new(parts, rdb_type));
+        }
+        cold.has_stubs |= Stub::of(entry.view()).is_some();
+        self.unlisted(|database| {
+            stub_state.and_then(|_| database.occupied(&key)).into_iter().for_each(Occupied::remove);
+            database.insert_entry(&key, entry);
+        });
+        Ok(())
+    }
+
+    /// Changes the tables without listing the keys as changed.
+    fn unlisted<R>(&mut self, change: impl FnOnce(&mut Self) -> R) -> R {
+        let cold = self.cold.take();
+        let result = change(self);
+        self.cold = cold;
+        result
+    }
+
+    /// Takes a clean entry out of memory, unless it is pinned. Returns `None` for any other key.
+    fn drop_entry(&mut self, key: &Key<'_>) -> Option<Entry> {
+        let facts = facts_of(self.get(key)?);
+        let cold = self.cold.as_mut().filter(|cold| !cold.is_dirty(key))?;
+        if cold.is_pinned(key.bytes) {
+            return None;
+        }
+        let space = cold.space.clone()?;
+        cold.count_cold(key.slot(), KeyCounts::of_key(&facts)).ok()?;
+        cold.large.remove(key.bytes);
+        cold.tier.dropped_keys.fetch_add(1, Relaxed);
+        space.count_size(facts.bin, 1);
+        facts.due_at().into_iter().for_each(|at| _ = space.due_from.fetch_min(at, Relaxed));
+        self.unlisted(|database| database.occupied(key).map(Occupied::take))
+    }
+
+    /// Some clean entries from `place` on, with their ranks. The order of hashes makes them a random sample.
+    fn clean_sample<Rank>(
+        &self,
+        place: &mut (usize, u64),
+        count: usize,
+        rank: impl Fn(EntryRef<'_>) -> Rank,
+    ) -> Vec<(Rank, Vec<u8>)> {
+        let Some(cold) = &self.cold else { return Vec::new() };
+        let (mut sample, mut looked) = (Vec::new(), 0);
+        while sample.len() < count && looked < LOOKED_AT_MAX.min(self.len) {
+            let Some(slot) = self.next_occupied(place.0).or_else(|| self.next_occupied(0)) else { break };
+            let position = if slot == place.0 { place.1 } else { 0 };
+            let next = self.scan(slot, position, |entry| {
+                looked += 1;
+                let is_listed = !(cold.changed.is_empty() && cold.frozen.is_empty());
+                let is_dirty = is_listed && cold.is_dirty(&cold.tier.hasher.key(entry.key()));
+                if !is_dirty && !cold.is_pinned(entry.key()) {
+                    sample.push((rank(entry), entry.key().to_vec()));
+                }
+            });
+            *place = (slot + usize::from(next == 0), next);
+        }
+        sample
+    }
+}
+
+impl Shard {
+    /// Installs a key in the database that has its space now. Returns the error of a failed read.
+    pub fn install(&mut self, fetched: Fetched) -> Result<(), LoadError> {
+        let Some(number) = self.database_with(fetched.fetch.space) else { return Ok(()) };
+        self.database_mut(number).install(fetched)
+    }
+
+    /// The number of the database that has this space.
+    #[must_use]
+    pub fn database_with(&self, space: u64) -> Option<usize> {
+        let has_it = |database: &Database| database.space().is_some_and(|own| own.id == space);
+        let mut databases = std::iter::once(self.databases.open()).chain(self.databases.used_from(0));
+        databases.find(|(_, database)| has_it(database)).map(|(number, _)| number)
+    }
+
+    /// Drops a few clean entries, each the one with the highest `rank` among `samples`. Returns their number.
+    pub fn drop_some(
+        &mut self,
+        samples: usize,
+        rank: impl Fn(u32) -> u64,
+        random: &mut Random,
+        discarded: &mut Vec<Discarded>,
+    ) -> usize {
+        let total: usize = self.used_databases().map(|(_, database)| database.len).sum();
+        let mut left = random.below(total.max(1));
+        let is_drawn =
+            |(_, database): &(usize, &Database)| left.checked_sub(database.len).map(|rest| left = rest).is_none();
+        let Some((number, _)) = self.used_databases().find(is_drawn) else { return 0 };
+        let count = samples.max(1) * DROPPED_PER_STEP;
+        // Idle times count whole seconds, so in a busy cache most are equal. A large value then stays, because its load is dear.
+        let order = |entry: EntryRef<'_>| (std::cmp::Reverse(rank(entry.access())), entry.memory());
+        let mut sample = self.databases.get(number).clean_sample(&mut self.drop_place, count, order);
+        sample.sort_unstable_by_key(|(order, _)| *order);
+        let keys = sample.iter().take(sample.len().div_ceil(samples.max(1))).map(|(_, key)| key.as_slice());
+        self.drop_keys(number, keys, discarded)
+    }
+
+    /// Drops every clean entry. Returns whether the shard has no entry left.
+    pub fn drop_all(&mut self, discarded: &mut Vec<Discarded>) -> bool {
+        let used = self.used_databases().filter(|(_, database)| database.len > 0);
+        for number in used.map(|(number, _)| number).collect::<Vec<_>>() {
+            let (database, mut keys, mut slot) = (self.database(number), Vec::new(), 0);
+            while let Some(occupied) = database.next_occupied(slot) {
+                keys.extend(database.entries_of_slot(occupied).map(|entry| entry.key().to_vec()));
+                slot = occupied + 1;
+            }
+            self.drop_keys(number, keys.iter().map(Vec::as_slice), discarded);
+        }
+        self.resident_keys() == 0
+    }
+
+    fn drop_keys<'k>(
+        &mut self,
+        number: usize,
+        keys: impl Iterator<Item = &'k [u8]>,
+        discarded: &mut Vec<Discarded>,
+    ) -> usize {
+        let mut count = 0;
+        for bytes in keys {
+            // The queue of waiting clients takes a key without an entry for absent.
+            if self.is_awaited(number, bytes) {
+                continue;
+            }
+            let key = self.hasher.key(bytes);
+            let Some(mut entry) = self.database_mut(number).drop_entry(&key) else { continue };
+            let large = entry.take_collection().filter(|collection| collection.bytes() > FREED_IN_PLACE_BYTES_MAX);
+            discarded.extend(large.map(Discarded::Collection));
+            entry.free();
+            count += 1;
+        }
+        count
+    }
+
+    /// Loads the heads of the keys that are watched or awaited in database `observed`, in database `number`. A flush or a swap
+    /// must know which of them exist.
+    pub fn load_observed(&mut self, observed: usize, number: usize) -> Result<(), LoadError> {
+        if !self.is_observed() || self.database(number).cold.is_none() {
+            return Ok(());
+        }
+        for bytes in self.watched_in(observed).into_iter().chain(self.awaited_in(observed)) {
+            let key = self.hasher.key(&bytes);
+            self.database_mut(number).load(&key, Need::Head)?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,72 @@
+//! A stub stands in a table for a large value that stays on the disk. EXISTS, TTL, DEL and RENAME need no more.
+
+use crate::key_sizes::Bin;
+use simurgh_extension::{Extension, ExtensionType, Frozen, StoredForm};
+use simurgh_formats::engine::head::{Form, Head, InnerExpiry, Parts, TYPE_NAMES};
+use simurgh_values::collection::{Collection, CollectionKind};
+use simurgh_values::entry::EntryRef;
+
+const NEVER_WRITTEN: &str = "a snapshot takes a stub's value from the engine";
+
+/// One for each of [`TYPE_NAMES`].
+static TYPES: [ExtensionType; TYPE_NAMES.len()] = {
+    const fn named(index: usize) -> ExtensionType {
+        let form = StoredForm::Module { version: 0 };
+        ExtensionType { name: TYPE_NAMES[index], encoding: "stub", form, load: |_| unreachable!("{NEVER_WRITTEN}") }
+    }
+    [named(0), named(1), named(2), named(3), named(4), named(5)]
+};
+
+/// What a head says of its value.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Stub {
+    type_index: usize,
+    pub(super) rdb_type: u8,
+    pub(super) form: Form,
+    pub(super) parts: Parts,
+    pub bin: Option<Bin>,
+}
+
+impl Stub {
+    /// `None` for a small value. The timer must see the inside of a value whose parts expire, and a plug-in that of its own.
+    pub(super) fn for_head(head: &Head<'_>) -> Option<Self> {
+        let parts = head.parts.filter(|_| head.facts.inner_expiry == InnerExpiry::None)?;
+        let type_index = TYPE_NAMES.iter().position(|name| *name == head.type_name)?;
+        Some(Self { type_index, rdb_type: head.rdb_type, form: head.form, parts, bin: head.facts.bin })
+    }
+
+    #[inline]
+    pub fn of(entry: EntryRef<'_>) -> Option<Self> {
+        Self::in_collection(&*entry.collection()?)
+    }
+
+    pub fn in_collection(collection: &Collection) -> Option<Self> {
+        <Self as CollectionKind>::of(collection).copied()
+    }
+
+    pub(super) fn type_name(&self) -> &'static str {
+        TYPE_NAMES[self.type_index]
+    }
+}
+
+impl Extension for Stub {
+    fn extension_type(&self) -> &'static ExtensionType {
+        &TYPES[self.type_index]
+    }
+
+    fn bytes(&self) -> usize {
+        size_of::<Self>()
+    }
+
+    fn free_effort(&self) -> usize {
+        1
+    }
+
+    fn duplicate(&self) -> Box<dyn Extension> {
+        unreachable!("COPY loads its source, because two keys cannot share parts")
+    }
+
+    fn freeze(&self) -> Box<dyn Frozen> {
+        unreachable!("{NEVER_WRITTEN}")
+    }
+}

@@ -1,0 +1,314 @@
+//! Eviction: removes keys by `maxmemory-policy` when memory is short.
+//!
+//! The exact order of last use would cost every key two pointers. Instead, as Redis does
+//! (<https://redis.io/docs/latest/develop/reference/eviction/>), a few keys are drawn at random and the best candidate
+//! is evicted. The best candidates met so far are kept in a small pool, so that a bad draw does not cost a key in use.
+//! The pool stores each key's state when it was drawn. Ranks are recomputed each time, and a candidate that was used,
+//! changed or removed since is dropped.
+//!
+//! Draws are uniform over all databases of a shard: of every key (`allkeys-*`) or of those with an expiry
+//! (`volatile-*`). `volatile-ttl` reads the expiry index instead.
+
+use crate::cold::{KeyUse, Need, SampledKey, stored_bytes_of};
+use crate::database::Database;
+use crate::effects::Effects;
+use crate::notify::Class;
+use crate::shard::Shard;
+use simurgh_values::access::{AccessPolicy, idle_seconds};
+use simurgh_values::entry::EntryRef;
+use simurgh_values::primitives::key_hash::{Key, KeyHasher};
+use simurgh_values::primitives::random::Random;
+
+/// Candidates kept from one eviction to the next.
+const POOL: usize = 16;
+
+/// `maxmemory-policy`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum EvictionPolicy {
+    /// Nothing goes; commands that need memory are refused.
+    #[default]
+    NoEviction,
+    /// Of all keys, the least recently used.
+    AllkeysLru,
+    /// Of all keys, the least frequently used.
+    AllkeysLfu,
+    /// Any key.
+    AllkeysRandom,
+    /// Of the keys with an expiry, the least recently used.
+    VolatileLru,
+    /// Of the keys with an expiry, the least frequently used.
+    VolatileLfu,
+    /// Any key with an expiry.
+    VolatileRandom,
+    /// The key that expires soonest.
+    VolatileTtl,
+    /// Of all keys, the least recently modified.
+    AllkeysLrm,
+    /// Of the keys with an expiry, the least recently modified.
+    VolatileLrm,
+}
+
+impl EvictionPolicy {
+    /// All of them, in the order in which Redis lists them.
+    pub const ALL: [Self; 10] = [
+        Self::VolatileLru,
+        Self::VolatileLfu,
+        Self::VolatileRandom,
+        Self::VolatileTtl,
+        Self::VolatileLrm,
+        Self::AllkeysLru,
+        Self::AllkeysLfu,
+        Self::AllkeysRandom,
+        Self::AllkeysLrm,
+        Self::NoEviction,
+    ];
+
+    /// The name in the configuration.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::NoEviction => "noeviction",
+            Self::AllkeysLru => "allkeys-lru",
+            Self::AllkeysLfu => "allkeys-lfu",
+            Self::AllkeysRandom => "allkeys-random",
+            Self::VolatileLru => "volatile-lru",
+            Self::VolatileLfu => "volatile-lfu",
+            Self::VolatileRandom => "volatile-random",
+            Self::VolatileTtl => "volatile-ttl",
+            Self::AllkeysLrm => "allkeys-lrm",
+            Self::VolatileLrm => "volatile-lrm",
+        }
+    }
+
+    /// The policy of a name, letter case aside.
+    #[must_use]
+    pub fn parse(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|policy| policy.name().eq_ignore_ascii_case(name))
+    }
+
+    /// The meaning of the access field under this policy.
+    #[must_use]
+    pub fn access(self, log_factor: u32, decay_minutes: u32) -> AccessPolicy {
+        match self.order() {
+            EvictionOrder::Frequency => AccessPolicy::Lfu { log_factor, decay_minutes },
+            EvictionOrder::Idle | EvictionOrder::Expiry | EvictionOrder::None => AccessPolicy::Lru,
+        }
+    }
+
+    /// Whether only keys with an expiry may go.
+    #[must_use]
+    pub fn is_volatile(self) -> bool {
+        match self {
+            Self::VolatileLru | Self::VolatileLfu | Self::VolatileRandom | Self::VolatileTtl | Self::VolatileLrm => {
+                true
+            }
+            Self::NoEviction | Self::AllkeysLru | Self::AllkeysLfu | Self::AllkeysRandom | Self::AllkeysLrm => false,
+        }
+    }
+
+    fn order(self) -> EvictionOrder {
+        match self {
+            Self::AllkeysLru | Self::VolatileLru | Self::AllkeysLrm | Self::VolatileLrm => EvictionOrder::Idle,
+            Self::AllkeysLfu | Self::VolatileLfu => EvictionOrder::Frequency,
+            Self::VolatileTtl => EvictionOrder::Expiry,
+            Self::AllkeysRandom | Self::VolatileRandom | Self::NoEviction => EvictionOrder::None,
+        }
+    }
+}
+
+/// By what candidates are compared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum EvictionOrder {
+    Idle,
+    Frequency,
+    Expiry,
+    None,
+}
+
+/// How many keys are drawn in place of a victim that is hidden.
+const HIDDEN_DRAWS_MAX: usize = 64;
+
+/// A key that may go, as it was when it was drawn.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Candidate {
+    database: usize,
+    key: Vec<u8>,
+    access: u32,
+    expires_at: Option<i64>,
+}
+
+impl Candidate {
+    fn new(database: usize, entry: EntryRef<'_>) -> Self {
+        Self { database, key: entry.key().to_vec(), access: entry.access(), expires_at: entry.expires_at() }
+    }
+}
+
+/// The best candidates met so far; each shard has its pool.
+#[derive(Debug, Default)]
+pub(crate) struct Pool {
+    policy: EvictionPolicy,
+    candidates: Vec<Candidate>,
+}
+
+/// An eviction's terms.
+#[derive(Debug)]
+pub struct Eviction<'a> {
+    /// `maxmemory-policy`.
+    pub policy: EvictionPolicy,
+    /// `maxmemory-samples`: keys drawn for each that goes.
+    pub samples: usize,
+    /// The meaning of the access field.
+    pub access: AccessPolicy,
+    /// The time, in milliseconds of Unix time.
+    pub now_ms: i64,
+    /// The hash of this process.
+    pub hasher: &'a KeyHasher,
+    /// `notify-keyspace-events`: the enabled classes.
+    pub events: Class,
+}
+
+impl Eviction<'_> {
+    /// Removes one key of the shard, recording it and telling its watchers: the bytes it gave back, or `None` if no key may go.
+    pub fn evict_one(&self, shard: &mut Shard, random: &mut Random, effects: &mut Effects) -> Option<usize> {
+        let victim = match (self.policy, self.policy.order()) {
+            (EvictionPolicy::NoEviction, _) => None,
+            (_, EvictionOrder::None) => self.draw(shard, random),
+            (_, EvictionOrder::Expiry) => soonest(shard),
+            (_, EvictionOrder::Idle | EvictionOrder::Frequency) => self.choose(shard, random),
+        }?;
+        let others = std::iter::repeat_with(|| self.draw(shard, random)).take(HIDDEN_DRAWS_MAX).flatten();
+        let victim = [victim].into_iter().chain(others).find(|victim| !shard.hidden.has_key(&victim.key))?;
+        self.evict(shard, victim.database, &self.hasher.key(&victim.key), effects)
+    }
+
+    /// Removes this key in the same way, if it is in memory.
+    pub fn evict(&self, shard: &mut Shard, number: usize, key: &Key<'_>, effects: &mut Effects) -> Option<usize> {
+        let database = shard.database_mut(number);
+        let before = database.bytes();
+        database.resident(key)?.remove();
+        let freed = before.saturating_sub(database.bytes());
+        shard.stats.evicted += 1;
+        shard.key_lost(number, key.bytes, effects.lazy_free.eviction, effects);
+        effects.tell(self.events, Class::EVICTED, "evicted", number, key.bytes);
+        Some(freed)
+    }
+
+    /// How much a key that is in memory deserves to go, and about its size in a storage engine. `None` if it may not go.
+    #[must_use]
+    pub fn judge(&self, shard: &Shard, number: usize, key: &Key<'_>) -> Option<(u64, u64)> {
+        let entry = shard.database(number).get(key).filter(|_| !shard.hidden.has_key(key.bytes))?;
+        self.judge_use(KeyUse {
+            access: entry.access(),
+            expires_at: entry.expires_at(),
+            data_bytes: stored_bytes_of(entry),
+        })
+    }
+
+    /// As [`Eviction::judge`]. A cold key is judged by its head, so that its value stays on the disk.
+    #[must_use]
+    pub fn judge_sampled(&self, shard: &Shard, number: usize, sampled: &SampledKey) -> Option<(u64, u64)> {
+        let key = sampled.name.key();
+        if shard.database(number).is_resident(&key, Need::Head) {
+            return self.judge(shard, number, &key);
+        }
+        self.judge_use(sampled.stored).filter(|_| !shard.hidden.has_key(key.bytes))
+    }
+
+    fn judge_use(&self, KeyUse { access, expires_at, data_bytes }: KeyUse) -> Option<(u64, u64)> {
+        let rank = match (self.policy.order(), expires_at) {
+            (_, None) if self.policy.is_volatile() => return None,
+            (EvictionOrder::Expiry, at) => i64::MAX.abs_diff(at?),
+            (EvictionOrder::Idle | EvictionOrder::Frequency | EvictionOrder::None, _) => self.rank_access(access),
+        };
+        Some((rank, data_bytes))
+    }
+
+    /// How much a key with this access field deserves to go.
+    #[must_use]
+    pub fn rank_access(&self, access: u32) -> u64 {
+        match self.policy.order() {
+            EvictionOrder::Idle => u64::from(idle_seconds(access, self.now_ms)),
+            EvictionOrder::Frequency => u64::from(u32::MAX - self.access.frequency(access, self.now_ms)),
+            EvictionOrder::Expiry | EvictionOrder::None => 0,
+        }
+    }
+
+    /// Draws some keys into the pool and takes its best one that is still as it was.
+    fn choose(&self, shard: &mut Shard, random: &mut Random) -> Option<Candidate> {
+        let mut pool = std::mem::take(&mut shard.eviction_pool);
+        if pool.policy != self.policy {
+            pool = Pool { policy: self.policy, candidates: Vec::new() };
+        }
+        self.fill(&mut pool, shard, random);
+        let mut chosen = self.take_best(&mut pool, shard);
+        if chosen.is_none() {
+            // All candidates were stale and may have displaced valid ones, so draw again.
+            self.fill(&mut pool, shard, random);
+            chosen = self.take_best(&mut pool, shard);
+        }
+        shard.eviction_pool = pool;
+        chosen
+    }
+
+    /// Draws keys; each takes a free place in the pool, or that of the worst candidate if it is better.
+    fn fill(&self, pool: &mut Pool, shard: &Shard, random: &mut Random) {
+        for _ in 0..self.samples.max(1) {
+            let Some(drawn) = self.draw(shard, random) else { return };
+            pool.candidates.retain(|other| other.database != drawn.database || other.key != drawn.key);
+            if pool.candidates.len() < POOL {
+                pool.candidates.push(drawn);
+            } else if let Some(worst) = pool.candidates.iter_mut().min_by_key(|candidate| self.rank(candidate))
+                && self.rank(worst) < self.rank(&drawn)
+            {
+                *worst = drawn;
+            }
+        }
+    }
+
+    /// Takes candidates out of the pool, best first, until one is still as it was.
+    fn take_best(&self, pool: &mut Pool, shard: &Shard) -> Option<Candidate> {
+        while let Some((best, _)) = pool.candidates.iter().enumerate().max_by_key(|(_, candidate)| self.rank(candidate))
+        {
+            let candidate = pool.candidates.swap_remove(best);
+            let entry = shard.database(candidate.database).get(&self.hasher.key(&candidate.key));
+            if entry.is_some_and(|entry| Candidate::new(candidate.database, entry) == candidate) {
+                return Some(candidate);
+            }
+        }
+        None
+    }
+
+    /// How much a candidate deserves to go.
+    fn rank(&self, candidate: &Candidate) -> u64 {
+        self.rank_access(candidate.access)
+    }
+
+    /// A key drawn from all databases, each that may go as likely as any other.
+    fn draw(&self, shard: &Shard, random: &mut Random) -> Option<Candidate> {
+        let volatile = self.policy.is_volatile();
+        let population = |database: &Database| if volatile { database.expiries.len() } else { database.len };
+        let total: usize = shard.used_databases().map(|(_, database)| population(database)).sum();
+        if total == 0 {
+            return None;
+        }
+        let mut rank = random.below(total);
+        for (number, database) in shard.used_databases() {
+            if rank < population(database) {
+                let entry = if volatile { database.nth_expiring(rank) } else { database.nth(rank) };
+                return entry.map(|entry| Candidate::new(number, entry));
+            }
+            rank -= population(database);
+        }
+        None
+    }
+}
+
+/// The key of the shard that expires first.
+fn soonest(shard: &Shard) -> Option<Candidate> {
+    let (_, database) = shard.databases.next_key_expiry()?;
+    let (at, key) = shard.database(database).next_to_expire()?;
+    Some(Candidate { database, key, access: 0, expires_at: Some(at) })
+}
+
+#[cfg(test)]
+mod tests;

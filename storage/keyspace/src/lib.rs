@@ -1,0 +1,29 @@
+//! Shards and their databases: expiry, eviction, blocked commands, snapshots, cold keys, and the effects of a change.
+
+#![allow(missing_docs)]
+
+pub mod audit;
+pub mod blocking;
+pub mod cold;
+pub mod database;
+pub mod databases;
+pub mod discarded;
+pub mod edit;
+pub mod effects;
+pub mod eviction;
+pub mod expiry;
+mod expiry_index;
+#[cfg(any(test, feature = "fixture"))]
+pub mod fixture;
+pub mod hidden;
+mod key_map;
+pub mod key_sizes;
+pub mod notify;
+pub mod occupied;
+mod prefix_sizes;
+pub mod shard;
+mod slot_keys;
+pub mod snapshot;
+mod tables;
+pub mod wait_queues;
+pub mod watch;

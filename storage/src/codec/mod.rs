@@ -1,8 +1,0 @@
-//! The elementary encodings of RDB: lengths, strings, compression, checksums.
-
-pub mod crc64;
-pub mod cursor;
-pub mod length;
-pub mod lzf;
-pub(crate) mod opcode;
-pub mod string;

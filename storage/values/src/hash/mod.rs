@@ -1,0 +1,379 @@
+//! Hashes: fields with values, each field perhaps with an expiry of its own.
+//!
+//! Three representations. A packed list of pairs; a packed list of rows with expiries, soonest first (`packed.rs`); a table with an index of
+//! expiries (`table.rs`). A hash that has once outgrown its packed form stays a table, and one that has once had an expiry keeps the
+//! room for them, as in Redis.
+//!
+//! An expired field is invisible at once, even before its removal: reads take `now_ms` and return live fields only. A
+//! command that names the field, or the timer, removes it and records `HDEL` (`commands/hash/expired.rs`). HLEN counts
+//! it until then, as in Redis. A replay treats all fields as live, because removals are recorded.
+
+pub mod packed;
+pub(crate) mod table;
+#[cfg(test)]
+mod tests;
+
+use crate::entry::Expiry;
+use crate::handover::Handover;
+use crate::packed::listpack::{Item, Listpack};
+use crate::packed::packed_or::{PackedForm, PackedOr};
+use crate::primitives::key_hash::KeyHasher;
+use crate::primitives::random::Random;
+use packed::{PAIR, TRIPLE};
+use simurgh_protocol::config::Packing;
+use table::FieldTable;
+
+/// A value that holds fields.
+#[derive(Clone, Debug, Default)]
+#[repr(transparent)]
+pub struct Hash(PackedOr<Listpack, BoxedHash>);
+
+/// The representations other than a listpack of pairs.
+#[derive(Clone, Debug)]
+enum BoxedHash {
+    Expiring(Listpack),
+    Table(Box<FieldTable>),
+}
+
+/// The representations, to be read.
+enum HashShape<'a> {
+    Packed(&'a Listpack, usize),
+    Table(&'a FieldTable),
+}
+
+/// A field with what belongs to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct HashRow<'a> {
+    /// Its name.
+    pub field: Item<'a>,
+    /// Its value.
+    pub value: Item<'a>,
+    /// When it expires, in milliseconds of Unix time.
+    pub expires_at: Option<i64>,
+}
+
+impl HashRow<'_> {
+    /// Whether its time has not come.
+    #[must_use]
+    pub fn is_live(&self, now_ms: i64) -> bool {
+        self.expires_at.is_none_or(|at| at > now_ms)
+    }
+}
+
+/// The size limits of a packed hash, and the hasher for a larger one.
+#[derive(Clone, Copy)]
+pub struct HashLimits<'a> {
+    entries: u64,
+    value: u64,
+    hasher: &'a KeyHasher,
+}
+
+impl<'a> HashLimits<'a> {
+    /// The limits that `packing` sets.
+    pub fn new(packing: &Packing, hasher: &'a KeyHasher) -> Self {
+        Self { entries: packing.hash_entries, value: packing.hash_value, hasher }
+    }
+
+    fn allow(&self, text: &[u8]) -> bool {
+        text.len() as u64 <= self.value
+    }
+}
+
+/// The expiry that a field has afterwards.
+fn expiry_after(expiry: Expiry, before: Option<i64>) -> Option<i64> {
+    match expiry {
+        Expiry::Keep => before,
+        Expiry::Clear => None,
+        Expiry::At(at) => Some(at),
+    }
+}
+
+impl Hash {
+    fn shape(&self) -> HashShape<'_> {
+        match self.0.get() {
+            PackedForm::Packed(list) => HashShape::Packed(list, PAIR),
+            PackedForm::Large(BoxedHash::Expiring(list)) => HashShape::Packed(list, TRIPLE),
+            PackedForm::Large(BoxedHash::Table(table)) => HashShape::Table(table),
+        }
+    }
+
+    /// Prepares a hash table that is being built for `count` fields in all. Packed representations stay as they are.
+    pub fn reserve(&mut self, count: usize) {
+        if let PackedForm::Large(BoxedHash::Table(table)) = self.0.get_mut() {
+            table.reserve(count);
+        }
+    }
+
+    /// Number of fields, expired ones that are still there included.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        match self.shape() {
+            HashShape::Packed(list, stride) => packed::len(list, stride),
+            HashShape::Table(table) => table.len(),
+        }
+    }
+
+    /// Whether there is none.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Bytes of its blocks, in the allocator's size classes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        match self.0.get() {
+            PackedForm::Packed(list) => list.bytes(),
+            PackedForm::Large(BoxedHash::Expiring(list)) => {
+                simurgh_extension::size_class(size_of::<BoxedHash>()) + list.bytes()
+            }
+            PackedForm::Large(BoxedHash::Table(table)) => {
+                simurgh_extension::size_class(size_of::<BoxedHash>()) + table.bytes()
+            }
+        }
+    }
+
+    /// The name of the representation.
+    #[must_use]
+    pub fn encoding_name(&self) -> &'static str {
+        match self.shape() {
+            HashShape::Packed(_, PAIR) => "listpack",
+            HashShape::Packed(..) => "listpackex",
+            HashShape::Table(_) => "hashtable",
+        }
+    }
+
+    /// Calls `with` for each field: name, value and, where it has one, expiry.
+    pub fn for_each(&self, with: &mut dyn FnMut(&[&[u8]])) {
+        self.each_row(|row| {
+            row.field.with_text(|field| {
+                row.value.with_text(|value| match row.expires_at {
+                    None => with(&[field, value]),
+                    Some(at) => Item::Int(at).with_text(|at| with(&[field, value, at])),
+                });
+            });
+        });
+    }
+
+    /// How many allocations there are, about.
+    #[must_use]
+    pub fn free_effort(&self) -> usize {
+        match self.shape() {
+            HashShape::Packed(..) => 1,
+            HashShape::Table(table) => table.len(),
+        }
+    }
+
+    /// When the next field expires, in milliseconds of Unix time.
+    #[must_use]
+    pub fn next_field_expiry(&self) -> Option<i64> {
+        match self.shape() {
+            HashShape::Packed(_, PAIR) => None,
+            HashShape::Packed(list, stride) => packed::nth(list, 0, stride).and_then(|row| row.expires_at),
+            HashShape::Table(table) => table.next_expiry(),
+        }
+    }
+
+    /// Whether any field has expired.
+    pub fn is_due(&self, now_ms: i64) -> bool {
+        self.next_field_expiry().is_some_and(|at| at <= now_ms)
+    }
+
+    /// Calls `with` for each field, live or not.
+    pub fn each_row(&self, mut with: impl FnMut(HashRow<'_>)) {
+        match self.shape() {
+            HashShape::Packed(list, stride) => packed::rows(list, stride).for_each(with),
+            HashShape::Table(table) => table.rows().for_each(&mut with),
+        }
+    }
+
+    /// Calls `with` for each live field.
+    pub fn each_live(&self, now_ms: i64, mut with: impl FnMut(HashRow<'_>)) {
+        self.each_row(|row| {
+            if row.is_live(now_ms) {
+                with(row);
+            }
+        });
+    }
+
+    /// Number of live fields. O(1) unless some field has expired.
+    #[must_use]
+    pub fn live_len(&self, now_ms: i64) -> usize {
+        if !self.is_due(now_ms) {
+            return self.len();
+        }
+        let mut count = 0;
+        self.each_live(now_ms, |_| count += 1);
+        count
+    }
+
+    /// A field, live or not.
+    #[must_use]
+    pub fn find(&self, field: &[u8]) -> Option<HashRow<'_>> {
+        match self.shape() {
+            HashShape::Packed(list, stride) => packed::find(list, field, stride),
+            HashShape::Table(table) => table.find(field),
+        }
+    }
+
+    /// A live field.
+    #[must_use]
+    pub fn get(&self, field: &[u8], now_ms: i64) -> Option<HashRow<'_>> {
+        self.find(field).filter(|row| row.is_live(now_ms))
+    }
+
+    /// A field picked at random, live or not.
+    #[must_use]
+    pub fn random(&self, random: &mut Random) -> Option<HashRow<'_>> {
+        match self.shape() {
+            HashShape::Packed(list, stride) => {
+                let len = packed::len(list, stride);
+                (len > 0).then(|| random.below(len)).and_then(|rank| packed::nth(list, rank, stride))
+            }
+            HashShape::Table(table) => table.random(random),
+        }
+    }
+
+    /// Offers random fields, expired ones too, until `accept` has taken `count`.
+    pub fn draw<'a>(&'a self, count: usize, random: &mut Random, mut accept: impl FnMut(HashRow<'a>) -> bool) {
+        match self.shape() {
+            HashShape::Packed(..) => {
+                std::iter::from_fn(|| self.random(random)).filter(|row| accept(*row)).take(count).for_each(drop)
+            }
+            HashShape::Table(table) => table.draw(count, random, accept),
+        }
+    }
+
+    /// The live field that has `rank` others before it.
+    pub fn nth_live(&self, rank: usize, now_ms: i64) -> Option<HashRow<'_>> {
+        match self.shape() {
+            HashShape::Packed(list, stride) => packed::rows(list, stride).filter(|row| row.is_live(now_ms)).nth(rank),
+            HashShape::Table(table) => table.rows().filter(|row| row.is_live(now_ms)).nth(rank),
+        }
+    }
+
+    /// One step of a scan, which gives all of a packed hash at once.
+    pub fn scan(&self, cursor: u64, with: impl FnMut(HashRow<'_>)) -> u64 {
+        match self.shape() {
+            HashShape::Packed(list, stride) => {
+                packed::rows(list, stride).for_each(with);
+                0
+            }
+            HashShape::Table(table) => table.scan(cursor, with),
+        }
+    }
+
+    /// Sets a field; whether it is new.
+    pub fn set(&mut self, field: &[u8], value: &[u8], expiry: Expiry, limits: &HashLimits<'_>) -> bool {
+        if !limits.allow(field) || !limits.allow(value) || !self.fits(field, value) {
+            self.make_table(limits.hasher);
+        } else if matches!(expiry, Expiry::At(_)) {
+            self.make_expiring();
+        }
+        let is_new = match self.0.get_mut() {
+            PackedForm::Packed(list) => packed::set(list, field, Item::from(value), expiry, PAIR),
+            PackedForm::Large(BoxedHash::Expiring(list)) => packed::set(list, field, Item::from(value), expiry, TRIPLE),
+            PackedForm::Large(BoxedHash::Table(table)) => table.set(field, value, expiry),
+        };
+        if is_new {
+            self.keep_within(limits);
+        }
+        is_new
+    }
+
+    /// Whether a packed list has room for another field, be it small.
+    fn fits(&self, field: &[u8], value: &[u8]) -> bool {
+        /// The most bytes for the framing of two items and an expiry.
+        const FRAMES: usize = 64;
+        match self.shape() {
+            HashShape::Packed(list, _) => list.fits(field.len().saturating_add(value.len()).saturating_add(FRAMES)),
+            HashShape::Table(_) => true,
+        }
+    }
+
+    /// Gives a field that is there another expiry, or none.
+    pub fn set_expiry(&mut self, field: &[u8], expires_at: Option<i64>) {
+        if expires_at.is_some() {
+            self.make_expiring();
+        }
+        match self.0.get_mut() {
+            PackedForm::Packed(_) => {}
+            PackedForm::Large(BoxedHash::Expiring(list)) => packed::set_expiry(list, field, expires_at),
+            PackedForm::Large(BoxedHash::Table(table)) => table.set_expiry(field, expires_at),
+        }
+    }
+
+    /// Removes a field; whether it was there.
+    pub fn remove(&mut self, field: &[u8]) -> bool {
+        match self.0.get_mut() {
+            PackedForm::Packed(list) => packed::remove(list, field, PAIR),
+            PackedForm::Large(BoxedHash::Expiring(list)) => packed::remove(list, field, TRIPLE),
+            PackedForm::Large(BoxedHash::Table(table)) => table.remove(field),
+        }
+    }
+
+    /// Takes out the field that expires first, if it has expired.
+    pub fn take_due(&mut self, now_ms: i64) -> Option<Vec<u8>> {
+        let due = match self.shape() {
+            HashShape::Packed(list, stride) => {
+                packed::nth(list, 0, stride).filter(|row| !row.is_live(now_ms)).map(|row| row.field.to_vec())
+            }
+            HashShape::Table(table) => table.due(now_ms),
+        }?;
+        self.remove(&due);
+        Some(due)
+    }
+
+    /// Makes it a table if it has more fields than a packed one may have.
+    fn keep_within(&mut self, limits: &HashLimits<'_>) {
+        if self.len() as u64 > limits.entries {
+            self.make_table(limits.hasher);
+        }
+    }
+
+    /// Converts to a table if `count` fields would exceed the limit, whether or not they are new.
+    pub fn prepare(&mut self, count: usize, limits: &HashLimits<'_>) {
+        if count as u64 > limits.entries {
+            self.make_table(limits.hasher);
+        }
+    }
+
+    /// Gives its fields room for expiries.
+    pub fn make_expiring(&mut self) {
+        if let PackedForm::Packed(list) = self.0.get() {
+            let list = packed::with_expiries(list);
+            self.0 = PackedOr::large(Box::new(BoxedHash::Expiring(list)));
+        }
+    }
+
+    fn make_table(&mut self, hasher: &KeyHasher) {
+        if let HashShape::Packed(list, stride) = self.shape() {
+            let table = FieldTable::of(packed::rows(list, stride), hasher);
+            self.0 = PackedOr::large(Box::new(BoxedHash::Table(Box::new(table))));
+        }
+    }
+
+    /// Starts the stepwise snapshot. The collection must not be packed.
+    pub fn begin_handover(&mut self, record: Handover) {
+        if let PackedForm::Large(BoxedHash::Table(table)) = self.0.get_mut() {
+            table.begin_handover(record);
+        }
+    }
+
+    /// Its fields, if a snapshot has begun with them and not come to their end.
+    pub fn as_stepwise(&mut self) -> Option<&mut dyn crate::handover::Stepwise> {
+        match self.0.get_mut() {
+            PackedForm::Large(BoxedHash::Table(table)) => table.as_stepwise(),
+            PackedForm::Packed(_) | PackedForm::Large(BoxedHash::Expiring(_)) => None,
+        }
+    }
+
+    /// The packed list of pairs or, if `true` is with it, of rows with expiries; nothing of a table.
+    #[must_use]
+    pub fn as_packed(&self) -> Option<(&Listpack, bool)> {
+        match self.shape() {
+            HashShape::Packed(list, stride) => Some((list, stride == TRIPLE)),
+            HashShape::Table(_) => None,
+        }
+    }
+}

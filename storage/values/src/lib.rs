@@ -1,0 +1,24 @@
+//! Values in memory: entries, and the representations of each data type.
+
+#![allow(missing_docs)]
+
+pub mod access;
+#[cfg(any(test, feature = "fixture"))]
+pub mod blob;
+pub mod codec;
+pub mod collection;
+mod collection_word;
+pub mod elements;
+pub mod entry;
+pub mod extension;
+pub mod handover;
+pub mod hash;
+pub mod list;
+pub mod packed;
+pub mod plugin;
+pub mod primitives;
+pub mod set;
+pub mod sorted_set;
+pub mod stream;
+pub mod string;
+pub mod tables;

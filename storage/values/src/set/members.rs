@@ -1,0 +1,42 @@
+//! An iterator over the members of a set in any representation.
+
+use super::SetShape;
+use crate::packed::intset::Intset;
+use crate::packed::listpack::{self, Item};
+use crate::tables::dict;
+use crate::tables::member::Member;
+
+/// The members of a [`super::Set`], as they lie.
+pub struct Members<'a>(MemberIter<'a>);
+
+enum MemberIter<'a> {
+    Ints { set: &'a Intset, index: usize },
+    Packed(listpack::ListpackIter<'a>),
+    Table(dict::DictIter<'a, Member>),
+}
+
+impl<'a> Members<'a> {
+    pub(super) fn new(shape: SetShape<'a>) -> Self {
+        Self(match shape {
+            SetShape::Ints(set) => MemberIter::Ints { set, index: 0 },
+            SetShape::Packed(list) => MemberIter::Packed(list.iter()),
+            SetShape::Table(table) => MemberIter::Table(table.iter()),
+        })
+    }
+}
+
+impl<'a> Iterator for Members<'a> {
+    type Item = Item<'a>;
+
+    #[inline]
+    fn next(&mut self) -> Option<Item<'a>> {
+        match &mut self.0 {
+            MemberIter::Ints { set, index } => {
+                *index += 1;
+                set.get(*index - 1).map(Item::Int)
+            }
+            MemberIter::Packed(items) => items.next(),
+            MemberIter::Table(members) => members.next().map(Item::Bytes),
+        }
+    }
+}

@@ -1,0 +1,325 @@
+//! Sorted sets: unique members, each with a score, in the order of their scores (and of their bytes, where scores are
+//! equal).
+//!
+//! Two representations: a listpack while members are few and short, and beyond that a hash table and a counted tree over the same
+//! elements (`scored.rs`). A set that has outgrown the first keeps the second; only where a command builds a new set does it choose
+//! again, as in Redis.
+//!
+//! ```text
+//! listpack:  [ member | score | member | score ... ]     ordered; a score is an integer if it is whole, else its shortest text
+//! ```
+
+pub mod packed;
+#[cfg(test)]
+mod tests;
+
+use crate::handover::{Handover, Stepwise};
+use crate::packed::block::Malformed;
+use crate::packed::listpack::{Item, Listpack};
+use crate::packed::packed_or::{PackedForm, PackedOr};
+use crate::primitives::key_hash::KeyHasher;
+use crate::tables::scored::ScoredDict;
+use packed::Pairs;
+use simurgh_protocol::config::Packing;
+use simurgh_protocol::number::format_f64;
+use std::ops::Range;
+
+/// A value that holds members with scores.
+#[derive(Clone, Debug, Default)]
+#[repr(transparent)]
+pub struct SortedSet(pub PackedOr<Listpack, ScoredDict>);
+
+/// The size limits of a packed sorted set, and the hasher for a larger one.
+#[derive(Clone, Copy)]
+pub struct SortedSetLimits<'a> {
+    /// `zset-max-listpack-entries`.
+    entries: u64,
+    /// `zset-max-listpack-value`.
+    value: u64,
+    hasher: &'a KeyHasher,
+}
+
+impl<'a> SortedSetLimits<'a> {
+    /// The limits that `packing` sets.
+    #[must_use]
+    pub fn new(packing: &Packing, hasher: &'a KeyHasher) -> Self {
+        Self { entries: packing.sorted_set_entries, value: packing.sorted_set_value, hasher }
+    }
+
+    /// Whether a set of `count` members, the longest of `longest` bytes, is packed.
+    pub fn allow(&self, count: usize, longest: usize) -> bool {
+        count as u64 <= self.entries && longest as u64 <= self.value
+    }
+}
+
+/// An iterator over either representation.
+enum Either<P, R> {
+    Packed(P),
+    Ranked(R),
+}
+
+impl<T, P: Iterator<Item = T>, R: Iterator<Item = T>> Iterator for Either<P, R> {
+    type Item = T;
+
+    #[inline]
+    fn next(&mut self) -> Option<T> {
+        match self {
+            Self::Packed(iter) => iter.next(),
+            Self::Ranked(iter) => iter.next(),
+        }
+    }
+
+    fn size_hint(&self) -> (usize, Option<usize>) {
+        match self {
+            Self::Packed(iter) => iter.size_hint(),
+            Self::Ranked(iter) => iter.size_hint(),
+        }
+    }
+}
+
+impl<T, P: DoubleEndedIterator<Item = T>, R: DoubleEndedIterator<Item = T>> DoubleEndedIterator for Either<P, R> {
+    #[inline]
+    fn next_back(&mut self) -> Option<T> {
+        match self {
+            Self::Packed(iter) => iter.next_back(),
+            Self::Ranked(iter) => iter.next_back(),
+        }
+    }
+}
+
+impl<T, P: ExactSizeIterator<Item = T>, R: ExactSizeIterator<Item = T>> ExactSizeIterator for Either<P, R> {}
+
+impl SortedSet {
+    /// A set of a listpack from elsewhere: pairs of a member and a score. One that is out of order is put into it; one with a member
+    /// twice, or with a score that is none, is refused.
+    pub fn from_listpack(list: Listpack, limits: &SortedSetLimits<'_>) -> Result<Self, Malformed> {
+        packed::check(&list)?;
+        if packed::is_ordered(&list) {
+            return Ok(Self(PackedOr::packed(list)));
+        }
+        let mut ordered = Self::default();
+        let no_limits = SortedSetLimits { entries: u64::MAX, value: u64::MAX, ..*limits };
+        for (member, score) in Pairs::new(&list, 0..list.len() / 2) {
+            member.with_text(|member| ordered.insert(member, score, &no_limits));
+        }
+        Ok(ordered)
+    }
+
+    /// A set of members that differ and are in order, in the representation that suits them.
+    pub fn of_ordered(members: &[(impl AsRef<[u8]>, f64)], limits: &SortedSetLimits<'_>) -> Self {
+        let longest = members.iter().map(|(member, _)| member.as_ref().len()).max().unwrap_or(0);
+        let members = members.iter().map(|(member, score)| (member.as_ref(), *score));
+        if limits.allow(members.len(), longest) {
+            return Self(PackedOr::packed(packed::of_members(members)));
+        }
+        let mut ranked = ScoredDict::new(limits.hasher);
+        for (member, score) in members {
+            ranked.insert(member, score);
+        }
+        Self::of_ranked(ranked)
+    }
+
+    fn of_ranked(ranked: ScoredDict) -> Self {
+        Self(PackedOr::large(Box::new(ranked)))
+    }
+
+    /// The listpack, of a set that is one.
+    #[must_use]
+    pub fn as_listpack(&self) -> Option<&Listpack> {
+        match self.0.get() {
+            PackedForm::Packed(list) => Some(list),
+            PackedForm::Large(_) => None,
+        }
+    }
+
+    /// Prepares a hash table that is being built for `count` members in all. Packed representations stay as they are.
+    pub fn reserve(&mut self, count: usize) {
+        if let PackedForm::Large(table) = self.0.get_mut() {
+            table.reserve(count);
+        }
+    }
+
+    /// Number of members.
+    #[must_use]
+    pub fn len(&self) -> usize {
+        match self.0.get() {
+            PackedForm::Packed(list) => list.len() / 2,
+            PackedForm::Large(ranked) => ranked.len(),
+        }
+    }
+
+    /// Whether there is none.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    /// Bytes of its blocks, in the allocator's size classes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        match self.0.get() {
+            PackedForm::Packed(list) => list.bytes(),
+            PackedForm::Large(ranked) => ranked.bytes(),
+        }
+    }
+
+    /// The name of the representation.
+    #[must_use]
+    pub fn encoding_name(&self) -> &'static str {
+        match self.0.get() {
+            PackedForm::Packed(_) => "listpack",
+            PackedForm::Large(_) => "skiplist",
+        }
+    }
+
+    /// How many allocations there are, about.
+    #[must_use]
+    pub fn free_effort(&self) -> usize {
+        match self.0.get() {
+            PackedForm::Packed(_) => 1,
+            PackedForm::Large(ranked) => ranked.len(),
+        }
+    }
+
+    /// Calls `with` for each member and the text of its score, by rising score.
+    pub fn for_each(&self, with: &mut dyn FnMut(&[&[u8]])) {
+        for (member, score) in self.members(0..self.len()) {
+            member.with_text(|member| with(&[member, format_f64(score).as_bytes()]));
+        }
+    }
+
+    /// The members of these ranks with their scores, by rising score; from the highest with `rev()`. Ranks beyond the last are left out.
+    #[must_use]
+    pub fn members(
+        &self,
+        ranks: Range<usize>,
+    ) -> impl DoubleEndedIterator<Item = (Item<'_>, f64)> + ExactSizeIterator + use<'_> {
+        match self.0.get() {
+            PackedForm::Packed(list) => Either::Packed(Pairs::new(list, ranks)),
+            PackedForm::Large(ranked) => {
+                Either::Ranked(ranked.range(ranks).map(|found| (Item::Bytes(found.member()), found.score())))
+            }
+        }
+    }
+
+    /// The score of a member.
+    #[must_use]
+    pub fn score_of(&self, member: &[u8]) -> Option<f64> {
+        match self.0.get() {
+            PackedForm::Packed(list) => packed::find(list, member).map(|(_, score)| score),
+            PackedForm::Large(ranked) => ranked.score_of(member),
+        }
+    }
+
+    /// How many members are before this one, and its score.
+    #[must_use]
+    pub fn rank_of(&self, member: &[u8]) -> Option<(usize, f64)> {
+        match self.0.get() {
+            PackedForm::Packed(list) => packed::rank_of(list, member),
+            PackedForm::Large(ranked) => ranked.rank_of(member).zip(ranked.score_of(member)),
+        }
+    }
+
+    /// How many members have a score below this one.
+    pub fn count_below(&self, score: f64) -> usize {
+        match self.0.get() {
+            PackedForm::Packed(list) => packed::count_while(list, |other| other < score),
+            PackedForm::Large(ranked) => ranked.count_below(score),
+        }
+    }
+
+    /// How many members have at most this score.
+    pub fn count_up_to(&self, score: f64) -> usize {
+        match self.0.get() {
+            PackedForm::Packed(list) => packed::count_while(list, |other| other <= score),
+            PackedForm::Large(ranked) => ranked.count_up_to(score),
+        }
+    }
+
+    /// How many members `is_before` holds for. It must hold for all up to some rank, and for none from there on.
+    pub fn partition_point(&self, mut is_before: impl FnMut(&[u8]) -> bool) -> usize {
+        match self.0.get() {
+            PackedForm::Packed(list) => {
+                let is_before = |(member, _): &(Item<'_>, f64)| member.with_text(&mut is_before);
+                Pairs::new(list, 0..usize::MAX).take_while(is_before).count()
+            }
+            PackedForm::Large(ranked) => ranked.partition_point(|_, member| is_before(member)),
+        }
+    }
+
+    /// Adds a member, or gives it another score; the score that it had. The set goes over to a representation that has room for it.
+    pub fn insert(&mut self, member: &[u8], score: f64, limits: &SortedSetLimits<'_>) -> Option<f64> {
+        if let PackedForm::Packed(list) = self.0.get_mut() {
+            match packed::find(list, member) {
+                Some((at, old)) => {
+                    if old != score {
+                        packed::move_to(list, at, member, score);
+                    }
+                    return Some(old);
+                }
+                None if limits.allow(list.len() / 2 + 1, member.len()) && packed::fits(list, member) => {
+                    packed::insert(list, member, score);
+                    return None;
+                }
+                None => self.become_ranked(limits),
+            }
+        }
+        match self.0.get_mut() {
+            PackedForm::Packed(_) => unreachable!("it has just become large"),
+            PackedForm::Large(ranked) => ranked.insert(member, score),
+        }
+    }
+
+    /// Removes a member; the score that it had.
+    pub fn remove(&mut self, member: &[u8]) -> Option<f64> {
+        match self.0.get_mut() {
+            PackedForm::Packed(list) => {
+                let (at, score) = packed::find(list, member)?;
+                list.remove_run(at, 2);
+                Some(score)
+            }
+            PackedForm::Large(ranked) => ranked.remove(member),
+        }
+    }
+
+    /// Removes the members of these ranks, which there are.
+    pub fn remove_ranks(&mut self, ranks: Range<usize>) {
+        match self.0.get_mut() {
+            PackedForm::Packed(list) => packed::remove_ranks(list, ranks),
+            PackedForm::Large(ranked) => {
+                ranked.remove_range(ranks.start, ranks.len(), |_| {});
+            }
+        }
+    }
+
+    /// Converts to the large form if `count` new members, the longest of `longest` bytes, would exceed the limits by
+    /// themselves. Duplicates count, as in Redis.
+    pub fn make_room(&mut self, count: usize, longest: usize, limits: &SortedSetLimits<'_>) {
+        if self.as_listpack().is_some() && !limits.allow(count, longest) {
+            self.become_ranked(limits);
+        }
+    }
+
+    /// Starts the stepwise snapshot. The collection must not be packed.
+    pub fn begin_handover(&mut self, record: Handover) {
+        if let PackedForm::Large(ranked) = self.0.get_mut() {
+            ranked.begin_handover(record);
+        }
+    }
+
+    /// The structure to write in steps, while a snapshot has not finished it.
+    pub fn as_stepwise(&mut self) -> Option<&mut dyn Stepwise> {
+        match self.0.get_mut() {
+            PackedForm::Large(ranked) => ranked.as_stepwise(),
+            PackedForm::Packed(_) => None,
+        }
+    }
+
+    fn become_ranked(&mut self, limits: &SortedSetLimits<'_>) {
+        let mut ranked = ScoredDict::new(limits.hasher);
+        for (member, score) in self.members(0..self.len()) {
+            member.with_text(|member| ranked.insert(member, score));
+        }
+        *self = Self::of_ranked(ranked);
+    }
+}

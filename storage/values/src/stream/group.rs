@@ -1,0 +1,307 @@
+//! A consumer group: its last delivered id, its pending entries, and its consumers.
+//!
+//! Pending entries are indexed by id for the group and again for each consumer, because commands query both. They refer
+//! to a consumer by number, so a long name is stored once. A group that is read with `CLAIM` also has them by time.
+
+use super::group_handover::PendingHandover;
+use super::handover::StepProgress;
+use super::id::StreamId;
+use super::released::Released;
+use crate::handover::{Handover, HandoverSlot, SnapshotPiece};
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+/// A consumer's number in its group. It is never given again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ConsumerId(u32);
+
+/// An entry that was delivered and not acknowledged.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct PendingEntry {
+    /// The consumer that it was delivered to; none after XNACK.
+    pub consumer: Option<ConsumerId>,
+    /// When it was last delivered, in milliseconds of Unix time.
+    pub delivered_ms: i64,
+    /// How often it was delivered.
+    pub deliveries: u64,
+}
+
+impl PendingEntry {
+    /// The greatest count of deliveries. `XNACK FATAL` sets it, and further deliveries keep it.
+    pub const DELIVERIES_MAX: u64 = i64::MAX as u64;
+
+    /// The count of deliveries after one more.
+    #[must_use]
+    pub fn one_more_delivery(&self) -> u64 {
+        self.deliveries.saturating_add(1).min(Self::DELIVERIES_MAX)
+    }
+
+    /// Whether XCLAIM and XAUTOCLAIM may take it. A released entry is idle for longer than any `min_idle`.
+    #[must_use]
+    pub fn is_idle_for(&self, min_idle: i64, now_ms: i64) -> bool {
+        min_idle <= 0 || self.consumer.is_none() || now_ms.saturating_sub(self.delivered_ms) >= min_idle
+    }
+}
+
+/// A consumer of a group.
+#[derive(Clone, Debug)]
+pub struct StreamConsumer {
+    /// The name.
+    pub name: Box<[u8]>,
+    /// When it last tried to do something.
+    pub seen_ms: i64,
+    /// When it last was given an entry.
+    pub active_ms: Option<i64>,
+    pending: BTreeSet<StreamId>,
+}
+
+impl StreamConsumer {
+    /// The entries that it holds.
+    #[must_use]
+    pub fn pending(&self) -> &BTreeSet<StreamId> {
+        &self.pending
+    }
+}
+
+/// The bytes of a pending entry in two B-trees.
+const PENDING_BYTES: usize = (2 * size_of::<StreamId>() + size_of::<PendingEntry>()) * 3 / 2;
+/// The bytes of a pending entry in one more B-tree.
+const INDEXED_BYTES: usize = size_of::<(i64, StreamId)>() * 3 / 2;
+/// A consumer's bytes besides its name.
+const CONSUMER_BYTES: usize =
+    (size_of::<StreamConsumer>() + 2 * size_of::<ConsumerId>() + size_of::<Box<[u8]>>()) * 3 / 2;
+
+/// A consumer group.
+#[derive(Clone, Debug, Default)]
+pub struct ConsumerGroup {
+    /// The last entry that it was given.
+    pub last_id: StreamId,
+    /// How many entries it was given, those deleted counted too; not always known.
+    pub entries_read: Option<u64>,
+    pending: BTreeMap<StreamId, PendingEntry>,
+    released: Released,
+    /// The entries that have a consumer, by their last delivery. The first read with `CLAIM` builds it.
+    by_delivery: Option<BTreeSet<(i64, StreamId)>>,
+    consumers: BTreeMap<ConsumerId, StreamConsumer>,
+    names: BTreeMap<Box<[u8]>, ConsumerId>,
+    names_length: usize,
+    next: u32,
+    /// The state of a snapshot that has not finished this structure.
+    pub(super) unsaved: HandoverSlot<PendingHandover>,
+}
+
+impl ConsumerGroup {
+    /// A group that was given the entries up to `last_id`.
+    #[must_use]
+    pub fn new(last_id: StreamId, entries_read: Option<u64>) -> Self {
+        Self { last_id, entries_read, ..Self::default() }
+    }
+
+    /// Approximate allocated bytes.
+    #[must_use]
+    pub fn bytes(&self) -> usize {
+        size_of::<Self>()
+            + self.pending.len() * PENDING_BYTES
+            + (self.released.len() * 2 + self.by_delivery.as_ref().map_or(0, BTreeSet::len)) * INDEXED_BYTES
+            + self.consumers.len() * CONSUMER_BYTES
+            + self.names_length * 2
+    }
+
+    /// The entries that are pending, by id.
+    #[must_use]
+    pub fn pending(&self) -> &BTreeMap<StreamId, PendingEntry> {
+        &self.pending
+    }
+
+    /// The pending entries that have no consumer.
+    #[must_use]
+    pub fn released(&self) -> &Released {
+        &self.released
+    }
+
+    /// The name of the consumer that holds an entry; empty for a released one.
+    #[must_use]
+    pub fn holder_name(&self, pending: &PendingEntry) -> &[u8] {
+        pending.consumer.map_or(&[], |consumer| &self.consumer(consumer).name)
+    }
+
+    /// The pending entries in the order in which a read with `CLAIM` takes them: the released ones, then the longest idle.
+    pub fn claim_order(&mut self) -> impl Iterator<Item = (StreamId, PendingEntry)> {
+        let pending = &self.pending;
+        let by_delivery = self.by_delivery.get_or_insert_with(|| {
+            let held = pending.iter().filter(|(_, pending)| pending.consumer.is_some());
+            held.map(|(id, pending)| (pending.delivered_ms, *id)).collect()
+        });
+        self.released.iter().chain(by_delivery.iter().map(|(_, id)| *id)).map(move |id| (id, pending[&id]))
+    }
+
+    /// The consumers, by name.
+    pub fn consumers(&self) -> impl ExactSizeIterator<Item = &StreamConsumer> {
+        self.names.values().map(|id| self.consumer(*id))
+    }
+
+    /// The consumers with their ids.
+    pub(super) fn numbered_consumers(&self) -> impl Iterator<Item = (ConsumerId, &StreamConsumer)> {
+        self.names.values().map(|id| (*id, self.consumer(*id)))
+    }
+
+    /// The consumer with this number, if it is there.
+    pub(super) fn find_consumer(&self, id: ConsumerId) -> Option<&StreamConsumer> {
+        self.consumers.get(&id)
+    }
+
+    /// Keeps a pending entry for the snapshot before it changes.
+    fn hand_over(&mut self, entry: StreamId) {
+        if let Some(unsaved) = &mut *self.unsaved {
+            unsaved.keep(entry, self.pending.get(&entry).copied());
+        }
+    }
+
+    /// Takes a step of a snapshot; whether all of it is written.
+    pub(super) fn visit(&mut self, record: &mut Handover, pace: &mut StepProgress, piece: &mut SnapshotPiece) -> bool {
+        let Some(mut unsaved) = self.unsaved.take() else { return true };
+        let is_done = unsaved.visit(self, record, pace, piece);
+        if !is_done {
+            self.unsaved.put_back(unsaved);
+        }
+        is_done
+    }
+
+    /// The number of the consumer of this name.
+    #[must_use]
+    pub fn consumer_named(&self, name: &[u8]) -> Option<ConsumerId> {
+        self.names.get(name).copied()
+    }
+
+    /// The consumer with this number, which must be one of the group's.
+    #[must_use]
+    pub fn consumer(&self, id: ConsumerId) -> &StreamConsumer {
+        self.consumers.get(&id).expect("a number is its consumer's for as long as that is there")
+    }
+
+    /// As [`ConsumerGroup::consumer`], to be changed.
+    pub fn consumer_mut(&mut self, id: ConsumerId) -> &mut StreamConsumer {
+        self.consumers.get_mut(&id).expect("a number is its consumer's for as long as that is there")
+    }
+
+    /// Makes a consumer. `None` if there is one of this name.
+    pub fn create_consumer(&mut self, name: &[u8], now_ms: i64) -> Option<ConsumerId> {
+        if self.names.contains_key(name) {
+            return None;
+        }
+        let id = ConsumerId(self.next);
+        self.next = self.next.checked_add(1).expect("no group lives to see four billion consumers");
+        let name: Box<[u8]> = name.into();
+        self.names_length += name.len();
+        self.names.insert(name.clone(), id);
+        let consumer = StreamConsumer { name, seen_ms: now_ms, active_ms: None, pending: BTreeSet::new() };
+        self.consumers.insert(id, consumer);
+        Some(id)
+    }
+
+    /// Removes a consumer with all that it holds. How many entries that was, if the consumer was there.
+    pub fn remove_consumer(&mut self, name: &[u8]) -> Option<usize> {
+        let id = self.names.remove(name)?;
+        self.names_length -= name.len();
+        let consumer = self.consumers.remove(&id)?;
+        for entry in &consumer.pending {
+            self.hand_over(*entry);
+            if let (Some(pending), Some(by_delivery)) = (self.pending.remove(entry), &mut self.by_delivery) {
+                by_delivery.remove(&(pending.delivered_ms, *entry));
+            }
+        }
+        Some(consumer.pending.len())
+    }
+
+    /// Assigns an entry to a consumer, taking it from its previous one. Without a consumer it becomes the last released entry.
+    pub fn assign(&mut self, entry: StreamId, pending: PendingEntry) {
+        self.hand_over(entry);
+        if let Some(before) = self.pending.insert(entry, pending) {
+            self.unindex(entry, before);
+        }
+        let Some(consumer) = pending.consumer else { return self.released.push(entry) };
+        self.consumer_mut(consumer).pending.insert(entry);
+        if let Some(by_delivery) = &mut self.by_delivery {
+            by_delivery.insert((pending.delivered_ms, entry));
+        }
+    }
+
+    /// The entry is pending no more. Whether it was.
+    pub fn forget(&mut self, entry: StreamId) -> bool {
+        self.hand_over(entry);
+        let Some(pending) = self.pending.remove(&entry) else { return false };
+        self.unindex(entry, pending);
+        true
+    }
+
+    /// Removes an entry from its consumer or from the released ones.
+    fn unindex(&mut self, entry: StreamId, pending: PendingEntry) {
+        if let Some(consumer) = pending.consumer {
+            self.consumer_mut(consumer).pending.remove(&entry);
+            if let Some(by_delivery) = &mut self.by_delivery {
+                by_delivery.remove(&(pending.delivered_ms, entry));
+            }
+        } else if let (Some(turn), Some(unsaved)) = (self.released.remove(entry), &mut *self.unsaved) {
+            unsaved.keep_released(turn, entry);
+        }
+    }
+
+    /// The pending entries in an interval, with their consumers.
+    pub fn pending_in(&self, interval: RangeInclusive<StreamId>) -> impl Iterator<Item = (StreamId, PendingEntry)> {
+        // An interval that ends before it starts is no range to a B-tree.
+        let interval = (!interval.is_empty()).then_some(interval);
+        interval.into_iter().flat_map(|interval| self.pending.range(interval)).map(|(id, pending)| (*id, *pending))
+    }
+
+    /// The entries in an interval that one consumer holds.
+    pub fn held_in(
+        &self,
+        consumer: ConsumerId,
+        interval: RangeInclusive<StreamId>,
+    ) -> impl Iterator<Item = (StreamId, PendingEntry)> {
+        let interval = (!interval.is_empty()).then_some(interval);
+        let held = &self.consumer(consumer).pending;
+        interval
+            .into_iter()
+            .flat_map(|interval| held.range(interval))
+            .filter_map(|id| Some((*id, *self.pending.get(id)?)))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn id(ms: u64) -> StreamId {
+        StreamId::new(ms, 0)
+    }
+
+    #[test]
+    fn a_pending_entry_has_one_consumer() {
+        let mut group = ConsumerGroup::new(StreamId::MIN, Some(0));
+        let one = group.create_consumer(b"one", 5).unwrap();
+        let other = group.create_consumer(b"other", 6).unwrap();
+        assert_eq!(group.create_consumer(b"one", 7), None);
+        for (entry, consumer) in [(1, one), (2, one), (3, other), (2, other)] {
+            group.assign(id(entry), PendingEntry { consumer: Some(consumer), delivered_ms: 1, deliveries: 1 });
+        }
+        assert_eq!(group.consumer(one).pending().len(), 1);
+        assert_eq!(group.held_in(other, id(0)..=id(9)).map(|(id, _)| id.ms).collect::<Vec<_>>(), [2, 3]);
+        assert_eq!(group.pending_in(id(9)..=id(0)).count(), 0);
+        assert!(group.forget(id(3)) && !group.forget(id(3)));
+        assert_eq!(group.remove_consumer(b"other"), Some(1));
+        assert_eq!(group.remove_consumer(b"other"), None);
+        assert_eq!(group.pending().keys().copied().collect::<Vec<_>>(), [id(1)]);
+    }
+
+    #[test]
+    fn the_memory_count_follows_changes() {
+        let mut group = ConsumerGroup::default();
+        let before = group.bytes();
+        let consumer = group.create_consumer(b"name", 0).unwrap();
+        group.assign(id(1), PendingEntry { consumer: Some(consumer), delivered_ms: 1, deliveries: 1 });
+        assert!(group.bytes() > before + PENDING_BYTES);
+        group.remove_consumer(b"name");
+        assert_eq!(group.bytes(), before);
+    }
+}
