@@ -1,7 +1,7 @@
 //! What holds for a whole cluster, and what a slot keeps when it moves.
 
 use crate::local::LocalCluster;
-use simurgh_tests::kit::{ask, ask_ok, assert_has, info, read, send, wait_for_reply, wait_until};
+use simurgh_tests::kit::{ask, ask_ok, assert_has, info, read, send, wait_for_info, wait_for_reply, wait_until};
 
 /// The owner of the slot of `b`, which is 3300, and the other node.
 fn owner_and_other(cluster: &LocalCluster) -> (u16, u16) {
@@ -51,6 +51,7 @@ fn a_slot_moves_with_every_kind_of_key_and_sends_its_clients_away() {
 
     let (mut waiter, mut subscriber, mut watcher) = (cluster.client(source), cluster.client(source), client);
     send(&mut waiter, "BLPOP {b}queue 0");
+    wait_for_info(&mut watcher, "blocked_clients", "1");
     ask_ok(&mut subscriber, "SSUBSCRIBE b");
     ["WATCH {b}set", "MULTI", "SADD {b}set y"].iter().for_each(|request| _ = ask_ok(&mut watcher, request));
     move_slot(&cluster, source, target);

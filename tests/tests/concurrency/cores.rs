@@ -2,7 +2,9 @@
 
 use crate::fixture::key_apart_from;
 use simurgh_tests::client::TestClient;
-use simurgh_tests::kit::{ask, ask_ok, assert_has, connect, connect_resp3, info_number, read, send, start, wait_until};
+use simurgh_tests::kit::{
+    ask, ask_ok, assert_has, connect, connect_resp3, info_number, read, send, start, wait_for_info, wait_until,
+};
 use std::fmt::Display;
 use std::sync::atomic::{AtomicBool, Ordering::SeqCst};
 use std::time::Duration;
@@ -95,6 +97,7 @@ fn a_long_command_keeps_its_place_in_a_pipeline_and_has_all_its_effects() {
     fill_set(&mut client, "big", 40_000);
     ask(&mut subscriber, "SUBSCRIBE __keyevent@0__:sunionstore");
     send(&mut waiter, "BZPOPMIN scored 0");
+    wait_for_info(&mut client, "blocked_clients", "1");
     let requests = "CONFIG RESETSTAT; SADD big x; SUNIONSTORE copy big; SREM big x; SINTERCARD 2 big copy; SCARD copy; \
         ZUNIONSTORE scored 1 big; SUNIONSTORE; COPY big; MULTI; SUNIONSTORE inside big; EXEC; ";
     client.send(requests.replace("; ", "\r\n").as_bytes()).unwrap();

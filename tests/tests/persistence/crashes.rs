@@ -23,11 +23,14 @@ fn number(client: &mut TestClient, words: &[&str]) -> Option<u64> {
     }
 }
 
-/// Asks the same again and again until the server is gone; the greatest number that came back, with when it came.
+/// Repeats a request until the server is gone, and collects the replies with their times. Returns after the first
+/// reply, so the caller may end the server at any moment.
 fn keep_asking(address: SocketAddr, words: [&'static str; 2]) -> JoinHandle<Vec<(Instant, u64)>> {
+    let mut client = TestClient::connect(address).expect("it listens");
+    let first = number(&mut client, &words).expect("a number");
     std::thread::spawn(move || {
-        let mut client = TestClient::connect(address).expect("it listens");
-        std::iter::from_fn(|| number(&mut client, &words)).map(|number| (Instant::now(), number)).collect()
+        let numbers = std::iter::once(first).chain(std::iter::from_fn(|| number(&mut client, &words)));
+        numbers.map(|number| (Instant::now(), number)).collect()
     })
 }
 

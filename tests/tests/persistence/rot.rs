@@ -77,8 +77,10 @@ fn rot_in_the_last_group_is_refused_after_a_shutdown() {
 #[test]
 fn rot_in_the_last_group_is_refused_after_a_restart() {
     let mut server = server_with_a_burst("no");
-    // Written within 50 ms, never synced.
-    std::thread::sleep(Duration::from_millis(500));
+    wait_until("the burst is written, without a sync", || {
+        let log = std::fs::read(log_of(&server)).expect("the log is there");
+        log.windows(VALUE.len()).filter(|part| *part == VALUE).count() >= 3
+    });
     server.kill();
     assert!(!ends_vouched_for(&std::fs::read(log_of(&server)).expect("the log is there")));
     server.launch().expect("it starts");

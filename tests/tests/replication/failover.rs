@@ -38,6 +38,7 @@ fn a_failover_to_a_lagging_replica_times_out_is_aborted_or_is_forced() {
     assert_eq!([primary.ask("FAILOVER TIMEOUT 20"), primary.ask("INCR n"), primary.ask("FAILOVER")], ["OK", "2", "OK"]);
     let mut writer = connect(&primary.server);
     send(&mut writer, "INCR n");
+    wait_for_info(&mut primary.client, "blocked_clients", "1");
     primary.ask("CLIENT UNPAUSE");
     assert!(is_silent(&mut writer));
     assert_eq!(primary.info("master_failover_state"), "waiting-for-sync");
@@ -66,6 +67,7 @@ fn a_shutdown_waits_for_replicas_unless_it_is_aborted() {
     assert_has(&read(&mut stopper), "ERR Errors trying to SHUTDOWN");
     assert_eq!(primary.ask("INCR n"), "2");
     send(&mut stopper, "SHUTDOWN");
+    wait_for_info(&mut primary.client, "blocked_clients", "1");
     replica.ask("CLIENT UNPAUSE");
     assert_eq!([read(&mut stopper), replica.ask("GET n")], ["closed", "2"]);
 }

@@ -133,8 +133,10 @@ fn a_permanent_error_ends_the_wait_with_its_cause() {
 
 #[test]
 fn a_primary_with_only_sync_is_followed_and_left_without_failover() {
-    for target in ["ours", "redis-8.2"] {
-        let (mut old, mut new) = (Peer::of("redis-8.2", "--rename-command psync p0"), Peer::of(target, ""));
+    // After SYNC and a diskless transfer, a Redis primary may wait in vain for a Redis replica's acknowledgement.
+    for (target, diskless) in [("ours", "yes"), ("redis-8.2", "no")] {
+        let mut old = Peer::of("redis-8.2", &format!("--rename-command psync p0 --repl-diskless-sync {diskless}"));
+        let mut new = Peer::of(target, "");
         run(&mut old, "SET a 1;HSET b f 1");
         let text = follow("", &old, &new).unwrap();
         assert!(text.contains("2 equal") && text.contains("replicaof no one") && !text.contains(" failover"), "{text}");

@@ -245,6 +245,7 @@ fn a_blocking_command_keeps_its_deadline() {
         send(&mut client, request);
         client
     });
+    wait_for_info(&mut connect(&server), "blocked_clients", "5");
     std::thread::sleep(Duration::from_secs(4));
     let upgraded = Instant::now();
     upgrade(&server);
