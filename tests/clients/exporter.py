@@ -53,12 +53,12 @@ def main():
         sys.exit("the exporter gets nothing from Valkey")
     missing = sorted(set(theirs) - set(ours) - set(EXCLUDED))
     for name in missing:
-        print(f"{name} is missing (Valkey: {theirs[name]})")
+        print(f"FAILED {name} is missing (Valkey: {theirs[name]})")
     for name in sorted(set(EXCLUDED) & set(ours)):
-        print(f"{name} is excluded and there")
+        print(f"EXCLUDED BUT PASSES {name}")
     bad = [name for name in ("redis_up", "redis_db_keys") if ours.get(name) in (None, 0)]
     for name in bad:
-        print(f"{name} is {ours.get(name)}")
+        print(f"FAILED {name} is {ours.get(name)}")
     print(f"{len(set(theirs) & set(ours))} passed, {len(missing) + len(bad)} failed")
     return 1 if missing or bad else 0
 

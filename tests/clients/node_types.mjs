@@ -21,7 +21,7 @@ async function test (name, body) {
     passed++
   } catch (error) {
     failed++
-    console.log(`${name}: ${error.stack}`)
+    console.log(`FAILED ${name} - ${error.stack}`)
   }
 }
 

@@ -1,4 +1,4 @@
-"""A pytest plugin for fakeredis_suite: chooses a part of the tests, leaves out what the list at $FAKEREDIS_EXCLUDED names, and gives
+"""A pytest plugin for fakeredis_suite: chooses a part of the tests, expects those to fail that $FAKEREDIS_EXCLUDED names, and gives
 the state machines a real server instead of the model. Some tests are made to wait for what they ask about."""
 import os
 
@@ -24,12 +24,16 @@ def excluded():
 
 def pytest_collection_modifyitems(config, items):
     tests = excluded()
-    unwanted = [item for item in items if any(item.nodeid.removeprefix("test/").startswith(test) for test in tests)]
+    for item in items:
+        if item.nodeid.removeprefix("test/").startswith(tuple(tests)):
+            item.add_marker(pytest.mark.xfail(strict=False))
+    unwanted = []
     if "FAKEREDIS_PART" in os.environ:
         part, of = map(int, os.environ["FAKEREDIS_PART"].split("/"))
         unwanted += [item for number, item in enumerate(items) if number % of != part - 1]
     config.hook.pytest_deselected(items=unwanted)
-    items[:] = [item for item in items if item not in set(unwanted)]
+    left_out = set(unwanted)
+    items[:] = [item for item in items if item not in left_out]
 
 
 @pytest.fixture(autouse=True)

@@ -44,7 +44,7 @@ def kill(process):
     process.wait()
 
 
-def until(condition, seconds=20):
+def until(condition, seconds=90):
     """What the condition gives once it is true; a framework's workers need their time."""
     end = time.monotonic() + seconds
     while not (value := condition()):

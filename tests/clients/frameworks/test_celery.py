@@ -50,9 +50,9 @@ def succeed_at_third(self, key):
 
 
 @app.task
-def sleep(seconds):
-    time.sleep(seconds)
-    return seconds
+def hold(key):
+    store.incr(key)
+    until(lambda: not store.exists(key))
 
 
 @app.task
@@ -63,9 +63,9 @@ def hang_at_first(key):
 
 
 @app.task(bind=True)
-def report(self):
+def report(self, key):
     self.update_state(state="HALF", meta={"done": 50})
-    time.sleep(0.7)
+    until(lambda: store.exists(key))
     return "whole"
 
 
@@ -81,7 +81,7 @@ def workers(name, *more):
 @pytest.fixture(scope="module", autouse=True)
 def running():
     with workers("first"):
-        until(lambda: app.control.ping(timeout=0.5))
+        until(lambda: app.control.ping(timeout=2, limit=1))
         yield
 
 
@@ -91,34 +91,36 @@ def fresh():
 
 def test_results_of_many_tasks():
     results = [add.delay(n, n) for n in range(50)]
-    assert [result.get(timeout=20) for result in results] == [2 * n for n in range(50)]
+    assert [result.get(timeout=90) for result in results] == [2 * n for n in range(50)]
 
 
 def test_a_failure_is_told():
     with pytest.raises(ValueError, match="told"):
-        fail.delay("told").get(timeout=10)
+        fail.delay("told").get(timeout=90)
 
 
 def test_retries():
-    assert succeed_at_third.delay(fresh()).get(timeout=10) == 2
+    assert succeed_at_third.delay(fresh()).get(timeout=90) == 2
 
 
 def test_states_before_the_end():
-    result = report.delay()
+    key = fresh()
+    result = report.delay(key)
     until(lambda: result.state == "HALF")
     assert result.info == {"done": 50}
-    assert result.get(timeout=10) == "whole"
+    store.set(key, "go on")
+    assert result.get(timeout=90) == "whole"
 
 
 def test_chain_group_and_chord():
-    assert chain(add.s(1, 2), add.s(3), add.s(4)).apply_async().get(timeout=10) == 10
-    assert group(add.s(n, 1) for n in range(10)).apply_async().get(timeout=10) == list(range(1, 11))
-    assert chord((add.s(n, n) for n in range(20)), total.s()).apply_async().get(timeout=20) == 380
+    assert chain(add.s(1, 2), add.s(3), add.s(4)).apply_async().get(timeout=90) == 10
+    assert group(add.s(n, 1) for n in range(10)).apply_async().get(timeout=90) == list(range(1, 11))
+    assert chord((add.s(n, n) for n in range(20)), total.s()).apply_async().get(timeout=90) == 380
 
 
 def test_countdown():
     begin = time.monotonic()
-    assert add.apply_async((1, 1), countdown=1).get(timeout=10) == 2
+    assert add.apply_async((1, 1), countdown=1).get(timeout=90) == 2
     assert time.monotonic() - begin > 0.8
 
 
@@ -130,12 +132,14 @@ def test_expired_tasks_do_not_run():
 
 
 def test_priorities_go_first():
-    blockers = [sleep.delay(5) for _ in range(2)]
-    until(lambda: len((app.control.inspect(timeout=0.3).active() or {}).get("first@here", ())) == 2)
+    held = fresh()
+    blockers = [hold.delay(held) for _ in range(2)]
+    until(lambda: store.get(held) == "2")
     key = fresh()
     for priority in [9, 9, 9, 0, 0, 0]:
         note.apply_async((key, priority), priority=priority)
-    [blocker.get(timeout=20) for blocker in blockers]
+    store.delete(held)
+    [blocker.get(timeout=90) for blocker in blockers]
     until(lambda: store.llen(key) == 6)
     # One may have been fetched ahead of the others for each of the two processes.
     assert sum(map(int, store.lrange(key, 0, 2))) <= 18
@@ -149,10 +153,10 @@ def test_revoke():
 
 
 def test_remote_control():
-    inspect = app.control.inspect(timeout=1)
+    inspect = app.control.inspect(timeout=90, limit=1)
     assert "test_celery.add" in inspect.registered()["first@here"]
     assert inspect.stats()["first@here"]["pool"]["max-concurrency"] == 2
-    assert app.control.rate_limit("test_celery.limited", "5/s", reply=True)[0]["first@here"]["ok"]
+    assert app.control.rate_limit("test_celery.limited", "5/s", reply=True, timeout=90, limit=1)[0]["first@here"]["ok"]
 
 
 def test_rate_limit():
@@ -194,4 +198,4 @@ def test_events():
         listening = threading.Thread(target=listen, daemon=True)
         listening.start()
         app.control.enable_events()
-        until(lambda: add.delay(1, 1).get(timeout=10) == 2 and seen >= wanted)
+        until(lambda: add.delay(1, 1).get(timeout=90) == 2 and seen >= wanted)

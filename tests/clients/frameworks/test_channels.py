@@ -54,7 +54,7 @@ def test_a_group_of_processes(kind):
     group, ready, answers = uuid.uuid4().hex, multiprocessing.Queue(), multiprocessing.Queue()
     processes = [multiprocessing.Process(target=in_process, args=(kind, group, ready, answers)) for _ in range(3)]
     [process.start() for process in processes]
-    [ready.get(timeout=20) for _ in processes]
+    [ready.get(timeout=90) for _ in processes]
 
     async def send():
         layer = layer_of(kind)
@@ -62,7 +62,7 @@ def test_a_group_of_processes(kind):
         await layer.group_send(group, {"type": "end"})
 
     asyncio.run(send())
-    assert [answers.get(timeout=20) for _ in processes] == ["to all"] * 3
+    assert [answers.get(timeout=90) for _ in processes] == ["to all"] * 3
     [process.join(20) for process in processes]
     assert [process.exitcode for process in processes] == [0, 0, 0]
 

@@ -144,7 +144,7 @@ def test_pipelines_and_groups():
     key = fresh()
     work.add_completion_callback(note.message(key, "all done"))
     work.run()
-    assert list(work.get_results(block=True, timeout=10000)) == list(range(1, 11))
+    assert list(work.get_results(block=True, timeout=90000)) == list(range(1, 11))
     until(lambda: store.lrange(key, 0, -1) == ["all done"])
 
 

@@ -29,7 +29,7 @@ def got(result):
     """Its value in the end: a failure before a retry is a result too."""
     for _ in range(10):
         try:
-            return result.get(blocking=True, timeout=20)
+            return result.get(blocking=True, timeout=90)
         except ResultTimeout:
             # At once, where the note of a failure comes after the result of the next try was taken.
             pass
@@ -79,8 +79,8 @@ def test_revoke_and_restore():
 
 
 def test_pipeline_group_and_chord():
-    assert tasks.plain.enqueue(tasks.add.s(1, 2).then(tasks.add, 3).then(tasks.add, 4)).get(blocking=True, timeout=10) == [3, 6, 10]
-    assert sorted(tasks.add.map([(n, 1) for n in range(10)]).get(blocking=True, timeout=10)) == list(range(1, 11))
+    assert tasks.plain.enqueue(tasks.add.s(1, 2).then(tasks.add, 3).then(tasks.add, 4)).get(blocking=True, timeout=90) == [3, 6, 10]
+    assert sorted(tasks.add.map([(n, 1) for n in range(10)]).get(blocking=True, timeout=90)) == list(range(1, 11))
 
 
 def test_priority():

@@ -11,7 +11,7 @@ let failed = 0
 
 export const sleep = milliseconds => new Promise(resolve => setTimeout(resolve, milliseconds))
 
-export async function until (condition, seconds = 20) {
+export async function until (condition, seconds = 90) {
   const end = Date.now() + seconds * 1000
   for (;;) {
     const value = await condition()
@@ -30,7 +30,7 @@ export async function test (name, body) {
     passed++
   } catch (error) {
     failed++
-    console.log(`${name}: ${error.stack}`)
+    console.log(`FAILED ${name} - ${error.stack}`)
   }
   clearTimeout(timer)
   console.log(`${name}: ${Date.now() - begin} ms`)

@@ -10,7 +10,7 @@ def test(name)
   $passed += 1
 rescue Exception => error # rubocop:disable Lint/RescueException
   $failed += 1
-  puts "#{name}: #{error.full_message(highlight: false)}"
+  puts "FAILED #{name} - #{error.full_message(highlight: false)}"
 end
 
 def equal(expected, came)
@@ -25,7 +25,7 @@ else
   raise "no error"
 end
 
-def wait_until(seconds = 20)
+def wait_until(seconds = 90)
   deadline = Process.clock_gettime(Process::CLOCK_MONOTONIC) + seconds
   until (value = yield)
     raise "not so after #{seconds} s" if Process.clock_gettime(Process::CLOCK_MONOTONIC) > deadline

@@ -79,7 +79,7 @@ fn check_case(path: &str, address: SocketAddr, file: &CaseFile, case: &RecordedC
         Ok(Some(difference)) => format!("line {}\n{}", difference.line, difference.text),
         Err(error) => format!("{error:#}"),
     };
-    println!("{path}:{}: {} (RESP{resp}), {complaint}\n", case.line, case.title);
+    println!("FAILED {path}:{}: {} (RESP{resp}), {complaint}\n", case.line, case.title);
     false
 }
 

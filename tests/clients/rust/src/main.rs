@@ -34,7 +34,7 @@ impl Tests {
             Ok(()) => self.passed += 1,
             Err(error) => {
                 self.failed += 1;
-                println!("{name}: {error:#}");
+                println!("FAILED {name} - {error:#}");
             }
         }
     }

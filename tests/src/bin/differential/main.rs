@@ -97,11 +97,11 @@ fn run(options: &DifferentialOptions) -> Result<(usize, usize)> {
         let common_only = options.dialect == Dialect::Valkey91;
         let mut pair = Addresses { ours: ours.address, oracle: oracle.address, resp, common_only };
         let outcome = match pair.compare(&operations) {
-            // A machine with much else to do, or an oracle that has crashed: new servers get one more chance.
-            Err(error) => {
-                println!("seed {seed} again, with new servers: {error:#}");
-                (ours, oracle) = (start(&options.ours)?, start(&options.oracle)?);
-                (pair.ours, pair.oracle) = (ours.address, oracle.address);
+            // A real server's crash says nothing about ours. Any other error, such as a hang, ends the run.
+            Err(error) if ours.is_alive() && !oracle.is_alive() => {
+                println!("SECOND ATTEMPT seed {seed}, because the oracle has crashed: {error:#}");
+                oracle = start(&options.oracle)?;
+                pair.oracle = oracle.address;
                 pair.compare(&operations)
             }
             compared => compared,
@@ -119,7 +119,7 @@ fn run(options: &DifferentialOptions) -> Result<(usize, usize)> {
 }
 
 fn explain(pair: &Addresses, seed: u64, operations: &[GeneratedOperation], difference: &ReplyDifference) {
-    println!("seed {seed} (RESP{}): {}", pair.resp, difference.text);
+    println!("FAILED seed {seed} (RESP{}): {}", pair.resp, difference.text);
     let until = &operations[..=difference.at];
     let short = minimise(until, TRIES, |shorter| matches!(pair.compare(shorter), Ok(Some(_))));
     for operation in &short {

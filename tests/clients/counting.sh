@@ -1,0 +1,41 @@
+# shellcheck shell=bash
+# Counts the checks of `run`, which reads this file with `source`.
+
+passed=0 failed=0
+
+# check NAME PATTERN COMMAND...: the command's output must match the pattern.
+check() {
+  local name=$1 pattern=$2 output
+  shift 2
+  output=$("$@" 2>&1)
+  # shellcheck disable=SC2053
+  if [[ $output == $pattern ]]; then
+    passed=$((passed + 1))
+  else
+    failed=$((failed + 1))
+    printf 'FAILED %s\n  expected %s\n  came     %s\n' "$name" "$pattern" "${output:0:2000}"
+  fi
+}
+
+# counted NAME COMMAND...: the command must succeed, and end with "N passed, 0 failed" or the like from pytest.
+counted() {
+  local name=$1 output status total good=0 bad=0
+  shift
+  output=$("$@" 2>&1)
+  status=$?
+  total=${output##*$'\n'}
+  if [[ $total =~ ([0-9]+)\ passed ]]; then good=${BASH_REMATCH[1]}; fi
+  if [[ $total =~ ([0-9]+)\ (failed|error) ]]; then bad=${BASH_REMATCH[1]}; fi
+  if ((bad == 0 && (status != 0 || good == 0))); then
+    bad=1
+    echo "FAILED $name ended with $status after $good passed tests"
+  fi
+  passed=$((passed + good))
+  failed=$((failed + bad))
+  if ((bad > 0)); then echo "$output"; else grep '^EXCLUDED BUT PASSES' <<<"$output"; fi
+}
+
+conclude() {
+  echo "$passed passed, $failed failed"
+  ((failed == 0 && passed > 0))
+}
