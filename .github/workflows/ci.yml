@@ -35,7 +35,7 @@ jobs:
       - name: Prepare the container
         run: |
           apt-get update
-          apt-get install -y --no-install-recommends python3-pip python3-venv procps
+          apt-get install -y --no-install-recommends python3-pip python3-venv procps iproute2
           git config --global --add safe.directory "$PWD"
       - run: .ci/run
       - if: failure()

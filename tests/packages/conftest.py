@@ -8,7 +8,7 @@ from kit import PACKAGING, ROOT, only, run
 
 def pytest_addoption(parser):
     parser.addoption("--profile", default="release", help="the cargo profile to package")
-    parser.addoption("--built", action="store_true", help="test the packages that are in target/packages")
+    parser.addoption("--built", nargs="?", const="target/packages", help="test the packages that are in this folder")
     parser.addoption("--quick", action="store_true", help="passed to packaging/build")
 
 
@@ -19,8 +19,8 @@ def pytest_configure(config):
 @pytest.fixture(scope="session")
 def packages(request, tmp_path_factory):
     """The output folder, at its usual place within a build context for the Dockerfile."""
-    if request.config.getoption("built"):
-        return ROOT / "target/packages"
+    if built := request.config.getoption("built"):
+        return ROOT / built
     folder = tmp_path_factory.mktemp("context") / "target/packages"
     quick = ["--quick"] if request.config.getoption("quick") else []
     run(PACKAGING / "build", *quick, "--profile", request.config.getoption("profile"), "--output", folder, timeout=None)

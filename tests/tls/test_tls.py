@@ -90,8 +90,14 @@ def test_clients_connect_with_and_without_a_certificate(start, identity):
     cli = [ORACLES / "redis-7.0.15/redis-cli", "-p", str(server.port), "--tls", "--cacert", "ca.crt", *own, "PING"]
     assert subprocess.check_output(cli, timeout=60) == b"PONG\n"
     subprocess.run(["node", HERE / "clients.mjs", ORACLES / "node", str(server.port), *own[1::2]], check=True, timeout=60)
-    for program in ["rust/debug/redis-rs-tls", "go-redis/go-redis-tls"]:
-        assert subprocess.check_output([ORACLES / program, str(server.port), *own[1::2]], timeout=60) == b"PONG\n"
+    assert subprocess.check_output([ORACLES / "rust/debug/redis-rs-tls", str(server.port), *own[1::2]], timeout=60) == b"PONG\n"
+
+
+@pytest.mark.parametrize("files", [["client.crt", "client.key"], []])
+def test_go_redis_connects_with_and_without_a_certificate(start, files):
+    """Needs `tests/oracles/install --with-go`."""
+    server = start("" if files else "--tls-auth-clients no")
+    assert subprocess.check_output([ORACLES / "go-redis/go-redis-tls", str(server.port), *files], timeout=60) == b"PONG\n"
 
 
 @pytest.mark.parametrize("mode, served", [("yes", ["client"]), ("optional", ["client", None])])

@@ -1,0 +1,56 @@
+"""Starts a stage's process, with its priority and its network."""
+
+import contextlib
+import os
+import signal
+import subprocess
+import sys
+import time
+from pathlib import Path
+
+from .stage import Network, Stage
+
+_RAISE_LOOPBACK = [sys.executable, str(Path(__file__).with_name("loopback.py"))]
+
+
+def _namespace(network: Network) -> list[str]:
+    if network is Network.HOST:
+        return []
+    if network is Network.LOOPBACK:
+        return ["unshare", "--map-root-user", "--net", *_RAISE_LOOPBACK]
+    if os.geteuid() == 0:
+        return ["unshare", "--net", *_RAISE_LOOPBACK]
+    drop_rights = ["setpriv", "--inh-caps=-all", "--ambient-caps=-all"]
+    return ["unshare", "--map-current-user", "--keep-caps", "--net", *_RAISE_LOOPBACK, *drop_rights]
+
+
+def _lower_session(pid: int, niceness: int) -> None:
+    """Where Linux shares the processors among sessions first, `nice` alone has no effect on other stages."""
+    while True:
+        try:
+            Path(f"/proc/{pid}/autogroup").write_text(str(niceness))
+            return
+        except BlockingIOError:
+            # An ordinary user may do this ten times a second.
+            time.sleep(0.1)
+        except OSError:
+            # This kernel has no such groups, or the stage has ended.
+            return
+
+
+def launch(stage: Stage, log: Path) -> subprocess.Popen[bytes]:
+    shell = ["bash", "-e", "-o", "pipefail", "-c", stage.command]
+    command = ["nice", "-n", str(stage.niceness), *_namespace(stage.network), *shell]
+    with log.open("wb") as out:
+        process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=out, stderr=out, start_new_session=True)
+    if stage.niceness:
+        _lower_session(process.pid, stage.niceness)
+    return process
+
+
+def end_session(leader: int) -> None:
+    """Kills what is left of the stage that `launch` has started as this process."""
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with contextlib.suppress(ProcessLookupError, PermissionError):
+            if os.getsid(pid) == leader:
+                os.kill(pid, signal.SIGKILL)

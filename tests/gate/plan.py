@@ -1,0 +1,42 @@
+"""The size and the seed of a run."""
+
+from dataclasses import dataclass
+from enum import IntEnum
+from typing import TypeVar
+
+Amount = TypeVar("Amount")
+
+
+class Mode(IntEnum):
+    QUICK = 0
+    FULL = 1
+    CAMPAIGN = 2
+
+
+@dataclass(frozen=True)
+class Plan:
+    mode: Mode
+    seed: int
+
+    def amount(self, quick: Amount, full: Amount, campaign: Amount) -> Amount:
+        return (quick, full, campaign)[self.mode]
+
+    def unless_campaign(self, words: str) -> str:
+        return self.amount(words, words, "")
+
+    def in_campaign(self, words: str) -> str:
+        return self.amount("", "", words)
+
+    def environment(self) -> dict[str, str]:
+        """The variables of every stage."""
+        variables = {
+            "CARGO_TERM_COLOR": "never",
+            "CARGO_TERM_PROGRESS_WHEN": "never",
+            "RUST_BACKTRACE": "0",
+            "PROPTEST_RNG_SEED": str(self.seed),
+            "PROGRESS_SEED": str(self.seed),
+        }
+        # A quick run keeps the settings of a plain `cargo build`, to reuse its work.
+        if self.mode is not Mode.QUICK:
+            variables |= {"CARGO_INCREMENTAL": "0", "CARGO_PROFILE_DEV_DEBUG": "false"}
+        return variables

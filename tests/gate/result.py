@@ -1,0 +1,54 @@
+"""What a stage came to, read from its exit status and its log."""
+
+import re
+from dataclasses import dataclass
+
+from pykit.outcome import count
+
+from .stage import Stage
+
+_NAMES_A_FAILURE = re.compile(
+    r"^(FAILED|ERROR|error)\b"  # our runners, pytest, cargo
+    r"|^ +(FAIL|TIMEOUT|SIG[A-Z]+) +\["  # nextest
+    r"|^test .* FAILED$"  # cargo test
+    r"|^ *✖ "  # node
+    r"|\| FAILED"  # a row of a table
+    r"|: replay with `|: not found by |without an excuse: \[\""  # the simulator
+)
+_LAST_LINES = 5
+
+
+@dataclass(frozen=True)
+class Cost:
+    """In seconds. `began` counts from the start of the run, and `cpu` lacks processes that nobody has waited for."""
+
+    began: float
+    wall: float = 0
+    cpu: float = 0
+
+
+@dataclass(frozen=True)
+class Result:
+    name: str
+    passed: int
+    failed: int
+    lines: list[str]
+    cost: Cost
+
+    def marked(self, mark: str) -> list[str]:
+        return [line for line in self.lines if line.startswith(mark)]
+
+    def failures(self) -> list[str]:
+        """The lines that name the failed tests, or else the end of the log."""
+        if not self.failed:
+            return []
+        named = [line.strip() for line in self.lines if _NAMES_A_FAILURE.search(line)]
+        return list(dict.fromkeys(named)) or self.lines[-_LAST_LINES:]
+
+
+def judge(stage: Stage, output: str, status: int, cost: Cost) -> Result:
+    passed, failed = count(output, status) if stage.counts_tests else (int(status == 0), int(status != 0))
+    lines = output.splitlines()
+    if failed:
+        lines.append(f"the stage ended with {status} after {passed} passed tests")
+    return Result(stage.name, passed, failed, lines, cost)
