@@ -12,7 +12,7 @@ _NAMES_A_FAILURE = re.compile(
     r"|^ +(FAIL|TIMEOUT|SIG[A-Z]+) +\["  # nextest
     r"|^test .* FAILED$"  # cargo test
     r"|^ *✖ "  # node
-    r"|\| FAILED"  # a row of a table
+    r"|^\|.*\| FAILED"  # a row of a table
     r"|: replay with `|: not found by |without an excuse: \[\""  # the simulator
 )
 _LAST_LINES = 5

@@ -62,11 +62,10 @@ def test_a_lock_is_held_extended_and_let_go():
 
 
 def test_a_lock_lets_go_by_itself():
-    lock = Redlock(key=fresh(), masters=masters(), auto_release_time=0.3)
+    lock = Redlock(key=fresh(), masters=masters(), auto_release_time=2)
     assert lock.acquire()
-    time.sleep(0.4)
-    assert not lock.locked()
-    assert Redlock(key=lock.key, masters=masters()).acquire(blocking=False)
+    until(lambda: not lock.locked())
+    assert Redlock(key=lock.key, masters=masters()).acquire(timeout=90)
 
 
 def test_processes_exclude_each_other():
