@@ -30,6 +30,8 @@ const LIFE_MS_MAX: u64 = 400;
 
 /// How long the first life is prolonged until something is acknowledged.
 const FIRST_REPLY_MAX: Duration = Duration::from_secs(20);
+/// How long a checkpoint may take on a busy machine.
+const CHECKPOINT_MAX: Duration = Duration::from_secs(30);
 
 /// Writes that a writer sends in one go, at most.
 const BATCH_MAX: u64 = 24;
@@ -139,7 +141,7 @@ fn run(options: &KillLoopOptions) -> Result<(usize, usize)> {
         match verified.and_then(|now| if options.rewrites { look_at_files(&server).map(|()| now) } else { Ok(now) }) {
             Ok(now) => counted = now,
             Err(error) => {
-                println!("round {round}, killed after {lives_ms} ms: {error:#}");
+                println!("FAILED round {round}, killed after {lives_ms} ms: {error:#}");
                 if options.mode != "forgetful" {
                     println!("its files are kept in {}", server.keep_folder().display());
                 }
@@ -190,13 +192,25 @@ impl Snapshots {
     }
 }
 
-/// With no rewrite running, checks that dump.rdb is intact and that the manifest names all other files.
+/// Checks that dump.rdb is intact and that the manifest names all other files.
 fn look_at_files(server: &Server) -> Result<()> {
     let dump = server.folder().join("dump.rdb");
     if dump.exists() {
         let (good, text) = our_tool(&["check-rdb", &dump.to_string_lossy()]);
         anyhow::ensure!(good, "dump.rdb: {text}");
     }
+    // A server with an engine may begin a checkpoint by itself after its start, whose files are not yet named.
+    let begin = Instant::now();
+    loop {
+        let verdict = check_that_files_are_named(server);
+        if verdict.is_ok() || begin.elapsed() > CHECKPOINT_MAX {
+            return verdict;
+        }
+        std::thread::sleep(Duration::from_millis(20));
+    }
+}
+
+fn check_that_files_are_named(server: &Server) -> Result<()> {
     let log = server.folder().join("appendonlydir");
     let manifest = std::fs::read_to_string(log.join("appendonly.aof.manifest"))?;
     for entry in std::fs::read_dir(&log)? {
