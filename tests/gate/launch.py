@@ -1,6 +1,7 @@
 """Starts a stage's process, with its priority and its network."""
 
 import contextlib
+import ctypes
 import os
 import signal
 import subprocess
@@ -10,6 +11,7 @@ from pathlib import Path
 
 from .stage import Network, Stage
 
+_SET_CHILD_SUBREAPER = 36
 _RAISE_LOOPBACK = [sys.executable, str(Path(__file__).with_name("loopback.py"))]
 
 
@@ -36,6 +38,11 @@ def _lower_session(pid: int, niceness: int) -> None:
         except OSError:
             # This kernel has no such groups, or the stage has ended.
             return
+
+
+def adopt_orphans() -> None:
+    """Makes this process the parent of what a stage leaves behind, so that those CPU seconds can be counted."""
+    ctypes.CDLL(None).prctl(_SET_CHILD_SUBREAPER, 1, 0, 0, 0)
 
 
 def launch(stage: Stage, log: Path) -> subprocess.Popen[bytes]:

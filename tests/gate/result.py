@@ -20,7 +20,7 @@ _LAST_LINES = 5
 
 @dataclass(frozen=True)
 class Cost:
-    """In seconds. `began` counts from the start of the run, and `cpu` lacks processes that nobody has waited for."""
+    """In seconds. `began` counts from the start of the run."""
 
     began: float
     wall: float = 0

@@ -8,17 +8,18 @@ from pathlib import Path
 
 from pykit.outcome import FAILED
 
-from .launch import end_session, launch
+from .launch import adopt_orphans, end_session, launch
 from .result import Cost, Result, judge
 from .stage import Lane, Stage
 from .summary import announce
 
 
-@dataclass(frozen=True)
+@dataclass
 class _Running:
     stage: Stage
     process: subprocess.Popen[bytes]
     began: float
+    cpu: float = 0
 
 
 class Scheduler:
@@ -34,6 +35,7 @@ class Scheduler:
 
     def run(self) -> list[Result]:
         self._logs.mkdir(parents=True, exist_ok=True)
+        adopt_orphans()
         try:
             self._start_ready()
             while self._running:
@@ -71,13 +73,20 @@ class Scheduler:
                 self._running[process.pid] = _Running(stage, process, self._now())
 
     def _await_one(self) -> None:
-        pid, status, usage = os.wait4(-1, 0)
-        # As the first process of a container, this one also inherits orphans.
-        if not (ended := self._running.pop(pid, None)):
-            return
+        # An orphan's session tells which stage it belongs to, and can be read only before it is collected.
+        child = os.waitid(os.P_ALL, 0, os.WEXITED | os.WNOWAIT)
+        assert child
+        owner = self._running.get(os.getsid(child.si_pid))
+        pid, status, usage = os.wait4(child.si_pid, 0)
+        if owner:
+            owner.cpu += usage.ru_utime + usage.ru_stime
+        if pid in self._running:
+            self._finish(self._running.pop(pid), status)
+
+    def _finish(self, ended: _Running, status: int) -> None:
         ended.process.returncode = os.waitstatus_to_exitcode(status)
-        end_session(pid)
-        cost = Cost(ended.began, self._now() - ended.began, usage.ru_utime + usage.ru_stime)
+        end_session(ended.process.pid)
+        cost = Cost(ended.began, self._now() - ended.began, ended.cpu)
         log = self._log(ended.stage)
         result = judge(ended.stage, log.read_text(errors="replace"), ended.process.returncode, cost)
         self._results[result.name] = result
