@@ -30,7 +30,7 @@ fn waitaof_covers_the_write_before_it_in_a_pipeline() {
 fn waitaof_ends_with_an_error_when_the_file_is_switched_off() {
     let mut fixture = DiskFixture::start("no");
     let mut waiter = fixture.send(&["WAITAOF 1 1 0"]);
-    fixture.await_info("blocked_clients:1");
+    assert!(is_silent(&mut waiter));
     fixture.run(&["CONFIG SET appendonly no"]);
     assert!(read(&mut waiter).ends_with("appendonly is disabled."));
 }
