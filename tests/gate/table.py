@@ -17,6 +17,8 @@ PYTHON = f"{TOOLS}/venv/bin/python -B"
 PYTEST = f"{PYTHON} -m pytest -q -p no:cacheprovider"
 NEXTEST = f'PATH="$PATH":{TOOLS}/nextest/bin cargo nextest'
 PACKAGES = "target/tests/packages/target/packages"
+# The releases before the one that `tests/released/build` names. These had no groups.
+OLDER_RELEASES = ["a34b70f"]
 ON_URING = "SIMURGH_IO_BACKEND=uring"
 ON_FJALL = "SIMURGH_STORAGE_ENGINE=fjall"
 # Every key leaves memory after every command. That takes several syncs, so the files lie in memory.
@@ -70,6 +72,8 @@ def workspace_builds(plan: Plan) -> Iterator[Stage]:
     )
     yield build("list-tests", note_binaries, needs=("build-tests", "oracles"))
     yield build("released", "tests/released/build", needs=("build-tests",))
+    for commit in OLDER_RELEASES:
+        yield build(f"released-{commit}", f"tests/released/build {commit}", needs=("build-tests",), since=CAMPAIGN)
     yield Stage("documentation", "cargo test --workspace --doc", Lane.DEBUG)
     yield step("lints", "cargo clippy --workspace --all-targets -- -D warnings", Lane.DEBUG)
     yield step("api-docs", "RUSTDOCFLAGS='-D warnings' cargo doc --workspace --no-deps", Lane.DEBUG)
@@ -141,6 +145,10 @@ def rust_tests(plan: Plan) -> Iterator[Stage]:
         ("guests", "GUESTS=10000", "binary(plugins) & test(misbehaving)"),
     ]:
         yield rust(name, f"{variable} {nextest(plan, tests, 1)}", since=CAMPAIGN)
+    between_versions = nextest(plan, "test(released::) & (binary(upgrade) | binary(starting))", 2)
+    for commit in OLDER_RELEASES:
+        command = f'RELEASED_BINARY="$PWD"/target/released-{commit}/simurgh {between_versions}'
+        yield rust(f"from-{commit}", command, needs=("list-tests", f"released-{commit}"), since=CAMPAIGN)
 
 
 def tcl_suites(plan: Plan) -> Iterator[Stage]:
@@ -223,7 +231,7 @@ def saturations(plan: Plan) -> Iterator[Stage]:
     # The build with debug assertions stops when two threads use one shard.
     stress = f"SIMURGH_BINARY=target/debug/simurgh target/debug/stress --seed {plan.seed}"
     yield harness("stress", f"{stress} --seconds {plan.amount(10, 15, 7200)}", width=alone)
-    rounds = f"PROGRESS_ROUNDS={plan.amount(1, 2, 300)}"
+    rounds = f"PROGRESS_ROUNDS={plan.amount(1, 3, 300)}"
     yield rust("progress", f"{rounds} {nextest(plan, 'binary(progress)', 1)}", width=alone)
 
 
