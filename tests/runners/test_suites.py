@@ -100,7 +100,7 @@ def test_a_server_that_dies_or_panics_fails_at_once(runner: Runner) -> None:
 
 
 @only("tcl", "tcl with own servers")
-@pytest.mark.parametrize("text", ["[exception]: x", "[TIMEOUT]: x", f"[err]: {CLOCK} in tests/a.tcl\nI/O error"])
+@pytest.mark.parametrize("text", ["[exception]: x", "[TIMEOUT]: x", f"[err]: {CLOCK} in tests/a.tcl\nreading reply"])
 def test_an_exception_or_a_lost_connection_fails_at_once(runner: Runner, text: str) -> None:
     runner.ends_with("0 passed, 1 failed", Attempt(f"{text}\nThe End", 1))
 

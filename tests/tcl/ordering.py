@@ -21,6 +21,12 @@ WAITS = {
     ],
     "unit/client-eviction": [
         (
+            "client no-evict $no_evict",
+            "lassign [gen_client] rr cname",
+            # Until the large client of the test before is gone, every new client is evicted.
+            "[clients_sum tot-mem] < $maxmemory_clients",
+        ),
+        (
             "evict clients in right order (large to small)",
             "set client_mem [client_field client-$i tot-mem]",
             # The requests of 128 KiB, 1 MiB and 3 MiB have left the sockets.

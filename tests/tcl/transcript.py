@@ -4,8 +4,9 @@ import re
 
 from pykit.outcome import Failure, Outcome
 
-# How the death of a server shows in a file that starts its own.
-_LOST_SERVER = re.compile(r"I/O error|connection (refused|reset)|broken pipe|couldn't open socket|Can't start", re.I)
+# How the death of a server shows in a file that starts its own. The suites cut ten characters off a message,
+# so "I/O error reading reply" arrives as its last two words.
+_LOST_SERVER = re.compile(r"I/O error|reading reply|connection (refused|reset)|broken pipe|Can't start", re.I)
 
 
 def read_transcript(output: str, status: int | None) -> Outcome:
