@@ -1,6 +1,8 @@
 //! Controllers on a network without delay, with logs that are only their ends. The simulator tests whole nodes.
 
 mod cluster;
+mod recorded;
+mod samples;
 
 use super::consensus::{RaftKind, RaftMessage};
 use super::message::Message;
