@@ -3,7 +3,6 @@
 //! The checks run in Redis's order, because cluster clients act on the first word of the error. `Owner` names a group.
 
 use crate::migration_mistake::MigrationMistake;
-use serde::{Deserialize, Serialize};
 use simurgh_protocol::{HashSlot, SlotSet};
 use std::collections::BTreeMap;
 
@@ -92,7 +91,7 @@ pub struct RoutedRequest<'a> {
 }
 
 /// A slot whose keys move one by one, since `CLUSTER SETSLOT`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum OpenSlot<Owner> {
     /// To this group.
     Migrating(Owner),

@@ -3,7 +3,7 @@
 #![no_main]
 
 use libfuzzer_sys::fuzz_target;
-use simurgh_cluster::group::{LinkReader, SavedState, wire};
+use simurgh_cluster::group::{LinkReader, ProtocolVersion, SavedState, VersionRange, wire};
 
 fn stream_of(pieces: [&[u8]; 2]) -> Vec<u8> {
     let (mut reader, mut input) = (LinkReader::default(), Vec::new());
@@ -16,10 +16,13 @@ fn stream_of(pieces: [&[u8]; 2]) -> Vec<u8> {
 }
 
 fuzz_target!(|bytes: &[u8]| {
-    let _ = (wire::decode(&mut bytes.into()), SavedState::decode(bytes));
+    let versions = VersionRange { newest: ProtocolVersion(u8::MAX), ..VersionRange::OFFERED };
+    let agreement = wire::Agreement::new(versions, versions).unwrap();
+    let _ = (agreement.decode(&mut bytes.into()), SavedState::decode(bytes));
     // A checksum would stop the fuzzer, and no attacker.
-    if let Ok(envelope) = wire::decode_body(bytes) {
-        assert_eq!(wire::decode(&mut wire::encode(&envelope)[..].into()), Ok(Some(envelope)));
+    if let Ok(envelope) = agreement.decode_body(bytes) {
+        let frame = wire::encode(&envelope, wire::split_version(bytes).0);
+        assert_eq!(agreement.decode(&mut frame[..].into()), Ok(Some(envelope)));
     }
     assert_eq!(stream_of([bytes, &[]]), stream_of(bytes.split_at(bytes.len() / 3).into()));
 });

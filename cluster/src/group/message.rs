@@ -1,17 +1,17 @@
-//! What the nodes of a group tell each other. Any message may be lost, late or repeated.
+//! What the nodes of a group tell each other. Any message may be lost, late or repeated. `formats` has their bytes.
 
 use super::consensus::{AppliedState, RaftMessage};
 use super::map::{MapChange, MapEntry, RequestNumber};
 use super::names::{GroupId, LogEnd, NodeAddress, NodeId, is_valid_name};
 use super::node_entry::NodeEntry;
-use serde::{Deserialize, Serialize};
+use super::versions::ProtocolVersion;
 use simurgh_protocol::SlotSet;
 
 /// The most runs that a beacon vouches for.
 pub(super) const TRUSTED_RUNS_MAX: usize = 64;
 
 /// A member's link to the primary.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct LinkReport {
     /// The epoch that it follows.
     pub epoch: u64,
@@ -24,7 +24,7 @@ pub struct LinkReport {
 }
 
 /// How busy a node is. Operators see it, and no decision rests on it.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct NodeLoad {
     /// Its keys.
     pub keys: u64,
@@ -35,7 +35,7 @@ pub struct NodeLoad {
 }
 
 /// A node's state. Each node sends it to its contacts at each tick, and when it changes.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Beacon {
     pub node: NodeEntry,
     /// `group-name`.
@@ -80,7 +80,7 @@ pub(super) struct Beacon {
 }
 
 /// What a node says that looks for a cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Applicant {
     /// It has heard of no group that it can join.
     Waiting,
@@ -102,7 +102,7 @@ pub(super) enum Applicant {
 }
 
 /// Why a node may not go on under its id.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Expulsion {
     /// It has less than it once had, or another node has taken its place. It may join again under a new id.
     Outdated,
@@ -110,7 +110,7 @@ pub(super) enum Expulsion {
     Removed,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Message {
     Beacon(Box<Beacon>),
     /// A new node may have taken the address of `to`.
@@ -146,13 +146,15 @@ pub(super) enum Message {
 }
 
 /// A message with its sender.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Envelope {
     pub(super) from: NodeId,
     /// Drawn at each start of the sender.
     pub(super) run: u64,
     pub(super) cluster: Option<GroupId>,
     pub(super) message: Message,
+    /// The newest version that the sender knows. It travels in the connection's greeting.
+    pub(super) newest_version: ProtocolVersion,
 }
 
 impl Beacon {
@@ -180,6 +182,20 @@ impl Beacon {
 }
 
 impl Envelope {
+    /// The version that the message would put in force at its receiver.
+    pub(super) fn named_version(&self) -> Option<ProtocolVersion> {
+        match &self.message {
+            Message::Raft { message, .. } => message.named_version(),
+            Message::Invitation(applied) => Some(applied.version),
+            Message::Beacon(_)
+            | Message::Meet { .. }
+            | Message::Declined(_)
+            | Message::Expelled { .. }
+            | Message::Request { .. }
+            | Message::HandOver { .. } => None,
+        }
+    }
+
     pub(super) fn is_valid(&self) -> bool {
         let is_sound = match &self.message {
             Message::Beacon(beacon) => beacon.is_valid(),

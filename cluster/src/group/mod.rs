@@ -11,6 +11,7 @@
 //! | `map` | what Raft agrees on, and the entries that change it |
 //! | `consensus` | Raft, behind one trait |
 //! | `message`, `wire` | what nodes tell each other, and its bytes |
+//! | `versions`, `formats` | the versions of the protocol, and the frozen types of each |
 //! | `relay` | the frames of Pub/Sub between groups |
 //! | `peers` | what a node has heard of the others |
 //! | `planner` | the leader's decisions: elections, members, joining nodes |
@@ -23,6 +24,7 @@
 
 mod consensus;
 mod controller;
+mod formats;
 mod link;
 mod map;
 mod message;
@@ -38,6 +40,7 @@ pub mod sentinel;
 mod slot_map;
 #[cfg(test)]
 mod tests;
+mod versions;
 mod view;
 pub mod wire;
 
@@ -56,4 +59,5 @@ pub use node_entry::{Announced, NodeEntry};
 pub use quorum::{Checkpoints, Quorum};
 pub use saved::{STATE_FILE, SavedState};
 pub use slot_map::{ClientRoute, EndpointType, SlotMap, cluster_id};
+pub use versions::{ProtocolVersion, VersionRange};
 pub use view::{GroupState, GroupView, NodeHealth, NodeRole, NodeView, OtherNode};

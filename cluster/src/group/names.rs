@@ -1,6 +1,5 @@
 //! The ids and addresses of a group, and the way in which logs are compared.
 
-use serde::{Deserialize, Serialize};
 use simurgh_protocol::config::HostPort;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -13,7 +12,7 @@ const NAME_BYTES_MAX: usize = 255;
 pub(super) const NUMBER_END: u64 = 1 << 48;
 
 /// A node together with its disk. A node that loses data gets a new id, and keeps its name.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeId(pub u64);
 
 impl NodeId {
@@ -34,7 +33,7 @@ impl fmt::Display for NodeId {
 pub type Members = BTreeSet<NodeId>;
 
 /// Drawn when a group forms. A cluster has the id of its first group.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct GroupId(pub u64);
 
 impl fmt::Display for GroupId {
@@ -64,7 +63,7 @@ pub fn is_valid_name(name: &str) -> bool {
 }
 
 /// Where a node is reached.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct NodeAddress {
     /// A host name, which is looked up at each connection, or an IP address.
     pub host: String,
@@ -106,7 +105,7 @@ impl fmt::Display for NodeAddress {
 }
 
 /// The end of a node's log. The greater end wins an election: the later epoch first, then the higher offset.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub struct LogEnd {
     /// The epoch in which the last byte was written. 0 for data from before the group.
     pub epoch: u64,

@@ -1,13 +1,12 @@
 //! A node as the others know it.
 
 use super::names::{NodeAddress, is_valid_name};
-use serde::{Deserialize, Serialize};
 
 /// The longest text among a node's announcements.
 const TEXT_BYTES_MAX: usize = 256;
 
 /// A node's entry in the map.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NodeEntry {
     /// Unique in the cluster.
     pub name: String,
@@ -22,7 +21,7 @@ pub struct NodeEntry {
 }
 
 /// Directives that other nodes need to know. A text is empty and a port is 0 if it is not set.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Announced {
     /// `availability-zone`.
     pub zone: String,

@@ -3,14 +3,14 @@
 use super::message::Beacon;
 use super::mistake::GroupMistake;
 use super::names::{GroupId, LogEnd, NodeId};
-use serde::{Deserialize, Serialize};
+use super::versions::ProtocolVersion;
 use std::collections::BTreeMap;
 
 /// Room for nodes outside the map, such as those that want to join.
 const STRANGERS_MAX: usize = 128;
 
 /// The most that a peer is known to have had on its disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Memory {
     pub run: u64,
     pub version: u64,
@@ -25,6 +25,8 @@ pub(super) struct Peer {
     pub cluster: Option<GroupId>,
     pub beacon: Beacon,
     pub heard_ms: u64,
+    /// The newest version of the protocol that it knows.
+    pub newest_version: ProtocolVersion,
 }
 
 #[derive(Debug)]

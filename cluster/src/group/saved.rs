@@ -5,23 +5,22 @@
 //! SIMURGH-GROUP, one byte of version, CRC-32C of the rest, bincode
 //! ```
 
-mod version1;
-
 use super::consensus::ControlLog;
+use super::formats::{FORMATS, decode_first_state, encode_from};
 use super::map::{ClusterMap, UserChanges};
 use super::names::{GroupId, LogEnd, NodeId};
 use super::peers::Memory;
-use super::wire::{checksum, from_bytes, to_bytes};
-use serde::{Deserialize, Serialize};
+use super::versions::{ProtocolVersion, VersionRange};
+use super::wire::checksum;
 use std::collections::BTreeMap;
 
 /// Its path in the data folder.
 pub const STATE_FILE: &str = "cluster/state";
 const MAGIC: &[u8] = b"SIMURGH-GROUP";
-const VERSION: u8 = 2;
+const FIRST_VERSION: u8 = 1;
 
 /// A node's own part of the file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Identity {
     pub id: NodeId,
     /// `None` until the node knows its address.
@@ -57,7 +56,7 @@ impl Identity {
 }
 
 /// The contents of the file.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SavedState {
     pub(super) identity: Identity,
     pub(super) memories: BTreeMap<NodeId, Memory>,
@@ -65,33 +64,40 @@ pub struct SavedState {
 }
 
 impl SavedState {
+    /// The file has the format of the version in force, so the previous release can open it until the group raises that.
     pub(super) fn encode(&self) -> Vec<u8> {
-        Self::encode_parts(&self.identity, &self.memories, self.log.as_ref())
+        let version = self.named_version().unwrap_or(VersionRange::OFFERED.oldest);
+        let (format, body) = encode_from(version, |format| &format.state, self);
+        [MAGIC, &[format.state_version], &checksum(&body).to_le_bytes(), &body].concat()
     }
 
-    /// The same without a copy of the map, which is large in a large cluster.
-    pub(super) fn encode_parts(
-        identity: &Identity,
-        memories: &BTreeMap<NodeId, Memory>,
-        log: Option<&ControlLog>,
-    ) -> Vec<u8> {
-        let body = to_bytes(&(identity, memories, log));
-        [MAGIC, &[VERSION], &checksum(&body).to_le_bytes(), &body].concat()
+    fn named_version(&self) -> Option<ProtocolVersion> {
+        self.log.as_ref()?.named_version()
     }
 
     /// Reads the file. The error completes the sentence "the file ...".
     pub fn decode(bytes: &[u8]) -> Result<Self, &'static str> {
+        Self::decode_up_to(bytes, VersionRange::OFFERED.newest)
+    }
+
+    /// Reads the file as a node that knows no version after `newest`.
+    pub(super) fn decode_up_to(bytes: &[u8], newest: ProtocolVersion) -> Result<Self, &'static str> {
         const DAMAGED: &str = "is damaged";
         let (version, rest) = bytes.strip_prefix(MAGIC).and_then(<[u8]>::split_first).ok_or(DAMAGED)?;
-        if !(1..=VERSION).contains(version) {
-            return Err("was written by another version of Simurgh, or is damaged");
+        let format = FORMATS.iter().find(|format| format.state_version == *version && format.version <= newest);
+        if format.is_none() && *version != FIRST_VERSION {
+            return Err(
+                "was written by a newer release of Simurgh, which this node needs. If it never ran one, the file is damaged",
+            );
         }
         let (_, body) = rest
             .split_first_chunk()
             .filter(|(sum, body)| u32::from_le_bytes(**sum) == checksum(body))
             .ok_or(DAMAGED)?;
-        let saved =
-            if *version == 1 { from_bytes::<version1::OldState>(body).map(Self::from) } else { from_bytes(body) };
+        let saved = match format {
+            Some(format) => format.state.decode(body).filter(|saved| saved.named_version() <= Some(format.version)),
+            None => decode_first_state(body),
+        };
         saved.filter(|saved| saved.log.iter().all(|log| log.applied.is_valid())).ok_or(DAMAGED)
     }
 

@@ -1,17 +1,24 @@
 //! Controllers on a network without delay, with logs that are only their ends. The simulator tests whole nodes.
 
 mod cluster;
+mod frames;
+mod mixed;
 mod recorded;
 mod samples;
 
 use super::consensus::{RaftKind, RaftMessage};
 use super::message::Message;
+use super::wire::Agreement;
 use super::*;
-use bytes::BytesMut;
+use bytes::{Bytes, BytesMut};
 use proptest::prelude::*;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 const TICK_MS: u64 = 100;
+/// The versions of three releases in a row.
+const OLD: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V3 };
+const NEW: VersionRange = VersionRange { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V4 };
+const LATER: VersionRange = VersionRange { oldest: ProtocolVersion::V4, newest: ProtocolVersion::V4 };
 
 #[derive(Default)]
 struct TestNode {
@@ -20,6 +27,7 @@ struct TestNode {
     data: DataStatus,
     assignment: Option<Assignment>,
     is_arbiter: bool,
+    versions: VersionRange,
 }
 
 #[derive(Default)]
@@ -32,6 +40,9 @@ struct TestGroup {
     is_cluster: bool,
     frames_sent: usize,
     bytes_sent: usize,
+    versions_sent: BTreeSet<ProtocolVersion>,
+    /// Why frames were not sent, or connections were closed.
+    complaints: BTreeSet<String>,
 }
 
 fn address_of(node: usize) -> NodeAddress {
@@ -74,9 +85,10 @@ impl TestGroup {
             is_cluster: self.is_cluster,
             may_lead_alone: self.is_cluster,
             announced: Announced { follows_last_slot: true, ..Announced::default() },
+            versions: node.versions,
             ..GroupSettings::default()
         };
-        let saved = node.file.as_ref().map(|file| SavedState::decode(file).unwrap());
+        let saved = node.file.as_ref().map(|file| SavedState::decode_up_to(file, node.versions.newest).unwrap());
         node.data = DataStatus { link: None, committed: None, priority: 100, ..node.data };
         node.assignment = None;
         node.controller =
@@ -141,19 +153,27 @@ impl TestGroup {
                             .push_back((index, GroupEvent::Connected { address, run, local_host: "host".into() }));
                     }
                 }
-                GroupAction::Send(address, frame) => {
-                    (self.frames_sent, self.bytes_sent) = (self.frames_sent + 1, self.bytes_sent + frame.len());
-                    let envelope = wire::decode(&mut BytesMut::from(&frame[..])).unwrap().unwrap();
-                    self.queue.push_back((address.port as usize, GroupEvent::Received(envelope)));
-                }
+                GroupAction::Send(address, frame) => self.transmit(index, address.port.into(), frame),
+                GroupAction::Disconnect(reason) => _ = self.complaints.insert(reason.to_owned()),
                 GroupAction::Assign(assignment) => self.assign(index, assignment),
                 GroupAction::Answer { outcome, .. } => self.answers.push(outcome),
-                GroupAction::SetUsers(_)
-                | GroupAction::Route(_)
-                | GroupAction::Disconnect(_)
-                | GroupAction::Inform(_)
-                | GroupAction::Warn(_) => {}
+                GroupAction::SetUsers(_) | GroupAction::Route(_) | GroupAction::Inform(_) | GroupAction::Warn(_) => {}
             }
+        }
+    }
+
+    fn transmit(&mut self, from: usize, to: usize, frame: Bytes) {
+        self.frames_sent += 1;
+        self.bytes_sent += frame.len();
+        self.versions_sent.insert(wire::split_version(&frame[wire::HEADER_BYTES..]).0);
+        let dialer = self.nodes[from].versions;
+        let acceptor = self.nodes[to].versions;
+        match Agreement::new(dialer, acceptor).and_then(|agreement| agreement.adapt(frame)) {
+            Ok(frame) => {
+                let envelope = Agreement::new(acceptor, dialer).unwrap().decode(&mut BytesMut::from(frame));
+                self.queue.push_back((to, GroupEvent::Received(envelope.unwrap().unwrap())));
+            }
+            Err(error) => _ = self.complaints.insert(error.to_string()),
         }
     }
 
@@ -353,7 +373,8 @@ proptest! {
                 entries: Vec::new(),
                 snapshot: None,
             }};
-            group.deliver(0, GroupEvent::Received(Envelope { from, run, cluster: id, message }));
+            let newest_version = VersionRange::OFFERED.newest;
+            group.deliver(0, GroupEvent::Received(Envelope { from, run, cluster: id, message, newest_version }));
             group.run(TICK_MS);
         }
         prop_assert_eq!(group.view(0).nodes.len(), 3);

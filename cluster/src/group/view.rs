@@ -4,6 +4,7 @@ use super::map::{ClusterMap, majority_of};
 use super::message::NodeLoad;
 use super::names::{GroupId, LogEnd, NodeId};
 use super::node_entry::NodeEntry;
+use super::versions::{ProtocolVersion, VersionRange};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -113,6 +114,8 @@ pub struct NodeView {
     pub lag_bytes: u64,
     /// Its append-only file refuses writes.
     pub is_disk_failing: bool,
+    /// The newest version of the protocol that it knows. `None` until it is heard.
+    pub newest_version: Option<ProtocolVersion>,
     /// `replica-priority`.
     pub priority: u64,
     /// `None` while it is down.
@@ -155,6 +158,8 @@ pub struct GroupView {
     pub lacks_peers: bool,
     /// `group-timeout-ms`.
     pub timeout_ms: u64,
+    /// The version of the protocol that is in force.
+    pub version: ProtocolVersion,
     /// The newest epoch.
     pub epoch: u64,
     /// Raft's term.
@@ -198,6 +203,7 @@ impl GroupView {
             obstacle: None,
             lacks_peers: false,
             timeout_ms: 0,
+            version: VersionRange::OFFERED.oldest,
             epoch: 0,
             term: 0,
             map_index: 0,
@@ -286,6 +292,8 @@ impl GroupView {
         let mut facts = vec![node.role.name().to_owned(), node.health.name().to_owned()];
         facts.extend((node.lag_bytes > 0).then(|| format!("{} bytes behind", node.lag_bytes)));
         facts.extend(node.is_disk_failing.then(|| "cannot write its append-only file".to_owned()));
+        let newer = node.newest_version.filter(|newest| *newest > self.version);
+        facts.extend(newer.map(|newest| format!("ready for protocol {newest}")));
         facts.extend((!node.is_voter).then(|| "no vote".to_owned()));
         facts.extend((Some(node.id) == self.leader).then(|| "leads elections".to_owned()));
         facts.extend((node.id == self.own_id).then(|| "this node".to_owned()));

@@ -1,38 +1,43 @@
 //! The bytes on the group's port.
 //!
 //! ```text
-//! acceptor ── greeting: magic, version, challenge ──> dialer
+//! acceptor ── greeting: magic, versions, challenge ─> dialer
 //! acceptor <── greeting and proof ─────────────────── dialer
 //! acceptor ── proof, run ───────────────────────────> dialer
 //! acceptor <── frames: length, CRC-32C, bincode ───── dialer
 //! acceptor ── one byte for each read ───────────────> dialer
 //! ```
 //!
+//! A greeting is `SIMURGH`, the oldest version that the node knows, ` UP TO `, its newest version, and 16 random bytes. 0.3.0
+//! takes all after the first version for the challenge, and sends 24 random bytes there.
+//!
+//! A frame's body begins with a zero and its version. A body of version 3 lacks both: it begins with its sender's id, which is
+//! never zero.
+//!
 //! A connection for Pub/Sub carries frames whose length has the highest bit set (`relay.rs`).
 //!
-//! A proof is an HMAC of both challenges under `group-secret`, so the secret itself never travels.
+//! A proof is an HMAC of both greetings under `group-secret`, so the secret never travels, and the versions cannot be forged.
 
+use super::formats::{Format, encode_from};
 use super::message::Envelope;
+use super::versions::{ProtocolVersion, VersionRange};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use hmac::{Hmac, KeyInit, Mac};
-use serde::Serialize;
-use serde::de::DeserializeOwned;
 use sha2::Sha256;
 
-/// The version of the messages. Nodes of different versions refuse each other.
-pub const VERSION: u8 = 3;
 /// The longest message.
 pub const MESSAGE_BYTES_MAX: usize = 8 << 20;
 /// The length of a greeting.
-pub const GREETING_BYTES: usize = MAGIC.len() + 1 + CHALLENGE_BYTES;
+pub const GREETING_BYTES: usize = MAGIC.len() + 1 + RANGE_MARK.len() + 1 + CHALLENGE_BYTES;
+/// The random bytes of a greeting.
+pub const CHALLENGE_BYTES: usize = 16;
 /// The length of a proof.
 pub const PROOF_BYTES: usize = 32;
 
 const MAGIC: &[u8] = b"SIMURGH";
-const CHALLENGE_BYTES: usize = 24;
+const RANGE_MARK: &[u8] = b" UP TO ";
+const VERSION_MARK: u8 = 0;
 pub(super) const HEADER_BYTES: usize = 8;
-/// The most memory that decoding one value may claim.
-const DECODED_BYTES_MAX: usize = 128 << 20;
 
 /// Why a peer's bytes end its connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -42,8 +47,16 @@ pub enum WireError {
         "it does not speak the protocol of groups. Check the port, and that tls-replication is the same on all nodes"
     )]
     Stranger,
-    #[error("it speaks version {0} of the protocol of groups, and this node version {VERSION}")]
-    Version(u8),
+    #[error(
+        "it speaks {theirs} of the protocol of groups, and this node {ours}. Upgrade the older node, one release at a time"
+    )]
+    NoSharedVersion { ours: VersionRange, theirs: VersionRange },
+    #[error(
+        "it speaks {theirs} of the protocol of groups, and the group has moved to version {needed}. Upgrade that node"
+    )]
+    TooOld { needed: ProtocolVersion, theirs: VersionRange },
+    #[error("it sent a message of version {0}, which the greetings have not agreed on")]
+    UnagreedVersion(ProtocolVersion),
     #[error("its group-secret differs")]
     Secret,
     #[error("it announced a message of {0} bytes, and the limit is {MESSAGE_BYTES_MAX}")]
@@ -54,25 +67,18 @@ pub enum WireError {
     Malformed,
 }
 
-pub(super) fn to_bytes(value: &impl Serialize) -> Vec<u8> {
-    bincode::serde::encode_to_vec(value, bincode::config::standard()).expect("our types can be encoded")
-}
-
-/// `None` unless the bytes are exactly one value.
-pub(super) fn from_bytes<T: DeserializeOwned>(bytes: &[u8]) -> Option<T> {
-    let config = bincode::config::standard().with_limit::<DECODED_BYTES_MAX>();
-    let (value, length) = bincode::serde::decode_from_slice(bytes, config).ok()?;
-    (length == bytes.len()).then_some(value)
-}
-
 pub(super) fn checksum(bytes: &[u8]) -> u32 {
     crc_fast::checksum(crc_fast::CrcAlgorithm::Crc32Iscsi, bytes) as u32
 }
 
-/// The frame of a message.
+/// The frame of a message, in the version `spoken`. A message that puts a later version in force is written in that version.
 #[must_use]
-pub fn encode(envelope: &Envelope) -> Bytes {
-    let body = to_bytes(envelope);
+pub fn encode(envelope: &Envelope, spoken: ProtocolVersion) -> Bytes {
+    let version = envelope.named_version().map_or(spoken, |named| named.max(spoken));
+    let (format, mut body) = encode_from(version, |format| &format.message, envelope);
+    if format.version != ProtocolVersion::V3 {
+        body.splice(..0, [VERSION_MARK, format.version.0]);
+    }
     let mut frame = BytesMut::with_capacity(HEADER_BYTES + body.len());
     frame.put_u32_le(body.len() as u32);
     frame.put_u32_le(checksum(&body));
@@ -80,26 +86,73 @@ pub fn encode(envelope: &Envelope) -> Bytes {
     frame.freeze()
 }
 
-/// Removes the first frame from `input` if it is whole, and returns its message.
-pub fn decode(input: &mut BytesMut) -> Result<Option<Envelope>, WireError> {
-    let Some(mut header) = input.get(..HEADER_BYTES) else { return Ok(None) };
-    let (length, sum) = (header.get_u32_le() as usize, header.get_u32_le());
-    if length > MESSAGE_BYTES_MAX {
-        return Err(WireError::TooLong(length));
+/// The version of a frame's body, and the bytes of its message.
+#[must_use]
+pub fn split_version(body: &[u8]) -> (ProtocolVersion, &[u8]) {
+    match body {
+        [VERSION_MARK, version, message @ ..] => (ProtocolVersion(*version), message),
+        _ => (ProtocolVersion::V3, body),
     }
-    if input.len() < HEADER_BYTES + length {
-        return Ok(None);
-    }
-    let body = input.split_to(HEADER_BYTES + length).freeze().slice(HEADER_BYTES..);
-    if checksum(&body) != sum {
-        return Err(WireError::Checksum);
-    }
-    decode_body(&body).map(Some)
 }
 
-/// The message in a frame whose checksum is right.
-pub fn decode_body(body: &[u8]) -> Result<Envelope, WireError> {
-    from_bytes(body).filter(Envelope::is_valid).ok_or(WireError::Malformed)
+fn decode_message(version: ProtocolVersion, bytes: &[u8]) -> Result<Envelope, WireError> {
+    let envelope = Format::of(version).and_then(|format| format.message.decode(bytes));
+    envelope.filter(|it| it.is_valid() && it.named_version() <= Some(version)).ok_or(WireError::Malformed)
+}
+
+/// The versions that one connection may carry. Every message passes through this, on both ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Agreement {
+    theirs: VersionRange,
+    shared: VersionRange,
+}
+
+impl Agreement {
+    /// Compares this node's versions with those in a peer's greeting.
+    pub fn new(ours: VersionRange, theirs: VersionRange) -> Result<Self, WireError> {
+        let shared = ours.shared_with(theirs).ok_or(WireError::NoSharedVersion { ours, theirs })?;
+        Ok(Self { theirs, shared })
+    }
+
+    /// Returns a frame of [`encode`] in a version that the peer reads.
+    pub fn adapt(self, frame: Bytes) -> Result<Bytes, WireError> {
+        let (version, message) = split_version(&frame[HEADER_BYTES..]);
+        if version > self.shared.newest {
+            return Err(WireError::TooOld { needed: version, theirs: self.theirs });
+        }
+        // A node that is in no group yet speaks its oldest version, which a later release may have dropped.
+        if version < self.shared.oldest {
+            return Ok(encode(&decode_message(version, message)?, self.shared.oldest));
+        }
+        Ok(frame)
+    }
+
+    /// Removes the first frame from `input` if it is whole, and returns its message.
+    pub fn decode(self, input: &mut BytesMut) -> Result<Option<Envelope>, WireError> {
+        let Some(mut header) = input.get(..HEADER_BYTES) else { return Ok(None) };
+        let length = header.get_u32_le() as usize;
+        let sum = header.get_u32_le();
+        if length > MESSAGE_BYTES_MAX {
+            return Err(WireError::TooLong(length));
+        }
+        if input.len() < HEADER_BYTES + length {
+            return Ok(None);
+        }
+        let body = input.split_to(HEADER_BYTES + length).freeze().slice(HEADER_BYTES..);
+        if checksum(&body) != sum {
+            return Err(WireError::Checksum);
+        }
+        self.decode_body(&body).map(Some)
+    }
+
+    /// The message in a frame whose checksum is right.
+    pub fn decode_body(self, body: &[u8]) -> Result<Envelope, WireError> {
+        let (version, message) = split_version(body);
+        if !self.shared.contains(version) {
+            return Err(WireError::UnagreedVersion(version));
+        }
+        Ok(Envelope { newest_version: self.theirs.newest, ..decode_message(version, message)? })
+    }
 }
 
 /// The two ends of a connection. Each proves the secret under its own label, so a proof cannot be sent back.
@@ -118,17 +171,22 @@ pub struct Greeting([u8; GREETING_BYTES]);
 impl Greeting {
     /// A greeting with a random challenge.
     #[must_use]
-    pub fn new(challenge: [u8; CHALLENGE_BYTES]) -> Self {
-        Self([MAGIC, &[VERSION], &challenge].concat().try_into().expect("the parts add up"))
+    pub fn new(versions: VersionRange, challenge: [u8; CHALLENGE_BYTES]) -> Self {
+        let parts = [MAGIC, &[versions.oldest.0], RANGE_MARK, &[versions.newest.0], &challenge];
+        Self(parts.concat().try_into().expect("the parts add up"))
     }
 
-    /// Checks a peer's greeting.
+    /// Checks that a peer's first bytes are a greeting.
     pub fn parse(bytes: [u8; GREETING_BYTES]) -> Result<Self, WireError> {
-        match bytes.strip_prefix(MAGIC) {
-            Some([VERSION, ..]) => Ok(Self(bytes)),
-            Some([version, ..]) => Err(WireError::Version(*version)),
-            _ => Err(WireError::Stranger),
-        }
+        if bytes.starts_with(MAGIC) { Ok(Self(bytes)) } else { Err(WireError::Stranger) }
+    }
+
+    /// The versions that its sender knows.
+    #[must_use]
+    pub fn versions(&self) -> VersionRange {
+        let oldest = self.0[MAGIC.len()];
+        let newest = self.0[MAGIC.len() + 1..].strip_prefix(RANGE_MARK).map_or(oldest, |rest| rest[0]);
+        VersionRange { oldest: ProtocolVersion(oldest), newest: ProtocolVersion(newest) }
     }
 
     /// What is sent.
@@ -164,44 +222,5 @@ impl Handshake<'_> {
     /// Checks the proof of `side`, in constant time.
     pub fn check(&self, side: Side, proof: &[u8; PROOF_BYTES]) -> Result<(), WireError> {
         self.mac(side).verify_slice(proof).map_err(|_| WireError::Secret)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::super::message::Message;
-    use super::super::names::NodeId;
-    use super::*;
-
-    fn envelope() -> Envelope {
-        Envelope { from: NodeId(1), run: 2, cluster: None, message: Message::HandOver { epoch: 3, to: NodeId(4) } }
-    }
-
-    #[test]
-    fn a_frame_is_read_once_it_is_whole() {
-        let frame = encode(&envelope());
-        let mut input = BytesMut::from(&frame[..frame.len() - 1]);
-        assert_eq!(decode(&mut input), Ok(None));
-        input.put_u8(frame[frame.len() - 1]);
-        assert_eq!(decode(&mut input), Ok(Some(envelope())));
-        assert!(input.is_empty());
-    }
-
-    #[test]
-    fn damage_and_excess_are_refused() {
-        let mut input = BytesMut::from(&encode(&envelope())[..]);
-        input[HEADER_BYTES] ^= 1;
-        assert_eq!(decode(&mut input), Err(WireError::Checksum));
-        assert_eq!(decode(&mut BytesMut::from(&[0xff; HEADER_BYTES][..])), Err(WireError::TooLong(u32::MAX as usize)));
-        assert_eq!(decode_body(&to_bytes(&Envelope { from: NodeId(0), ..envelope() })), Err(WireError::Malformed));
-    }
-
-    #[test]
-    fn a_proof_holds_for_one_secret_and_one_side() {
-        let ours = Handshake { secret: b"a", dialer: Greeting::new([1; 24]), acceptor: Greeting::new([2; 24]) };
-        let proof = ours.proof(Side::Dialer);
-        assert_eq!(ours.check(Side::Dialer, &proof), Ok(()));
-        assert_eq!(ours.check(Side::Acceptor, &proof), Err(WireError::Secret));
-        assert_eq!(Handshake { secret: b"b", ..ours }.check(Side::Dialer, &proof), Err(WireError::Secret));
     }
 }

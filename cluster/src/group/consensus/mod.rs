@@ -4,7 +4,7 @@ mod raft_rs;
 
 use super::map::{ClusterMap, MapEntry, NODES_MAX};
 use super::names::{Members, NUMBER_END, NodeId};
-use serde::{Deserialize, Serialize};
+use super::versions::ProtocolVersion;
 
 pub(super) use raft_rs::start;
 
@@ -12,7 +12,7 @@ pub(super) use raft_rs::start;
 pub(super) const ELECTION_TICKS: u64 = 10;
 
 /// A change of Raft's own nodes. One is under way at a time.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum VoterChange {
     /// These nodes are new. They get the log, and have no vote.
     AddLearners(Members),
@@ -23,29 +23,42 @@ pub(super) enum VoterChange {
 }
 
 /// What an entry of the log holds.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Payload {
     /// A new leader's first entry.
     Empty,
     Map(MapEntry),
     Voters(VoterChange),
+    /// All nodes know this version, and speak it from here on.
+    RaiseVersion(ProtocolVersion),
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct LogEntry {
     pub index: u64,
     pub term: u64,
     pub payload: Payload,
 }
 
+/// The newest version of the protocol that the entries or the state put in force.
+fn named_version(entries: &[LogEntry], applied: Option<&AppliedState>) -> Option<ProtocolVersion> {
+    let raised = entries.iter().filter_map(|entry| match entry.payload {
+        Payload::RaiseVersion(version) => Some(version),
+        Payload::Empty | Payload::Map(_) | Payload::Voters(_) => None,
+    });
+    raised.chain(applied.map(|applied| applied.version)).max()
+}
+
 /// The result of all entries up to an index.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct AppliedState {
     pub index: u64,
     pub term: u64,
     pub voters: Members,
     pub learners: Members,
     pub map: ClusterMap,
+    /// The version of the protocol that is in force. It never falls.
+    pub version: ProtocolVersion,
 }
 
 impl AppliedState {
@@ -65,7 +78,7 @@ impl AppliedState {
 }
 
 /// All that Raft keeps on the disk.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ControlLog {
     pub term: u64,
     pub vote: u64,
@@ -84,12 +97,16 @@ impl ControlLog {
         Self { term, vote: 0, commit: index, base_index: index, base_term: term, entries: Vec::new(), applied }
     }
 
+    pub fn named_version(&self) -> Option<ProtocolVersion> {
+        named_version(&self.entries, Some(&self.applied))
+    }
+
     pub fn last_index(&self) -> u64 {
         self.base_index + self.entries.len() as u64
     }
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RaftKind {
     Append,
     AppendReply,
@@ -105,7 +122,7 @@ pub(super) enum RaftKind {
 }
 
 /// A message of Raft.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct RaftMessage {
     pub kind: RaftKind,
     pub term: u64,
@@ -122,13 +139,17 @@ pub(super) struct RaftMessage {
 }
 
 impl RaftMessage {
+    pub fn named_version(&self) -> Option<ProtocolVersion> {
+        named_version(&self.entries, self.snapshot.as_deref())
+    }
+
     pub fn is_valid(&self) -> bool {
         let numbers = [self.term, self.log_term, self.index, self.commit, self.commit_term, self.rejection_hint];
         let is_valid = |(entry, index): (&LogEntry, u64)| {
             let is_sound = match &entry.payload {
                 Payload::Map(entry) => entry.is_valid(),
                 Payload::Voters(VoterChange::AddLearners(nodes)) => nodes.len() <= NODES_MAX,
-                Payload::Empty | Payload::Voters(_) => true,
+                Payload::Empty | Payload::Voters(_) | Payload::RaiseVersion(_) => true,
             };
             is_sound && entry.index == index && entry.term <= self.term
         };
@@ -158,6 +179,7 @@ pub(super) trait Consensus: Send {
     /// Does nothing unless this node leads.
     fn propose(&mut self, entries: Vec<MapEntry>);
     fn change_voters(&mut self, change: VoterChange);
+    fn raise_version(&mut self, version: ProtocolVersion);
     fn transfer(&mut self, to: NodeId);
     fn take_ready(&mut self) -> RaftOutput;
 

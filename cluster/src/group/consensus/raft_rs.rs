@@ -9,9 +9,10 @@ use super::{
     AppliedState, Consensus, Contradiction, ControlLog, ELECTION_TICKS, LogEntry, Payload, RaftKind, RaftMessage,
     RaftOutput, VoterChange,
 };
+use crate::group::formats::{PAYLOAD_IN_MEMORY, SNAPSHOT_IN_MEMORY};
 use crate::group::map::MapEntry;
 use crate::group::names::NodeId;
-use crate::group::wire::{from_bytes, to_bytes};
+use crate::group::versions::ProtocolVersion;
 use raft::eraftpb::{
     ConfChange, ConfChangeType, ConfState, Entry, EntryType, HardState, Message, MessageType, Snapshot,
 };
@@ -96,6 +97,16 @@ impl RaftRs {
         let _ = self.run(call);
     }
 
+    fn propose_payloads(&mut self, payloads: Vec<Payload>) {
+        let proposed = |payload| Entry { context: context_of(&payload).into(), ..Entry::default() };
+        if self.leads() && !payloads.is_empty() {
+            let from = self.node.raft.id;
+            let entries = payloads.into_iter().map(proposed).collect();
+            let message = Message { msg_type: MessageType::MsgPropose, from, entries, ..Message::default() };
+            self.attempt(|node| drop(node.raft.step(message)));
+        }
+    }
+
     fn leads(&self) -> bool {
         self.node.raft.state == StateRole::Leader
     }
@@ -113,19 +124,18 @@ impl Consensus for RaftRs {
     }
 
     fn propose(&mut self, entries: Vec<MapEntry>) {
-        let proposed = |entry| Entry { context: to_bytes(&Payload::Map(entry)).into(), ..Entry::default() };
-        if self.leads() && !entries.is_empty() {
-            let (from, entries) = (self.node.raft.id, entries.into_iter().map(proposed).collect());
-            let message = Message { msg_type: MessageType::MsgPropose, from, entries, ..Message::default() };
-            self.attempt(|node| drop(node.raft.step(message)));
-        }
+        self.propose_payloads(entries.into_iter().map(Payload::Map).collect());
+    }
+
+    fn raise_version(&mut self, version: ProtocolVersion) {
+        self.propose_payloads(vec![Payload::RaiseVersion(version)]);
     }
 
     fn change_voters(&mut self, change: VoterChange) {
         if self.leads() {
             // The library needs a change of its own kind. What is applied comes from the payload.
             let Some(first) = conf_changes(&change).into_iter().next() else { return };
-            self.attempt(|node| drop(node.propose_conf_change(to_bytes(&Payload::Voters(change)), first)));
+            self.attempt(|node| drop(node.propose_conf_change(context_of(&Payload::Voters(change)), first)));
         }
     }
 
@@ -166,7 +176,7 @@ fn drain(node: &mut RawNode<ControlLog>) -> Vec<Message> {
         let mut ready = node.ready();
         messages.extend(ready.take_messages());
         if !ready.snapshot().is_empty() {
-            let applied = from_bytes(&ready.snapshot().data).expect("`import` has encoded it");
+            let applied = SNAPSHOT_IN_MEMORY.decode(&ready.snapshot().data).expect("`import` has encoded it");
             let log = node.mut_store();
             *log = ControlLog { term: log.term, vote: log.vote, ..ControlLog::at(applied) };
         }
@@ -198,6 +208,10 @@ fn apply(node: &mut RawNode<ControlLog>, entries: &[Entry]) {
         match payload {
             Payload::Empty => {}
             Payload::Map(entry) => node.mut_store().applied.map.apply(index, &entry),
+            Payload::RaiseVersion(version) => {
+                let applied = &mut node.mut_store().applied;
+                applied.version = applied.version.max(version);
+            }
             // Every node refuses the same changes, such as the removal of the last voter.
             Payload::Voters(change) => {
                 let states =
@@ -224,14 +238,22 @@ fn conf_changes(change: &VoterChange) -> Vec<ConfChange> {
     }
 }
 
+fn context_of(payload: &Payload) -> Vec<u8> {
+    PAYLOAD_IN_MEMORY.encode(payload).expect("the newest version expresses every entry")
+}
+
 fn export_entry(entry: &Entry) -> LogEntry {
-    LogEntry { index: entry.index, term: entry.term, payload: from_bytes(&entry.context).unwrap_or(Payload::Empty) }
+    LogEntry {
+        index: entry.index,
+        term: entry.term,
+        payload: PAYLOAD_IN_MEMORY.decode(&entry.context).unwrap_or(Payload::Empty),
+    }
 }
 
 fn import_entry(entry: &LogEntry) -> Entry {
     let is_about_voters = matches!(entry.payload, Payload::Voters(_));
     let entry_type = if is_about_voters { EntryType::EntryConfChange } else { EntryType::EntryNormal };
-    let context = to_bytes(&entry.payload).into();
+    let context = context_of(&entry.payload).into();
     Entry { entry_type, term: entry.term, index: entry.index, context, ..Entry::default() }
 }
 
@@ -240,7 +262,8 @@ fn conf_state(applied: &AppliedState) -> ConfState {
 }
 
 fn import_snapshot(applied: &AppliedState) -> Snapshot {
-    let mut snapshot = Snapshot { data: to_bytes(applied).into(), ..Snapshot::default() };
+    let data = SNAPSHOT_IN_MEMORY.encode(applied).expect("the newest version expresses every map");
+    let mut snapshot = Snapshot { data: data.into(), ..Snapshot::default() };
     let metadata = snapshot.mut_metadata();
     (metadata.index, metadata.term) = (applied.index, applied.term);
     metadata.set_conf_state(conf_state(applied));
@@ -260,7 +283,7 @@ fn export(message: &Message) -> Option<(NodeId, RaftMessage)> {
         rejection_hint: message.reject_hint,
         is_transfer: message.context == CAMPAIGN_TRANSFER,
         entries: message.entries.iter().map(export_entry).collect(),
-        snapshot: from_bytes(&message.get_snapshot().data),
+        snapshot: SNAPSHOT_IN_MEMORY.decode(&message.get_snapshot().data).map(Box::new),
     };
     Some((NodeId(message.to), exported))
 }

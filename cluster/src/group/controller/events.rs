@@ -4,6 +4,7 @@ use crate::group::map::{ClusterMap, MapChange, UserChanges};
 use crate::group::message::{Envelope, LinkReport, NodeLoad};
 use crate::group::names::{GroupId, LogEnd, LogPlace, Members, NodeAddress, NodeId};
 use crate::group::node_entry::Announced;
+use crate::group::versions::VersionRange;
 use bytes::Bytes;
 use simurgh_protocol::config::HostPort;
 use std::sync::Arc;
@@ -45,6 +46,8 @@ pub struct GroupSettings {
     pub refuses_failover: bool,
     /// It is part of an asynchronous cluster.
     pub may_lead_alone: bool,
+    /// The versions of the protocol that the node offers.
+    pub versions: VersionRange,
 }
 
 /// The node's data, as it is when an event arrives.

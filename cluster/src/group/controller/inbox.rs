@@ -7,7 +7,7 @@ use crate::group::names::{GroupId, NodeId};
 use crate::group::peers::Peer;
 
 impl GroupController {
-    pub(super) fn receive(&mut self, Envelope { from, run, cluster, message }: Envelope) {
+    pub(super) fn receive(&mut self, Envelope { from, run, cluster, message, newest_version }: Envelope) {
         if self.identity.is_removed {
             return;
         }
@@ -25,6 +25,12 @@ impl GroupController {
         if is_foreign && !self.settings.is_cluster {
             return self.refuse("it belongs to another group. Start it with an empty folder to add it to this one");
         }
+        if newest_version < self.spoken_version() {
+            return self
+                .refuse("the group has moved to a version of its protocol that the peer lacks. Upgrade that node");
+        }
+        let heard_ms = self.now_ms;
+        let sender = |beacon| Peer { run, cluster, beacon, heard_ms, newest_version };
         let is_fellow = is_trusted && self.is_vetted && ours.is_some() && ours == cluster;
         match message {
             Message::Beacon(beacon) if is_foreign && !self.listens_to(from, &beacon) => {
@@ -34,13 +40,13 @@ impl GroupController {
                     );
                 }
             }
-            Message::Beacon(beacon) => self.receive_beacon(from, run, cluster, *beacon),
+            Message::Beacon(beacon) => self.receive_beacon(from, sender(*beacon)),
             Message::Meet { .. } if !self.settings.is_cluster => {
                 self.refuse("it sent CLUSTER MEET, and this node lacks cluster-enabled yes")
             }
             Message::Meet { beacon, dialled, is_answer } => {
                 self.receive_meeting(from, &beacon, dialled, is_answer);
-                self.receive_beacon(from, run, cluster, *beacon);
+                self.receive_beacon(from, sender(*beacon));
             }
             Message::Declined(reason) => self.note_declined(cluster, &reason),
             Message::Expelled { node, run, cause } if !is_foreign && (node, run) == (self.identity.id, self.run) => {
@@ -84,14 +90,15 @@ impl GroupController {
         self.has_news = is_near || before != (raft.log().applied.index, raft.leader());
     }
 
-    fn receive_beacon(&mut self, node: NodeId, run: u64, cluster: Option<GroupId>, beacon: Beacon) {
-        if beacon.service != self.settings.service {
+    fn receive_beacon(&mut self, node: NodeId, peer: Peer) {
+        let Peer { run, cluster, .. } = peer;
+        if peer.beacon.service != self.settings.service {
             return self.refuse("its group-name differs");
         }
-        if let Some(cause) = self.expulsion_of(node, run, cluster, &beacon) {
-            return self.send_to(beacon.node.address, Message::Expelled { node, run, cause });
+        if let Some(cause) = self.expulsion_of(node, run, cluster, &peer.beacon) {
+            return self.send_to(peer.beacon.node.address, Message::Expelled { node, run, cause });
         }
-        let (peer, is_fellow) = (Peer { run, cluster, beacon, heard_ms: self.now_ms }, cluster == self.cluster());
+        let is_fellow = cluster == self.cluster();
         let applied = self.raft.as_ref().map(|raft| &raft.log().applied);
         let map_nodes = applied.map_or(0, |applied| applied.map.nodes.len());
         let own_map = applied.filter(|applied| applied.map.nodes.contains_key(&node));

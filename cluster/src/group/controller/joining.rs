@@ -224,7 +224,8 @@ impl GroupController {
     fn found(&mut self, map: ClusterMap) {
         let voters = first_voters(&map, self.identity.id);
         let learners = map.nodes.keys().copied().filter(|node| !voters.contains(node)).collect();
-        self.enter(AppliedState { index: map.first_index(), term: 1, voters, learners, map });
+        let version = self.settings.versions.oldest;
+        self.enter(AppliedState { index: map.first_index(), term: 1, voters, learners, map, version });
     }
 
     /// A single node was admitted with its own group, so it gives up nothing.

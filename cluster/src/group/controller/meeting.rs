@@ -123,7 +123,12 @@ impl GroupController {
     /// Why a single node cannot join this cluster.
     pub(super) fn refusal_of(&self, node: NodeId, peer: &Peer) -> Option<String> {
         let map = self.map().filter(|map| !map.nodes.contains_key(&node))?;
-        map.check_arrival(node, &peer.beacon.node, &arrival_of_guest(map, peer)?).err()
+        let arrival = arrival_of_guest(map, peer)?;
+        let version = self.version_in_force();
+        if peer.newest_version < version {
+            return Some(format!("it lacks version {version} of the protocol of groups. Upgrade it first"));
+        }
+        map.check_arrival(node, &peer.beacon.node, &arrival).err()
     }
 
     /// What the beacon of a single node says once it has met another cluster.

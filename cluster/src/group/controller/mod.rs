@@ -299,6 +299,7 @@ impl GroupController {
             match decision {
                 Decision::Propose(entries) => raft.propose(entries),
                 Decision::ChangeVoters(change) => raft.change_voters(change),
+                Decision::RaiseVersion(version) => raft.raise_version(version),
                 Decision::Transfer(node) if is_tick => return raft.transfer(node),
                 Decision::Transfer(_) => return,
             }
@@ -437,7 +438,8 @@ impl GroupController {
             (self.identity.group, self.identity.synced) = (self.group(), LogEnd::default());
         }
         self.identity.synced = self.identity.synced.max(self.synced_end());
-        SavedState::encode_parts(&self.identity, &self.peers.memories, self.raft.as_ref().map(|raft| raft.log()))
+        let log = self.raft.as_ref().map(|raft| raft.log().clone());
+        SavedState { identity: self.identity.clone(), memories: self.peers.memories.clone(), log }.encode()
     }
 
     /// The map, if the node is in a group.

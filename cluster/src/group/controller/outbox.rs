@@ -9,6 +9,7 @@ use crate::group::message::{Beacon, Envelope, Message, TRUSTED_RUNS_MAX};
 use crate::group::names::{NodeAddress, NodeId, is_valid_name};
 use crate::group::node_entry::NodeEntry;
 use crate::group::peers::Peer;
+use crate::group::versions::ProtocolVersion;
 use crate::group::wire;
 use bytes::Bytes;
 use std::collections::{BTreeMap, BTreeSet};
@@ -93,7 +94,13 @@ impl GroupController {
 
     /// This node as the others would see it now.
     pub(super) fn as_peer(&self) -> Option<Peer> {
-        Some(Peer { run: self.run, cluster: self.cluster(), beacon: self.beacon()?, heard_ms: self.now_ms })
+        Some(Peer {
+            run: self.run,
+            cluster: self.cluster(),
+            beacon: self.beacon()?,
+            heard_ms: self.now_ms,
+            newest_version: self.settings.versions.newest,
+        })
     }
 
     fn beacon(&self) -> Option<Beacon> {
@@ -181,8 +188,20 @@ impl GroupController {
         heard.or_else(|| self.map()?.nodes.get(&node)).map(|entry| entry.address.clone())
     }
 
+    pub(super) fn version_in_force(&self) -> ProtocolVersion {
+        self.raft.as_ref().map_or(self.settings.versions.oldest, |raft| raft.log().applied.version)
+    }
+
+    /// A single node talks only to other clusters, which may have older nodes.
+    pub(super) fn spoken_version(&self) -> ProtocolVersion {
+        if self.is_single() { self.settings.versions.oldest } else { self.version_in_force() }
+    }
+
     fn frame(&self, message: Message) -> Bytes {
-        wire::encode(&Envelope { from: self.identity.id, run: self.run, cluster: self.cluster(), message })
+        let newest_version = self.settings.versions.newest;
+        let envelope =
+            Envelope { from: self.identity.id, run: self.run, cluster: self.cluster(), message, newest_version };
+        wire::encode(&envelope, self.spoken_version())
     }
 
     pub(super) fn send(&mut self, node: NodeId, message: Message) {

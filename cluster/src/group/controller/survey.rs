@@ -25,6 +25,7 @@ impl GroupController {
             lacks_peers: self.settings.peers.is_empty() && !self.settings.is_cluster,
             own_entry: self.own_entry(),
             timeout_ms: self.settings.timeout_ms,
+            version: self.version_in_force(),
             ..GroupView::empty()
         };
         let Some(raft) = self.raft.as_ref().filter(|_| !self.identity.is_removed) else { return view };
@@ -117,6 +118,7 @@ impl GroupController {
             synced,
             lag_bytes: committed.filter(|_| has_lag).map_or(0, |end| end.offset.saturating_sub(synced.offset)),
             is_disk_failing: alive.get(&id).is_some_and(|peer| peer.beacon.is_disk_failing),
+            newest_version: last.map(|peer| peer.newest_version),
             priority: last.map_or(0, |peer| peer.beacon.priority),
             load: alive.get(&id).map(|peer| peer.beacon.load),
         }

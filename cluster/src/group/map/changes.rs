@@ -4,7 +4,6 @@ use super::{ClusterMap, Refusal};
 use crate::group::mistake::GroupMistake;
 use crate::group::names::{GroupId, NodeId};
 use crate::ownership::OpenSlot;
-use serde::{Deserialize, Serialize};
 use simurgh_protocol::{HashSlot, SlotSet};
 use std::collections::BTreeMap;
 
@@ -45,7 +44,7 @@ fn check_libraries(libraries: &SharedTexts) -> Result<(), Refusal> {
 }
 
 /// Orders the requests of one node across its runs.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(in crate::group) struct RequestNumber {
     /// The version of the node's saved state at its start.
     pub life: u64,
@@ -53,14 +52,14 @@ pub(in crate::group) struct RequestNumber {
     pub count: u64,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::group) struct RequestOutcome {
     pub number: RequestNumber,
     pub refusal: Option<Refusal>,
 }
 
 /// A change of the map. "The node" and "the group" are those that ask for it.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 #[expect(missing_docs, reason = "each variant describes its fields")]
 pub enum MapChange {
     /// The group takes slots that have no owner.

@@ -3,7 +3,6 @@
 use super::{ClusterMap, Refusal};
 use crate::group::names::{GroupId, LogEnd, NodeId};
 use crate::migration_mistake::MigrationMistake;
-use serde::{Deserialize, Serialize};
 use simurgh_protocol::SlotSet;
 
 /// How many migrations may run at once.
@@ -12,7 +11,7 @@ const RUNNING_MAX: usize = 1024;
 const ENDED_MAX: usize = 64;
 
 /// Where a migration stands.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum MigrationState {
     /// The source still owns the slots.
     Running,
@@ -25,7 +24,7 @@ pub enum MigrationState {
 }
 
 /// Slots that move atomically.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Migration {
     /// The slots.
     pub slots: SlotSet,

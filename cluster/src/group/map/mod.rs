@@ -29,7 +29,6 @@ pub use record::{Election, GroupRecord, Reign};
 use super::names::{GroupId, Members, NodeId};
 use super::node_entry::NodeEntry;
 use record::are_valid;
-use serde::{Deserialize, Serialize};
 use simurgh_protocol::{HashSlot, SlotSet};
 use std::collections::BTreeMap;
 
@@ -46,7 +45,7 @@ pub fn majority_of(count: usize) -> usize {
 }
 
 /// An entry of Raft's log.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum MapEntry {
     /// Adds a node, or changes its address.
     Join {
@@ -95,7 +94,7 @@ impl MapEntry {
 }
 
 /// The agreed state of a cluster.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterMap {
     /// The id of its first group.
     pub id: GroupId,

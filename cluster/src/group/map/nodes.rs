@@ -4,14 +4,13 @@ use super::{ClusterMap, Election, GROUP_NODES_MAX, GroupRecord, NODES_MAX, Refus
 use crate::group::names::{GroupId, NodeId, mix};
 use crate::group::node_entry::NodeEntry;
 use crate::ownership::OpenSlot;
-use serde::{Deserialize, Serialize};
 use simurgh_protocol::SlotSet;
 
 /// How many removed nodes are remembered, so that they do not join again by themselves.
 const REMOVED_MAX: usize = 64;
 
 /// How a node comes into the map.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub(in crate::group) enum Arrival {
     /// It is there, and its entry has changed.
     Known,

@@ -9,7 +9,6 @@
 
 use crate::group::names::{GroupId, LogEnd, Members, NodeId};
 use crate::ownership::OpenSlot;
-use serde::{Deserialize, Serialize};
 use simurgh_protocol::{HashSlot, SlotSet};
 use std::collections::BTreeMap;
 
@@ -17,7 +16,7 @@ use std::collections::BTreeMap;
 pub(in crate::group) const GROUP_NODES_MAX: usize = 16;
 
 /// One epoch with a primary.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reign {
     /// Its number.
     pub epoch: u64,
@@ -32,7 +31,7 @@ pub struct Reign {
 }
 
 /// The search for a new primary. A node that has applied it obeys no earlier primary.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Election {
     /// The epoch that the winner will lead.
     pub epoch: u64,
@@ -41,7 +40,7 @@ pub struct Election {
 }
 
 /// The agreed state of a group.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct GroupRecord {
     /// Its nodes.
     pub nodes: Members,

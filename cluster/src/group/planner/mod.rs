@@ -1,6 +1,7 @@
 //! The decisions of Raft's leader. Each is a function of the map and of the nodes' beacons, so a new leader needs no hand-over.
 //!
-//! This file admits nodes. `reigns` chooses each group's primary and members, and `voters` chooses Raft's own nodes.
+//! This file admits nodes and raises the version. `reigns` chooses each group's primary and members, and `voters`
+//! chooses Raft's own nodes.
 
 mod reigns;
 mod voters;
@@ -12,6 +13,7 @@ use super::map::{Arrival, ClusterMap, GROUP_NODES_MAX, MapEntry};
 use super::message::{Applicant, Beacon};
 use super::names::{GroupId, Members, NodeId};
 use super::peers::Peer;
+use super::versions::ProtocolVersion;
 use reigns::ReignPlanner;
 use std::collections::BTreeMap;
 
@@ -21,6 +23,7 @@ pub(super) enum Decision {
     /// These entries do not depend on each other.
     Propose(Vec<MapEntry>),
     ChangeVoters(VoterChange),
+    RaiseVersion(ProtocolVersion),
     Transfer(NodeId),
 }
 
@@ -55,7 +58,7 @@ impl Planner<'_> {
         entries.extend(self.alive.iter().filter_map(|(node, peer)| self.admit(*node, peer)));
         entries.extend(self.note_down());
         let proposal = (!entries.is_empty()).then_some(Decision::Propose(entries));
-        proposal.or_else(|| self.change_voters()).or_else(|| self.leave_to_replica())
+        proposal.or_else(|| self.change_voters()).or_else(|| self.raise_version()).or_else(|| self.leave_to_replica())
     }
 
     fn map(&self) -> &ClusterMap {
@@ -68,6 +71,9 @@ impl Planner<'_> {
 
     /// A node that asks to join, or whose entry has changed.
     fn admit(&self, node: NodeId, peer: &Peer) -> Option<MapEntry> {
+        if peer.newest_version < self.applied.version {
+            return None;
+        }
         let (map, entry) = (self.map(), &peer.beacon.node);
         let arrival = match (map.nodes.get(&node), &peer.beacon.applicant) {
             (Some(known), _) => (known != entry && known.is_arbiter == entry.is_arbiter).then_some(Arrival::Known)?,
@@ -82,6 +88,16 @@ impl Planner<'_> {
         };
         map.check_arrival(node, entry, &arrival).ok()?;
         Some(MapEntry::Join { node, entry: Box::new(entry.clone()), arrival })
+    }
+
+    /// A node that is away holds the version back, because it may return with the previous release.
+    fn raise_version(&self) -> Option<Decision> {
+        let mut shared = self.alive.get(&self.leader)?.newest_version;
+        for node in self.map().nodes.keys() {
+            let peer = self.alive.get(node).filter(|_| !self.lost.contains(node))?;
+            shared = shared.min(peer.newest_version);
+        }
+        (shared > self.applied.version).then_some(Decision::RaiseVersion(shared))
     }
 
     /// In a small cluster each node hears all others, and needs no such entry.

@@ -10,7 +10,12 @@ const BATCH: usize = 50;
 impl TestGroup {
     /// Node `2 * n` is the primary of the group with the `n`-th share of the slots, and the next node is its replica.
     fn cluster(groups: usize) -> Self {
+        Self::cluster_of(groups, VersionRange::OFFERED)
+    }
+
+    pub(super) fn cluster_of(groups: usize, versions: VersionRange) -> Self {
         let mut cluster = Self { is_cluster: true, ..Self::new(2 * groups) };
+        cluster.nodes.iter_mut().for_each(|node| node.versions = versions);
         (0..2 * groups).for_each(|node| cluster.start(node));
         cluster.run(300);
         let share = |group| Order::Change(vec![MapChange::AddSlots(SlotSet::share(group, groups))]);
@@ -43,12 +48,12 @@ impl TestGroup {
         self.now_ms - began_ms
     }
 
-    fn until_whole(&mut self) {
+    pub(super) fn until_whole(&mut self) {
         self.until("all groups are whole", |it| it.living().all(|node| it.state(node) == GroupState::Ok));
         self.until("all have one map", |it| it.living().all(|node| it.view(node).map_index == it.view(0).map_index));
     }
 
-    fn living(&self) -> impl Iterator<Item = usize> {
+    pub(super) fn living(&self) -> impl Iterator<Item = usize> {
         (0..self.nodes.len()).filter(|node| self.nodes[*node].controller.is_some())
     }
 

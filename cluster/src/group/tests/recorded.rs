@@ -1,18 +1,25 @@
 //! The bytes of each released version. A node of that release reads and writes exactly these, so the files in `recorded/`
 //! never change. Each line has the name of a sample and its bytes.
 
-use super::samples;
+use super::{OLD, samples};
 use crate::group::message::Message;
-use crate::group::wire::{Greeting, Handshake, Side};
+use crate::group::wire::{Agreement, Greeting, Handshake, Side};
 use crate::group::*;
+
+const VERSION_3: &str = include_str!("recorded/version-3.txt");
 
 fn line(name: &str, bytes: &[u8]) -> String {
     let digits: Vec<String> = bytes.iter().map(|byte| format!("{byte:02x}")).collect();
     format!("{name} {}", digits.concat())
 }
 
+fn recorded(name: &str) -> Vec<u8> {
+    let digits = VERSION_3.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' ')).expect(name);
+    (0..digits.len()).step_by(2).map(|at| u8::from_str_radix(&digits[at..at + 2], 16).unwrap()).collect()
+}
+
 fn frame(message: Message) -> bytes::Bytes {
-    wire::encode(&samples::envelope(message))
+    wire::encode(&samples::envelope(message), ProtocolVersion::V3)
 }
 
 /// Each node applies the entries itself, so a changed effect would give the nodes of a mixed group different maps.
@@ -44,10 +51,30 @@ fn other_frames() -> Vec<String> {
 }
 
 #[test]
-fn version_3_has_its_recorded_bytes() {
+fn version_3_is_written_as_recorded() {
     let mut lines = other_frames();
     lines.extend(samples::messages().into_iter().map(|(name, it)| line(&format!("message/{name}"), &frame(it))));
     lines.extend(samples::states().map(|(name, state)| line(&format!("state/{name}"), &state.encode())));
     lines.extend(effects());
-    assert!(include_str!("recorded/version-3.txt").lines().eq(&lines));
+    for (written, recorded) in lines.iter().zip(VERSION_3.lines()) {
+        assert_eq!(written, recorded);
+    }
+    assert_eq!(lines.len(), VERSION_3.lines().count());
+}
+
+#[test]
+fn version_3_is_read_as_recorded() {
+    let agreement = Agreement::new(VersionRange::OFFERED, OLD).unwrap();
+    for (name, message) in samples::messages() {
+        let frame = recorded(&format!("message/{name}"));
+        assert_eq!(agreement.decode(&mut frame[..].into()), Ok(Some(samples::envelope(message))));
+    }
+    for (name, state) in samples::states() {
+        assert_eq!(SavedState::decode(&recorded(&format!("state/{name}"))), Ok(state));
+    }
+}
+
+#[test]
+fn only_recorded_versions_are_offered() {
+    assert_eq!(VersionRange::OFFERED, OLD, "record the bytes of the new version, and test them in this file");
 }

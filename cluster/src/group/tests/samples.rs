@@ -107,7 +107,14 @@ fn map() -> ClusterMap {
 }
 
 pub fn applied() -> AppliedState {
-    AppliedState { index: 40, term: 22, voters: [A, B, C].into(), learners: [D].into(), map: map() }
+    AppliedState {
+        index: 40,
+        term: 22,
+        voters: [A, B, C].into(),
+        learners: [D].into(),
+        map: map(),
+        version: ProtocolVersion::V3,
+    }
 }
 
 fn changes() -> Vec<(&'static str, MapChange)> {
@@ -255,7 +262,7 @@ pub fn messages() -> Vec<(String, Message)> {
 }
 
 pub fn envelope(message: Message) -> Envelope {
-    Envelope { from: B, run: 1 << 60, cluster: Some(FIRST), message }
+    Envelope { from: B, run: 1 << 60, cluster: Some(FIRST), message, newest_version: ProtocolVersion::V3 }
 }
 
 pub fn states() -> [(&'static str, SavedState); 2] {

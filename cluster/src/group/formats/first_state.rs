@@ -1,28 +1,31 @@
 //! Version 1 of the file, from format 4. It knows one group and no slots, so that group gets all.
 
-use super::{Identity, SavedState};
-use crate::group::consensus::{AppliedState, ControlLog, LogEntry, Payload, VoterChange};
-use crate::group::map::{
-    Arrival, ClusterMap, Election, GroupRecord, MapChange, MapEntry, Reign, RequestNumber, RequestOutcome, UserChanges,
+use super::frozen::Frozen;
+use super::version3::{
+    Announced, AppliedState, Arrival, ClusterMap, ControlLog, Election, GroupId, GroupRecord, Identity, LogEnd,
+    LogEntry, MapChange, MapEntry, Members, Memory, NodeAddress, NodeEntry, NodeId, Pairs, Payload, Reign,
+    RequestNumber, RequestOutcome, SavedState, SharedTexts, VoterChange,
 };
-use crate::group::names::{GroupId, LogEnd, Members, NodeAddress, NodeId};
-use crate::group::node_entry::{Announced, NodeEntry};
-use crate::group::peers::Memory;
+use super::{from_bytes, working};
 use serde::Deserialize;
-use simurgh_protocol::SlotSet;
-use std::collections::BTreeMap;
+use simurgh_protocol::HashSlot;
+
+/// Reads the body of the file.
+pub(in crate::group) fn decode_first_state(body: &[u8]) -> Option<working::SavedState> {
+    SavedState::from(from_bytes::<OldState>(body)?).thaw()
+}
 
 #[derive(Deserialize)]
-pub(super) struct OldState {
+struct OldState {
     id: NodeId,
     name: Option<String>,
     version: u64,
     synced: LogEnd,
     former_group: Option<GroupId>,
-    former_users: UserChanges,
+    former_users: SharedTexts,
     is_removed: bool,
     /// The run, version and synced end of each peer.
-    memories: BTreeMap<NodeId, (u64, u64, LogEnd)>,
+    memories: Pairs<NodeId, (u64, u64, LogEnd)>,
     log: Option<OldLog>,
 }
 
@@ -45,16 +48,16 @@ struct OldLog {
 #[derive(Deserialize)]
 struct OldMap {
     id: GroupId,
-    nodes: BTreeMap<NodeId, OldNode>,
+    nodes: Pairs<NodeId, OldNode>,
     reign: Option<Reign>,
     election: Option<Election>,
     member_sets: Vec<Members>,
     removed: Vec<NodeId>,
-    users: UserChanges,
-    users_changed_at: BTreeMap<Vec<u8>, u64>,
+    users: SharedTexts,
+    users_changed_at: Pairs<Vec<u8>, u64>,
     /// It has only mattered to requests of an earlier run.
     _overtaken: Members,
-    requests: BTreeMap<NodeId, RequestNumber>,
+    requests: Pairs<NodeId, RequestNumber>,
 }
 
 #[derive(Deserialize)]
@@ -92,7 +95,7 @@ enum OldEntry {
 #[derive(Deserialize)]
 enum OldRequest {
     Remove(NodeId),
-    SetUsers { changes: UserChanges, seen: u64 },
+    SetUsers { changes: SharedTexts, seen: u64 },
 }
 
 impl From<OldState> for SavedState {
@@ -138,17 +141,30 @@ impl OldLog {
 impl OldMap {
     fn convert(self) -> ClusterMap {
         let Self { id, reign, election, member_sets, removed, users, users_changed_at, .. } = self;
-        let (nodes, slots) = (self.nodes.keys().copied().collect(), SlotSet::all());
-        let group = GroupRecord { nodes, reign, election, member_sets, slots, ..GroupRecord::default() };
-        let entries = self.nodes.into_iter().map(|(node, entry)| (node, entry.convert())).collect();
+        let group = GroupRecord {
+            nodes: self.nodes.iter().map(|(node, _)| *node).collect(),
+            reign,
+            election,
+            member_sets,
+            slots: vec![0, HashSlot::COUNT],
+            leftovers: Vec::new(),
+            open: Vec::new(),
+            arrived: LogEnd { epoch: 0, offset: 0 },
+        };
         let outcome = |(node, number)| (node, RequestOutcome { number, refusal: None });
         let requests = self.requests.into_iter().map(outcome).collect();
         ClusterMap {
+            id,
+            nodes: self.nodes.into_iter().map(|(node, entry)| (node, entry.convert())).collect(),
+            homes: group.nodes.iter().map(|node| (*node, id)).collect(),
+            groups: vec![(id, group)],
+            migrations: Vec::new(),
+            down: Vec::new(),
+            libraries: Vec::new(),
             removed,
             users,
             users_changed_at,
             requests,
-            ..ClusterMap::of_groups(id, entries, [(id, group)].into())
         }
     }
 }
@@ -156,7 +172,19 @@ impl OldMap {
 impl OldNode {
     fn convert(self) -> NodeEntry {
         let Self { name, address, sentinel_port, is_arbiter } = self;
-        NodeEntry { name, address, sentinel_port, is_arbiter, announced: Announced::default() }
+        let announced = Announced {
+            zone: String::new(),
+            hostname: String::new(),
+            human_name: String::new(),
+            client_ipv4: String::new(),
+            client_ipv6: String::new(),
+            port: 0,
+            tls_port: 0,
+            is_address_tls: false,
+            follows_last_slot: false,
+            refuses_failover: false,
+        };
+        NodeEntry { name, address, sentinel_port, is_arbiter, announced }
     }
 }
 

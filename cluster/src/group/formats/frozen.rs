@@ -1,0 +1,185 @@
+//! The conversion between a version's frozen types and the working types.
+
+use crate::group::names::{GroupId, NodeId};
+use crate::group::versions::ProtocolVersion;
+use simurgh_protocol::{HashSlot, SlotSet};
+use std::collections::{BTreeMap, BTreeSet};
+
+/// The form that one version gives to the working type `W`.
+pub(super) trait Frozen<W>: Sized {
+    /// `None` if this version cannot express the value.
+    fn freeze(working: &W) -> Option<Self>;
+    /// `None` if the value is out of range.
+    fn thaw(self) -> Option<W>;
+}
+
+/// Declares frozen types, each with its conversion to the type of the same name in `working`. The conversion names every
+/// field and variant, so a change of a working type compiles only once each version says what becomes of it:
+///
+/// | after a type's body | meaning |
+/// | --- | --- |
+/// | `omits { field: value, }` | The field is not written, and a reader takes this value |
+/// | `requires { field: value, }` | The same, but any other value needs a newer version |
+/// | `lacks { Variant, }` | The variant needs a newer version |
+macro_rules! frozen {
+    ($($kind:ident $name:ident $body:tt $($clause:ident $details:tt)*;)+) => {
+        $(frozen!(@$kind $name $body $($clause $details)*);)+
+    };
+
+    (@struct $name:ident { $($field:ident: $type:ty,)+ }
+        $(omits { $($omitted:ident: $default:expr,)+ })?
+        $(requires { $($required:ident: $value:expr,)+ })?
+    ) => {
+        #[derive(serde::Serialize, serde::Deserialize)]
+        pub(in crate::group::formats) struct $name {
+            $(pub $field: $type,)+
+        }
+
+        impl Frozen<working::$name> for $name {
+            fn freeze(working: &working::$name) -> Option<Self> {
+                $($(
+                    if working.$required != $value {
+                        return None;
+                    }
+                )+)?
+                Some(Self { $($field: Frozen::freeze(&working.$field)?,)+ })
+            }
+
+            fn thaw(self) -> Option<working::$name> {
+                Some(working::$name {
+                    $($field: self.$field.thaw()?,)+
+                    $($($omitted: $default,)+)?
+                    $($($required: $value,)+)?
+                })
+            }
+        }
+    };
+
+    (@enum $name:ident { $($variant:ident $(($inner:ident: $inner_type:ty))? $({ $($field:ident: $type:ty),+ })?,)+ }
+        $(lacks { $($lacking:ident,)+ })?
+    ) => {
+        #[derive(serde::Serialize, serde::Deserialize)]
+        pub(in crate::group::formats) enum $name {
+            $($variant $(($inner_type))? $({ $($field: $type),+ })?,)+
+        }
+
+        impl Frozen<working::$name> for $name {
+            fn freeze(working: &working::$name) -> Option<Self> {
+                match working {
+                    $(working::$name::$variant $(($inner))? $({ $($field),+ })? => {
+                        Some(Self::$variant $((Frozen::freeze($inner)?))? $({ $($field: Frozen::freeze($field)?),+ })?)
+                    })+
+                    $($(working::$name::$lacking { .. } => None,)+)?
+                }
+            }
+
+            fn thaw(self) -> Option<working::$name> {
+                match self {
+                    $(Self::$variant $(($inner))? $({ $($field),+ })? => {
+                        Some(working::$name::$variant $(($inner.thaw()?))? $({ $($field: $field.thaw()?),+ })?)
+                    })+
+                }
+            }
+        }
+    };
+}
+pub(super) use frozen;
+
+/// Each row has a working type, its frozen type, and the two conversions.
+macro_rules! leaves {
+    ($($working:ty => $frozen:ty, |$from:ident| $freeze:expr, $thaw:expr;)+) => {$(
+        impl Frozen<$working> for $frozen {
+            fn freeze($from: &$working) -> Option<Self> {
+                Some($freeze)
+            }
+
+            fn thaw(self) -> Option<$working> {
+                let thaw: fn(Self) -> Option<$working> = $thaw;
+                thaw(self)
+            }
+        }
+    )+};
+}
+
+leaves! {
+    bool => bool, |flag| *flag, Some;
+    u16 => u16, |number| *number, Some;
+    u64 => u64, |number| *number, Some;
+    usize => u64, |count| *count as u64, |count| count.try_into().ok();
+    String => String, |text| text.clone(), Some;
+    Vec<u8> => Vec<u8>, |bytes| bytes.clone(), Some;
+    NodeId => u64, |id| id.0, |id| Some(NodeId(id));
+    GroupId => u64, |id| id.0, |id| Some(GroupId(id));
+    ProtocolVersion => u8, |version| version.0, |number| Some(ProtocolVersion(number));
+    HashSlot => u16, |slot| slot.index() as u16, HashSlot::new;
+    SlotSet => Vec<u16>, |slots| bounds_of(slots), |bounds| bounds.try_into().ok();
+}
+
+fn bounds_of(slots: &SlotSet) -> Vec<u16> {
+    slots.ranges().flat_map(|(first, last)| [first.index() as u16, last.index() as u16 + 1]).collect()
+}
+
+impl<W, F: Frozen<W>> Frozen<Option<W>> for Option<F> {
+    fn freeze(working: &Option<W>) -> Option<Self> {
+        working.as_ref().map_or(Some(None), |value| F::freeze(value).map(Some))
+    }
+
+    fn thaw(self) -> Option<Option<W>> {
+        self.map_or(Some(None), |value| value.thaw().map(Some))
+    }
+}
+
+impl<W, F: Frozen<W>> Frozen<Box<W>> for Box<F> {
+    fn freeze(working: &Box<W>) -> Option<Self> {
+        F::freeze(working).map(Box::new)
+    }
+
+    fn thaw(self) -> Option<Box<W>> {
+        F::thaw(*self).map(Box::new)
+    }
+}
+
+impl<V, W, E: Frozen<V>, F: Frozen<W>> Frozen<(V, W)> for (E, F) {
+    fn freeze(working: &(V, W)) -> Option<Self> {
+        Some((E::freeze(&working.0)?, F::freeze(&working.1)?))
+    }
+
+    fn thaw(self) -> Option<(V, W)> {
+        Some((self.0.thaw()?, self.1.thaw()?))
+    }
+}
+
+impl<W, F: Frozen<W>> Frozen<Vec<W>> for Vec<F> {
+    fn freeze(working: &Vec<W>) -> Option<Self> {
+        working.iter().map(F::freeze).collect()
+    }
+
+    fn thaw(self) -> Option<Vec<W>> {
+        self.into_iter().map(F::thaw).collect()
+    }
+}
+
+impl<W: Ord, F: Frozen<W>> Frozen<BTreeSet<W>> for Vec<F> {
+    fn freeze(working: &BTreeSet<W>) -> Option<Self> {
+        working.iter().map(F::freeze).collect()
+    }
+
+    fn thaw(self) -> Option<BTreeSet<W>> {
+        self.into_iter().map(F::thaw).collect()
+    }
+}
+
+impl<K: Ord, W, E: Frozen<K>, F: Frozen<W>> Frozen<BTreeMap<K, W>> for Vec<(E, F)> {
+    fn freeze(working: &BTreeMap<K, W>) -> Option<Self> {
+        working.iter().map(|(key, value)| Some((E::freeze(key)?, F::freeze(value)?))).collect()
+    }
+
+    fn thaw(self) -> Option<BTreeMap<K, W>> {
+        // `collect` would compile a sort for each kind of map.
+        let mut map = BTreeMap::new();
+        for (key, value) in self {
+            map.insert(key.thaw()?, value.thaw()?);
+        }
+        Some(map)
+    }
+}

@@ -1,0 +1,143 @@
+//! Nodes that know different versions of the protocol.
+
+use super::*;
+
+impl TestGroup {
+    fn of(releases: &[VersionRange]) -> Self {
+        let nodes = releases.iter().map(|&versions| TestNode { versions, ..TestNode::default() }).collect();
+        Self { nodes, ..Self::default() }
+    }
+
+    fn formed_of(releases: &[VersionRange]) -> Self {
+        let mut group = Self::of(releases);
+        group.start_all();
+        group.until_whole();
+        group
+    }
+
+    fn restart_as(&mut self, node: usize, versions: VersionRange) {
+        self.nodes[node].versions = versions;
+        self.start(node);
+        self.run(3000);
+    }
+
+    #[track_caller]
+    fn assert_old_nodes_understand_all(&self) {
+        assert_eq!(self.versions_sent, [OLD.newest].into());
+        for node in &self.nodes {
+            SavedState::decode_up_to(node.file.as_ref().unwrap(), OLD.newest).unwrap();
+        }
+    }
+
+    #[track_caller]
+    fn assert_raised(&mut self) {
+        self.versions_sent.clear();
+        self.run(1000);
+        assert_eq!(self.versions_sent, [NEW.newest].into());
+        for node in self.living() {
+            assert_eq!(self.view(node).version, NEW.newest);
+            let refusal = SavedState::decode_up_to(self.nodes[node].file.as_ref().unwrap(), OLD.newest).unwrap_err();
+            assert!(refusal.contains("newer release"), "{refusal}");
+        }
+    }
+}
+
+#[test]
+fn the_old_version_is_spoken_and_stored_until_the_last_node_has_moved() {
+    let mut group = TestGroup::formed_of(&[OLD; 3]);
+    let ids = [0, 1, 2].map(|node| group.view(node).own_id);
+    for (node, versions) in [(0, NEW), (1, NEW), (0, OLD), (2, NEW)] {
+        group.restart_as(node, versions);
+        group.until_whole();
+        group.assert_old_nodes_understand_all();
+    }
+    assert_eq!(group.view(1).describe().matches("ready for protocol 4").count(), 2);
+    group.restart_as(0, NEW);
+    group.until_whole();
+    group.assert_raised();
+    assert_eq!([0, 1, 2].map(|node| group.view(node).own_id), ids);
+    assert_eq!(group.complaints, [].into());
+}
+
+#[test]
+fn a_node_that_is_away_holds_the_version_back_until_it_is_removed() {
+    let mut group = TestGroup::formed_of(&[OLD, NEW, NEW, NEW]);
+    group.kill(3);
+    group.run(3000);
+    group.restart_as(0, NEW);
+    group.run(5000);
+    group.assert_old_nodes_understand_all();
+    assert_eq!(group.order(0, Order::Remove("n3".into())), Ok(()));
+    group.assert_raised();
+}
+
+#[test]
+fn a_raised_version_survives_a_restart_of_all_with_one_node_missing() {
+    let mut group = TestGroup::formed_of(&[NEW; 3]);
+    group.kill(2);
+    group.start(0);
+    group.start(1);
+    group.assert_raised();
+    group.run(5000);
+    assert!(group.primary().is_some());
+}
+
+#[test]
+fn an_old_node_joins_a_raised_group_only_after_its_upgrade() {
+    let mut group = TestGroup::formed_of(&[NEW; 3]);
+    group.nodes.push(TestNode::default());
+    group.restart_as(3, OLD);
+    assert_eq!(group.state(3), GroupState::Joining);
+    assert_eq!(group.view(0).nodes.len(), 3);
+    assert!(group.complaints.iter().any(|line| line.ends_with("Upgrade that node")));
+    group.restart_as(3, NEW);
+    group.until_whole();
+    group.assert_raised();
+}
+
+#[test]
+fn an_empty_node_joins_nodes_that_have_dropped_its_oldest_version() {
+    let mut group = TestGroup::formed_of(&[LATER; 3]);
+    group.nodes.push(TestNode::default());
+    group.restart_as(3, NEW);
+    group.until_whole();
+    group.assert_raised();
+}
+
+#[test]
+fn a_new_single_node_meets_a_cluster_of_old_nodes() {
+    let mut cluster = TestGroup::cluster_of(2, OLD);
+    cluster.nodes.push(TestNode::default());
+    cluster.restart_as(4, NEW);
+    assert_eq!(cluster.view(4).version, NEW.newest);
+    assert_eq!(cluster.order(4, Order::Meet(address_of(0))), Ok(()));
+    cluster.until_whole();
+    cluster.assert_old_nodes_understand_all();
+}
+
+/// The ids decide which of two single nodes joins the other.
+#[test]
+fn an_old_single_node_admits_a_new_one_or_is_told_to_upgrade() {
+    let mut outcomes = [[OLD, NEW], [NEW, OLD]].map(|releases| {
+        let mut pair = TestGroup { is_cluster: true, ..TestGroup::of(&releases) };
+        pair.start_all();
+        pair.order(0, Order::Meet(address_of(1)))
+    });
+    outcomes.sort();
+    assert!(matches!(&outcomes, [Ok(()), Err(reason)] if reason.contains("lacks version 4")), "{outcomes:?}");
+}
+
+#[test]
+fn a_cluster_whose_nodes_do_not_all_hear_each_other_waits_for_its_last_node() {
+    let mut cluster = TestGroup::cluster_of(9, OLD);
+    for node in 1..cluster.nodes.len() {
+        cluster.nodes[node].versions = NEW;
+        cluster.start(node);
+    }
+    cluster.run(3000);
+    cluster.until_whole();
+    cluster.assert_old_nodes_understand_all();
+    cluster.restart_as(0, NEW);
+    cluster.until_whole();
+    cluster.assert_raised();
+}

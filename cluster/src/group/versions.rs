@@ -1,0 +1,60 @@
+//! The versions of the protocol of groups. `docs/decisions/0015-versions-of-a-group.md` says how nodes agree on one.
+
+use std::fmt;
+
+/// A version of the messages, of the entries of Raft's log, and of the file that stores them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ProtocolVersion(pub u8);
+
+impl ProtocolVersion {
+    pub(super) const V3: Self = Self(3);
+    pub(super) const V4: Self = Self(4);
+}
+
+impl fmt::Display for ProtocolVersion {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(formatter)
+    }
+}
+
+/// The versions that a node knows.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct VersionRange {
+    /// A new group begins with this version.
+    pub oldest: ProtocolVersion,
+    /// A group moves to this version once all its nodes know it.
+    pub newest: ProtocolVersion,
+}
+
+impl VersionRange {
+    /// What a server of this release offers. Version 4 is left out while it carries nothing that a user needs, because a
+    /// group that has moved to it cannot go back to 0.3.0.
+    pub const OFFERED: Self = Self { oldest: ProtocolVersion::V3, newest: ProtocolVersion::V3 };
+
+    pub(super) fn contains(self, version: ProtocolVersion) -> bool {
+        (self.oldest..=self.newest).contains(&version)
+    }
+
+    /// The versions in both ranges, if there are any.
+    pub(super) fn shared_with(self, other: Self) -> Option<Self> {
+        let oldest = self.oldest.max(other.oldest);
+        let newest = self.newest.min(other.newest);
+        (oldest <= newest).then_some(Self { oldest, newest })
+    }
+}
+
+impl Default for VersionRange {
+    fn default() -> Self {
+        Self::OFFERED
+    }
+}
+
+impl fmt::Display for VersionRange {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        if self.oldest == self.newest {
+            write!(formatter, "version {}", self.oldest)
+        } else {
+            write!(formatter, "versions {} to {}", self.oldest, self.newest)
+        }
+    }
+}
