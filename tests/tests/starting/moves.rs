@@ -1,4 +1,4 @@
-//! Moving in from Redis or Valkey and back again, and from the first released version.
+//! Moving in from Redis or Valkey and back again, and from older releases.
 
 use crate::operator::*;
 use simurgh_tests::kit::{failing_tool, start_program, tool};
@@ -103,12 +103,21 @@ fn what_redis_6_cannot_hold_is_refused() {
 
 #[test]
 fn data_of_format_1_opens_whole() {
+    assert_stored_folders_open_whole("tests/format-1");
+}
+
+#[test]
+fn data_of_format_2_opens_whole() {
+    assert_stored_folders_open_whole("tests/format-2");
+}
+
+fn assert_stored_folders_open_whole(format: &str) {
     for name in ["stopped", "killed", "commands", "snapshot"] {
         let redis = start_program("redis-8.2", &[]);
         for lines in [BEFORE, NEWER, AFTER] {
             run(&redis, lines);
         }
-        let mut server = started_on("ours", &[], &files_in(&repository().join("tests/format-1").join(name)));
+        let mut server = started_on("ours", &[], &files_in(&repository().join(format).join(name)));
         for _ in 0..2 {
             assert_eq!(contents(&server), contents(&redis), "{name}");
             for lines in ["FCALL one 0", "HPEXPIRETIME fields FIELDS 2 a b", "PEXPIRETIME expiring", AFTER] {
