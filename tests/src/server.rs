@@ -115,7 +115,8 @@ fn oracle(name: &str) -> Result<PathBuf> {
 pub struct Server {
     /// Where it listens.
     pub address: SocketAddr,
-    program: Program,
+    /// The program of the next launch.
+    pub program: Program,
     folder: PathBuf,
     /// The arguments of the next launch.
     pub options: Vec<String>,

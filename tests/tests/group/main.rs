@@ -6,6 +6,8 @@ mod membership;
 mod nodes;
 mod peers;
 mod promises;
+mod released;
 mod sentinel;
 mod settings;
 mod users;
+mod writer;

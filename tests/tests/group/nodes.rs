@@ -1,6 +1,6 @@
 //! A group that begins with GROUP CREATE, and that further nodes join.
 
-use simurgh_tests::kit::{ask, connect, info_field, start, wait_until};
+use simurgh_tests::kit::{ask, connect, info_field, start_program, wait_until};
 use simurgh_tests::server::{Server, free_address};
 
 pub struct GroupNode {
@@ -16,11 +16,20 @@ pub fn free_port() -> u16 {
 impl GroupNode {
     /// A server that is in no group, unless `options` say so. They are separated by spaces.
     pub fn start(name: &str, options: &str) -> Self {
+        Self::start_program("ours", name, options)
+    }
+
+    /// The same with another release.
+    pub fn start_program(program: &str, name: &str, options: &str) -> Self {
         let group_port = free_port();
         let all = format!(
             "--appendonly yes --enable-debug-command yes --group-port {group_port} --group-node-name {name} {options}"
         );
-        Self { server: start(&all.split_whitespace().collect::<Vec<_>>()), name: name.to_owned(), group_port }
+        Self {
+            server: start_program(program, &all.split_whitespace().collect::<Vec<_>>()),
+            name: name.to_owned(),
+            group_port,
+        }
     }
 
     /// A node that asks this one to let it join.

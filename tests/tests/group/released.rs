@@ -1,0 +1,183 @@
+//! A group and a cluster of the previous release move to this build node by node, and back, while clients write.
+
+use crate::nodes::{GroupNode, wait_until_whole};
+use crate::writer::ListWriter;
+use simurgh_cluster::group::VersionRange;
+use simurgh_protocol::HashSlot;
+use simurgh_tests::kit::{connect, text, wait_until};
+use simurgh_tests::server::{Program, RELEASED};
+
+const OURS: &str = "ours";
+const OPTIONS: &str = "--group-durability quorum --group-secret shared --repl-diskless-sync-delay 0";
+/// In a cluster of two groups, the first key belongs to the first group, and the second key to the second.
+const KEYS: [&str; 2] = ["b", "a"];
+
+/// Groups of three nodes under load. Node `n` is in the group `n % groups`.
+struct Deployment {
+    writers: Vec<ListWriter>,
+    nodes: Vec<GroupNode>,
+    groups: usize,
+}
+
+/// The reply, or nothing if the node closes the connection because its role changes.
+fn try_ask(node: &GroupNode, request: &str) -> String {
+    let words: Vec<&str> = request.split(' ').collect();
+    connect(&node.server).ask(&words).map(|reply| text(&reply)).unwrap_or_default()
+}
+
+impl Deployment {
+    fn of_previous_release(groups: usize, options: &str) -> Self {
+        // The nodes can list each other only once all have their ports.
+        let start = |index| GroupNode::start_program(RELEASED, &format!("n{index}"), OPTIONS);
+        let mut nodes: Vec<GroupNode> = (0..3 * groups).map(start).collect();
+        let peers: Vec<String> =
+            nodes.iter().map(|node| format!("{}@{}", node.server.address, node.group_port)).collect();
+        let options = format!("{options} --group-peers {}", peers.join(" "));
+        for node in &mut nodes {
+            node.server.kill();
+            node.server.options.extend(options.split_whitespace().map(str::to_owned));
+            node.server.launch().unwrap();
+        }
+        let write = |key| ListWriter::start(key, nodes.iter().map(|node| node.server.address).collect());
+        let deployment = Self { writers: KEYS.map(write).into(), nodes, groups };
+        deployment.settle();
+        deployment
+    }
+
+    fn group_of(&self, node: usize) -> Vec<&GroupNode> {
+        self.nodes.iter().skip(node % self.groups).step_by(self.groups).collect()
+    }
+
+    fn settle(&self) {
+        (0..self.groups).for_each(|node| wait_until_whole(&self.group_of(node)));
+        self.writers.iter().for_each(ListWriter::wait_for_progress);
+    }
+
+    fn launch(&mut self, node: usize, program: &str) {
+        let server = &mut self.nodes[node].server;
+        server.program = Program::parse(program).unwrap();
+        server.launch().unwrap();
+        self.settle();
+    }
+
+    fn move_to(&mut self, program: &str, nodes: &[usize]) {
+        for &node in nodes {
+            assert!(self.nodes[node].server.terminate().unwrap().success());
+            self.launch(node, program);
+        }
+    }
+
+    /// On a busy machine an election may overtake the switchover, so it is asked for until it holds.
+    fn make_primary(&self, node: usize) {
+        let node = &self.nodes[node];
+        wait_until(&format!("{} is the primary", node.name), || {
+            let is_primary = node.field("group_role") == "primary";
+            if !is_primary {
+                try_ask(node, &format!("GROUP SWITCHOVER {}", node.name));
+            }
+            self.settle();
+            is_primary
+        });
+    }
+
+    /// Kills the node as a primary. Once writes go on without it, the previous release starts on its folder.
+    fn fail_over_from(&mut self, node: usize) {
+        self.make_primary(node);
+        self.nodes[node].server.kill();
+        self.writers.iter().for_each(ListWriter::wait_for_progress);
+        self.launch(node, RELEASED);
+    }
+
+    /// Users travel through Raft's log.
+    fn add_user_at(&self, node: usize) {
+        let name = format!("user-{node}");
+        try_ask(&self.nodes[node], &format!("ACL SETUSER {name} on nopass"));
+        self.wait_for_user(&name);
+    }
+
+    fn wait_for_user(&self, name: &str) {
+        wait_until(name, || self.nodes.iter().all(|node| try_ask(node, "ACL USERS").contains(name)));
+    }
+
+    /// An election ends a migration, so it is asked for until the target has the key.
+    fn migrate(&self, key: &str, from: usize, to: usize) {
+        let slot = HashSlot::of_key(key.as_bytes()).index();
+        let serves = |node: usize| try_ask(&self.nodes[node], &format!("EXISTS {key}")) == "1";
+        assert!(!serves(to));
+        wait_until(&format!("slot {slot} has moved"), || {
+            self.make_primary(from);
+            self.make_primary(to);
+            let target = try_ask(&self.nodes[to], "CLUSTER MYID");
+            try_ask(&self.nodes[from], &format!("CLUSTER MIGRATESLOTS SLOTSRANGE {slot} {slot} NODE {target}"));
+            serves(to)
+        });
+    }
+
+    fn read_list(&self, key: &str) -> Vec<u64> {
+        let read = |node| try_ask(node, &format!("LRANGE {key} 0 -1")).split(' ').map(|it| it.parse().ok()).collect();
+        let mut list = None;
+        wait_until(&format!("a primary has {key}"), || {
+            list = self.nodes.iter().filter(|node| node.field("group_role") == "primary").find_map(read);
+            list.is_some()
+        });
+        list.unwrap()
+    }
+
+    /// Checks a deployment whose nodes all run this build.
+    fn finish(mut self) {
+        for writer in std::mem::take(&mut self.writers) {
+            let key = writer.key;
+            writer.finish(|| self.read_list(key));
+        }
+        let newest = VersionRange::OFFERED.newest.to_string();
+        for (index, node) in self.nodes.iter().enumerate() {
+            wait_until("the members have the same data", || {
+                let digest = try_ask(node, "DEBUG DIGEST");
+                digest.len() == 40 && digest == try_ask(self.group_of(index)[0], "DEBUG DIGEST")
+            });
+            // A group would recover from each of these, and so hide that the versions misread each other.
+            for line in ["as a new node", "malformed", "contradicts", "protocol of groups"] {
+                assert!(!node.server.has_logged(line), "{} has logged: {line}", node.name);
+            }
+            node.wait_for("group_protocol", &newest);
+            wait_until("INFO has a node's version", || {
+                node.field("group_node0").ends_with(&format!("protocol_max={newest}"))
+            });
+        }
+    }
+}
+
+#[test]
+fn a_group_moves_node_by_node_with_failovers_and_a_rollback() {
+    let mut group = Deployment::of_previous_release(1, "");
+    group.move_to(OURS, &[0]);
+    group.add_user_at(0);
+    // Only old nodes are left to take over.
+    group.fail_over_from(0);
+
+    group.move_to(OURS, &[0, 1]);
+    group.add_user_at(2);
+    // Only new nodes are left to take over.
+    group.fail_over_from(2);
+    group.move_to(RELEASED, &[0, 1]);
+
+    group.move_to(OURS, &[0, 1, 2]);
+    group.wait_for_user("user-0 user-2");
+    group.finish();
+}
+
+#[test]
+fn a_cluster_moves_node_by_node_with_migrations_failovers_and_a_rollback() {
+    let mut cluster = Deployment::of_previous_release(2, "--cluster-enabled yes --cluster-groups 2");
+    cluster.move_to(OURS, &[0, 3, 5]);
+    cluster.migrate(KEYS[0], 0, 1);
+    cluster.migrate(KEYS[1], 1, 0);
+
+    // Old nodes take over in the first group, and new nodes in the second.
+    cluster.fail_over_from(0);
+    cluster.fail_over_from(1);
+    cluster.move_to(RELEASED, &[3, 5]);
+
+    cluster.move_to(OURS, &[0, 1, 2, 3, 4, 5]);
+    cluster.finish();
+}
