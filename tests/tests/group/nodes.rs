@@ -68,17 +68,18 @@ impl Drop for GroupNode {
     }
 }
 
-/// Waits until all nodes say that exactly these nodes are a healthy group, in one epoch.
+/// Whether all nodes say that exactly these nodes are a healthy group, in one epoch.
+pub fn is_whole(nodes: &[&GroupNode]) -> bool {
+    let count = nodes.len().to_string();
+    let epoch = nodes[0].field("group_epoch");
+    nodes.iter().all(|node| {
+        node.field("group_state") == "ok" && node.field("group_nodes") == count && node.field("group_epoch") == epoch
+    })
+}
+
 #[track_caller]
 pub fn wait_until_whole(nodes: &[&GroupNode]) {
-    wait_until("the group is whole", || {
-        let (count, epoch) = (nodes.len().to_string(), nodes[0].field("group_epoch"));
-        nodes.iter().all(|node| {
-            node.field("group_state") == "ok"
-                && node.field("group_nodes") == count
-                && node.field("group_epoch") == epoch
-        })
-    });
+    wait_until("the group is whole", || is_whole(nodes));
 }
 
 /// Three nodes with these options. The first is the primary.

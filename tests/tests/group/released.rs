@@ -1,14 +1,18 @@
 //! A group and a cluster of the previous release move to this build node by node, and back, while clients write.
 
-use crate::nodes::{GroupNode, wait_until_whole};
+use crate::nodes::{GroupNode, is_whole};
 use crate::writer::ListWriter;
 use simurgh_cluster::group::VersionRange;
 use simurgh_protocol::HashSlot;
 use simurgh_tests::kit::{connect, text, wait_until};
 use simurgh_tests::server::{Program, RELEASED};
+use std::time::Duration;
 
 const OURS: &str = "ours";
-const OPTIONS: &str = "--group-durability quorum --group-secret shared --repl-diskless-sync-delay 0";
+/// The previous release is built without optimisation, so its nodes get little to do at rest, and time to answer.
+const OPTIONS: &str =
+    "--group-durability quorum --group-secret shared --repl-diskless-sync-delay 0 --threads 1 --group-timeout-ms 2000";
+const POLL_PAUSE: Duration = Duration::from_millis(50);
 /// In a cluster of two groups, the first key belongs to the first group, and the second key to the second.
 const KEYS: [&str; 2] = ["b", "a"];
 
@@ -49,7 +53,13 @@ impl Deployment {
     }
 
     fn settle(&self) {
-        (0..self.groups).for_each(|node| wait_until_whole(&self.group_of(node)));
+        for node in 0..self.groups {
+            let group = self.group_of(node);
+            wait_until("the group is whole", || {
+                std::thread::sleep(POLL_PAUSE);
+                is_whole(&group)
+            });
+        }
         self.writers.iter().for_each(ListWriter::wait_for_progress);
     }
 

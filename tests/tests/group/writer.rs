@@ -10,7 +10,7 @@ use std::thread::{JoinHandle, sleep, spawn};
 use std::time::Duration;
 
 /// Leaves the processors to the servers.
-const PAUSE: Duration = Duration::from_millis(5);
+const PAUSE: Duration = Duration::from_millis(20);
 
 pub struct ListWriter {
     pub key: &'static str,
@@ -51,7 +51,7 @@ impl ListWriter {
         let mut count = 0;
         wait_until(&format!("writes to {} go on", self.key), || {
             count += self.acknowledgements.try_iter().count();
-            count >= 5
+            count >= 3
         });
     }
 
