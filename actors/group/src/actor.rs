@@ -223,6 +223,7 @@ impl GroupState {
 
 fn has_news(before: &GroupView, now: &GroupView) -> bool {
     (before.epoch, before.is_electing, before.nodes.len()) != (now.epoch, now.is_electing, now.nodes.len())
+        || before.version != now.version
         || before.nodes.iter().zip(&now.nodes).any(|(old, new)| (old.health, &old.entry) != (new.health, &new.entry))
 }
 
@@ -234,6 +235,12 @@ fn log_changes(before: &GroupView, now: &GroupView) {
             (Some(true), false) => tracing::info!("The node {name} of the group answers"),
             _ => {}
         }
+    }
+    if now.version > before.version {
+        tracing::info!(
+            "The group speaks version {} of its protocol, so no node can go back to a release without it",
+            now.version
+        );
     }
     if now.is_electing && !before.is_electing {
         tracing::info!("The group elects a primary for epoch {}", now.epoch);

@@ -5,8 +5,10 @@
 //! instead know the password of the members, because the files of a Redis Cluster have no other secret.
 
 use bytes::{Bytes, BytesMut};
-use simurgh_cluster::group::wire::{self, GREETING_BYTES, Greeting, Handshake, PROOF_BYTES, Side, WireError};
-use simurgh_cluster::group::{GroupEvent, NODES_MAX, NodeAddress, relay};
+use simurgh_cluster::group::wire::{
+    Agreement, CHALLENGE_BYTES, GREETING_BYTES, Greeting, Handshake, PROOF_BYTES, Side, WireError,
+};
+use simurgh_cluster::group::{GroupEvent, NODES_MAX, NodeAddress, VersionRange, relay};
 use simurgh_kernel::net::{Address, Listener, NetStream, ReadExt, WriteExt, split};
 use simurgh_kernel::sync::{Semaphore, mpsc, oneshot};
 use simurgh_kernel::{core, random, time};
@@ -54,10 +56,18 @@ pub(super) struct Bus {
     complaints: Mutex<BTreeMap<String, i64>>,
 }
 
+/// A connection that this node has opened, after the handshake.
+pub(super) struct Dialled {
+    pub stream: NetStream,
+    /// The run of the process that has answered.
+    run: u64,
+    agreement: Agreement,
+}
+
 fn greeting() -> Greeting {
-    let mut challenge = [0; 24];
+    let mut challenge = [0; CHALLENGE_BYTES];
     random::fill(&mut challenge);
-    Greeting::new(challenge)
+    Greeting::new(VersionRange::OFFERED, challenge)
 }
 
 async fn read_array<const N: usize>(stream: &mut NetStream) -> std::io::Result<[u8; N]> {
@@ -129,7 +139,8 @@ impl Bus {
     }
 
     async fn listen(&self, stream: NetStream, remote: &Address) -> Result<Infallible, BusError> {
-        let (mut stream, mut input) = (self.within(self.admit(stream, remote)).await?, BytesMut::new());
+        let (mut stream, agreement) = self.within(self.admit(stream, remote)).await?;
+        let mut input = BytesMut::new();
         loop {
             input.reserve(READ_BYTES.max(input.len() / 2));
             if self.within(stream.read_buf(&mut input)).await? == 0 {
@@ -142,7 +153,7 @@ impl Bus {
                 super::relay::deliver(&self.node, &message);
             }
             while !relay::is_next(&input)
-                && let Some(envelope) = wire::decode(&mut input)?
+                && let Some(envelope) = agreement.decode(&mut input)?
             {
                 let (answer, verdict) = oneshot::channel();
                 self.node.group.send(GroupMessage::Received(envelope, answer));
@@ -168,7 +179,7 @@ impl Bus {
     }
 
     /// The acceptor's side of the handshake.
-    async fn admit(&self, stream: NetStream, remote: &Address) -> Result<NetStream, BusError> {
+    async fn admit(&self, stream: NetStream, remote: &Address) -> Result<(NetStream, Agreement), BusError> {
         let _ = stream.set_nodelay(true);
         let (mut stream, certificate) = if self.node.configuration.current().settings.on(ConfigKey::TlsReplication) {
             self.node.tls.current()?.accept(stream, remote).await?
@@ -182,15 +193,16 @@ impl Bus {
         let acceptor = greeting();
         send(&mut stream, acceptor.bytes()).await?;
         let dialer = Greeting::parse(read_array::<GREETING_BYTES>(&mut stream).await?)?;
+        let agreement = Agreement::new(acceptor.versions(), dialer.versions())?;
         let proof = read_array::<PROOF_BYTES>(&mut stream).await?;
         let mut handshakes = secrets.iter().map(|secret| Handshake { secret, dialer, acceptor });
         let handshake = handshakes.find(|it| it.check(Side::Dialer, &proof).is_ok()).ok_or(WireError::Secret)?;
         send(&mut stream, &[&handshake.proof(Side::Acceptor)[..], &self.run.to_le_bytes()].concat()).await?;
-        Ok(stream)
+        Ok((stream, agreement))
     }
 
-    /// The dialer's side. Returns the run of the process that has answered.
-    pub async fn introduce(&self, address: &NodeAddress) -> Result<(NetStream, u64), BusError> {
+    /// The dialer's side.
+    pub async fn introduce(&self, address: &NodeAddress) -> Result<Dialled, BusError> {
         let peer = HostPort { host: address.host.clone(), port: address.group_port };
         let mut stream = connect_to(&self.node, &peer, ConfigKey::TlsReplication).await?;
         let closed =
@@ -200,9 +212,11 @@ impl Bus {
         let secret = self.password().filter(|_| !is_local).unwrap_or_else(|| self.secret.clone());
         let handshake = Handshake { secret: &secret, dialer: greeting(), acceptor };
         send(&mut stream, &[handshake.dialer.bytes(), &handshake.proof(Side::Dialer)].concat()).await?;
+        // The peer has this node's greeting by now, so both ends can log the versions.
+        let agreement = Agreement::new(handshake.dialer.versions(), acceptor.versions())?;
         handshake.check(Side::Acceptor, &read_array(&mut stream).await.map_err(closed)?)?;
         let run = u64::from_le_bytes(read_array(&mut stream).await?);
-        Ok((stream, run))
+        Ok(Dialled { stream, run, agreement })
     }
 
     /// Sends frames to one address until their channel is closed.
@@ -210,7 +224,7 @@ impl Bus {
         let began_ms = monotonic_ms();
         while !frames.is_closed() {
             match self.within(self.introduce(&address)).await {
-                Ok((stream, run)) => _ = self.talk(stream, run, &address, &mut frames).await,
+                Ok(dialled) => _ = self.talk(dialled, &address, &mut frames).await,
                 // At first the peer may merely be starting too.
                 Err(BusError::Io(_)) if monotonic_ms() - began_ms < self.timeout.as_millis() as i64 => {}
                 Err(error) => self.complain(format!(
@@ -224,8 +238,7 @@ impl Bus {
 
     async fn talk(
         &self,
-        stream: NetStream,
-        run: u64,
+        Dialled { stream, run, agreement }: Dialled,
         address: &NodeAddress,
         frames: &mut mpsc::Receiver<Bytes>,
     ) -> std::io::Result<()> {
@@ -238,7 +251,10 @@ impl Bus {
         let unanswered = async { while matches!(self.within(reader.read(&mut [0; 64])).await, Ok(1..)) {} };
         let sending = async {
             while let Some(frame) = frames.recv().await {
-                send(&mut writer, &frame).await?;
+                match agreement.adapt(frame) {
+                    Ok(frame) => send(&mut writer, &frame).await?,
+                    Err(error) => self.complain(format!("Cannot talk to the node {address}: {error}")),
+                }
             }
             Ok(())
         };

@@ -1,6 +1,6 @@
 //! Carries Pub/Sub messages to the other nodes of a cluster. They have connections of their own, so that they delay no election.
 
-use super::bus::{Bus, send};
+use super::bus::{Bus, Dialled, send};
 use bytes::Bytes;
 use simurgh_cluster::group::NodeAddress;
 use simurgh_cluster::group::relay::{KEEP_ALIVE, RelayedMessage};
@@ -96,7 +96,7 @@ fn start_link(bus: &Arc<Bus>, address: &NodeAddress) -> Arc<RelayQueue<Bytes>> {
         while Arc::strong_count(&frames) > 1 {
             let Ok(first) = time::timeout(bus.timeout, frames.take()).await else { continue };
             // As in Redis, messages for a node that cannot be reached are lost.
-            if let Ok((stream, _)) = bus.within(bus.introduce(&address)).await {
+            if let Ok(Dialled { stream, .. }) = bus.within(bus.introduce(&address)).await {
                 let _ = carry(&bus, stream, first, &frames).await;
             }
         }

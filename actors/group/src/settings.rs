@@ -1,7 +1,7 @@
 //! The directives of a group, and those that it forbids.
 
 use super::GroupError;
-use simurgh_cluster::group::{Announced, GroupSettings, NodeAddress, is_valid_name};
+use simurgh_cluster::group::{Announced, GroupSettings, NodeAddress, VersionRange, is_valid_name};
 use simurgh_protocol::config::{Config, ConfigKey, ConfigValues, DisklessLoad};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
@@ -99,6 +99,7 @@ pub(super) fn read(values: &ConfigValues) -> Result<GroupSettings, GroupError> {
         requires_coverage: values.on(ConfigKey::ClusterRequireFullCoverage),
         refuses_failover: cluster.is_some() && values.on(ConfigKey::ClusterReplicaNoFailover),
         may_lead_alone: cluster.is_some_and(|cluster| cluster.is_sharded) && !config.waits_for_quorum,
+        versions: VersionRange::OFFERED,
     })
 }
 

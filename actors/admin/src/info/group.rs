@@ -27,12 +27,17 @@ pub(super) fn group(source: &mut InfoSource<'_>, lines: &mut Lines) {
     lines.field("group_members", view.members);
     lines.field("group_acks", view.acks());
     lines.field("group_committed_offset", view.committed_offset);
+    lines.field("group_protocol", view.version);
     for (index, node) in view.nodes.iter().enumerate() {
         let (name, host, port) = (&node.entry.name, &node.entry.address.host, node.entry.address.port);
         let (role, voter, state, lag) = (node.role.name(), u8::from(node.is_voter), node.health.name(), node.lag_bytes);
+        let newest = node.newest_version.map_or(0, |version| version.0);
         lines.field(
             &format!("group_node{index}"),
-            format_args!("name={name},host={host},port={port},role={role},voter={voter},state={state},lag_bytes={lag}"),
+            format_args!(
+                "name={name},host={host},port={port},role={role},voter={voter},state={state},lag_bytes={lag},\
+                 protocol_max={newest}"
+            ),
         );
     }
 }
