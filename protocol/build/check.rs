@@ -68,7 +68,7 @@ const ARGUMENT_TYPES: &[&str] =
 pub fn check(row: &CommandRow) -> Result<(), String> {
     name(&row.name)?;
     handler(row)?;
-    effort(row)?;
+    facts(row)?;
     if row.arity == 0 {
         return Err("arity 0 allows no request; it counts the name too".into());
     }
@@ -111,14 +111,26 @@ fn handler(row: &CommandRow) -> Result<(), String> {
     }
 }
 
-/// The compiler checks the name, in the generated table.
-fn effort(row: &CommandRow) -> Result<(), String> {
-    let is_data_command = row.place == Some(HandlerPlace::Data) && row.handler.is_some();
-    match (is_data_command, &row.effort) {
-        (true, None) => Err("a data command needs an `effort`; src/command/effort.rs lists them".into()),
-        (false, Some(_)) => Err("only a data command has an `effort`".into()),
-        (true, Some(_)) | (false, None) => Ok(()),
+/// These fields have no default, so that a new row cannot forget one. The compiler checks their values, in the generated
+/// table.
+fn facts(row: &CommandRow) -> Result<(), String> {
+    let runs = row.handler.is_some();
+    let is_data = row.is_data_command();
+    let fields = [
+        ("effort", row.effort.is_some(), is_data, "a data command", "effort.rs"),
+        ("needs", row.needs.is_some(), row.has_keys(), "a command with keys", "value_need.rs"),
+        ("other_databases", row.other_databases.is_some(), runs, "a row with a handler", "other_databases.rs"),
+        ("also_from", row.also_from.is_some(), runs && !is_data, "a connection or server command", "senders.rs"),
+    ];
+    for (field, is_given, is_required, owner, file) in fields {
+        if is_required && !is_given {
+            return Err(format!("{owner} must give `{field}`; src/command/{file} lists the values"));
+        }
+        if is_given && !is_required {
+            return Err(format!("only {owner} has `{field}`"));
+        }
     }
+    Ok(())
 }
 
 fn key(key: &KeyRow) -> Result<(), String> {

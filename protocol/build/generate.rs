@@ -117,9 +117,10 @@ fn command(row: &CommandRow) -> Option<String> {
 fn spec(table: &CommandTable<'_>, row: &CommandRow) -> String {
     let subcommands = table.subcommands.get(row.name.as_str()).map_or(&[][..], |rows| rows);
     let subcommands: Vec<String> = subcommands.iter().map(|row| format!("&{}", reference(table, &row.name))).collect();
-    let is_replicated = row.flags.iter().any(|flag| flag == "write" || flag == "may_replicate");
-    let traits =
-        bits("CommandTraits", row.traits.iter().map(String::as_str).chain(is_replicated.then_some("replicated")));
+    let traits = bits("CommandTraits", row.all_traits().into_iter());
+    let senders = bits("Senders", row.senders().into_iter());
+    let needs = camel_case(row.needs.as_deref().unwrap_or("value"));
+    let other_databases = camel_case(row.other_databases.as_deref().unwrap_or("none"));
     let shards = match (row.place, row.shards) {
         (_, Some(ShardNeed::Keys)) | (Some(HandlerPlace::Data), None) => "Keys",
         (_, Some(ShardNeed::All)) => "All",
@@ -128,7 +129,8 @@ fn spec(table: &CommandTable<'_>, row: &CommandRow) -> String {
     let (first, last, step) = row.key_range();
     format!(
         "CommandSpec {{ command: {}, name: {:?}, arity: {}, flags: {}, categories: {}, shards: ShardNeed::{shards}, \
-         traits: {traits}, \
+         traits: {traits}, also_from: {senders}, needs: ValueNeed::{needs}, \
+         other_databases: OtherDatabases::{other_databases}, \
          key_range: KeyRange {{ first: {first}, last: {last}, step: {step} }}, keys: &[{}], tips: &{:?}, \
          subcommands: &[{}], docs: {} }}",
         command(row).map_or("None".to_string(), |command| format!("Some({command})")),

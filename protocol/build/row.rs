@@ -9,6 +9,8 @@
 //! handler = "string::strlen"        # module::function in the floor that runs it; a container has none
 //! arity = 2                         # words of the whole request; -2: two or more
 //! effort = "arguments"              # what its time grows with; only for data commands
+//! needs = "value"                   # how much a storage engine loads; only for commands with keys
+//! other_databases = "none"          # what it reaches besides the selected database
 //! flags = ["readonly", "fast"]
 //! acl = ["string"]                  # what the flags imply (read, write, fast, slow, admin...) is added
 //! keys = [{ index = 1, flags = ["RO"] }]
@@ -82,6 +84,13 @@ pub struct CommandRow {
     pub arity: i16,
     /// A variant of `Effort` in snake case, for example `first_value`. Every data command has one, and no other row.
     pub effort: Option<String>,
+    /// A variant of `ValueNeed` in snake case. Every command with keys has one, and no other row.
+    pub needs: Option<String>,
+    /// A variant of `OtherDatabases` in snake case. Every row with a handler has one.
+    pub other_databases: Option<String>,
+    /// Who may send it besides a client: the names of `Senders` in lower case. Every row with a handler has this list,
+    /// except that of a data command, whose senders follow from its keys and flags.
+    pub also_from: Option<Vec<String>>,
     /// As `COMMAND INFO` names them; `movablekeys` follows from `keys`.
     #[serde(default)]
     pub flags: Vec<String>,

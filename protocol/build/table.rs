@@ -63,6 +63,47 @@ impl CommandRow {
         self.name.to_lowercase().replace(' ', "|")
     }
 
+    /// Whether it has a handler that runs on shards.
+    pub fn is_data_command(&self) -> bool {
+        self.place == Some(HandlerPlace::Data) && self.handler.is_some()
+    }
+
+    /// Whether a key spec finds real keys, and not only channels or a cursor.
+    pub fn has_keys(&self) -> bool {
+        self.keys.iter().any(|key| !has(&key.flags, "not_key"))
+    }
+
+    /// The traits, with those that flags and key specs imply.
+    pub fn all_traits(&self) -> Vec<&str> {
+        let mut all: Vec<&str> = self.traits.iter().map(String::as_str).collect();
+        if has(&self.flags, "write") || has(&self.flags, "may_replicate") {
+            all.push("replicated");
+        }
+        if self.keys.iter().any(|key| key.unknown) {
+            all.push("forms_keys");
+        }
+        if !self.keys.is_empty() && !self.has_keys() {
+            all.push("routed_without_keys");
+        }
+        all
+    }
+
+    /// Who may send it besides a client.
+    pub fn senders(&self) -> Vec<&str> {
+        if !self.is_data_command() {
+            return self.also_from.iter().flatten().map(String::as_str).collect();
+        }
+        let traits = self.all_traits();
+        let mut all = vec!["primary"];
+        if self.has_keys() && traits.contains(&"replicated") {
+            all.push("import");
+        }
+        if self.has_keys() && !traits.contains(&"forms_keys") {
+            all.push("plugin");
+        }
+        all
+    }
+
     /// The ACL categories, those that flags imply among them.
     pub fn categories(&self) -> Vec<&str> {
         let mut all: Vec<&str> = self.acl.iter().map(String::as_str).collect();

@@ -6,7 +6,9 @@
 #![expect(clippy::wildcard_enum_match_arm, reason = "a few of several hundred commands are special")]
 
 use crate::command::Command::{self, Connection, Data};
-use crate::command::{Categories, ConnectionCommand, DataCommand, KeyPosition, each_key};
+use crate::command::{
+    Categories, CommandTraits, ConnectionCommand, DataCommand, KeyPosition, OtherDatabases, each_key,
+};
 use crate::number::parse_i64;
 use crate::resp::Args;
 use std::ops::Range;
@@ -27,10 +29,8 @@ pub struct AclRequest<'a> {
 /// Whether a command reaches more than the keys of its key specifications and the selected database.
 pub(super) fn reaches_further(command: Command) -> bool {
     !channel_words(command, 2).is_empty()
-        || matches!(
-            command,
-            Data(DataCommand::Sort | DataCommand::SortRo) | Connection(ConnectionCommand::ClientTracking)
-        )
+        || command.has(CommandTraits::FORMS_KEYS)
+        || command == Connection(ConnectionCommand::ClientTracking)
 }
 
 /// The words that are channels in a request of `count` words. Unsubscribing needs no permission.
@@ -87,7 +87,7 @@ impl AclRequest<'_> {
 
     /// `BY` or `GET`, if this is a SORT whose option reads keys that only the data names.
     pub fn sort_lookup(&self) -> Option<&'static str> {
-        if !matches!(self.command, Data(DataCommand::Sort | DataCommand::SortRo)) {
+        if !self.command.has(CommandTraits::FORMS_KEYS) {
             return None;
         }
         self.options(2, &[("BY", 1), ("GET", 1), ("STORE", 1), ("LIMIT", 2)]).find_map(|at| {
@@ -111,23 +111,15 @@ impl AclRequest<'_> {
     /// The word that names the first database that is not allowed; 0 if the command reaches one without naming it.
     pub(super) fn denied_database(&self, is_allowed: impl Fn(usize) -> bool) -> Option<usize> {
         let spec = self.command.spec();
-        let named: Vec<usize> = match spec.name {
-            "flushall"
-            | "sync"
-            | "psync"
-            | "cluster|flushslot"
-            | "cluster|migrateslots"
-            | "cluster|cancelslotmigrations"
-            | "cluster|migration"
-            | "cluster|syncslots" => return (!(0..self.databases).all(is_allowed)).then_some(0),
-            "select" => return self.denied_among(&[1], is_allowed),
-            "swapdb" => return self.denied_among(&[1, 2], is_allowed),
-            "move" => vec![2],
-            "copy" => self.options(3, &[("DB", 1)]).filter_map(|at| self.value_of(at, "DB")).collect(),
-            _ => Vec::new(),
+        let uses_data = match spec.other_databases {
+            OtherDatabases::All => return (!(0..self.databases).all(is_allowed)).then_some(0),
+            OtherDatabases::Selects | OtherDatabases::Swaps => false,
+            OtherDatabases::None | OtherDatabases::MovesTo | OtherDatabases::CopiesTo => {
+                spec.has_keys()
+                    || spec.categories.intersects(Categories::KEYSPACE | Categories::READ | Categories::WRITE)
+            }
         };
-        let uses_data =
-            spec.has_keys() || spec.categories.intersects(Categories::KEYSPACE | Categories::READ | Categories::WRITE);
+        let named: Vec<usize> = spec.other_databases.words(&self.args).collect();
         self.denied_among(&named, &is_allowed).or((uses_data && !is_allowed(self.database)).then_some(0))
     }
 
@@ -143,7 +135,7 @@ impl AclRequest<'_> {
 
     /// The database that this request selects, if it is a valid SELECT.
     pub fn selected_database(&self) -> Option<usize> {
-        let selects = self.command == Connection(ConnectionCommand::Select);
+        let selects = self.command.spec().other_databases == OtherDatabases::Selects;
         selects.then(|| self.database_at(1)).flatten()
     }
 }

@@ -71,6 +71,17 @@ bitflags! {
         const TAKES_CENSUS = 1 << 7;
         /// May need memory without bound, although Redis does not give it the flag `denyoom`.
         const MAY_GROW = 1 << 8;
+        /// Reads keys that it forms from patterns, as SORT does. A key spec with `unknown` implies this.
+        const FORMS_KEYS = 1 << 9;
+        /// Gets its slot from shard channels or from a cursor. Key specs that are all `not_key` imply this.
+        const ROUTED_WITHOUT_KEYS = 1 << 10;
+        /// Tells which keys exist, although Redis does not give it the flag `readonly`.
+        const REVEALS_KEYS = 1 << 11;
+        /// Needs neither the event loop nor a script engine, so a long transaction may take it to a worker thread. Data
+        /// commands may go there without this trait.
+        const RUNS_ON_WORKER = 1 << 12;
+        /// Sets the access field of its key itself.
+        const SETS_ACCESS = 1 << 13;
         /// A command with any of these traits runs in a fiber.
         const SUSPENDING = Self::RUNS_SCRIPT.bits() | Self::AWAITS_PEER.bits();
     }

@@ -16,10 +16,13 @@ mod info;
 mod keys;
 mod list;
 mod origin;
+mod other_databases;
 mod plugin;
 mod renames;
+mod senders;
 mod spec;
 mod table;
+mod value_need;
 
 pub use catalog::Catalog;
 pub use effort::Effort;
@@ -27,12 +30,15 @@ pub use error::{TableError, check_arity};
 pub use flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
 pub use keys::{InvalidKeys, KeyPosition, each_key, keys, migrate_keys, migrate_options};
 pub use origin::Origin;
+pub use other_databases::OtherDatabases;
 pub use plugin::{DeclarationError, PluginCommand, PluginDeclaration, is_plugin_name, plugin_type_name};
 pub use renames::{Naming, Renames, with_name};
+pub use senders::Senders;
 pub use spec::{Argument, BeginSearch, CommandDocs, CommandSpec, FindKeys, KeyRange, KeySpec, ShardNeed};
 pub use table::{
     Command, ConnectionCommand, DataCommand, Lookup, ServerCommand, lookup, lookup_full_name, resolve, top_level,
 };
+pub use value_need::ValueNeed;
 
 /// The replies of `COMMAND` and its subcommands. Each takes the whole request.
 pub mod replies {

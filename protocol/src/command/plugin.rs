@@ -6,6 +6,7 @@
 use super::flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
 use super::spec::{BeginSearch, CommandDocs, CommandSpec, FindKeys, KeyRange, KeySpec, ShardNeed};
 use super::table::Command;
+use super::{OtherDatabases, Senders, ValueNeed};
 use std::sync::OnceLock;
 
 const NAME_BYTES_MAX: usize = 64;
@@ -142,6 +143,9 @@ impl PluginDeclaration {
             // As for a script, monitors are shown the request before the commands that it calls.
             flags: self.flags | CommandFlags::SKIP_MONITOR,
             traits,
+            also_from: Senders::empty(),
+            needs: ValueNeed::Value,
+            other_databases: OtherDatabases::None,
             categories: self.categories(),
             shards: ShardNeed::Keys,
             key_range: KeyRange { first: 1, last: self.keys, step: 1 },

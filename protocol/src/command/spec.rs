@@ -1,7 +1,7 @@
 //! A command's description: plain data that the build script generates from `commands/`.
 
-use super::Command;
 use super::flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
+use super::{Command, OtherDatabases, Senders, ValueNeed};
 
 /// One command, subcommand or container.
 #[derive(Debug)]
@@ -16,6 +16,12 @@ pub struct CommandSpec {
     pub flags: CommandFlags,
     /// How this server runs it.
     pub traits: CommandTraits,
+    /// Who may send it besides a client.
+    pub also_from: Senders,
+    /// How much of its keys, if it has any, must be in memory.
+    pub needs: ValueNeed,
+    /// What it reaches besides the selected database.
+    pub other_databases: OtherDatabases,
     /// The ACL categories it belongs to.
     pub categories: Categories,
     /// Which shards it holds while it runs.

@@ -6,6 +6,7 @@ use super::flags::{Categories, CommandFlags, CommandTraits, KeyFlags};
 use super::fold::{Folded, WHOLE, fold, place};
 use super::plugin::PluginCommand;
 use super::spec::{Argument, BeginSearch, CommandDocs, CommandSpec, FindKeys, KeyRange, KeySpec, ShardNeed};
+use super::{OtherDatabases, Senders, ValueNeed};
 use crate::resp::Args;
 
 include!(concat!(env!("OUT_DIR"), "/commands.rs"));
@@ -61,6 +62,12 @@ impl Command {
     #[inline]
     pub fn has(self, traits: CommandTraits) -> bool {
         self.spec().traits.contains(traits)
+    }
+
+    /// Whether its row lets `sender` send it.
+    #[inline]
+    pub fn may_come_from(self, sender: Senders) -> bool {
+        self.spec().also_from.contains(sender)
     }
 }
 

@@ -192,3 +192,42 @@ proptest! {
         }
     }
 }
+
+fn command(name: &str) -> Command {
+    let specs = (0..Command::COUNT).filter_map(Command::spec_at);
+    specs.filter(|spec| spec.name == name).find_map(|spec| spec.command).expect(name)
+}
+
+#[test]
+fn the_senders_of_a_data_command_follow_from_its_keys_and_flags() {
+    assert_eq!(command("set").spec().also_from, Senders::all());
+    assert_eq!(command("pfcount").spec().also_from, Senders::all());
+    assert_eq!(command("get").spec().also_from, Senders::PRIMARY | Senders::PLUGIN);
+    assert_eq!(command("sort").spec().also_from, Senders::PRIMARY | Senders::IMPORT);
+    assert_eq!(command("flushall").spec().also_from, Senders::PRIMARY);
+}
+
+#[test]
+fn a_primary_may_send_each_replicated_command_that_needs_no_fiber() {
+    for spec in (0..Command::COUNT).filter_map(Command::spec_at) {
+        if spec.traits.intersects(CommandTraits::SUSPENDING) {
+            assert!(spec.also_from.is_empty(), "{}", spec.name);
+        } else if spec.traits.contains(CommandTraits::REPLICATED) {
+            assert!(spec.also_from.contains(Senders::PRIMARY), "{}", spec.name);
+        }
+    }
+}
+
+#[test]
+fn a_row_finds_the_words_that_name_databases() {
+    let positions = |line: &str| -> Vec<usize> {
+        let words: Vec<&[u8]> = line.split(' ').map(str::as_bytes).collect();
+        request(&words, |args| resolve(args).expect(line).spec().other_databases.words(args).collect())
+    };
+    assert_eq!(positions("SELECT 1"), [1]);
+    assert_eq!(positions("SWAPDB 1 2"), [1, 2]);
+    assert_eq!(positions("MOVE k 1"), [2]);
+    assert_eq!(positions("COPY a b DB 1 REPLACE db 2"), [4, 7]);
+    assert!(positions("COPY DB DB REPLACE DB").is_empty());
+    assert!(positions("RPUSH a b DB 1").is_empty());
+}
