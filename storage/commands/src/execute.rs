@@ -2,7 +2,7 @@
 
 use crate::context::Context;
 use crate::residence::run_resident;
-use simurgh_protocol::command::{Command, CommandFlags, DataCommand};
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataCommand};
 use simurgh_protocol::{Args, CommandError};
 
 /// Calls the command's handler, nothing else.
@@ -43,9 +43,8 @@ fn dispatch_by_other_rules(command: DataCommand, cx: &mut Context<'_>, args: &Ar
     if !cx.effects.rules.stamps_changes() {
         return run(command, cx, args);
     }
-    // RESTORE sets the access field itself.
-    let is_restore = matches!(command, DataCommand::Restore | DataCommand::RestoreAsking);
-    cx.effects.change_stamp = (!is_restore).then(|| cx.settings.access.fresh(cx.now_ms));
+    let sets_access = Command::Data(command).has(CommandTraits::SETS_ACCESS);
+    cx.effects.change_stamp = (!sets_access).then(|| cx.settings.access.fresh(cx.now_ms));
     let no_touch = std::mem::replace(&mut cx.no_touch, true);
     // Changed keys are stamped on the path that reports them to client-side caches, which other commands skip.
     let was_watching = std::mem::replace(&mut cx.effects.watching, true);

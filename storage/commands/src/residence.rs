@@ -4,52 +4,16 @@
 use super::growth::{check_growth, may_amplify, named_memory};
 use crate::context::Context;
 use simurgh_keyspace::cold::{Backlog, EngineMistake, LoadError, Need};
-use simurgh_protocol::command::{Command, CommandFlags, ConnectionCommand, DataCommand, Origin, each_key};
+use simurgh_protocol::command::{BeginSearch, Command, CommandFlags, DataCommand, Origin, ValueNeed, each_key};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::primitives::key_hash::Key;
-
-/// Whether the command only looks at a key's type and expiry, moves the key within its database, or replaces it.
-fn needs_only_heads(command: Command, args: &Args<'_>) -> bool {
-    use DataCommand::*;
-    match command {
-        Command::Data(Set) => {
-            !(3..args.len()).any(|at| ["GET", "IFEQ", "IFNE", "IFDEQ", "IFDNE"].iter().any(|it| args.is(at, it)))
-        }
-        Command::Data(data) => matches!(
-            data,
-            Exists
-                | Type
-                | Touch
-                | Ttl
-                | Pttl
-                | Expiretime
-                | Pexpiretime
-                | Expire
-                | Pexpire
-                | Expireat
-                | Pexpireat
-                | Persist
-                | Del
-                | Unlink
-                | Rename
-                | Renamenx
-                | Setex
-                | Psetex
-                | Setnx
-                | Mset
-                | Msetnx
-        ),
-        Command::Connection(connection) => connection == ConnectionCommand::Watch,
-        Command::Server(_) | Command::Plugin(_) => false,
-    }
-}
 
 /// How much of its keys a command needs.
 #[must_use]
 #[inline]
 pub fn need_of(command: Command, args: &Args<'_>) -> Need {
-    if needs_only_heads(command, args) { Need::Head } else { Need::Value }
+    if command.spec().needs.is_head_enough(args) { Need::Head } else { Need::Value }
 }
 
 /// Calls `with` for the database, the word and the need of each key that a command names. It has the right number of words.
@@ -62,24 +26,19 @@ pub fn each_needed_key(
     let need = need_of(command, args);
     if command.spec().takes_one_key() {
         with(database, 1, need);
-    } else if matches!(command, Command::Data(DataCommand::Xread | DataCommand::Xreadgroup))
-        && (1..args.len()).filter(|at| args.is(*at, "STREAMS")).nth(1).is_some()
+    } else if let Some(BeginSearch::Keyword { keyword, .. }) = command.spec().keys.first().map(|keys| keys.begin)
+        && (1..args.len()).filter(|at| args.is(*at, keyword)).nth(1).is_some()
     {
-        // A group may have the name of the keyword. Such a request holds all shards.
+        // The group of XREADGROUP may have the name of the keyword. Such a request holds all shards.
         (1..args.len()).for_each(|word| with(database, word, need));
     } else {
         // The handler reports a request whose keys cannot be found.
         let _ = each_key(command.spec(), args, |key| with(database, key.index, need));
     }
-    let mut in_other = |word: usize, number: usize| {
-        let other = parse_i64(args.at(number)).and_then(|other| usize::try_from(other).ok());
-        other.filter(|other| *other < databases).into_iter().for_each(|other| with(other, word, Need::Head));
-    };
-    if command == Command::Data(DataCommand::Move) {
-        in_other(1, 2);
-    } else if command == Command::Data(DataCommand::Copy) {
-        (4..args.len()).filter(|at| args.is(at - 1, "DB")).for_each(|at| in_other(2, at));
-    }
+    let others = command.spec().other_databases;
+    let Some(key) = others.written_key() else { return };
+    let numbers = others.words(args).filter_map(|at| usize::try_from(parse_i64(args.at(at))?).ok());
+    numbers.filter(|other| *other < databases).for_each(|other| with(other, key, Need::Head));
 }
 
 impl Context<'_> {
@@ -166,7 +125,7 @@ fn load_and_run(
     let memory = may_amplify(command, args).then(|| named_memory(command, cx, args));
     check_growth(command, cx, args, memory.unwrap_or(0))?;
     let key = only
-        .filter(|_| !searches_value(command))
+        .filter(|_| command.spec().needs != ValueNeed::ValueToSearch)
         .map(|word| if word == 1 { cx.first_key(args) } else { cx.key(args.at(word)) });
     let large = key.filter(|key| cx.database_of(key).cold.as_mut().is_some_and(|cold| cold.begin_journal(key)));
     let result = match large {
@@ -179,11 +138,6 @@ fn load_and_run(
         tier.add_backlog(Backlog { written_bytes, ..Backlog::default() });
     }
     result
-}
-
-/// Whether the command's time grows with the value. In a journal, every load of the value would spend that time again.
-fn searches_value(command: DataCommand) -> bool {
-    matches!(command, DataCommand::Lrem | DataCommand::Linsert | DataCommand::Lset)
 }
 
 #[cold]

@@ -7,7 +7,7 @@ use crate::node::Node;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::time;
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Command, CommandFlags, DataCommand, KeyFlags, Lookup, keys, lookup};
+use simurgh_protocol::command::{Command, CommandFlags, KeyFlags, Lookup, keys, lookup};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::number::parse_i64;
 use simurgh_storage::aof::record::{self, Parsed, RecordLimits};
@@ -139,12 +139,9 @@ impl Node {
     }
 }
 
-/// The database that MOVE or COPY names.
+/// The database in which the command writes its key, if it names one.
 fn destination(command: Command, args: &Args<'_>) -> Option<usize> {
-    let at = if command == Command::Data(DataCommand::Copy) {
-        (4..args.len()).rfind(|&at| args.is(at - 1, "DB"))
-    } else {
-        (command == Command::Data(DataCommand::Move)).then_some(2)
-    };
-    parse_i64(args.get(at?)?)?.try_into().ok()
+    let others = command.spec().other_databases;
+    let at = others.written_key().and(others.words(args).next_back())?;
+    parse_i64(args.get(at)?)?.try_into().ok()
 }

@@ -18,7 +18,7 @@ use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{blocking, fiber, time};
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Command, CommandTraits, ConnectionCommand, DataCommand, Lookup};
+use simurgh_protocol::command::{Command, CommandTraits, DataCommand, Lookup};
 use simurgh_storage::{Context, effort};
 use simurgh_store::shards::{HeldShards, ShardHold};
 
@@ -39,10 +39,9 @@ fn is_long_transaction(transaction: &Transaction, cx: &mut Context<'_>) -> bool 
             if steps < effort::long_steps() {
                 steps = steps.saturating_add(effort::steps(command, cx, &args));
             }
-        } else if command == Command::Connection(ConnectionCommand::Select) {
+        } else if command.has(CommandTraits::RUNS_ON_WORKER) {
             cx.database = database_after(command, &args, cx.database, cx.layout.databases);
-        } else if !matches!(command, Command::Connection(ConnectionCommand::Publish | ConnectionCommand::Spublish)) {
-            // Other commands may need the event loop or the script engine of their thread, and a worker has neither.
+        } else {
             return false;
         }
     }

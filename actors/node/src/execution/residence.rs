@@ -7,7 +7,7 @@ use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::wait::Wait;
 use crate::execution::dropping::drop_everything;
-use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, ConnectionCommand, DataCommand, Lookup};
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, DataCommand, Lookup, OtherDatabases};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::cold::Need;
@@ -22,7 +22,7 @@ const FULL: &str = "OOM command not allowed when the data exceeds 'engine-max-si
 
 /// The database that is selected once a command has run in `database`.
 pub(super) fn database_after(command: Command, args: &Args<'_>, database: usize, databases: usize) -> usize {
-    if command != Command::Connection(ConnectionCommand::Select) {
+    if command.spec().other_databases != OtherDatabases::Selects {
         return database;
     }
     let number = parse_i64(args.at(1)).and_then(|number| usize::try_from(number).ok());
@@ -81,7 +81,7 @@ impl<'a> Residence<'a> {
                 return false;
             }
             match next.placement {
-                Placement::Key(place) if data != DataCommand::Move => {
+                Placement::Key(place) if data.spec().other_databases == OtherDatabases::None => {
                     let (key, shard) = (Key { bytes: args.at(1), hash: place.hash }, held.get(place.shard()));
                     let database = shard.database(client.session.database);
                     database.is_resident(&key, Need::Value) || database.is_resident(&key, need_of(command, &args))

@@ -3,7 +3,7 @@
 use crate::client::Client;
 use crate::client::wait::Wait;
 use simurgh_protocol::CommandError;
-use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin};
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin, Senders};
 use simurgh_scripting::ScriptFlags;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::Promise;
@@ -21,10 +21,11 @@ const NO_BASE: CommandError = CommandError::Text("LOADING the append-only file i
 
 /// A primary changes data, functions and scripts, and publishes. It cannot administer its replicas.
 pub(super) fn check_from_primary(command: Command) -> Result<(), CommandError> {
-    let is_allowed = matches!(command, Command::Data(_))
-        || (command.has(CommandTraits::REPLICATED) && !command.spec().traits.intersects(CommandTraits::SUSPENDING))
-        || matches!(command.spec().name, "multi" | "exec" | "select" | "ping" | "script|load" | "script|flush");
-    if is_allowed { Ok(()) } else { Err(CommandError::Text("ERR this command is not accepted from a primary")) }
+    if command.may_come_from(Senders::PRIMARY) {
+        Ok(())
+    } else {
+        Err(CommandError::Text("ERR this command is not accepted from a primary"))
+    }
 }
 
 impl Client {
@@ -93,8 +94,9 @@ impl Client {
     }
 
     fn uses_data(&self, command: Command) -> bool {
-        let lists_slot = matches!(command.spec().name, "cluster|countkeysinslot" | "cluster|getkeysinslot");
-        command.spec().flags.contains(CommandFlags::READONLY) || command.has(CommandTraits::RUNS_SCRIPT) || lists_slot
+        command.spec().flags.contains(CommandFlags::READONLY)
+            || command.has(CommandTraits::RUNS_SCRIPT)
+            || command.has(CommandTraits::REVEALS_KEYS)
     }
 
     /// Whether this node's data is good enough for the client. Only a replica in a group has doubts.

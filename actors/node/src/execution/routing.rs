@@ -6,12 +6,13 @@
 use crate::client::Client;
 use crate::client::incoming::Prepared;
 use crate::client::state::{Asking, ScriptRules};
+use crate::execution::residence::database_after;
 use crate::execution::route_wait::RouteWait;
 use simurgh_cluster::group::{ClientRoute, EndpointType, GroupId, SlotMap};
 use simurgh_cluster::{ClusterHealth, HashSlot, RoutedRequest, RoutingError, SlotAccess, Standing};
 use simurgh_kernel::net::Address;
 use simurgh_protocol::command::{
-    Command, CommandFlags, ConnectionCommand, DataCommand, Origin, ServerCommand, each_key,
+    Command, CommandFlags, CommandTraits, Origin, OtherDatabases, ServerCommand, each_key,
 };
 use simurgh_protocol::config::{ClusterConfig, ConfigKey};
 use simurgh_protocol::number::parse_i64;
@@ -26,13 +27,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Acquire;
 
-const SPUBLISH: Command = Command::Connection(ConnectionCommand::Spublish);
-const SSUBSCRIBE: Command = Command::Connection(ConnectionCommand::Ssubscribe);
-const SUNSUBSCRIBE: Command = Command::Connection(ConnectionCommand::Sunsubscribe);
+/// Whether shard channels give the command its slot.
+fn is_channel(command: Command) -> bool {
+    command.has(CommandTraits::ROUTED_WITHOUT_KEYS) && command.spec().flags.contains(CommandFlags::PUBSUB)
+}
 
-/// Whether words other than keys give the command its slot: shard channels, or the cursor of CLUSTERSCAN.
-pub(super) fn is_routed_without_keys(command: Command) -> bool {
-    matches!(command, SPUBLISH | SSUBSCRIBE | SUNSUBSCRIBE | Command::Server(ServerCommand::Clusterscan))
+/// Whether the slots of its keys are all that cluster mode must check of a command.
+#[inline]
+fn stays_with_its_keys(command: Command) -> bool {
+    command.spec().other_databases == OtherDatabases::None && !command.has(CommandTraits::FORMS_KEYS)
 }
 
 /// Appends the words that give a command its slot.
@@ -41,7 +44,7 @@ pub(super) fn add_keys<'k>(command: Command, args: &Args<'k>, keys: &mut Vec<&'k
     if command == Command::Server(ServerCommand::Clusterscan) && args.at(1) == b"0" {
         return;
     }
-    if is_routed_without_keys(command) {
+    if command.has(CommandTraits::ROUTED_WITHOUT_KEYS) {
         return keys.extend(command.spec().key_range.positions(args.len()).map(|index| args.at(index)));
     }
     let (spec, before) = (command.spec(), keys.len());
@@ -97,7 +100,7 @@ impl<'a> Router<'a> {
         }
         let is_served = |next: &&Prepared| {
             matches!(next.placement, Placement::Key(key) if held.has(key.shard()) && node.slots.serves_place(key.slot.into()))
-                && !matches!(next.plain, None | Some(DataCommand::Move | DataCommand::Sort | DataCommand::SortRo))
+                && next.plain.is_some_and(|command| stays_with_its_keys(Command::Data(command)))
         };
         &requests[..requests.iter().take_while(is_served).count()]
     }
@@ -125,15 +128,15 @@ impl<'a> Router<'a> {
                 return Ok(());
             }
         }
-        self.check_reach(command, args)
+        if stays_with_its_keys(command) { Ok(()) } else { self.check_reach(command, args) }
     }
 
     /// Keys of an open slot move database by database. One that enters another database could stay behind, or exist on both sides.
     fn check_change_of_database(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
         let is_other = |index: usize| parse_i64(args.at(index)) != Some(self.client.session.database as i64);
-        let changes = command == Command::Data(DataCommand::Move)
-            || command == Command::Data(DataCommand::Copy)
-                && (4..args.len()).any(|index| args.is(index - 1, "DB") && is_other(index));
+        let others = command.spec().other_databases;
+        let changes = others == OtherDatabases::MovesTo
+            || (others == OtherDatabases::CopiesTo && others.words(args).any(is_other));
         let is_open = |routes: Arc<Routes>| routes.ownership.open.contains_key(&HashSlot::of_key(args.at(1)));
         if changes && self.config.databases > 1 && self.client.node.slots.routes().is_some_and(is_open) {
             return Err(self.reply_for(Some(RoutingError::TryAgain)));
@@ -171,10 +174,7 @@ impl<'a> Router<'a> {
     fn databases_of_keys(&self, command: Command) -> BTreeMap<&'a [u8], Vec<usize>> {
         let (mut databases, mut selected) = (BTreeMap::<_, Vec<_>>::new(), self.client.session.database);
         for (command, args) in self.client.transaction_run_by(command).into_iter().flat_map(|it| it.commands()) {
-            if command == Command::Connection(ConnectionCommand::Select) {
-                let number = parse_i64(args.at(1)).and_then(|number| usize::try_from(number).ok());
-                selected = number.filter(|number| *number < self.config.databases as usize).unwrap_or(selected);
-            }
+            selected = database_after(command, &args, selected, self.config.databases as usize);
             let mut keys = Vec::new();
             add_keys(command, &args, &mut keys);
             for key in keys {
@@ -212,9 +212,8 @@ impl<'a> Router<'a> {
         if self.is_plainly_served(&keys) {
             return Ok(());
         }
-        let is_channel = |command| matches!(command, SPUBLISH | SSUBSCRIBE | SUNSUBSCRIBE);
         let uses_no_keys = |(command, _): (Command, _)| {
-            is_channel(command) || !(command.spec().has_keys() || is_routed_without_keys(command))
+            is_channel(command) || !(command.spec().has_keys() || command.has(CommandTraits::ROUTED_WITHOUT_KEYS))
         };
         let has_only_channels =
             is_channel(command) || transaction.is_some_and(|it| !it.writes() && it.commands().all(uses_no_keys));
@@ -339,23 +338,22 @@ impl<'a> Router<'a> {
     /// Refuses a command that reaches into another database or, by a pattern, into another slot.
     fn check_reach(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
         let has_one_database = self.config.databases == 1;
-        let refuse = |text| Err(CommandError::Text(text));
-        match command {
-            Command::Connection(ConnectionCommand::Select) => match self.check_database(args.at(1)) {
-                Err(_) if has_one_database => refuse("ERR SELECT is not allowed in cluster mode"),
-                verdict => verdict,
-            },
-            Command::Data(DataCommand::Move) if has_one_database => refuse("ERR MOVE is not allowed in cluster mode"),
-            Command::Data(DataCommand::Move) => self.check_database(args.at(2)),
-            Command::Data(DataCommand::Copy) => (4..args.len())
-                .filter(|index| args.is(index - 1, "DB"))
-                .try_for_each(|index| self.check_database(args.at(index))),
-            Command::Data(DataCommand::Swapdb) => refuse("ERR SWAPDB is not allowed in cluster mode"),
-            Command::Data(DataCommand::Sort | DataCommand::SortRo) if !self.may_sort_across_slots() => {
-                check_sort_patterns(args)
-            }
-            Command::Data(_) | Command::Connection(_) | Command::Server(_) | Command::Plugin(_) => Ok(()),
+        let others = command.spec().other_databases;
+        let in_range = others.words(args).try_for_each(|at| self.check_database(args.at(at)));
+        let is_forbidden = match others {
+            OtherDatabases::Selects => has_one_database && in_range.is_err(),
+            OtherDatabases::MovesTo => has_one_database,
+            OtherDatabases::Swaps => true,
+            OtherDatabases::None | OtherDatabases::CopiesTo | OtherDatabases::All => false,
+        };
+        if is_forbidden {
+            let name = command.spec().name.to_uppercase();
+            return Err(CommandError::Owned(format!("ERR {name} is not allowed in cluster mode")));
         }
+        if command.has(CommandTraits::FORMS_KEYS) && !self.may_sort_across_slots() {
+            check_sort_patterns(args)?;
+        }
+        in_range
     }
 
     /// A word that is no number of 32 bits gets its error from the handler.
@@ -378,7 +376,7 @@ impl<'a> Router<'a> {
         let Some(slot) = keys.first().map(|key| HashSlot::of_key(key)) else { return Ok(()) };
         if !self.is_plainly_served(&keys) {
             let access = match command {
-                SPUBLISH => SlotAccess::Channel,
+                _ if is_channel(command) => SlotAccess::Channel,
                 _ if command.spec().flags.contains(CommandFlags::WRITE) => SlotAccess::Write,
                 Command::Data(_) | Command::Connection(_) | Command::Server(_) | Command::Plugin(_) => SlotAccess::Read,
             };

@@ -5,8 +5,7 @@ use crate::client::state::{ImportSession, Room};
 use crate::execution::residence::Residence;
 use crate::execution::routing::add_keys;
 use simurgh_cluster::HashSlot;
-use simurgh_cluster::migration::may_change_keys;
-use simurgh_protocol::command::{Command, ConnectionCommand};
+use simurgh_protocol::command::{Command, OtherDatabases, Senders};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::cluster_slot_at;
@@ -36,7 +35,7 @@ impl ImportSession {
     #[cold]
     pub(super) fn admit(&self, client: &Client, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
         self.check_running(client)?;
-        if command == Command::Connection(ConnectionCommand::Select) {
+        if command.spec().other_databases == OtherDatabases::Selects {
             let databases = client.live().config.cluster.as_ref().map_or(0, |cluster| i64::from(cluster.databases));
             let is_there = parse_i64(args.at(1)).is_some_and(|number| number < databases);
             return if is_there {
@@ -48,8 +47,7 @@ impl ImportSession {
         let mut keys = Vec::new();
         add_keys(command, args, &mut keys);
         let is_arriving = !keys.is_empty() && keys.iter().all(|key| self.slots.contains(HashSlot::of_key(key)));
-        let is_change = matches!(command, Command::Data(_)) && may_change_keys(command);
-        if (is_arriving && is_change) || command.spec().name == "cluster|syncslots" {
+        if command.may_come_from(Senders::IMPORT) && (is_arriving || !command.spec().has_keys()) {
             return Ok(());
         }
         Err(CommandError::Owned(format!("ERR '{}' is no change of the arriving slots", command.spec().name)))

@@ -2,8 +2,7 @@
 
 use crate::client::Client;
 use crate::execution::accounting::{Sizes, encoded_bytes};
-use crate::execution::routing::is_routed_without_keys;
-use simurgh_protocol::command::{Command, CommandFlags, Origin, each_key};
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin, each_key};
 use simurgh_protocol::{Args, HashSlot};
 use simurgh_store::stats::slot_loads::SlotLoad;
 
@@ -15,7 +14,7 @@ impl Client {
     pub(super) fn note_slot_load(&mut self, command: Command, args: &Args<'_>, sizes: Sizes, nanos: u64) {
         let (origin, spec, loads) = (self.origin(), command.spec(), &self.node.stats.slot_loads);
         let Some(request) = &mut self.session.identity.request_load else { return };
-        if is_routed_without_keys(command) {
+        if command.has(CommandTraits::ROUTED_WITHOUT_KEYS) {
             spec.key_range.positions(args.len()).for_each(|index| request.add_slot(HashSlot::of_key(args.at(index))));
         } else {
             let _ = each_key(spec, args, |key| request.add_slot(HashSlot::of_key(args.at(key.index))));

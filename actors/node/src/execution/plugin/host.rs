@@ -3,7 +3,7 @@
 use super::patch::{Patch, overlay};
 use crate::client::Client;
 use simurgh_kernel::time;
-use simurgh_protocol::command::{Command, DataCommand, Lookup, Origin, check_arity, with_name};
+use simurgh_protocol::command::{Command, DataCommand, Lookup, Origin, Senders, check_arity, with_name};
 use simurgh_protocol::resp::WordBuffer;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_scripting::{CallError, Host, LogLevel, PLUGIN_BYTES_MAX, PluginError, PluginHost, TypedKey};
@@ -165,16 +165,13 @@ impl<'a> CommandHost<'a> {
 
     /// Refuses a command that could reach beyond the declared keys, or that would not see a patch.
     fn check_reach(&self, command: Command, args: &Args<'_>) -> Result<(), &'static str> {
-        if ["time", "publish", "spublish"].contains(&command.spec().name) {
-            return Ok(());
-        }
-        let is_on_keys = matches!(command, Command::Data(_))
-            && command.spec().has_keys()
-            && !matches!(command, Command::Data(DataCommand::Sort | DataCommand::SortRo));
-        if !is_on_keys {
+        if !command.may_come_from(Senders::PLUGIN) {
             return Err(
                 "ERR a plug-in's command may call only TIME, PUBLISH, SPUBLISH and commands on its keys, except SORT",
             );
+        }
+        if !command.spec().has_keys() {
+            return Ok(());
         }
         let request = self.client.acl_request(command, args);
         let shards = place(command, args, &self.client.node.store.layout).shards();
