@@ -26,7 +26,6 @@ impl ClockedKeyspace {
         let config = Configured::default().config();
         let layout = Layout { shards: 4, databases: 1, hasher: KeyHasher::new(3), tier: None };
         let settings = HandlerSettings {
-            is_migrating: false,
             access: AccessPolicy::Lru,
             bulk_max: config.proto_max_bulk_bytes,
             memory_max: config.max_memory_bytes,

@@ -202,7 +202,7 @@ fn perform(client: &mut Client, effect: ConfigEffect, config: &Config, shards: &
 fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
     client.node.store.enable_aof();
     // Half of a transaction must not be part of the base.
-    let may_begin = client.batch.executing.is_none() && client.node.store.log.stage() == AofStage::Scheduled;
+    let may_begin = !client.rules.is_nested && client.node.store.log.stage() == AofStage::Scheduled;
     if !may_begin || begin(client, shards, SnapshotJob::Rewrite).is_none() {
         tracing::info!("The append-only file starts when the running snapshot, transaction or load has ended");
     }
@@ -210,7 +210,7 @@ fn start_aof(client: &mut Client, shards: &mut dyn Shards) {
 
 /// The append-only file ends behind the commands that preceded this one.
 fn stop_aof(client: &mut Client, shards: &mut dyn Shards) {
-    if client.batch.executing.is_none() {
+    if !client.rules.is_nested {
         client.commit_so_far(shards);
     }
     client.node.store.disable_aof();

@@ -232,7 +232,7 @@ fn replicate(client: &mut Client, args: &Args<'_>) -> Result<(), CommandError> {
 /// Asks the connection to reload the keyspace, because a handler cannot read files. With `appendonly no`, an earlier
 /// rewrite may have left an append-only file with older data.
 fn load_anew(client: &mut Client, source: Reload) -> Result<(), CommandError> {
-    if client.session.transaction.is_some() || client.batch.executing.is_some() {
+    if client.session.transaction.is_some() || client.rules.is_nested {
         return Err(CommandError::Text("ERR DEBUG RELOAD is not allowed between MULTI and EXEC"));
     }
     client.pending.wait = Some(Wait::Reload(source));

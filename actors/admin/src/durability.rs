@@ -104,7 +104,7 @@ async fn wait_while(node: &Node, client: &ClientShared, states: &[AofStage]) {
 
 /// Whether the running command may leave its reply to an [`AofWait`].
 pub(super) fn may_wait(client: &Client) -> bool {
-    client.batch.executing.is_none() && !client.output.mode.is_silent()
+    !client.rules.is_nested && !client.output.mode.is_silent()
 }
 
 pub(super) fn deadline(args: &Args<'_>, index: usize) -> Result<Option<u64>, CommandError> {
@@ -129,7 +129,7 @@ fn wait_for(client: &mut Client, mut wanted: Acknowledged) {
     } else {
         wanted.offset = client.node.store.stream.head().last_write;
     }
-    if wanted.is_met(&client.node) || client.batch.executing.is_some() {
+    if wanted.is_met(&client.node) || client.rules.is_nested {
         if !wanted.is_silent {
             wanted.reply(&client.node, &mut client.reply);
         }

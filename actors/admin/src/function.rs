@@ -113,7 +113,7 @@ fn changed(client: &mut Client, args: &Args<'_>) {
 
 /// A library that the primary has loaded must load here too, however slow this machine is.
 fn load_rules(client: &Client) -> LoadRules {
-    if client.session.is_primary {
+    if client.rules.is_relayed {
         return LoadRules::TRUSTED;
     }
     let is_local = client.shared.address.remote.is_local();

@@ -53,9 +53,9 @@ pub fn bgsave(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -> 
         return Err(SAVING);
     }
     // Half of a transaction must not be part of a snapshot.
-    if client.batch.executing.is_none() && begin(client, shards, SnapshotJob::Save).is_some() {
+    if !client.rules.is_nested && begin(client, shards, SnapshotJob::Save).is_some() {
         client.reply.simple("Background saving started");
-    } else if schedules || client.batch.executing.is_some() {
+    } else if schedules || client.rules.is_nested {
         node.store.persistence.state().save_scheduled = true;
         client.reply.simple("Background saving scheduled");
     } else {
@@ -89,7 +89,7 @@ pub fn bgrewriteaof(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shar
     if node.store.engine.is_none() && node.store.persistence.state().is_active(SnapshotJob::Rewrite) {
         return Err(CommandError::Text("ERR Background append only file rewriting already in progress"));
     }
-    if client.batch.executing.is_none() && begin(client, shards, SnapshotJob::Rewrite).is_some() {
+    if !client.rules.is_nested && begin(client, shards, SnapshotJob::Rewrite).is_some() {
         client.reply.simple("Background append only file rewriting started");
     } else {
         node.store.persistence.state().rewrite_scheduled = true;

@@ -99,7 +99,7 @@ pub fn punsubscribe(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shar
 
 /// SSUBSCRIBE shardchannel \[shardchannel ...\].
 pub fn ssubscribe(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) -> Result<(), CommandError> {
-    if client.batch.executing.is_some() {
+    if client.rules.is_nested {
         return Err(CommandError::Text("ERR SSUBSCRIBE isn't allowed for a DENY BLOCKING client"));
     }
     begin(client, args, SubscriptionKind::ShardChannel)
@@ -129,7 +129,7 @@ pub fn spublish(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards) -
 
 /// In a cluster, passes a message on to the nodes that the change stream does not bring it to.
 fn relay(client: &mut Client, args: &Args<'_>, is_sharded: bool) -> Result<(), CommandError> {
-    let is_in_cluster = client.live().config.cluster.is_some() && !client.session.is_primary;
+    let is_in_cluster = client.live().config.cluster.is_some() && !client.rules.is_relayed;
     let Some(routes) = is_in_cluster.then(|| client.node.slots.routes()).flatten() else { return Ok(()) };
     let (map, replication) = (&routes.assignment.map, &client.node.store.replication);
     let (is_for_others, is_for_own, epoch) =

@@ -77,7 +77,7 @@ fn change_role(client: &Client, shards: &dyn Shards, event: RoleEvent) {
 
 /// Promotes the node in the middle of a hold of all shards.
 pub(super) fn promote(client: &mut Client, shards: &mut dyn Shards) {
-    if client.batch.executing.is_none() {
+    if !client.rules.is_nested {
         client.commit_so_far(shards);
     }
     change_role(client, shards, RoleEvent::PromotionAsked);

@@ -18,7 +18,7 @@ pub fn replconf(client: &mut Client, args: &Args<'_>, _shards: &mut dyn Shards) 
     }
     for at in (1..args.len()).step_by(2) {
         // These get no reply, except that the array of EXEC must be complete.
-        if (args.is(at, "ACK") || args.is(at, "GETACK")) && client.batch.executing.is_none() {
+        if (args.is(at, "ACK") || args.is(at, "GETACK")) && !client.rules.is_nested {
             return Ok(());
         }
         client.session.replica.get_or_insert_default().profile.announce(args.at(at), args.at(at + 1))?;

@@ -2,6 +2,7 @@
 
 use simurgh_kernel::time;
 use simurgh_node::client::Client;
+use simurgh_protocol::command::Origin;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 
@@ -24,6 +25,6 @@ pub fn time(client: &mut Client, _args: &Args<'_>, _shards: &mut dyn Shards) -> 
 fn is_frozen(client: &Client, wall_us: i64) -> bool {
     let threshold_ms = client.live().config.busy_reply_threshold_ms;
     let frozen_ms = if threshold_ms == 0 { FROZEN_MS_DEFAULT } else { threshold_ms.max(FROZEN_MS_MIN) };
-    let is_busy = client.script.is_running && wall_us.abs_diff(client.batch.now_us) / 1000 >= frozen_ms;
-    client.batch.executing.is_some() && !is_busy
+    let is_busy = client.origin() == Origin::Script && wall_us.abs_diff(client.batch.now_us) / 1000 >= frozen_ms;
+    client.rules.is_nested && !is_busy
 }

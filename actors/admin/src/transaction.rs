@@ -7,9 +7,10 @@ use super::group::order_with_reply;
 use simurgh_cluster::group::Order;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_node::client::Client;
+use simurgh_node::client::rules::Rules;
 use simurgh_node::client::transaction::{Transaction, end_watch};
 use simurgh_node::client::wait::OrderReply;
-use simurgh_protocol::command::{Lookup, Origin};
+use simurgh_protocol::command::Lookup;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_storage::Shards;
 use simurgh_storage::cold::Need;
@@ -96,12 +97,13 @@ pub fn exec(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> R
     }
     let mark = client.reply.len();
     client.reply.array(transaction.len());
-    client.batch.executing = Some(transaction.len());
+    let outer_rules = std::mem::replace(&mut client.rules, Rules::TRANSACTION);
+    client.batch.exec_length = Some(transaction.len());
     client.effects.begin_transaction();
     let request = std::mem::take(&mut client.effects.request);
     for (index, (command, args)) in transaction.commands().enumerate() {
         client.effects.request = transaction.request_buffer(index);
-        match client.admit(Origin::Transaction, command, &args) {
+        match client.admit(command, &args) {
             Ok(()) => client.execute(command, &args, None, None, shards),
             Err(error) => {
                 client.note_refusal(Lookup::Found(command), &args, &error);
@@ -113,7 +115,8 @@ pub fn exec(client: &mut Client, _args: &Args<'_>, shards: &mut dyn Shards) -> R
     // The size of the whole reply includes the strings that its commands have attached.
     client.effects.has_unusual_reply = client.reply.attached_bytes() > 0;
     client.effects.end_transaction();
-    client.batch.executing = None;
+    client.batch.exec_length = None;
+    client.rules = outer_rules;
     match client.pending.map_changes.take() {
         Some(gathered) => {
             order_with_reply(client, Order::Change(gathered.0), OrderReply::Written(client.reply.len() - mark))

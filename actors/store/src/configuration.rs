@@ -3,7 +3,7 @@
 //! Readers keep an `Arc` and check an atomic version counter, so the data path takes no lock.
 
 use simurgh_protocol::acl::PrefixCounters;
-use simurgh_protocol::command::Renames;
+use simurgh_protocol::command::{Origin, Renames};
 use simurgh_protocol::config::{Config, ConfigKey, ConfigValues, MaxMemoryPolicy};
 use simurgh_storage::Class;
 use simurgh_storage::access::AccessPolicy;
@@ -33,6 +33,8 @@ pub struct Live {
     pub are_prefixes_counted: Arc<AtomicBool>,
     /// The settings for data commands.
     pub storage: simurgh_storage::HandlerSettings,
+    storage_for_primary: simurgh_storage::HandlerSettings,
+    storage_for_import: simurgh_storage::HandlerSettings,
 }
 
 impl Live {
@@ -40,7 +42,6 @@ impl Live {
         let mut config = settings.config();
         config.packing.list_plain = debugged.list_plain;
         let storage = simurgh_storage::HandlerSettings {
-            is_migrating: false,
             access: access_policy(&config),
             bulk_max: config.proto_max_bulk_bytes,
             memory_max: config.max_memory_bytes,
@@ -51,8 +52,32 @@ impl Live {
             events: Class::of_letters(&config.notify_keyspace_events),
             trust: Trust { any_sum: debugged.any_sum, any_version: config.rdb_any_version },
         };
+        // Another node has accepted these commands, whatever `proto-max-bulk-len` is here.
+        let bulk_max = simurgh_storage::LENGTH_MAX as u64;
+        let storage_for_primary =
+            simurgh_storage::HandlerSettings { bulk_max: bulk_max.max(storage.bulk_max), ..storage.clone() };
+        let storage_for_import = simurgh_storage::HandlerSettings { bulk_max, events: Class::NONE, ..storage.clone() };
         let prefixes = settings.users.prefix_counters();
-        Self { settings, config, are_prefixes_counted: Arc::new(prefixes.is_empty().into()), prefixes, storage }
+        Self {
+            settings,
+            config,
+            are_prefixes_counted: Arc::new(prefixes.is_empty().into()),
+            prefixes,
+            storage,
+            storage_for_primary,
+            storage_for_import,
+        }
+    }
+
+    /// The settings for the data commands of an origin.
+    #[must_use]
+    #[inline]
+    pub fn storage_for(&self, origin: Origin) -> &simurgh_storage::HandlerSettings {
+        match origin {
+            Origin::Primary => &self.storage_for_primary,
+            Origin::Import => &self.storage_for_import,
+            Origin::Client | Origin::Transaction | Origin::Script | Origin::Replay | Origin::Timer => &self.storage,
+        }
     }
 }
 

@@ -54,7 +54,6 @@ impl Fixture {
             database: 0,
             protocol: Protocol::Resp2,
             settings: HandlerSettings {
-                is_migrating: false,
                 access: AccessPolicy::Lru,
                 bulk_max: 512 << 20,
                 memory_max: 0,

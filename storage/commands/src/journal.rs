@@ -93,7 +93,6 @@ pub fn replay_journal(value: Value, parts: &[Bytes], packing: &Packing, hasher: 
         expires_nested: false,
         packing: packing.clone(),
         events: Class::NONE,
-        is_migrating: false,
         trust: Trust::default(),
     };
     let mut scratch = Scratch { shards: Shard::all(&layout), layout, settings };

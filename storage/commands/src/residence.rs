@@ -44,8 +44,7 @@ pub fn each_needed_key(
 impl Context<'_> {
     /// Makes a key resident in the client's database. A handler calls this for a key that its command does not name.
     pub fn load(&mut self, key: &Key<'_>, need: Need) -> Result<(), CommandError> {
-        let has_run_before = matches!(self.origin, Origin::Replay | Origin::Primary) || self.settings.is_migrating;
-        let need = if need == Need::Value && has_run_before { Need::ValueAtAnySize } else { need };
+        let need = if need == Need::Value && self.is_repeating() { Need::ValueAtAnySize } else { need };
         self.database_of(key).load(key, need).map_err(|error| self.fail_to_load(error))
     }
 

@@ -4,6 +4,7 @@ use super::view;
 use simurgh_cluster::migration::{MARK_REPLY, MigrationMistake};
 use simurgh_kernel::rehearsal;
 use simurgh_node::client::Client;
+use simurgh_node::client::rules::Rules;
 use simurgh_node::client::state::ImportSession;
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::number::parse_i64;
@@ -61,7 +62,9 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
     client.session.import = Some(Box::new(ImportSession { cluster, number, slots, flushes: flushes(client, shards) }));
     client.shared.has_chosen_quorum.store(true, Relaxed);
     client.shared.no_evict.store(true, Relaxed);
-    client.configure_for_import();
+    // CLIENT LIST shows this as the flag I.
+    client.shared.is_import_source.store(true, Relaxed);
+    client.rules = Rules::IMPORT;
     client.reply.ok();
     Ok(())
 }

@@ -31,7 +31,7 @@ impl std::fmt::Debug for BlockingCall {
 impl BlockingCall {
     /// Whether the running command can reply later. A command in a transaction cannot, because EXEC has one reply.
     pub fn can_defer(client: &Client) -> bool {
-        client.batch.executing.is_none() && !client.output.mode.is_silent()
+        !client.rules.is_nested && !client.output.mode.is_silent()
     }
 
     /// Runs `call`, and then `finish` with its result. Unless [`Self::can_defer`], both run at once.

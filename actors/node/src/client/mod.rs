@@ -5,6 +5,7 @@
 
 use crate::client::incoming::LentIncoming;
 use crate::client::output::OutputState;
+use crate::client::rules::Rules;
 use crate::client::state::{BatchState, HoldState, Outbox, ScriptState, SessionState};
 use crate::client::transaction::Transaction;
 use crate::client::wait::Pending;
@@ -30,6 +31,7 @@ pub mod identity;
 pub mod incoming;
 pub mod output;
 pub mod reply_mode;
+pub mod rules;
 pub mod state;
 pub mod transaction;
 pub mod wait;
@@ -49,6 +51,8 @@ pub struct Client {
     /// The configuration, as of `generation`.
     pub live: Arc<Live>,
     generation: u64,
+    /// The rules for the command that runs now, or runs next.
+    pub rules: &'static Rules,
     pub session: SessionState,
     pub incoming: LentIncoming,
     pub batch: BatchState,
@@ -73,13 +77,25 @@ impl std::fmt::Debug for Client {
 impl Client {
     /// A client that has just connected.
     pub fn new(node: Arc<Node>, shared: Arc<ClientShared>, dispatch: Dispatch) -> Self {
+        Self::with_rules(node, shared, dispatch, Rules::CLIENT)
+    }
+
+    /// The state for running commands under `rules`.
+    pub(crate) fn with_rules(
+        node: Arc<Node>,
+        shared: Arc<ClientShared>,
+        dispatch: Dispatch,
+        rules: &'static Rules,
+    ) -> Self {
         // The generation is read first, so a change between the two reads is noticed by the first batch.
         let (generation, live) = (node.configuration.generation(), node.configuration.current());
         shared.fixed_memory.fetch_add(size_of::<Self>(), Relaxed);
         let mut effects = Effects::default();
         effects.lazy_free = live.config.replication.lazy_free;
+        let authenticated = !rules.checks_requests || live.settings.users.is_open();
         Self {
-            session: SessionState { authenticated: live.settings.users.is_open(), ..SessionState::default() },
+            rules,
+            session: SessionState { authenticated, ..SessionState::default() },
             incoming: LentIncoming::default(),
             batch: BatchState { now_ms: time::wall_ms(), now_us: time::wall_us(), ..BatchState::default() },
             hold: HoldState::default(),
@@ -107,12 +123,7 @@ impl Client {
     /// The origin of the command that runs now.
     #[inline]
     pub fn origin(&self) -> Origin {
-        match self.batch.executing {
-            None => Origin::Client,
-            Some(_) if self.script.is_running => Origin::Script,
-            Some(_) if self.session.is_primary => Origin::Primary,
-            Some(_) => Origin::Transaction,
-        }
+        self.rules.origin
     }
 
     /// The configuration in force for this batch.
@@ -123,7 +134,7 @@ impl Client {
 
     /// The parser's current limits.
     pub fn limits(&self) -> Limits {
-        let bulk_max = i64::try_from(self.live.config.proto_max_bulk_bytes).unwrap_or(i64::MAX);
+        let bulk_max = i64::try_from(self.live.storage_for(self.origin()).bulk_max).unwrap_or(i64::MAX);
         Limits { bulk_max, unauthenticated: !self.session.authenticated }
     }
 
@@ -177,20 +188,6 @@ impl Client {
         self.effects.lazy_free = self.live.config.replication.lazy_free;
         self.generation = generation;
         self.follow_user();
-        if self.session.import.is_some() {
-            self.configure_for_import();
-        }
-    }
-
-    /// The commands of a migration have run at its source, and must have the same result whatever the limits and the clock here.
-    pub fn configure_for_import(&mut self) {
-        let live = Arc::make_mut(&mut self.live);
-        live.config.import_mode = true;
-        live.config.proto_max_bulk_bytes = simurgh_storage::LENGTH_MAX as u64;
-        live.storage.bulk_max = simurgh_storage::LENGTH_MAX as u64;
-        live.storage.is_migrating = true;
-        live.storage.events = simurgh_storage::Class::NONE;
-        self.shared.is_import_source.store(true, Relaxed);
     }
 
     /// Whether the next request may be executed before the replies so far are sent.

@@ -112,7 +112,7 @@ impl Client {
     pub(crate) fn limit_replies(&mut self) {
         // A primary's commands must run to their end, and their replies are dropped anyway.
         let limit = &self.live.config.client_output_buffer_limits.normal;
-        let hard_bytes = if self.session.is_primary { 0 } else { limit.hard_bytes };
+        let hard_bytes = if self.rules.is_relayed { 0 } else { limit.hard_bytes };
         let end = usize::try_from(hard_bytes).unwrap_or(usize::MAX).saturating_add(self.output.sent + OUTPUT_UNCOUNTED);
         self.reply.give_up_at(if hard_bytes == 0 { usize::MAX } else { end });
     }

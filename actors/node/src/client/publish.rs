@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::client::transaction::Transaction;
+use simurgh_protocol::command::Origin;
 use std::sync::atomic::Ordering::{self, Relaxed};
 
 impl Client {
@@ -11,7 +12,9 @@ impl Client {
         let shared = &self.shared;
         let relaxed = Ordering::Relaxed;
         shared.database.store(self.session.database as u32, relaxed);
-        let queued = self.batch.executing.or(self.session.transaction.as_ref().map(Transaction::len));
+        // A script outside EXEC shows as an empty transaction.
+        let running = self.batch.exec_length.or((self.origin() == Origin::Script).then_some(0));
+        let queued = running.or(self.session.transaction.as_ref().map(Transaction::len));
         shared.multi.store(queued.map_or(-1, |count| count as i64), relaxed);
         shared.multi_memory.store(self.session.transaction.as_ref().map_or(0, Transaction::memory) as u64, relaxed);
         shared.watch.store(self.session.watch.len() as u32, relaxed);

@@ -54,7 +54,7 @@ impl Client {
 
     /// Writes queued pushes before the current command's reply. Inside EXEC they must wait for its end.
     pub fn take_pushes_first(&mut self) {
-        if self.batch.executing.is_some() {
+        if self.rules.is_nested {
             return self.expect_pushes();
         }
         let mut out = Vec::new();

@@ -26,8 +26,6 @@ pub struct SessionState {
     pub no_touch: bool,
     pub is_monitor: bool,
     pub is_subscriber: bool,
-    /// The commands come from this replica's primary.
-    pub is_primary: bool,
     /// Set from the first REPLCONF on.
     pub replica: Option<Box<ReplicaCandidate>>,
     /// Between MULTI and EXEC.
@@ -94,8 +92,8 @@ pub struct BatchState {
     pub ticks: u64,
     /// Executed commands that the shared counters still lack.
     pub commands: u64,
-    /// Within EXEC, the number of its commands; 0 within a script outside EXEC.
-    pub executing: Option<usize>,
+    /// Within EXEC, the number of its commands.
+    pub exec_length: Option<usize>,
     /// While a hold serves requests of several shards, or follows a wait in the queue: the cycle counter when it began.
     pub wide_since: Option<u64>,
     /// The hold's first run of plain commands may move from shard to shard.
@@ -181,7 +179,6 @@ pub struct Served {
 /// The script that a client runs.
 #[derive(Debug, Default)]
 pub struct ScriptState {
-    pub is_running: bool,
     pub rules: ScriptRules,
     pub has_written: bool,
     pub errors: ScriptErrors,

@@ -10,7 +10,7 @@ use crate::registry::push::Push;
 use crate::registry::shared::ClientShared;
 use simurgh_kernel::time;
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Command, CommandFlags};
+use simurgh_protocol::command::{Command, CommandFlags, Origin};
 use simurgh_store::stats::command_log::CommandLogKind;
 use std::sync::Arc;
 
@@ -77,7 +77,8 @@ impl Client {
     /// Sends a command's line to all monitors. A monitor's own commands go straight behind their replies.
     #[cold]
     pub fn show_to_monitors(&mut self, command: Command, args: &Args<'_>) {
-        let address = if self.script.is_running { "lua".into() } else { self.shared.address.remote.to_string() };
+        let address =
+            if self.origin() == Origin::Script { "lua".into() } else { self.shared.address.remote.to_string() };
         let line: Arc<[u8]> = monitor_line(time::wall_us(), self.session.database, &address, command, args).into();
         for monitor in self.node.observers.monitors.all().iter() {
             if monitor.id != self.shared.id {
@@ -90,7 +91,7 @@ impl Client {
 
     /// The size of a request without canonical bytes: the encoded size of an inline request, or 0 inside EXEC or a script.
     pub(crate) fn request_bytes(&self, args: &Args<'_>) -> u64 {
-        if self.batch.executing.is_some() { 0 } else { encoded_bytes(args) as u64 }
+        if self.rules.is_nested { 0 } else { encoded_bytes(args) as u64 }
     }
 
     /// Records an error in a script's reply. `of_command` means that one of the script's commands returned it.

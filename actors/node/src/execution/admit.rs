@@ -1,16 +1,17 @@
 //! Admission: every check that may refuse a command, in the order in which Redis makes them.
 //!
-//! Clients, EXEC and scripts share these checks. A new rule is one flag in [`SpecialCases`] and one line in [`Client::admit`].
+//! The client's `Rules` choose the checks. A new rule is one flag in [`SpecialCases`] and one line in [`Client::admit`].
 //! Checks change no state, so a request may be checked twice. `refusal.rs` counts and answers refusals.
 
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
-use crate::client::state::{Room, ScriptRules};
+use crate::client::rules::WriteChecks;
+use crate::client::state::{ImportSession, Room, ScriptRules};
 use crate::client::transaction::Transaction;
 use crate::execution::cases::SpecialCases;
 use crate::execution::refusal::Refusal;
 use crate::execution::residence::Residence;
-use crate::execution::role_rules::check_from_primary;
+use crate::execution::role_rules::{check_from_primary, is_unhindered_primary};
 use crate::execution::routing::Router;
 use simurgh_kernel::time;
 use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Origin, TableError, check_arity};
@@ -49,26 +50,29 @@ impl Client {
             Lookup::UnknownCommand => return Err(TableError::unknown_command(args).into()),
             Lookup::UnknownSubcommand(_) | Lookup::MissingSubcommand(_) => simurgh_protocol::command::resolve(args)?,
         };
-        self.admit(Origin::Client, command, args)?;
+        self.admit(command, args)?;
         Ok(command)
     }
 
     /// Whether a command with the right number of arguments may run now, or be queued by MULTI.
-    pub fn admit(&self, origin: Origin, command: Command, args: &Args<'_>) -> Admission {
-        let (cases, flags) = (self.special_cases(), command.spec().flags);
-        if origin == Origin::Script {
-            self.check_script_call(command)?;
-        }
-        if origin == Origin::Primary {
-            return check_from_primary(command);
+    pub fn admit(&self, command: Command, args: &Args<'_>) -> Admission {
+        self.admit_given(self.special_cases(), command, args)
+    }
+
+    /// As [`Client::admit`], for cases that the caller has read. Other threads may have changed them since.
+    #[inline]
+    pub(super) fn admit_given(&self, cases: SpecialCases, command: Command, args: &Args<'_>) -> Admission {
+        let flags = command.spec().flags;
+        match self.origin() {
+            Origin::Script => self.check_script_call(command)?,
+            Origin::Primary => return check_from_primary(command),
+            Origin::Import => return ImportSession::of(self).admit(self, command, args),
+            Origin::Client | Origin::Transaction | Origin::Replay | Origin::Timer => {}
         }
         if cases.is_empty() {
             return Ok(());
         }
-        if let Some(import) = &self.session.import {
-            return import.admit(self, command, args);
-        }
-        let for_request = |case| origin == Origin::Client && cases.contains(case);
+        let for_request = |case| self.rules.checks_requests && cases.contains(case);
         refuse_if(
             for_request(SpecialCases::UNAUTHENTICATED) && !flags.contains(CommandFlags::NO_AUTH),
             "NOAUTH Authentication required.",
@@ -78,38 +82,39 @@ impl Client {
             "ERR Command not allowed inside a transaction",
         )?;
         if cases.contains(SpecialCases::RESTRICTED) {
-            self.check_permission(origin, command, args)?;
+            self.check_permission(command, args)?;
         }
         if cases.contains(SpecialCases::METERED) {
-            self.check_limits(origin, command)?;
+            self.check_limits(command)?;
         }
         if cases.contains(SpecialCases::ROLE)
             && let Some(router) = Router::of(self)
         {
-            router.check(origin, command, args)?;
+            router.check(command, args)?;
         }
         if for_request(SpecialCases::ROLE) {
             self.check_redirect(command, args)?;
         }
-        refuse_if(cases.contains(SpecialCases::OUT_OF_MEMORY) && self.needs_memory(origin, command), OUT_OF_MEMORY)?;
-        if cases.contains(SpecialCases::DISK_FAILING) && self.begins_to_write(origin, command) {
+        refuse_if(cases.contains(SpecialCases::OUT_OF_MEMORY) && self.needs_memory(command), OUT_OF_MEMORY)?;
+        if cases.contains(SpecialCases::DISK_FAILING) && self.begins_to_write(command) {
             self.check_disk()?;
         }
-        if cases.contains(SpecialCases::ENGINE) && self.begins_to_write(origin, command) {
-            Residence(self).check_write(self.needs_memory(origin, command))?;
+        if cases.contains(SpecialCases::ENGINE) && self.begins_to_write(command) {
+            Residence(self).check_write(self.needs_memory(command))?;
         }
-        if cases.contains(SpecialCases::ROLE) && self.begins_to_write(origin, command) {
+        let role_may_refuse = cases.contains(SpecialCases::ROLE) && !is_unhindered_primary(self);
+        if role_may_refuse && self.begins_to_write(command) {
             self.check_role()?;
         }
         if for_request(SpecialCases::SUBSCRIBED) {
             self.check_subscriber(command)?;
         }
-        if cases.contains(SpecialCases::ROLE) {
-            self.check_freshness(origin, command)?;
+        if role_may_refuse {
+            self.check_freshness(command)?;
         }
         refuse_if(
             for_request(SpecialCases::LOADING) && !flags.contains(CommandFlags::LOADING)
-                || for_request(SpecialCases::ROLE) && self.must_await_snapshot(command),
+                || role_may_refuse && self.rules.checks_requests && self.must_await_snapshot(command),
             "LOADING Redis is loading the dataset in memory",
         )?;
         let uses_keys = flags.contains(CommandFlags::READONLY) || command.has(CommandTraits::REPLICATED);
@@ -140,22 +145,24 @@ impl Client {
 
     /// Whether the command would be the first write of its request. A transaction or a script that has begun to write must
     /// be able to finish.
-    fn begins_to_write(&self, origin: Origin, command: Command) -> bool {
+    fn begins_to_write(&self, command: Command) -> bool {
         let writes = command.spec().flags.contains(CommandFlags::WRITE);
-        match origin {
-            Origin::Client => writes || self.transaction_run_by(command).is_some_and(Transaction::writes),
-            Origin::Script => writes && !self.script.has_written,
-            Origin::Transaction | Origin::Primary | Origin::Replay | Origin::Timer => false,
+        match self.rules.write_checks {
+            WriteChecks::EachRequest => writes || self.transaction_run_by(command).is_some_and(Transaction::writes),
+            WriteChecks::UntilFirstWrite => writes && !self.script.has_written,
+            WriteChecks::AsAWhole => false,
         }
     }
 
     /// Whether the command is refused while memory is full.
-    pub(super) fn needs_memory(&self, origin: Origin, command: Command) -> bool {
+    pub(super) fn needs_memory(&self, command: Command) -> bool {
         let grows = command.spec().flags.contains(CommandFlags::DENYOOM);
-        match origin {
-            Origin::Client => grows || self.transaction_run_by(command).is_some_and(Transaction::needs_memory),
-            Origin::Script => grows && self.script.rules.has_no_room && !self.script.has_written,
-            Origin::Transaction | Origin::Primary | Origin::Replay | Origin::Timer => false,
+        match self.rules.write_checks {
+            WriteChecks::EachRequest => {
+                grows || self.transaction_run_by(command).is_some_and(Transaction::needs_memory)
+            }
+            WriteChecks::UntilFirstWrite => grows && self.script.rules.has_no_room && !self.script.has_written,
+            WriteChecks::AsAWhole => false,
         }
     }
 

@@ -5,6 +5,7 @@ use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::{Room, Venue};
 use crate::execution::eviction::{evict_awaited, make_room, make_room_for_growth, shards_to_evict_from};
 use crate::execution::long_command::run_on_worker;
+use crate::execution::plain::run_plain;
 use crate::execution::script::turns::run_in_turns;
 use crate::execution::walk::walk_through_hold;
 use crate::execution::wide_hold::shards_to_ask_for;
@@ -142,10 +143,10 @@ fn run_in_fibers(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Bo
 /// Whether full memory could refuse the client's next request, or a command within it.
 fn may_grow_data(client: &Client) -> bool {
     let Some(Lookup::Found(command)) = client.incoming.peek().map(|next| next.found) else { return false };
-    client.needs_memory(Origin::Client, command)
+    client.needs_memory(command)
         || command.has(CommandTraits::RUNS_SCRIPT | CommandTraits::REPLICATED)
         || client.transaction_run_by(command).is_some_and(|queued| queued.needs_fiber() && queued.may_write())
-        || client.session.import.is_some()
+        || client.origin() == Origin::Import
 }
 
 /// Blocks this thread for the rest of another client's DEBUG SLEEP. The simulator's threads do not block.
@@ -228,7 +229,7 @@ impl Client {
             self.prefetch(incoming.ahead(), held);
         }
         while let Some(next) = incoming.peek().filter(|next| self.may_run_held(incoming, next, held.set_with_gate())) {
-            if next.plain.is_some() && self.batch.venue == Venue::Here && self.run_plain(incoming, held) {
+            if next.plain.is_some() && self.batch.venue == Venue::Here && run_plain(self, incoming, held) {
                 continue;
             }
             let next = &incoming.waiting()[0];

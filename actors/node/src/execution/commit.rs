@@ -153,7 +153,7 @@ impl Client {
     #[inline]
     fn commit_flush(&mut self) {
         if self.effects.take_flushed_all() {
-            self.pending.has_flushed |= self.node.store.flushed_all() && !self.session.is_primary;
+            self.pending.has_flushed |= self.node.store.flushed_all() && !self.rules.is_relayed;
         }
     }
 

@@ -134,11 +134,6 @@ pub fn is_eviction_off(node: &Node, live: &Live) -> bool {
 
 #[cold]
 fn evict(node: &Node, live: &Live, search: Search) -> Room {
-    // The source of a migration has settings of its own, which are meant for its commands only.
-    if live.storage.is_migrating {
-        let live = node.configuration.current();
-        return if must_evict(node, &live) { evict(node, &live, search) } else { Room::Enough };
-    }
     run_pass(node, live, |pass| pass.evict_from_next(search))
 }
 

@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
+use crate::client::rules::Expiry;
 use crate::client::transaction::end_watch;
 use crate::client::wait::Wait;
 use crate::execution::accounting::Sizes;
@@ -19,6 +20,37 @@ use simurgh_storage::{CommandRules, Context, Shards};
 use simurgh_store::scripting::intent::{declares_writes, may_write};
 use simurgh_store::shards::placement::Placement;
 use std::sync::atomic::Ordering::Relaxed;
+
+/// How a handler has ended.
+#[derive(Clone, Copy)]
+pub(super) struct Outcome {
+    /// Where its reply begins.
+    pub reply_start: usize,
+    pub succeeded: bool,
+}
+
+/// One call of a data command's handler. Only a run (`run.rs`) calls handlers in another way.
+pub(super) struct HandlerCall<'a> {
+    pub command: DataCommand,
+    pub args: &'a Args<'a>,
+    /// The request as received, if it may join the stream unchanged.
+    pub raw: Option<&'a [u8]>,
+    pub first_hash: Option<u64>,
+}
+
+impl<'a> HandlerCall<'a> {
+    /// A call that has no received request.
+    pub fn new(command: DataCommand, args: &'a Args<'a>) -> Self {
+        Self { command, args, raw: None, first_hash: None }
+    }
+
+    /// Returns whether the handler succeeded.
+    #[inline]
+    pub fn run(&self, client: &mut Client, shards: &mut dyn Shards) -> bool {
+        client
+            .with_context(shards, self.first_hash, |cx| simurgh_storage::execute(self.command, cx, self.args, self.raw))
+    }
+}
 
 impl Client {
     /// Admits and executes the next request. Returns false if it is not done: a walk takes several steps, a script may
@@ -141,19 +173,14 @@ impl Client {
         let mark = self.reply.len();
         let succeeded = if let Command::Data(command) = command {
             self.batch.commands += 1;
-            if self.script.in_turns {
-                self.with_context_and_node(shards, first_hash, |cx, node| {
-                    execute_in_fiber(node, command, cx, args, raw)
-                })
-            } else {
-                self.with_context(shards, first_hash, |cx| simurgh_storage::execute(command, cx, args, raw))
-            }
+            let call = HandlerCall { command, args, raw, first_hash };
+            if self.script.in_turns { execute_in_fiber(self, &call, shards) } else { call.run(self, shards) }
         } else {
             self.dispatch(command, args, shards)
         };
         if ReplicationMistake::ReadExpires.is_planted()
             && command == Command::Data(DataCommand::Pfcount)
-            && !self.session.is_primary
+            && !self.rules.is_relayed
         {
             self.node.note_local_read(self.session.database, args.at(1), shards);
         }
@@ -162,7 +189,7 @@ impl Client {
         } else {
             let succeeded =
                 if self.session.identity.is_metered { self.meter(command, args, mark, succeeded) } else { succeeded };
-            self.conclude(command, args, raw, (mark, succeeded), shards);
+            self.conclude(command, args, raw, Outcome { reply_start: mark, succeeded }, shards);
         }
     }
 
@@ -192,14 +219,14 @@ impl Client {
         result.is_ok()
     }
 
-    /// The work that follows a handler whose reply begins at `mark`: waiting, announcing, counting.
+    /// The work that follows a handler: waiting, announcing, counting.
     #[inline]
     pub(super) fn conclude(
         &mut self,
         command: Command,
         args: &Args<'_>,
         raw: Option<&[u8]>,
-        (mark, succeeded): (usize, bool),
+        Outcome { reply_start: mark, succeeded }: Outcome,
         shards: &mut dyn Shards,
     ) {
         let mut attached = 0;
@@ -237,15 +264,27 @@ impl Client {
     /// Sets how the next commands treat expired keys and access fields.
     #[inline]
     pub fn choose_expiry(&mut self) {
-        // A replica leaves expiry to its primary, as an import does to its source.
-        let is_importing = self.live().config.import_mode | self.node.store.replication.is_replica();
-        let keeps_expired = is_importing || self.node.store.pause.is_active();
-        let shows_expired = is_importing && self.shared.is_import_source.load(Relaxed);
-        let stamps_changes = self.live().config.max_memory_policy.is_lrm();
         let effects = &mut self.effects;
-        (effects.keeps_expired, effects.is_importing, effects.shows_expired) =
-            (keeps_expired, is_importing, shows_expired);
-        let writes_expire = is_importing || (keeps_expired && !has(Mistake::StalePause));
+        match self.rules.expiry {
+            Expiry::ByNode => {
+                // A replica leaves expiry to its primary, as `import-mode` does to its source.
+                effects.is_importing = self.live.config.import_mode | self.node.store.replication.is_replica();
+                effects.keeps_expired = effects.is_importing || self.node.store.pause.is_active();
+                effects.shows_expired = effects.is_importing && self.shared.is_import_source.load(Relaxed);
+            }
+            Expiry::ByPrimary => {
+                effects.is_importing = false;
+                effects.keeps_expired = false;
+                effects.shows_expired = !ReplicationMistake::ReplicaExpires.is_planted();
+            }
+            Expiry::BySource => {
+                effects.is_importing = true;
+                effects.keeps_expired = true;
+                effects.shows_expired = true;
+            }
+        }
+        let stamps_changes = self.live.config.max_memory_policy.is_lrm();
+        let writes_expire = effects.is_importing || (effects.keeps_expired && !has(Mistake::StalePause));
         effects.rules =
             CommandRules::new(writes_expire, stamps_changes).with_engine(self.node.store.layout.tier.is_some());
     }
@@ -274,7 +313,7 @@ impl Client {
             effects: &mut self.effects,
             database: self.session.database,
             now_ms: self.batch.now_ms,
-            settings: &self.live.storage,
+            settings: self.live.storage_for(self.rules.origin),
             layout: &self.node.store.layout,
             random: &mut self.random,
             first_hash,

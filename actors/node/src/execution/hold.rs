@@ -15,9 +15,10 @@ use crate::client::state::{Asking, HoldState, Room, Venue};
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
 use simurgh_protocol::ShardSet;
-use simurgh_protocol::command::{Command, Lookup};
+use simurgh_protocol::command::{Command, Lookup, Origin};
 use simurgh_storage::Effects;
 use simurgh_store::shards::ShardHold;
+use simurgh_store::stream::log::FsyncMode;
 
 /// A request sees a reading of the wall clock that is at most about this old.
 const CLOCK_AGE_NS_MAX: u64 = 1_000_000;
@@ -28,6 +29,10 @@ impl Client {
     pub(super) fn begin_hold(&mut self) {
         self.hold = HoldState { reply_start: self.reply.len(), ..HoldState::default() };
         self.node.prepare_effects(&mut self.effects);
+        if self.rules.is_relayed {
+            // Only the append-only file needs the records.
+            self.effects.recording = self.node.store.log.mode() != FsyncMode::Off;
+        }
         self.choose_expiry();
         self.keep_time(time::ticks());
     }
@@ -110,8 +115,8 @@ impl Client {
         debug_assert!(self.outbox.discarded.is_empty(), "a value to be freed is left over");
         debug_assert!(self.output.pushes.are_settled(), "a push or an embargo is left over");
         debug_assert!(!self.output.is_lent, "the replies are still lent to a script");
-        debug_assert!(self.batch.executing.is_none(), "a transaction outlasts its hold");
-        debug_assert!(!self.script.is_running && !self.script.restarts, "a script outlasts its hold");
+        debug_assert!(self.origin() != Origin::Transaction, "a transaction outlasts its hold");
+        debug_assert!(self.origin() != Origin::Script && !self.script.restarts, "a script outlasts its hold");
         debug_assert!(!self.session.durability.is_next_used, "CLIENT DURABILITY NEXT outlasts its write");
     }
 }

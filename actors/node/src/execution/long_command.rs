@@ -7,19 +7,18 @@
 //! The hold that finds the request ends before it, because it may have other shards too. A script stays on its core, and waits
 //! in its fiber while a worker runs its long command.
 
+use super::execute::HandlerCall;
 use super::residence::database_after;
 use super::script::turns::note_wait;
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::state::Venue;
 use crate::client::transaction::Transaction;
-use crate::node::Node;
 use simurgh_kernel::core::{self, AbortOnUnwind};
 use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{blocking, fiber, time};
-use simurgh_protocol::Args;
-use simurgh_protocol::command::{Command, CommandTraits, DataCommand, Lookup};
-use simurgh_storage::{Context, effort};
+use simurgh_protocol::command::{Command, CommandTraits, Lookup};
+use simurgh_storage::{Context, Shards, effort};
 use simurgh_store::shards::{HeldShards, ShardHold};
 
 /// Whether a request needs an estimate.
@@ -83,19 +82,16 @@ impl Client {
 
 /// Runs a data command of a script, or of a transaction with a script. Returns whether it succeeded.
 #[inline]
-pub(super) fn execute_in_fiber(
-    node: &Node,
-    command: DataCommand,
-    cx: &mut Context<'_>,
-    args: &Args<'_>,
-    raw: Option<&[u8]>,
-) -> bool {
-    if cx.layout.shards > 1 && args.len() >= effort::words_least(command) && effort::is_long(command, cx, args) {
-        node.stats.long_commands.add(1);
-        note_wait(cx.shards.held());
-        return fiber::compute(|| simurgh_storage::execute(command, cx, args, raw));
+pub(super) fn execute_in_fiber(client: &mut Client, call: &HandlerCall<'_>, shards: &mut dyn Shards) -> bool {
+    let is_long = client.node.store.layout.shards > 1
+        && call.args.len() >= effort::words_least(call.command)
+        && client.with_context(shards, call.first_hash, |cx| effort::is_long(call.command, cx, call.args));
+    if is_long {
+        client.node.stats.long_commands.add(1);
+        note_wait(shards.held());
+        return fiber::compute(|| call.run(client, shards));
     }
-    simurgh_storage::execute(command, cx, args, raw)
+    call.run(client, shards)
 }
 
 /// Takes the client and its shards to a worker. The client returns through its inbox.

@@ -4,13 +4,14 @@
 //! client ─┐
 //! EXEC ───┼─> admit ─> execute ─┬─> commit ─> stream, waiting commands, caches, events, memory, counters
 //! script ─┤                     │
+//! import ─┤                     │
 //! primary ┘                     │
 //! timer, eviction ──────────────┘
 //! ```
 //!
-//! `batch` takes the shards for a client's requests and drives them along this way. `plain` is the same way for runs of
-//! ordinary data commands, with the checks made once for the run. `hold` has the one place where a request ends, and the one
-//! where a hold ends.
+//! The origins differ by their `Rules` (`client/rules.rs`). `batch` takes the shards for a client's requests and drives
+//! them along this way. `run` is the same way for runs of ordinary data commands, which `admit_run` checks together.
+//! `hold` has the one place where a request ends, and the one where a hold ends.
 
 pub mod admit;
 pub mod batch;
@@ -21,6 +22,7 @@ pub mod plugin;
 pub mod script;
 
 mod accounting;
+mod admit_run;
 mod blocking;
 mod commit;
 mod detached;
@@ -45,6 +47,7 @@ mod revocation;
 mod role_rules;
 pub mod route_wait;
 pub mod routing;
+mod run;
 mod slide;
 pub(crate) mod slot_import;
 mod slot_load;

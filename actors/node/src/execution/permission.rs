@@ -2,6 +2,7 @@
 
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
+use crate::client::rules::WriteChecks;
 use crate::execution::accounting::encoded_bytes;
 use simurgh_kernel::time;
 use simurgh_protocol::acl::{AclRequest, AclUser, Denial, DenialReason, UserLimits};
@@ -39,30 +40,21 @@ impl Client {
 
     /// Refuses what the user may not do.
     #[inline]
-    pub(super) fn check_permission(
-        &self,
-        origin: Origin,
-        command: Command,
-        args: &Args<'_>,
-    ) -> Result<(), CommandError> {
+    pub(super) fn check_permission(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
         match &self.session.identity.user {
-            Some(user) if !user.plainly_allows(command, || args.at(1)) => {
-                self.check_in_full(user, origin, command, args)
+            Some(user) if !user.plainly_allows(command, || args.at(1)) => self.check_in_full(user, command, args),
+            Some(user) => {
+                debug_assert!(self.check_in_full(user, command, args).is_ok(), "the user's quick test allows too much");
+                Ok(())
             }
-            _ => Ok(()),
+            None => Ok(()),
         }
     }
 
     #[inline(never)]
-    fn check_in_full(
-        &self,
-        user: &AclUser,
-        origin: Origin,
-        command: Command,
-        args: &Args<'_>,
-    ) -> Result<(), CommandError> {
+    fn check_in_full(&self, user: &AclUser, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
         let request = self.acl_request(command, args);
-        user.check(&request).map_err(|denial| self.denial_error(origin, denial, &request))?;
+        user.check(&request).map_err(|denial| self.denial_error(denial, &request))?;
         // Redis reports this one when SORT runs, and the rest of a transaction goes on.
         if self.queues(command) { Ok(()) } else { user.check_sort(&request) }
     }
@@ -83,7 +75,7 @@ impl Client {
     /// Answers a waiting command that has lost its permission.
     pub(super) fn refuse_waiter(&mut self, waiter: &Waiter, denial: Denial) {
         let request = self.acl_request(Command::Data(waiter.command), &waiter.args());
-        let error = self.denial_error(Origin::Client, denial, &request);
+        let error = self.denial_error(denial, &request);
         self.refuse(Lookup::Found(request.command), &error.into());
         self.record_denial(denial, &request);
     }
@@ -100,11 +92,11 @@ impl Client {
     }
 
     #[cold]
-    fn denial_error(&self, origin: Origin, denial: Denial, request: &AclRequest<'_>) -> CommandError {
-        if origin == Origin::Transaction {
+    fn denial_error(&self, denial: Denial, request: &AclRequest<'_>) -> CommandError {
+        if self.origin() == Origin::Transaction {
             return CommandError::Owned(denial.at_exec());
         }
-        let code = if origin == Origin::Script { DENIED_IN_SCRIPT } else { DENIED };
+        let code = if self.origin() == Origin::Script { DENIED_IN_SCRIPT } else { DENIED };
         CommandError::repeats(code, &denial.brief(self.user_name(), request), "")
     }
 
@@ -114,12 +106,17 @@ impl Client {
     }
 
     /// Refuses a command while the user is over a limit. A transaction or script that has begun to write runs to its end.
-    pub(super) fn check_limits(&self, origin: Origin, command: Command) -> Result<(), CommandError> {
+    pub(super) fn check_limits(&self, command: Command) -> Result<(), CommandError> {
         let Some(limits) = self.user_limits() else { return Ok(()) };
         let queued = self.session.transaction.as_ref().filter(|_| command == Command::EXEC);
         let grows =
             command.spec().flags.contains(CommandFlags::DENYOOM) || queued.is_some_and(|queued| queued.needs_memory());
-        if origin == Origin::Client || (origin == Origin::Script && !self.script.has_written) {
+        let checks_writes = match self.rules.write_checks {
+            WriteChecks::EachRequest => true,
+            WriteChecks::UntilFirstWrite => !self.script.has_written,
+            WriteChecks::AsAWhole => false,
+        };
+        if checks_writes {
             if grows {
                 limits.check_memory()?;
             } else if self.commands_run_by(command).any(|command| command.has(CommandTraits::MAY_GROW)) {
@@ -128,7 +125,7 @@ impl Client {
         }
         // Without commands such as MULTI and SELECT, the requests behind them in a pipeline would mean something else.
         let is_exempt = command.spec().categories.intersects(Categories::TRANSACTION | Categories::CONNECTION);
-        if origin == Origin::Client && !is_exempt { limits.check_rates(time::monotonic_ns()) } else { Ok(()) }
+        if self.rules.checks_requests && !is_exempt { limits.check_rates(time::monotonic_ns()) } else { Ok(()) }
     }
 
     /// Applies limits and the audit trail to a command whose reply begins at `mark`. Returns whether it still has succeeded.

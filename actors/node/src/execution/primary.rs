@@ -1,25 +1,25 @@
 //! The commands of a primary on a replica. They are admitted and executed like a client's, with all shards held. Their replies
 //! are dropped, and the change stream gets their bytes in place of their effects.
 
+use crate::client::rules::Rules;
 use crate::client::{Client, Dispatch};
 use crate::execution::eviction::make_room;
+use crate::execution::execute::Outcome;
 use crate::execution::primary_run::PrimaryCommand;
 use crate::execution::refusal::Refusal;
 use crate::node::Node;
 use crate::registry::shared::ClientShared;
-use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_protocol::Args;
-use simurgh_protocol::command::{Command, ConnectionCommand, Lookup, Origin, TableError, check_arity};
+use simurgh_protocol::command::{Command, ConnectionCommand, Lookup, TableError, check_arity};
 use simurgh_store::configuration::Live;
 use simurgh_store::shards::{HeldShards, ShardHold};
-use simurgh_store::stream::log::FsyncMode;
 use std::sync::Arc;
 use std::sync::atomic::Ordering::Relaxed;
 
 /// The session of a replica's primary.
 ///
-/// It has a client's state inside, because the primary is a client to all that observes commands: CLIENT LIST, MONITOR, SLOWLOG and
-/// the statistics. Its stream may also run scripts and wake blocked readers, which a second executor would have to do alike.
+/// Its commands run under [`Rules::PRIMARY`]. They share the state of [`Client`] with all others, because CLIENT LIST,
+/// MONITOR, SLOWLOG and the statistics show them, and because they wake blocked readers.
 pub struct PrimarySession {
     pub(super) client: Box<Client>,
 }
@@ -27,9 +27,7 @@ pub struct PrimarySession {
 impl PrimarySession {
     /// A session that goes on in `database`. `shared` is its entry in CLIENT LIST.
     pub fn new(node: Arc<Node>, shared: Arc<ClientShared>, dispatch: Dispatch, database: usize) -> Self {
-        let mut client = Box::new(Client::new(node, shared, dispatch));
-        client.session.authenticated = true;
-        client.session.is_primary = true;
+        let mut client = Box::new(Client::with_rules(node, shared, dispatch, Rules::PRIMARY));
         client.session.database = database;
         Self { client }
     }
@@ -54,27 +52,18 @@ impl PrimarySession {
         self.client.begin_batch();
         self.client.follow_slot_stats();
         make_room(&self.client.node, &self.client.live);
-        // The primary has accepted these values, whatever `proto-max-bulk-len` is here.
-        if self.client.live.storage.bulk_max < simurgh_storage::LENGTH_MAX as u64 {
-            Arc::make_mut(&mut self.client.live).storage.bulk_max = simurgh_storage::LENGTH_MAX as u64;
-        }
     }
 
     pub fn begin_hold(&mut self) {
         self.client.begin_hold();
-        self.client.effects.recording = self.client.node.store.log.mode() != FsyncMode::Off;
-        // A key exists for the primary's commands until the primary deletes it.
-        self.client.effects.shows_expired = !ReplicationMistake::ReplicaExpires.is_planted();
-        (self.client.effects.keeps_expired, self.client.effects.is_importing) = (false, false);
-        self.client.effects.rules =
-            simurgh_storage::CommandRules::new(false, self.client.live.config.max_memory_policy.is_lrm())
-                .with_engine(self.client.node.store.engine.is_some());
-        self.client.batch.executing = Some(0);
     }
 
     /// Runs one command on the general path, and returns whether it succeeded.
     pub(super) fn run_one(&mut self, held: &mut ShardHold<'_>, next: &PrimaryCommand<'_>) -> bool {
         let &PrimaryCommand { ref args, raw, found, first_hash, .. } = next;
+        if let Lookup::Found(command) = found {
+            self.client.shared.last_command.store(command.index() as u32 + 1, Relaxed);
+        }
         match self.admit(found, args) {
             Ok(command @ Command::Connection(ConnectionCommand::Multi | ConnectionCommand::Exec)) => {
                 if command == Command::EXEC {
@@ -83,7 +72,13 @@ impl PrimarySession {
                     self.client.effects.begin_transaction();
                 }
                 self.client.batch.commands += 1;
-                self.client.conclude(command, args, Some(raw), (0, true), &mut HeldShards(held));
+                self.client.conclude(
+                    command,
+                    args,
+                    Some(raw),
+                    Outcome { reply_start: 0, succeeded: true },
+                    &mut HeldShards(held),
+                );
             }
             Ok(command) => self.client.execute(command, args, Some(raw), Some(first_hash), &mut HeldShards(held)),
             Err(refusal) => self.client.refuse(found, &refusal),
@@ -106,19 +101,19 @@ impl PrimarySession {
         !has_failed
     }
 
-    fn admit(&self, found: Lookup, args: &Args<'_>) -> Result<Command, Refusal> {
+    pub(super) fn admit(&self, found: Lookup, args: &Args<'_>) -> Result<Command, Refusal> {
         let Lookup::Found(command) = found else { return Err(TableError::unknown_command(args).into()) };
-        self.client.shared.last_command.store(command.index() as u32 + 1, Relaxed);
         check_arity(command.spec(), args.len())?;
-        self.client.admit(Origin::Primary, command, args)?;
+        self.client.admit(command, args)?;
         Ok(command)
     }
 
     /// Waiting commands belong to ordinary clients: they may wait on, and they see no expired key.
     fn serve_readers(&mut self, held: &mut ShardHold<'_>) {
-        self.client.batch.executing = None;
+        self.client.rules = Rules::CLIENT;
         self.client.choose_expiry();
         self.client.serve_ready(held);
+        self.client.rules = Rules::PRIMARY;
     }
 
     #[cold]
@@ -151,7 +146,6 @@ impl PrimarySession {
     /// Commits the batch, whose bytes were `raw`.
     pub fn end_batch(&mut self, held: &mut ShardHold<'_>, raw: &[u8]) {
         self.client.effects.end_transaction();
-        self.client.batch.executing = None;
         self.client.commit_relayed(held, raw);
         self.client.end_batch();
     }

@@ -7,7 +7,7 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin, Se
 use simurgh_scripting::ScriptFlags;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::Promise;
-use std::sync::atomic::Ordering::Relaxed;
+use std::sync::atomic::Ordering::{Acquire, Relaxed};
 
 const READ_ONLY: CommandError = CommandError::Text("READONLY You can't write against a read only replica.");
 const NO_REPLICAS: CommandError = CommandError::Text("NOREPLICAS Not enough good replicas to write.");
@@ -26,6 +26,18 @@ pub(super) fn check_from_primary(command: Command) -> Result<(), CommandError> {
     } else {
         Err(CommandError::Text("ERR this command is not accepted from a primary"))
     }
+}
+
+/// Whether the node is a primary on which no rule of this file refuses a command. `admit` skips these rules then,
+/// and a run of commands asks once for all of them.
+#[inline]
+pub(super) fn is_unhindered_primary(client: &Client) -> bool {
+    let replication = &client.node.store.replication;
+    !replication.is_replica()
+        && !replication.awaits_base.load(Acquire)
+        && client.live.config.replication.replicas_min == 0
+        && !replication.hides_data.load(Relaxed)
+        && !replication.loads_async.load(Relaxed)
 }
 
 impl Client {
@@ -74,17 +86,17 @@ impl Client {
     }
 
     /// Refuses a command for which a replica's data is too old. A transaction or script is judged once, when it begins.
-    pub(super) fn check_freshness(&self, origin: Origin, command: Command) -> Result<(), CommandError> {
+    pub(super) fn check_freshness(&self, command: Command) -> Result<(), CommandError> {
         if self.is_stale() {
-            self.check_stale(origin, command)?;
+            self.check_stale(command)?;
         }
-        if origin == Origin::Client
+        if self.rules.checks_requests
             && self.lags()
             && self.commands_run_by(command).any(|command| self.uses_data(command))
         {
             return Err(self.redirect().unwrap_or(LAGGING));
         }
-        if origin == Origin::Client
+        if self.rules.checks_requests
             && !self.may_see_copy()
             && self.commands_run_by(command).any(|command| self.uses_data(command))
         {
@@ -138,12 +150,14 @@ impl Client {
 
     /// On a stale replica, refuses the commands that lack the flag `stale`. A transaction is judged as a whole.
     #[cold]
-    fn check_stale(&self, origin: Origin, command: Command) -> Result<(), CommandError> {
+    fn check_stale(&self, command: Command) -> Result<(), CommandError> {
         let mut commands = self.commands_run_by(command);
-        if origin == Origin::Transaction || commands.all(|command| command.spec().flags.contains(CommandFlags::STALE)) {
+        if self.origin() == Origin::Transaction
+            || commands.all(|command| command.spec().flags.contains(CommandFlags::STALE))
+        {
             return Ok(());
         }
-        Err(if origin == Origin::Script {
+        Err(if self.origin() == Origin::Script {
             CommandError::Text("ERR Can not execute the command on a stale replica")
         } else {
             LINK_DOWN

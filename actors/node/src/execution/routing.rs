@@ -7,13 +7,12 @@ use crate::client::Client;
 use crate::client::incoming::Prepared;
 use crate::client::state::{Asking, ScriptRules};
 use crate::execution::residence::database_after;
+use crate::execution::role_rules::is_unhindered_primary;
 use crate::execution::route_wait::RouteWait;
 use simurgh_cluster::group::{ClientRoute, EndpointType, GroupId, SlotMap};
 use simurgh_cluster::{ClusterHealth, HashSlot, RoutedRequest, RoutingError, SlotAccess, Standing};
 use simurgh_kernel::net::Address;
-use simurgh_protocol::command::{
-    Command, CommandFlags, CommandTraits, Origin, OtherDatabases, ServerCommand, each_key,
-};
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, OtherDatabases, ServerCommand, each_key};
 use simurgh_protocol::config::{ClusterConfig, ConfigKey};
 use simurgh_protocol::number::parse_i64;
 use simurgh_protocol::{Args, CommandError, ShardSet};
@@ -89,13 +88,8 @@ impl<'a> Router<'a> {
     /// its role.
     #[inline]
     pub fn plainly_served<'r>(&self, requests: &'r [Prepared], held: ShardSet) -> &'r [Prepared] {
-        let (session, node) = (&self.client.session, &self.client.node);
-        let is_only_rule = self.is_primary()
-            && !node.store.replication.awaits_base.load(Acquire)
-            && self.client.live().config.replication.replicas_min == 0
-            && session.import.is_none()
-            && session.asking == Asking::No;
-        if !is_only_rule {
+        let node = &self.client.node;
+        if !is_unhindered_primary(self.client) {
             return &[];
         }
         let is_served = |next: &&Prepared| {
@@ -111,9 +105,9 @@ impl<'a> Router<'a> {
 
     /// Whether a command may run, or be queued by MULTI. A script's keys are judged by [`Router::check_script_call`].
     #[inline(never)]
-    pub fn check(&self, origin: Origin, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
+    pub fn check(&self, command: Command, args: &Args<'_>) -> Result<(), CommandError> {
         self.check_change_of_database(command, args)?;
-        if origin == Origin::Client {
+        if self.client.rules.checks_requests {
             if !self.client.session.is_routed {
                 let mut needs_keys = false;
                 self.check_request(command, args, |_| {

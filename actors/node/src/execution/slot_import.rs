@@ -1,17 +1,23 @@
-//! The target's side of a migration. The source is a client that may write the arriving slots, and nothing else.
+//! The target's side of a migration. Under `Rules::IMPORT` the source may write the arriving slots, and nothing else.
 
 use crate::client::Client;
+use crate::client::incoming::Prepared;
 use crate::client::state::{ImportSession, Room};
 use crate::execution::residence::Residence;
 use crate::execution::routing::add_keys;
 use simurgh_cluster::HashSlot;
 use simurgh_protocol::command::{Command, OtherDatabases, Senders};
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, ShardSet};
 use simurgh_storage::cluster_slot_at;
 use simurgh_store::shards::placement::Placement;
 
 impl ImportSession {
+    /// The migration of a connection that runs under `Rules::IMPORT`.
+    pub(super) fn of(client: &Client) -> &Self {
+        client.session.import.as_ref().expect("the rules of an import come with its session")
+    }
+
     /// Whether this node still takes the migration's commands. The caller holds a shard, so the answer lasts.
     pub(crate) fn check_running(&self, client: &Client) -> Result<(), CommandError> {
         let routes = client.node.slots.routes().filter(|routes| routes.assignment.map.id == self.cluster);
@@ -25,10 +31,22 @@ impl ImportSession {
         client.check_disk().and(client.check_role())
     }
 
-    /// Whether the only key of a command lies in the arriving slots.
-    #[inline]
-    pub(super) fn covers(&self, placement: &Placement) -> bool {
-        matches!(placement, Placement::Key(key) if self.slots.contains(cluster_slot_at(key.slot.into())))
+    /// The first of these requests, as far as each changes one key of the arriving slots.
+    #[inline(never)]
+    pub(super) fn plainly_covered<'r>(
+        &self,
+        client: &Client,
+        requests: &'r [Prepared],
+        held: ShardSet,
+    ) -> &'r [Prepared] {
+        let is_covered = |next: &&Prepared| {
+            let (Some(command), Placement::Key(key)) = (next.plain, &next.placement) else { return false };
+            held.has(key.shard())
+                && self.slots.contains(cluster_slot_at(key.slot.into()))
+                && Command::Data(command).may_come_from(Senders::IMPORT)
+        };
+        let count = requests.iter().take_while(is_covered).count();
+        if count > 0 && self.check_running(client).is_ok() { &requests[..count] } else { &[] }
     }
 
     /// Takes the place of all other rules. The source has applied them, and CLUSTER SYNCSLOTS has needed a permission.

@@ -26,7 +26,7 @@ impl Client {
         match origin {
             Origin::Transaction => request.bytes_in += encoded_bytes(args) as u64,
             Origin::Script | Origin::Replay | Origin::Timer => {}
-            Origin::Client | Origin::Primary => {
+            Origin::Client | Origin::Primary | Origin::Import => {
                 let request = std::mem::take(request);
                 let Some(slot) = request.slot() else { return };
                 let opening = if command == Command::EXEC { MULTI_BYTES } else { 0 };

@@ -9,7 +9,7 @@ impl Context<'_> {
     /// Replies with a large string. It is copied unless the reply goes to a client or a script.
     #[cold]
     pub(crate) fn reply_shared(&mut self, bytes: SharedBytes) {
-        if !matches!(self.origin, Origin::Client | Origin::Transaction | Origin::Script) {
+        if !matches!(self.origin, Origin::Client | Origin::Transaction | Origin::Script | Origin::Import) {
             return self.reply.bulk(&bytes);
         }
         self.reply.bulk_shared(bytes);

@@ -61,8 +61,6 @@ pub struct HandlerSettings {
     pub packing: Packing,
     /// `notify-keyspace-events`: the enabled classes and channels.
     pub events: Class,
-    /// The commands bring slots from another node, where they have run before.
-    pub is_migrating: bool,
     /// The checks that RESTORE skips.
     pub trust: simurgh_formats::rdb::dump::Trust,
 }
@@ -105,9 +103,9 @@ impl<'a> Context<'a> {
         self.origin == Origin::Replay
     }
 
-    /// Whether the command has run before, here or on a primary. It must have the same result whatever the limits and the clock.
+    /// Whether the command has run before, here or on another node. It must have the same result whatever the limits and the clock.
     pub(crate) fn is_repeating(&self) -> bool {
-        matches!(self.origin, Origin::Replay | Origin::Primary) || self.settings.is_migrating
+        matches!(self.origin, Origin::Replay | Origin::Primary | Origin::Import)
     }
 
     /// Argument 1 as a key, hashed at most once.

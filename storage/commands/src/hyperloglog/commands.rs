@@ -5,6 +5,7 @@ use super::sketch::{OwnedSketch, Sketch, SketchEncoding, add_dense, set_cache};
 use super::{dense, place, sparse};
 use crate::context::Context;
 use simurgh_keyspace::notify::Class;
+use simurgh_protocol::command::Origin;
 use simurgh_protocol::{Args, CommandError};
 use simurgh_values::entry;
 use simurgh_values::entry::Expiry;
@@ -76,7 +77,7 @@ pub fn pfcount(cx: &mut Context<'_>, args: &Args<'_>) -> Result<(), CommandError
     }
     let count = sketch.count()?;
     // On a replica the cached count would be a write that the primary has not made. A migration's source has made it.
-    if !cx.effects.keeps_expired || cx.settings.is_migrating {
+    if !cx.effects.keeps_expired || cx.origin == Origin::Import {
         let mut entry = cx.database_of(&key).occupied(&key).expect("it was read just now");
         entry.edit_value(0, |bytes| set_cache(bytes, count));
         cx.changed(&key);

@@ -2,8 +2,9 @@
 
 use super::patch::{Patch, overlay};
 use crate::client::Client;
+use crate::execution::execute::HandlerCall;
 use simurgh_kernel::time;
-use simurgh_protocol::command::{Command, DataCommand, Lookup, Origin, Senders, check_arity, with_name};
+use simurgh_protocol::command::{Command, DataCommand, Lookup, Senders, check_arity, with_name};
 use simurgh_protocol::resp::WordBuffer;
 use simurgh_protocol::{Args, CommandError, Reply};
 use simurgh_scripting::{CallError, Host, LogLevel, PLUGIN_BYTES_MAX, PluginError, PluginHost, TypedKey};
@@ -67,9 +68,7 @@ impl<'a> CommandHost<'a> {
         let mark = self.client.reply.len();
         for (index, patch) in &self.patches {
             patch.encode(self.keys[*index], record);
-            let is_applied = self.client.with_context(self.shards, None, |cx| {
-                simurgh_storage::execute(DataCommand::PluginPatch, cx, &record.args(), None)
-            });
+            let is_applied = HandlerCall::new(DataCommand::PluginPatch, &record.args()).run(self.client, self.shards);
             debug_assert!(is_applied, "a patch was checked while it was made");
             record.clear();
         }
@@ -201,7 +200,7 @@ impl<'a> CommandHost<'a> {
         check_arity(command.spec(), args.len()).map_err(|error| CallError::Refused(error.to_string()))?;
         self.check_time()?;
         self.check_reach(command, args)?;
-        self.client.admit(Origin::Script, command, args).map_err(|error| {
+        self.client.admit(command, args).map_err(|error| {
             self.client.note_refusal(found, args, &error);
             self.client.node.stats.commands.rejected(command);
             CallError::Refused(error.to_string())

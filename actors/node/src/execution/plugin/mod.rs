@@ -7,6 +7,7 @@ mod host;
 mod patch;
 
 use crate::client::Client;
+use crate::client::rules::Rules;
 use crate::client::state::ScriptRules;
 use host::CommandHost;
 use simurgh_kernel::time;
@@ -123,8 +124,7 @@ fn run_guest(
 
 /// The state of a transaction or a script around the command, which the commands that the guest calls must not change.
 struct Nesting {
-    executing: Option<usize>,
-    is_in_script: bool,
+    outer_rules: &'static Rules,
     in_turns: bool,
     rules: ScriptRules,
     has_written: bool,
@@ -135,8 +135,7 @@ impl Nesting {
     fn begin(client: &mut Client, writes: bool) -> Self {
         let script = &mut client.script;
         let nesting = Self {
-            executing: client.batch.executing,
-            is_in_script: script.is_running,
+            outer_rules: std::mem::replace(&mut client.rules, Rules::SCRIPT),
             // A guest has its core's engine to itself, so no long command may suspend it.
             in_turns: std::mem::take(&mut script.in_turns),
             rules: script.rules,
@@ -144,9 +143,8 @@ impl Nesting {
             has_begun_transaction: !client.effects.is_in_transaction(),
         };
         // The command was admitted as a whole, so memory, disk and role refuse none of its parts.
-        (script.is_running, script.has_written) = (true, true);
+        script.has_written = true;
         script.rules = ScriptRules { reads_only: !writes, ..ScriptRules::default() };
-        client.batch.executing.get_or_insert(0);
         if nesting.has_begun_transaction {
             client.effects.begin_transaction();
         }
@@ -157,9 +155,10 @@ impl Nesting {
 
     fn end(self, client: &mut Client) {
         let script = &mut client.script;
-        (script.is_running, script.rules, script.has_written) = (self.is_in_script, self.rules, self.has_written);
+        script.rules = self.rules;
+        script.has_written = self.has_written;
         script.in_turns = self.in_turns;
-        client.batch.executing = self.executing;
+        client.rules = self.outer_rules;
         if self.has_begun_transaction {
             client.effects.end_transaction();
         }

@@ -8,9 +8,7 @@ use crate::execution::routing::{Router, ScriptSlots};
 use crate::execution::script::watchdog::ScriptWatchdog;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
-use simurgh_protocol::command::{
-    Command, CommandFlags, CommandTraits, Lookup, Naming, Origin, check_arity, lookup, with_name,
-};
+use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Lookup, Naming, check_arity, lookup, with_name};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::shared_bytes::RequestBuffer;
 use simurgh_protocol::{Args, Reply};
@@ -72,7 +70,7 @@ impl<'a> ScriptHost<'a> {
             }
         };
         check_arity(command.spec(), args.len()).map_err(|_| self.refuse(Some(command), WRONG_ARITY.into()))?;
-        let admitted = self.client.admit(Origin::Script, command, args).and_then(|()| {
+        let admitted = self.client.admit(command, args).and_then(|()| {
             Router::of(self.client).map_or(Ok(()), |router| router.check_script_call(command, args, &mut self.slot))
         });
         match admitted {

@@ -6,6 +6,7 @@ pub mod turns;
 mod watchdog;
 
 use crate::client::Client;
+use crate::client::rules::Rules;
 use crate::client::state::ScriptRules;
 use crate::execution::script::host::ScriptHost;
 use crate::execution::script::reach::needs_gate;
@@ -44,13 +45,12 @@ pub fn run_script(
     // The script's result goes to the client's buffer. Its commands use the engine's buffer.
     let mut lent = client.lend_replies();
     let reply = &mut lent.reply;
-    let (executing, database) = (client.batch.executing, client.session.database);
-    let is_one = executing.is_none() && !has(Mistake::SplitScript);
+    let database = client.session.database;
+    let outer_rules = std::mem::replace(&mut client.rules, Rules::SCRIPT);
+    let is_one = !outer_rules.is_nested && !has(Mistake::SplitScript);
     if is_one {
         client.effects.begin_transaction();
     }
-    client.batch.executing = Some(executing.unwrap_or(0));
-    let in_script = std::mem::replace(&mut client.script.is_running, true);
     let which = match run.callable {
         Callable::Script { .. } => Engines::Scripts,
         Callable::Function { .. } => Engines::Functions,
@@ -70,8 +70,8 @@ pub fn run_script(
         Ok(())
     });
     client.take_replies_back(lent);
-    client.script.is_running = in_script;
-    (client.batch.executing, client.session.database) = (executing, database);
+    client.rules = outer_rules;
+    client.session.database = database;
     if is_one {
         client.effects.end_transaction();
     }

@@ -106,7 +106,6 @@ impl PlacementFixture {
         let layout = Layout { shards: 100, databases: 3, hasher: KeyHasher::new(seed), tier: None };
         let watched = Watched { shards: Shard::all(&layout), allowed: ShardSet::EMPTY, request: String::new() };
         let settings = HandlerSettings {
-            is_migrating: false,
             access: AccessPolicy::Lru,
             bulk_max: BULK_MAX,
             memory_max: 0,
