@@ -4,7 +4,6 @@
 //! A command that changes libraries holds every shard and is logged verbatim.
 
 use super::cluster::shared_libraries;
-use super::scripting::with_words;
 use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_node::client::Client;
 use simurgh_node::execution::script::run_script;
@@ -85,7 +84,7 @@ fn key_count(args: &Args<'_>) -> Result<usize, CommandError> {
 
 fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bool) -> Result<(), CommandError> {
     // Monitors are shown the call before the commands that it causes.
-    if client.node.observers.monitors.has_any() && !client.script.is_second_run {
+    if client.node.observers.monitors.has_any() && !client.script.attempt.is_repeated() {
         let command = if is_ro { ConnectionCommand::FcallRo } else { ConnectionCommand::Fcall };
         client.show_to_monitors(Command::Connection(command), args);
     }
@@ -93,7 +92,7 @@ fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bo
     let function = found.function();
     let keys = key_count(args)?;
     let rules = client.admit_script(function.flags, is_ro)?;
-    with_words(args, |request| {
+    args.with_words(|request| {
         let callable = Callable::Function { library: &found.library, name: &function.name, request };
         run_script(client, shards, callable, request[3..].split_at(keys), rules)
     })

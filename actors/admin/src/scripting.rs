@@ -11,9 +11,6 @@ use simurgh_store::scripting::cache::digest_of;
 use simurgh_store::scripting::{Engines, with_engine};
 use std::sync::Arc;
 
-/// Up to this many words of a request need no allocation. Job queues send about twenty.
-const FEW_WORDS: usize = 24;
-
 pub(super) const NO_SCRIPT: CommandError = CommandError::Text("NOSCRIPT No matching script. Please use EVAL.");
 
 /// EVAL script numkeys \[key ...\] \[arg ...\].
@@ -80,7 +77,7 @@ fn evaluate_kept(
 /// Monitors are shown the script before its commands.
 fn show_monitors(client: &mut Client, args: &Args<'_>, is_ro: bool, is_kept: bool) {
     use simurgh_protocol::command::{Command, ConnectionCommand};
-    if client.node.observers.monitors.has_any() && !client.script.is_second_run {
+    if client.node.observers.monitors.has_any() && !client.script.attempt.is_repeated() {
         let command = match (is_kept, is_ro) {
             (false, false) => ConnectionCommand::Eval,
             (false, true) => ConnectionCommand::EvalRo,
@@ -111,13 +108,5 @@ fn run(
     is_ro: bool,
 ) -> Result<(), CommandError> {
     let rules = client.admit_script(flags, is_ro)?;
-    with_words(args, |request| run_script(client, shards, callable, request[3..].split_at(key_count), rules))
-}
-
-/// Passes the words of a request as a slice.
-pub(super) fn with_words<R>(args: &Args<'_>, with: impl FnOnce(&[&[u8]]) -> R) -> R {
-    let mut few: [&[u8]; FEW_WORDS] = [&[]; FEW_WORDS];
-    let Some(words) = few.get_mut(..args.len()) else { return with(&args.from(0).collect::<Vec<_>>()) };
-    words.iter_mut().zip(args.from(0)).for_each(|(to, word)| *to = word);
-    with(words)
+    args.with_words(|request| run_script(client, shards, callable, request[3..].split_at(key_count), rules))
 }

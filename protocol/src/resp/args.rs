@@ -4,6 +4,9 @@
 //! ranges live in one vector that is reused for every batch. Replayed log records, queued `MULTI` commands and live requests
 //! all take this shape, so a handler cannot tell them apart.
 
+/// Up to this many words of a request need no allocation in [`Args::with_words`]. Job queues send about twenty.
+const FEW_WORDS: usize = 24;
+
 /// Where an argument lies in its buffer: offset of the first byte, and length.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Range {
@@ -54,6 +57,15 @@ impl<'a> Args<'a> {
     pub fn from(&self, first: usize) -> impl ExactSizeIterator<Item = &'a [u8]> + Clone + use<'a> {
         let this = *self;
         this.ranges[first.min(this.ranges.len())..].iter().map(move |range| this.slice(*range))
+    }
+
+    /// Passes all words as a slice.
+    #[inline]
+    pub fn with_words<R>(&self, with: impl FnOnce(&[&[u8]]) -> R) -> R {
+        let mut few: [&[u8]; FEW_WORDS] = [&[]; FEW_WORDS];
+        let Some(words) = few.get_mut(..self.len()) else { return with(&self.from(0).collect::<Vec<_>>()) };
+        words.iter_mut().zip(self.from(0)).for_each(|(to, word)| *to = word);
+        with(words)
     }
 
     /// The request that begins at argument `count`, as `COMMAND GETKEYS` is shown one.

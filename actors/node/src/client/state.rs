@@ -94,8 +94,9 @@ pub struct BatchState {
     pub commands: u64,
     /// Within EXEC, the number of its commands.
     pub exec_length: Option<usize>,
-    /// While a hold serves requests of several shards, or follows a wait in the queue: the cycle counter when it began.
-    pub wide_since: Option<u64>,
+    /// The cycle counter when a hold with a time limit began. A hold has one if it serves requests of several shards, or
+    /// follows a wait in the queue.
+    pub limited_since: Option<u64>,
     /// The hold's first run of plain commands may move from shard to shard.
     pub slides: bool,
     /// The running plain commands are reads whose keys are known to be in memory.
@@ -182,14 +183,45 @@ pub struct ScriptState {
     pub rules: ScriptRules,
     pub has_written: bool,
     pub errors: ScriptErrors,
-    /// The script ended early without any effect, and has to run again with all shards, or with the gate.
-    pub restarts: bool,
-    /// The gate is all that it lacks.
-    pub lacks_gate: bool,
-    /// The next request is such a second run.
-    pub is_second_run: bool,
+    /// Whether the request has to run its script again.
+    pub attempt: ScriptAttempt,
     /// The client runs in a fiber, so a script may begin.
     pub in_turns: bool,
+}
+
+/// A script that lacks shards ends without any effect, and runs again with them.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum ScriptAttempt {
+    /// The request has not run before.
+    #[default]
+    First,
+    /// The script has just ended early.
+    Abandoned(Lack),
+    /// The request runs again.
+    Repeated(Lack),
+}
+
+/// What an abandoned script needs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Lack {
+    /// Only the scripts' gate.
+    Gate,
+    /// All shards.
+    Shards,
+}
+
+impl ScriptAttempt {
+    #[inline]
+    pub(crate) fn is_abandoned(self) -> bool {
+        matches!(self, Self::Abandoned(_))
+    }
+
+    /// Whether the request has run before, so that monitors have seen it.
+    #[must_use]
+    #[inline]
+    pub fn is_repeated(self) -> bool {
+        matches!(self, Self::Repeated(_))
+    }
 }
 
 /// The restrictions on a running script.

@@ -2,7 +2,7 @@
 
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
-use crate::client::state::{Room, Venue};
+use crate::client::state::{Lack, Room, ScriptAttempt, Venue};
 use crate::execution::eviction::{evict_awaited, make_room, make_room_for_growth, shards_to_evict_from};
 use crate::execution::long_command::run_on_worker;
 use crate::execution::plain::run_plain;
@@ -124,16 +124,16 @@ pub(super) fn run_with(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Opt
 
 /// Runs scripts for as long as the hold has their shards. Each gets only its own, so a long one leaves the rest to the caller.
 fn run_in_fibers(mut client: Box<Client>, held: &mut ShardHold<'_>) -> Option<Box<Client>> {
-    let wide_since = client.batch.wide_since;
+    let limited_since = client.batch.limited_since;
     while let Some(next) = client.incoming.peek().filter(|next| client.needs_fiber(next)) {
         let needed = client.shards_wanted(next);
         if !held.set_with_gate().covers(needed) {
             break;
         }
         let requests_left = client.incoming.waiting().len();
-        client.batch.wide_since = wide_since;
+        client.batch.limited_since = limited_since;
         client = run_in_turns(client, held, needed)?;
-        if wide_since.is_none() || !client.may_continue() || client.incoming.waiting().len() == requests_left {
+        if limited_since.is_none() || !client.may_continue() || client.incoming.waiting().len() == requests_left {
             break;
         }
     }
@@ -241,9 +241,9 @@ impl Client {
                 break;
             }
             if !self.run_request(incoming, next, &mut HeldShards(held)) {
-                if std::mem::take(&mut self.script.lacks_gate) {
+                if self.script.attempt == ScriptAttempt::Repeated(Lack::Gate) {
                     incoming.widen_next(ShardSet::GATE);
-                } else if self.script.is_second_run && self.pending.wait.is_none() {
+                } else if self.script.attempt.is_repeated() && self.pending.wait.is_none() {
                     self.node.scripting.wide.learn(&incoming.args(next), &self.node.store.layout);
                     incoming.widen_next(self.node.store.shards.all());
                 }

@@ -3,6 +3,7 @@
 use crate::client::Client;
 use crate::client::incoming::{Incoming, Prepared};
 use crate::client::rules::Expiry;
+use crate::client::state::ScriptAttempt;
 use crate::client::transaction::end_watch;
 use crate::client::wait::Wait;
 use crate::execution::accounting::Sizes;
@@ -100,8 +101,8 @@ impl Client {
                 }
             }
         }
-        self.script.is_second_run = std::mem::take(&mut self.script.restarts);
-        if self.script.is_second_run {
+        if let ScriptAttempt::Abandoned(lack) = std::mem::take(&mut self.script.attempt) {
+            self.script.attempt = ScriptAttempt::Repeated(lack);
             return false;
         }
         !self.awaits_census() && (self.pending.walking.is_none() || self.walk_on(next.found, &args, shards))
@@ -184,7 +185,7 @@ impl Client {
         {
             self.node.note_local_read(self.session.database, args.at(1), shards);
         }
-        if self.script.restarts || self.awaits_census() {
+        if self.script.attempt.is_abandoned() || self.awaits_census() {
             self.batch.commands -= 1;
         } else {
             let succeeded =

@@ -73,7 +73,7 @@ impl Client {
             self.commit_request(held, None);
         }
         self.commit(held);
-        (self.batch.wide_since, self.batch.slides) = (None, false);
+        (self.batch.limited_since, self.batch.slides) = (None, false);
         self.assert_nothing_left();
     }
 
@@ -116,7 +116,10 @@ impl Client {
         debug_assert!(self.output.pushes.are_settled(), "a push or an embargo is left over");
         debug_assert!(!self.output.is_lent, "the replies are still lent to a script");
         debug_assert!(self.origin() != Origin::Transaction, "a transaction outlasts its hold");
-        debug_assert!(self.origin() != Origin::Script && !self.script.restarts, "a script outlasts its hold");
+        debug_assert!(
+            self.origin() != Origin::Script && !self.script.attempt.is_abandoned(),
+            "a script outlasts its hold"
+        );
         debug_assert!(!self.session.durability.is_next_used, "CLIENT DURABILITY NEXT outlasts its write");
     }
 }

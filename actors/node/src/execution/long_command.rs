@@ -108,7 +108,7 @@ pub(super) fn run_on_worker(mut client: Box<Client>, held: &mut ShardHold<'_>) {
         let mut held = node.store.shards.attach(detached);
         node.last_visits.publish(&mut held);
         (client.batch.venue, client.batch.ticks) = (Venue::Away, time::ticks());
-        client.batch.wide_since = None;
+        client.batch.limited_since = None;
         client.run_held(&mut held);
         client.batch.venue = Venue::Here;
         node.last_visits.withdraw(shards);

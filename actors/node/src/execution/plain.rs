@@ -61,7 +61,7 @@ impl<'a> Pipeline<'a> {
         Self {
             incoming,
             held: held.set_with_gate(),
-            left_ns: if client.batch.wide_since.is_some() { WIDE_NS_MAX } else { u64::MAX },
+            left_ns: if client.batch.limited_since.is_some() { WIDE_NS_MAX } else { u64::MAX },
             slide: client.batch.slides.then(|| Slide::new(&client.node)),
             memory_max: client.live.config.max_memory_bytes as usize,
         }

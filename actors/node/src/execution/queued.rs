@@ -58,7 +58,7 @@ fn run_here(mut client: Box<Client>, held: &mut ShardHold<'_>) {
     let began = time::ticks();
     // The wait in the queue is not the next command's time.
     client.batch.ticks = began;
-    client.batch.wide_since = Some(began);
+    client.batch.limited_since = Some(began);
     if client.incoming.is_lent() {
         client.incoming.waits = client.incoming.waits.saturating_add(1);
     }

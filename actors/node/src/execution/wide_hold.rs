@@ -52,7 +52,7 @@ pub(super) fn shards_to_ask_for(client: &mut Client, node: &Node, needed: ShardS
     {
         return needed;
     }
-    client.batch.wide_since = Some(client.batch.ticks);
+    client.batch.limited_since = Some(client.batch.ticks);
     let later = if client.pending.walking.is_some() { node.store.shards.all() } else { client.shards_of_batch() };
     needed | (later - node.store.shards.held_for_long())
 }
@@ -86,7 +86,7 @@ impl Client {
         if is_calm && self.may_hold_widely(node) {
             if let Some(held) = &mut node.store.shards.try_hold(self.shards_of_batch()) {
                 let _guard = AbortOnUnwind::new();
-                self.batch.wide_since = Some(self.batch.ticks);
+                self.batch.limited_since = Some(self.batch.ticks);
                 return self.run_held(held);
             }
             self.batch.contention.note_collision();
@@ -123,7 +123,7 @@ impl Client {
         if !self.may_hold_widely(node) {
             return;
         }
-        self.batch.wide_since = Some(time::ticks());
+        self.batch.limited_since = Some(time::ticks());
         let waiting = self.incoming.waiting();
         if waiting[0].plain.is_some() && self.special_cases().is_empty() {
             self.batch.slides = true;
@@ -145,6 +145,6 @@ impl Client {
     /// Whether the hold may keep others waiting, and has lasted long enough.
     #[inline]
     pub(super) fn is_in_the_way(&self) -> bool {
-        self.batch.wide_since.is_some_and(|since| time::ticks_to_ns(since, self.batch.ticks) > WIDE_NS_MAX)
+        self.batch.limited_since.is_some_and(|since| time::ticks_to_ns(since, self.batch.ticks) > WIDE_NS_MAX)
     }
 }

@@ -2,7 +2,7 @@
 
 use super::cold_removal::fetch_for_removal;
 use simurgh_engines::KeyRange;
-use simurgh_kernel::{blocking, random, time};
+use simurgh_kernel::{blocking, random};
 use simurgh_node::Node;
 use simurgh_node::execution::eviction::is_eviction_off;
 use simurgh_storage::cold::{LoadError, NamedKey, SampledKey, Space};
@@ -138,15 +138,11 @@ impl EvictionRound<'_> {
     /// Evicts the share of the keys that `maxmemory-samples` gives. Evicts none if the policy allows fewer than `candidates_min`.
     async fn evict_among(&mut self, space: u64, sample: &[SampledKey], candidates_min: usize) -> Result<(), LoadError> {
         let (node, engine, live, layout) = (self.node, self.engine, self.live, &self.node.store.layout);
-        let is_by_expiry = self.policy == EvictionPolicy::VolatileTtl;
-        let terms = Eviction {
-            policy: self.policy,
-            samples: if is_by_expiry { 1 } else { live.config.max_memory_samples as usize },
-            access: live.storage.access,
-            now_ms: time::wall_ms(),
-            hasher: &layout.hasher,
-            events: live.storage.events,
-        };
+        let (mut terms, _) = node.store.eviction_terms(live, self.policy);
+        // These samples come from the index of expiries, so each of their keys is among the best.
+        if self.policy == EvictionPolicy::VolatileTtl {
+            terms.samples = 1;
+        }
         let victims = self.choose_victims(&terms, space, sample, candidates_min).await;
         let mut left: Vec<&NamedKey> = victims.iter().collect();
         let mut evict_resident = |held: &mut ShardHold<'_>, index: usize| {

@@ -4,7 +4,7 @@
 
 use super::cold_eviction::keep_size;
 use super::cold_removal::fetch_for_removal;
-use super::cron::{expire_producers_step, expire_step};
+use super::cron::{self, expire_producers_step, expire_step};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::{blocking, time};
 use simurgh_node::Node;
@@ -56,9 +56,8 @@ impl Actor for ColdTimer {
 
 fn may_expire(node: &Node, engine: &StorageEngine) -> bool {
     let (store, live) = (&node.store, node.configuration.current());
-    let is_paused = node.debug.expiry_paused.load(Relaxed) || store.pause.is_active() || live.config.import_mode;
     let is_serving = !store.loading.is_loading.load(Acquire) && !store.shutdown.is_asked();
-    is_serving && !is_paused && !store.replication.is_replica() && !engine.is_behind(&live.config)
+    is_serving && cron::may_expire(node) && !store.replication.is_replica() && !engine.is_behind(&live.config)
 }
 
 async fn expire(node: &Arc<Node>, engine: &StorageEngine) -> Result<(), LoadError> {

@@ -144,7 +144,8 @@ fn renew_census(node: &Arc<Node>, round: u64) {
     Chore { kind: ChoreKind::Census, steps: 1, step }.step_or_queue(node, index);
 }
 
-fn may_expire(node: &Node) -> bool {
+/// Whether a timer may remove expired keys now.
+pub(super) fn may_expire(node: &Node) -> bool {
     !node.debug.expiry_paused.load(Relaxed)
         && !node.store.pause.is_active()
         && !node.configuration.current().config.import_mode

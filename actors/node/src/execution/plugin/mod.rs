@@ -23,8 +23,6 @@ use std::rc::Rc;
 
 /// Each use of a value compares its key, and fuel does not pay for the length.
 const KEY_BYTES_MAX: usize = 16 << 10;
-/// Up to this many keys and arguments need no allocation.
-const FEW_WORDS: usize = 8;
 /// An instruction of Lua takes about as long as this many of WebAssembly.
 const FUEL_PER_LUA_INSTRUCTION: u64 = 4;
 /// Lua's library functions cost no fuel, so time ends a command that calls slow ones again and again.
@@ -56,16 +54,17 @@ pub fn run_plugin(
     if client.node.observers.monitors.has_any() {
         client.show_to_monitors(Command::Plugin(command), args);
     }
+    args.with_words(|request| run_on_words(client, command, &request[1..], shards))
+}
+
+/// `words` are the keys, and then the other arguments.
+fn run_on_words(
+    client: &mut Client,
+    command: PluginCommand,
+    words: &[&[u8]],
+    shards: &mut dyn Shards,
+) -> Result<(), CommandError> {
     let spec = Command::Plugin(command).spec();
-    let mut few: [&[u8]; FEW_WORDS] = [&[]; FEW_WORDS];
-    let many: Vec<&[u8]>;
-    let words = if let Some(words) = few.get_mut(..args.len() - 1) {
-        words.iter_mut().zip(args.from(1)).for_each(|(to, word)| *to = word);
-        &*words
-    } else {
-        many = args.from(1).collect();
-        &many
-    };
     let (keys, others) = words.split_at(spec.key_range.last.unsigned_abs().into());
     if keys.iter().any(|key| key.len() > KEY_BYTES_MAX)
         || words.iter().map(|word| word.len() + 1).sum::<usize>() > PLUGIN_BYTES_MAX

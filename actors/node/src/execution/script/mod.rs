@@ -7,7 +7,7 @@ mod watchdog;
 
 use crate::client::Client;
 use crate::client::rules::Rules;
-use crate::client::state::ScriptRules;
+use crate::client::state::{Lack, ScriptAttempt, ScriptRules};
 use crate::execution::script::host::ScriptHost;
 use crate::execution::script::reach::needs_gate;
 use crate::execution::script::watchdog::ScriptWatchdog;
@@ -31,8 +31,7 @@ pub fn run_script(
     rules: ScriptRules,
 ) -> Result<(), CommandError> {
     if needs_gate(client, shards.held(), callable.reach(), rules) && !shards.try_take(ShardSet::GATE) {
-        client.script.restarts = true;
-        client.script.lacks_gate = true;
+        client.script.attempt = ScriptAttempt::Abandoned(Lack::Gate);
         return Ok(());
     }
     let call = match callable {
@@ -75,8 +74,8 @@ pub fn run_script(
     if is_one {
         client.effects.end_transaction();
     }
-    client.script.restarts = restarts;
     if restarts {
+        client.script.attempt = ScriptAttempt::Abandoned(Lack::Shards);
         return Ok(());
     }
     outcome
