@@ -44,7 +44,7 @@ impl Node {
                 .as_ref()
                 .is_some_and(|link| matches!(link.stage, UpstreamStage::Sync { read: 1.., .. })),
             is_failing_over: peers.role().is_failing_over(),
-            is_loading: store.loading.is_loading.load(Relaxed) || store.replication.hides_data.load(Relaxed),
+            is_loading: store.loading.is_loading.load(Relaxed) || store.replication.old_data.is_hidden(),
             is_stopping: store.shutdown.is_asked(),
         }
     }

@@ -20,6 +20,7 @@ use simurgh_store::shards::hold_all;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::fresh_id;
 use simurgh_store::stream::log::Promise;
+use simurgh_store::stream::old_data::OldData;
 use simurgh_store::stream::peers::{Replication, UpstreamStage, seconds_since};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
@@ -32,21 +33,18 @@ struct LoadingGuard<'a>(&'a Replication);
 
 impl<'a> LoadingGuard<'a> {
     fn new(replication: &'a Replication, mode: DisklessLoad, is_same_history: bool) -> Self {
-        match mode {
-            DisklessLoad::Serve => {}
-            DisklessLoad::Swap if is_same_history => replication.loads_async.store(true, Relaxed),
-            DisklessLoad::Swap | DisklessLoad::Hide | DisklessLoad::Flush => {
-                replication.hides_data.store(true, Relaxed)
-            }
-        }
+        replication.old_data.set(match mode {
+            DisklessLoad::Serve => OldData::Served,
+            DisklessLoad::Swap if is_same_history => OldData::Restricted,
+            DisklessLoad::Swap | DisklessLoad::Hide | DisklessLoad::Flush => OldData::Hidden,
+        });
         Self(replication)
     }
 }
 
 impl Drop for LoadingGuard<'_> {
     fn drop(&mut self) {
-        self.0.loads_async.store(false, Relaxed);
-        self.0.hides_data.store(false, Relaxed);
+        self.0.old_data.set(OldData::Served);
     }
 }
 

@@ -14,7 +14,7 @@ fn eta_seconds(elapsed_s: u64, read: u64, total: u64) -> u64 {
 
 pub(super) fn persistence(source: &mut InfoSource<'_>, lines: &mut Lines) {
     let (node, live) = (source.node, source.node.configuration.current());
-    let is_loading = node.store.loading.is_loading.load(Acquire) || node.store.replication.hides_data.load(Acquire);
+    let is_loading = node.store.loading.is_loading.load(Acquire) || node.store.replication.old_data.is_hidden();
     lines.field("loading", u8::from(is_loading));
     lines.field("async_loading", u8::from(!is_loading && node.store.replication.peers().is_receiving_snapshot()));
     let state = node.store.persistence.state();

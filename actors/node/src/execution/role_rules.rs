@@ -7,6 +7,7 @@ use simurgh_protocol::command::{Command, CommandFlags, CommandTraits, Origin, Se
 use simurgh_scripting::ScriptFlags;
 use simurgh_store::stream::commitment::CopyState;
 use simurgh_store::stream::log::Promise;
+use simurgh_store::stream::old_data::OldData;
 use std::sync::atomic::Ordering::{Acquire, Relaxed};
 
 const READ_ONLY: CommandError = CommandError::Text("READONLY You can't write against a read only replica.");
@@ -36,8 +37,7 @@ pub(super) fn is_unhindered_primary(client: &Client) -> bool {
     !replication.is_replica()
         && !replication.awaits_base.load(Acquire)
         && client.live.config.replication.replicas_min == 0
-        && !replication.hides_data.load(Relaxed)
-        && !replication.loads_async.load(Relaxed)
+        && replication.old_data.get() == OldData::Served
 }
 
 impl Client {
@@ -124,11 +124,9 @@ impl Client {
 
     /// Whether `repl-diskless-load` refuses the command until the primary's snapshot is loaded.
     pub(super) fn must_await_snapshot(&self, command: Command) -> bool {
-        let replication = &self.node.store.replication;
-        let flags = || self.commands_run_by(command).map(|command| command.spec().flags);
-        replication.hides_data.load(Relaxed) && flags().any(|flags| !flags.contains(CommandFlags::LOADING))
-            || replication.loads_async.load(Relaxed)
-                && flags().any(|flags| flags.contains(CommandFlags::NO_ASYNC_LOADING))
+        let old_data = self.node.store.replication.old_data.get();
+        old_data != OldData::Served
+            && self.commands_run_by(command).any(|command| old_data.refuses(command.spec().flags))
     }
 
     /// Whether `replica-max-lag-ms` refuses reads now.

@@ -28,6 +28,7 @@ pub mod idle_sockets;
 pub mod log;
 pub mod mirror;
 mod naming;
+pub mod old_data;
 pub mod peers;
 pub mod role_messages;
 mod subscribers;

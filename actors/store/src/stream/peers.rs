@@ -2,6 +2,7 @@
 
 use super::drain::Drain;
 use super::idle_sockets::IdleSockets;
+use super::old_data::SharedOldData;
 use super::role_messages::RoleHandle;
 use simurgh_cluster::replication::{IncrementIndex, MemberClaim, ReplicaProfile};
 use simurgh_cluster::role::{Role, RoleAction, RoleEvent};
@@ -197,10 +198,8 @@ pub struct Replication {
     pub awaits_base: AtomicBool,
     /// `repl-diskless-load` has dropped the data for a snapshot that is not loaded yet. The files still have that data.
     pub is_flushed: AtomicBool,
-    /// While a snapshot loads, clients get LOADING for commands that lack the flag `loading`.
-    pub hides_data: AtomicBool,
-    /// The same for commands that have the flag `no_async_loading`.
-    pub loads_async: AtomicBool,
+    /// What clients get while a snapshot loads.
+    pub old_data: SharedOldData,
     pub drain: Drain,
     /// A GETACK follows every offset below this.
     pub(crate) asked_at: AtomicU64,
