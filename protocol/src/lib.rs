@@ -10,7 +10,7 @@ pub mod errors;
 pub mod glob;
 pub mod knobs;
 pub mod long_double;
-mod mistakes;
+pub mod mistakes;
 pub mod number;
 pub mod quoted;
 pub mod resp;

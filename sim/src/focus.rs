@@ -2,8 +2,8 @@
 //! to find. A regression seed keeps the parts that its story needs, however the drawing of options changes.
 
 use simurgh_kernel::net::faults::Faults as NetworkFaults;
-use simurgh_kernel::rehearsal::{Mistake as Node, ReplicationMistake};
 use simurgh_protocol::config::ConfigKey;
+use simurgh_protocol::mistakes::{NodeMistake as Node, ReplicationMistake};
 
 use crate::disk::DiskFaults;
 use crate::options::{Busy, Crash, Director, DurabilityMode, Scenario, TimelineOptions, ToyMistake as Toy};

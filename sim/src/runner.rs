@@ -76,7 +76,7 @@ pub fn one(seed: u64, plan: &CampaignPlan, print: bool, picture: Option<PathBuf>
         println!("knobs: {}", rehearsal::knobs::draw(seed));
     }
     match scenario {
-        Scenario::Mutant(mistake) => rehearsal::plant(options.is_planted.then_some(mistake)),
+        Scenario::Mutant(mistake) if options.is_planted => mistake.plant(),
         Scenario::Leaking(leak) => rehearsal::leak(leak),
         Scenario::Replication(Some(mistake)) if options.is_planted => mistake.plant(),
         Scenario::Group(Some(mistake)) if options.is_planted => mistake.plant(),

@@ -3,10 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
-use simurgh_cluster::group::GroupMistake;
-use simurgh_cluster::migration::MigrationMistake;
 use simurgh_kernel::rehearsal;
-use simurgh_storage::cold::EngineMistake;
+use simurgh_protocol::mistakes::{EngineMistake, GroupMistake, MigrationMistake, NodeMistake, ReplicationMistake};
 
 /// The kind of server under test.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -16,7 +14,7 @@ pub enum Scenario {
     /// Whole nodes, under the swarm alone.
     Swarm,
     /// A node with one planted mistake, which the judges must find.
-    Mutant(rehearsal::Mistake),
+    Mutant(NodeMistake),
     /// A node that makes a mistake with its files, which the judges must find.
     Flawed(Flaw),
     /// A node that the real world gets into, which comparing two runs of a seed must show.
@@ -26,7 +24,7 @@ pub enum Scenario {
     /// The toy, with one planted mistake that the judges must find.
     Canary(ToyMistake),
     /// Several nodes that replicate, with or without a planted mistake.
-    Replication(Option<rehearsal::ReplicationMistake>),
+    Replication(Option<ReplicationMistake>),
     /// Nodes that elect their primary, with or without a planted mistake.
     Group(Option<GroupMistake>),
     /// Groups that move slots, with or without a planted mistake.
@@ -101,7 +99,7 @@ pub const MISTAKES: [(ToyMistake, &str); 11] = [
 impl Scenario {
     /// Every scenario with a mistake in replication.
     pub fn with_replication_mistakes() -> impl Iterator<Item = Self> {
-        rehearsal::ReplicationMistake::ALL.iter().map(|(mistake, _)| Self::Replication(Some(*mistake)))
+        ReplicationMistake::ALL.iter().map(|(mistake, _)| Self::Replication(Some(*mistake)))
     }
 
     /// Every scenario with a mistake in a group.
@@ -121,7 +119,7 @@ impl Scenario {
 
     /// Every scenario with a planted mistake.
     pub fn with_mistakes() -> impl Iterator<Item = Self> {
-        let mutants = rehearsal::Mistake::ALL.iter().map(|(mistake, _)| Self::Mutant(*mistake));
+        let mutants = NodeMistake::ALL.iter().map(|(mistake, _)| Self::Mutant(*mistake));
         let flawed = FLAWS.iter().map(|(flaw, _)| Self::Flawed(*flaw));
         mutants.chain(flawed).chain(MISTAKES.iter().map(|(mistake, _)| Self::Canary(*mistake)))
     }
@@ -173,30 +171,17 @@ impl fmt::Display for Scenario {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Node => f.write_str("node"),
-            Self::Replication(mistake) => {
-                match rehearsal::ReplicationMistake::ALL.iter().find(|(known, _)| Some(*known) == *mistake) {
-                    Some((_, name)) => write!(f, "replication-{name}"),
-                    None => f.write_str("replication"),
-                }
-            }
-            Self::Group(mistake) => match GroupMistake::ALL.iter().find(|(known, _)| Some(*known) == *mistake) {
-                Some((_, name)) => write!(f, "group-{name}"),
-                None => f.write_str("group"),
-            },
-            Self::Cluster(mistake) => match MigrationMistake::ALL.iter().find(|(known, _)| Some(*known) == *mistake) {
-                Some((_, name)) => write!(f, "cluster-{name}"),
-                None => f.write_str("cluster"),
-            },
-            Self::Engine(mistake) => match EngineMistake::ALL.iter().find(|(known, _)| Some(*known) == *mistake) {
-                Some((_, name)) => write!(f, "engine-{name}"),
-                None => f.write_str("engine"),
-            },
+            Self::Replication(None) => f.write_str("replication"),
+            Self::Replication(Some(mistake)) => write!(f, "replication-{}", mistake.name()),
+            Self::Group(None) => f.write_str("group"),
+            Self::Group(Some(mistake)) => write!(f, "group-{}", mistake.name()),
+            Self::Cluster(None) => f.write_str("cluster"),
+            Self::Cluster(Some(mistake)) => write!(f, "cluster-{}", mistake.name()),
+            Self::Engine(None) => f.write_str("engine"),
+            Self::Engine(Some(mistake)) => write!(f, "engine-{}", mistake.name()),
             Self::Swarm => f.write_str("swarm"),
             Self::Toy => f.write_str("toy"),
-            Self::Mutant(mistake) => {
-                let named = rehearsal::Mistake::ALL.iter().find(|(known, _)| known == mistake);
-                write!(f, "mutant-{}", named.map_or("", |(_, name)| name))
-            }
+            Self::Mutant(mistake) => write!(f, "mutant-{}", mistake.name()),
             Self::Flawed(flaw) => {
                 let named = FLAWS.iter().find(|(known, _)| known == flaw);
                 write!(f, "flawed-{}", named.map_or("", |(_, name)| name))

@@ -4,13 +4,12 @@
 //! A command that changes libraries holds every shard and is logged verbatim.
 
 use super::cluster::shared_libraries;
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_node::client::Client;
 use simurgh_node::execution::script::run_script;
 use simurgh_protocol::command::replies::help as write_help;
 use simurgh_protocol::command::{Command, ConnectionCommand};
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::{Args, CommandError, Reply};
+use simurgh_protocol::{Args, CommandError, Reply, planted};
 use simurgh_scripting::{Callable, Function, Library};
 use simurgh_storage::Shards;
 use simurgh_store::scripting::functions::{Libraries, LoadRules, LoadTimeLimit, register};
@@ -100,9 +99,7 @@ fn call(client: &mut Client, args: &Args<'_>, shards: &mut dyn Shards, is_ro: bo
 
 /// Notes a change of the libraries, which is logged as it was sent.
 fn changed(client: &mut Client, args: &Args<'_>) {
-    if has(Mistake::UnloggedLibrary) {
-        return;
-    }
+    planted!(UnloggedLibrary, return);
     let database = client.session.database;
     let effects = &mut client.effects;
     effects.begin();

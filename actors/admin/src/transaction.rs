@@ -5,13 +5,12 @@
 
 use super::group::order_with_reply;
 use simurgh_cluster::group::Order;
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_node::client::Client;
 use simurgh_node::client::rules::Rules;
 use simurgh_node::client::transaction::{Transaction, end_watch};
 use simurgh_node::client::wait::OrderReply;
 use simurgh_protocol::command::Lookup;
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_storage::Shards;
 use simurgh_storage::cold::Need;
 
@@ -78,7 +77,8 @@ fn watch_failed(client: &mut Client, shards: &mut dyn Shards) -> bool {
     }
     client.session.watch.keys = keys;
     client.session.database = selected;
-    is_unknown || (client.session.watch.flag.is_set() && !has(Mistake::MissedWatch))
+    planted!(MissedWatch, return is_unknown);
+    is_unknown || client.session.watch.flag.is_set()
 }
 
 /// EXEC.

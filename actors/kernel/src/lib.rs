@@ -22,7 +22,7 @@
 //! | [`signal`] | requests to end, from outside |
 //! | [`disk`] | directories, whole files, and the log's append-only file |
 //! | [`actor`] | supervised actors (ractor) |
-//! | [`rehearsal`] | what simulated timelines plant in the node and count in it |
+//! | [`rehearsal`] | what simulated timelines count and observe in the node |
 
 pub mod actor;
 pub mod blocking;

@@ -1,161 +1,12 @@
-//! Hooks for the simulator. Planted *mistakes* prove that its judges find bugs. *Points* mark code that a campaign must
-//! reach.
+//! Hooks for the simulator. *Points* mark code that a campaign must reach, and a node *testifies* facts to a judge.
 //!
-//! Only the simulator's build can plant a mistake; everywhere else [`has`] is a constant `false` and its branch is not compiled.
+//! The planted mistakes are in [`simurgh_protocol::mistakes`].
 
-mod replication;
-
-pub use replication::ReplicationMistake;
 pub use simurgh_protocol::knobs;
+pub use simurgh_protocol::mistakes::{NodeMistake as Mistake, ReplicationMistake};
 
 /// Instructions in one slice of a simulated script. Short slices give as many turns as long ones, for less processor time.
 pub const SLICE: u32 = 2000;
-
-/// A mistake that can be planted in the node. Search for its name to find its effect.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Mistake {
-    /// Replies do not wait for the log.
-    EarlyReply,
-    /// A read does not wait for the write that it saw.
-    UnheldRead,
-    /// Records that queued during a sync are announced as synced.
-    EndAnnounced,
-    /// A failed sync is taken for a good one.
-    SyncErrorIgnored,
-    /// A group that could not be written is given up, and its replies leave.
-    WriteErrorIgnored,
-    /// Seals mark unsynced groups as synced.
-    FalseVouching,
-    /// Records that are queued at a shutdown are not written.
-    ForgottenLastGroup,
-    /// Two records of the log change places.
-    SwappedRecords,
-    /// A transaction's records are logged without MULTI and EXEC.
-    SplitTransaction,
-    /// A torn tail is kept, and new records follow it.
-    TailKept,
-    /// Recovery cuts one byte too many, which loses the last record.
-    TailCutTooFar,
-    /// Recovery treats bytes in the kernel's cache as durable.
-    Unsettled,
-    /// Replay restarts each time to live.
-    RelativeTimeToLive,
-    /// Replay drops times to live, so expired keys return.
-    ForgottenTimeToLive,
-    /// EXEC ignores changes to watched keys.
-    MissedWatch,
-    /// A client that queued at a shard now and then does not come back.
-    LostWakeUp,
-    /// The newest waiter for a key is served first.
-    Overtaking,
-    /// A blocked client is never asked to retry.
-    ForgottenRetry,
-    /// A blocked client gets its item before the pop is safe.
-    HastyServing,
-    /// Replies that still wait are given to the next connection with the buffers.
-    MixedReplies,
-    /// A slow reader's replies are made without end.
-    UnboundedOutput,
-    /// A push is dropped now and then.
-    LostPush,
-    /// A script's changes are logged without MULTI and EXEC.
-    SplitScript,
-    /// A script lets go of its shards between two of its changes.
-    EarlyRelease,
-    /// A script that has changed data begins again for want of a shard.
-    RepeatedScript,
-    /// A script is killed although it has changed data.
-    KilledWriter,
-    /// A script in the middle of its changes is ended by a shutdown.
-    HalfAtShutdown,
-    /// Libraries of functions are not logged.
-    UnloggedLibrary,
-    /// A reply that read several shards waits for the log position of the first one only.
-    FirstShardOnly,
-    /// The new file of a rewrite does not select the database again.
-    ForgottenSelect,
-    /// A rewrite from before `appendonly no` counts as the first base of the next `appendonly yes`.
-    StaleRewrite,
-    /// Recovery continues another server's files with a start line that the next start refuses.
-    ForeignStartLine,
-    /// An orderly stop does not wait for the first base after `appendonly yes`.
-    StopWithoutBase,
-    /// WAITAOF answers 1 before the first base is on the disk.
-    EarlyWaitAof,
-    /// Messages and keyspace events do not wait for the log.
-    EarlyPush,
-    /// A restore to a moment that the files do not cover gives later data.
-    LateRestore,
-    /// A start with `appendonly yes` loads old append-only files although the snapshot is newer.
-    StaleLogWins,
-    /// A step of SCAN that expires an awaited key leaves the key in the list of ready keys.
-    ReadyKeysLeft,
-    /// A script hides the replies that wait, so a refusal inside it miscounts them.
-    ScriptHidesOutput,
-    /// A hold keeps expired keys after the pause that asked for it has ended.
-    StalePause,
-    /// A batch's writes get the durability that holds at the end of the batch.
-    LatePromise,
-    /// A command that waited does not count as its client's last write.
-    UnfinishedWaiter,
-    /// CLIENT UNPAUSE lets writes through during a stop.
-    StopUsesPause,
-    /// The queue of a snapshot counts as data, and so evicts keys.
-    SnapshotEvicts,
-    /// The half-loaded copy of a full sync counts as data, and so evicts keys after a promotion.
-    CopyEvicts,
-}
-
-impl Mistake {
-    /// Each with the word that names it.
-    pub const ALL: [(Self, &'static str); 45] = [
-        (Self::EarlyReply, "early-reply"),
-        (Self::UnheldRead, "unheld-read"),
-        (Self::EndAnnounced, "end-announced"),
-        (Self::SyncErrorIgnored, "sync-error-ignored"),
-        (Self::WriteErrorIgnored, "write-error-ignored"),
-        (Self::FalseVouching, "false-vouching"),
-        (Self::ForgottenLastGroup, "forgotten-last-group"),
-        (Self::SwappedRecords, "swapped-records"),
-        (Self::SplitTransaction, "split-transaction"),
-        (Self::TailKept, "tail-kept"),
-        (Self::TailCutTooFar, "tail-cut-too-far"),
-        (Self::Unsettled, "unsettled"),
-        (Self::RelativeTimeToLive, "relative-ttl"),
-        (Self::ForgottenTimeToLive, "forgotten-ttl"),
-        (Self::MissedWatch, "missed-watch"),
-        (Self::LostWakeUp, "lost-wake-up"),
-        (Self::Overtaking, "overtaking"),
-        (Self::ForgottenRetry, "forgotten-retry"),
-        (Self::HastyServing, "hasty-serving"),
-        (Self::MixedReplies, "mixed-replies"),
-        (Self::UnboundedOutput, "unbounded-output"),
-        (Self::LostPush, "lost-push"),
-        (Self::SplitScript, "split-script"),
-        (Self::EarlyRelease, "early-release"),
-        (Self::RepeatedScript, "repeated-script"),
-        (Self::KilledWriter, "killed-writer"),
-        (Self::HalfAtShutdown, "half-at-shutdown"),
-        (Self::UnloggedLibrary, "unlogged-library"),
-        (Self::FirstShardOnly, "first-shard-only"),
-        (Self::ForgottenSelect, "forgotten-select"),
-        (Self::StaleRewrite, "stale-rewrite"),
-        (Self::ForeignStartLine, "foreign-start-line"),
-        (Self::StopWithoutBase, "stop-without-base"),
-        (Self::EarlyWaitAof, "early-waitaof"),
-        (Self::EarlyPush, "early-push"),
-        (Self::LateRestore, "late-restore"),
-        (Self::StaleLogWins, "stale-log-wins"),
-        (Self::ReadyKeysLeft, "ready-keys-left"),
-        (Self::ScriptHidesOutput, "script-hides-output"),
-        (Self::StalePause, "stale-pause"),
-        (Self::LatePromise, "late-promise"),
-        (Self::UnfinishedWaiter, "unfinished-waiter"),
-        (Self::StopUsesPause, "stop-uses-pause"),
-        (Self::SnapshotEvicts, "snapshot-evicts"),
-        (Self::CopyEvicts, "copy-evicts"),
-    ];
-}
 
 /// A place in the node's code that is not reached on every day.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -168,11 +19,11 @@ pub enum Point {
     SyncErrorInGroupCommit,
     /// The log refused writes, and took them again.
     Refusal,
-    /// A job queued at a busy actor.
+    /// A job queued at a busy shard.
     Queued,
-    /// A task waited in the queue for actors.
+    /// A task waited in the queue for shards.
     QueuedTask,
-    /// A waiter left its actors to others during a long hold.
+    /// A waiter left its shards to others during a long hold.
     GaveWay,
     /// A queued client took its shards to its own core.
     SentHome,
@@ -192,7 +43,7 @@ pub enum Point {
     ScriptAgain,
     /// A script that had changed data waited for a shard that it had not named.
     ScriptWait,
-    /// An actor was taken from the waiter that it was reserved for.
+    /// A shard was taken from the waiter that it was reserved for.
     ReservedTaken,
     /// A long command ran on a worker thread.
     LongCommand,
@@ -285,14 +136,13 @@ mod mode {
     thread_local! {
         static JUDGE: RefCell<Option<Judge>> = const { RefCell::new(None) };
         static LEAKING: Cell<Option<Leak>> = const { Cell::new(None) };
-        static PLANTED: Cell<Option<Mistake>> = const { Cell::new(None) };
         static REACHED: RefCell<BTreeMap<Point, u64>> = const { RefCell::new(BTreeMap::new()) };
     }
 
     /// Whether the mistake is planted in this timeline.
     #[must_use]
     pub fn has(mistake: Mistake) -> bool {
-        PLANTED.get() == Some(mistake)
+        mistake.is_planted()
     }
 
     /// Whether this is a simulated timeline, where limits that are for large things hold for small ones.
@@ -314,11 +164,6 @@ mod mode {
     /// Sets the judge of [`testify`]. For the simulator alone.
     pub fn set_judge(judge: impl FnMut(&dyn Any) + 'static) {
         JUDGE.set(Some(Box::new(judge)));
-    }
-
-    /// Plants a mistake, or none. For the simulator alone.
-    pub fn plant(mistake: Option<Mistake>) {
-        PLANTED.set(mistake);
     }
 
     /// Lets the real world in. For the simulator alone.

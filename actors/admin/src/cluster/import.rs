@@ -1,14 +1,14 @@
 //! CLUSTER SYNCSLOTS, which the source of a migration sends to the target's primary.
 
 use super::view;
-use simurgh_cluster::migration::{MARK_REPLY, MigrationMistake};
+use simurgh_cluster::migration::MARK_REPLY;
 use simurgh_kernel::rehearsal;
 use simurgh_node::client::Client;
 use simurgh_node::client::rules::Rules;
 use simurgh_node::client::state::ImportSession;
 use simurgh_protocol::command::{Command, ServerCommand};
 use simurgh_protocol::number::parse_i64;
-use simurgh_protocol::{Args, CommandError};
+use simurgh_protocol::{Args, CommandError, planted};
 use simurgh_storage::Shards;
 use simurgh_store::facts::GroupFact;
 use simurgh_store::stream::log::Promise;
@@ -53,7 +53,9 @@ fn begin(client: &mut Client, cluster: u64, number: u64, shards: &mut dyn Shards
     {
         return Err(NOT_READY);
     }
-    if client.node.store.keys_in(shards, &migration.slots) > 0 && !MigrationMistake::LeftoversKept.is_planted() {
+    let keys = client.node.store.keys_in(shards, &migration.slots);
+    planted!(LeftoversKept, let keys = 0);
+    if keys > 0 {
         return Err(CommandError::Text(
             "ERR the target has keys in these slots. See redis-cli --cluster fix, or CLUSTER FLUSHSLOT",
         ));
@@ -89,8 +91,7 @@ fn mark(client: &mut Client, is_last: bool, shards: &mut dyn Shards) -> Result<(
             position: head.file_position,
         });
     }
-    if !MigrationMistake::MarkBeforeCommit.is_planted() {
-        client.hold_from(start, head.file_position, Promise::Quorum);
-    }
+    planted!(MarkBeforeCommit, return Ok(()));
+    client.hold_from(start, head.file_position, Promise::Quorum);
     Ok(())
 }

@@ -5,8 +5,8 @@
 use crate::registry::Clients;
 use crate::registry::limits::output_limit;
 use crate::registry::shared::ClientShared;
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_protocol::config::{Config, OutputLimit};
+use simurgh_protocol::planted;
 use simurgh_protocol::resp::Protocol;
 use simurgh_store::stream::embargo::Embargo;
 use std::sync::Arc;
@@ -64,9 +64,7 @@ impl Clients {
         if receiver.close_asap.load(Relaxed) {
             return;
         }
-        if has(Mistake::LostPush) && receiver.commands.load(Relaxed) % 8 == 7 {
-            return;
-        }
+        planted!(LostPush if receiver.commands.load(Relaxed) % 8 == 7, return);
         let waiting = receiver.inbox.push(push) as u64 + receiver.output.load(Relaxed);
         let hard_bytes = limit_of(config, receiver).hard_bytes;
         if hard_bytes > 0 && waiting > hard_bytes {

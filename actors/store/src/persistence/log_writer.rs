@@ -28,9 +28,9 @@ use crate::stream::log::{FsyncMode, LogCut, RecordGroup};
 use simurgh_kernel::actor::{Actor, ActorProcessingErr, ActorRef};
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::disk::{Done, Failure, LogFile, Sync};
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::sync::Mutex;
 use simurgh_kernel::time;
+use simurgh_protocol::planted;
 use simurgh_storage::aof::mark::ends_with_mark;
 use simurgh_storage::aof::room;
 use simurgh_storage::aof::seal::Sealer;
@@ -205,9 +205,7 @@ impl AofWriter {
         let RecordGroup { group, position, cut } = self.store.log.take(std::mem::take(&mut self.spare));
         // Read afterwards, so that a record made under `always` is synced.
         let mode = self.store.log.mode();
-        if is_last && has(Mistake::ForgottenLastGroup) {
-            return false;
-        }
+        planted!(ForgottenLastGroup if is_last, return false);
         let is_cut = cut.is_some();
         self.cut = cut;
         let did = self.store(group, position, mode, is_last || is_cut || !stage.has_file()).await;
@@ -307,7 +305,8 @@ impl AofWriter {
         self.store.log.note_disk(nanos, self.core.is_some());
         self.last_group_ns = began_ns + nanos;
         self.tell_latency(nanos, has_records, mode, sync);
-        if sync == Sync::Data || has(Mistake::FalseVouching) {
+        planted!(FalseVouching, let sync = Sync::Data);
+        if sync == Sync::Data {
             self.synced = position;
             self.last_sync_ns = time::monotonic_ns();
         }

@@ -3,10 +3,10 @@
 use super::{PendingSnapshot, SnapshotError, SnapshotJob};
 use crate::persistence::Store;
 use simurgh_kernel::disk::{LogFile, Sync};
-use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::sync::mpsc;
 use simurgh_kernel::time;
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::planted;
 use simurgh_storage::aof::whole::FileChecksum;
 use simurgh_storage::rdb::write::{RdbOrigin, Replicated};
 use simurgh_storage::snapshot::{RdbDialect, SnapshotFile, SnapshotHeader, SnapshotPiece};
@@ -132,7 +132,8 @@ fn write_header(store: &Store, begun: &PendingSnapshot, out: &mut Vec<u8>) -> Sn
     let mut origin = describe(store, &live.config.names.advertised_version);
     origin.is_aof_base = begun.active.job == SnapshotJob::Rewrite;
     let head = &begun.stream;
-    let database = if ReplicationMistake::NoSelectAfterCut.is_planted() { 0 } else { head.database };
+    let database = head.database;
+    planted!(NoSelectAfterCut, let database = 0);
     // Otherwise the offset may not count every change, and two snapshots at one offset may have different data.
     let is_counted = begun.is_replicated || begun.position.is_some() || begun.active.job == SnapshotJob::FullSync;
     let database = is_counted.then_some(database);

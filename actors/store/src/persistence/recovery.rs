@@ -25,8 +25,9 @@ use crate::persistence::{AofLocation, ManifestInstalled, Store, announce_manifes
 use crate::stream::{StreamStart, fresh_id};
 use adopt::BaseSource;
 use simurgh_kernel::disk::{Disk, LogFile, Sync};
-use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
+use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::{random, time};
+use simurgh_protocol::planted;
 use simurgh_storage::Shard;
 use simurgh_storage::aof::lineage::Lineage;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, manifest_name};
@@ -146,9 +147,11 @@ async fn cut(disk: &dyn Disk, path: &str, end: &AofEnd) -> Result<(), RecoveryEr
             tracing::warn!("the bytes that were cut are kept in {kept}: delete it if no data is missing");
         }
     }
-    if Some(end.keep) < length_of(disk, path).await? && !has(Mistake::TailKept) {
-        let too_far = u64::from(has(Mistake::TailCutTooFar));
-        disk.truncate(path, end.keep.saturating_sub(too_far)).await.map_err(disk_error(path))?;
+    let length = end.keep;
+    if Some(length) < length_of(disk, path).await? {
+        planted!(TailKept, return Ok(()));
+        planted!(TailCutTooFar, let length = length.saturating_sub(1));
+        disk.truncate(path, length).await.map_err(disk_error(path))?;
     }
     Ok(())
 }
@@ -259,10 +262,12 @@ async fn open(
         let path = place.path(&last.name);
         let mut file = disk.append(&path).await.map_err(disk_error(&path))?;
         disk.sync_directory(folder).await.map_err(disk_error(folder))?;
-        if let Some(end) = end.filter(|_| !has(Mistake::Unsettled)) {
+        planted!(Unsettled, let end = None);
+        if let Some(end) = end {
             settle(disk, &mut file, &path, &end).await?;
         }
-        if follows_foreign && file.length() == 0 && !has(Mistake::ForeignStartLine) {
+        planted!(ForeignStartLine, let follows_foreign = false);
+        if follows_foreign && file.length() == 0 {
             // A start line at the very front claims to continue the increment before, which may be empty.
             let mut select = Vec::new();
             record::encode(&mut select, [&b"SELECT"[..], b"0"]);

@@ -20,8 +20,8 @@ use super::{PendingSnapshot, SnapshotError, SnapshotOutcome, SnapshotTarget};
 use crate::persistence::Store;
 use crate::persistence::recovery::RecoveryError;
 use crate::stream::log::{AofEvent, NextIncrement};
+use simurgh_protocol::planted;
 use simurgh_storage::aof::manifest::{BaseFormat, Manifest, ManifestFile, temporary_name};
-use simurgh_storage::cold::EngineMistake;
 use simurgh_storage::snapshot::SnapshotFormat;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -91,9 +91,7 @@ async fn rebase(
     replace(&mut manifest, base, switched.as_ref())
         .ok_or_else(|| failed(&place.prefix, "a manifest cannot hold this name; change appendfilename"))?;
     if let Some(checkpoint) = checkpoint {
-        if EngineMistake::IncrementsDroppedEarly.is_planted() {
-            install_manifest(store.disk.as_ref(), place, &manifest).await;
-        }
+        planted!(IncrementsDroppedEarly, install_manifest(store.disk.as_ref(), place, &manifest).await);
         checkpoint.store_batch(&manifest, begun).await?;
     }
     // The first increment keeps its temporary name until its base is stored. After a crash, `rebuild-manifest` would otherwise

@@ -1,14 +1,14 @@
 //! What SHUTDOWN and signals write before the node may stop: the append-only file's first base, and the final snapshot.
 
 use super::{AofLocation, SnapshotJob};
-use crate::control::pause::{Paused, WriteFence};
+use crate::control::pause::WriteFence;
 use crate::persistence::Store;
 use crate::shards::{HeldShards, hold_all};
 use crate::stream::log::AofStage;
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::signal::Signal;
 use simurgh_kernel::time;
 use simurgh_protocol::config::ConfigKey;
+use simurgh_protocol::planted;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -108,9 +108,10 @@ impl Store {
 
     async fn base_before_stop(&self) -> bool {
         // After a sync on a full disk the old files hold all but the last writes, so the stop is not refused.
-        if !self.log.stage().lacks_base() || self.log.is_stalled() || has(Mistake::StopWithoutBase) {
+        if !self.log.stage().lacks_base() || self.log.is_stalled() {
             return true;
         }
+        planted!(StopWithoutBase, return true);
         let _alone = self.persistence.stopping.lock().await;
         let folder = AofLocation::of(self).folder;
         tracing::info!("Finishing the first base of the append-only file in {folder} before exiting");
@@ -124,16 +125,19 @@ impl Store {
         is_finished
     }
 
-    /// Holds back writes and saves a snapshot. If that fails, writes go on and the result is false.
+    fn fence_writes(&self) {
+        planted!(StopUsesPause, {
+            return self.pause.begin(crate::control::pause::Paused::Writes, i64::MAX, time::wall_ms());
+        });
+        self.pause.raise_fence(WriteFence::FinalSnapshot);
+    }
+
+    /// Holds back writes and saves a snapshot. If that fails, writes go on and it returns false.
     pub async fn save_before_stop(&self) -> bool {
         let _alone = self.persistence.stopping.lock().await;
         let name = self.configuration.current().config.names.db_file_name.clone();
         tracing::info!("Saving the final snapshot to {name} before exiting");
-        if has(Mistake::StopUsesPause) {
-            self.pause.begin(Paused::Writes, i64::MAX, time::wall_ms());
-        } else {
-            self.pause.raise_fence(WriteFence::FinalSnapshot);
-        }
+        self.fence_writes();
         let ended = loop {
             self.cancel_snapshot(SnapshotJob::Save);
             self.cancel_snapshot(SnapshotJob::FullSync);
@@ -147,9 +151,7 @@ impl Store {
         };
         let is_saved = matches!(ended.await, Ok(Ok(())));
         if !is_saved {
-            if has(Mistake::StopUsesPause) {
-                self.pause.end();
-            }
+            planted!(StopUsesPause, self.pause.end());
             // Another stop may have saved its snapshot before this one failed.
             if !self.shutdown.is_asked() {
                 self.pause.lift_fence(WriteFence::FinalSnapshot);

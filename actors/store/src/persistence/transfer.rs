@@ -6,10 +6,8 @@ use super::{PendingSnapshot, SnapshotError, SnapshotJob, SnapshotOutcome, Store}
 use crate::shards::ShardHold;
 use crate::stream::StreamHead;
 use crate::stream::log::AofStage;
-use simurgh_cluster::group::GroupMistake;
-use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::sync::oneshot;
-use simurgh_protocol::SlotSet;
+use simurgh_protocol::{SlotSet, planted};
 use simurgh_storage::aof::lineage::ReplicationId;
 use simurgh_storage::rdb::write::RdbWriter;
 use simurgh_storage::snapshot::{RdbDialect, SnapshotPlan};
@@ -90,8 +88,9 @@ impl Store {
         id: ReplicationId,
         offset: u64,
     ) {
-        let keeps_file = ReplicationMistake::StaleFile.is_planted() || GroupMistake::GapAfterSnapshot.is_planted();
-        if self.log.stage() != AofStage::Off && !keeps_file {
+        let needs_new_base = self.log.stage() != AofStage::Off;
+        planted!(StaleFile | GapAfterSnapshot, let needs_new_base = false);
+        if needs_new_base {
             let _peers = self.replication.peers();
             self.disable_aof();
             self.enable_aof();

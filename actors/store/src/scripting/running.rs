@@ -2,9 +2,8 @@
 //!
 //! Shorter scripts are never registered.
 
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
-use simurgh_protocol::{CommandError, ShardSet};
+use simurgh_protocol::{CommandError, ShardSet, planted};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 
@@ -185,11 +184,15 @@ impl LongScripts {
                 if failure == NotKilled::NotBusy && script.is_slow() {
                     failure = NotKilled::OtherKind(script.kind());
                 }
-            } else if !script.decide(ScriptFate::Killed) && !has(Mistake::KilledWriter) {
-                failure = NotKilled::HasWritten;
-            } else {
+                continue;
+            }
+            let is_killed = script.decide(ScriptFate::Killed);
+            planted!(KilledWriter, let is_killed = true);
+            if is_killed {
                 script.is_killed.store(true, Ordering::Release);
                 has_killed = true;
+            } else {
+                failure = NotKilled::HasWritten;
             }
         }
         if has_killed { Ok(()) } else { Err(failure) }

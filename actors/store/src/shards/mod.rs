@@ -15,9 +15,8 @@ pub mod transient;
 
 use simurgh_kernel::core::AbortOnUnwind;
 use simurgh_kernel::mailbox::{Held, Job, Mailboxes};
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
-use simurgh_protocol::ShardSet;
+use simurgh_protocol::{ShardSet, planted};
 use simurgh_storage::{Shard, ShardStep, Shards};
 use std::any::Any;
 use std::marker::PhantomData;
@@ -95,9 +94,7 @@ impl Shards for HeldShards<'_, '_> {
     }
 
     fn try_take(&mut self, wanted: ShardSet) -> bool {
-        if wanted.is_empty() && has(Mistake::EarlyRelease) {
-            self.0.let_go();
-        }
+        planted!(EarlyRelease if wanted.is_empty(), self.0.let_go());
         // Only one hold at a time has the gate, so its loans cannot starve a waiter.
         (wanted - self.held()).iter().all(|index| self.0.try_take_soon(index))
             || (self.0.has(ShardSet::GATE_INDEX) && self.0.try_borrow(wanted))

@@ -3,7 +3,7 @@
 //! This memory lies in many buffers on many threads, so no sum of it is exact enough to subtract. The gauge therefore asks only
 //! whether there is any. The sums are estimates for INFO, and they stand in for the allocator in the simulator.
 
-use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_protocol::planted;
 use simurgh_storage::snapshot::SnapshotPlan;
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
@@ -116,8 +116,10 @@ impl TransientMemory {
         let snapshot_bytes: usize = plans.map(|plan| plan.held_bytes() as usize + PIECE_BYTES).sum();
         let copy_bytes: usize = holders.copies.iter().map(LoadingCopy::bytes).sum();
         let discarded_bytes = self.discarded_bytes.load(Relaxed);
-        let has_snapshot = !holders.snapshots.is_empty() && !has(Mistake::SnapshotEvicts);
-        let has_copy = !holders.copies.is_empty() && !has(Mistake::CopyEvicts);
+        let has_snapshot = !holders.snapshots.is_empty();
+        planted!(SnapshotEvicts, let has_snapshot = false);
+        let has_copy = !holders.copies.is_empty();
+        planted!(CopyEvicts, let has_copy = false);
         TransientUsage {
             is_held: has_snapshot || has_copy || discarded_bytes > 0,
             bytes: snapshot_bytes + copy_bytes + discarded_bytes,

@@ -12,11 +12,11 @@ use super::mirror::StreamMirror;
 use super::naming::StreamNaming;
 use super::subscribers::{BacklogLimits, StreamSubscription, Subscribers};
 use crossbeam_utils::CachePadded;
-use simurgh_cluster::group::{EpochStart, GroupMistake};
+use simurgh_cluster::group::EpochStart;
 use simurgh_cluster::replication::StreamInsertions;
 use simurgh_kernel::random;
-use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_protocol::command::Renames;
+use simurgh_protocol::planted;
 use simurgh_protocol::resp::encode_command;
 use simurgh_storage::Effects;
 use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
@@ -110,6 +110,12 @@ impl StreamState {
     #[inline]
     fn has_selected(&self, database: usize) -> bool {
         !self.must_select && self.head.database == database as u32
+    }
+
+    /// Makes the next command name its database, for a reader that begins here.
+    fn select_again(&mut self) {
+        planted!(NoSelectAfterCut, return);
+        self.must_select = true;
     }
 
     /// Adds SELECT, after the MULTI that `run` may begin with. Returns the rest of `run`.
@@ -314,9 +320,7 @@ impl ChangeStream {
         if state.is_relay || !state.subscribers.has_backlog() {
             return;
         }
-        if ReplicationMistake::AnnotationInStream.is_planted() {
-            state.push(b"#TS:1\r\n");
-        }
+        planted!(AnnotationInStream, state.push(b"#TS:1\r\n"));
         if let Some(database) = database.filter(|&database| !state.has_selected(database)) {
             state.select(database, &[]);
         }
@@ -339,9 +343,9 @@ impl ChangeStream {
     /// be several ids behind, because it learns where each ends.
     pub fn subscribe(&self, id: &ReplicationId, offset: u64, is_member: bool) -> Option<StreamSubscription<'_>> {
         let mut state = self.state();
-        let is_endless = ReplicationMistake::EndlessSecondId.is_planted() || GroupMistake::PartedLogKept.is_planted();
-        let is_shared = state.head.lineage.contains(id, if is_endless { 0 } else { offset })
-            || (is_member && state.ancestry.contains(id, offset));
+        let is_in_lineage = state.head.lineage.contains(id, offset);
+        planted!(EndlessSecondId | PartedLogKept, let is_in_lineage = state.head.lineage.contains(id, 0));
+        let is_shared = is_in_lineage || (is_member && state.ancestry.contains(id, offset));
         let cursor = is_shared.then(|| state.subscribers.add(offset))??;
         state.is_id_unused = false;
         Some(StreamSubscription::new(self, cursor, state.head))
@@ -362,10 +366,11 @@ impl ChangeStream {
             state.branch(Lineage::new(fresh_id()));
             self.start_backlog(&mut state);
         }
-        if state.head.offset == 0 && !allows_zero && !state.is_relay && !ReplicationMistake::ZeroOffset.is_planted() {
+        planted!(ZeroOffset, let allows_zero = true);
+        if state.head.offset == 0 && !allows_zero && !state.is_relay {
             state.push_command(&[b"PING"]);
         }
-        state.must_select |= !ReplicationMistake::NoSelectAfterCut.is_planted();
+        state.select_again();
         state.is_id_unused = false;
         log.note_mark(state.mark());
         let head = state.head;
@@ -392,9 +397,8 @@ impl ChangeStream {
         let mut state = self.state();
         (state.is_relay, state.must_select) = (false, true);
         self.note_source(&mut state);
-        if !ReplicationMistake::PromotionKeepsId.is_planted() {
-            state.rename(fresh_id());
-        }
+        planted!(PromotionKeepsId, return);
+        state.rename(fresh_id());
     }
 
     /// The primary continues the stream under `id`.

@@ -5,10 +5,11 @@
 
 use super::log::{AofLog, AofStage, Promise};
 use crate::facts::GroupFact;
-use simurgh_cluster::group::{EpochStart, GroupMistake, LogEnd, NodeId, Quorum};
+use simurgh_cluster::group::{EpochStart, LogEnd, NodeId, Quorum};
 use simurgh_cluster::replication::MemberClaim;
 use simurgh_kernel::rehearsal;
 use simurgh_kernel::sync::Notify;
+use simurgh_protocol::planted;
 use std::sync::atomic::Ordering::{Acquire, Release, SeqCst};
 use std::sync::atomic::{AtomicBool, AtomicU8, AtomicU64};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -154,7 +155,8 @@ impl Commitment {
     /// The log writer has announced its positions.
     pub fn note_own_sync(&self, log: &AofLog, core: Option<usize>) {
         // The position is read first: it also moves while there is no file, but a base that is installed later covers it.
-        let position = if GroupMistake::PrimaryCountsBuffer.is_planted() { u64::MAX - 1 } else { log.synced() };
+        let position = log.synced();
+        planted!(PrimaryCountsBuffer, let position = u64::MAX - 1);
         if log.stage() == AofStage::On {
             self.count(log, core, |_| true, |quorum| quorum.note_own_sync(position));
         }
@@ -174,7 +176,8 @@ impl Commitment {
 
     /// The round that confirms a read which has just run. Its answers prove that no later epoch had begun by then.
     pub fn ask_round(&self, log: &AofLog) -> u64 {
-        let round = self.sent_round.load(SeqCst) + u64::from(!GroupMistake::RoundReused.is_planted());
+        let round = self.sent_round.load(SeqCst) + 1;
+        planted!(RoundReused, let round = round - 1);
         if self.asked_round.fetch_max(round, SeqCst) < round {
             let wakers = self.leadership().as_mut().map(|leadership| std::mem::take(&mut leadership.wakers));
             wakers.into_iter().flatten().for_each(Waker::wake);

@@ -5,7 +5,8 @@
 
 use super::change_stream::{ChangeStream, StreamHead, StreamState};
 use super::log::AofLog;
-use simurgh_cluster::group::{EpochStart, GroupId, GroupMistake, LogPlace};
+use simurgh_cluster::group::{EpochStart, GroupId, LogPlace};
+use simurgh_protocol::planted;
 use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
 
 fn id_of(start: EpochStart) -> ReplicationId {
@@ -69,6 +70,7 @@ impl ChangeStream {
     }
 
     /// On a member that continues its stream: notes which of the primary's `ids` are still to come. All shards are held.
+    #[allow(unused_variables, reason = "only a planted mistake uses `log`")]
     pub fn expect_epochs(&self, log: &AofLog, group: GroupId, ids: impl Iterator<Item = ReplicationId>) {
         let mut state = self.state();
         let own = state.head.place().filter(|place| place.group == group).map_or(0, |place| place.end.epoch);
@@ -76,9 +78,9 @@ impl ChangeStream {
         let mut later: Vec<_> = starts.filter(|start| start.group == group && start.epoch > own).collect();
         later.sort_by_key(|start| start.epoch);
         state.later_epochs = later.into();
-        if GroupMistake::EpochAheadOfData.is_planted() {
+        planted!(EpochAheadOfData, {
             state.enter_epochs_before(u64::MAX);
             log.note_mark(state.mark());
-        }
+        });
     }
 }

@@ -24,8 +24,8 @@ pub use stage::AofStage;
 use crate::stream::backoff::Backoff;
 use buffer::AofBuffer;
 use crossbeam_utils::CachePadded;
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::sync::{Notify, oneshot};
+use simurgh_protocol::planted;
 use simurgh_storage::Effects;
 use simurgh_storage::aof::mark::StreamMark;
 use simurgh_storage::aof::seal::TIME_UNKNOWN;
@@ -377,13 +377,13 @@ impl AofLog {
 
     /// Notes that everything before `position` is synced. The next announcement wakes the waiting connections.
     pub(crate) fn note_synced(&self, position: u64) {
-        let position = if has(Mistake::EndAnnounced) { self.end() } else { position };
+        planted!(EndAnnounced, let position = self.end());
         self.synced.fetch_max(position, Ordering::AcqRel);
     }
 
     /// Announces that everything before `position` is safe. `core` is the caller's, if it runs on one.
     pub fn announce(&self, position: u64, core: Option<usize>) {
-        let position = if has(Mistake::EndAnnounced) { self.end() } else { position };
+        planted!(EndAnnounced, let position = self.end());
         self.safe.fetch_max(position, Ordering::AcqRel);
         self.attempted.fetch_max(position, Ordering::AcqRel);
         self.wake_waiting(core);

@@ -6,10 +6,10 @@ use super::old_data::SharedOldData;
 use super::role_messages::RoleHandle;
 use simurgh_cluster::replication::{IncrementIndex, MemberClaim, ReplicaProfile};
 use simurgh_cluster::role::{Role, RoleAction, RoleEvent};
-use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_kernel::sync::Notify;
 use simurgh_kernel::time;
 use simurgh_protocol::config::HostPort;
+use simurgh_protocol::planted;
 use simurgh_storage::aof::lineage::ReplicationId;
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
@@ -166,7 +166,7 @@ impl ReplicationPeers {
 
     /// How many replicas have applied the stream up to `offset`, or have it `on_disk`.
     pub fn holding(&self, offset: u64, on_disk: bool) -> i64 {
-        let offset = if ReplicationMistake::WaitCountsLagging.is_planted() { 0 } else { offset };
+        planted!(WaitCountsLagging, let offset = 0);
         let reached = self.online().filter_map(|replica| if on_disk { replica.synced } else { Some(replica.applied) });
         // A replica at 0 may have acknowledged nothing. The GETACK of a wait takes it past 0.
         reached.filter(|&reached| reached >= offset.max(1)).count() as i64

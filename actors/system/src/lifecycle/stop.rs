@@ -2,9 +2,9 @@
 
 use simurgh_kernel::core::Core;
 use simurgh_kernel::disk::DirectoryLock;
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
 use simurgh_node::Node;
+use simurgh_protocol::planted;
 use simurgh_store::persistence::log_writer::SharedAofWriter;
 use simurgh_store::stream::log::AofStage;
 use std::pin::pin;
@@ -53,13 +53,16 @@ impl Running {
         while !self.node.clients.is_empty() && time::monotonic_ns() < patience {
             time::sleep(Duration::from_millis(1)).await;
         }
-        if !self.node.store.shutdown.forced.load(Ordering::Acquire) && !has(Mistake::StopWithoutBase) {
+        let is_forced = self.node.store.shutdown.forced.load(Ordering::Acquire);
+        planted!(StopWithoutBase, let is_forced = true);
+        if !is_forced {
             self.finish_late_base().await;
         }
         self.node.store.shutdown.connections_gone.store(true, Ordering::Release);
         self.node.store.log.writer.notify_one();
         self.node.store.persistence.log_closed.notified().await;
-        let is_kept = self.report() || has(Mistake::StopWithoutBase);
+        let is_kept = self.report();
+        planted!(StopWithoutBase, let is_kept = true);
         if let Some(trail) = &self.node.audit {
             trail.close().await;
         }

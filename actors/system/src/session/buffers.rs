@@ -1,10 +1,10 @@
 //! Each core's pool of connection buffers. A connection borrows them only while it has requests or replies, so idle
 //! connections hold none.
 
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_node::client::Client;
 use simurgh_node::client::incoming::LentIncoming;
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::planted;
 use std::cell::RefCell;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -53,7 +53,8 @@ pub(crate) fn take_buffers_back(client: &mut Client) {
         return client.publish_input();
     }
     let is_given_back = !client.node.debug.keeps_reply_buffers.load(Relaxed);
-    let are_free = (client.reply.is_empty() && is_given_back) || has(Mistake::MixedReplies);
+    let are_free = client.reply.is_empty() && is_given_back;
+    planted!(MixedReplies, let are_free = true);
     let replies = if are_free { std::mem::take(client.reply.buffer()) } else { Vec::new() };
     let buffers = Buffers { incoming: std::mem::take(&mut client.incoming), replies };
     client.publish_input();

@@ -1,9 +1,10 @@
 //! The keys that have changed since a cut, in the order of their hashes.
 
 use super::values::facts_of;
-use super::{Backlog, ColdKeys, EngineMistake, Stub};
+use super::{Backlog, ColdKeys, Stub};
 use simurgh_formats::engine::head::{KeyFacts, data_bytes};
 use simurgh_formats::engine::journal;
+use simurgh_protocol::planted;
 use simurgh_values::entry::EntryRef;
 use simurgh_values::primitives::key_hash::Key;
 use std::collections::BTreeMap;
@@ -105,7 +106,8 @@ impl ColdKeys {
     pub fn note_change(&mut self, hash: u64, entry: EntryRef<'_>) {
         let key = Key { bytes: entry.key(), hash };
         self.list(&key, Some(entry), entry.memory());
-        if !self.large.is_empty() && self.journaling != Some(hash) && !EngineMistake::JournalWithGap.is_planted() {
+        if !self.large.is_empty() && self.journaling != Some(hash) {
+            planted!(JournalWithGap, return);
             self.large.remove(key.bytes);
         }
     }
@@ -117,20 +119,24 @@ impl ColdKeys {
 
     /// Notes that an entry is about to be added under a key that is known to be absent.
     pub fn note_insertion(&mut self, key: &Key<'_>, entry: EntryRef<'_>) {
-        debug_assert!(self.is_known_absent(key) || EngineMistake::is_any_planted(), "a cold key is overwritten unseen");
+        self.assert_absent(key);
         self.has_stubs |= Stub::of(entry).is_some();
         self.absent.remove(&key.hash);
         self.fetching.remove(&key.hash);
         self.list(key, None, entry.memory());
     }
 
+    fn assert_absent(&self, key: &Key<'_>) {
+        planted!(AnyEngineMistake, return);
+        debug_assert!(self.is_known_absent(key), "a cold key is overwritten unseen");
+    }
+
     /// Lists the key at its first change since the cut. The running checkpoint first gets the `old` entry.
     fn list(&mut self, key: &Key<'_>, old: Option<EntryRef<'_>>, memory: usize) {
         let Err(place) = self.changed.find(key) else { return };
-        if self.frozen.unencoded > 0
-            && !EngineMistake::ValueFromAfterCut.is_planted()
-            && let Ok(frozen) = self.frozen.find(key)
-        {
+        let is_encoding = self.frozen.unencoded > 0;
+        planted!(ValueFromAfterCut, let is_encoding = false);
+        if is_encoding && let Ok(frozen) = self.frozen.find(key) {
             self.encode(frozen, old);
         }
         let before = old.map_or(Before::Absent, |entry| match entry.string() {

@@ -8,7 +8,7 @@
 
 use super::changes::{Before, ChangePlace, ChangeSet};
 use super::values::with_head;
-use super::{ColdKeys, EngineMistake, LargeValue, Root, Space, Tier};
+use super::{ColdKeys, LargeValue, Root, Space, Tier};
 use crate::database::Database;
 use crate::shard::{Layout, Shard, Shards};
 use bytes::Bytes;
@@ -18,6 +18,7 @@ use simurgh_formats::engine::head::{Head, KeyFacts, Parts};
 use simurgh_formats::engine::keys;
 use simurgh_formats::rdb::value::write_value;
 use simurgh_protocol::knobs::Knob;
+use simurgh_protocol::planted;
 use simurgh_values::entry::EntryRef;
 use simurgh_values::primitives::key_hash::{Key, SLOTS};
 use std::collections::BTreeMap;
@@ -163,6 +164,7 @@ impl Database {
 /// Freezes the changed keys of all shards, which are held. Returns the space of each database that has one.
 ///
 /// `former` are the spaces of the last checkpoint.
+#[allow(unused_variables, reason = "only a planted mistake uses `former`")]
 pub fn cut(shards: &mut dyn Shards, layout: &Layout, former: &BTreeMap<usize, u64>) -> BTreeMap<usize, Arc<Space>> {
     let Some(tier) = &layout.tier else { return BTreeMap::new() };
     let mut used: BTreeMap<usize, Option<Arc<Space>>> = BTreeMap::new();
@@ -173,12 +175,14 @@ pub fn cut(shards: &mut dyn Shards, layout: &Layout, former: &BTreeMap<usize, u6
             }
         }
     }
-    let new_space = |number: usize| {
-        let reused = former.get(&number).filter(|_| EngineMistake::SpaceReused.is_planted());
-        tier.open_space(reused.copied().unwrap_or_else(|| tier.new_id()))
-    };
+    let new_space = || tier.open_space(tier.new_id());
+    planted!(SpaceReused, {
+        for (number, space) in &mut used {
+            space.get_or_insert_with(|| former.get(number).map_or_else(new_space, |id| tier.open_space(*id)));
+        }
+    });
     let spaces: BTreeMap<_, _> =
-        used.into_iter().map(|(number, space)| (number, space.unwrap_or_else(|| new_space(number)))).collect();
+        used.into_iter().map(|(number, space)| (number, space.unwrap_or_else(new_space))).collect();
     for index in 0..layout.shards {
         for (number, space) in &spaces {
             let Some(cold) = &mut shards.shard(index).database_mut(*number).cold else { continue };
@@ -234,14 +238,15 @@ impl Shard {
             let Some(cold) = &mut self.database_mut(number).cold else { continue };
             cold.encoded.clear();
             let frozen = std::mem::take(&mut cold.frozen);
-            if !is_stored && !EngineMistake::FailedCheckpointReleased.is_planted() {
+            planted!(FailedCheckpointReleased, let is_stored = true);
+            if !is_stored {
                 cold.thaw(frozen);
                 continue;
             }
-            if EngineMistake::ChangedMarkedClean.is_planted() {
+            planted!(ChangedMarkedClean, {
                 cold.changed.changes.retain(|place, _| !frozen.changes.contains_key(place));
                 cold.changed.unencoded = cold.changed.changes.len();
-            }
+            });
             lists.push(frozen);
         }
         lists

@@ -4,13 +4,14 @@
 //! the tables writes only the former. This writes the latter afterwards, with no shard held, while checkpoints go on.
 
 use super::values::head_of_stub;
-use super::{ChangedKeys, EngineMistake, ScanPlace, Stub, Tier};
+use super::{ChangedKeys, ScanPlace, Stub, Tier};
 use crate::database::Database;
 use crate::shard::{Layout, Shards};
 use crate::snapshot::{SnapshotPiece, SnapshotPlan, covers, write_entry};
 use simurgh_engines::{Error, KeyRange, View};
 use simurgh_formats::engine::head::Head;
 use simurgh_formats::engine::keys;
+use simurgh_protocol::planted;
 use simurgh_values::primitives::key_hash::Key;
 use std::sync::Arc;
 
@@ -40,8 +41,8 @@ struct ExportPart {
 impl ExportPart {
     fn begin(database: &mut Database, number: usize, plan: &SnapshotPlan) -> Option<Self> {
         let (cold, space) = (database.cold.as_ref()?, database.space()?.id);
-        let is_stale = EngineMistake::SnapshotOfOldValue.is_planted();
-        let changed = Arc::new(if is_stale { ChangedKeys::default() } else { cold.changed_keys() });
+        let changed = Arc::new(cold.changed_keys());
+        planted!(SnapshotOfOldValue, let changed = Arc::new(ChangedKeys::default()));
         let candidates = changed.iter().filter(|key| cold.has_stubs && covers(plan, key.slot()));
         let stubs = candidates.filter_map(|key| {
             let entry = database.get(&key)?;

@@ -2,12 +2,13 @@
 //!
 //! A step merges a range of heads with the changed keys of that range, and memory wins. It reads with its shard held.
 
-use super::{ColdKeys, EngineMistake, LoadError, Stub};
+use super::{ColdKeys, LoadError, Stub};
 use crate::cold::values::head_of_stub;
 use crate::database::Database;
 use simurgh_engines::{Error, Record, View};
 use simurgh_formats::engine::head::Head;
 use simurgh_formats::engine::keys;
+use simurgh_protocol::planted;
 use simurgh_values::entry::EntryRef;
 use simurgh_values::primitives::key_hash::{Key, SLOTS, slot_of};
 use std::ops::RangeInclusive;
@@ -177,7 +178,9 @@ impl Database {
         for record in records.iter().take_while(|record| hashes.contains(&hash_of(record))) {
             let (hash, head) = Head::of_record(record)?;
             let key = Key { bytes: head.key, hash };
-            if !cold.is_dirty(&key) || (EngineMistake::DeletedKeyListed.is_planted() && self.get(&key).is_none()) {
+            let is_dirty = cold.is_dirty(&key);
+            planted!(DeletedKeyListed if self.get(&key).is_none(), let is_dirty = false);
+            if !is_dirty {
                 with(&*view, Walked::Stored(hash, head))?;
             }
         }

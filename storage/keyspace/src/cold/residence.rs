@@ -4,7 +4,7 @@
 //! once, so its shard waits for the disk.
 
 use super::values::{Value, facts_of, head_of_stub};
-use super::{ColdKeys, EngineMistake, LargeValue, Stub, Tier};
+use super::{ColdKeys, LargeValue, Stub, Tier};
 use crate::database::Database;
 use crate::discarded::Discarded;
 use crate::key_sizes::is_bin;
@@ -15,7 +15,7 @@ use simurgh_engines::{Error, View};
 use simurgh_formats::engine::counts::{KeyCounts, wrong_counts};
 use simurgh_formats::engine::head::{Head, KeyFacts, Parts};
 use simurgh_formats::engine::{damaged, keys};
-use simurgh_protocol::CommandError;
+use simurgh_protocol::{CommandError, planted};
 use simurgh_values::entry::{Entry, EntryRef};
 use simurgh_values::primitives::key_hash::Key;
 use simurgh_values::primitives::random::Random;
@@ -124,15 +124,13 @@ impl Fetch {
     fn finish(self, view: &dyn View, record: Result<Option<Bytes>, Error>) -> Fetched {
         self.tier.cold_reads.fetch_add(1, Relaxed);
         let head_bytes = record.iter().flatten().map(Bytes::len).sum();
-        let mut found = match record {
+        let found = match record {
             Ok(record) => record.map(|record| self.build(view, &record)).transpose(),
             Err(error) => Err(error.into()),
         };
         if let Err(LoadError::Engine(_)) = found {
             self.tier.read_errors.fetch_add(1, Relaxed);
-            if EngineMistake::FailedReadAbsent.is_planted() {
-                found = Ok(None);
-            }
+            planted!(FailedReadAbsent, return Fetched { fetch: self, found: Ok(None), head_bytes });
         }
         Fetched { fetch: self, found, head_bytes }
     }
@@ -176,11 +174,22 @@ impl Fetched {
 }
 
 impl ColdKeys {
-    /// Whether a key without an entry does not exist.
+    /// For a key that is not in memory: true if it is known not to exist, so the engine need not be read.
     pub(super) fn is_known_absent(&self, key: &Key<'_>) -> bool {
-        self.len_of_slot(key.slot()) == 0
-            || self.absent.get(&key.hash).is_some_and(|bytes| **bytes == *key.bytes)
-            || (self.is_dirty(key) && !EngineMistake::DeletionForgotten.is_planted())
+        let is_not_stored =
+            self.len_of_slot(key.slot()) == 0 || self.absent.get(&key.hash).is_some_and(|bytes| **bytes == *key.bytes);
+        planted!(DeletionForgotten, return is_not_stored);
+        is_not_stored || self.is_dirty(key)
+    }
+
+    /// Ends the fetch that has `ticket`. Returns false if the key no longer waits for that fetch.
+    fn end_fetch(&mut self, key: &Key<'_>, ticket: u64) -> bool {
+        let is_awaited = self.fetching.get(&key.hash).is_some_and(|it| it.1 == ticket);
+        if is_awaited {
+            self.fetching.remove(&key.hash);
+        }
+        planted!(LateFetchInstalled, return true);
+        is_awaited
     }
 
     fn is_pinned(&self, key: &[u8]) -> bool {
@@ -266,9 +275,8 @@ impl Database {
     /// Loads a key that a lookup has missed, although its command did not name it. The lookup has no way to report an error.
     #[cold]
     pub(crate) fn load_missed(&mut self, key: &Key<'_>) {
-        if !EngineMistake::UndeclaredKeySkipped.is_planted()
-            && let Err(error) = self.load(key, Need::ValueAtAnySize)
-        {
+        planted!(UndeclaredKeySkipped, return);
+        if let Err(error) = self.load(key, Need::ValueAtAnySize) {
             panic!("the server stops in the middle of a command, which must not take a key for absent: {error}");
         }
     }
@@ -279,11 +287,12 @@ impl Database {
         let resident = self.get(&key).map(|entry| (Stub::of(entry), entry.expires_at(), entry.access()));
         let Some(cold) = &mut self.cold else { return Ok(()) };
         let stub_state = match (fetch.source, resident) {
-            (Source::Key { ticket }, None) if cold.fetching.get(&key.hash).is_some_and(|it| it.1 == ticket) => {
-                cold.fetching.remove(&key.hash);
+            (Source::Key { ticket }, None) => {
+                if !cold.end_fetch(&key, ticket) {
+                    return Ok(());
+                }
                 None
             }
-            (Source::Key { .. }, None) if EngineMistake::LateFetchInstalled.is_planted() => None,
             (Source::Stub { parts, .. }, Some((Some(stub), expires_at, access))) if stub.parts == parts => {
                 Some((expires_at, access))
             }

@@ -4,8 +4,8 @@
 //! the old one, even after an orderly stop: the folder may be an old copy, or that of a former replica.
 
 use crate::stream::{StreamStart, fresh_id};
-use simurgh_kernel::rehearsal::ReplicationMistake;
 use simurgh_protocol::number::parse_i64;
+use simurgh_protocol::planted;
 use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
 use simurgh_storage::aof::manifest::Manifest;
 use simurgh_storage::aof::mark::{SealedMark, StreamMark};
@@ -67,8 +67,8 @@ impl StreamOrigin {
         let SealedMark { mark, position: marked, backlog } =
             known.filter(|known| is_ours && known.position <= position).unwrap_or_default();
         if let Some(id) = mark.id().filter(|_| marked == position && !self.has_unmarked_records) {
-            let new_id = if ReplicationMistake::ReusedId.is_planted() { id } else { fresh_id() };
-            return StreamStart { lineage: Lineage::after(new_id, id, mark.offset), mark, backlog };
+            planted!(ReusedId, return StreamStart { lineage: Lineage::after(id, id, mark.offset), mark, backlog });
+            return StreamStart { lineage: Lineage::after(fresh_id(), id, mark.offset), mark, backlog };
         }
         let offset_at = |position: u64| mark.offset.saturating_add(position).saturating_sub(marked);
         let lineage = match manifest.lineage.filter(|_| is_ours) {

@@ -8,15 +8,13 @@ use super::worker::{BatchedKey, BatchedRecord, LoadBatch, LoadWorker, WorkerMess
 use super::{LoadContext, RecoveryError};
 use crate::shards::placement::place;
 use simurgh_kernel::core::{Core, abort_on_panic};
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::sync::{mpsc, oneshot};
 use simurgh_protocol::command::{Command, DataCommand};
 use simurgh_protocol::knobs::Knob;
 use simurgh_protocol::resp::Range;
-use simurgh_protocol::{Args, ShardSet};
+use simurgh_protocol::{Args, ShardSet, planted};
 use simurgh_storage::Shard;
 use simurgh_storage::rdb::read::RawKey;
-use std::borrow::Cow;
 use std::sync::{Arc, Mutex, PoisonError};
 
 /// A batch is sent when it reaches this many bytes or items.
@@ -202,18 +200,27 @@ impl WorkerPool {
         let batch = &mut self.batches[index];
         batch.path.get_or_insert_with(|| path.clone());
         let first = batch.ranges.len();
-        let mut is_time = false;
         for word in args.from(0) {
-            let Some(word) = mistaken(is_time, word) else {
-                batch.ranges.pop();
-                continue;
-            };
-            let word = word.as_ref();
-            is_time = word.eq_ignore_ascii_case(b"PXAT");
             let start = batch.bytes.len() as u32;
             batch.ranges.push(Range { start, length: word.len() as u32 });
             batch.bytes.extend_from_slice(word);
+            planted!(RelativeTimeToLive, {
+                if let [.., option, time] = &mut batch.ranges[first..]
+                    && batch.bytes[option.start as usize..start as usize].eq_ignore_ascii_case(b"PXAT")
+                    && let Ok(at_ms) = String::from_utf8_lossy(word).parse::<i64>()
+                {
+                    let later = (at_ms + 1000).to_string();
+                    time.length = later.len() as u32;
+                    batch.bytes.splice(start as usize.., later.bytes());
+                }
+            });
         }
+        planted!(ForgottenTimeToLive, {
+            for time in args.from(0).skip_while(|word| !word.eq_ignore_ascii_case(b"PXAT")).skip(1) {
+                batch.ranges.truncate(batch.ranges.len().saturating_sub(2));
+                batch.bytes.truncate(batch.bytes.len() - time.len());
+            }
+        });
         batch.records.push(BatchedRecord { arguments: first..batch.ranges.len(), ..record });
         if batch.bytes.len() >= BATCH_BYTES || batch.records.len() >= Knob::LoadBatch.or(BATCH_ITEMS) {
             self.send_batch(index).await?;
@@ -244,18 +251,5 @@ impl Drop for WorkerPool {
     /// Each thread ends after its current batch.
     fn drop(&mut self) {
         self.cores.iter().for_each(Core::stop);
-    }
-}
-
-/// Returns the word unchanged, unless a planted mistake alters or drops an expiry.
-fn mistaken(is_time: bool, word: &[u8]) -> Option<Cow<'_, [u8]>> {
-    if is_time && has(Mistake::ForgottenTimeToLive) {
-        return None;
-    }
-    match std::str::from_utf8(word).ok().and_then(|text| text.parse::<i64>().ok()) {
-        Some(at_ms) if is_time && has(Mistake::RelativeTimeToLive) => {
-            Some((at_ms + 1000).to_string().into_bytes().into())
-        }
-        _ => Some(word.into()),
     }
 }

@@ -8,8 +8,9 @@ use super::{AofWriter, append};
 use crate::persistence::{AofLocation, SnapshotJob};
 use crate::stream::log::{AofEvent, AofStage};
 use simurgh_kernel::disk::{Failure, Sync};
-use simurgh_kernel::rehearsal::{Mistake, Point, has, reached};
+use simurgh_kernel::rehearsal::{Point, reached};
 use simurgh_kernel::time;
+use simurgh_protocol::planted;
 use std::io::{self, ErrorKind};
 use std::time::Duration;
 
@@ -29,8 +30,10 @@ impl AofWriter {
             match done.result {
                 Ok(()) => break,
                 Err(Failure::Write(_)) if room > 0 => self.has_space = false,
-                Err(Failure::Write(_)) if has(Mistake::WriteErrorIgnored) => break,
-                Err(Failure::Write(error)) => self.write_failed(&error, &mut tries_at_stop).await,
+                Err(Failure::Write(error)) => {
+                    planted!(WriteErrorIgnored, break);
+                    self.write_failed(&error, &mut tries_at_stop).await;
+                }
                 Err(failure @ (Failure::Sync(_) | Failure::Poisoned(_))) => {
                     self.sync_failed(&failure).await;
                     break;
@@ -72,8 +75,8 @@ impl AofWriter {
     /// Abandons the file after a failed sync, or stops the node.
     pub(super) async fn sync_failed(&mut self, failure: &Failure) {
         let folder = AofLocation::of(&self.store).folder;
+        planted!(SyncErrorIgnored, return);
         match failure {
-            _ if has(Mistake::SyncErrorIgnored) => {}
             _ if !self.store.log.stage().has_file() => {
                 tracing::warn!(
                     "The closed append-only file in {folder} may lack its last records ({failure}). Check the disk"

@@ -6,7 +6,7 @@ use crate::persistence::loading::{PIECE, RecoveryError, disk_error};
 use crate::persistence::recovery::{append_all, copy_file};
 use jiff::Timestamp;
 use simurgh_kernel::disk::Disk;
-use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_protocol::planted;
 use simurgh_storage::aof::check::{AofCheck, AofReport, AofVerdict};
 use simurgh_storage::aof::manifest::{LineFault, Manifest, ManifestFile};
 use simurgh_storage::aof::replay::PrecedingFile;
@@ -74,9 +74,9 @@ pub async fn copy_log(
     until: Option<Until>,
 ) -> Result<FinishedCopy, CopyError> {
     let plan = CopyPlan::make(source, manifest, root, until).await?;
-    if !has(Mistake::LateRestore) {
-        plan.check(until)?;
-    }
+    let checked = plan.check(until);
+    planted!(LateRestore, let checked = Ok(()));
+    checked?;
     let mut kept = Manifest::default();
     if let Some(base) = manifest.base() {
         copy_file((source.0, &path(source, base)), (target.0, &path(target, base)), 0..u64::MAX).await?;

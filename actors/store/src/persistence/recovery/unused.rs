@@ -9,8 +9,8 @@ use crate::persistence::engine::ENGINE_FOLDER;
 use crate::persistence::loading::PIECE;
 use simurgh_cluster::group::EpochStart;
 use simurgh_kernel::disk::Disk;
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::time;
+use simurgh_protocol::planted;
 use simurgh_storage::aof::lineage::{Lineage, ReplicationId};
 use simurgh_storage::aof::manifest::{Manifest, manifest_name, temporary_name};
 use simurgh_storage::aof::whole::FileChecksum;
@@ -41,9 +41,7 @@ pub(super) async fn beside_log(
 ) -> Result<(), RecoveryError> {
     let AofLocation { folder, prefix } = place;
     warn_of_other_logs(disk, place).await?;
-    if has(Mistake::StaleLogWins) {
-        return Ok(());
-    }
+    planted!(StaleLogWins, return Ok(()));
     let kept = match uncontained(disk, snapshot, manifest, end, is_member).await {
         Ok(Some(whole)) => keep(disk, snapshot, whole).await?,
         Ok(None) => {

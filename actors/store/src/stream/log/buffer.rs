@@ -1,7 +1,7 @@
 //! The bytes that wait for the append-only file: records, timestamps, and the stream's offset at the end of each group.
 
-use simurgh_kernel::rehearsal::{Mistake, has};
 use simurgh_kernel::sync::oneshot;
+use simurgh_protocol::planted;
 use simurgh_protocol::resp::encode_command;
 use simurgh_storage::Effects;
 use simurgh_storage::aof::manifest::ManifestFile;
@@ -89,7 +89,17 @@ impl AofBuffer {
                 records = rest;
                 encode_command(&mut self.bytes, [b"SELECT", database.to_string().as_bytes()].into_iter());
             }
-            add_records(&mut self.bytes, records);
+            planted!(SplitTransaction, {
+                if let Some(rest) = records.strip_prefix(b"*1\r\n$5\r\nMULTI\r\n") {
+                    records = rest.strip_suffix(b"*1\r\n$4\r\nEXEC\r\n").unwrap_or(rest);
+                }
+            });
+            self.bytes.extend_from_slice(records);
+            planted!(SwappedRecords, {
+                if self.bytes.starts_with(b"*") && !self.bytes.starts_with(b"*2\r\n$6\r\nSELECT") {
+                    self.bytes.rotate_right(records.len());
+                }
+            });
         }
         let added = (self.bytes.len() - before) as u64;
         self.end += added;
@@ -126,10 +136,9 @@ impl AofBuffer {
         self.cut = Some(LogCut { at: self.bytes.len(), starts, answer, plan });
         // The new file needs a timestamp of its own. If it cannot begin, the old one still needs its timestamps ended.
         self.second = self.second.min(TIME_UNKNOWN + 1);
+        planted!(ForgottenSelect, return switched);
         // A reader of the new file begins without a selected database.
-        if !has(Mistake::ForgottenSelect) {
-            self.database = None;
-        }
+        self.database = None;
         switched
     }
 
@@ -142,17 +151,5 @@ impl AofBuffer {
             group.truncate(cut.at);
         }
         RecordGroup { group, position: self.end - self.bytes.len() as u64, cut }
-    }
-}
-
-#[inline]
-fn add_records(buffer: &mut Vec<u8>, bytes: &[u8]) {
-    if has(Mistake::SwappedRecords) && buffer.starts_with(b"*") && !buffer.starts_with(b"*2\r\n$6\r\nSELECT") {
-        buffer.splice(..0, bytes.iter().copied());
-    } else if has(Mistake::SplitTransaction) && bytes.starts_with(b"*1\r\n$5\r\nMULTI\r\n") {
-        let records = &bytes[b"*1\r\n$5\r\nMULTI\r\n".len()..];
-        buffer.extend_from_slice(records.strip_suffix(b"*1\r\n$4\r\nEXEC\r\n").unwrap_or(records));
-    } else {
-        buffer.extend_from_slice(bytes);
     }
 }

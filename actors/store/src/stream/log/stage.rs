@@ -9,7 +9,7 @@
 //! `Disabled` leads to `Off`, and a cancelled first rewrite back to `Scheduled`. One rewrite runs at a time and only its cut leads to
 //! `Opening`, so the late events of a rewrite from before `appendonly no` find `Off` or `Scheduled` and change nothing.
 
-use simurgh_kernel::rehearsal::{Mistake, has};
+use simurgh_protocol::planted;
 
 /// The state of the append-only file. A restart finds the current data in `On` only.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -56,6 +56,7 @@ pub enum AofEvent {
 impl AofStage {
     /// The state after `event`.
     pub fn after(self, event: AofEvent) -> Self {
+        planted!(StaleRewrite if matches!((self, event), (Self::Scheduled, AofEvent::BaseInstalled)), return Self::On);
         match (self, event) {
             (Self::Loading, AofEvent::Loaded { has_file: true }) | (Self::Starting, AofEvent::BaseInstalled) => {
                 Self::On
@@ -69,7 +70,6 @@ impl AofStage {
             (Self::Opening, AofEvent::Opened) => Self::Starting,
             (Self::Opening | Self::Starting, AofEvent::RewriteFailed)
             | (Self::Starting | Self::On, AofEvent::FileLost) => Self::Failed,
-            (Self::Scheduled, AofEvent::BaseInstalled) if has(Mistake::StaleRewrite) => Self::On,
             _ => self,
         }
     }

@@ -1,6 +1,6 @@
 //! Mistakes in replication, which only the simulator's timelines with several nodes can find.
 
-simurgh_protocol::plantable_mistakes! {
+plantable_mistakes! {
     /// A mistake that can be planted in every node of a timeline.
     ReplicationMistake {
         /// The stream follows a snapshot's mark before the replica has acknowledged.

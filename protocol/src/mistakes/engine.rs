@@ -1,7 +1,7 @@
 //! Mistakes that the simulator plants in checkpoints and cold keys.
 
-simurgh_protocol::plantable_mistakes! {
-    /// A mistake that can be planted in every node of a timeline. Search for its name to find its effect.
+plantable_mistakes! {
+    /// A mistake that can be planted in every node of a timeline.
     EngineMistake {
         /// A key that changes during a checkpoint counts as clean behind it.
         ChangedMarkedClean => "changed-marked-clean",
